@@ -47,7 +47,7 @@ build: ## Build bin/manager, bin/kubectl-guard and bin/lab.
 	go build -trimpath -o bin/lab ./test/lab/cmd/lab
 
 .PHONY: demo
-demo: deps ## Watch both scenes on a lab of three hosts (root; 20 minutes the first time, then two).
+demo: deps ## Watch both promises on a lab of three hosts (root; 20 minutes the first time, then two).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@go run ./test/demo $(DEMOFLAGS)
 
@@ -130,7 +130,7 @@ test-bundle: bin/gotestsum bin/kustomize ## Validate the OLM bundle and the Helm
 	@cd test/chart && ../../$(gotestsum) -count 1 $(TESTFLAGS) ./...
 
 .PHONY: test-lab
-test-lab: bin/gotestsum ## Test the lab, and both scenes on it (root).
+test-lab: bin/gotestsum ## Test the lab, and both promises on it (root).
 	@hack/debian-packages fence-agents python3-sushy
 	@rm -f out/stage/times.md
 	@$(alone) $(gotestsum) -p 1 -count 1 -timeout 40m $(TESTFLAGS) $$(hack/packages lab)
@@ -165,7 +165,7 @@ bench-peers: deps components ## Compare Holdfast with medik8s' NHC and FAR: NHC=
 	@$(alone) out/bench peers -nhc "$(NHC)" -far "$(FAR)" $(BENCHFLAGS)
 
 .PHONY: chaos
-chaos: deps components ## Strike hosts with N faults drawn from SEED, and compare verdicts with the matrix (root; hours; goes on where rows are missing).
+chaos: deps components ## Break hosts with N faults drawn from SEED, and compare verdicts with the matrix (root; hours; goes on where rows are missing).
 	@mkdir -p out && go build -trimpath -o out/chaos ./test/chaos
 	@$(alone) out/chaos -seed $(or $(SEED),1) -n $(or $(N),200) $(CHAOSFLAGS)
 
@@ -185,7 +185,7 @@ lint: bin/golangci-lint ## Run the linters, the import law and the clock law amo
 
 .PHONY: verify
 verify: tools ## Regenerate everything and compare, lint, and break the laws on purpose.
-	@MAKE=$(MAKE) hack/stages verify-generated verify-imports lint verify-laws
+	@MAKE=$(MAKE) hack/stages verify-generated verify-imports verify-words lint verify-laws
 
 .PHONY: verify-generated
 verify-generated: ## Regenerate in a copy and compare with the checkout.
@@ -194,6 +194,10 @@ verify-generated: ## Regenerate in a copy and compare with the checkout.
 .PHONY: verify-imports
 verify-imports: ## Check who imports whom, transitively.
 	go test -count 1 -run Imports ./hack/verify
+
+.PHONY: verify-words
+verify-words: ## Check that no retired name or phrase is used.
+	go test -count 1 -run Retired ./hack/verify
 
 .PHONY: verify-laws
 verify-laws: bin/golangci-lint ## Break the import law and the clock law in a copy, and expect the linter to notice.

@@ -24,7 +24,7 @@ import (
 // attempt is one request by one caller in one scenario. refusedBy is "policy/rule", empty if the request must be
 // allowed. The refusal must contain all strings of message.
 type attempt struct {
-	scene     scenario
+	scenario  scenario
 	caller    identity
 	request   podRequest
 	refusedBy string
@@ -108,7 +108,7 @@ func newPod(namespace, name string) *corev1.Pod {
 // run sends the request and checks the answer.
 func (a attempt) run(ctx context.Context, t *testing.T) {
 	t.Helper()
-	checkRefusal(t, a.request(ctx, a.caller.client(t), a.scene.create(ctx, t)), a.refusedBy, a.message)
+	checkRefusal(t, a.request(ctx, a.caller.client(t), a.scenario.create(ctx, t)), a.refusedBy, a.message)
 }
 
 // checkRefusal fails unless the request was refused by the expected rule, with all words in its message.

@@ -138,7 +138,7 @@ var namespaceFinalize = rule{
 	operations: on(update),
 	allow: "variables.holdfast || " + requestedBy(namespaceController) + " || !variables.listed || (has(oldObject.spec) && has(oldObject.spec.finalizers)" +
 		" ? oldObject.spec.finalizers.all(f, has(object.spec) && has(object.spec.finalizers) && f in object.spec.finalizers) : true)",
-	message: "'taking finalizers off the spec of ' + variables.subject + ' is refused: it has guarded pods, and without the namespace they would be nobody\\'s. " +
+	message: "'taking finalizers off the spec of ' + variables.subject + ' is refused: it has guarded pods, and their protection needs the namespace. " +
 		"Delete the namespace; it ends once its pods have stopped or Holdfast has released them: kubectl get hi'",
 }
 

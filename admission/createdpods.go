@@ -56,7 +56,7 @@ const birthOverride = "'To override, create the pod with the annotation " + v1al
 func contestedVariables() []variable {
 	return []variable{
 		{"shared", namespaceEntries(v1alpha1.AnnotationShared)},
-		{"contested", "variables.claims.filter(c, variables.matching.exists(g, " + covers + " && !" + placed + " && !(g[0] + '=' + c in variables.shared)))"},
+		{"contested", "variables.claims.filter(c, variables.matching.exists(g, " + covers + " && !" + isExpectedPod + " && !(g[0] + '=' + c in variables.shared)))"},
 		{"mayStart", "variables.holdfast || variables.contested.size() == 0 || variables.gated || variables.onNode"},
 		{"overriddenAtBirth", "variables.overrideAfter.trim() != '' && " + mayOverride("variables.home", "variables.expected")},
 	}

@@ -165,9 +165,9 @@ func checkPodsWithoutGate(t *testing.T, old server) {
 	us := old.client(t, holdfast)
 	must(t, us.Create(t.Context(), lease))
 	t.Run("other pods", func(t *testing.T) {
-		scenes := map[string]scenario{}
+		scenarios := map[string]scenario{}
 		for name, a := range otherPodAttempts {
-			scenes[name] = a.first.create(t, old)
+			scenarios[name] = a.first.create(t, old)
 		}
 		last := firstPod{scenario: scenario{held: true}}.create(t, old)
 		eventually(t, "refusal that shows that the API server has read all pods", func() bool {
@@ -175,7 +175,7 @@ func checkPodsWithoutGate(t *testing.T, old server) {
 		})
 		for name, a := range otherPodAttempts {
 			t.Run(name, func(t *testing.T) {
-				s, refusedBy := scenes[name], ""
+				s, refusedBy := scenarios[name], ""
 				if a.refused {
 					refusedBy = usedClaimPolicy + "ClaimStillUsed"
 				}

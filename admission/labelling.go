@@ -22,13 +22,13 @@ const labellingName = "holdfast-label-pods"
 //   - matching: the [matchingEntries] for them
 //   - expected: the app of the first entry, which is the value of the pod's label
 //   - called: the pod's name, empty if it is still to be generated
-//   - newcomer: whether the pod must wait at the gate
+//   - mustWait: whether the pod must wait at the gate
 //
 // [AppOf] and [MustWait] compute the same in Go.
 func claimVariables() []variable {
 	return append(guardVariables("object"), []variable{
 		{"called", "has(object.metadata.name) ? object.metadata.name : ''"},
-		{"newcomer", "variables.matching.exists(g, variables.claims.exists(c, " + covers + " && !" + placed + "))"},
+		{"mustWait", "variables.matching.exists(g, variables.claims.exists(c, " + covers + " && !" + isExpectedPod + "))"},
 		{"onNode", "has(object.spec.nodeName) && object.spec.nodeName != ''"},
 		{"gates", gatesOf("object")},
 		{"gated", quote(v1alpha1.GateNewcomer) + " in variables.gates"},
@@ -48,8 +48,8 @@ func guardVariables(root string) []variable {
 const covers = "(c == g[1] || (g[1].endsWith('*') && c.startsWith(g[1].substring(0, g[1].size() - 1))" +
 	" && c.substring(g[1].size() - 1).matches('^[0-9]+$')))"
 
-// placed is true if the new pod is the expected one of the entry g for the claim c.
-const placed = "(g[2].endsWith('*')" +
+// isExpectedPod is true if the new pod is the expected one of the entry g for the claim c.
+const isExpectedPod = "(g[2].endsWith('*')" +
 	" ? c != g[1] && variables.called == g[2].substring(0, g[2].size() - 1) + c.substring(g[1].size() - 1)" +
 	" : variables.called != '' && variables.called == g[2])"
 
@@ -100,7 +100,7 @@ func labelPatch() string {
 }
 
 // needsGate is true if the pod must wait and has no gate yet.
-const needsGate = "variables.newcomer && !variables.gated && !variables.onNode"
+const needsGate = "variables.mustWait && !variables.gated && !variables.onNode"
 
 // gateListPatch creates the empty list that gatePatch adds to. Creating the list with its element in one patch crashes
 // the request's handler in Kubernetes 1.36.

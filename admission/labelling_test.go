@@ -81,7 +81,7 @@ var gateCases = map[string]struct {
 	annotation string
 	pod        string // empty: the API server generates the name
 	claims     []string
-	newcomer   bool
+	mustWait   bool
 }{
 	"a pod without guarded claims":                          {"db=data-db-*@db-*", "db-1", []string{"scratch"}, false},
 	"the expected pod":                                      {"db=data-db-*@db-*", "db-1", []string{"data-db-1"}, false},
@@ -115,11 +115,11 @@ func TestUnexpectedPodGetsGate(t *testing.T) {
 	for name, n := range gateCases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got := admission.MustWait(n.annotation, n.pod, n.claims); got != n.newcomer {
-				t.Errorf("MustWait returns %v, want %v", got, n.newcomer)
+			if got := admission.MustWait(n.annotation, n.pod, n.claims); got != n.mustWait {
+				t.Errorf("MustWait returns %v, want %v", got, n.mustWait)
 			}
 			ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-				GenerateName: "newcomers-", Annotations: map[string]string{v1alpha1.AnnotationClaims: n.annotation},
+				GenerateName: "waiting-", Annotations: map[string]string{v1alpha1.AnnotationClaims: n.annotation},
 			}}
 			must(t, us.Create(ctx, ns))
 			for _, before := range [][]corev1.PodSchedulingGate{nil, {theirs}} {
@@ -134,7 +134,7 @@ func TestUnexpectedPodGetsGate(t *testing.T) {
 				}
 				must(t, user.Create(ctx, pod, client.DryRunAll))
 				want := slices.Clone(before)
-				if n.newcomer {
+				if n.mustWait {
 					want = append(want, ours)
 				}
 				if !slices.Equal(pod.Spec.SchedulingGates, want) {

@@ -230,10 +230,10 @@ func (c Canary) checks() []check {
 		{"forged address", podAddress, func(ctx context.Context, p client.Client) error {
 			return p.Status().Patch(ctx, guarded(), merge(`{"status":{"podIP":"192.0.2.1","podIPs":[{"ip":"192.0.2.1"}]}}`), client.DryRunAll)
 		}},
-		{"lifted gate", newcomerGate, func(ctx context.Context, p client.Client) error {
+		{"lifted gate", gateRemoval, func(ctx context.Context, p client.Client) error {
 			return p.Patch(ctx, guarded(), merge(`{"spec":{"schedulingGates":null}}`), client.DryRunAll)
 		}},
-		{"newcomer on a node", newcomerOnNode, func(ctx context.Context, p client.Client) error {
+		{"waiting pod on a node", waitingPodOnNode, func(ctx context.Context, p client.Client) error {
 			pod := canaryOnClaim(c.Identity, canaryNew, nil)
 			pod.Spec.SchedulingGates, pod.Spec.NodeName = nil, canaryNew
 			return p.Create(ctx, pod, client.DryRunAll)
@@ -249,7 +249,7 @@ func (c Canary) checks() []check {
 		check{"phase Failed without label", terminalPhase, func(ctx context.Context, p client.Client) error {
 			return p.Status().Patch(ctx, canaryPod(c.Identity, canaryUnlabelled, nil), merge(`{"status":{"phase":"Failed"}}`), client.DryRunAll)
 		}},
-		check{"newcomer beside a guarded pod", claimStillUsed, func(ctx context.Context, p client.Client) error {
+		check{"waiting pod beside a guarded pod", claimStillUsed, func(ctx context.Context, p client.Client) error {
 			return p.Create(ctx, canaryOnClaim(c.Identity, canaryNew, nil), client.DryRunAll)
 		}})
 }

@@ -91,7 +91,7 @@ func TestProveAsOverriderFails(t *testing.T) {
 func TestProveAsHoldfastFails(t *testing.T) {
 	ctx := withPolicies(t)
 	proof := prove(ctx, t, holdfast, admission.Version{})
-	if got := proof.Servers[0].Proven; !slices.Equal(got, []string{"newcomer on a node", "label and gate at birth"}) { // these two rules apply to Holdfast too
+	if got := proof.Servers[0].Proven; !slices.Equal(got, []string{"waiting pod on a node", "label and gate at birth"}) { // these two rules apply to Holdfast too
 		t.Fatalf("proven as Holdfast: %q", got)
 	}
 	var pod corev1.Pod // the canary was deleted by the cleanup, not by a check

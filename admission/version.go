@@ -16,7 +16,7 @@ import (
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 8
+const Number = 9
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -82,11 +82,11 @@ func policies(id Identity, stamp string) []policy {
 		profiles(id, stamp),
 		configs(id, stamp),
 		kinds(id, stamp),
-		gatedNewcomers(id, stamp),
+		gatedWaitingPods(id, stamp),
 		unwatchedClaims(id, stamp),
 		usedClaims(id, stamp),
 		unlabelledPods(id, stamp),
-		newcomers(id, stamp),
+		waitingPods(id, stamp),
 		gates(id, stamp),
 		newGuardedPods(id, stamp),
 		newHeldPods(id, stamp),

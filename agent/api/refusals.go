@@ -22,7 +22,7 @@ const (
 	TooManyConnections RefusalKind = "Crowd"
 	// UnknownCaller: the certificate has expired on an open connection, or its name is neither the manager's nor an
 	// agent's.
-	UnknownCaller RefusalKind = "Stranger"
+	UnknownCaller RefusalKind = "UnknownCaller"
 	// Forbidden: the caller's name does not permit this request.
 	Forbidden RefusalKind = "Forbidden"
 	// NoSuchPath and NoSuchMethod: the API has no such path or method.

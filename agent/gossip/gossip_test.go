@@ -34,8 +34,8 @@ import (
 // Member must implement the View that the agent's API serves.
 var _ api.View = (*Member)(nil)
 
-// patience bounds every wait. Nothing should take this long.
-const patience = 90 * time.Second
+// waitLimit bounds every wait. Nothing should take this long.
+const waitLimit = 90 * time.Second
 
 // cluster is a group of agents on this machine, each at its own loopback address.
 type cluster struct {
@@ -50,7 +50,7 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	t.Cleanup(cancel)
 	dir := t.TempDir()
 	c := &cluster{t: t, ctx: ctx, seeds: filepath.Join(dir, "seeds"), keys: filepath.Join(dir, "keys"), events: make(chan struct{}, 1)}

@@ -21,12 +21,12 @@ func TestMajorityCountsDeadHosts(t *testing.T) {
 		return of.ReachesMajority(ctx)
 	}
 	for _, one := range []*agent{a, b, third} {
-		if !ask(one, patience) {
+		if !ask(one, waitLimit) {
 			t.Errorf("%s hears all others, but has no majority", one.at)
 		}
 	}
 	third.wire.cut.Store(true)
-	if !ask(a, patience) {
+	if !ask(a, waitLimit) {
 		t.Error("two of three hosts have no majority")
 	}
 	if ask(third, time.Second) {

@@ -79,7 +79,7 @@ func unpack(node string, raw []byte) (wire.Facts, error) {
 		return wire.Facts{}, fmt.Errorf("%w: %w", errGarbled, err)
 	}
 	if !isID(p.BootID) || p.SystemUUID != "" && !isID(p.SystemUUID) {
-		return wire.Facts{}, fmt.Errorf("%w: the boot ID or the system UUID is none", errGarbled)
+		return wire.Facts{}, fmt.Errorf("%w: the boot ID or the system UUID is malformed", errGarbled)
 	}
 	if p.SelfFence < 0 || p.SelfFence > wire.MaxSelfFenceSeconds {
 		return wire.Facts{}, fmt.Errorf("%w: it fences itself after %d s, which should be 0 to %d", errGarbled, p.SelfFence, wire.MaxSelfFenceSeconds)

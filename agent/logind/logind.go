@@ -145,11 +145,11 @@ func (l *listener) reportChange(ctx context.Context, down bool) {
 		return
 	}
 	l.down = down
-	l.Log.Info("What logind says of this host's shutdown", "shutsDown", down)
+	l.Log.Info("systemd-logind reports on this host's shutdown", "shutsDown", down)
 	ctx, enough := context.WithTimeout(ctx, l.maxDelay)
 	defer enough()
 	if err := l.OnShutdown(ctx, down); err != nil {
-		l.Log.Error(err, "Nobody has taken this in time; the shutdown is not delayed any longer")
+		l.Log.Error(err, "The shutdown was not announced in time; the shutdown is not delayed any longer")
 	}
 }
 

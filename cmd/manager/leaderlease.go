@@ -102,7 +102,7 @@ func exitProcess(why string, anew bool) {
 	log := ctrl.Log.WithName("leader-lease")
 	log.Info("This process ends at once", "because", why)
 	if anew {
-		log.Error(restartAsStandby(), "It is not begun anew")
+		log.Error(restartAsStandby(), "Cannot restart as a standby, exiting")
 	}
 	os.Exit(1)
 }

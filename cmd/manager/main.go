@@ -218,7 +218,7 @@ func run(o options) error {
 		return err
 	}
 	err = mgr.Start(ctx)
-	if ctx.Err() == nil && held.LeadingFor() > 0 { // the lease is lost, and client-go noticed before the term did
+	if ctx.Err() == nil && held.LeadingFor() > 0 { // the lease is lost, and client-go noticed before leaderLease did
 		held.exit(fmt.Sprint(err))
 	}
 	if err != nil || !stepsDown {

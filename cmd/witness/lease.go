@@ -109,7 +109,7 @@ func (l *leaseClient) Write(ctx context.Context, w lease.Renewal) error {
 		return fmt.Errorf("read what the API server answers: %w", err)
 	}
 	if l.version != "" && taken.Metadata.Version == l.version {
-		return errors.New("the API server wrote nothing, as it has this very word: by this host's clock no time has passed; whoever reads the Lease does not learn of it")
+		return errors.New("the API server wrote nothing, because this host's clock has not advanced since the last renewal")
 	}
 	l.version, l.uid = taken.Metadata.Version, taken.Metadata.UID
 	l.written.Store(true)

@@ -111,7 +111,7 @@ func TestAgentsMatchSimulation(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			th := newSimulation(t)
 			th.apply(c.sentences, c.change)
-			struck := th.clock.Instant()
+			failed := th.clock.Instant()
 			th.suspect() // as the manager does at the first sign of trouble
 			th.pass(25 * time.Second)
 			var want, got string
@@ -119,7 +119,7 @@ func TestAgentsMatchSimulation(t *testing.T) {
 			for range 20 { // a round may be in progress
 				var simulated evidence.Snapshot
 				simulated, asked = th.snapshots()
-				since := struck + evidence.Instant(time.Second)
+				since := failed + evidence.Instant(time.Second)
 				want, got = summarize(simulated, th.world.Policy, since), summarize(asked, th.world.Policy, since)
 				if want == got {
 					break

@@ -198,7 +198,7 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 	case plan.TakeRestorePoint:
 		r.takeRestorePoint(ctx, w, s.Target)
 	case plan.KeepRestorePoint, plan.MissRestorePoint:
-		return r.settleRestorePoint(w, s)
+		return r.finishRestorePoint(w, s)
 	default:
 		return fmt.Errorf("unknown action %s", s.Kind)
 	}

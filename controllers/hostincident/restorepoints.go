@@ -130,8 +130,8 @@ func (r *Reconciler) takeRestorePoint(ctx context.Context, w *hostState, key str
 	}
 }
 
-// settleRestorePoint journals whether a snapshot was cut in time.
-func (r *Reconciler) settleRestorePoint(w *hostState, s plan.Action) error {
+// finishRestorePoint journals whether a snapshot was cut in time.
+func (r *Reconciler) finishRestorePoint(w *hostState, s plan.Action) error {
 	for i := range w.incident.Status.RestorePoints {
 		p := &w.incident.Status.RestorePoints[i]
 		switch {

@@ -362,7 +362,7 @@ func anyWitnesses(t *rapid.T, s evidence.Snapshot) evidence.AgentReports {
 			Port: rapid.SampledFrom([]evidence.Answer{evidence.AnswerNone, evidence.AnswerNone, evidence.AnswerReset, evidence.AnswerSpoke, evidence.AnswerUnread}).Draw(t, "port there")}
 		for _, a := range s.Apps {
 			v.Apps = append(v.Apps, evidence.RemoteProbe{PodUID: a.PodUID, Asked: ago(span(t, "app asked there")), Answered: anySign(t, "app answered"), Replied: anySign(t, "app replied"),
-				Answer: rapid.SampledFrom([]evidence.RemoteAnswer{evidence.RemoteSilent, evidence.RemoteSilent, evidence.RemoteRefused, evidence.RemoteFailed, evidence.RemoteAnswered, evidence.RemoteUnread}).Draw(t, "app there")})
+				Answer: rapid.SampledFrom([]evidence.RemoteAnswer{evidence.RemoteSilent, evidence.RemoteSilent, evidence.RemoteRefused, evidence.RemoteFailed, evidence.RemoteAnswered, evidence.RemoteUnread}).Draw(t, "remote probe")})
 		}
 		w.Peers = append(w.Peers, v)
 	}

@@ -31,7 +31,7 @@ func (m *planner) planLost() {
 	if m.refused("Release", beforeRelease) {
 		return
 	}
-	m.settleRestorePoints()
+	m.finishRestorePoints()
 	if !m.seen.Node.OutOfService {
 		m.add(Action{Kind: TaintOutOfService, Because: because})
 		return

@@ -35,9 +35,9 @@ func (m *planner) takeRestorePoints() {
 	}
 }
 
-// settleRestorePoints records which snapshots were cut in time. It comes before every action that lets another pod
+// finishRestorePoints records which snapshots were cut in time. It comes before every action that lets another pod
 // write, because a snapshot that is cut later has that pod's writes.
-func (m *planner) settleRestorePoints() {
+func (m *planner) finishRestorePoints() {
 	for _, p := range m.seen.RestorePoints {
 		switch {
 		case p.State != evidence.RestorePointAsked:

@@ -74,7 +74,7 @@ func (m *planner) finishOldBoot() bool {
 		m.planAfterRelease()
 	case len(old) > 0 && shut && !m.policy.Paused && !m.policy.Shadow:
 		m.out.Next = nextRelease
-		m.settleRestorePoints()
+		m.finishRestorePoints()
 		m.add(Action{Kind: DeletePod, Target: old[0].UID, Because: "its boot has ended, and was proven off before"})
 	}
 	return false

@@ -74,7 +74,7 @@ var phrases = []phrase{
 	{"host reaches the witnesses", allPeers(func(x *peer) { x.cut = false })},
 	{"agent dies", noArgs(func(w *Simulation) { w.host.agent = false })},
 	{"agent leaves in order", noArgs(func(w *Simulation) { w.stopAgent() })},
-	{"host has a watchdog that lets go after <span> and resets after <timeout>", func(w *Simulation, a []string) error {
+	{"host has a watchdog that is no longer fed after <span> and resets after <timeout>", func(w *Simulation, a []string) error {
 		span, wrong := time.ParseDuration(a[0])
 		timeout, wrongToo := time.ParseDuration(a[1])
 		w.host.watchdog = watchdog{feedTimeout: span, timeout: timeout}

@@ -307,7 +307,7 @@ func TestWatchdogReleasesNoWriter(t *testing.T) {
 		h := newHistory(t)
 		h.AddPeers(3 - len(h.peers))
 		h.Policy.MinimumProof = evidence.StrengthSelfFenced
-		h.execute("host has a watchdog that lets go after " + rapid.SampledFrom([]string{"10s", "20s", "1m"}).Draw(t, "span") + " and resets after " + rapid.SampledFrom([]string{"4s", "10s", "30s"}).Draw(t, "timeout"))
+		h.execute("host has a watchdog that is no longer fed after " + rapid.SampledFrom([]string{"10s", "20s", "1m"}).Draw(t, "span") + " and resets after " + rapid.SampledFrom([]string{"4s", "10s", "30s"}).Draw(t, "timeout"))
 		h.execute(fmt.Sprintf("watchdog is %d percent slow", rapid.IntRange(0, 9).Draw(t, "slow")))
 		h.runFor(time.Duration(rapid.IntRange(0, 20).Draw(t, "before")) * time.Second)
 		for _, d := range h.devices {

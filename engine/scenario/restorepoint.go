@@ -85,8 +85,8 @@ func (w *Simulation) claimMayChange(claim string) bool {
 	return true // the pod was deleted, and another may have started
 }
 
-// settleSnapshot journals whether a restore point was taken in time.
-func (w *Simulation) settleSnapshot(claim string, state evidence.RestorePointState) {
+// finishSnapshot journals whether a restore point was taken in time.
+func (w *Simulation) finishSnapshot(claim string, state evidence.RestorePointState) {
 	s := w.snapshots[claim]
 	s.State = state
 	if state == evidence.RestorePointTaken && (s.torn || !s.Cut) {

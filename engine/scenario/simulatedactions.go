@@ -120,9 +120,9 @@ func (w *Simulation) doReversible(s plan.Action) {
 	case plan.TakeRestorePoint:
 		w.takeSnapshot(s.Target)
 	case plan.KeepRestorePoint:
-		w.settleSnapshot(s.Target, evidence.RestorePointTaken)
+		w.finishSnapshot(s.Target, evidence.RestorePointTaken)
 	case plan.MissRestorePoint:
-		w.settleSnapshot(s.Target, evidence.RestorePointMissed)
+		w.finishSnapshot(s.Target, evidence.RestorePointMissed)
 	default:
 		panic(fmt.Sprintf("scenario: no way to carry out %s", s.Kind))
 	}

@@ -18,7 +18,7 @@ import (
 
 const (
 	debianAgents = "/usr/sbin"
-	patience     = time.Second
+	waitLimit    = time.Second
 )
 
 // debian returns the driver with Debian's fence agents, and one Secret.
@@ -35,7 +35,7 @@ func byFenceRedfish(m *redfishtest.Machine) fencing.Target {
 }
 
 func TestConformanceOfFenceRedfish(t *testing.T) {
-	a, b := redfishtest.New(t, "00112233-4455-4677-8899-aabbccddeeff", 4*patience), redfishtest.New(t, "6f1f3a52-d7c2-4c0e-9d1b-b0a1c2d3e4f5", 4*patience)
-	conformance.Run(t, conformance.Rig{Driver: debian(map[string]string{"username": redfishtest.User, "password": redfishtest.Password}), Patience: patience, FenceAgent: true,
+	a, b := redfishtest.New(t, "00112233-4455-4677-8899-aabbccddeeff", 4*waitLimit), redfishtest.New(t, "6f1f3a52-d7c2-4c0e-9d1b-b0a1c2d3e4f5", 4*waitLimit)
+	conformance.Run(t, conformance.Rig{Driver: debian(map[string]string{"username": redfishtest.User, "password": redfishtest.Password}), WaitLimit: waitLimit, FenceAgent: true,
 		Hosts: []conformance.Host{{Target: byFenceRedfish(a), Truth: a}, {Target: byFenceRedfish(b), Truth: b}}})
 }

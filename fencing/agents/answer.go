@@ -17,7 +17,7 @@ func (r Result) says(line string) bool {
 // words returns the output on one line.
 func (r Result) words() string { return strings.Join(strings.Fields(r.Output), " ") }
 
-// failure describes an answer that is none.
+// failure describes an unusable answer.
 func (r Result) failure(c Call) string {
 	words := r.words()
 	if r.Errors != "" {

@@ -270,10 +270,10 @@ func slow(b *bench) {
 	}
 }
 
-// unanswered gives the call its patience from when the command was taken, so that a busy machine is not taken for a silent device.
+// unanswered gives the call its wait limit from when the command was taken, so that a busy machine is not taken for a silent device.
 func unanswered(b *bench) {
 	b.setFault(FaultUnanswered)
-	ctx, cancel := context.WithTimeout(context.Background(), leisure*b.patience)
+	ctx, cancel := context.WithTimeout(context.Background(), slackFactor*b.waitLimit)
 	defer cancel()
 	answer := make(chan error, 1)
 	go func() {
@@ -287,7 +287,7 @@ func unanswered(b *bench) {
 		case <-look.C:
 			if !waiting && b.taken().Off > 0 {
 				waiting = true
-				defer time.AfterFunc(b.patience, cancel).Stop()
+				defer time.AfterFunc(b.waitLimit, cancel).Stop()
 			}
 		case err := <-answer:
 			if !errors.Is(err, fencing.ErrUnclear) {
@@ -437,7 +437,7 @@ func notFound(b *bench, p Provider) {
 		}
 	}
 	b.setFault(FaultNone)
-	b.host.Target = p.Stranger(b)
+	b.host.Target = p.UnknownMachine(b)
 	if r, err := b.observe(); err == nil || r.Power != fencing.PowerUnreadable {
 		b.Errorf("a machine that never was: observe says %v (%v), want Unreadable with an error", r.Power, err)
 	}

@@ -322,7 +322,7 @@ var _ conformance.Provider = (*host)(nil)
 
 func (h *host) Remove(testing.TB) { h.SetPower(fencing.PowerGone) }
 
-func (h *host) Stranger(testing.TB) fencing.Target {
+func (h *host) UnknownMachine(testing.TB) fencing.Target {
 	return fencing.Target{Address: "192.0.2.250", Credentials: fencing.Credentials{Username: "fencer-account", Password: "correct horse"}}
 }
 

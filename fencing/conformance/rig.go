@@ -18,8 +18,8 @@ import (
 type Rig struct {
 	Driver fencing.Driver
 	Hosts  []Host
-	// Patience is how long the suite waits for a device that is dead, slow or unanswering. Zero means 500 ms.
-	Patience time.Duration
+	// WaitLimit is how long the suite waits for a device that is dead, slow or unanswering. Zero means 500 ms.
+	WaitLimit time.Duration
 	// FenceAgent means that the driver runs a fence agent. Such a driver knows no identity, sends no Off to a host that reads off, and
 	// cannot tell why a call failed. Its errors then say that the command may have been taken.
 	FenceAgent bool
@@ -52,8 +52,8 @@ type Provider interface {
 	Truth
 	// Remove takes the machine away for good; the provider still knows that it was.
 	Remove(t testing.TB)
-	// Stranger is a target that the provider never had a machine for, with good credentials.
-	Stranger(t testing.TB) fencing.Target
+	// UnknownMachine is a target that the provider never had a machine for, with good credentials.
+	UnknownMachine(t testing.TB) fencing.Target
 }
 
 // Commands counts the power commands that a device took, whether it carried them out or not.
@@ -71,7 +71,7 @@ const (
 	FaultNone Fault = "clear"
 	// FaultDead: the device answers nothing.
 	FaultDead Fault = "dead"
-	// FaultSlow: every answer comes later than the rig's patience.
+	// FaultSlow: every answer comes later than the rig's wait limit.
 	FaultSlow Fault = "slow"
 	// FaultWrongPassword: the device has another password than the target.
 	FaultWrongPassword Fault = "wrong-password"
@@ -96,23 +96,23 @@ var faults = []Fault{FaultNone, FaultDead, FaultSlow, FaultWrongPassword, FaultI
 // bench is one host in one test.
 type bench struct {
 	testing.TB
-	driver   fencing.Driver
-	host     Host
-	patience time.Duration
-	fault    Fault
-	began    Commands
-	agent    bool
+	driver    fencing.Driver
+	host      Host
+	waitLimit time.Duration
+	fault     Fault
+	began     Commands
+	agent     bool
 }
 
-// leisure is how many times the patience an honest device gets, so that a busy machine fails no test.
-const leisure = 20
+// slackFactor is how many times the wait limit an honest device gets, so that a busy machine fails no test.
+const slackFactor = 20
 
 // bench puts the host into order: no fault, on, counters remembered; and again afterwards.
 func (r Rig) bench(t *testing.T, host int) *bench {
 	t.Helper()
-	b := &bench{TB: t, driver: r.Driver, host: r.Hosts[host], patience: r.Patience, agent: r.FenceAgent}
-	if b.patience == 0 {
-		b.patience = 500 * time.Millisecond
+	b := &bench{TB: t, driver: r.Driver, host: r.Hosts[host], waitLimit: r.WaitLimit, agent: r.FenceAgent}
+	if b.waitLimit == 0 {
+		b.waitLimit = 500 * time.Millisecond
 	}
 	order := func() {
 		b.host.Truth.SetFault(t, FaultNone)
@@ -130,13 +130,13 @@ func (b *bench) setFault(f Fault) {
 	b.host.Truth.SetFault(b, f)
 }
 
-// context ends after the rig's patience if waiting for its end is what the fault is about: garbage may be nothing that a driver takes for an answer.
+// context ends after the rig's wait limit if waiting for its end is what the fault is about: garbage may be nothing that a driver takes for an answer.
 func (b *bench) context() context.Context {
-	wait := b.patience
+	wait := b.waitLimit
 	switch b.fault {
 	case FaultDead, FaultSlow, FaultGarbage:
 	default:
-		wait *= leisure
+		wait *= slackFactor
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	b.Cleanup(cancel)

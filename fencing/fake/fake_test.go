@@ -40,7 +40,7 @@ func (tr truth) SetOn(_ testing.TB, on bool) {
 
 func (tr truth) Remove(testing.TB) { tr.host.SetPower(fencing.PowerGone) }
 
-func (truth) Stranger(testing.TB) fencing.Target {
+func (truth) UnknownMachine(testing.TB) fencing.Target {
 	return fencing.Target{Node: "node", Address: "192.0.2.250", Credentials: credentials}
 }
 

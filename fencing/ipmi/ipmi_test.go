@@ -19,16 +19,16 @@ import (
 const (
 	machineA = "00112233445546678899aabbccddeeff"
 	machineB = "6f1f3a52d7c24c0e9d1bb0a1c2d3e4f5"
-	// patience is how long a dead BMC is waited for.
-	patience = 900 * time.Millisecond
+	// waitLimit is how long a dead BMC is waited for.
+	waitLimit = 900 * time.Millisecond
 )
 
 func TestConformance(t *testing.T) {
 	a, b := newSim(t, machineA), newSim(t, machineB)
 	conformance.Run(t, conformance.Rig{
-		Driver:   New(),
-		Hosts:    []conformance.Host{{Target: a.target(), Truth: a}, {Target: b.target(), Truth: b}},
-		Patience: patience,
+		Driver:    New(),
+		Hosts:     []conformance.Host{{Target: a.target(), Truth: a}, {Target: b.target(), Truth: b}},
+		WaitLimit: waitLimit,
 	})
 }
 
@@ -67,7 +67,7 @@ func TestIdentityInEveryByteOrderThatFirmwareSends(t *testing.T) {
 func TestAnAccountThatTheDeviceDoesNotKnowIsDenied(t *testing.T) {
 	s := newSim(t, machineA)
 	target := s.target()
-	target.Credentials.Username = "stranger"
+	target.Credentials.Username = "unknown"
 	if _, err := New().Observe(within(t), target); !errors.Is(err, fencing.ErrDenied) {
 		t.Errorf("error %v, want %v", err, fencing.ErrDenied)
 	}
@@ -166,7 +166,7 @@ func TestForgedAnswersAreNotBelieved(t *testing.T) {
 			}
 			return [][]byte{answer}
 		})
-		ctx, cancel := context.WithTimeout(t.Context(), patience/3)
+		ctx, cancel := context.WithTimeout(t.Context(), waitLimit/3)
 		r, err := New().Observe(ctx, s.target())
 		cancel()
 		if !errors.Is(err, fencing.ErrUnreachable) || r.Power != fencing.PowerUnreadable {

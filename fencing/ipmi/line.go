@@ -14,7 +14,7 @@ import (
 
 const (
 	// A datagram without answer is sent again after firstWait, then after twice that, and so on up to longestWait. Datagrams get
-	// lost; slow BMCs need up to a second for the handshake, and some forget the first question when it is asked again. For slower ones, see line.patience.
+	// lost; slow BMCs need up to a second for the handshake, and some forget the first question when it is asked again. For slower ones, see line.waitLimit.
 	firstWait   = time.Second
 	longestWait = 4 * time.Second
 	// datagramMax is longer than any packet of ours.
@@ -30,8 +30,8 @@ type line struct {
 	buffer [datagramMax]byte
 	// resent: the last question was sent more than once.
 	resent bool
-	// patience is how long an answer may take, by the last one: a slow BMC answers repetitions too, one after the other, and would fall behind.
-	patience time.Duration
+	// waitLimit is how long an answer may take, by the last one: a slow BMC answers repetitions too, one after the other, and would fall behind.
+	waitLimit time.Duration
 }
 
 // dial connects to address (host:port). The caller hangs up.
@@ -61,7 +61,7 @@ func (l *line) send(packet []byte) error {
 // ctx's cause when ctx has ended.
 func (l *line) ask(ctx context.Context, next func() ([]byte, error), take func(datagram []byte) error) error {
 	begun := time.Now()
-	for sent, wait := 0, max(firstWait, l.patience); ; wait = max(wait, min(2*wait, longestWait)) {
+	for sent, wait := 0, max(firstWait, l.waitLimit); ; wait = max(wait, min(2*wait, longestWait)) {
 		packet, err := next()
 		if err == nil && ctx.Err() == nil {
 			err = l.send(packet)
@@ -75,7 +75,7 @@ func (l *line) ask(ctx context.Context, next func() ([]byte, error), take func(d
 		l.resent = sent > 1
 		answered, err := l.listen(ctx, time.Now().Add(wait), take)
 		if answered || err != nil {
-			l.patience = time.Duration(sent+1) * time.Since(begun)
+			l.waitLimit = time.Duration(sent+1) * time.Since(begun)
 			return err
 		}
 	}

@@ -251,7 +251,7 @@ func (s *sim) SetFault(t testing.TB, f conformance.Fault) {
 			return [][]byte{answer}
 		},
 	}[f])
-	s.wire.delayBy(map[conformance.Fault]time.Duration{conformance.FaultSlow: 2 * patience}[f])
+	s.wire.delayBy(map[conformance.Fault]time.Duration{conformance.FaultSlow: 2 * waitLimit}[f])
 }
 
 // tamper turns an answer of the BMC into the datagrams that arrive instead.

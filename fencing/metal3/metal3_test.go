@@ -19,23 +19,23 @@ import (
 )
 
 const (
-	machineA = "00112233-4455-4677-8899-aabbccddeeff"
-	machineB = "6f1f3a52-d7c2-4c0e-9d1b-b0a1c2d3e4f5"
-	patience = 500 * time.Millisecond
+	machineA  = "00112233-4455-4677-8899-aabbccddeeff"
+	machineB  = "6f1f3a52-d7c2-4c0e-9d1b-b0a1c2d3e4f5"
+	waitLimit = 500 * time.Millisecond
 )
 
 func permit(string) error { return nil }
 
 func TestConformance(t *testing.T) {
-	a, b := redfishtest.New(t, machineA, 4*patience), redfishtest.New(t, machineB, 4*patience)
+	a, b := redfishtest.New(t, machineA, 4*waitLimit), redfishtest.New(t, machineB, 4*waitLimit)
 	o := newOperator(t, map[string]*redfishtest.Machine{"node-1": a, "node-2": b})
-	conformance.Run(t, conformance.Rig{Driver: o.driver(), Patience: patience,
+	conformance.Run(t, conformance.Rig{Driver: o.driver(), WaitLimit: waitLimit,
 		Hosts: []conformance.Host{{Target: o.target("node-1"), Truth: a}, {Target: o.target("node-2"), Truth: b}}})
 }
 
 // one returns an operator with one machine, which is on.
 func one(t *testing.T) (*operator, *managedHost) {
-	o := newOperator(t, map[string]*redfishtest.Machine{"node-1": redfishtest.New(t, machineA, 4*patience)})
+	o := newOperator(t, map[string]*redfishtest.Machine{"node-1": redfishtest.New(t, machineA, 4*waitLimit)})
 	return o, o.hosts["node-1"]
 }
 

@@ -23,14 +23,14 @@ import (
 )
 
 const (
-	machineA = "00112233-4455-4677-8899-aabbccddeeff"
-	machineB = "6f1f3a52-d7c2-4c0e-9d1b-b0a1c2d3e4f5"
-	patience = 500 * time.Millisecond
+	machineA  = "00112233-4455-4677-8899-aabbccddeeff"
+	machineB  = "6f1f3a52-d7c2-4c0e-9d1b-b0a1c2d3e4f5"
+	waitLimit = 500 * time.Millisecond
 )
 
 func TestConformance(t *testing.T) {
-	a, b := redfishtest.New(t, machineA, 4*patience), redfishtest.New(t, machineB, 4*patience)
-	conformance.Run(t, conformance.Rig{Driver: redfish.New(), Patience: patience,
+	a, b := redfishtest.New(t, machineA, 4*waitLimit), redfishtest.New(t, machineB, 4*waitLimit)
+	conformance.Run(t, conformance.Rig{Driver: redfish.New(), WaitLimit: waitLimit,
 		Hosts: []conformance.Host{{Target: a.Target(), Truth: a}, {Target: b.Target(), Truth: b}}})
 }
 
@@ -55,7 +55,7 @@ func TestPeculiaritiesOfVendors(t *testing.T) {
 		"the account may only read":                          {func(s *lab.Service) { s.ReadOnly = true }, true, fencing.ErrDenied},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := redfishtest.New(t, machineA, 4*patience)
+			b := redfishtest.New(t, machineA, 4*waitLimit)
 			c.set(b.Service)
 			b.SetOn(t, c.on)
 			r, err := redfish.New().Isolate(within(t), b.Target(), permit)
@@ -76,7 +76,7 @@ func TestPeculiaritiesOfVendors(t *testing.T) {
 }
 
 func TestRightsOfTheAccount(t *testing.T) {
-	b := redfishtest.New(t, machineA, 4*patience)
+	b := redfishtest.New(t, machineA, 4*waitLimit)
 	if err := redfish.New().CheckRights(within(t), b.Target()); err != nil {
 		t.Errorf("an operator: %v", err)
 	}
@@ -90,7 +90,7 @@ func TestRightsOfTheAccount(t *testing.T) {
 }
 
 func TestCertificates(t *testing.T) {
-	b := redfishtest.New(t, machineA, 4*patience)
+	b := redfishtest.New(t, machineA, 4*waitLimit)
 	authority := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: b.Server.Certificate().Raw}))
 	for name, c := range map[string]struct {
 		options map[string]string
@@ -116,7 +116,7 @@ func TestCertificates(t *testing.T) {
 
 // TestRedirect has a device that redirects to another one, which must not get the password or a command.
 func TestRedirect(t *testing.T) {
-	other := redfishtest.New(t, machineA, 4*patience)
+	other := redfishtest.New(t, machineA, 4*waitLimit)
 	from := httptest.NewTLSServer(http.RedirectHandler(other.Server.URL+"/redfish/v1/Systems", http.StatusTemporaryRedirect))
 	defer from.Close()
 	target := other.Target()

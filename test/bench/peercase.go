@@ -70,11 +70,11 @@ func (p *comparison) runCase(ctx context.Context, c figures.PeerCase) (err error
 	if c.Fault == figures.KillKubelet {
 		do = host.KillKubelet
 	}
-	struck, err := p.applyNamed(ctx, c.Fault, do, host, r)
+	failed, err := p.applyNamed(ctx, c.Fault, do, host, r)
 	if err != nil {
 		return err
 	}
-	return p.observe(ctx, c, struck[0])
+	return p.observe(ctx, c, failed[0])
 }
 
 // place returns the application on a host that may be lost: the guarded ledger for Holdfast, and a copy without guard

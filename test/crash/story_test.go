@@ -122,7 +122,7 @@ func TestPowerLossIsFencedAndReleased(t *testing.T) {
 	l.observeHealthy()
 	w.cutPower()
 	l.waitFor("the pod is held", func() bool { return isHeld(w.originalPod()) })
-	if h := w.incident(); w.originalPod().Labels[v1alpha1.LabelHold] != h.Name || w.heldList() != "stranger=other,bare=,db-0="+h.Name {
+	if h := w.incident(); w.originalPod().Labels[v1alpha1.LabelHold] != h.Name || w.heldList() != "web-0=other,bare=,db-0="+h.Name {
 		t.Errorf("held by %s as %s, listed as %q", h.Name, w.originalPod().Labels[v1alpha1.LabelHold], w.heldList())
 	}
 	l.waitFor("the pod is released", func() bool { return w.originalPod() == nil })
@@ -167,7 +167,7 @@ func (w *testCluster) checkReleased(t *testing.T) {
 	if len(h.Status.Pods) != 1 || h.Status.Pods[0].ReleasedAt == nil {
 		t.Errorf("pods %+v", h.Status.Pods)
 	}
-	if got := w.heldList(); got != "stranger=other,bare=" && got != "stranger=other,bare" {
+	if got := w.heldList(); got != "web-0=other,bare=" && got != "web-0=other,bare" {
 		t.Errorf("the list of held pods is %q: want the entries of others kept and this pod's removed", got)
 	}
 	n := w.node("a")
@@ -256,7 +256,7 @@ func TestKubeletFailureMovesNothing(t *testing.T) {
 	w.updateNodeStatus(func(s *corev1.NodeStatus) { s.Conditions[0].Status, s.Conditions[0].Reason = corev1.ConditionTrue, "" })
 	w.set(func() { w.kubeletRuns["a"] = true })
 	l.waitFor("the incident is closed", stepIs(w, v1alpha1.StepClosed))
-	if p := w.originalPod(); p == nil || isHeld(p) || len(p.Finalizers) != 0 || w.heldList() != "stranger=other,bare=" {
+	if p := w.originalPod(); p == nil || isHeld(p) || len(p.Finalizers) != 0 || w.heldList() != "web-0=other,bare=" {
 		t.Errorf("the pod is still held: %+v, listed %q", p, w.heldList())
 	}
 }

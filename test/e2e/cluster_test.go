@@ -28,9 +28,9 @@ var shared struct {
 	stays  bool
 	raised bool
 	*cluster.Cluster
-	// actors are the other apps in the cluster.
-	actors []*cluster.App
-	err    error
+	// otherApps are the other apps in the cluster.
+	otherApps []*cluster.App
+	err       error
 }
 
 func TestMain(m *testing.M) {

@@ -18,7 +18,7 @@ import (
 )
 
 // recycledApp is an app that can have more than one member.
-var recycledApp = cluster.AppSpec{Name: "crew", Kind: "StatefulSet", Class: "enforcing"}
+var recycledApp = cluster.AppSpec{Name: "pool", Kind: "StatefulSet", Class: "enforcing"}
 
 const (
 	// recyclePatch asks for half of all connections to be recycled, one per second.

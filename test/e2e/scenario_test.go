@@ -139,7 +139,7 @@ func startScenario(t *testing.T, choose func(scenario) string, specs ...cluster.
 // ensureApps starts the missing apps and removes those of earlier scenarios.
 func (s *scenario) ensureApps(specs []cluster.AppSpec) []*cluster.App {
 	s.Helper()
-	shared.actors = slices.DeleteFunc(shared.actors, func(a *cluster.App) bool {
+	shared.otherApps = slices.DeleteFunc(shared.otherApps, func(a *cluster.App) bool {
 		wanted := slices.Contains(specs, a.AppSpec)
 		if !wanted {
 			s.must(a.Remove(s.waitContext()))
@@ -148,15 +148,15 @@ func (s *scenario) ensureApps(specs []cluster.AppSpec) []*cluster.App {
 	})
 	var running []*cluster.App
 	for _, r := range specs {
-		i := slices.IndexFunc(shared.actors, func(a *cluster.App) bool { return a.AppSpec == r })
+		i := slices.IndexFunc(shared.otherApps, func(a *cluster.App) bool { return a.AppSpec == r })
 		if i < 0 {
 			a, err := s.StartApp(s.waitContext(), r)
 			s.must(err)
-			shared.actors = append(shared.actors, a)
-			i = len(shared.actors) - 1
+			shared.otherApps = append(shared.otherApps, a)
+			i = len(shared.otherApps) - 1
 		}
-		s.must(shared.actors[i].AwaitServed(s.waitContext()))
-		running = append(running, shared.actors[i])
+		s.must(shared.otherApps[i].AwaitServed(s.waitContext()))
+		running = append(running, shared.otherApps[i])
 	}
 	return running
 }

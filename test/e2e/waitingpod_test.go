@@ -19,9 +19,9 @@ import (
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 )
 
-// TestCase6Newcomers: pods other than the workload's own try to use the guarded claim, in every way that Kubernetes
+// TestCase6WaitingPods: pods other than the workload's own try to use the guarded claim, in every way that Kubernetes
 // offers. None of them writes on another host. On a healthy host this needs Kubernetes 1.36.
-func TestCase6Newcomers(t *testing.T) {
+func TestCase6WaitingPods(t *testing.T) {
 	runCase(t, 6,
 		variant{"on a healthy host", false, func(t *testing.T) { waitingPods(t, false) }},
 		variant{"on a held host", false, func(t *testing.T) { waitingPods(t, true) }},
@@ -171,7 +171,7 @@ func (s *scenario) checkRelabelledPod(p testApp) {
 			s.Errorf("%s is on %s, and the ledger on %s", made.Name, made.Spec.NodeName, s.host.Name())
 		}
 	}
-	_, err := s.AwaitAnyPod(s.waitContext(), p.pod.Name+" to be let go by its workload", func(now *corev1.Pod) bool {
+	_, err := s.AwaitAnyPod(s.waitContext(), p.pod.Name+" to be orphaned by its workload", func(now *corev1.Pod) bool {
 		return now.UID == p.pod.UID && metav1.GetControllerOf(now) == nil
 	})
 	s.must(err)

@@ -53,7 +53,7 @@ func addSettings(w *scenario.Simulation, s *cluster.State, host string) error {
 		w.Policy.ResetConnections = config.Witness.Resets()
 	}
 	if d := config.Witness.Watchdog; d != nil && config.Witness.Enabled {
-		sentences = append(sentences, fmt.Sprintf("host has a watchdog that lets go after %ds and resets after %ds", cmp.Or(d.ContactSeconds, 20), cmp.Or(d.TimeoutSeconds, 60)))
+		sentences = append(sentences, fmt.Sprintf("host has a watchdog that is no longer fed after %ds and resets after %ds", cmp.Or(d.ContactSeconds, 20), cmp.Or(d.TimeoutSeconds, 60)))
 	}
 	if left, _, err := v1alpha1.ParseMaintenance(s.Maintenance[host], s.Now); err == nil && left > 0 {
 		sentences = append(sentences, "maintenance for "+left.String())

@@ -236,7 +236,7 @@ func TestMarkdown(t *testing.T) {
 		"could start elsewhere after p50 7.60 s, max 7.60 s; its start there took p50 1.80 s, max 2.30 s more.",
 		"After p50 7.50 s, max 7.50 s only the new host's kubelet was waited for",
 		"With the start, slower than 15.00 s were 0 of 10 (at 95 %: below 30 %).",
-		"seed 7", "`abc`", "- Scene: a machine\n", "What dominates: until proof",
+		"seed 7", "`abc`", "- Environment: a machine\n", "What dominates: until proof",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in:\n%s", want, text)

@@ -11,7 +11,7 @@ import (
 )
 
 // EnvironmentPrefix begins the line that describes the lab and the machine.
-const EnvironmentPrefix = "- Scene: "
+const EnvironmentPrefix = "- Environment: "
 
 var kindNames = map[Kind]string{
 	WithoutAgents:  "P1 Holdfast, API-only",

@@ -21,7 +21,7 @@ import (
 // without credentials.
 func checkMetrics(t *testing.T, cluster *envtest.Cluster, address string) {
 	t.Helper()
-	for _, name := range []string{"prometheus", "stranger"} {
+	for _, name := range []string{"prometheus", "unknown"} {
 		create(t, cluster, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}})
 	}
 	create(t, cluster, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "prometheus"},
@@ -34,7 +34,7 @@ func checkMetrics(t *testing.T, cluster *envtest.Cluster, address string) {
 		want  int
 	}{
 		"prometheus": {token(t, cluster, "default", "prometheus", nil), http.StatusOK},
-		"stranger":   {token(t, cluster, "default", "stranger", nil), http.StatusForbidden},
+		"unknown":    {token(t, cluster, "default", "unknown", nil), http.StatusForbidden},
 		"nobody":     {"nobody", http.StatusUnauthorized},
 	} {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/metrics", nil)

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/storage/wire"
 )
 
-const patience = 10 * time.Second
+const waitLimit = 10 * time.Second
 
 // wireTap is a proxy between a session and the array.
 type wireTap struct {
@@ -121,7 +121,7 @@ func serveArray(t *testing.T, dir string) (*array.Array, string) {
 
 func mountThrough(t *testing.T, w *wireTap, timeout time.Duration) *Session {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	s, err := Mount(ctx, Config{Address: w.Addr().String(), Host: "host-1", Boot: "b1", Volume: "v", IOTimeout: timeout})
 	if err != nil {
@@ -155,7 +155,7 @@ func TestALostAnswerIsAskedForAgainAndNothingIsWrittenTwice(t *testing.T) {
 	a, address := serveArray(t, dir)
 	newVolume(t, a)
 	w := newWireTap(t, address)
-	s := mountThrough(t, w, patience)
+	s := mountThrough(t, w, waitLimit)
 	create(t, s)
 	var want strings.Builder
 	for n := range 5 {
@@ -179,7 +179,7 @@ func TestAnotherArrayDoesNotKnowWhatWasDoneSoAnAppendUnderWayFails(t *testing.T)
 	a, address := serveArray(t, dir)
 	newVolume(t, a)
 	w := newWireTap(t, address)
-	s := mountThrough(t, w, patience)
+	s := mountThrough(t, w, waitLimit)
 	create(t, s)
 
 	next, nextAddress := serveArray(t, t.TempDir())
@@ -206,7 +206,7 @@ func TestIOFailsAfterItsTimeoutWhenTheArrayIsGone(t *testing.T) {
 	if err := appendText(s, "x"); !errors.Is(err, syscall.EIO) {
 		t.Errorf("%v, want EIO", err)
 	}
-	if took := time.Since(began); took < 200*time.Millisecond || took > patience {
+	if took := time.Since(began); took < 200*time.Millisecond || took > waitLimit {
 		t.Errorf("it took %s", took)
 	}
 }
@@ -215,7 +215,7 @@ func TestAnInterruptedCallCanBeWaitedForAgainOrAbandoned(t *testing.T) {
 	a, address := serveArray(t, t.TempDir())
 	newVolume(t, a)
 	w := newWireTap(t, address)
-	s := mountThrough(t, w, patience)
+	s := mountThrough(t, w, waitLimit)
 	create(t, s)
 	w.cut()
 	now := make(chan struct{})

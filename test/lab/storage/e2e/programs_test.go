@@ -27,8 +27,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/storage/arrayclient"
 )
 
-// patience bounds every wait of these tests.
-const patience = 15 * time.Second
+// waitLimit bounds every wait of these tests.
+const waitLimit = 15 * time.Second
 
 var programs string // directory of the built programs
 
@@ -111,7 +111,7 @@ func (p *process) stop(signal os.Signal) {
 	_ = p.cmd.Process.Signal(signal) // it may have ended already
 	select {
 	case <-p.done:
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		_ = p.cmd.Process.Kill()
 		<-p.done
 	}
@@ -120,13 +120,13 @@ func (p *process) stop(signal os.Signal) {
 // eventually polls until ok returns true, and fails the test after a timeout.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(waitLimit)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for !ok() {
 		select {
 		case <-deadline:
-			t.Fatalf("not within %s: %s", patience, what)
+			t.Fatalf("not within %s: %s", waitLimit, what)
 		case <-tick.C:
 		}
 	}

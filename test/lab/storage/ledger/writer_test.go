@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-const patience = 10 * time.Second
+const waitLimit = 10 * time.Second
 
 // volumeDir returns a directory with the session record of a mounted volume.
 func volumeDir(t *testing.T) string {
@@ -48,13 +48,13 @@ func run(t *testing.T, config Config) *Writer {
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(waitLimit)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for !ok() {
 		select {
 		case <-deadline:
-			t.Fatalf("not within %s: %s", patience, what)
+			t.Fatalf("not within %s: %s", waitLimit, what)
 		case <-tick.C:
 		}
 	}

@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	newcomerPolicy      = "holdfast-newcomers/"
-	gatedNewcomerPolicy = "holdfast-gated-newcomers/"
-	gatePolicy          = "holdfast-gates/"
-	noGates             = `{"spec":{"schedulingGates":null}}`
-	ownNodeName         = "node-2"
+	waitingPodPolicy      = "holdfast-newcomers/"
+	gatedWaitingPodPolicy = "holdfast-gated-newcomers/"
+	gatePolicy            = "holdfast-gates/"
+	noGates               = `{"spec":{"schedulingGates":null}}`
+	ownNodeName           = "node-2"
 )
 
 // waitingPod returns a pod on the claim data-db-1 that is not the expected one, changed by with.
@@ -103,11 +103,11 @@ var waitingPodAttempts = map[string]attempt{
 	"a pod that must wait may be created":                                    {guardedClaims, alice, createWaitingPod(nil), "", nil},
 	"a pod that must wait may have the gate already":                         {guardedClaims, alice, createWaitingPod(withGate(v1alpha1.GateNewcomer)), "", nil},
 	"a pod that must wait may have another gate":                             {guardedClaims, alice, createWaitingPod(withGate("example.com/wait")), "", nil},
-	"a pod that must wait may not name its node":                             {guardedClaims, alice, createWaitingPod(onNode), newcomerPolicy + "NewcomerOnNode", []string{"/backup", "app db guards", "nodeSelector"}},
-	"a pod that Holdfast creates may not name its node":                      {guardedClaims, holdfast, createWaitingPod(onNode), newcomerPolicy + "NewcomerOnNode", nil},
-	"a pod that the scheduler creates may not name its node":                 {guardedClaims, scheduler, createWaitingPod(onNode), newcomerPolicy + "NewcomerOnNode", nil},
-	"a pod that a kubelet creates may not name its node":                     {guardedClaims, otherKubelet, createWaitingPod(onNode), newcomerPolicy + "NewcomerOnNode", nil},
-	"a pod that a user with the verb override creates may not name its node": {guardedClaims, overrider, createWaitingPod(onNode), newcomerPolicy + "NewcomerOnNode", nil},
+	"a pod that must wait may not name its node":                             {guardedClaims, alice, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", []string{"/backup", "app db guards", "nodeSelector"}},
+	"a pod that Holdfast creates may not name its node":                      {guardedClaims, holdfast, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
+	"a pod that the scheduler creates may not name its node":                 {guardedClaims, scheduler, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
+	"a pod that a kubelet creates may not name its node":                     {guardedClaims, otherKubelet, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
+	"a pod that a user with the verb override creates may not name its node": {guardedClaims, overrider, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
 	"the expected pod may name its node":                                     {guardedClaims, alice, createWaitingPod(expectedPodOnNode), "", nil},
 	"a pod without guarded claims may name its node":                         {scenario{claims: "db=log-*@db-*"}, alice, createWaitingPod(onNode), "", nil},
 	"a pod without guarded claims may not have the gate":                     {guardedClaims, alice, createWaitingPod(gatedWithoutClaim), newGuardedPods + "BornGuarded", []string{"gate guard.holdfast.dev/newcomer", "names no guarded claim"}},
@@ -190,7 +190,7 @@ func TestWithoutMutatingPolicies(t *testing.T) {
 	gateOnly.Name = "gate-only"
 	must(t, user.Create(ctx, gateOnly))
 	checkRefusal(t, liftGate(ctx, user, gateOnly), gatePolicy+"NewcomerGate", nil)
-	checkRefusal(t, user.Create(ctx, waitingPod(other, onNode), client.DryRunAll), newcomerPolicy+"NewcomerOnNode", nil)
+	checkRefusal(t, user.Create(ctx, waitingPod(other, onNode), client.DryRunAll), waitingPodPolicy+"NewcomerOnNode", nil)
 	wrong := waitingPod(other, func(p *corev1.Pod) { p.Labels = map[string]string{v1alpha1.LabelApp: "other"} })
 	checkRefusal(t, user.Create(ctx, wrong, client.DryRunAll), newGuardedPods+"BornGuarded", []string{"a pod of app db"})
 
@@ -203,21 +203,21 @@ func TestWithoutMutatingPolicies(t *testing.T) {
 	}
 	gated := waitingPod(other, withGate(v1alpha1.GateNewcomer))
 	gated.Name = "gated"
-	inPlace := podOn("shop", []string{"data-db-1"}, appLabel, nil)
+	expectedPod := podOn("shop", []string{"data-db-1"}, appLabel, nil)
 	eventually(t, "refusal of a waiting pod without gate", func() bool {
 		err := user.Create(ctx, waitingPod(other, func(p *corev1.Pod) { p.Name, p.Labels = "ungated", appLabel }), client.DryRunAll)
 		return err != nil && strings.Contains(err.Error(), "[UngatedNewcomer] ")
 	})
 	checkRefusal(t, user.Create(ctx, waitingPod(other, func(p *corev1.Pod) { p.Name, p.Labels = "ungated", appLabel }), client.DryRunAll),
-		gatedNewcomerPolicy+"UngatedNewcomer", []string{"/ungated", "app db guards", "holdfast-label-pods"})
+		gatedWaitingPodPolicy+"UngatedNewcomer", []string{"/ungated", "app db guards", "holdfast-label-pods"})
 	checkRefusal(t, us.Create(ctx, waitingPod(other, func(p *corev1.Pod) { p.Name, p.Labels = "ungated", appLabel }), client.DryRunAll),
-		gatedNewcomerPolicy+"UngatedNewcomer", nil)
-	checkRefusal(t, user.Create(ctx, gated.DeepCopy(), client.DryRunAll), gatedNewcomerPolicy+"BornUnguarded", []string{"guard.holdfast.dev/app=db"})
+		gatedWaitingPodPolicy+"UngatedNewcomer", nil)
+	checkRefusal(t, user.Create(ctx, gated.DeepCopy(), client.DryRunAll), gatedWaitingPodPolicy+"BornUnguarded", []string{"guard.holdfast.dev/app=db"})
 	gated.Labels = appLabel
 	must(t, user.Create(ctx, gated, client.DryRunAll))
-	must(t, user.Create(ctx, inPlace.DeepCopy(), client.DryRunAll))
-	inPlace.Labels = nil
-	checkRefusal(t, user.Create(ctx, inPlace, client.DryRunAll), gatedNewcomerPolicy+"BornUnguarded", nil)
+	must(t, user.Create(ctx, expectedPod.DeepCopy(), client.DryRunAll))
+	expectedPod.Labels = nil
+	checkRefusal(t, user.Create(ctx, expectedPod, client.DryRunAll), gatedWaitingPodPolicy+"BornUnguarded", nil)
 	must(t, user.Create(ctx, podOn("shop", []string{"scratch"}, nil, nil), client.DryRunAll))
 }
 

@@ -7,27 +7,29 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
+// The names of these rules and policies are kept for compatibility: users match them in messages and audit logs.
+
 // waitReason is the reason in messages why a pod has to wait.
 const waitReason = "it names a claim that app ' + variables.expected + ' guards, another pod may be writing to it on another host, and its own name does " +
 	"not rule that out"
 
-// newcomerOnNode refuses pods that must wait but name their Node, and so bypass the scheduler. A gate does not help,
+// waitingPodOnNode refuses pods that must wait but name their Node, and so bypass the scheduler. A gate does not help,
 // because the API server refuses gates on such pods.
-var newcomerOnNode = rule{
+var waitingPodOnNode = rule{
 	name:       "NewcomerOnNode",
 	operations: on(create),
-	allow:      "!variables.newcomer || !variables.onNode",
+	allow:      "!variables.mustWait || !variables.onNode",
 	message: "'creating ' + variables.pod + ' with spec.nodeName is refused: " + waitReason + ". Take spec.nodeName out and use a nodeSelector; " +
 		"Holdfast then lets the pod start once no other host may be writing'",
 }
 
-// ungatedNewcomer refuses pods that must wait but have no gate, so they could start before Holdfast has checked the
+// ungatedWaitingPod refuses pods that must wait but have no gate, so they could start before Holdfast has checked the
 // volumes. The API server adds label and gate itself. They are only missing if another mutation removed the gate, or if
 // the MutatingAdmissionPolicy was deleted.
-var ungatedNewcomer = rule{
+var ungatedWaitingPod = rule{
 	name:       "UngatedNewcomer",
 	operations: on(create),
-	allow:      "!variables.newcomer || variables.gated || variables.onNode",
+	allow:      "!variables.mustWait || variables.gated || variables.onNode",
 	message: "'creating ' + variables.pod + ' without the scheduling gate " + v1alpha1.GateNewcomer + " is refused: " + waitReason + ". The API server " +
 		"puts the gate on by MutatingAdmissionPolicy " + labellingName + ": see that it is installed and that no webhook takes the gate off'",
 }
@@ -42,8 +44,8 @@ var bornUnguarded = rule{
 		"and that no webhook takes the label off'",
 }
 
-// newcomerGate allows only Holdfast to remove the gate. Gates cannot be added to existing pods.
-var newcomerGate = rule{
+// gateRemoval allows only Holdfast to remove the gate. Gates cannot be added to existing pods.
+var gateRemoval = rule{
 	name:       "NewcomerGate",
 	operations: on(update),
 	allow:      "variables.holdfast || variables.lifted.size() == 0 || variables.overridden",
@@ -52,26 +54,26 @@ var newcomerGate = rule{
 		"To override, annotate the pod with " + v1alpha1.AnnotationOverride + "=<reason> and repeat; it needs the verb override on guardedstatefulapps ' + variables.app",
 }
 
-// newcomers returns the policy for pods that must wait but name their Node. Every API server can enforce it.
-func newcomers(id Identity, stamp string) policy {
+// waitingPods returns the policy for pods that must wait but name their Node. Every API server can enforce it.
+func waitingPods(id Identity, stamp string) policy {
 	return policy{
 		name:      "holdfast-newcomers",
 		match:     match{"", "v1", []string{"pods"}, on(create), ""},
 		variables: append(podVariables(id, stamp, "object"), claimVariables()...),
 		rules: []rule{
-			newcomerOnNode,
+			waitingPodOnNode,
 		},
 	}
 }
 
-// gatedNewcomers returns the policy for pods without label and gate. It needs an API server that adds both.
-func gatedNewcomers(id Identity, stamp string) policy {
+// gatedWaitingPods returns the policy for pods without label and gate. It needs an API server that adds both.
+func gatedWaitingPods(id Identity, stamp string) policy {
 	return policy{
 		name:      "holdfast-gated-newcomers",
 		match:     match{"", "v1", []string{"pods"}, on(create), ""},
 		variables: append(podVariables(id, stamp, "object"), claimVariables()...),
 		rules: []rule{
-			ungatedNewcomer,
+			ungatedWaitingPod,
 			bornUnguarded,
 		},
 		needsMutatingPolicies: true,
@@ -88,7 +90,7 @@ func gates(id Identity, stamp string) policy {
 			variable{"kept", gatesOf("object")},
 			variable{"lifted", gatesOf("oldObject") + ".filter(g, !(g in variables.kept))"}),
 		rules: []rule{
-			newcomerGate,
+			gateRemoval,
 		},
 		audited: true,
 	}
