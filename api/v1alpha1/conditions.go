@@ -3,8 +3,8 @@
 
 package v1alpha1
 
-// Conditions of a GuardedStatefulApp. Those of the first group are True when all is well, those of the
-// second are True when something is not. All are written from the start, Unknown where nothing is known yet.
+// Conditions of a GuardedStatefulApp. The first group is True when all is well. The second is True when something is
+// wrong. All are set from the start, and are Unknown until their state is known.
 const (
 	ConditionAccepted           = "Accepted"
 	ConditionProtected          = "Protected"
@@ -33,16 +33,19 @@ const (
 	ConditionProofRefuted = "ProofRefuted"
 )
 
-// ConditionShutdownsAnnounced of a FencingProfile: whether somebody would announce that one of its hosts shuts down. It does not count for Ready.
+// ConditionShutdownsAnnounced of a FencingProfile says whether its hosts would announce a shutdown. It does not count
+// for Ready.
 const ConditionShutdownsAnnounced = "ShutdownsAnnounced"
 
-// ConditionPoliciesEffective of the GuardConfig: the admission policies were tried by a canary, and refused what they must.
+// ConditionPoliciesEffective of the GuardConfig says whether the admission policies refused all forbidden requests in a
+// test.
 const ConditionPoliciesEffective = "PoliciesEffective"
 
 // ConditionWitnessesReady of the GuardConfig: an agent runs on every host, as the GuardConfig asks.
 const ConditionWitnessesReady = "WitnessesReady"
 
-// ConditionLetIn of a pod: whether it may pass Holdfast's gate. While it is False, its message says for what the pod waits.
+// ConditionLetIn of a pod says whether Holdfast has admitted it through the scheduling gate. While it is False, its
+// message says what the pod waits for. The name is kept for compatibility.
 const ConditionLetIn = "guard.holdfast.dev/LetIn"
 
 // Reasons, one list for every kind. A reason that depends on the verdict is the verdict's own name.
@@ -102,7 +105,8 @@ const (
 	ReasonPreStopMissing          = "PreStopMissing"
 
 	ReasonWaiting = "Waiting"
-	ReasonLetIn   = "LetIn"
+	// ReasonLetIn says that the pod was admitted. The name is kept for compatibility.
+	ReasonLetIn = "LetIn"
 
 	ReasonVerifiedOff      = "VerifiedOff"
 	ReasonVerifiedGone     = "VerifiedGone"

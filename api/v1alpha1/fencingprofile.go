@@ -5,18 +5,18 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// SecretReference names a Secret in Holdfast's own namespace, so that nobody can point Holdfast at the Secrets of others.
+// SecretReference names a Secret in Holdfast's own namespace. For security, it cannot refer to other namespaces.
 type SecretReference struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name"`
 }
 
-// IdentityCheck is how a fence device is known to belong to its host.
+// IdentityCheck says how Holdfast checks that a fence device belongs to its host.
 // +kubebuilder:validation:Enum=SystemUUID;AddressOnly
 type IdentityCheck string
 
-// The ways to know it.
+// The values of IdentityCheck.
 const (
 	IdentityCheckSystemUUID  IdentityCheck = "SystemUUID"
 	IdentityCheckAddressOnly IdentityCheck = "AddressOnly"
@@ -27,28 +27,33 @@ type HostDevice struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	NodeName string `json:"nodeName"`
-	// Address of the device: an IP address or a host name, without port. For metal3: NAMESPACE/NAME of the BareMetalHost. Only some fence agents need none.
+	// Address is the device's IP address or host name, without port. For metal3 it is NAMESPACE/NAME of the
+	// BareMetalHost. It is required, except for some fence agents.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Address string `json:"address,omitempty"`
-	// CredentialsSecretRef overrides the method's. The Secret has the keys username and password.
+	// CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
+	// agent it has a key for each secret parameter.
 	CredentialsSecretRef *SecretReference `json:"credentialsSecretRef,omitempty"`
-	// PinnedSystemUUID is the identity that a human read off the machine; it replaces node.status.nodeInfo.systemUUID in the comparison
-	// with the device where the two cannot agree.
+	// PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+	// Set it if the two always differ, and verify it at the machine.
 	// +kubebuilder:validation:MaxLength=64
 	PinnedSystemUUID string `json:"pinnedSystemUUID,omitempty"`
-	// IdentityCheck says how the device is known to belong to the host. SystemUUID, the default: the device has to give the system UUID of the Node, or the pinned
-	// one, before every command and with every reading. AddressOnly: only the address is checked, for devices that have no system UUID, have another one than their
-	// host, or change it at each start. An address that belongs to another machine is then not noticed, and that machine is powered off instead of the host.
+	// IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
+	// device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
+	// device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
+	// UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
+	// off another machine instead of the host.
 	IdentityCheck IdentityCheck `json:"identityCheck,omitempty"`
 	// Options of the driver that differ from the method's, such as the fingerprint of the device's certificate.
 	// +kubebuilder:validation:MaxProperties=16
 	Options map[string]string `json:"options,omitempty"`
 }
 
-// HostTemplate is the device of every host that the profile selects and hosts does not list. In its values, ${metadata.name},
-// ${metadata.labels['KEY']}, ${metadata.annotations['KEY']}, ${status.addresses['InternalIP']} and ${spec.providerID} stand for fields of the
-// Node, and ${spec.providerID.last} for what follows the last slash of the provider's ID.
+// HostTemplate describes the device of every selected host that is not listed in hosts. In its values,
+// ${metadata.name}, ${metadata.labels['KEY']}, ${metadata.annotations['KEY']}, ${status.addresses['InternalIP']} and
+// ${spec.providerID} stand for fields of the Node. ${spec.providerID.last} is the part of the provider ID after its
+// last slash.
 type HostTemplate struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
@@ -58,7 +63,7 @@ type HostTemplate struct {
 	Options map[string]string `json:"options,omitempty"`
 }
 
-// DeviceMethod commands fence devices by a driver of the manager.
+// DeviceMethod controls fence devices through one of the manager's drivers.
 // +kubebuilder:validation:XValidation:rule="self.driver in ['agent', 'metal3'] || has(self.credentialsSecretRef) || !has(self.hostTemplate) && has(self.hosts) && self.hosts.all(h, has(h.credentialsSecretRef))",message="a host has no credentials: set credentialsSecretRef, or credentialsSecretRef in every one of hosts"
 // +kubebuilder:validation:XValidation:rule="self.driver == 'agent' || (!has(self.hosts) || self.hosts.all(h, has(h.address))) && (!has(self.hostTemplate) || has(self.hostTemplate.address))",message="a host has no device: set address in every one of hosts, and in hostTemplate"
 // +kubebuilder:validation:XValidation:rule="has(self.hosts) || has(self.hostTemplate)",message="no host has a device: set hosts or hostTemplate"
@@ -74,7 +79,8 @@ type DeviceMethod struct {
 	// Options of the driver, without secrets.
 	// +kubebuilder:validation:MaxProperties=16
 	Options map[string]string `json:"options,omitempty"`
-	// CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password.
+	// CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
+	// a fence agent it has a key for each secret parameter.
 	CredentialsSecretRef *SecretReference `json:"credentialsSecretRef,omitempty"`
 	// +listType=map
 	// +listMapKey=nodeName
@@ -93,7 +99,8 @@ type IPMIMethod struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port,omitempty"`
-	// CipherSuite: 3 (HMAC-SHA1, AES-128) is what most BMCs have; 17 (HMAC-SHA256, AES-128) where the BMC offers it.
+	// CipherSuite is 3 (HMAC-SHA1, AES-128) or 17 (HMAC-SHA256, AES-128). Most BMCs support 3. Use 17 if the BMC offers
+	// it.
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Enum=3;17
 	CipherSuite int32 `json:"cipherSuite,omitempty"`
@@ -106,7 +113,7 @@ type IPMIMethod struct {
 	Hosts []HostDevice `json:"hosts"`
 }
 
-// FencingMethod is one way of isolating a host.
+// FencingMethod is one way to fence a host.
 // +kubebuilder:validation:XValidation:rule="self.timeoutSeconds >= 20 || (!has(self.device) || self.device.driver != 'agent') && (!has(self.devices) || self.devices.all(d, d.driver != 'agent'))",message="fence agents are slow: set timeoutSeconds to 20 or more, and settleSeconds not lower"
 // +kubebuilder:validation:XValidation:rule="(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1 : 0) + (has(self.devices) ? 1 : 0) == 1",message="a method has one kind of device: set either ipmi or device or devices"
 // +kubebuilder:validation:XValidation:rule="self.settleSeconds >= self.timeoutSeconds",message="settleSeconds must not be shorter than timeoutSeconds: raise settleSeconds or lower timeoutSeconds"
@@ -115,12 +122,13 @@ type FencingMethod struct {
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Name string `json:"name"`
-	// TimeoutSeconds bounds one call of the device. A timeout is a failure.
+	// TimeoutSeconds limits one call to the device. An Off command that gets no answer in time is recorded as Unclear.
 	// +kubebuilder:default=5
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=120
 	TimeoutSeconds int32 `json:"timeoutSeconds,omitempty"`
-	// SettleSeconds is how long an accepted Off may take until the device reads Off; then the attempt has failed.
+	// SettleSeconds is how long an accepted Off command may take. If the device still reads On after that, the attempt
+	// is Superseded.
 	// +kubebuilder:default=20
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=600
@@ -134,7 +142,7 @@ type FencingMethod struct {
 	Devices []DeviceMethod `json:"devices,omitempty"`
 }
 
-// FencingLevel is tried as a whole before the next one.
+// FencingLevel is a group of methods. Levels are tried in order, and the first usable method is commanded.
 type FencingLevel struct {
 	// +listType=map
 	// +listMapKey=name
@@ -143,7 +151,7 @@ type FencingLevel struct {
 	Methods []FencingMethod `json:"methods"`
 }
 
-// Floors are the least timings that any app may ask for on these hosts.
+// Floors are lower limits for the timings of all apps on these hosts.
 type Floors struct {
 	// +kubebuilder:default=5
 	// +kubebuilder:validation:Minimum=1
@@ -151,7 +159,7 @@ type Floors struct {
 	ConfirmAfterSeconds int32 `json:"confirmAfterSeconds,omitempty"`
 }
 
-// AfterRelease is what becomes of a host that Holdfast switched off.
+// AfterRelease says what happens to a host that Holdfast switched off.
 // +kubebuilder:validation:Enum=PowerOn;StayOff
 type AfterRelease string
 
@@ -162,10 +170,11 @@ const (
 	AfterReleaseStayOff AfterRelease = "StayOff"
 )
 
-// FencingProfileSpec says which hosts are fenced how.
+// FencingProfileSpec says which devices fence which hosts.
 // +kubebuilder:validation:XValidation:rule="self.levels.all(l, l.methods.all(m, self.levels.exists_one(o, o.methods.exists(n, n.name == m.name))))",message="levels[].methods[].name must be unique over all levels: rename one of the methods"
 type FencingProfileSpec struct {
-	// NodeSelector chooses the hosts; nothing else does. Hosts that two profiles choose are fenced by neither.
+	// NodeSelector selects the hosts. Listing a host under a method does not select it. If two profiles select a host,
+	// neither fences it.
 	// +kubebuilder:validation:XValidation:rule="(has(self.matchLabels) && self.matchLabels.size() > 0) || (has(self.matchExpressions) && self.matchExpressions.size() > 0)",message="nodeSelector is empty and would choose every host: set matchLabels or matchExpressions"
 	NodeSelector metav1.LabelSelector `json:"nodeSelector"`
 	// +listType=atomic
@@ -176,7 +185,8 @@ type FencingProfileSpec struct {
 	Floors Floors `json:"floors,omitempty,omitzero"`
 	// +kubebuilder:default=PowerOff
 	MinimumProof MinimumProof `json:"minimumProof,omitempty"`
-	// AfterRelease says whether a host that Holdfast switched off is switched on again once its applications serve elsewhere.
+	// AfterRelease says whether a host that Holdfast switched off is switched on again once its applications serve
+	// elsewhere.
 	// +kubebuilder:default=PowerOn
 	AfterRelease AfterRelease `json:"afterRelease,omitempty"`
 	// AwaitRebootSeconds is how long a host that announced its shutdown gets to come back before it is fenced.
@@ -193,9 +203,10 @@ type FencingProfileSpec struct {
 	Drills *DrillSchedule `json:"drills,omitempty"`
 }
 
-// DrillSchedule says when hosts are drained, shut down and switched on again, to test their devices. One host is tested at a time.
+// DrillSchedule says when hosts are drained, shut down and switched on again, to test their devices. One host is tested
+// at a time.
 type DrillSchedule struct {
-	// EveryDays is after how many days a host is tested again.
+	// EveryDays is the number of days between two drills of a host.
 	// +kubebuilder:default=90
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=3650
@@ -204,7 +215,7 @@ type DrillSchedule struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=23
 	FromHour int32 `json:"fromHour"`
-	// UntilHour is when none may begin any more. It may be on the next day.
+	// UntilHour is the hour, in UTC, from which no more drills begin. It may be on the next day.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=23
 	UntilHour int32 `json:"untilHour"`
@@ -227,11 +238,11 @@ type HostReadiness struct {
 	Device string `json:"device,omitempty"`
 	// OnInBoot is the host's boot in which this device last read On.
 	OnInBoot string `json:"onInBoot,omitempty"`
-	// LastGoodRead tells when the device last answered with the right identity.
+	// LastGoodRead is when the device last answered with the right identity.
 	LastGoodRead *metav1.Time `json:"lastGoodRead,omitempty"`
 }
 
-// DrillStep is how far a drill is.
+// DrillStep is the current step of a drill.
 // +kubebuilder:validation:Enum=Draining;AwaitingShutdown;Testing;AwaitingReturn;Passed;Failed;Refused
 type DrillStep string
 
@@ -250,19 +261,20 @@ const (
 
 // Drill is a test of one host's fence devices.
 type Drill struct {
-	// Request is the value of the annotation that asked for it. A scheduled drill has that of the last request.
+	// Request is the value of the annotation that requested the drill. A scheduled drill keeps the last request's
+	// value.
 	Request  string    `json:"request"`
 	NodeName string    `json:"nodeName"`
 	Step     DrillStep `json:"step"`
 	// StepAt is when the step began.
 	StepAt metav1.Time `json:"stepAt"`
-	// Scheduled is true if nobody asked for the drill.
+	// Scheduled is true if spec.drills started the drill.
 	Scheduled bool `json:"scheduled,omitempty"`
-	// Message says what is awaited, or why the drill failed.
+	// Message says what the drill waits for, or why it failed.
 	Message string `json:"message"`
 	// BootID is the host's boot at the start.
 	BootID string `json:"bootID,omitempty"`
-	// Cordoned is true while the host takes no pods because of the drill.
+	// Cordoned is true while the drill keeps the host cordoned.
 	Cordoned   bool         `json:"cordoned,omitempty"`
 	StartedAt  metav1.Time  `json:"startedAt"`
 	FinishedAt *metav1.Time `json:"finishedAt,omitempty"`
@@ -272,11 +284,11 @@ type Drill struct {
 type VerifiedDevice struct {
 	NodeName string `json:"nodeName"`
 	Method   string `json:"method"`
-	// Device is its address, with port and plug if they are set. Another one has to be verified anew.
+	// Device is the device's address, with port and plug if they are set. If it changes, a new drill is needed.
 	Device     string      `json:"device"`
 	SystemUUID string      `json:"systemUUID"`
 	At         metav1.Time `json:"at"`
-	// OffMilliseconds is how long it took from the command to switch off until the device was read as off.
+	// OffMilliseconds is the time from the Off command until the device read Off.
 	OffMilliseconds int64 `json:"offMilliseconds,omitempty"`
 }
 
@@ -294,16 +306,16 @@ type FencingProfileStatus struct {
 	Readiness []HostReadiness `json:"readiness,omitempty"`
 	// LastDrill is when a drill last passed.
 	LastDrill *metav1.Time `json:"lastDrill,omitempty"`
-	// Drill is the present one, or the last.
+	// Drill is the current or most recent drill.
 	Drill *Drill `json:"drill,omitempty"`
-	// DrillFailedAt is when a drill failed. No scheduled one begins before another drill has passed.
+	// DrillFailedAt is when a drill failed. Scheduled drills are suspended until a requested drill passes.
 	DrillFailedAt *metav1.Time `json:"drillFailedAt,omitempty"`
 	// Verified has the devices that drills have shown to belong to their hosts.
 	// +listType=atomic
 	Verified []VerifiedDevice `json:"verified,omitempty"`
 }
 
-// FencingProfile says which hosts are fenced how.
+// FencingProfile says which devices fence which hosts, and whether they could do so now.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,shortName=fp,categories=holdfast

@@ -1,8 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package v1alpha1 holds the nouns that users of Holdfast read and write: GuardedStatefulApp,
-// FencingProfile, HostIncident, HostAttestation, GuardConfig and HostRemediation, with their conditions, reasons and keys.
+// Package v1alpha1 defines Holdfast's API: the kinds GuardedStatefulApp, FencingProfile, HostIncident, HostAttestation,
+// GuardConfig, HostRemediation and HostRemediationTemplate, with their conditions, reasons and keys.
 //
 // +kubebuilder:object:generate=true
 // +groupName=guard.holdfast.dev

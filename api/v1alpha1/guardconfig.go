@@ -5,9 +5,9 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// FenceBudget bounds the Off commands that change state, in a sliding window over the whole cluster.
+// FenceBudget limits the Off commands to running hosts within a sliding window, for the whole cluster.
 type FenceBudget struct {
-	// Count of Off commands; zero fences nothing.
+	// Count is the number of Off commands to running hosts that the window allows. Zero allows none.
 	// +kubebuilder:default=2
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=100
@@ -18,122 +18,134 @@ type FenceBudget struct {
 	WindowSeconds int32 `json:"windowSeconds,omitempty"`
 }
 
-// Blindness says when Holdfast holds its own view to be the sick one.
+// Blindness says when the manager distrusts its own view of the cluster.
 type Blindness struct {
-	// StaleHostsPercent of all hosts with a stale lease is too much to be true. At least two hosts must be stale.
+	// StaleHostsPercent is the share of hosts with a late lease at which the manager distrusts its view. At least two
+	// hosts must be late. A host is then fenced only if its device reads Off.
 	// +kubebuilder:default=50
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	StaleHostsPercent int32 `json:"staleHostsPercent,omitempty"`
-	// APISilentSeconds without one successful live read means that the API view is bad.
+	// APISilentSeconds is how long the manager may go without a successful read from the API server. After that, it
+	// fences nothing.
 	// +kubebuilder:default=5
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=300
 	APISilentSeconds int32 `json:"apiSilentSeconds,omitempty"`
 }
 
-// IncidentRetention says which incidents that are over stay on record. One that is open stays, and one whose Off commands the fence budget still counts.
+// IncidentRetention says which closed incidents are kept. Open incidents are always kept, as are incidents that the
+// fence budget still counts.
 type IncidentRetention struct {
-	// PerNode is how many stay for each node, the newest.
+	// PerNode is how many closed incidents are kept for each node. The oldest are deleted first.
 	// +kubebuilder:default=10
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1000
 	PerNode int32 `json:"perNode,omitempty"`
-	// MaxAgeSeconds after they were last observed they go, however few there are.
+	// MaxAgeSeconds is how long a closed incident is kept after its status.lastObserved, regardless of perNode.
 	// +kubebuilder:default=2592000
 	// +kubebuilder:validation:Minimum=3600
 	// +kubebuilder:validation:Maximum=315360000
 	MaxAgeSeconds int32 `json:"maxAgeSeconds,omitempty"`
 }
 
-// Witness says whether an agent watches on every host, and how it is reached.
+// Witness configures the witness agents, which run on every host if enabled.
 // +kubebuilder:validation:XValidation:rule="self.gossipPort != self.port",message="gossipPort and port are both TCP ports of the host: they must differ"
 type Witness struct {
-	// Enabled has the manager keep an agent on every host.
+	// Enabled runs a witness agent on every host.
 	// +kubebuilder:default=false
 	Enabled bool `json:"enabled,omitempty"`
-	// GossipPort is the UDP and TCP port on which the agents of all hosts hear each other.
+	// GossipPort is the UDP and TCP port for gossip between agents.
 	// +kubebuilder:default=7948
 	// +kubebuilder:validation:Minimum=1024
 	// +kubebuilder:validation:Maximum=65535
 	GossipPort int32 `json:"gossipPort,omitempty"`
-	// Port is the TCP port on which the manager asks an agent.
+	// Port is the TCP port on which managers connect to agents.
 	// +kubebuilder:default=7947
 	// +kubebuilder:validation:Minimum=1024
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port,omitempty"`
-	// RuntimeSocket is where agents look for the container runtime first. Its directory is shown to them, as are those in which containerd, k3s, RKE2, CRI-O and k0s listen:
-	// each agent finds the one that runs its own pod.
+	// RuntimeSocket is where agents look for the container runtime first. Its directory is mounted into their pods, as
+	// are the socket directories of containerd, k3s, RKE2, CRI-O and k0s. Each agent uses the runtime that runs its own
+	// pod.
 	// +kubebuilder:default="/run/containerd/containerd.sock"
 	// +kubebuilder:validation:MaxLength=100
 	// +kubebuilder:validation:Pattern=`^(/[A-Za-z0-9_-][A-Za-z0-9._-]*){2,}$`
 	RuntimeSocket string `json:"runtimeSocket,omitempty"`
-	// KubeletUnit is the systemd unit that runs the kubelet, as kubelet.service. Where another known unit runs it, the agent finds that one. With it agents reach the system's D-Bus and can
-	// restart the kubelet (onKubeletFailure.repair), unless its unit runs the control plane too. Without it they restart nothing.
+	// KubeletUnit is the kubelet's systemd unit, such as kubelet.service. Setting it gives agents access to the system
+	// D-Bus, so that they can restart the kubelet (onKubeletFailure.repair). Without it they restart nothing. If
+	// another known unit runs the kubelet, the agent uses that unit. A unit that also runs the control plane is never
+	// restarted.
 	// +kubebuilder:validation:MaxLength=100
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9:_.@-]+\.service$`
 	KubeletUnit string `json:"kubeletUnit,omitempty"`
-	// AwaitKubeletLease has every proof of a host's loss wait until the kubelet, if it lived, would have renewed its lease: 11 s after it last did, by
-	// Kubernetes' defaults. Without it the word of the host's own agent, which would come sooner, is waited for where that can be relied on.
+	// AwaitKubeletLease makes every proof of a host's loss wait until a running kubelet would have renewed its lease.
+	// With Kubernetes' defaults that is 11 s after the last renewal. By default, a proof waits only for the Lease of
+	// the host's agent, which is faster. That requires an agent that could have renewed its Lease.
 	// +kubebuilder:default=false
 	AwaitKubeletLease bool `json:"awaitKubeletLease,omitempty"`
-	// ResetConnections has the agents end TCP connections to the pods of a host that is proven lost, for two minutes after each pod's release. For it they get
-	// the capabilities NET_ADMIN and NET_RAW.
+	// ResetConnections makes agents end TCP connections to the pods of a host that is proven lost. They do so for two
+	// minutes after each pod's release. It gives agents the capabilities NET_ADMIN and NET_RAW.
 	// +kubebuilder:default=true
 	ResetConnections *bool `json:"resetConnections,omitempty"`
-	// AnnounceShutdowns has each agent say that its host shuts down, as soon as systemd-logind says so, so that a host that reboots is waited for and not fenced. For it agents reach the
-	// system's D-Bus.
+	// AnnounceShutdowns makes each agent announce its host's shutdown as soon as systemd-logind reports it. Holdfast
+	// then waits for the reboot instead of fencing the host. It gives agents access to the system D-Bus.
 	// +kubebuilder:default=true
 	AnnounceShutdowns *bool `json:"announceShutdowns,omitempty"`
-	// Watchdog has the agents arm a hardware watchdog on every host that has one of those named. Without it no host fences itself. It makes the agents privileged, and agents are then
-	// replaced by nobody but a human, since to end one may be to reset its host.
+	// Watchdog makes agents arm a hardware watchdog on every host with a matching device. Without it no host fences
+	// itself. It makes the agents privileged. You must then replace agents yourself, because stopping one may reset its
+	// host.
 	Watchdog *WitnessWatchdog `json:"watchdog,omitempty"`
 }
 
-// WitnessWatchdog is a hardware watchdog that resets a host when the API has not taken the word of its agent for too long.
+// WitnessWatchdog is a hardware watchdog. It resets a host whose agent cannot write to the API server for too long.
 // +kubebuilder:validation:XValidation:rule="self.device.matches('^/dev/watchdog[0-9]+$')",message="watchdog.device must be /dev/watchdogN with its number, as /dev/watchdog0: list those of a host with ls /sys/class/watchdog"
 // +kubebuilder:validation:XValidation:rule="self.identities.all(i, i.matches('^[^, ]([^,]*[^, ])?$'))",message="watchdog.identities: one has a comma, or a space at an end: give each as cat /sys/class/watchdog/watchdog0/identity prints it"
 // +kubebuilder:validation:XValidation:rule="self.identities.all(i, !['software', 'softdog', 'virtual', 'virtio', 'qemu', 'i6300esb', 'ib700', 'kvm', 'xen', 'hyper-v', 'hyperv', 'vmware', 'vbox', 'powervm', 'pseries', 'diag288', 'z/vm'].exists(v, i.lowerAscii().contains(v)))",message="watchdog.identities names software or a virtual machine's device, which is never armed: give those of hardware that you have seen reset a host"
 type WitnessWatchdog struct {
-	// Device on every host, as /dev/watchdog0. A host without it, or where it has another identity, does not fence itself.
+	// Device is the watchdog's path on every host, such as /dev/watchdog0. A host does not fence itself if the device
+	// is missing or is not listed in identities.
 	// +kubebuilder:validation:MaxLength=32
 	Device string `json:"device"`
-	// Identities that the device may have, as /sys/class/watchdog/watchdog0/identity gives them: those of hardware that you have seen reset a host.
+	// Identities lists the allowed hardware, as shown in /sys/class/watchdog/watchdog0/identity. List only hardware
+	// that you have seen reset a host.
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=31
 	Identities []string `json:"identities"`
-	// ContactSeconds after the last word of an agent's that the API took, its host is let go. An API that is away for longer resets every host that is armed.
+	// ContactSeconds is how long an agent keeps feeding the watchdog after the API server last accepted its write. A
+	// longer outage of the API server resets every host with an armed watchdog.
 	// +kubebuilder:default=20
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=600
 	ContactSeconds int32 `json:"contactSeconds,omitempty"`
-	// TimeoutSeconds that the device is set to. Whoever takes an agent's place must be there before it is over.
+	// TimeoutSeconds is the timeout of the device. When an agent is replaced, the new one must start within this time.
 	// +kubebuilder:default=60
 	// +kubebuilder:validation:Minimum=4
 	// +kubebuilder:validation:Maximum=600
 	TimeoutSeconds int32 `json:"timeoutSeconds,omitempty"`
 }
 
-// Resets reports whether connections to the pods of lost hosts are reset: where agents run, unless somebody said no.
+// Resets reports whether agents reset connections to the pods of lost hosts. Enabled agents do so by default.
 func (w Witness) Resets() bool {
 	return w.Enabled && (w.ResetConnections == nil || *w.ResetConnections)
 }
 
-// Announces reports whether agents say that their hosts shut down: where agents run, unless somebody said no.
+// Announces reports whether agents announce shutdowns of their hosts. Enabled agents do so by default.
 func (w Witness) Announces() bool {
 	return w.Enabled && (w.AnnounceShutdowns == nil || *w.AnnounceShutdowns)
 }
 
-// GuardConfigSpec holds what concerns the whole cluster.
+// GuardConfigSpec has the settings of the whole cluster.
 type GuardConfigSpec struct {
 	// +kubebuilder:default={count: 2, windowSeconds: 3600}
 	FenceBudget FenceBudget `json:"fenceBudget,omitempty,omitzero"`
 	// +kubebuilder:default={staleHostsPercent: 50, apiSilentSeconds: 5}
 	Blindness Blindness `json:"blindness,omitempty,omitzero"`
-	// LeaseStaleSeconds after which a kubelet's lease counts as stale. Zero means the lease's own duration.
+	// LeaseStaleSeconds replaces the duration of a kubelet's lease when Holdfast judges a host. The lease is late after
+	// three eighths of it. Zero means the lease's own duration.
 	// +kubebuilder:default=0
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=600
@@ -144,7 +156,7 @@ type GuardConfigSpec struct {
 	Witness Witness `json:"witness,omitempty,omitzero"`
 }
 
-// GuardConfigStatus says whether the guard itself stands.
+// GuardConfigStatus says whether Holdfast's own protection works.
 type GuardConfigStatus struct {
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// +listType=map
@@ -152,13 +164,13 @@ type GuardConfigStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 	// PolicyVersion is the version of the admission policies that were proven effective.
 	PolicyVersion string `json:"policyVersion,omitempty"`
-	// PoliciesProvenAt tells when the canary was last refused everything it should be refused.
+	// PoliciesProvenAt is when a test last showed that the admission policies refuse all forbidden requests.
 	PoliciesProvenAt *metav1.Time `json:"policiesProvenAt,omitempty"`
 	Leader           string       `json:"leader,omitempty"`
 	LastObserved     *metav1.Time `json:"lastObserved,omitempty"`
 }
 
-// GuardConfig holds what concerns the whole cluster; its name is "cluster".
+// GuardConfig has the settings of the whole cluster. There is only one, named "cluster".
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,shortName=gc,categories=holdfast

@@ -8,16 +8,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Mode says how far Holdfast goes for an app. Holds stand in every mode.
+// Mode says which actions Holdfast takes for an app. Enforce fences hosts and moves pods. Shadow only reports what it
+// would do. Paused plans no action. Pods are held in every mode.
 // +kubebuilder:validation:Enum=Enforce;Shadow;Paused
 type Mode string
 
 const (
 	// ModeEnforce holds, fences and migrates.
 	ModeEnforce Mode = "Enforce"
-	// ModeShadow holds, and only tells what it would have fenced and moved.
+	// ModeShadow holds pods, and only reports what it would have fenced and moved.
 	ModeShadow Mode = "Shadow"
-	// ModePaused holds and plans nothing.
+	// ModePaused holds pods, and plans no action.
 	ModePaused Mode = "Paused"
 )
 
@@ -32,7 +33,8 @@ type WorkloadReference struct {
 	Name string `json:"name"`
 }
 
-// ProbeText is text for a port. A backslash begins an escape: \r, \n, \t, \\, or a byte such as \xFF.
+// ProbeText is text that a probe sends or expects. A backslash begins an escape: \r, \n, \t, \\, or a byte such as
+// \xFF.
 // +kubebuilder:validation:MaxLength=256
 // +kubebuilder:validation:XValidation:rule=`self.matches(r'^([^\\]|\\[rnt\\]|\\x[0-9A-Fa-f]{2})*$')`,message=`a backslash begins one of \r, \n, \t, \\ and \xFF: correct the escape, or write \\ for a backslash`
 type ProbeText string
@@ -45,7 +47,7 @@ type TCPProbe struct {
 	Send ProbeText `json:"send,omitempty"`
 	// Expect has to be in the answer. Without it any answer will do.
 	Expect ProbeText `json:"expect,omitempty"`
-	// TLS speaks TLS from the beginning. The certificate is not verified.
+	// TLS makes the probe connect with TLS. The certificate is not verified.
 	TLS bool `json:"tls,omitempty"`
 }
 
@@ -74,11 +76,11 @@ type GRPCProbe struct {
 type DatabaseProbe struct {
 	// Port is a number or the name of a container port.
 	Port intstr.IntOrString `json:"port"`
-	// TLS speaks TLS, for servers that want it. The certificate is not verified. PostgreSQL needs no such setting.
+	// TLS makes the probe connect with TLS. The certificate is not verified. PostgreSQL does not need this setting.
 	TLS bool `json:"tls,omitempty"`
 }
 
-// Probe asks the application itself, at the pod's own address only.
+// Probe checks the application directly. It connects only to the pod's own address.
 // +kubebuilder:validation:XValidation:rule="[has(self.tcpSocket), has(self.httpGet), has(self.grpc), has(self.postgresql), has(self.mysql), has(self.redis), has(self.mongodb), has(self.kafka), has(self.etcd)].filter(x, x).size() == 1",message="a probe has exactly one of tcpSocket, httpGet, grpc, postgresql, mysql, redis, mongodb, kafka and etcd: remove the others"
 // +kubebuilder:validation:XValidation:rule="self.timeoutSeconds <= self.periodSeconds",message="timeoutSeconds must not be longer than periodSeconds: lower timeoutSeconds or raise periodSeconds"
 type Probe struct {
@@ -120,7 +122,7 @@ func (p Probe) OnlyConnects() bool {
 	return p.TCPSocket != nil && p.TCPSocket.Send == "" && p.TCPSocket.Expect == "" && !p.TCPSocket.TLS
 }
 
-// TargetPort returns the port that the probe asks, a number or the name of a container port.
+// TargetPort returns the probed port, a number or the name of a container port.
 func (p Probe) TargetPort() intstr.IntOrString {
 	switch {
 	case p.TCPSocket != nil:
@@ -136,7 +138,7 @@ func (p Probe) TargetPort() intstr.IntOrString {
 	return intstr.IntOrString{}
 }
 
-// Database returns the name of the database that the probe asks, and its settings. Without one it returns nil.
+// Database returns the type and settings of a database probe. For other probes it returns nil.
 func (p Probe) Database() (name string, probe *DatabaseProbe) {
 	switch {
 	case p.PostgreSQL != nil:
@@ -156,7 +158,7 @@ func (p Probe) Database() (name string, probe *DatabaseProbe) {
 	}
 }
 
-// Readiness says what the kubelet's readiness is worth.
+// Readiness says whether the pod's readiness, as reported by its kubelet, is taken into account.
 // +kubebuilder:validation:Enum=Use;Ignore
 type Readiness string
 
@@ -166,9 +168,9 @@ const (
 	ReadinessIgnore Readiness = "Ignore"
 )
 
-// Health says how the application is asked whether it serves.
+// Health says how Holdfast checks that the application serves.
 type Health struct {
-	// StartupSeconds is how long a started pod may take before failing probes count.
+	// StartupSeconds is how long failing probes do not count after a start of the pod or of one of its containers.
 	// +kubebuilder:default=120
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
@@ -178,8 +180,8 @@ type Health struct {
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=8
 	Probes []Probe `json:"probes"`
-	// Readiness says whether a pod that its kubelet calls ready is left alone when only Holdfast gets no answer. Ignore is for readiness probes that say
-	// nothing about the application.
+	// Readiness applies to a pod that its kubelet reports as ready, but that does not answer Holdfast. With Use, the
+	// pod is not restarted. Set Ignore if the readiness probe says nothing about the application.
 	// +kubebuilder:default=Use
 	Readiness Readiness `json:"readiness,omitempty"`
 }
@@ -196,7 +198,7 @@ type Limit struct {
 	WindowSeconds int32 `json:"windowSeconds,omitempty"`
 }
 
-// OnApplicationFailure is the answer to failing probes on a host that is well.
+// OnApplicationFailure says what to do when an application on a healthy host no longer answers its probes.
 type OnApplicationFailure struct {
 	// +kubebuilder:default=None
 	// +kubebuilder:validation:Enum=None;Restart;Migrate
@@ -209,14 +211,14 @@ type OnApplicationFailure struct {
 	Limit Limit `json:"limit,omitempty,omitzero"`
 }
 
-// WhenNotServing says what to do with a host that lives but whose application does not serve.
+// WhenNotServing says what to do with a host that is alive while its application does not serve.
 // +kubebuilder:validation:Enum=Hold;Fence
 type WhenNotServing string
 
 const (
 	// NotServingHold waits and alerts.
 	NotServingHold WhenNotServing = "Hold"
-	// NotServingFence powers the host off, verified, and migrates.
+	// NotServingFence switches the host off, and moves its pods after proof.
 	NotServingFence WhenNotServing = "Fence"
 )
 
@@ -230,18 +232,20 @@ const (
 const (
 	// RepairNone leaves a kubelet alone.
 	RepairNone = "None"
-	// RepairRestartKubelet has the agent of a host that lives restart its kubelet, where that would help.
+	// RepairRestartKubelet allows the host's agent to restart the kubelet if that would help.
 	RepairRestartKubelet = "RestartKubelet"
 )
 
-// OnKubeletFailure is the answer to a host whose kubelet is gone while the host lives.
+// OnKubeletFailure says what to do when the kubelet is down on a host that is alive.
 type OnKubeletFailure struct {
-	// Traffic Keep puts the endpoint back while the application's own probes pass.
+	// Traffic says what happens to the pod's endpoint. Keep restores it while the application's probes pass. Follow
+	// leaves it to Kubernetes.
 	// +kubebuilder:default=Keep
 	// +kubebuilder:validation:Enum=Keep;Follow
 	Traffic string `json:"traffic,omitempty"`
-	// Repair RestartKubelet has a kubelet whose lease has run out restarted by the host's agent, if runtime and API answer that, once in ten minutes. All apps on
-	// the host have to ask for it.
+	// Repair, if set to RestartKubelet, allows the host's agent to restart a kubelet whose lease has expired. The agent
+	// must reach the container runtime and the API server. All apps on the host must have this setting. A kubelet is
+	// restarted at most once in ten minutes.
 	// +kubebuilder:default=None
 	// +kubebuilder:validation:Enum=None;RestartKubelet
 	Repair string `json:"repair,omitempty"`
@@ -249,43 +253,45 @@ type OnKubeletFailure struct {
 	WhenNotServing WhenNotServing `json:"whenNotServing,omitempty"`
 }
 
-// OnIsolation is the answer to a host that lives but is cut off.
+// OnIsolation says what to do with a host that is alive but cannot be reached.
 type OnIsolation struct {
 	// +kubebuilder:default=Hold
 	WhenNotServing WhenNotServing `json:"whenNotServing,omitempty"`
 }
 
-// ProofStrength orders what counts as proof that a host cannot write any more: Attested, SelfFenced, PowerOff, Gone, from the weakest to the strongest.
+// ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Attested,
+// SelfFenced, PowerOff and Gone.
 // +kubebuilder:validation:Enum=Attested;SelfFenced;PowerOff;Gone
 type ProofStrength string
 
 const (
-	// ProofAttested is a human's word, with nothing that speaks against it.
+	// ProofAttested is a HostAttestation that no evidence contradicts.
 	ProofAttested ProofStrength = "Attested"
-	// ProofSelfFenced is a hardware watchdog that the host said is armed, and that must have reset it by now.
+	// ProofSelfFenced means that the host reported an armed hardware watchdog, which must have reset it by now.
 	ProofSelfFenced ProofStrength = "SelfFenced"
-	// ProofPowerOff is an Off that was commanded and read back from the host's own power device.
+	// ProofPowerOff means that the host's fence device accepted an Off command and then read Off. A person can confirm
+	// the command instead (confirmsOff).
 	ProofPowerOff ProofStrength = "PowerOff"
-	// ProofGone is a machine that does not exist any more at its provider.
+	// ProofGone means that the machine no longer exists, according to its provider or a person (machineRemoved).
 	ProofGone ProofStrength = "Gone"
 )
 
-// MinimumProof is the weakest proof that lets a host's writers be released.
+// MinimumProof is the weakest proof after which a host's pods may be released.
 // +kubebuilder:validation:Enum=PowerOff;SelfFenced;Attested
 type MinimumProof string
 
 const (
-	// MinimumProofPowerOff wants a device's proof.
+	// MinimumProofPowerOff requires proof by a fence device.
 	MinimumProofPowerOff MinimumProof = "PowerOff"
-	// MinimumProofSelfFenced takes the host's own watchdog too, where no device can prove it.
+	// MinimumProofSelfFenced also accepts the host's watchdog if no device can prove the loss.
 	MinimumProofSelfFenced MinimumProof = "SelfFenced"
-	// MinimumProofAttested takes a human's word too, and the watchdog.
+	// MinimumProofAttested also accepts the watchdog and a HostAttestation.
 	MinimumProofAttested MinimumProof = "Attested"
 )
 
-// TakeRestorePoint has a VolumeSnapshot taken of each volume of a lost pod, before the next pod starts.
+// TakeRestorePoint makes Holdfast take a VolumeSnapshot of each volume of a lost pod before the next pod starts.
 type TakeRestorePoint struct {
-	// Keep is how many snapshots of each claim are kept. Older ones of Holdfast's are deleted.
+	// Keep is how many snapshots of each claim are kept. Holdfast deletes its older ones.
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=10
@@ -301,7 +307,7 @@ type TakeRestorePoint struct {
 	VolumeSnapshotClassName string `json:"volumeSnapshotClassName,omitempty"`
 }
 
-// OnHostLoss is the answer to a host that shows no sign of life.
+// OnHostLoss says what to do with a host that shows no sign of life.
 type OnHostLoss struct {
 	// +kubebuilder:default=FenceAndMigrate
 	// +kubebuilder:validation:Enum=FenceAndMigrate;Hold
@@ -316,16 +322,16 @@ type OnHostLoss struct {
 	Approval string `json:"approval,omitempty"`
 	// +kubebuilder:default=PowerOff
 	MinimumProof MinimumProof `json:"minimumProof,omitempty"`
-	// RestorePoint is off where it is not given.
+	// RestorePoint takes a snapshot of each volume of a lost pod before the next pod starts. It is off by default.
 	RestorePoint *TakeRestorePoint `json:"restorePoint,omitempty"`
 }
 
-// RecycleAfter is after what connections are recycled.
+// RecycleAfter is an event after which connections are recycled.
 // +kubebuilder:validation:Enum=Failover;ScaleOut;HostReturn
 type RecycleAfter string
 
 const (
-	// RecycleAfterFailover: a successor of a pod that an incident released is ready.
+	// RecycleAfterFailover: the replacement of a pod that an incident released is ready.
 	RecycleAfterFailover RecycleAfter = "Failover"
 	// RecycleAfterScaleOut: more pods are ready than before.
 	RecycleAfterScaleOut RecycleAfter = "ScaleOut"
@@ -333,15 +339,15 @@ const (
 	RecycleAfterHostReturn RecycleAfter = "HostReturn"
 )
 
-// Recycle has some of the clients' connections to the older pods end, so that they connect anew and new pods get load too.
+// Recycle ends some client connections to the older pods, so that clients reconnect and new pods get load too.
 type Recycle struct {
-	// After lists the events after each of which one round is begun.
+	// After lists the events that each start one round of recycling.
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=3
 	After []RecycleAfter `json:"after"`
-	// Ports are those of the pods that clients connect to, each a number or the name of a container port. Connections to other ports, and those between pods of the app, are
-	// left alone.
+	// Ports are the pod ports that clients connect to, each a number or the name of a container port. Connections to
+	// other ports and between the app's pods stay open.
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=8
@@ -352,38 +358,40 @@ type Recycle struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	PerSecond int32 `json:"perSecond,omitempty"`
-	// MaxPercent is how many of the connections that there are when the round begins may end in it.
+	// MaxPercent is the share of connections that a round may end, counted when the round begins.
 	// +kubebuilder:default=50
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	MaxPercent int32 `json:"maxPercent,omitempty"`
 }
 
-// Connections says what is done about the connections of the app's clients while its pods live.
+// Connections says how Holdfast treats client connections to the app's running pods.
 type Connections struct {
-	// Recycle is off where it is not given. It needs agents that reset connections (GuardConfig, spec.witness).
+	// Recycle ends some long-lived connections, so that new pods get load. It is off by default. It needs witness
+	// agents with resetConnections (spec.witness of the GuardConfig).
 	Recycle *Recycle `json:"recycle,omitempty"`
 }
 
 const (
 	// DisruptionBudgetNone leaves PodDisruptionBudgets to the user.
 	DisruptionBudgetNone = "None"
-	// DisruptionBudgetManaged has Holdfast keep one.
+	// DisruptionBudgetManaged makes Holdfast maintain a PodDisruptionBudget.
 	DisruptionBudgetManaged = "Managed"
 )
 
-// Objectives are what the user wants and Holdfast checks its settings against.
+// Objectives are the app's availability goals. Holdfast checks the other settings against them.
 type Objectives struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	RecoverWithinSeconds *int32 `json:"recoverWithinSeconds,omitempty"`
-	// DisruptionBudget Managed has Holdfast keep a PodDisruptionBudget that allows one eviction at a time, unless another covers the pods.
+	// DisruptionBudget, if set to Managed, makes Holdfast maintain a PodDisruptionBudget that allows one eviction at a
+	// time. Holdfast keeps none if another budget covers the pods.
 	// +kubebuilder:default=None
 	// +kubebuilder:validation:Enum=None;Managed
 	DisruptionBudget string `json:"disruptionBudget,omitempty"`
 }
 
-// GuardedStatefulAppSpec puts one workload under guard.
+// GuardedStatefulAppSpec says which workload is guarded, and how Holdfast reacts to failures.
 // +kubebuilder:validation:XValidation:rule="has(self.workloadRef) != has(self.podSelector)",message="set exactly one of workloadRef and podSelector"
 // +kubebuilder:validation:XValidation:rule="has(self.workloadRef) == has(oldSelf.workloadRef) && (!has(self.workloadRef) || self.workloadRef == oldSelf.workloadRef)",message="workloadRef is immutable: delete this GuardedStatefulApp and create another"
 // +kubebuilder:validation:XValidation:rule="has(self.podSelector) == has(oldSelf.podSelector) && (!has(self.podSelector) || self.podSelector == oldSelf.podSelector)",message="podSelector is immutable: delete this GuardedStatefulApp and create another"
@@ -409,15 +417,15 @@ type GuardedStatefulAppSpec struct {
 	Objectives  *Objectives `json:"objectives,omitempty"`
 }
 
-// EvidenceRecord is one dated reading of one source, as the verdict saw it.
+// EvidenceRecord is one observation on which a verdict is based, with its source and time.
 type EvidenceRecord struct {
 	// Source is the name of the source, for example Lease, KubeletPort, Application, Power, Cluster.
 	Source string `json:"source"`
 	// Reading is the finding in words, for example "stale for 14s".
 	Reading string `json:"reading"`
-	// Rank is the kind of life that the reading shows: None, Kernel, Userspace, Writer.
+	// Rank says which part of the host the reading shows to be alive: None, Kernel, Userspace or Writer.
 	Rank string `json:"rank,omitempty"`
-	// ObservedAt tells when; it decides nothing.
+	// ObservedAt is the time of the reading. No decision depends on it.
 	ObservedAt metav1.Time `json:"observedAt"`
 }
 
@@ -428,11 +436,11 @@ type Member struct {
 	Host   string `json:"host,omitempty"`
 	// Healthy is True, False or Unknown.
 	Healthy string `json:"healthy"`
-	// Answer is the worst last answer to the probes, for example "Recovering 57P03": the state, and the server's own code for it.
+	// Answer is the worst of the probes' latest answers, with the server's own code, for example "Recovering 57P03".
 	Answer string `json:"answer,omitempty"`
 	// AnsweredStart is the last start of a container after which the application has answered.
 	AnsweredStart *metav1.Time `json:"answeredStart,omitempty"`
-	// Held is the name of the HostIncident that holds the pod, empty when it is free.
+	// Held is the name of the HostIncident that holds the pod. It is empty if the pod is not held.
 	Held string `json:"held,omitempty"`
 	// Claims are the names of the PersistentVolumeClaims that the pod names.
 	// +listType=set
@@ -441,13 +449,15 @@ type Member struct {
 	Verdict string `json:"verdict,omitempty"`
 }
 
-// AppRepair is one restart or move of a pod whose application had stopped to answer. It is journalled before the pod is evicted.
+// AppRepair is one restart or move of a pod whose application stopped answering. It is journalled before the pod is
+// evicted.
 type AppRepair struct {
 	// Number counts the repairs of this app.
 	Number int64 `json:"number"`
 	// +kubebuilder:validation:Enum=Restart;Migrate
 	Action string `json:"action"`
-	// State is Intended, Evicted, Verified (the application answers again), Failed or Withdrawn (the pod was not evicted).
+	// State is Intended, Evicted, Verified (the application answers again), Failed or Withdrawn (the pod was not
+	// evicted).
 	// +kubebuilder:validation:Enum=Intended;Evicted;Verified;Failed;Withdrawn
 	State string `json:"state"`
 	// Pod was evicted from Host.
@@ -476,50 +486,53 @@ type KilledPod struct {
 
 // RecycleRound is one round of recycling.
 type RecycleRound struct {
-	// Number counts the rounds of this app; the journal of one is never taken up by another leader.
+	// Number counts the rounds of this app. A new leader never continues a round of its predecessor.
 	Number int64 `json:"number"`
-	// After is the event, and Pods are the new pods that it brought.
+	// After is the event that started the round. Pods are the pods that the event added.
 	After RecycleAfter `json:"after"`
 	// +listType=atomic
 	Pods []string `json:"pods,omitempty"`
 	// By names the leader that began it.
 	By      string      `json:"by"`
 	BeganAt metav1.Time `json:"beganAt"`
-	// EndedAt is absent while it is under way; Because says then why it ended.
+	// EndedAt is when the round ended, and is absent while it runs. Because says why it ended.
 	EndedAt *metav1.Time `json:"endedAt,omitempty"`
 	Because string       `json:"because,omitempty"`
-	// Hosts is how many agents looked for connections, Found how many they found, Limit how many of them may end, and Ended how many were begun to be ended.
+	// Hosts is how many agents looked for connections. Found is how many connections they found, Limit how many they
+	// may end, and Ended how many they began to end.
 	Hosts int32 `json:"hosts,omitempty"`
 	Found int32 `json:"found,omitempty"`
 	Limit int32 `json:"limit,omitempty"`
 	Ended int32 `json:"ended,omitempty"`
 }
 
-// ConnectionsStatus is the journal of recycling: by it no event is answered twice, whoever leads.
+// ConnectionsStatus is the journal of recycling. It ensures that no event is handled twice, even by a new leader.
 type ConnectionsStatus struct {
-	// Known are the UIDs of the pods that are not new, and Size how many there were when all were ready.
+	// Known lists the UIDs of the pods that are not new. Size is the number of pods when all were ready.
 	// +listType=set
 	Known []string `json:"known,omitempty"`
 	Size  int32    `json:"size,omitempty"`
-	// Away are hosts from which incidents released pods of the app, and on which none has come since.
+	// Away lists the hosts from which incidents released pods of the app. A host is removed when it runs such a pod
+	// again.
 	// +listType=set
 	Away []string `json:"away,omitempty"`
-	// Waits says for what the next round waits, where new pods are the reason for one.
+	// Waits says what the next round waits for. It is set only while new pods call for a round.
 	Waits string `json:"waits,omitempty"`
-	// Round is the last one.
+	// Round is the most recent round.
 	Round *RecycleRound `json:"round,omitempty"`
 }
 
 // RestorePoint is a VolumeSnapshot that was taken after the loss of a host, before the next pod could write.
 type RestorePoint struct {
 	Claim string `json:"claim"`
-	// VolumeSnapshot is its name.
+	// VolumeSnapshot is the name of the snapshot.
 	VolumeSnapshot string `json:"volumeSnapshot"`
 	// Incident is the HostIncident in which it was taken.
 	Incident string `json:"incident"`
 	// At is when the storage cut the snapshot.
 	At metav1.Time `json:"at"`
-	// Missed says why this is no restore point: the snapshot was not cut in time, and may have writes of the next pod. At is then when it was asked for.
+	// Missed, if set, says why the snapshot is not a restore point. It came too late, and may have writes of the next
+	// pod. The field at is then the time of the request.
 	Missed string `json:"missed,omitempty"`
 }
 
@@ -538,9 +551,9 @@ type GuardedStatefulAppStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	// Workload is "kind/name", for the column.
+	// Workload is the guarded workload as "kind/name", as shown by kubectl get.
 	Workload string `json:"workload,omitempty"`
-	// Healthy is "answering/members".
+	// Healthy counts the pods that pass their probes, as "passing/total".
 	Healthy string `json:"healthy,omitempty"`
 	// Verdict, Host, Since, Reason and Proof are those of the member that needs most attention.
 	Verdict string       `json:"verdict,omitempty"`
@@ -550,32 +563,36 @@ type GuardedStatefulAppStatus struct {
 	Proof   string       `json:"proof,omitempty"`
 	// Incident is the open HostIncident of that host.
 	Incident string `json:"incident,omitempty"`
-	// Evidence is what that verdict rests on.
+	// Evidence lists the observations on which the verdict is based.
 	// +listType=atomic
 	Evidence []EvidenceRecord `json:"evidence,omitempty"`
 	// +listType=map
 	// +listMapKey=pod
 	Members []Member `json:"members,omitempty"`
-	// Findings are what the condition PostureClean tells, each with its remedy.
+	// Findings lists the problems that the condition PostureClean reports, each with its remedy.
 	// +listType=atomic
 	Findings []Finding `json:"findings,omitempty"`
-	// Repairs are the answers to failures of the application within limit.windowSeconds. By them no failure is answered twice, whoever leads.
+	// Repairs lists the restarts and moves within onApplicationFailure.limit.windowSeconds. It ensures that no failure
+	// is handled twice, even by a new leader.
 	// +listType=map
 	// +listMapKey=number
 	Repairs []AppRepair `json:"repairs,omitempty"`
-	// Killed is the last pod whose grace period was too short. A finding tells it until the grace period is changed.
+	// Killed is the last pod whose grace period was too short. A finding reports it until the grace period is changed.
 	Killed *KilledPod `json:"killed,omitempty"`
-	// Connections is kept while the app asks for recycling.
+	// Connections is the state of recycling. It is present while spec.connections.recycle is set.
 	Connections *ConnectionsStatus `json:"connections,omitempty"`
-	// RestorePoints are those that are kept, the newest of each claim first: at most onHostLoss.restorePoint.keep, and a missed one.
+	// RestorePoints lists the kept snapshots, the newest of each claim first. A claim has at most
+	// onHostLoss.restorePoint.keep of them, plus one that was missed.
 	// +listType=atomic
 	RestorePoints []RestorePoint `json:"restorePoints,omitempty"`
-	// ObservedBy names the leader that wrote this status, and LastObserved tells when it last changed. Whether a leader lives is shown by the GuardConfig.
+	// ObservedBy names the leader that wrote this status. LastObserved is when the status last changed. The GuardConfig
+	// shows whether a leader is running.
 	ObservedBy   string       `json:"observedBy,omitempty"`
 	LastObserved *metav1.Time `json:"lastObserved,omitempty"`
 }
 
-// GuardedStatefulApp puts one workload under guard.
+// GuardedStatefulApp protects the volumes of one workload from a second writer. When a host fails, its pods are held
+// until it is proven that they have stopped.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 63",message="metadata.name must not be longer than 63 characters: guarded pods carry it as a label"

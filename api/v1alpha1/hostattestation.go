@@ -5,38 +5,41 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// HostAttestationSpec is what the human says.
+// HostAttestationSpec says which host is dead, and how you know.
 // +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec of a HostAttestation is immutable: create another one"
 type HostAttestationSpec struct {
 	// NodeName of the host that is dead.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	NodeName string `json:"nodeName"`
-	// BootID of the boot that is over, as in the spec of the HostIncident. An attestation says nothing of another boot.
+	// BootID is the boot that is over: spec.bootID of the HostIncident. Other boots are not affected.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	BootID string `json:"bootID"`
-	// Reason says how the human knows: who saw what, and what keeps the machine from starting again.
+	// Reason says how you know: who saw what, and what keeps the machine from starting again.
 	// +kubebuilder:validation:MinLength=20
 	// +kubebuilder:validation:MaxLength=1024
 	Reason string `json:"reason"`
-	// ConfirmsOff names an Off command that a device took and cannot confirm any more, as "incident/attempt" (the message of the condition Blocked has it):
-	// the author has seen the machine off after that command. The attestation then counts as much as the device's own reading of Off.
+	// ConfirmsOff names an Off command that a device accepted but can no longer confirm, as "incident/attempt". The
+	// message of the incident's condition Blocked has the value. Set it only if you have seen the machine off after
+	// that command. The attestation then counts like the device's own reading of Off.
 	// +kubebuilder:validation:MaxLength=128
 	ConfirmsOff string `json:"confirmsOff,omitempty"`
-	// MachineRemoved is the system UUID of a machine that is out of service for good: scrapped, stolen, or its mainboard replaced (spec.systemUUID of the HostIncident; the message of
-	// the condition Blocked has it). The attestation then counts as much as a device's proof, whatever minimumProof is, unless a device reads On.
+	// MachineRemoved is the system UUID of a machine that will never run again: it is scrapped or stolen, or has a new
+	// mainboard. Use spec.systemUUID of the HostIncident, which is also in the message of its condition Blocked. The
+	// attestation then counts like a device's proof, regardless of minimumProof. It does not count if a device reads
+	// On.
 	// +kubebuilder:validation:MaxLength=64
 	MachineRemoved string `json:"machineRemoved,omitempty"`
-	// ExpiresInSeconds after its creation it counts for nothing.
+	// ExpiresInSeconds is how long the attestation is valid after its creation.
 	// +kubebuilder:default=3600
 	// +kubebuilder:validation:Minimum=60
 	// +kubebuilder:validation:Maximum=86400
 	ExpiresInSeconds int32 `json:"expiresInSeconds,omitempty"`
 }
 
-// HostAttestation is a human's word that one host is dead in one boot: the last resort where no device can prove it, and the weakest proof.
-// It is created and never changed; who created it stands in the API server's audit log.
+// HostAttestation is a person's statement that one boot of a host is over. It is the weakest proof, and the last resort
+// if no fence device can prove the loss. It is immutable. The API server's audit log records who created it.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:scope=Cluster,shortName=ha,categories=holdfast
 // +kubebuilder:printcolumn:name="Node",type=string,JSONPath=`.spec.nodeName`

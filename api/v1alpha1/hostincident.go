@@ -22,42 +22,42 @@ type HostIncidentSpec struct {
 	Episode int32 `json:"episode"`
 }
 
-// IncidentStep is how far an incident has come.
+// IncidentStep is the current step of an incident.
 // +kubebuilder:validation:Enum=Suspected;Holding;Confirmed;Fencing;Releasing;Recovering;Resolved;Closed;Retired
 type IncidentStep string
 
 const (
 	// StepSuspected: something is wrong, nothing is decided.
 	StepSuspected IncidentStep = "Suspected"
-	// StepHolding: the host lives; its writers are held where they are.
+	// StepHolding: the host is alive; its pods are held.
 	StepHolding IncidentStep = "Holding"
 	// StepConfirmed: the loss is confirmed; fencing comes next.
 	StepConfirmed IncidentStep = "Confirmed"
-	// StepFencing: an Off was journalled.
+	// StepFencing: an Off command is journalled; Holdfast waits for proof.
 	StepFencing IncidentStep = "Fencing"
-	// StepReleasing: proof stands; writers are being released.
+	// StepReleasing: the loss is proven; pods are deleted and volumes detached.
 	StepReleasing IncidentStep = "Releasing"
-	// StepRecovering: everything is released; successors start.
+	// StepRecovering: all pods are released; replacements start elsewhere.
 	StepRecovering IncidentStep = "Recovering"
-	// StepResolved: successors serve; the host has not come back.
+	// StepResolved: replacements serve; the host has not come back.
 	StepResolved IncidentStep = "Resolved"
-	// StepClosed: over.
+	// StepClosed: the incident has ended; the host is back.
 	StepClosed IncidentStep = "Closed"
-	// StepRetired: over; the host will never come back.
+	// StepRetired: the incident has ended; the Node is deleted, or its machine is gone.
 	StepRetired IncidentStep = "Retired"
 )
 
 // Over reports whether an incident at this step has ended.
 func (s IncidentStep) Over() bool { return s == StepClosed || s == StepRetired }
 
-// AttemptState is what is known about one Off command. See docs/spec/fencing.md.
+// AttemptState is the state of one Off command. See docs/spec/fencing.md.
 // +kubebuilder:validation:Enum=Intended;Accepted;Failed;Unclear;Settled;Superseded
 type AttemptState string
 
 const (
 	// AttemptIntended: journalled; the device may or may not have been called.
 	AttemptIntended AttemptState = "Intended"
-	// AttemptAccepted: the device took the command; nothing is believed yet.
+	// AttemptAccepted: the device accepted the command; that is no proof yet.
 	AttemptAccepted AttemptState = "Accepted"
 	// AttemptFailed: the device refused, or was never reached.
 	AttemptFailed AttemptState = "Failed"
@@ -65,7 +65,8 @@ const (
 	AttemptUnclear AttemptState = "Unclear"
 	// AttemptSettled: an Accepted command was followed by a reading of Off.
 	AttemptSettled AttemptState = "Settled"
-	// AttemptSuperseded: a later reading showed that the command had no effect, or nobody knows whether it was taken; a new one may be made.
+	// AttemptSuperseded: the command had no effect, or it is unknown whether the device accepted it. A new attempt may
+	// follow.
 	AttemptSuperseded AttemptState = "Superseded"
 )
 
@@ -76,14 +77,15 @@ type Attempt struct {
 	Method string       `json:"method"`
 	Level  int32        `json:"level"`
 	State  AttemptState `json:"state"`
-	// Device is the address and port of the device that was commanded: what another one reads says nothing of this attempt.
+	// Device is the address and port of the commanded device. Only readings of this device can settle the attempt.
 	Device     string       `json:"device,omitempty"`
 	IntendedAt metav1.Time  `json:"intendedAt"`
 	AnsweredAt *metav1.Time `json:"answeredAt,omitempty"`
 	SettledAt  *metav1.Time `json:"settledAt,omitempty"`
 	// By names the leader that made the attempt.
 	By string `json:"by,omitempty"`
-	// CallSeconds is how many seconds after IntendedAt the device may still be given the command. Another leader waits that long from when it first sees the attempt.
+	// CallSeconds is how long after intendedAt the command may still be sent to the device. A new leader waits this
+	// long after it first sees the attempt.
 	// +kubebuilder:validation:Minimum=1
 	CallSeconds int32 `json:"callSeconds,omitempty"`
 	// PowerBefore is what the device read just before the command.
@@ -94,16 +96,16 @@ type Attempt struct {
 	Because string `json:"because,omitempty"`
 }
 
-// RepairState is what is known about one restart of a kubelet.
+// RepairState is the state of one restart of a kubelet.
 // +kubebuilder:validation:Enum=Intended;Withdrawn;Done;Failed;Unclear
 type RepairState string
 
 const (
 	// RepairIntended: journalled; the agent may or may not have been asked.
 	RepairIntended RepairState = "Intended"
-	// RepairWithdrawn: by a last look it was not owed any more; the agent was not asked.
+	// RepairWithdrawn: a final check showed that the restart was no longer due; the agent was not asked.
 	RepairWithdrawn RepairState = "Withdrawn"
-	// RepairDone: the agent says that the restart was ordered, or is over.
+	// RepairDone: the agent reports that the restart was ordered or has finished.
 	RepairDone RepairState = "Done"
 	// RepairFailed: nothing was restarted.
 	RepairFailed RepairState = "Failed"
@@ -120,12 +122,12 @@ type Repair struct {
 	AnsweredAt *metav1.Time `json:"answeredAt,omitempty"`
 	// By names the leader that made it.
 	By string `json:"by,omitempty"`
-	// Because says why it was owed, and Message what the agent answered.
+	// Because is the reason for the restart. Message is the agent's answer.
 	Because string `json:"because,omitempty"`
 	Message string `json:"message,omitempty"`
 }
 
-// PowerBackState is how far the power is of a host that Holdfast switched off. See docs/spec/fencing.md.
+// PowerBackState is the state of the command that switches a fenced host on again. See docs/spec/fencing.md.
 // +kubebuilder:validation:Enum=Owed;Intended;Accepted;Failed;Unclear
 type PowerBackState string
 
@@ -142,7 +144,8 @@ const (
 	PowerBackUnclear PowerBackState = "Unclear"
 )
 
-// PowerBack is the one command that switches the host on again, journalled before it is given. The journal of a release that knew no such command has none.
+// PowerBack is the single command that switches the host on again. It is journalled before it is sent. It is absent
+// from journals of Holdfast versions without this feature.
 type PowerBack struct {
 	State PowerBackState `json:"state"`
 	// Method that was commanded.
@@ -167,7 +170,7 @@ type ProofPart struct {
 	AttemptID string `json:"attemptID"`
 }
 
-// Proof is why the host cannot write any more, in this boot.
+// Proof records why this boot of the host can no longer write.
 type Proof struct {
 	// Strength is that of the weakest part.
 	Strength ProofStrength `json:"strength"`
@@ -193,33 +196,34 @@ type IncidentPod struct {
 	Name      string `json:"name"`
 	UID       string `json:"uid"`
 	App       string `json:"app"`
-	// Addresses are those that the pod had for itself; a pod on its host's network has none.
+	// Addresses are the pod's own IP addresses. A pod on the host network has none.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=8
 	Addresses []string `json:"addresses,omitempty"`
-	// ReleasedAt is set once the object is gone after proof.
+	// ReleasedAt is set once the pod's object is deleted after the proof.
 	ReleasedAt *metav1.Time `json:"releasedAt,omitempty"`
 }
 
-// ConnectionReset is one address of a released pod, the connections to which are reset on the hosts that are left.
+// ConnectionReset tracks how the remaining hosts reset connections to one address of a released pod.
 type ConnectionReset struct {
 	Address string      `json:"address"`
 	Since   metav1.Time `json:"since"`
-	// EndedAt is when the address was let go, and Ended why.
+	// EndedAt is when agents stopped resetting connections to the address. Ended is the reason.
 	EndedAt *metav1.Time `json:"endedAt,omitempty"`
 	Ended   string       `json:"ended,omitempty"`
-	// Hosts is how many hosts are asked, Done how many have done it at least once, and Connections how many connections they found.
+	// Hosts is how many hosts are asked to reset connections. Done is how many have done so at least once. Connections
+	// is how many connections they found.
 	Hosts       int32 `json:"hosts,omitempty"`
 	Done        int32 `json:"done,omitempty"`
 	Connections int32 `json:"connections,omitempty"`
 }
 
-// RestorePointState is how far the snapshot of a claim has come.
+// RestorePointState is the state of a claim's snapshot.
 // +kubebuilder:validation:Enum=Asked;Taken;Missed
 type RestorePointState string
 
 const (
-	// RestorePointAsked: the pod is not released before the snapshot is cut, or WithinSeconds are over.
+	// RestorePointAsked: the pod's release waits for the snapshot, for WithinSeconds at most.
 	RestorePointAsked RestorePointState = "Asked"
 	// RestorePointTaken: the storage cut the snapshot while no pod could write.
 	RestorePointTaken RestorePointState = "Taken"
@@ -233,7 +237,7 @@ type IncidentRestorePoint struct {
 	Claim     string `json:"claim"`
 	// App is the GuardedStatefulApp that asks for it.
 	App string `json:"app"`
-	// VolumeSnapshot is its name.
+	// VolumeSnapshot is the name of the snapshot.
 	VolumeSnapshot string            `json:"volumeSnapshot"`
 	State          RestorePointState `json:"state"`
 	AskedAt        metav1.Time       `json:"askedAt"`
@@ -244,7 +248,7 @@ type IncidentRestorePoint struct {
 	Message string `json:"message,omitempty"`
 }
 
-// Phase is one stretch of the incident's time.
+// Phase records how long one step of the incident took.
 type Phase struct {
 	Name      string      `json:"name"`
 	StartedAt metav1.Time `json:"startedAt"`
@@ -252,36 +256,39 @@ type Phase struct {
 	DurationMillis int64 `json:"durationMillis"`
 }
 
-// RuleFinding is what one rule of docs/spec/verdicts.md said.
+// RuleFinding is the result of one rule of docs/spec/verdicts.md.
 type RuleFinding struct {
 	Rule    string `json:"rule"`
 	Says    string `json:"says"`
 	Because string `json:"because"`
 }
 
-// DecidedSetting is one setting by which the host is treated, and who asked for it: of several apps on a host the most careful wins.
+// DecidedSetting is one setting that applies to the host, with its source. If apps on the host differ, the most careful
+// setting wins.
 type DecidedSetting struct {
 	Setting string `json:"setting"`
 	Value   string `json:"value"`
-	// By names apps ("namespace/name"), or the FencingProfile whose floor it is.
+	// By names the apps ("namespace/name") that ask for the value, or the FencingProfile that sets it as a floor.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
 	By []string `json:"by,omitempty"`
 }
 
 const (
-	// JournalVersion is the version of a journal that needs nothing newer. A manager leaves a journal alone whose version is newer than it knows: it holds, and
-	// takes no step that cannot be undone. One of an older version is brought up to this one. Zero is what the first release wrote.
+	// JournalVersion is the version of a journal that uses no newer feature. A manager does not change a journal that
+	// is newer than it knows: it keeps the pods held, and does nothing irreversible. Older journals are upgraded to
+	// this version. The first release wrote version zero.
 	JournalVersion = 1
-	// JournalVersionLongCalls is that of a journal with an Off command whose call may take longer than JournalVersion allows for (see Attempt.CallSeconds).
+	// JournalVersionLongCalls is the version of a journal with an Off command whose call may take longer than
+	// JournalVersion allows. See Attempt.CallSeconds.
 	JournalVersionLongCalls = 2
 	// JournalVersionNewest is the newest version that this code knows.
 	JournalVersionNewest = JournalVersionLongCalls
 )
 
-// HostIncidentStatus is the journal.
+// HostIncidentStatus is the journal of the incident: its evidence, verdict and actions.
 type HostIncidentStatus struct {
-	// JournalVersion says how the journal is to be read.
+	// JournalVersion is the version of the journal's format.
 	JournalVersion int32 `json:"journalVersion,omitempty"`
 	// +listType=map
 	// +listMapKey=type
@@ -290,7 +297,7 @@ type HostIncidentStatus struct {
 	Verdict    string             `json:"verdict,omitempty"`
 	// Since is when the present verdict began.
 	Since *metav1.Time `json:"since,omitempty"`
-	// Doing and Next say in words what is being done and what would end the present step.
+	// Doing says what Holdfast did last. Next says what it waits for.
 	Doing string `json:"doing,omitempty"`
 	Next  string `json:"next,omitempty"`
 	// +listType=atomic
@@ -306,17 +313,18 @@ type HostIncidentStatus struct {
 	// +kubebuilder:validation:MaxItems=8
 	Repairs []Repair `json:"repairs,omitempty"`
 	Proof   *Proof   `json:"proof,omitempty"`
-	// PowerBack is there when the host is to be switched on again after the release, or was.
+	// PowerBack records whether the host is switched on again after the release.
 	PowerBack *PowerBack `json:"powerBack,omitempty"`
-	// ShutdownAnnouncedAt is when it was written down that the host announced its shutdown. It is taken away when the shutdown is called off.
+	// ShutdownAnnouncedAt is when Holdfast recorded that the host announced its shutdown. It is removed if the shutdown
+	// is cancelled.
 	ShutdownAnnouncedAt *metav1.Time `json:"shutdownAnnouncedAt,omitempty"`
-	// Distrusted methods lied in this incident; a human resets them by closing it.
+	// Distrusted lists the methods that gave a wrong answer. They are not used again in this incident.
 	// +listType=set
 	Distrusted []string `json:"distrusted,omitempty"`
 	// +listType=map
 	// +listMapKey=uid
 	Pods []IncidentPod `json:"pods,omitempty"`
-	// Resets are the addresses of released pods, the connections to which are or were reset.
+	// Resets lists the addresses of released pods to which connections are or were reset.
 	// +listType=map
 	// +listMapKey=address
 	// +kubebuilder:validation:MaxItems=128
@@ -326,13 +334,13 @@ type HostIncidentStatus struct {
 	// +listMapKey=namespace
 	// +listMapKey=claim
 	RestorePoints []IncidentRestorePoint `json:"restorePoints,omitempty"`
-	// Apps is the number of guarded apps on the host, for the column.
+	// Apps is the number of guarded apps on the host, as shown by kubectl get.
 	Apps int32 `json:"apps,omitempty"`
-	// Settings are those that the apps on the host, their profile and the GuardConfig ask for together.
+	// Settings apply to the host. They are combined from its apps, its FencingProfile and the GuardConfig.
 	// +listType=map
 	// +listMapKey=setting
 	Settings []DecidedSetting `json:"settings,omitempty"`
-	// ProofSummary is for the column.
+	// ProofSummary is the short form of the proof, as shown by kubectl get.
 	ProofSummary string `json:"proofSummary,omitempty"`
 	// +listType=map
 	// +listMapKey=name
@@ -341,7 +349,8 @@ type HostIncidentStatus struct {
 	ObservedBy   string       `json:"observedBy,omitempty"`
 }
 
-// HostIncident is the journal of one host's trouble in one boot. Creating it is the lock.
+// HostIncident is the journal of one failure of a host in one boot. The manager creates it. Its unique name acts as a
+// lock, so that a failure is handled only once.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 63",message="metadata.name must not be longer than 63 characters: held pods carry it as a label"

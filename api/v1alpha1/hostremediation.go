@@ -8,14 +8,15 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // HostRemediationSpec has no settings: the apps on the host say how it is treated.
 type HostRemediationSpec struct{}
 
-// HostRemediationStatus answers in the conditions that medik8s reads.
+// HostRemediationStatus has the conditions that medik8s reads.
 type HostRemediationStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// HostRemediation is what a NodeHealthCheck of medik8s creates for an unhealthy Node. Holdfast answers what it does about the host. It never takes the request for proof.
+// HostRemediation is a request that a NodeHealthCheck of medik8s creates for an unhealthy Node. Its status says what
+// Holdfast does about the host. The request never counts as proof that the host is down.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=hrem,categories=holdfast
@@ -39,17 +40,17 @@ type HostRemediationList struct {
 	Items           []HostRemediation `json:"items"`
 }
 
-// HostRemediationResource is what the HostRemediations of a template begin with.
+// HostRemediationResource is the initial content of the HostRemediations that are created from a template.
 type HostRemediationResource struct {
 	Spec HostRemediationSpec `json:"spec"`
 }
 
-// HostRemediationTemplateSpec is the form that medik8s asks for.
+// HostRemediationTemplateSpec has the structure that medik8s requires.
 type HostRemediationTemplateSpec struct {
 	Template HostRemediationResource `json:"template"`
 }
 
-// HostRemediationTemplate is what a NodeHealthCheck of medik8s names to have Holdfast as its remediator.
+// HostRemediationTemplate makes Holdfast the remediator of any medik8s NodeHealthCheck that refers to it.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:shortName=hremt,categories=holdfast
 type HostRemediationTemplate struct {

@@ -13,22 +13,24 @@ import (
 // MaintenanceMost is how long the maintenance of a host may last.
 const MaintenanceMost = 7 * 24 * time.Hour
 
-// Patterns of the two forms that AnnotationMaintenance takes. The admission policies use them too, so they have neither quotes nor backslashes.
+// Patterns of the two forms that AnnotationMaintenance takes. The admission policies use them too, so they have neither
+// quotes nor backslashes.
 const (
-	// MaintenanceDuration is a duration as 30m or 1h30m.
+	// MaintenanceDuration matches a duration such as 30m or 1h30m.
 	MaintenanceDuration = "^([0-9]{1,3}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"
-	// MaintenanceEnd is a time as 2026-12-21T18:00:00Z (RFC 3339).
+	// MaintenanceEnd matches a time such as 2026-12-21T18:00:00Z (RFC 3339).
 	MaintenanceEnd = "^20[0-9]{2}-((0[1-9]|1[0-2])-(0[1-9]|[12][0-9])|(0[13-9]|1[0-2])-30|(0[13578]|1[02])-31)T" +
 		"([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](Z|[+-]([01][0-9]|2[0-3]):[0-5][0-9])$"
 )
 
-// maintenanceSkew is how far the clocks of those who write and read an end may be apart.
+// maintenanceSkew is the allowed clock skew between the writer and the reader of an end time.
 const maintenanceSkew = time.Minute
 
 var maintenanceDuration, maintenanceEnd = regexp.MustCompile(MaintenanceDuration), regexp.MustCompile(MaintenanceEnd)
 
-// ParseMaintenance reads the value of AnnotationMaintenance. left is the time until the end of the maintenance; it is negative after the end. ends is false while
-// the value is a duration, which begins when Holdfast writes its end. An error means that the value does not count, and says why.
+// ParseMaintenance parses the value of AnnotationMaintenance. left is the time until the maintenance ends, and is
+// negative afterwards. ends is false while the value is a duration. A duration begins when Holdfast replaces it with
+// the end time. An error says why the value is invalid.
 func ParseMaintenance(value string, now time.Time) (left time.Duration, ends bool, err error) {
 	switch {
 	case value == "":

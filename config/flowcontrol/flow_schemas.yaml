@@ -1,5 +1,6 @@
-# When many hosts are lost at once, everybody asks the API server for something. The managers' Lease is renewed every second and lost after four, and
-# requests of other service accounts are the first to wait (Kubernetes' own FlowSchema service-accounts).
+# The API server is busy when many hosts are lost at once. Requests of ordinary service accounts are then the first to
+# wait (Kubernetes' FlowSchema service-accounts). The leader's Lease cannot wait: it is renewed every second, and
+# the leader exits after four seconds without a renewal.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:

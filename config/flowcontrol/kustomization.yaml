@@ -1,6 +1,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-# How an API server with more requests than it can serve treats Holdfast's. Part of config/default; an OLM bundle cannot bring these, so there they are applied beside it:
+# These FlowSchemas give Holdfast's requests priority at an overloaded API server. They are part of config/default. An
+# OLM bundle cannot contain them, so with OLM apply them yourself:
 # kubectl kustomize config/flowcontrol | sed 's/holdfast-system/NAMESPACE/g' | kubectl apply --server-side -f -
 resources:
 - flow_schemas.yaml

@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/component: manager
 spec:
   replicas: 2
-  # Two replicas may never share a host, so a new pod can need the place of an old one: replace, never add.
+  # Replicas never share a host, so a new pod may need the host of an old one. The old pod is therefore removed first.
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
@@ -21,7 +21,7 @@ spec:
       labels:
         app.kubernetes.io/name: holdfast
         app.kubernetes.io/component: manager
-        # A mesh's proxy would take connections in the name of hosts that are dead.
+        # No service mesh: its proxy would accept connections on behalf of dead hosts.
         sidecar.istio.io/inject: "false"
         kuma.io/sidecar-injection: disabled
       annotations:
@@ -61,7 +61,7 @@ spec:
           matchLabels:
             app.kubernetes.io/name: holdfast
             app.kubernetes.io/component: manager
-      # A replica on a dead host is replaced soon, so that the next failure finds two.
+      # A replica on a dead host is replaced quickly, so that two are running before the next failure.
       tolerations:
       - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 5}
       - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 5}
@@ -77,9 +77,9 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-        # The image of the agents that the manager runs where GuardConfig asks for them.
+        # The image of the witness agents. The manager runs them if the GuardConfig enables them.
         - {name: RELATED_IMAGE_WITNESS, value: "holdfast.dev/witness:dev"}
-        # The collector works more and the process stays smaller: most of the memory is a cache of the cluster.
+        # More frequent garbage collection keeps the process smaller. Most of its memory is a cache of the cluster.
         - {name: GOGC, value: "50"}
         - {name: GOMEMLIMIT, value: 450MiB}
         ports:

@@ -1,5 +1,5 @@
-# Guarded apps are stuck without Holdfast, so it must not be what a full cluster pushes out. The classes of
-# Kubernetes itself are above this one and can be used in kube-system only.
+# Guarded apps cannot fail over without Holdfast, so a full cluster must not preempt it. Kubernetes' own classes rank
+# higher, and are meant for system components.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:

@@ -1,5 +1,5 @@
-# The authority of the witness agents' certificates: its Secret, and the answers to requests for its signer and no other. A Secret that is made cannot be held
-# to a name.
+# The witness agents' certificate authority may create and read its Secret, and answer requests for its own signer only.
+# RBAC cannot restrict a create request to a name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,5 @@
-# What an attacker with rights on pods has, but in Holdfast's own namespace only, where the canary pods are.
+# The canary tests the admission policies with the rights on pods that an attacker might have. It has them only in
+# Holdfast's namespace, where the canary pods are.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,4 @@
-# What the manager may do in its own namespace only.
+# The manager has these rights only in its own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

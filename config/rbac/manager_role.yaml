@@ -1,4 +1,4 @@
-# Why each of these is needed stands in docs/spec/rbac.md; a test fails on what is not listed there.
+# docs/spec/rbac.md says why each right is needed. A test fails if a right is not listed there.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

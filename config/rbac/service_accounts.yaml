@@ -1,4 +1,4 @@
-# The manager reconciles. It alone is past the admission policies, so nothing else may run under it.
+# The manager's account is the only one that is exempt from the admission policies. Nothing else may run as it.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -13,7 +13,7 @@ metadata:
   namespace: holdfast-system
 automountServiceAccountToken: false
 ---
-# The canary attacks the manager's own canary pods, to prove that the API server refuses it.
+# The canary sends forbidden requests for the manager's canary pods, to prove that the API server refuses them.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -21,7 +21,8 @@ metadata:
   namespace: holdfast-system
 automountServiceAccountToken: false
 ---
-# The authority of the witness agents: it reads and makes their authority's Secret and their gossip's keys, and answers their certificate requests.
+# The authority reads and creates the Secrets with the witness agents' certificate authority and gossip keys. It also
+# answers their certificate requests.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

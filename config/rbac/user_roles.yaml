@@ -1,5 +1,5 @@
-# For people. Apps are guarded by those who administer their namespace; which hosts may be powered off, and how,
-# is for those who administer the cluster.
+# Roles for people. Namespace admins decide which apps are guarded. Cluster admins decide which hosts may be switched
+# off, and how.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -22,7 +22,7 @@ rules:
   resources: [guardedstatefulapps, fencingprofiles, hostincidents, hostattestations, guardconfigs]
   verbs: [get, list, watch]
 ---
-# Whoever has this verb can delete a held pod by hand. Bind it to few, and by name.
+# This role allows overriding a refusal, for example to delete a held pod. Bind it only to a few named users.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -32,7 +32,8 @@ rules:
   resources: [guardedstatefulapps]
   verbs: [override]
 ---
-# Whoever may create one can have a host's pods released on a word. Bind it to few, and by name; it is part of no other role.
+# A HostAttestation can release a host's pods without proof by a device. Bind this role only to a few named users. It is
+# not aggregated into any other role.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -45,7 +46,8 @@ rules:
   resources: [hostincidents]
   verbs: [get, list, watch]
 ---
-# While a host is in maintenance no failover begins there. Whoever announces it needs to patch Nodes as well, as for kubectl drain. resourceNames narrows it to some hosts.
+# This role allows announcing maintenance, during which no failover begins on the host. The user also needs the right to
+# patch Nodes, as for kubectl drain. Add resourceNames to restrict the role to some hosts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,4 +1,4 @@
-# PostgreSQL. The GuardedStatefulApp needs no more than a probe postgresql: {port: sql}.
+# PostgreSQL. Its GuardedStatefulApp needs only the probe postgresql: {port: sql}.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: orders-db, namespace: shop}

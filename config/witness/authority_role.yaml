@@ -1,4 +1,4 @@
-# The keys of the gossip. A Secret that is made cannot be held to a name.
+# Access to the Secret with the gossip keys. RBAC cannot restrict a create request to a name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,6 +1,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-# Where the witness agents run, and who may do what there. Part of config/default; an OLM bundle cannot bring a namespace, so there this is applied beside it:
+# The witness agents' namespace, and the rights in it. This is part of config/default. An OLM bundle cannot contain a
+# namespace, so with OLM apply it yourself:
 # kubectl kustomize config/witness | sed 's/holdfast-system/NAMESPACE/g' | kubectl apply --server-side -f -
 resources:
 - namespace.yaml

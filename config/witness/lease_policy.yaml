@@ -1,4 +1,4 @@
-# An agent writes the Lease of the Node that its pod runs on, and of no other: the token behind the request says which that is.
+# An agent may write only the Lease of the Node that its pod runs on. The request's token names that Node.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -1,4 +1,5 @@
-# What the manager may do here: keep the agents' DaemonSet and ConfigMap, and no other. It applies them, and so can be held to the name also when it makes them.
+# The manager may maintain only the agents' DaemonSet and ConfigMap here. It uses server-side apply, so resourceNames
+# also restricts their creation.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,4 +1,4 @@
-# The agents. Their tokens are bound to their pods, and by that to their Nodes.
+# The agents' account. Each token is bound to an agent's pod, and so to its Node.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,4 +1,4 @@
-# All that an agent may do in the API: ask for a certificate of its own. Who asks for another's is denied.
+# An agent's only cluster-wide right is to request its own certificate. A request for another host's is denied.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -21,7 +21,8 @@ subjects:
   name: holdfast-witness
   namespace: holdfast-witness
 ---
-# And keep a Lease in its host's name, by which it says that it lives while it hears no other agent. lease_policy.yaml keeps it from the others' Leases.
+# An agent also writes a Lease with its Node's name. The Lease shows that the host is alive while the agent hears few
+# other agents or none. lease_policy.yaml refuses writes to the Leases of other hosts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -37,23 +37,24 @@ spec:
     Holdfast guards applications that must never have two writers: databases, queues, ledgers, anything with a
     volume that one host may write at a time.
 
-    When a host falls silent, Kubernetes alone either waits forever or lets a second writer start. Holdfast gathers
+    When a host stops responding, Kubernetes alone either waits forever or lets a second writer start. Holdfast gathers
     evidence, reaches a verdict and acts on it:
 
-    * A host that **lives** is held: its pods are neither moved nor removed, and they keep their traffic while they
-      serve. The hold stands in the API server and outlives Holdfast itself.
-    * A host that is **silent** is powered off through its own management controller, read back off, and only then are
-      its pods released and started elsewhere.
-    * A host that **returns** is let in again once it is a new boot without old writers.
+    * If the host is **alive**, its pods are held: they are neither moved nor removed, and keep their traffic while they
+      serve. The API server enforces the hold, even while Holdfast is down.
+    * If the host is **silent**, Holdfast switches it off through its fence device. Its pods start elsewhere only after
+      the device confirms that it is off.
+    * If a fenced host **returns**, it takes pods again once it has rebooted and its old pods are gone.
 
     ## Before you install
 
     * Kubernetes 1.30 or later. From 1.36 on, pods are labelled as they are created.
-    * A management controller (BMC) with IPMI over LAN for every host that is to be fenced, and a Secret with its
-      credentials in Holdfast's namespace.
+    * A management controller (BMC) with IPMI over LAN or Redfish for every host that is to be fenced, and a Secret with
+      its credentials in Holdfast's namespace. With Metal3, Holdfast uses the BMC and credentials of the BareMetalHost.
+      This bundle does not include the fence agents for other devices.
 
-    Install into a namespace of its own, `holdfast-system` by preference: whoever may create pods there is as mighty as
-    Holdfast.
+    Install Holdfast into its own namespace, preferably `holdfast-system`. Any user who may create pods there has the
+    same rights as Holdfast.
   icon:
   - base64data: PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9zdmciIHZpZXdCb3g9IjAgMCA2NCA2NCIgd2lkdGg9IjY0IiBoZWlnaHQ9IjY0Ij4KICA8cmVjdCB3aWR0aD0iNjQiIGhlaWdodD0iNjQiIHJ4PSIxMiIgZmlsbD0iIzE1MzI0YiIvPgogIDxwYXRoIGQ9Ik0zMiA4djI4IiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIgc3Ryb2tlLWxpbmVjYXA9InJvdW5kIi8+CiAgPGNpcmNsZSBjeD0iMzIiIGN5PSIxMiIgcj0iNSIgZmlsbD0ibm9uZSIgc3Ryb2tlPSIjZjJjMTRlIiBzdHJva2Utd2lkdGg9IjQiLz4KICA8cGF0aCBkPSJNMjAgMjRoMjQiIHN0cm9rZT0iI2YyYzE0ZSIgc3Ryb2tlLXdpZHRoPSI1IiBzdHJva2UtbGluZWNhcD0icm91bmQiLz4KICA8cGF0aCBkPSJNMTIgMzZjMiAxMyAxMCAxOSAyMCAxOXMxOC02IDIwLTE5IiBmaWxsPSJub25lIiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIgc3Ryb2tlLWxpbmVjYXA9InJvdW5kIi8+CiAgPHBhdGggZD0iTTMyIDM2djE4IiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIvPgo8L3N2Zz4K
     mediatype: image/svg+xml
@@ -82,7 +83,7 @@ spec:
       kind: GuardedStatefulApp
       version: v1alpha1
       displayName: Guarded stateful app
-      description: One workload under guard; its status says what is held, why, since when and on what evidence.
+      description: Protects the volumes of one workload from a second writer. Its status says which pods are held, why and since when.
       resources:
       - {version: v1, kind: StatefulSet, name: ''}
       - {version: v1, kind: Pod, name: ''}
@@ -90,35 +91,35 @@ spec:
       specDescriptors:
       - path: workloadRef
         displayName: Workload
-        description: The StatefulSet that is guarded; it cannot be changed.
+        description: The guarded StatefulSet or Deployment. It cannot be changed.
       - path: podSelector
         displayName: Pod selector
-        description: The pods that are guarded where no workload is named; it cannot be changed.
+        description: Selects the guarded pods if no workload is named. It cannot be changed.
       - path: mode
         displayName: Mode
-        description: Enforce acts, Shadow only says what it would do, Paused plans nothing. Holds stand in each.
+        description: Enforce acts, Shadow only reports what it would do, Paused plans no action. Pods are held in every mode.
         x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:select:Enforce']
       - path: health
         displayName: Health
-        description: How the application is asked whether it serves.
+        description: How Holdfast checks that the application serves.
       - path: health.probes
         displayName: Probes
-        description: Questions to the application itself, at the address of the pod.
+        description: Checks of the application, sent to the pod's own address.
       - path: onApplicationFailure
         displayName: On application failure
-        description: The answer to failing probes on a host that is well.
+        description: What to do when an application on a healthy host no longer answers its probes.
       - path: onKubeletFailure
         displayName: On kubelet failure
-        description: The answer to a host whose kubelet is gone while the host lives.
+        description: What to do when the kubelet is down on a host that is alive.
       - path: onIsolation
         displayName: On isolation
-        description: The answer to a host that lives and is cut off.
+        description: What to do with a host that is alive but cannot be reached.
       - path: onHostLoss
         displayName: On host loss
-        description: The answer to a host that shows no sign of life.
+        description: What to do with a host that shows no sign of life.
       - path: onHostLoss.confirmAfterSeconds
         displayName: Confirm after
-        description: Seconds of silence on every plane before a host whose power reads On is fenced.
+        description: Seconds for which every source must be silent before a host whose power reads On is fenced.
         x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:number']
       - path: objectives.recoverWithinSeconds
         displayName: Recover within
@@ -131,11 +132,11 @@ spec:
         x-descriptors: ['urn:alm:descriptor:io.kubernetes.conditions']
       - path: verdict
         displayName: Verdict
-        description: What is thought of the host that needs most attention.
+        description: The verdict on the host that needs most attention.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: host
         displayName: Host
-        description: That host.
+        description: The host that the verdict is about.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: since
         displayName: Since
@@ -143,11 +144,11 @@ spec:
         x-descriptors: ['urn:alm:descriptor:text']
       - path: reason
         displayName: Reason
-        description: Why the app is not ready.
+        description: The rule that gave the verdict of the open incident.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: proof
         displayName: Proof
-        description: Why its old writer cannot write any more.
+        description: The proof that the host can no longer write.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: incident
         displayName: Incident
@@ -155,7 +156,7 @@ spec:
         x-descriptors: ['urn:alm:descriptor:text']
       - path: evidence
         displayName: Evidence
-        description: The dated readings that the verdict rests on.
+        description: The observations on which the verdict is based.
       - path: members
         displayName: Members
         description: The pods of the app, each with its host, its hold and its claims.
@@ -163,24 +164,24 @@ spec:
       kind: FencingProfile
       version: v1alpha1
       displayName: Fencing profile
-      description: Which hosts are fenced how; its status says which of them could be fenced now.
+      description: Says which devices fence which hosts, and whether they could do so now.
       resources:
       - {version: v1, kind: Node, name: ''}
       - {version: v1, kind: Secret, name: ''}
       specDescriptors:
       - path: nodeSelector
         displayName: Node selector
-        description: Chooses the hosts. Hosts that two profiles choose are fenced by neither.
+        description: Selects the hosts. If two profiles select a host, neither fences it.
       - path: levels
         displayName: Levels
-        description: Methods of fencing; a level is tried as a whole before the next one.
+        description: Groups of fencing methods, in order. The first usable method is commanded.
       - path: floors.confirmAfterSeconds
         displayName: Least confirmation time
-        description: Seconds of silence that no app on these hosts may go below.
+        description: Lower limit for confirmAfterSeconds of all apps on these hosts.
         x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:number']
       - path: minimumProof
         displayName: Minimum proof
-        description: The weakest proof that releases a writer of these hosts.
+        description: The weakest proof after which pods of these hosts may be released.
       - path: afterRelease
         displayName: After release
         description: Whether a host that Holdfast switched off is switched on again.
@@ -191,11 +192,11 @@ spec:
       statusDescriptors:
       - path: conditions
         displayName: Conditions
-        description: Whether the profile is accepted and its hosts can be fenced.
+        description: Whether the hosts can be observed and fenced, and whether another profile selects them too.
         x-descriptors: ['urn:alm:descriptor:io.kubernetes.conditions']
       - path: hosts
         displayName: Hosts
-        description: How many hosts the profile chooses.
+        description: How many hosts the profile selects.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: ready
         displayName: Ready
@@ -207,16 +208,16 @@ spec:
         x-descriptors: ['urn:alm:descriptor:text']
       - path: readiness
         displayName: Readiness
-        description: What each device said when it was last read.
+        description: Whether each host could be fenced, according to the last reading of its device.
       - path: lastDrill
         displayName: Last drill
-        description: When fencing was last tried out.
+        description: When a drill last passed.
         x-descriptors: ['urn:alm:descriptor:text']
     - name: hostattestations.guard.holdfast.dev
       kind: HostAttestation
       version: v1alpha1
       displayName: Host attestation
-      description: A human's word that one host is dead in one boot; the last resort where no device can prove it.
+      description: A person's statement that one boot of a host is over. It is the last resort if no fence device can prove it.
       resources:
       - {version: v1alpha1, kind: HostIncident, name: ''}
       specDescriptors:
@@ -230,17 +231,17 @@ spec:
         x-descriptors: ['urn:alm:descriptor:text']
       - path: reason
         displayName: Reason
-        description: How the human knows.
+        description: How you know that the host is dead.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: expiresInSeconds
         displayName: Expires in
-        description: After how many seconds it counts for nothing.
+        description: Seconds for which the attestation is valid after its creation.
         x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:number']
     - name: hostincidents.guard.holdfast.dev
       kind: HostIncident
       version: v1alpha1
       displayName: Host incident
-      description: The journal of one host's trouble in one boot. The manager makes it.
+      description: The journal of one failure of a host in one boot. The manager creates it.
       resources:
       - {version: v1, kind: Node, name: ''}
       - {version: v1, kind: Pod, name: ''}
@@ -260,7 +261,7 @@ spec:
         x-descriptors: ['urn:alm:descriptor:text']
       - path: systemUUID
         displayName: System UUID
-        description: The machine behind the host.
+        description: The identity of the host's machine.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: episode
         displayName: Episode
@@ -269,30 +270,30 @@ spec:
       statusDescriptors:
       - path: conditions
         displayName: Conditions
-        description: Whether proof stands, writers are released and successors serve.
+        description: Whether the loss is proven, pods are released and replacements serve.
         x-descriptors: ['urn:alm:descriptor:io.kubernetes.conditions']
       - path: step
         displayName: Step
-        description: How far the incident has come.
+        description: The current step of the incident.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: verdict
         displayName: Verdict
-        description: What is thought of the host.
+        description: The verdict on the host.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: doing
         displayName: Doing
-        description: What is being done.
+        description: What Holdfast did last.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: next
         displayName: Next
-        description: What would end the present step.
+        description: What Holdfast waits for.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: attempts
         displayName: Attempts
-        description: The Off commands, each written down before it was given.
+        description: The Off commands, each recorded before it was sent.
       - path: repairs
         displayName: Repairs
-        description: The restarts of the kubelet, each written down before its agent was asked.
+        description: The restarts of the kubelet, each recorded before the agent was asked.
       - path: proof
         displayName: Proof
         description: Why the host cannot write any more.
@@ -301,73 +302,73 @@ spec:
         description: The guarded pods of the host.
       - path: resets
         displayName: Resets
-        description: The addresses of released pods, the connections to which are or were reset.
+        description: The addresses of released pods to which connections are or were reset.
       - path: phases
         displayName: Phases
-        description: How long each part of the way took.
+        description: How long each step took.
     - name: guardconfigs.guard.holdfast.dev
       kind: GuardConfig
       version: v1alpha1
       displayName: Guard config
-      description: What concerns the whole cluster. There is one, with the name cluster; the manager makes it.
+      description: The settings of the whole cluster. The manager creates the only one, named cluster.
       resources:
       - {version: v1, kind: ValidatingAdmissionPolicy, name: ''}
       - {version: v1, kind: ValidatingAdmissionPolicyBinding, name: ''}
       specDescriptors:
       - path: fenceBudget
         displayName: Fence budget
-        description: How many Off commands may change state in a sliding window.
+        description: Limits the Off commands to running hosts within a sliding window.
       - path: fenceBudget.count
         displayName: Count
-        description: Off commands in the window; zero fences nothing.
+        description: Off commands to running hosts that the window allows. Zero allows none.
         x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:number']
       - path: fenceBudget.windowSeconds
         displayName: Window
-        description: Seconds of the window.
+        description: Length of the window in seconds.
         x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:number']
       - path: blindness
         displayName: Blindness
-        description: When Holdfast holds its own view to be the sick one.
+        description: When the manager distrusts its own view of the cluster.
       - path: leaseStaleSeconds
         displayName: Lease stale after
-        description: Seconds after which a kubelet's lease is stale; zero means the lease's own duration.
+        description: A kubelet's lease is late after three eighths of this many seconds. Zero means the lease's own duration.
         x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:number']
       - path: witness
         displayName: Witness agents
-        description: Whether an agent watches on every host, and how it is reached.
+        description: Settings of the witness agents, which run on every host if enabled.
       statusDescriptors:
       - path: conditions
         displayName: Conditions
-        description: Whether the guard stands.
+        description: Whether Holdfast's own protection works.
         x-descriptors: ['urn:alm:descriptor:io.kubernetes.conditions']
       - path: policyVersion
         displayName: Policy version
-        description: The admission policies that were proven.
+        description: The version of the admission policies that were proven effective.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: policiesProvenAt
         displayName: Proven at
-        description: When the canary was last refused everything that it should be refused.
+        description: When a test last showed that the admission policies refuse all forbidden requests.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: leader
         displayName: Leader
-        description: The replica that acts.
+        description: The manager replica that leads.
         x-descriptors: ['urn:alm:descriptor:text']
     - name: hostremediationtemplates.guard.holdfast.dev
       kind: HostRemediationTemplate
       version: v1alpha1
       displayName: Host remediation template
-      description: What a NodeHealthCheck of medik8s names to have Holdfast as its remediator.
+      description: Makes Holdfast the remediator of any medik8s NodeHealthCheck that refers to it.
       resources:
       - {version: v1alpha1, kind: HostRemediation, name: ''}
       specDescriptors:
       - path: template
         displayName: Template
-        description: What the host remediations begin with. There is nothing to set.
+        description: The initial content of host remediations. There is nothing to set.
     - name: hostremediations.guard.holdfast.dev
       kind: HostRemediation
       version: v1alpha1
       displayName: Host remediation
-      description: What a NodeHealthCheck of medik8s is told about one host. The NodeHealthCheck makes it.
+      description: A request that a NodeHealthCheck of medik8s creates for one host. Its status has Holdfast's answer.
       resources:
       - {version: v1alpha1, kind: HostIncident, name: ''}
       statusDescriptors:
