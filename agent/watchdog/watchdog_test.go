@@ -384,15 +384,15 @@ func TestResetWithinHoldsForLateFeeds(t *testing.T) {
 
 func TestCloseDisarmsOnlyUnguardedHost(t *testing.T) {
 	for name, c := range map[string]struct {
-		guarded, letGo bool
-		cri            error
-		disarms        bool
+		guarded, stopped bool
+		cri              error
+		disarms          bool
 	}{
 		"nothing guarded":        {disarms: true},
 		"something guarded":      {guarded: true},
 		"the runtime is silent":  {cri: errors.New("no answer")},
-		"the feeder has stopped": {letGo: true},
-		"guarded, and stopped":   {guarded: true, letGo: true},
+		"the feeder has stopped": {stopped: true},
+		"guarded, and stopped":   {guarded: true, stopped: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -401,7 +401,7 @@ func TestCloseDisarmsOnlyUnguardedHost(t *testing.T) {
 				h.mu.Lock()
 				h.guarded, h.guardedErr = c.guarded, c.cri
 				h.mu.Unlock()
-				for c.letGo && !h.Stopped() {
+				for c.stopped && !h.Stopped() {
 					time.Sleep(100 * time.Millisecond)
 				}
 				h.leave(t)

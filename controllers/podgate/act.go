@@ -162,11 +162,11 @@ func (w *gatedPod) key() types.NamespacedName {
 // delayLeft returns how long until every API server knows that no pod starts on these claims without waiting. It is 0
 // if the claims never had an expected pod.
 func (r *Reconciler) delayLeft(s *state, w *gatedPod) time.Duration {
-	placed := func(claim string) bool {
+	hasExpectedPod := func(claim string) bool {
 		apps := s.guardingApps.OfClaim(w.pod.Namespace + "/" + claim)
 		return len(apps) == 0 || slices.ContainsFunc(apps, func(a *inventory.App) bool { return a.Workload.StartsByName() })
 	}
-	if !slices.ContainsFunc(w.claims, placed) {
+	if !slices.ContainsFunc(w.claims, hasExpectedPod) {
 		return 0
 	}
 	return max(0, admissionDelay-r.Clock.Instant().Sub(r.admittedSince[w.key()]))

@@ -998,7 +998,7 @@ func TestRestartKubeletKeepsVerdict(t *testing.T) {
 // TestResetConnectionsOfReleasedPods checks that connections are reset only to addresses of a lost host whose pod
 // object is gone and that nobody else uses, for two minutes. The rest of the plan does not change.
 func TestResetConnectionsOfReleasedPods(t *testing.T) {
-	reset, letGo := 0, 0
+	reset, resetsEnded := 0, 0
 	checkProperty(t, func(t *rapid.T, s situation) {
 		without, pWithout := s.decide()
 		s.policy.ResetConnections = !oneIn(t, 6, "no resets")
@@ -1030,15 +1030,15 @@ func TestResetConnectionsOfReleasedPods(t *testing.T) {
 				}
 			}
 			if a.ResetStarted && !a.ResetEnded && (!may || isAlive(found.Class) || found.Class == verdict.Healthy || hasAction(p, plan.Close)) {
-				letGo++
+				resetsEnded++
 				if !does(plan.StopConnectionReset) {
 					t.Fatalf("resets to %+v go on at verdict %s: %v", a, found.Class, p.Actions)
 				}
 			}
 		}
 	})
-	if reset == 0 || letGo == 0 {
-		t.Errorf("%d resets and %d ends of resets occurred: both must for the test to prove anything", reset, letGo)
+	if reset == 0 || resetsEnded == 0 {
+		t.Errorf("%d resets and %d ends of resets occurred: both must for the test to prove anything", reset, resetsEnded)
 	}
 }
 
