@@ -69,7 +69,7 @@ func sharedCluster(t *testing.T) *cluster.Cluster {
 		ctx, cancel := context.WithTimeout(context.Background(), setupTimeout)
 		defer cancel()
 		begin := time.Now()
-		shared.Cluster, shared.err = cluster.SetUp(ctx, cluster.Options{Lab: shared.name, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site), APIServers: 2, FenceBudget: 50, Agents: *full, FenceAgents: true, Snapshots: *full && selected(restorePointCase, restorePointVariant),
+		shared.Cluster, shared.err = cluster.SetUp(ctx, cluster.Options{Lab: shared.name, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site), APIServers: 2, FenceBudget: 50, Agents: *full, FenceAgents: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
 			Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
 		if shared.err == nil && *full && shared.CanProbeApps() { // this loads their image; scenarios enable them again
 			shared.err = shared.Cluster.SetAgents(ctx, false)

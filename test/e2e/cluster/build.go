@@ -44,7 +44,7 @@ func (s *Cluster) build(ctx context.Context) error {
 	var fenceAgents mkimage.Image
 	if s.options.FenceAgents {
 		var err error
-		if fenceAgents, err = fenceAgentImage(ctx, s.programs.fenceAgents); err != nil {
+		if fenceAgents, err = s.fenceAgentImage(ctx, s.programs.fenceAgents); err != nil {
 			return err
 		}
 	}

@@ -5,10 +5,10 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -32,6 +32,8 @@ type Database struct {
 	Start string
 	// Insert adds the number in $i durably, and Count prints how many there are. Both are shell commands.
 	Insert, Count string
+	// VolumeBytes is the size of its volumes. Zero means 1 GiB.
+	VolumeBytes int64
 }
 
 // Databases are the servers that scenarios know.
@@ -54,12 +56,12 @@ exec setpriv --reuid=db --regid=db --clear-groups redis-server --dir /data/db --
 		Insert: `[ "$(redis-cli rpush t $i)" -gt 0 ]`, Count: `redis-cli llen t`},
 }
 
-// StartDatabase starts a server and returns once it is guarded and answers. Remove it with RemoveDatabase.
+// StartDatabase starts a server and returns once it is guarded and answers.
 func (s *Cluster) StartDatabase(ctx context.Context, d Database) error {
 	if err := s.loadDatabases(ctx); err != nil {
 		return err
 	}
-	if err := s.Lab.CreateVolume(ctx, lab.Volume{Name: d.Name + "-0", Claim: "data-" + d.Name + "-0", Namespace: Namespace, Class: "enforcing", SizeBytes: 1 << 30}); err != nil {
+	if err := s.Lab.CreateVolume(ctx, d.Volume(0)); err != nil {
 		return err
 	}
 	t, err := template.ParseFiles(filepath.Join(s.Lab.Root(), "test", "e2e", "manifests", "database.yaml.tmpl"))
@@ -76,6 +78,12 @@ func (s *Cluster) StartDatabase(ctx context.Context, d Database) error {
 	return d.App(s).AwaitReady(ctx)
 }
 
+// Volume returns the volume of the pod with that ordinal.
+func (d Database) Volume(ordinal int) lab.Volume {
+	name := d.Name + "-" + strconv.Itoa(ordinal)
+	return lab.Volume{Name: name, Claim: "data-" + name, Namespace: Namespace, Class: "enforcing", SizeBytes: cmp.Or(d.VolumeBytes, 1<<30)}
+}
+
 // App returns the server as an app, to wait for its pod and its GuardedStatefulApp.
 func (d Database) App(s *Cluster) *App {
 	return &App{AppSpec: AppSpec{Name: d.Name, Kind: "StatefulSet"}, cluster: s}
@@ -88,7 +96,7 @@ func (s *Cluster) loadDatabases(ctx context.Context) error {
 		return nil
 	}
 	packages := []string{"dash", "coreutils", "util-linux", "sed", "grep", "postgresql-15", "postgresql-client-15", "mariadb-server-core", "mariadb-client-core", "redis-tools"}
-	files, err := debianFiles(ctx, packages)
+	files, err := s.debianFiles(ctx, packages)
 	if err != nil {
 		return err
 	}
@@ -113,7 +121,7 @@ func (s *Cluster) loadDatabases(ctx context.Context) error {
 func (s *Cluster) Load(ctx context.Context, d Database, pod *corev1.Pod) (acknowledged func() int, err error) {
 	loop := "i=1; while " + d.Insert + "; do echo $i; i=$((i+1)); done"
 	var out bytes.Buffer
-	client := exec.CommandContext(ctx, "kubectl", "--kubeconfig", s.Lab.Kubeconfig(), "exec", "-n", Namespace, pod.Name, "--", "/bin/sh", "-c", loop)
+	client := s.kubectlCommand(ctx, "exec", "-n", Namespace, pod.Name, "--", "/bin/sh", "-c", loop)
 	client.Stdout = &out
 	if err := client.Start(); err != nil {
 		return nil, err

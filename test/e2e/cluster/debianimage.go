@@ -8,15 +8,20 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/hack/mkimage"
 )
 
-// debianFiles returns the files of installed Debian packages and of all that they depend on, for an image. Of the
+// debianFiles installs Debian packages, and returns their files and those of their dependencies, for an image. Of the
 // packages in alone the dependencies are left out.
-func debianFiles(ctx context.Context, packages []string, alone ...string) ([]mkimage.File, error) {
+func (s *Cluster) debianFiles(ctx context.Context, packages []string, alone ...string) ([]mkimage.File, error) {
+	install := exec.CommandContext(ctx, filepath.Join(s.Lab.Root(), "hack", "debian-packages"), slices.Concat(packages, alone)...)
+	if text, err := install.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("install the packages of an image: %w\n%s", err, text)
+	}
 	args := []string{"depends", "--recurse", "--installed", "--no-recommends", "--no-suggests", "--no-conflicts", "--no-breaks", "--no-replaces", "--no-enhances"}
 	depends, err := exec.CommandContext(ctx, "apt-cache", append(args, packages...)...).Output()
 	if err != nil {
@@ -27,11 +32,6 @@ func debianFiles(ctx context.Context, packages []string, alone ...string) ([]mki
 		// Compilers of databases are large, and used by slow queries only.
 		if name := strings.TrimSpace(line); name != "" && line[0] != ' ' && line[0] != '<' && !strings.HasPrefix(name, "libllvm") {
 			all = append(all, name)
-		}
-	}
-	for _, name := range packages {
-		if !slices.Contains(all, name) {
-			return nil, fmt.Errorf("an image lacks the Debian package %s: run hack/debian-packages %s", name, strings.Join(append(packages, alone...), " "))
 		}
 	}
 	files, err := exec.CommandContext(ctx, "dpkg-query", append([]string{"--listfiles"}, all...)...).Output()

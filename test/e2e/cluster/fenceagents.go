@@ -14,8 +14,8 @@ import (
 var agentPackages = []string{"python3", "python3-pexpect", "python3-pycurl", "python3-requests", "ipmitool", "tini"}
 
 // fenceAgentImage returns the image that the Dockerfile builds, made of this machine's installed Debian packages instead.
-func fenceAgentImage(ctx context.Context, program string) (mkimage.Image, error) {
-	files, err := debianFiles(ctx, agentPackages, "fence-agents")
+func (s *Cluster) fenceAgentImage(ctx context.Context, program string) (mkimage.Image, error) {
+	files, err := s.debianFiles(ctx, agentPackages, "fence-agents")
 	return mkimage.Image{Reference: "holdfast.dev/fence-agents:dev", Entrypoint: []string{"/usr/bin/tini", "--", "/fence-agents"}, User: "65532:65532",
 		Files: append(files, mkimage.File{Source: program, Target: "/fence-agents", Mode: 0o755})}, err
 }

@@ -158,12 +158,17 @@ func (s *Cluster) Kubectl(ctx context.Context, args ...string) (string, error) {
 }
 
 func (s *Cluster) kubectl(ctx context.Context, in []byte, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, filepath.Join(s.Lab.StateDir(), "bin", "kubectl"), append([]string{"--kubeconfig", s.Lab.Kubeconfig()}, args...)...)
-	cmd.Env = append(os.Environ(), "HOME="+s.Lab.StateDir()) // kubectl's discovery cache is valid for this lab only
+	cmd := s.kubectlCommand(ctx, args...)
 	cmd.Stdin = bytes.NewReader(in)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("kubectl %v: %w: %s", args, err, out)
 	}
 	return string(out), err
+}
+
+func (s *Cluster) kubectlCommand(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(s.Lab.StateDir(), "bin", "kubectl"), append([]string{"--kubeconfig", s.Lab.Kubeconfig()}, args...)...)
+	cmd.Env = append(os.Environ(), "HOME="+s.Lab.StateDir()) // kubectl's discovery cache is valid for this lab only
+	return cmd
 }
