@@ -94,6 +94,9 @@ func (c Coverage) Covers(driver string) bool {
 // OptionPlug is the option that names the host's machine or outlet, where a device has several.
 const OptionPlug = "plug"
 
+// OptionTrustUnlisted is the option of a Target that permits a fence agent whose answers nobody has checked.
+const OptionTrustUnlisted = "trustUnlisted"
+
 // Target is one host as one device knows it.
 type Target struct {
 	// Node is the name of the Node; it is for messages only.

@@ -304,6 +304,9 @@ type FencingProfileStatus struct {
 	// +listType=map
 	// +listMapKey=nodeName
 	Readiness []HostReadiness `json:"readiness,omitempty"`
+	// OtherMethods has the same for the hosts' further methods, at most 500. Those that are not ready come first.
+	// +listType=atomic
+	OtherMethods []HostReadiness `json:"otherMethods,omitempty"`
 	// LastDrill is when a drill last passed.
 	LastDrill *metav1.Time `json:"lastDrill,omitempty"`
 	// Drill is the current or most recent drill.

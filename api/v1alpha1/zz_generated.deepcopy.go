@@ -448,6 +448,13 @@ func (in *FencingProfileStatus) DeepCopyInto(out *FencingProfileStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.OtherMethods != nil {
+		in, out := &in.OtherMethods, &out.OtherMethods
+		*out = make([]HostReadiness, len(*in))
+		for i := range *in {
+			(*in)[i].DeepCopyInto(&(*out)[i])
+		}
+	}
 	if in.LastDrill != nil {
 		in, out := &in.LastDrill, &out.LastDrill
 		*out = (*in).DeepCopy()

@@ -4,8 +4,10 @@
 package fencingprofile
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,12 +27,12 @@ const maxConcurrentReads = 16
 // act starts reading the devices of every host and returns a channel that is closed when all have answered. Until then
 // the hosts without an answer keep their previous readiness.
 func (r *Reconciler) act(ctx context.Context, s *state) (all <-chan struct{}) {
-	s.answers = make([]v1alpha1.HostReadiness, len(s.nodes))
+	s.answers = make([][]v1alpha1.HostReadiness, len(s.nodes))
 	for i, n := range s.nodes {
-		s.answers[i] = v1alpha1.HostReadiness{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonDeviceUnreadable, Power: "Unreadable", Identity: "Unchecked",
-			Message: "the device has not answered yet"}
-		if old := previousReadiness(&s.profile, n.Name); old != nil {
-			s.answers[i] = *old
+		s.answers[i] = []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonDeviceUnreadable, Power: "Unreadable", Identity: "Unchecked",
+			Message: "the device has not answered yet"}}
+		if old := s.previous[n.Name]; old != nil {
+			s.answers[i] = old
 		}
 	}
 	done := make(chan struct{})
@@ -70,43 +72,36 @@ func (r *Reconciler) awaitDone(over <-chan struct{}) bool {
 	}
 }
 
-// checkHost tries the host's fence methods in order. It returns the first that is ready, or the first failure if none
-// is.
-func (r *Reconciler) checkHost(ctx context.Context, s *state, n *corev1.Node) v1alpha1.HostReadiness {
+// checkHost reads the devices of all the host's methods, so that a broken fallback is found before it is needed. The
+// first method that is ready comes first in the result.
+func (r *Reconciler) checkHost(ctx context.Context, s *state, n *corev1.Node) []v1alpha1.HostReadiness {
 	if rival := s.otherProfiles[n.Name]; rival != "" {
-		return v1alpha1.HostReadiness{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonOverlap,
-			Message: overlapMessage(n.Name, rival)}
+		return []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonOverlap, Message: overlapMessage(n.Name, rival)}}
 	}
-	var first *v1alpha1.HostReadiness
-	old := previousReadiness(&s.profile, n.Name)
+	var methods []v1alpha1.HostReadiness
 	for _, d := range r.Devices.ForHost(ctx, &s.profile, n, n.Status.NodeInfo.SystemUUID) {
 		h := r.checkDevice(ctx, n.Name, d)
 		if h.Power == fencing.PowerOn.String() && h.Reason != v1alpha1.ReasonPartlyOn {
 			h.OnInBoot = n.Status.NodeInfo.BootID
-		} else if old != nil && old.Device == h.Device {
-			h.OnInBoot = old.OnInBoot
 		}
-		if h.Ready == "True" {
-			return h
+		for _, old := range s.previous[n.Name] {
+			if old.Method != h.Method {
+				continue
+			}
+			h.LastGoodRead = cmp.Or(h.LastGoodRead, old.LastGoodRead)
+			if old.Device == h.Device {
+				h.OnInBoot = cmp.Or(h.OnInBoot, old.OnInBoot)
+			}
 		}
-		if first == nil {
-			first = &h
-		}
+		methods = append(methods, h)
 	}
-	if old != nil {
-		first.LastGoodRead = old.LastGoodRead
+	if i := slices.IndexFunc(methods, isReady); i > 0 {
+		return slices.Concat(methods[i:i+1], methods[:i], methods[i+1:])
 	}
-	return *first
+	return methods
 }
 
-func previousReadiness(p *v1alpha1.FencingProfile, node string) *v1alpha1.HostReadiness {
-	for i := range p.Status.Readiness {
-		if p.Status.Readiness[i].NodeName == node {
-			return &p.Status.Readiness[i]
-		}
-	}
-	return nil
-}
+func isReady(h v1alpha1.HostReadiness) bool { return h.Ready == "True" }
 
 func (r *Reconciler) checkDevice(ctx context.Context, node string, d inventory.Device) v1alpha1.HostReadiness {
 	h := v1alpha1.HostReadiness{NodeName: node, Ready: "False", Method: d.Method, Device: d.Address(), Power: "Unreadable", Identity: "Unchecked"}
@@ -123,7 +118,9 @@ func (r *Reconciler) checkDevice(ctx context.Context, node string, d inventory.D
 		h.Identity, h.Reason, h.Message = "Differs", v1alpha1.ReasonIdentityMismatch, err.Error()
 		return h
 	}
-	h.Identity = "Matches"
+	if !d.Unverified(reading.Identity) {
+		h.Identity = "Matches"
+	}
 	if reading.Partly {
 		h.Reason, h.Message = v1alpha1.ReasonPartlyOn, reading.Detail+", in the order of the method: switch the power supply on, or correct the device that reads Off"
 		return h
@@ -137,6 +134,7 @@ func (r *Reconciler) checkDevice(ctx context.Context, node string, d inventory.D
 		return h
 	}
 	h.Ready, h.Reason, h.LastGoodRead = "True", v1alpha1.ReasonDeviceReady, &metav1.Time{Time: at}
+	h.Message = d.Caveats(reading.Identity)
 	return h
 }
 
@@ -157,7 +155,7 @@ func (r *Reconciler) checkRights(ctx context.Context, d inventory.Device) error 
 	call, done := context.WithTimeout(ctx, d.Timeout)
 	defer done()
 	if err := driver.CheckRights(call, d.Target); errors.Is(err, fencing.ErrDenied) {
-		return err
+		return d.NameSecrets(err)
 	}
 	r.rightsAt.Store(device, now)
 	return nil

@@ -24,23 +24,35 @@ type state struct {
 	nodes   []corev1.Node
 	// otherProfiles names, by Node, another profile that selects it too.
 	otherProfiles map[string]string
-	readiness     []v1alpha1.HostReadiness
+	// previous has, by Node, what the status said about its methods.
+	previous map[string][]v1alpha1.HostReadiness
+	// readiness and otherMethods are the fields of the status.
+	readiness, otherMethods []v1alpha1.HostReadiness
 
-	mu      sync.Mutex
-	answers []v1alpha1.HostReadiness
+	mu sync.Mutex
+	// answers has the result of checkHost for each of nodes.
+	answers [][]v1alpha1.HostReadiness
 }
 
-// copyAnswers copies the answers so far to readiness.
+// maxOtherMethods keeps the status of a large profile within the size of an object.
+const maxOtherMethods = 500
+
+// copyAnswers copies the answers so far to readiness and otherMethods, where those that are not ready come first.
 func (s *state) copyAnswers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.readiness = slices.Clone(s.answers)
+	var first, others []v1alpha1.HostReadiness
+	for _, methods := range s.answers {
+		first, others = append(first, methods[0]), append(others, methods[1:]...)
+	}
+	sort.SliceStable(others, func(i, j int) bool { return !isReady(others[i]) && isReady(others[j]) })
+	s.readiness, s.otherMethods = first, others[:min(len(others), maxOtherMethods)]
 }
 
 func (s *state) unready() int {
 	n := 0
 	for _, h := range s.readiness {
-		if h.Ready != "True" {
+		if !isReady(h) {
 			n++
 		}
 	}
@@ -48,9 +60,12 @@ func (s *state) unready() int {
 }
 
 func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, error) {
-	s := &state{otherProfiles: map[string]string{}}
+	s := &state{otherProfiles: map[string]string{}, previous: map[string][]v1alpha1.HostReadiness{}}
 	if err := r.Client.Get(ctx, req.NamespacedName, &s.profile); err != nil {
 		return nil, client.IgnoreNotFound(err)
+	}
+	for _, h := range slices.Concat(s.profile.Status.Readiness, s.profile.Status.OtherMethods) {
+		s.previous[h.NodeName] = append(s.previous[h.NodeName], h)
 	}
 	var nodes corev1.NodeList
 	if err := r.Client.List(ctx, &nodes); err != nil {

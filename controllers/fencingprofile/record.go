@@ -20,7 +20,7 @@ import (
 func (r *Reconciler) record(ctx context.Context, s *state) error {
 	st := &s.profile.Status
 	st.ObservedGeneration = s.profile.Generation
-	st.Readiness = s.readiness
+	st.Readiness, st.OtherMethods = s.readiness, s.otherMethods
 	st.Hosts, st.Unready = int32(len(s.readiness)), int32(s.unready()) //nolint:gosec // at most 5000 hosts
 	st.Ready = st.Hosts - st.Unready
 	now := metav1.Time{Time: r.Clock.Now()}
@@ -31,16 +31,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 		}
 		report.SetCondition(&st.Conditions, c)
 	}
-	message := fmt.Sprintf("%d of %d hosts can be fenced", st.Ready, st.Hosts)
-	if st.Hosts == 0 {
-		message = "spec.nodeSelector matches no Node: correct it, or label the Nodes"
-	}
-	for _, h := range s.readiness {
-		if h.Ready != "True" {
-			message += fmt.Sprintf("; %s: %s", h.NodeName, h.Message)
-			break
-		}
-	}
+	message := s.summary()
 	well := st.Hosts > 0 && st.Unready == 0
 	set(v1alpha1.ConditionFencingReady, well, [2]string{v1alpha1.ReasonHostsReady, v1alpha1.ReasonHostsUnready}, message)
 	set(v1alpha1.ConditionConflicted, len(s.otherProfiles) > 0, [2]string{v1alpha1.ReasonOverlap, v1alpha1.ReasonNoneNeeded}, s.conflict())
@@ -56,6 +47,25 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 		r.Events.Eventf(&s.profile, nil, corev1.EventTypeWarning, v1alpha1.ReasonPortsUnheard, v1alpha1.ReasonPortsUnheard, "%s", warning)
 	}
 	return nil
+}
+
+// summary says how many hosts are ready, and names the first problem.
+func (s *state) summary() string {
+	st := &s.profile.Status
+	if st.Hosts == 0 {
+		return "spec.nodeSelector matches no Node: correct it, or label the Nodes"
+	}
+	message := fmt.Sprintf("%d of %d hosts can be fenced", st.Ready, st.Hosts)
+	for _, h := range s.readiness {
+		if !isReady(h) {
+			return fmt.Sprintf("%s; %s: %s", message, h.NodeName, h.Message)
+		}
+	}
+	if len(s.otherMethods) > 0 && !isReady(s.otherMethods[0]) {
+		h := s.otherMethods[0]
+		return fmt.Sprintf("%s, but %s not by method %s: %s", message, h.NodeName, h.Method, h.Message)
+	}
+	return message
 }
 
 // setObservable sets whether the profile's hosts answer the manager directly. It returns a message if that has just

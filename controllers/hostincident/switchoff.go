@@ -53,11 +53,13 @@ func (r *Reconciler) recheckAndSwitchOff(ctx context.Context, o offCall) (v1alph
 // checkAlreadyOff returns an error if a host must not count as switched off, although its device reads Off and was sent
 // no command. The host may be restarting, or the device may belong to another machine that is off.
 func checkAlreadyOff(w *hostState, d inventory.Device, tainted bool) error {
-	i := slices.IndexFunc(w.profile.Status.Readiness, func(h v1alpha1.HostReadiness) bool { return h.NodeName == w.snapshot.Host.Node })
+	wasOn := func(h v1alpha1.HostReadiness) bool {
+		return h.NodeName == w.snapshot.Host.Node && h.Method == d.Method && h.Device == d.Address() && h.OnInBoot == w.snapshot.Host.BootID
+	}
 	switch {
 	case !tainted:
 		return errors.New("the device reads Off and was sent no command; it is asked again after the Node is tainted")
-	case i < 0 || w.profile.Status.Readiness[i].Device != d.Address() || w.profile.Status.Readiness[i].OnInBoot != w.snapshot.Host.BootID:
+	case !slices.ContainsFunc(w.profile.Status.Readiness, wasOn) && !slices.ContainsFunc(w.profile.Status.OtherMethods, wasOn):
 		return fmt.Errorf("the device reads Off and was sent no command, and it has never read On in this boot of the host: it may be another machine's. Make sure that %s is off, and create a HostAttestation", w.snapshot.Host.Node)
 	}
 	return nil

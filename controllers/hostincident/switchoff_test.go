@@ -87,7 +87,7 @@ func TestSwitchOffWithoutCommand(t *testing.T) {
 			source := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
 			clock := observation.NewClock(source)
 			r := &Reconciler{Clock: clock, PowerHistory: observation.NewPowerHistory(clock), DeviceSessions: observation.NewDeviceSessions(clock, func(string) {})}
-			w := &hostState{profile: &v1alpha1.FencingProfile{Status: v1alpha1.FencingProfileStatus{Readiness: []v1alpha1.HostReadiness{{NodeName: "h", Device: c.device, OnInBoot: c.onInBoot}}}}}
+			w := &hostState{profile: &v1alpha1.FencingProfile{Status: v1alpha1.FencingProfileStatus{Readiness: []v1alpha1.HostReadiness{{NodeName: "h", Method: "pve", Device: c.device, OnInBoot: c.onInBoot}}}}}
 			w.snapshot.Host = evidence.Host{Node: "h", BootID: "b"}
 			receipt := fencing.Receipt{Before: fencing.PowerOff, AlreadyOff: true, After: fencing.Reading{Power: fencing.PowerOff}}
 			d := inventory.Device{Method: "pve", Driver: receiptDriver{clock: source, receipt: receipt}, Timeout: time.Minute, AddressOnly: true,
@@ -178,6 +178,20 @@ func TestSwitchOffUsesMethodTimeout(t *testing.T) {
 	for _, by := range driver.deadlines {
 		if by.Before(before.Add(limit)) || by.After(after.Add(limit)) {
 			t.Errorf("a call has a timeout of %s, want %s", by.Sub(before), limit)
+		}
+	}
+}
+
+// TestSwitchOffWithoutCommandByFallback: the On that counts is that of the same method, which need not be the first.
+func TestSwitchOffWithoutCommandByFallback(t *testing.T) {
+	for onInBoot, want := range map[string]bool{"b": true, "": false} {
+		w := &hostState{profile: &v1alpha1.FencingProfile{Status: v1alpha1.FencingProfileStatus{
+			Readiness:    []v1alpha1.HostReadiness{{NodeName: "h", Method: "first", Device: "bmc", OnInBoot: "b"}},
+			OtherMethods: []v1alpha1.HostReadiness{{NodeName: "h", Method: "second", Device: "bmc", OnInBoot: onInBoot}},
+		}}}
+		w.snapshot.Host = evidence.Host{Node: "h", BootID: "b"}
+		if err := checkAlreadyOff(w, inventory.Device{Method: "second", Target: fencing.Target{Address: "bmc"}}, true); (err == nil) != want {
+			t.Errorf("the second method read On in boot %q: %v", onInBoot, err)
 		}
 	}
 }

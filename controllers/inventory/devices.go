@@ -85,10 +85,23 @@ func (d Device) Observe(ctx context.Context) (fencing.Reading, error) {
 	call, done := context.WithTimeout(ctx, d.Timeout)
 	defer done()
 	reading, err := d.Driver.Observe(call, d.Target)
-	if errors.Is(err, fencing.ErrDenied) && d.Secret != "" {
-		err = fmt.Errorf("%w (Secret %s)", err, d.Secret)
+	return reading, d.NameSecrets(err)
+}
+
+// NameSecrets adds the Secrets to an error that says that credentials were refused.
+func (d Device) NameSecrets(err error) error {
+	if !errors.Is(err, fencing.ErrDenied) {
+		return err
 	}
-	return reading, err
+	if d.Secret != "" {
+		return fmt.Errorf("%w (Secret %s)", err, d.Secret)
+	}
+	for _, p := range d.parts {
+		if p.Secret != "" {
+			err = fmt.Errorf("%w (%s uses Secret %s)", err, p.Address(), p.Secret)
+		}
+	}
+	return err
 }
 
 // Address returns the device's address, port and plug, which identify it. It is empty if the method has none for the

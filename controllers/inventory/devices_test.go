@@ -301,6 +301,9 @@ func TestDevicesThatMustAllBeOff(t *testing.T) {
 	if len(got) != 1 || got[0].Err != nil || got[0].Address() != "pdu-a and pdu-b" || got[0].SystemUUID != "node-uuid" || inventory.DeviceAddresses(p, host("a"))["power"] != got[0].Address() {
 		t.Errorf("got %+v, want one device of both", got)
 	}
+	if err := got[0].NameSecrets(fencing.ErrDenied); !strings.Contains(err.Error(), "pdu-b uses Secret holdfast-system/bmc") {
+		t.Errorf("%v: this does not name the Secrets", err)
+	}
 	before := got[0].Fingerprint()
 	p.Spec.Levels[0].Methods[0].Devices[1].Hosts[0].Options = map[string]string{"plug": "4"}
 	if got := all.ForHost(t.Context(), p, host("a"), "node-uuid"); got[0].Fingerprint() == before {

@@ -52,6 +52,28 @@ func (d Device) CheckIdentity(identity string) error {
 	return differs
 }
 
+// Unverified reports whether a device with this identity counts as the host's only because the profile says so.
+func (d Device) Unverified(identity string) bool {
+	if len(d.parts) > 0 {
+		return slices.ContainsFunc(d.parts, func(p Device) bool { return p.Unverified("") })
+	}
+	return d.AddressOnly && !d.Verified && fencing.SameMachine(identity, d.SystemUUID) != nil
+}
+
+// Caveats says which checks the profile has turned off for a device with this identity.
+func (d Device) Caveats(identity string) string {
+	var caveats []string
+	if d.Unverified(identity) {
+		caveats = append(caveats, "no drill has verified this device (AddressOnly)")
+	}
+	for _, p := range append([]Device{d}, d.parts...) {
+		if p.Target.Options[fencing.OptionTrustUnlisted] == "true" {
+			caveats = append(caveats, "the fence agent is trusted without a check of its answers (trustUnlisted)")
+		}
+	}
+	return strings.Join(slices.Compact(caveats), "; ")
+}
+
 func (d Device) otherHostsWith(identity string) ([]string, error) {
 	if d.others == nil {
 		return nil, nil

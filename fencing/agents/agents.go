@@ -24,7 +24,7 @@ const (
 	// OptionAgent is the option that names the agent, such as fence_ipmilan.
 	OptionAgent = "agent"
 	// OptionTrustUnlisted is the option that permits an agent without an entry in the table of trust.
-	OptionTrustUnlisted = "trustUnlisted"
+	OptionTrustUnlisted = fencing.OptionTrustUnlisted
 )
 
 // Actions of agents that the driver uses. It never uses reboot, which is also the default of an agent without action.
