@@ -303,7 +303,7 @@ func TestAnswersOfDatabases(t *testing.T) {
 		"MySQL has another error":        {wire.MySQL, mysql(1105, "broken"), wire.Failed, "Answers 1105"},
 		"Redis loads its data":           {wire.Redis, "-LOADING Redis is loading the dataset in memory\r\n", wire.Failed, "Recovering LOADING"},
 		"Redis has lost its primary":     {wire.Redis, "-MASTERDOWN Link with MASTER is down\r\n", wire.Failed, "Recovering MASTERDOWN"},
-		"Redis cannot save":              {wire.Redis, "-MISCONF Redis is configured to save\r\n", wire.Answered, "Answers MISCONF"},
+		"Redis cannot save":              {wire.Redis, "-MISCONF Redis is configured to save\r\n", wire.Answered, "Full MISCONF"},
 		"Redis is full":                  {wire.Redis, "-ERR max number of clients reached\r\n", wire.Answered, "Full ERR"},
 		"an SSH server":                  {wire.Redis, "SSH-2.0-x\r\n", wire.Failed, "Answers Unexpected"},
 	} {

@@ -54,7 +54,7 @@ func login(conn net.Conn, secure bool) (said wire.ServerAnswer, err error) {
 		if err := writeMySQL(conn, packet, number); err != nil {
 			return said, err
 		}
-		encrypted := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // nothing secret is sent
+		encrypted := tls.Client(conn, tlsConfig(conn))
 		defer encrypted.Close()
 		conn, number = encrypted, number+1
 	}

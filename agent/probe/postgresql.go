@@ -27,8 +27,8 @@ func checkPostgreSQL(conn net.Conn) (said wire.ServerAnswer, err error) {
 	}
 	switch answer[0] {
 	case 'S':
-		secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // nothing secret is sent
-		defer secure.Close()                                              // PostgreSQL logs clients that do not end TLS
+		secure := tls.Client(conn, tlsConfig(conn))
+		defer secure.Close() // PostgreSQL logs clients that do not end TLS
 		conn = secure
 	case 'N':
 	default:

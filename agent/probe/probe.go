@@ -7,7 +7,6 @@ package probe
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -166,9 +165,7 @@ func checkHTTP(request *http.Request, conn net.Conn) (wire.ServerAnswer, error) 
 		DialContext:            func(context.Context, string, string) (net.Conn, error) { return next() },
 		DisableKeepAlives:      true, // each probe opens a new connection, as a new client would
 		MaxResponseHeaderBytes: 1 << 16,
-		// A probe checks whether the application answers. Like the kubelet's probes it does not verify the certificate,
-		// and it sends no secrets.
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // see above
+		TLSClientConfig:        tlsConfig(conn),
 	}
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	response, err := client.Do(request)

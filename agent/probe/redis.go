@@ -17,6 +17,7 @@ import (
 var redisStates = map[string]wire.ServerState{
 	"LOADING":    wire.ServerRecovering,
 	"MASTERDOWN": wire.ServerRecovering,
+	"MISCONF":    wire.ServerFull, // it cannot write to its disk
 	"NOAUTH":     wire.ServerRefusesOnlyUs,
 	"NOPERM":     wire.ServerRefusesOnlyUs,
 	"DENIED":     wire.ServerRefusesOnlyUs,

@@ -9,6 +9,7 @@ import (
 	"net"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -26,6 +27,8 @@ type recorder struct {
 	net.Conn
 	mu    sync.Mutex
 	first []byte
+	// expired is set if the server showed an expired certificate.
+	expired atomic.Bool
 }
 
 func (r *recorder) Read(into []byte) (int, error) {
@@ -49,6 +52,8 @@ var validCode = regexp.MustCompile(`^[A-Za-z0-9_]{0,40}$`)
 // complete finds the state by the way in which the connection ended, if the check could not tell it.
 func (r *recorder) complete(said wire.ServerAnswer, err error) wire.ServerAnswer {
 	switch {
+	case err == nil && r.expired.Load() && said.State != wire.ServerFull:
+		said.Code = wire.CodeCertificateExpired
 	case said.State != "":
 	case isTimeout(err):
 		said.State = wire.ServerSilent

@@ -9,9 +9,21 @@ import (
 	"errors"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 )
+
+// tlsConfig returns the settings for TLS on the connection of a probe. Like the kubelet's probes it sends no secrets, and
+// accepts every certificate. It only notes one that has expired.
+func tlsConfig(conn net.Conn) *tls.Config {
+	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error { //nolint:gosec // see above
+		if r, ok := conn.(*recorder); ok {
+			r.expired.Store(time.Now().After(s.PeerCertificates[0].NotAfter))
+		}
+		return nil
+	}}
+}
 
 // checkTLS checks that a process speaks TLS. Any TLS answer counts, even a refusal of the client's certificate.
 func checkTLS(ctx context.Context, conn net.Conn) (wire.ServerAnswer, error) {
@@ -24,9 +36,9 @@ func checkTLS(ctx context.Context, conn net.Conn) (wire.ServerAnswer, error) {
 // want of a certificate, lives. protocols are offered by ALPN.
 func overTLS(ask check, protocols ...string) check {
 	return func(ctx context.Context, conn net.Conn) (wire.ServerAnswer, error) {
-		// The certificate is not verified, since no data is sent. For the same reason the cheapest key exchange is enough.
-		// In a large cluster a hundred hosts are probed per second.
-		config := &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}, NextProtos: protocols} //nolint:gosec // see above
+		// No secret is sent, so the cheapest key exchange is enough. In a large cluster a hundred hosts are probed per second.
+		config := tlsConfig(conn)
+		config.CurvePreferences, config.NextProtos = []tls.CurveID{tls.X25519}, protocols
 		secure := &alertRecorder{Conn: tls.Client(conn, config)}
 		defer secure.Close()
 		var said wire.ServerAnswer

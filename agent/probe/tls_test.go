@@ -4,6 +4,7 @@
 package probe_test
 
 import (
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -94,6 +95,26 @@ func TestPlayedServersWithTLS(t *testing.T) {
 		}
 		q.TLS = true
 		if answer, err := askQuestion(t, q, 20*time.Second); answer.Summary() != "Answers" {
+			t.Errorf("%s: %+v (%v)", name, answer, err)
+		}
+	}
+}
+
+func TestExpiredCertificateIsNamed(t *testing.T) {
+	c := certificate()
+	old := *c.Leaf
+	old.NotAfter = time.Now().Add(-time.Hour)
+	expired, err := x509.CreateCertificate(rand.Reader, &old, &old, old.PublicKey, c.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{expired}, PrivateKey: c.PrivateKey}}, MinVersion: tls.VersionTLS12}
+	server.StartTLS()
+	defer server.Close()
+	for name, q := range map[string]wire.Question{"HTTPS": {HTTP: new("/")}, "TLS": {}} {
+		q.TLS, q.Port = true, int32(server.Listener.Addr().(*net.TCPAddr).Port)
+		if answer, err := askQuestion(t, q, 20*time.Second); err != nil || answer.Summary() != "Answers CertificateExpired" {
 			t.Errorf("%s: %+v (%v)", name, answer, err)
 		}
 	}

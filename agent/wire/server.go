@@ -28,6 +28,8 @@ const (
 	CodeTCP = "TCP"
 	// CodeUnexpected: the answer is not one that the probe knows.
 	CodeUnexpected = "Unexpected"
+	// CodeCertificateExpired: the server answers, and its TLS certificate has expired. The probe passes all the same.
+	CodeCertificateExpired = "CertificateExpired"
 	// CodeNoConnection: the connection was not accepted.
 	CodeNoConnection = "NoConnection"
 )

@@ -712,3 +712,11 @@ func (s *outcome) probeUntil(t *testing.T, dial func(ctx context.Context, networ
 		t.Error(err)
 	}
 }
+
+func TestReadyNamesTheCause(t *testing.T) {
+	s := newTestCluster()
+	s.app.Spec.WorkloadRef.Name = "typo"
+	if got := messageOf(&s.reconcile(t).app.Status, v1alpha1.ConditionReady); !strings.HasPrefix(got, "Accepted is False: ") || !strings.Contains(got, "shop/typo") {
+		t.Errorf("Ready says %q", got)
+	}
+}

@@ -4,6 +4,7 @@
 package guardedstatefulapp_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -35,6 +36,8 @@ type silenceTest struct {
 	prober    *observation.Prober
 	hung      atomic.Bool
 	evictions atomic.Int32
+	// answer replaces PONG if it is set.
+	answer atomic.Pointer[string]
 	// evictionError is the answer of the API server to the next eviction.
 	evictionError atomic.Pointer[error]
 }
@@ -79,7 +82,7 @@ func (c *silenceTest) serveRedis(conn net.Conn) {
 			_, _ = conn.Read(request) // until the client gives up
 			return
 		}
-		if _, err := conn.Write([]byte("+PONG\r\n")); err != nil {
+		if _, err := conn.Write([]byte(*cmp.Or(c.answer.Load(), new("+PONG")) + "\r\n")); err != nil {
 			return
 		}
 	}
@@ -245,5 +248,24 @@ func TestHungAppLeftAlone(t *testing.T) {
 	})
 	if n := c.evictions.Load(); n != 0 || len(c.app.Status.Repairs) != 0 {
 		t.Errorf("%d evictions, journal %+v", n, c.app.Status.Repairs)
+	}
+}
+
+func TestAdviceInsteadOfRestart(t *testing.T) {
+	t.Parallel()
+	c := newSilenceTest(t, "Restart", func(*testCluster) {})
+	c.await("the app to be healthy", healthy)
+	for answer, advice := range map[string]string{
+		"-ERR max number of clients reached": "db-0 has no free connection",
+		"-MISCONF No space left on device":   "db-0 cannot write to its disk",
+		"-LOADING the dataset":               "db-0 is recovering",
+	} {
+		c.answer.Store(&answer)
+		c.await(advice, func(s *v1alpha1.GuardedStatefulAppStatus) bool {
+			return strings.Contains(messageOf(s, v1alpha1.ConditionApplicationHealthy), advice)
+		})
+	}
+	if len(c.app.Status.Repairs) != 0 {
+		t.Errorf("journal %+v", c.app.Status.Repairs)
 	}
 }

@@ -1,0 +1,35 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/agent/wire"
+)
+
+// adviceByCode and adviceByState have the remedies for answers that no restart would cure. The code comes first.
+var (
+	adviceByCode = map[string]string{
+		"MISCONF":                   "cannot write to its disk: free space on its volume, or enlarge it",
+		"NOSPACE":                   "has used up its quota: compact and defragment it, then disarm the alarm",
+		wire.CodeCertificateExpired: "has an expired certificate, which clients may refuse: renew it",
+	}
+	adviceByState = map[wire.ServerState]string{
+		wire.ServerFull:       "has no free connection: close idle ones, or raise the server's limit",
+		wire.ServerRecovering: "is recovering: wait, because a restart would begin the recovery again",
+		wire.ServerStopping:   "is shutting down: if that lasts, close the connections of its clients",
+	}
+)
+
+// advice returns the end of a message with the remedy for the first pod that needs one, or "".
+func (s *state) advice() string {
+	for _, m := range s.app.Status.Members {
+		answer := s.health[m.PodUID].Answer
+		if advice := cmp.Or(adviceByCode[answer.Code], adviceByState[answer.State]); advice != "" {
+			return "; the application in " + m.Pod + " " + advice
+		}
+	}
+	return ""
+}

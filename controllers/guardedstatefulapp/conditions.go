@@ -1,0 +1,245 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sort"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/engine/report"
+)
+
+func (r *Reconciler) setConditions(ctx context.Context, s *state, acted error) {
+	now := metav1.Time{Time: r.Clock.Now()}
+	set := func(kind string, status metav1.ConditionStatus, reason, message string) {
+		report.SetCondition(&s.app.Status.Conditions, metav1.Condition{Type: kind, Status: status, Reason: reason, Message: message,
+			ObservedGeneration: s.app.Generation, LastTransitionTime: now})
+	}
+	r.setAccepted(s, acted, set)
+	r.setProtected(s, set)
+	r.setHealthy(s, set)
+	r.setFencingReady(ctx, s, set)
+	r.setObservable(ctx, s, set)
+	r.setHeld(s, set)
+	s.setPosture(set)
+	set(v1alpha1.ConditionConflicted, conditionStatus(s.refused != nil && s.refused.reason == v1alpha1.ReasonWorkloadTaken), conflictReason(s), "")
+	if causes := s.whyNotReady(); len(causes) > 0 {
+		set(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNotAllWell, strings.Join(causes, ". "))
+	} else {
+		set(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonAllWell, "accepted, protected, healthy, and its hosts can be fenced")
+	}
+}
+
+// whyNotReady returns the open incident, and the first condition that is not True. Later ones often follow from it.
+func (s *state) whyNotReady() (causes []string) {
+	if h := s.currentIncident(); h != nil {
+		causes = append(causes, fmt.Sprintf("host %s has the open incident %s: %s", h.Spec.NodeName, h.Name, holdReason(h)))
+	}
+	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady} {
+		if c := meta.FindStatusCondition(s.app.Status.Conditions, kind); c.Status != metav1.ConditionTrue {
+			return append(causes, fmt.Sprintf("%s is %s: %s", kind, c.Status, c.Message))
+		}
+	}
+	return causes
+}
+
+type setter func(kind string, status metav1.ConditionStatus, reason, message string)
+
+func conditionStatus(yes bool) metav1.ConditionStatus {
+	if yes {
+		return metav1.ConditionTrue
+	}
+	return metav1.ConditionFalse
+}
+
+func conflictReason(s *state) string {
+	if s.refused != nil && s.refused.reason == v1alpha1.ReasonWorkloadTaken {
+		return v1alpha1.ReasonWorkloadTaken
+	}
+	return v1alpha1.ReasonNoneNeeded
+}
+
+func (r *Reconciler) setAccepted(s *state, acted error, set setter) {
+	if s.refused != nil {
+		set(v1alpha1.ConditionAccepted, metav1.ConditionFalse, s.refused.reason, s.refused.message)
+	} else {
+		set(v1alpha1.ConditionAccepted, metav1.ConditionTrue, v1alpha1.ReasonAccepted, "the workload can be guarded")
+	}
+	set(v1alpha1.ConditionStalled, conditionStatus(s.refused != nil), map[bool]string{true: v1alpha1.ReasonPreflightFailed, false: v1alpha1.ReasonNoneNeeded}[s.refused != nil], "")
+	message := ""
+	if acted != nil {
+		message = acted.Error()
+	}
+	set(v1alpha1.ConditionReconciling, conditionStatus(acted != nil), map[bool]string{true: v1alpha1.ReasonPending, false: v1alpha1.ReasonNoneNeeded}[acted != nil], message)
+}
+
+// setProtected sets Protected to True only if the policies were proven and every pod has the label that they match.
+func (r *Reconciler) setProtected(s *state, set setter) {
+	var bare []string
+	for _, p := range s.allPods() {
+		if p.Labels[v1alpha1.LabelApp] == "" && len(inventory.ClaimsOf(p)) > 0 && !placement.Finished(p) {
+			bare = append(bare, p.Name)
+		}
+	}
+	effective := meta.FindStatusCondition(s.config.Status.Conditions, v1alpha1.ConditionPoliciesEffective)
+	switch {
+	case s.refused != nil:
+		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the app is not accepted: see condition Accepted")
+	case effective == nil:
+		set(v1alpha1.ConditionProtected, metav1.ConditionUnknown, v1alpha1.ReasonPoliciesNotProven, "the admission policies have not been tested yet")
+	case effective.Status != metav1.ConditionTrue:
+		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, v1alpha1.ReasonPoliciesNotProven, effective.Message)
+	case s.unprotected != "":
+		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, v1alpha1.ReasonPartiallyProtected, s.unprotected)
+	case len(bare) > 0:
+		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, v1alpha1.ReasonPodsUnlabelled, "pods without the app label, to be labelled: "+strings.Join(bare, ", "))
+	default:
+		set(v1alpha1.ConditionProtected, metav1.ConditionTrue, v1alpha1.ReasonPoliciesEffective, "the admission policies refused every test request that could release a held pod")
+	}
+}
+
+func (r *Reconciler) setHealthy(s *state, set setter) {
+	yes, no, unknown := 0, 0, 0
+	for _, m := range s.app.Status.Members {
+		switch m.Healthy {
+		case "True":
+			yes++
+		case "False":
+			no++
+		default:
+			unknown++
+		}
+	}
+	switch {
+	case no > 0:
+		message := s.app.Status.Healthy + " pods pass their probes"
+		if words := s.probeFailures(func(h observation.Health) []observation.ProbeFailure { return h.Failing }); words != "" {
+			message += ": " + words
+		}
+		if s.repairWaits != "" {
+			message += "; " + s.repairWaits
+		}
+		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionFalse, v1alpha1.ReasonProbesFail, message+s.advice())
+	case unknown > 0 || yes == 0:
+		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionUnknown, v1alpha1.ReasonNotProbed, s.app.Status.Healthy+" pods pass their probes; the others have not passed yet: see condition Observable"+s.advice())
+	default:
+		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionTrue, v1alpha1.ReasonProbesPass, s.app.Status.Healthy+" pods pass their probes"+s.advice())
+	}
+}
+
+// setFencingReady sets whether every host of the app could be fenced now.
+func (r *Reconciler) setFencingReady(ctx context.Context, s *state, set setter) {
+	reason, message := v1alpha1.ReasonHostsReady, "every host of the app can be fenced"
+	seen := map[string]bool{}
+	for _, p := range s.allPods() {
+		name := p.Spec.NodeName
+		if name == "" || seen[name] {
+			continue
+		}
+		seen[name] = true
+		if why, words := r.fencingProblem(ctx, name); why != "" {
+			reason, message = why, name+": "+words
+		}
+	}
+	if len(seen) == 0 {
+		set(v1alpha1.ConditionFencingReady, metav1.ConditionUnknown, v1alpha1.ReasonPending, "no pod of the app is scheduled yet")
+		return
+	}
+	set(v1alpha1.ConditionFencingReady, conditionStatus(reason == v1alpha1.ReasonHostsReady), reason, message)
+}
+
+func (r *Reconciler) fencingProblem(ctx context.Context, name string) (reason, words string) {
+	var node corev1.Node
+	if err := r.Client.Get(ctx, types.NamespacedName{Name: name}, &node); err != nil {
+		return v1alpha1.ReasonNodeMissing, err.Error()
+	}
+	profile, err := r.Devices.Profile(ctx, r.Client, &node)
+	switch {
+	case errors.Is(err, inventory.ErrConflicted):
+		return v1alpha1.ReasonProfileConflicted, err.Error()
+	case err != nil:
+		return v1alpha1.ReasonNoProfile, err.Error() + ": add a FencingProfile that selects it"
+	}
+	for _, h := range profile.Status.Readiness {
+		if h.NodeName != name {
+			continue
+		}
+		if h.Ready == "True" {
+			return "", ""
+		}
+		return h.Reason, h.Message
+	}
+	return v1alpha1.ReasonPending, "its fence device has not been read yet"
+}
+
+func (r *Reconciler) setHeld(s *state, set setter) {
+	var held []string
+	for _, p := range s.allPods() {
+		if p.Labels[v1alpha1.LabelHold] != "" {
+			held = append(held, p.Name)
+		}
+	}
+	sort.Strings(held)
+	h := s.currentIncident()
+	if len(held) == 0 {
+		set(v1alpha1.ConditionHeld, metav1.ConditionFalse, v1alpha1.ReasonNothingHeld, "no pod is held")
+	} else {
+		reason, message := v1alpha1.ReasonPending, strings.Join(held, ", ")+" held"
+		if h != nil && h.Status.Verdict != "" {
+			reason = h.Status.Verdict
+			message = fmt.Sprintf("%s held on %s by incident %s: %s. Next: %s", strings.Join(held, ", "), h.Spec.NodeName, h.Name, holdReason(h), h.Status.Next)
+		}
+		set(v1alpha1.ConditionHeld, metav1.ConditionTrue, reason, message)
+	}
+	approval, budget, budgetMessage := false, false, ""
+	if h != nil {
+		if c := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked); c != nil {
+			approval = c.Reason == v1alpha1.ReasonAwaitingApproval
+			if budget = c.Reason == v1alpha1.ReasonBudgetSpent; budget {
+				budgetMessage = c.Message
+			}
+		}
+	}
+	set(v1alpha1.ConditionApprovalRequired, conditionStatus(approval), map[bool]string{true: v1alpha1.ReasonAwaitingApproval, false: v1alpha1.ReasonNoneNeeded}[approval], appsAskingFor(h, approval, "onHostLoss.approval"))
+	set(v1alpha1.ConditionBudgetExhausted, conditionStatus(budget), map[bool]string{true: v1alpha1.ReasonBudgetSpent, false: v1alpha1.ReasonWithinBudget}[budget], budgetMessage)
+}
+
+// appsAskingFor returns a message that names the apps which require a setting on this host. It may be another app than
+// this one.
+func appsAskingFor(h *v1alpha1.HostIncident, yes bool, setting string) string {
+	if !yes {
+		return ""
+	}
+	for _, d := range h.Status.Settings {
+		if d.Setting == setting {
+			return fmt.Sprintf("%s is %s for %s, required by %s", setting, d.Value, h.Spec.NodeName, strings.Join(d.By, ", "))
+		}
+	}
+	return ""
+}
+
+func holdReason(h *v1alpha1.HostIncident) string {
+	words := h.Status.Verdict
+	if len(h.Status.Findings) > 0 {
+		words = h.Status.Findings[0].Because
+	}
+	for _, e := range h.Status.Evidence {
+		if e.Source == report.SourceMaintenance {
+			words += "; the host is in maintenance " + e.Reading
+		}
+	}
+	return words
+}
