@@ -4,6 +4,8 @@
 VERSION ?= 0.1.0
 IMG ?= holdfast.dev/manager:dev
 WITNESS_IMG ?= holdfast.dev/witness:dev
+# Whether the OLM bundle has the container for fence agents.
+FENCE_AGENTS ?= false
 # What a test run may take beyond what is written here, such as TESTFLAGS='-run TestDefaults -v'.
 TESTFLAGS ?=
 # What the demo may be told, such as DEMOFLAGS=--keep or DEMOFLAGS='--site hardened'.
@@ -99,7 +101,7 @@ manifests: bin/controller-gen ## Generate the CRDs from the API.
 
 .PHONY: bundle
 bundle: manifests bin/kustomize bin/operator-sdk ## Generate the OLM bundle from config and the API.
-	hack/bundle $(VERSION)
+	hack/bundle $(VERSION) $(FENCE_AGENTS)
 
 ##@ Check
 
@@ -138,7 +140,6 @@ test-lab: bin/gotestsum ## Test the lab, and both promises on it (root).
 
 .PHONY: e2e
 e2e: deps components ## Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
-	@hack/debian-packages fence-agents tini
 	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e -args -full $(E2EFLAGS)
 
 .PHONY: mutate

@@ -39,7 +39,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: FencingProfile says which hosts are fenced how.
+        description: FencingProfile says which devices fence which hosts, and whether
+          they could do so now.
         properties:
           apiVersion:
             description: |-
@@ -59,12 +60,13 @@ spec:
           metadata:
             type: object
           spec:
-            description: FencingProfileSpec says which hosts are fenced how.
+            description: FencingProfileSpec says which devices fence which hosts.
             properties:
               afterRelease:
                 default: PowerOn
-                description: AfterRelease says whether a host that Holdfast switched
-                  off is switched on again once its applications serve elsewhere.
+                description: |-
+                  AfterRelease says whether a host that Holdfast switched off is switched on again once its applications serve
+                  elsewhere.
                 enum:
                 - PowerOn
                 - StayOff
@@ -91,8 +93,8 @@ spec:
                 properties:
                   everyDays:
                     default: 90
-                    description: EveryDays is after how many days a host is tested
-                      again.
+                    description: EveryDays is the number of days between two drills
+                      of a host.
                     format: int32
                     maximum: 3650
                     minimum: 1
@@ -105,8 +107,8 @@ spec:
                     minimum: 0
                     type: integer
                   untilHour:
-                    description: UntilHour is when none may begin any more. It may
-                      be on the next day.
+                    description: UntilHour is the hour, in UTC, from which no more
+                      drills begin. It may be on the next day.
                     format: int32
                     maximum: 23
                     minimum: 0
@@ -118,8 +120,8 @@ spec:
               floors:
                 default:
                   confirmAfterSeconds: 5
-                description: Floors are the least timings that any app may ask for
-                  on these hosts.
+                description: Floors are lower limits for the timings of all apps on
+                  these hosts.
                 properties:
                   confirmAfterSeconds:
                     default: 5
@@ -130,20 +132,21 @@ spec:
                 type: object
               levels:
                 items:
-                  description: FencingLevel is tried as a whole before the next one.
+                  description: FencingLevel is a group of methods. Levels are tried
+                    in order, and the first usable method is commanded.
                   properties:
                     methods:
                       items:
-                        description: FencingMethod is one way of isolating a host.
+                        description: FencingMethod is one way to fence a host.
                         properties:
                           device:
-                            description: DeviceMethod commands fence devices by a
-                              driver of the manager.
+                            description: DeviceMethod controls fence devices through
+                              one of the manager's drivers.
                             properties:
                               credentialsSecretRef:
-                                description: CredentialsSecretRef is the default for
-                                  hosts that name none. The Secret has the keys username
-                                  and password.
+                                description: |-
+                                  CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
+                                  a fence agent it has a key for each secret parameter.
                                 properties:
                                   name:
                                     maxLength: 253
@@ -167,8 +170,8 @@ spec:
                                     minLength: 1
                                     type: string
                                   identityCheck:
-                                    description: IdentityCheck is how a fence device
-                                      is known to belong to its host.
+                                    description: IdentityCheck says how Holdfast checks
+                                      that a fence device belongs to its host.
                                     enum:
                                     - SystemUUID
                                     - AddressOnly
@@ -185,17 +188,16 @@ spec:
                                     host.
                                   properties:
                                     address:
-                                      description: 'Address of the device: an IP address
-                                        or a host name, without port. For metal3:
-                                        NAMESPACE/NAME of the BareMetalHost. Only
-                                        some fence agents need none.'
+                                      description: |-
+                                        Address is the device's IP address or host name, without port. For metal3 it is NAMESPACE/NAME of the
+                                        BareMetalHost. It is required, except for some fence agents.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     credentialsSecretRef:
-                                      description: CredentialsSecretRef overrides
-                                        the method's. The Secret has the keys username
-                                        and password.
+                                      description: |-
+                                        CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
+                                        agent it has a key for each secret parameter.
                                       properties:
                                         name:
                                           maxLength: 253
@@ -206,9 +208,11 @@ spec:
                                       type: object
                                     identityCheck:
                                       description: |-
-                                        IdentityCheck says how the device is known to belong to the host. SystemUUID, the default: the device has to give the system UUID of the Node, or the pinned
-                                        one, before every command and with every reading. AddressOnly: only the address is checked, for devices that have no system UUID, have another one than their
-                                        host, or change it at each start. An address that belongs to another machine is then not noticed, and that machine is powered off instead of the host.
+                                        IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
+                                        device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
+                                        device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
+                                        UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
+                                        off another machine instead of the host.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
@@ -227,8 +231,8 @@ spec:
                                       type: object
                                     pinnedSystemUUID:
                                       description: |-
-                                        PinnedSystemUUID is the identity that a human read off the machine; it replaces node.status.nodeInfo.systemUUID in the comparison
-                                        with the device where the two cannot agree.
+                                        PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                        Set it if the two always differ, and verify it at the machine.
                                       maxLength: 64
                                       type: string
                                   required:
@@ -274,13 +278,13 @@ spec:
                               that must all be off, such as the outlets of two power
                               supplies.
                             items:
-                              description: DeviceMethod commands fence devices by
-                                a driver of the manager.
+                              description: DeviceMethod controls fence devices through
+                                one of the manager's drivers.
                               properties:
                                 credentialsSecretRef:
-                                  description: CredentialsSecretRef is the default
-                                    for hosts that name none. The Secret has the keys
-                                    username and password.
+                                  description: |-
+                                    CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
+                                    a fence agent it has a key for each secret parameter.
                                   properties:
                                     name:
                                       maxLength: 253
@@ -304,8 +308,9 @@ spec:
                                       minLength: 1
                                       type: string
                                     identityCheck:
-                                      description: IdentityCheck is how a fence device
-                                        is known to belong to its host.
+                                      description: IdentityCheck says how Holdfast
+                                        checks that a fence device belongs to its
+                                        host.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
@@ -322,17 +327,16 @@ spec:
                                       one host.
                                     properties:
                                       address:
-                                        description: 'Address of the device: an IP
-                                          address or a host name, without port. For
-                                          metal3: NAMESPACE/NAME of the BareMetalHost.
-                                          Only some fence agents need none.'
+                                        description: |-
+                                          Address is the device's IP address or host name, without port. For metal3 it is NAMESPACE/NAME of the
+                                          BareMetalHost. It is required, except for some fence agents.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       credentialsSecretRef:
-                                        description: CredentialsSecretRef overrides
-                                          the method's. The Secret has the keys username
-                                          and password.
+                                        description: |-
+                                          CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
+                                          agent it has a key for each secret parameter.
                                         properties:
                                           name:
                                             maxLength: 253
@@ -343,9 +347,11 @@ spec:
                                         type: object
                                       identityCheck:
                                         description: |-
-                                          IdentityCheck says how the device is known to belong to the host. SystemUUID, the default: the device has to give the system UUID of the Node, or the pinned
-                                          one, before every command and with every reading. AddressOnly: only the address is checked, for devices that have no system UUID, have another one than their
-                                          host, or change it at each start. An address that belongs to another machine is then not noticed, and that machine is powered off instead of the host.
+                                          IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
+                                          device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
+                                          device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
+                                          UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
+                                          off another machine instead of the host.
                                         enum:
                                         - SystemUUID
                                         - AddressOnly
@@ -364,8 +370,8 @@ spec:
                                         type: object
                                       pinnedSystemUUID:
                                         description: |-
-                                          PinnedSystemUUID is the identity that a human read off the machine; it replaces node.status.nodeInfo.systemUUID in the comparison
-                                          with the device where the two cannot agree.
+                                          PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                          Set it if the two always differ, and verify it at the machine.
                                         maxLength: 64
                                         type: string
                                     required:
@@ -416,9 +422,9 @@ spec:
                             properties:
                               cipherSuite:
                                 default: 3
-                                description: 'CipherSuite: 3 (HMAC-SHA1, AES-128)
-                                  is what most BMCs have; 17 (HMAC-SHA256, AES-128)
-                                  where the BMC offers it.'
+                                description: |-
+                                  CipherSuite is 3 (HMAC-SHA1, AES-128) or 17 (HMAC-SHA256, AES-128). Most BMCs support 3. Use 17 if the BMC offers
+                                  it.
                                 enum:
                                 - 3
                                 - 17
@@ -442,17 +448,16 @@ spec:
                                     host.
                                   properties:
                                     address:
-                                      description: 'Address of the device: an IP address
-                                        or a host name, without port. For metal3:
-                                        NAMESPACE/NAME of the BareMetalHost. Only
-                                        some fence agents need none.'
+                                      description: |-
+                                        Address is the device's IP address or host name, without port. For metal3 it is NAMESPACE/NAME of the
+                                        BareMetalHost. It is required, except for some fence agents.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     credentialsSecretRef:
-                                      description: CredentialsSecretRef overrides
-                                        the method's. The Secret has the keys username
-                                        and password.
+                                      description: |-
+                                        CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
+                                        agent it has a key for each secret parameter.
                                       properties:
                                         name:
                                           maxLength: 253
@@ -463,9 +468,11 @@ spec:
                                       type: object
                                     identityCheck:
                                       description: |-
-                                        IdentityCheck says how the device is known to belong to the host. SystemUUID, the default: the device has to give the system UUID of the Node, or the pinned
-                                        one, before every command and with every reading. AddressOnly: only the address is checked, for devices that have no system UUID, have another one than their
-                                        host, or change it at each start. An address that belongs to another machine is then not noticed, and that machine is powered off instead of the host.
+                                        IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
+                                        device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
+                                        device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
+                                        UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
+                                        off another machine instead of the host.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
@@ -484,8 +491,8 @@ spec:
                                       type: object
                                     pinnedSystemUUID:
                                       description: |-
-                                        PinnedSystemUUID is the identity that a human read off the machine; it replaces node.status.nodeInfo.systemUUID in the comparison
-                                        with the device where the two cannot agree.
+                                        PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                        Set it if the two always differ, and verify it at the machine.
                                       maxLength: 64
                                       type: string
                                   required:
@@ -521,17 +528,18 @@ spec:
                             type: string
                           settleSeconds:
                             default: 20
-                            description: SettleSeconds is how long an accepted Off
-                              may take until the device reads Off; then the attempt
-                              has failed.
+                            description: |-
+                              SettleSeconds is how long an accepted Off command may take. If the device still reads On after that, the attempt
+                              is Superseded.
                             format: int32
                             maximum: 600
                             minimum: 1
                             type: integer
                           timeoutSeconds:
                             default: 5
-                            description: TimeoutSeconds bounds one call of the device.
-                              A timeout is a failure.
+                            description: TimeoutSeconds limits one call to the device.
+                              An Off command that gets no answer in time is recorded
+                              as Unclear.
                             format: int32
                             maximum: 120
                             minimum: 1
@@ -567,16 +575,17 @@ spec:
                 x-kubernetes-list-type: atomic
               minimumProof:
                 default: PowerOff
-                description: MinimumProof is the weakest proof that lets a host's
-                  writers be released.
+                description: MinimumProof is the weakest proof after which a host's
+                  pods may be released.
                 enum:
                 - PowerOff
                 - SelfFenced
                 - Attested
                 type: string
               nodeSelector:
-                description: NodeSelector chooses the hosts; nothing else does. Hosts
-                  that two profiles choose are fenced by neither.
+                description: |-
+                  NodeSelector selects the hosts. Listing a host under a method does not select it. If two profiles select a host,
+                  neither fences it.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -700,35 +709,36 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               drill:
-                description: Drill is the present one, or the last.
+                description: Drill is the current or most recent drill.
                 properties:
                   bootID:
                     description: BootID is the host's boot at the start.
                     type: string
                   cordoned:
-                    description: Cordoned is true while the host takes no pods because
-                      of the drill.
+                    description: Cordoned is true while the drill keeps the host cordoned.
                     type: boolean
                   finishedAt:
                     format: date-time
                     type: string
                   message:
-                    description: Message says what is awaited, or why the drill failed.
+                    description: Message says what the drill waits for, or why it
+                      failed.
                     type: string
                   nodeName:
                     type: string
                   request:
-                    description: Request is the value of the annotation that asked
-                      for it. A scheduled drill has that of the last request.
+                    description: |-
+                      Request is the value of the annotation that requested the drill. A scheduled drill keeps the last request's
+                      value.
                     type: string
                   scheduled:
-                    description: Scheduled is true if nobody asked for the drill.
+                    description: Scheduled is true if spec.drills started the drill.
                     type: boolean
                   startedAt:
                     format: date-time
                     type: string
                   step:
-                    description: DrillStep is how far a drill is.
+                    description: DrillStep is the current step of a drill.
                     enum:
                     - Draining
                     - AwaitingShutdown
@@ -751,8 +761,8 @@ spec:
                 - stepAt
                 type: object
               drillFailedAt:
-                description: DrillFailedAt is when a drill failed. No scheduled one
-                  begins before another drill has passed.
+                description: DrillFailedAt is when a drill failed. Scheduled drills
+                  are suspended until a requested drill passes.
                 format: date-time
                 type: string
               hosts:
@@ -765,6 +775,51 @@ spec:
               observedGeneration:
                 format: int64
                 type: integer
+              otherMethods:
+                description: OtherMethods has the same for the hosts' further methods,
+                  at most 500. Those that are not ready come first.
+                items:
+                  description: HostReadiness says whether one host could be fenced
+                    now.
+                  properties:
+                    device:
+                      description: 'Device that was read: its address, with port and
+                        plug if they are set.'
+                      type: string
+                    identity:
+                      description: Identity is Matches, Differs or Unchecked.
+                      type: string
+                    lastGoodRead:
+                      description: LastGoodRead is when the device last answered with
+                        the right identity.
+                      format: date-time
+                      type: string
+                    message:
+                      type: string
+                    method:
+                      description: Method that was read.
+                      type: string
+                    nodeName:
+                      type: string
+                    onInBoot:
+                      description: OnInBoot is the host's boot in which this device
+                        last read On.
+                      type: string
+                    power:
+                      description: Power is On, Off, Gone or Unreadable.
+                      type: string
+                    ready:
+                      description: Ready is True or False.
+                      type: string
+                    reason:
+                      type: string
+                  required:
+                  - nodeName
+                  - ready
+                  - reason
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               readiness:
                 items:
                   description: HostReadiness says whether one host could be fenced
@@ -778,8 +833,8 @@ spec:
                       description: Identity is Matches, Differs or Unchecked.
                       type: string
                     lastGoodRead:
-                      description: LastGoodRead tells when the device last answered
-                        with the right identity.
+                      description: LastGoodRead is when the device last answered with
+                        the right identity.
                       format: date-time
                       type: string
                     message:
@@ -827,16 +882,16 @@ spec:
                       format: date-time
                       type: string
                     device:
-                      description: Device is its address, with port and plug if they
-                        are set. Another one has to be verified anew.
+                      description: Device is the device's address, with port and plug
+                        if they are set. If it changes, a new drill is needed.
                       type: string
                     method:
                       type: string
                     nodeName:
                       type: string
                     offMilliseconds:
-                      description: OffMilliseconds is how long it took from the command
-                        to switch off until the device was read as off.
+                      description: OffMilliseconds is the time from the Off command
+                        until the device read Off.
                       format: int64
                       type: integer
                     systemUUID:

@@ -39,8 +39,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: GuardConfig holds what concerns the whole cluster; its name is
-          "cluster".
+        description: GuardConfig has the settings of the whole cluster. There is only
+          one, named "cluster".
         properties:
           apiVersion:
             description: |-
@@ -61,27 +61,29 @@ spec:
             type: object
           spec:
             default: {}
-            description: GuardConfigSpec holds what concerns the whole cluster.
+            description: GuardConfigSpec has the settings of the whole cluster.
             properties:
               blindness:
                 default:
                   apiSilentSeconds: 5
                   staleHostsPercent: 50
-                description: Blindness says when Holdfast holds its own view to be
-                  the sick one.
+                description: Blindness says when the manager distrusts its own view
+                  of the cluster.
                 properties:
                   apiSilentSeconds:
                     default: 5
-                    description: APISilentSeconds without one successful live read
-                      means that the API view is bad.
+                    description: |-
+                      APISilentSeconds is how long the manager may go without a successful read from the API server. After that, it
+                      fences nothing.
                     format: int32
                     maximum: 300
                     minimum: 1
                     type: integer
                   staleHostsPercent:
                     default: 50
-                    description: StaleHostsPercent of all hosts with a stale lease
-                      is too much to be true. At least two hosts must be stale.
+                    description: |-
+                      StaleHostsPercent is the share of hosts with a late lease at which the manager distrusts its view. At least two
+                      hosts must be late. A host is then fenced only if its device reads Off.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -91,12 +93,13 @@ spec:
                 default:
                   count: 2
                   windowSeconds: 3600
-                description: FenceBudget bounds the Off commands that change state,
-                  in a sliding window over the whole cluster.
+                description: FenceBudget limits the Off commands to running hosts
+                  within a sliding window, for the whole cluster.
                 properties:
                   count:
                     default: 2
-                    description: Count of Off commands; zero fences nothing.
+                    description: Count is the number of Off commands to running hosts
+                      that the window allows. Zero allows none.
                     format: int32
                     maximum: 100
                     minimum: 0
@@ -114,21 +117,22 @@ spec:
                 default:
                   maxAgeSeconds: 2592000
                   perNode: 10
-                description: IncidentRetention says which incidents that are over
-                  stay on record. One that is open stays, and one whose Off commands
-                  the fence budget still counts.
+                description: |-
+                  IncidentRetention says which closed incidents are kept. Open incidents are always kept, as are incidents that the
+                  fence budget still counts.
                 properties:
                   maxAgeSeconds:
                     default: 2592000
-                    description: MaxAgeSeconds after they were last observed they
-                      go, however few there are.
+                    description: MaxAgeSeconds is how long a closed incident is kept
+                      after its status.lastObserved, regardless of perNode.
                     format: int32
                     maximum: 315360000
                     minimum: 3600
                     type: integer
                   perNode:
                     default: 10
-                    description: PerNode is how many stay for each node, the newest.
+                    description: PerNode is how many closed incidents are kept for
+                      each node. The oldest are deleted first.
                     format: int32
                     maximum: 1000
                     minimum: 1
@@ -136,8 +140,9 @@ spec:
                 type: object
               leaseStaleSeconds:
                 default: 0
-                description: LeaseStaleSeconds after which a kubelet's lease counts
-                  as stale. Zero means the lease's own duration.
+                description: |-
+                  LeaseStaleSeconds replaces the duration of a kubelet's lease when Holdfast judges a host. The lease is late after
+                  three eighths of it. Zero means the lease's own duration.
                 format: int32
                 maximum: 600
                 minimum: 0
@@ -148,44 +153,47 @@ spec:
                   gossipPort: 7948
                   port: 7947
                   runtimeSocket: /run/containerd/containerd.sock
-                description: Witness says whether an agent watches on every host,
-                  and how it is reached.
+                description: Witness configures the witness agents, which run on every
+                  host if enabled.
                 properties:
                   announceShutdowns:
                     default: true
                     description: |-
-                      AnnounceShutdowns has each agent say that its host shuts down, as soon as systemd-logind says so, so that a host that reboots is waited for and not fenced. For it agents reach the
-                      system's D-Bus.
+                      AnnounceShutdowns makes each agent announce its host's shutdown as soon as systemd-logind reports it. Holdfast
+                      then waits for the reboot instead of fencing the host. It gives agents access to the system D-Bus.
                     type: boolean
                   awaitKubeletLease:
                     default: false
                     description: |-
-                      AwaitKubeletLease has every proof of a host's loss wait until the kubelet, if it lived, would have renewed its lease: 11 s after it last did, by
-                      Kubernetes' defaults. Without it the word of the host's own agent, which would come sooner, is waited for where that can be relied on.
+                      AwaitKubeletLease makes every proof of a host's loss wait until a running kubelet would have renewed its lease.
+                      With Kubernetes' defaults that is 11 s after the last renewal. By default, a proof waits only for the Lease of
+                      the host's agent, which is faster. That requires an agent that could have renewed its Lease.
                     type: boolean
                   enabled:
                     default: false
-                    description: Enabled has the manager keep an agent on every host.
+                    description: Enabled runs a witness agent on every host.
                     type: boolean
                   gossipPort:
                     default: 7948
-                    description: GossipPort is the UDP and TCP port on which the agents
-                      of all hosts hear each other.
+                    description: GossipPort is the UDP and TCP port for gossip between
+                      agents.
                     format: int32
                     maximum: 65535
                     minimum: 1024
                     type: integer
                   kubeletUnit:
                     description: |-
-                      KubeletUnit is the systemd unit that runs the kubelet, as kubelet.service. Where another known unit runs it, the agent finds that one. With it agents reach the system's D-Bus and can
-                      restart the kubelet (onKubeletFailure.repair), unless its unit runs the control plane too. Without it they restart nothing.
+                      KubeletUnit is the kubelet's systemd unit, such as kubelet.service. Setting it gives agents access to the system
+                      D-Bus, so that they can restart the kubelet (onKubeletFailure.repair). Without it they restart nothing. If
+                      another known unit runs the kubelet, the agent uses that unit. A unit that also runs the control plane is never
+                      restarted.
                     maxLength: 100
                     pattern: ^[A-Za-z0-9:_.@-]+\.service$
                     type: string
                   port:
                     default: 7947
-                    description: Port is the TCP port on which the manager asks an
-                      agent.
+                    description: Port is the TCP port on which managers connect to
+                      agents.
                     format: int32
                     maximum: 65535
                     minimum: 1024
@@ -193,41 +201,43 @@ spec:
                   resetConnections:
                     default: true
                     description: |-
-                      ResetConnections has the agents end TCP connections to the pods of a host that is proven lost, for two minutes after each pod's release. For it they get
-                      the capabilities NET_ADMIN and NET_RAW.
+                      ResetConnections makes agents end TCP connections to the pods of a host that is proven lost. They do so for two
+                      minutes after each pod's release. It gives agents the capabilities NET_ADMIN and NET_RAW.
                     type: boolean
                   runtimeSocket:
                     default: /run/containerd/containerd.sock
                     description: |-
-                      RuntimeSocket is where agents look for the container runtime first. Its directory is shown to them, as are those in which containerd, k3s, RKE2, CRI-O and k0s listen:
-                      each agent finds the one that runs its own pod.
+                      RuntimeSocket is where agents look for the container runtime first. Its directory is mounted into their pods, as
+                      are the socket directories of containerd, k3s, RKE2, CRI-O and k0s. Each agent uses the runtime that runs its own
+                      pod.
                     maxLength: 100
                     pattern: ^(/[A-Za-z0-9_-][A-Za-z0-9._-]*){2,}$
                     type: string
                   watchdog:
                     description: |-
-                      Watchdog has the agents arm a hardware watchdog on every host that has one of those named. Without it no host fences itself. It makes the agents privileged, and agents are then
-                      replaced by nobody but a human, since to end one may be to reset its host.
+                      Watchdog makes agents arm a hardware watchdog on every host with a matching device. Without it no host fences
+                      itself. It makes the agents privileged. You must then replace agents yourself, because stopping one may reset its
+                      host.
                     properties:
                       contactSeconds:
                         default: 20
-                        description: ContactSeconds after the last word of an agent's
-                          that the API took, its host is let go. An API that is away
-                          for longer resets every host that is armed.
+                        description: |-
+                          ContactSeconds is how long an agent keeps feeding the watchdog after the API server last accepted its write. A
+                          longer outage of the API server resets every host with an armed watchdog.
                         format: int32
                         maximum: 600
                         minimum: 10
                         type: integer
                       device:
-                        description: Device on every host, as /dev/watchdog0. A host
-                          without it, or where it has another identity, does not fence
-                          itself.
+                        description: |-
+                          Device is the watchdog's path on every host, such as /dev/watchdog0. A host does not fence itself if the device
+                          is missing or is not listed in identities.
                         maxLength: 32
                         type: string
                       identities:
-                        description: 'Identities that the device may have, as /sys/class/watchdog/watchdog0/identity
-                          gives them: those of hardware that you have seen reset a
-                          host.'
+                        description: |-
+                          Identities lists the allowed hardware, as shown in /sys/class/watchdog/watchdog0/identity. List only hardware
+                          that you have seen reset a host.
                         items:
                           maxLength: 31
                           minLength: 1
@@ -238,8 +248,9 @@ spec:
                         x-kubernetes-list-type: set
                       timeoutSeconds:
                         default: 60
-                        description: TimeoutSeconds that the device is set to. Whoever
-                          takes an agent's place must be there before it is over.
+                        description: TimeoutSeconds is the timeout of the device.
+                          When an agent is replaced, the new one must start within
+                          this time.
                         format: int32
                         maximum: 600
                         minimum: 4
@@ -270,7 +281,8 @@ spec:
                   rule: self.gossipPort != self.port
             type: object
           status:
-            description: GuardConfigStatus says whether the guard itself stands.
+            description: GuardConfigStatus says whether Holdfast's own protection
+              works.
             properties:
               conditions:
                 items:
@@ -340,8 +352,8 @@ spec:
                 format: int64
                 type: integer
               policiesProvenAt:
-                description: PoliciesProvenAt tells when the canary was last refused
-                  everything it should be refused.
+                description: PoliciesProvenAt is when a test last showed that the
+                  admission policies refuse all forbidden requests.
                 format: date-time
                 type: string
               policyVersion:

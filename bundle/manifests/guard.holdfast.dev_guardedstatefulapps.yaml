@@ -63,7 +63,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: GuardedStatefulApp puts one workload under guard.
+        description: |-
+          GuardedStatefulApp protects the volumes of one workload from a second writer. When a host fails, its pods are held
+          until it is proven that they have stopped.
         properties:
           apiVersion:
             description: |-
@@ -83,22 +85,24 @@ spec:
           metadata:
             type: object
           spec:
-            description: GuardedStatefulAppSpec puts one workload under guard.
+            description: GuardedStatefulAppSpec says which workload is guarded, and
+              how Holdfast reacts to failures.
             properties:
               connections:
-                description: Connections says what is done about the connections of
-                  the app's clients while its pods live.
+                description: Connections says how Holdfast treats client connections
+                  to the app's running pods.
                 properties:
                   recycle:
-                    description: Recycle is off where it is not given. It needs agents
-                      that reset connections (GuardConfig, spec.witness).
+                    description: |-
+                      Recycle ends some long-lived connections, so that new pods get load. It is off by default. It needs witness
+                      agents with resetConnections (spec.witness of the GuardConfig).
                     properties:
                       after:
-                        description: After lists the events after each of which one
-                          round is begun.
+                        description: After lists the events that each start one round
+                          of recycling.
                         items:
-                          description: RecycleAfter is after what connections are
-                            recycled.
+                          description: RecycleAfter is an event after which connections
+                            are recycled.
                           enum:
                           - Failover
                           - ScaleOut
@@ -110,8 +114,8 @@ spec:
                         x-kubernetes-list-type: set
                       maxPercent:
                         default: 50
-                        description: MaxPercent is how many of the connections that
-                          there are when the round begins may end in it.
+                        description: MaxPercent is the share of connections that a
+                          round may end, counted when the round begins.
                         format: int32
                         maximum: 100
                         minimum: 1
@@ -126,8 +130,8 @@ spec:
                         type: integer
                       ports:
                         description: |-
-                          Ports are those of the pods that clients connect to, each a number or the name of a container port. Connections to other ports, and those between pods of the app, are
-                          left alone.
+                          Ports are the pod ports that clients connect to, each a number or the name of a container port. Connections to
+                          other ports and between the app's pods stay open.
                         items:
                           anyOf:
                           - type: integer
@@ -148,12 +152,13 @@ spec:
                     type: object
                 type: object
               health:
-                description: Health says how the application is asked whether it serves.
+                description: Health says how Holdfast checks that the application
+                  serves.
                 properties:
                   probes:
                     items:
-                      description: Probe asks the application itself, at the pod's
-                        own address only.
+                      description: Probe checks the application directly. It connects
+                        only to the pod's own address.
                       properties:
                         etcd:
                           description: DatabaseProbe succeeds when a database answers
@@ -167,9 +172,9 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             tls:
-                              description: TLS speaks TLS, for servers that want it.
-                                The certificate is not verified. PostgreSQL needs
-                                no such setting.
+                              description: TLS makes the probe connect with TLS. The
+                                certificate is not verified. PostgreSQL does not need
+                                this setting.
                               type: boolean
                           required:
                           - port
@@ -234,9 +239,9 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             tls:
-                              description: TLS speaks TLS, for servers that want it.
-                                The certificate is not verified. PostgreSQL needs
-                                no such setting.
+                              description: TLS makes the probe connect with TLS. The
+                                certificate is not verified. PostgreSQL does not need
+                                this setting.
                               type: boolean
                           required:
                           - port
@@ -253,9 +258,9 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             tls:
-                              description: TLS speaks TLS, for servers that want it.
-                                The certificate is not verified. PostgreSQL needs
-                                no such setting.
+                              description: TLS makes the probe connect with TLS. The
+                                certificate is not verified. PostgreSQL does not need
+                                this setting.
                               type: boolean
                           required:
                           - port
@@ -271,9 +276,9 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             tls:
-                              description: TLS speaks TLS, for servers that want it.
-                                The certificate is not verified. PostgreSQL needs
-                                no such setting.
+                              description: TLS makes the probe connect with TLS. The
+                                certificate is not verified. PostgreSQL does not need
+                                this setting.
                               type: boolean
                           required:
                           - port
@@ -301,9 +306,9 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             tls:
-                              description: TLS speaks TLS, for servers that want it.
-                                The certificate is not verified. PostgreSQL needs
-                                no such setting.
+                              description: TLS makes the probe connect with TLS. The
+                                certificate is not verified. PostgreSQL does not need
+                                this setting.
                               type: boolean
                           required:
                           - port
@@ -319,9 +324,9 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             tls:
-                              description: TLS speaks TLS, for servers that want it.
-                                The certificate is not verified. PostgreSQL needs
-                                no such setting.
+                              description: TLS makes the probe connect with TLS. The
+                                certificate is not verified. PostgreSQL does not need
+                                this setting.
                               type: boolean
                           required:
                           - port
@@ -363,7 +368,7 @@ spec:
                                   backslash'
                                 rule: self.matches(r'^([^\\]|\\[rnt\\]|\\x[0-9A-Fa-f]{2})*$')
                             tls:
-                              description: TLS speaks TLS from the beginning. The
+                              description: TLS makes the probe connect with TLS. The
                                 certificate is not verified.
                               type: boolean
                           required:
@@ -398,16 +403,16 @@ spec:
                   readiness:
                     default: Use
                     description: |-
-                      Readiness says whether a pod that its kubelet calls ready is left alone when only Holdfast gets no answer. Ignore is for readiness probes that say
-                      nothing about the application.
+                      Readiness applies to a pod that its kubelet reports as ready, but that does not answer Holdfast. With Use, the
+                      pod is not restarted. Set Ignore if the readiness probe says nothing about the application.
                     enum:
                     - Use
                     - Ignore
                     type: string
                   startupSeconds:
                     default: 120
-                    description: StartupSeconds is how long a started pod may take
-                      before failing probes count.
+                    description: StartupSeconds is how long failing probes do not
+                      count after a start of the pod or of one of its containers.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -417,22 +422,23 @@ spec:
                 type: object
               mode:
                 default: Enforce
-                description: Mode says how far Holdfast goes for an app. Holds stand
-                  in every mode.
+                description: |-
+                  Mode says which actions Holdfast takes for an app. Enforce fences hosts and moves pods. Shadow only reports what it
+                  would do. Paused plans no action. Pods are held in every mode.
                 enum:
                 - Enforce
                 - Shadow
                 - Paused
                 type: string
               objectives:
-                description: Objectives are what the user wants and Holdfast checks
-                  its settings against.
+                description: Objectives are the app's availability goals. Holdfast
+                  checks the other settings against them.
                 properties:
                   disruptionBudget:
                     default: None
-                    description: DisruptionBudget Managed has Holdfast keep a PodDisruptionBudget
-                      that allows one eviction at a time, unless another covers the
-                      pods.
+                    description: |-
+                      DisruptionBudget, if set to Managed, makes Holdfast maintain a PodDisruptionBudget that allows one eviction at a
+                      time. Holdfast keeps none if another budget covers the pods.
                     enum:
                     - None
                     - Managed
@@ -446,8 +452,8 @@ spec:
               onApplicationFailure:
                 default:
                   action: None
-                description: OnApplicationFailure is the answer to failing probes
-                  on a host that is well.
+                description: OnApplicationFailure says what to do when an application
+                  on a healthy host no longer answers its probes.
                 properties:
                   action:
                     default: None
@@ -486,8 +492,8 @@ spec:
               onHostLoss:
                 default:
                   action: FenceAndMigrate
-                description: OnHostLoss is the answer to a host that shows no sign
-                  of life.
+                description: OnHostLoss says what to do with a host that shows no
+                  sign of life.
                 properties:
                   action:
                     default: FenceAndMigrate
@@ -511,20 +517,21 @@ spec:
                     type: integer
                   minimumProof:
                     default: PowerOff
-                    description: MinimumProof is the weakest proof that lets a host's
-                      writers be released.
+                    description: MinimumProof is the weakest proof after which a host's
+                      pods may be released.
                     enum:
                     - PowerOff
                     - SelfFenced
                     - Attested
                     type: string
                   restorePoint:
-                    description: RestorePoint is off where it is not given.
+                    description: RestorePoint takes a snapshot of each volume of a
+                      lost pod before the next pod starts. It is off by default.
                     properties:
                       keep:
                         default: 3
                         description: Keep is how many snapshots of each claim are
-                          kept. Older ones of Holdfast's are deleted.
+                          kept. Holdfast deletes its older ones.
                         format: int32
                         maximum: 10
                         minimum: 1
@@ -552,13 +559,13 @@ spec:
               onIsolation:
                 default:
                   whenNotServing: Hold
-                description: OnIsolation is the answer to a host that lives but is
-                  cut off.
+                description: OnIsolation says what to do with a host that is alive
+                  but cannot be reached.
                 properties:
                   whenNotServing:
                     default: Hold
-                    description: WhenNotServing says what to do with a host that lives
-                      but whose application does not serve.
+                    description: WhenNotServing says what to do with a host that is
+                      alive while its application does not serve.
                     enum:
                     - Hold
                     - Fence
@@ -567,30 +574,32 @@ spec:
               onKubeletFailure:
                 default:
                   traffic: Keep
-                description: OnKubeletFailure is the answer to a host whose kubelet
-                  is gone while the host lives.
+                description: OnKubeletFailure says what to do when the kubelet is
+                  down on a host that is alive.
                 properties:
                   repair:
                     default: None
                     description: |-
-                      Repair RestartKubelet has a kubelet whose lease has run out restarted by the host's agent, if runtime and API answer that, once in ten minutes. All apps on
-                      the host have to ask for it.
+                      Repair, if set to RestartKubelet, allows the host's agent to restart a kubelet whose lease has expired. The agent
+                      must reach the container runtime and the API server. All apps on the host must have this setting. A kubelet is
+                      restarted at most once in ten minutes.
                     enum:
                     - None
                     - RestartKubelet
                     type: string
                   traffic:
                     default: Keep
-                    description: Traffic Keep puts the endpoint back while the application's
-                      own probes pass.
+                    description: |-
+                      Traffic says what happens to the pod's endpoint. Keep restores it while the application's probes pass. Follow
+                      leaves it to Kubernetes.
                     enum:
                     - Keep
                     - Follow
                     type: string
                   whenNotServing:
                     default: Hold
-                    description: WhenNotServing says what to do with a host that lives
-                      but whose application does not serve.
+                    description: WhenNotServing says what to do with a host that is
+                      alive while its application does not serve.
                     enum:
                     - Hold
                     - Fence
@@ -762,28 +771,30 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               connections:
-                description: Connections is kept while the app asks for recycling.
+                description: Connections is the state of recycling. It is present
+                  while spec.connections.recycle is set.
                 properties:
                   away:
-                    description: Away are hosts from which incidents released pods
-                      of the app, and on which none has come since.
+                    description: |-
+                      Away lists the hosts from which incidents released pods of the app. A host is removed when it runs such a pod
+                      again.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: set
                   known:
-                    description: Known are the UIDs of the pods that are not new,
-                      and Size how many there were when all were ready.
+                    description: Known lists the UIDs of the pods that are not new.
+                      Size is the number of pods when all were ready.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: set
                   round:
-                    description: Round is the last one.
+                    description: Round is the most recent round.
                     properties:
                       after:
-                        description: After is the event, and Pods are the new pods
-                          that it brought.
+                        description: After is the event that started the round. Pods
+                          are the pods that the event added.
                         enum:
                         - Failover
                         - ScaleOut
@@ -801,25 +812,25 @@ spec:
                         format: int32
                         type: integer
                       endedAt:
-                        description: EndedAt is absent while it is under way; Because
-                          says then why it ended.
+                        description: EndedAt is when the round ended, and is absent
+                          while it runs. Because says why it ended.
                         format: date-time
                         type: string
                       found:
                         format: int32
                         type: integer
                       hosts:
-                        description: Hosts is how many agents looked for connections,
-                          Found how many they found, Limit how many of them may end,
-                          and Ended how many were begun to be ended.
+                        description: |-
+                          Hosts is how many agents looked for connections. Found is how many connections they found, Limit how many they
+                          may end, and Ended how many they began to end.
                         format: int32
                         type: integer
                       limit:
                         format: int32
                         type: integer
                       number:
-                        description: Number counts the rounds of this app; the journal
-                          of one is never taken up by another leader.
+                        description: Number counts the rounds of this app. A new leader
+                          never continues a round of its predecessor.
                         format: int64
                         type: integer
                       pods:
@@ -837,23 +848,25 @@ spec:
                     format: int32
                     type: integer
                   waits:
-                    description: Waits says for what the next round waits, where new
-                      pods are the reason for one.
+                    description: Waits says what the next round waits for. It is set
+                      only while new pods call for a round.
                     type: string
                 type: object
               evidence:
-                description: Evidence is what that verdict rests on.
+                description: Evidence lists the observations on which the verdict
+                  is based.
                 items:
-                  description: EvidenceRecord is one dated reading of one source,
-                    as the verdict saw it.
+                  description: EvidenceRecord is one observation on which a verdict
+                    is based, with its source and time.
                   properties:
                     observedAt:
-                      description: ObservedAt tells when; it decides nothing.
+                      description: ObservedAt is the time of the reading. No decision
+                        depends on it.
                       format: date-time
                       type: string
                     rank:
-                      description: 'Rank is the kind of life that the reading shows:
-                        None, Kernel, Userspace, Writer.'
+                      description: 'Rank says which part of the host the reading shows
+                        to be alive: None, Kernel, Userspace or Writer.'
                       type: string
                     reading:
                       description: Reading is the finding in words, for example "stale
@@ -871,8 +884,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               findings:
-                description: Findings are what the condition PostureClean tells, each
-                  with its remedy.
+                description: Findings lists the problems that the condition PostureClean
+                  reports, each with its remedy.
                 items:
                   description: Finding is something that would make a failure worse.
                   properties:
@@ -892,7 +905,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               healthy:
-                description: Healthy is "answering/members".
+                description: Healthy counts the pods that pass their probes, as "passing/total".
                 type: string
               host:
                 type: string
@@ -901,7 +914,7 @@ spec:
                 type: string
               killed:
                 description: Killed is the last pod whose grace period was too short.
-                  A finding tells it until the grace period is changed.
+                  A finding reports it until the grace period is changed.
                 properties:
                   at:
                     format: date-time
@@ -927,9 +940,8 @@ spec:
                   description: Member is one pod of the app.
                   properties:
                     answer:
-                      description: 'Answer is the worst last answer to the probes,
-                        for example "Recovering 57P03": the state, and the server''s
-                        own code for it.'
+                      description: Answer is the worst of the probes' latest answers,
+                        with the server's own code, for example "Recovering 57P03".
                       type: string
                     answeredStart:
                       description: AnsweredStart is the last start of a container
@@ -948,7 +960,7 @@ spec:
                       type: string
                     held:
                       description: Held is the name of the HostIncident that holds
-                        the pod, empty when it is free.
+                        the pod. It is empty if the pod is not held.
                       type: string
                     host:
                       type: string
@@ -969,9 +981,9 @@ spec:
                 - pod
                 x-kubernetes-list-type: map
               observedBy:
-                description: ObservedBy names the leader that wrote this status, and
-                  LastObserved tells when it last changed. Whether a leader lives
-                  is shown by the GuardConfig.
+                description: |-
+                  ObservedBy names the leader that wrote this status. LastObserved is when the status last changed. The GuardConfig
+                  shows whether a leader is running.
                 type: string
               observedGeneration:
                 format: int64
@@ -981,12 +993,13 @@ spec:
               reason:
                 type: string
               repairs:
-                description: Repairs are the answers to failures of the application
-                  within limit.windowSeconds. By them no failure is answered twice,
-                  whoever leads.
+                description: |-
+                  Repairs lists the restarts and moves within onApplicationFailure.limit.windowSeconds. It ensures that no failure
+                  is handled twice, even by a new leader.
                 items:
-                  description: AppRepair is one restart or move of a pod whose application
-                    had stopped to answer. It is journalled before the pod is evicted.
+                  description: |-
+                    AppRepair is one restart or move of a pod whose application stopped answering. It is journalled before the pod is
+                    evicted.
                   properties:
                     action:
                       enum:
@@ -1028,8 +1041,9 @@ spec:
                       format: int32
                       type: integer
                     state:
-                      description: State is Intended, Evicted, Verified (the application
-                        answers again), Failed or Withdrawn (the pod was not evicted).
+                      description: |-
+                        State is Intended, Evicted, Verified (the application answers again), Failed or Withdrawn (the pod was not
+                        evicted).
                       enum:
                       - Intended
                       - Evicted
@@ -1052,9 +1066,9 @@ spec:
                 - number
                 x-kubernetes-list-type: map
               restorePoints:
-                description: 'RestorePoints are those that are kept, the newest of
-                  each claim first: at most onHostLoss.restorePoint.keep, and a missed
-                  one.'
+                description: |-
+                  RestorePoints lists the kept snapshots, the newest of each claim first. A claim has at most
+                  onHostLoss.restorePoint.keep of them, plus one that was missed.
                 items:
                   description: RestorePoint is a VolumeSnapshot that was taken after
                     the loss of a host, before the next pod could write.
@@ -1069,12 +1083,12 @@ spec:
                       description: Incident is the HostIncident in which it was taken.
                       type: string
                     missed:
-                      description: 'Missed says why this is no restore point: the
-                        snapshot was not cut in time, and may have writes of the next
-                        pod. At is then when it was asked for.'
+                      description: |-
+                        Missed, if set, says why the snapshot is not a restore point. It came too late, and may have writes of the next
+                        pod. The field at is then the time of the request.
                       type: string
                     volumeSnapshot:
-                      description: VolumeSnapshot is its name.
+                      description: VolumeSnapshot is the name of the snapshot.
                       type: string
                   required:
                   - at
@@ -1092,7 +1106,8 @@ spec:
                   member that needs most attention.
                 type: string
               workload:
-                description: Workload is "kind/name", for the column.
+                description: Workload is the guarded workload as "kind/name", as shown
+                  by kubectl get.
                 type: string
             type: object
         required:

@@ -41,8 +41,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          HostAttestation is a human's word that one host is dead in one boot: the last resort where no device can prove it, and the weakest proof.
-          It is created and never changed; who created it stands in the API server's audit log.
+          HostAttestation is a person's statement that one boot of a host is over. It is the weakest proof, and the last resort
+          if no fence device can prove the loss. It is immutable. The API server's audit log records who created it.
         properties:
           apiVersion:
             description: |-
@@ -62,31 +62,36 @@ spec:
           metadata:
             type: object
           spec:
-            description: HostAttestationSpec is what the human says.
+            description: HostAttestationSpec says which host is dead, and how you
+              know.
             properties:
               bootID:
-                description: BootID of the boot that is over, as in the spec of the
-                  HostIncident. An attestation says nothing of another boot.
+                description: 'BootID is the boot that is over: spec.bootID of the
+                  HostIncident. Other boots are not affected.'
                 maxLength: 64
                 minLength: 1
                 type: string
               confirmsOff:
                 description: |-
-                  ConfirmsOff names an Off command that a device took and cannot confirm any more, as "incident/attempt" (the message of the condition Blocked has it):
-                  the author has seen the machine off after that command. The attestation then counts as much as the device's own reading of Off.
+                  ConfirmsOff names an Off command that a device accepted but can no longer confirm, as "incident/attempt". The
+                  message of the incident's condition Blocked has the value. Set it only if you have seen the machine off after
+                  that command. The attestation then counts like the device's own reading of Off.
                 maxLength: 128
                 type: string
               expiresInSeconds:
                 default: 3600
-                description: ExpiresInSeconds after its creation it counts for nothing.
+                description: ExpiresInSeconds is how long the attestation is valid
+                  after its creation.
                 format: int32
                 maximum: 86400
                 minimum: 60
                 type: integer
               machineRemoved:
                 description: |-
-                  MachineRemoved is the system UUID of a machine that is out of service for good: scrapped, stolen, or its mainboard replaced (spec.systemUUID of the HostIncident; the message of
-                  the condition Blocked has it). The attestation then counts as much as a device's proof, whatever minimumProof is, unless a device reads On.
+                  MachineRemoved is the system UUID of a machine that will never run again: it is scrapped or stolen, or has a new
+                  mainboard. Use spec.systemUUID of the HostIncident, which is also in the message of its condition Blocked. The
+                  attestation then counts like a device's proof, regardless of minimumProof. It does not count if a device reads
+                  On.
                 maxLength: 64
                 type: string
               nodeName:
@@ -95,8 +100,8 @@ spec:
                 minLength: 1
                 type: string
               reason:
-                description: 'Reason says how the human knows: who saw what, and what
-                  keeps the machine from starting again.'
+                description: 'Reason says how you know: who saw what, and what keeps
+                  the machine from starting again.'
                 maxLength: 1024
                 minLength: 20
                 type: string

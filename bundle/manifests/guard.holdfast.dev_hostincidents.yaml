@@ -52,8 +52,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: HostIncident is the journal of one host's trouble in one boot.
-          Creating it is the lock.
+        description: |-
+          HostIncident is the journal of one failure of a host in one boot. The manager creates it. Its unique name acts as a
+          lock, so that a failure is handled only once.
         properties:
           apiVersion:
             description: |-
@@ -106,11 +107,12 @@ spec:
                 one boot'
               rule: self == oldSelf
           status:
-            description: HostIncidentStatus is the journal.
+            description: 'HostIncidentStatus is the journal of the incident: its evidence,
+              verdict and actions.'
             properties:
               apps:
-                description: Apps is the number of guarded apps on the host, for the
-                  column.
+                description: Apps is the number of guarded apps on the host, as shown
+                  by kubectl get.
                 format: int32
                 type: integer
               attempts:
@@ -128,16 +130,15 @@ spec:
                       description: By names the leader that made the attempt.
                       type: string
                     callSeconds:
-                      description: CallSeconds is how many seconds after IntendedAt
-                        the device may still be given the command. Another leader
-                        waits that long from when it first sees the attempt.
+                      description: |-
+                        CallSeconds is how long after intendedAt the command may still be sent to the device. A new leader waits this
+                        long after it first sees the attempt.
                       format: int32
                       minimum: 1
                       type: integer
                     device:
-                      description: 'Device is the address and port of the device that
-                        was commanded: what another one reads says nothing of this
-                        attempt.'
+                      description: Device is the address and port of the commanded
+                        device. Only readings of this device can settle the attempt.
                       type: string
                     id:
                       description: ID is unique in the incident.
@@ -162,8 +163,8 @@ spec:
                       format: date-time
                       type: string
                     state:
-                      description: AttemptState is what is known about one Off command.
-                        See docs/spec/fencing.md.
+                      description: AttemptState is the state of one Off command. See
+                        docs/spec/fencing.md.
                       enum:
                       - Intended
                       - Accepted
@@ -243,28 +244,29 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               distrusted:
-                description: Distrusted methods lied in this incident; a human resets
-                  them by closing it.
+                description: Distrusted lists the methods that gave a wrong answer.
+                  They are not used again in this incident.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: set
               doing:
-                description: Doing and Next say in words what is being done and what
-                  would end the present step.
+                description: Doing says what Holdfast did last. Next says what it
+                  waits for.
                 type: string
               evidence:
                 items:
-                  description: EvidenceRecord is one dated reading of one source,
-                    as the verdict saw it.
+                  description: EvidenceRecord is one observation on which a verdict
+                    is based, with its source and time.
                   properties:
                     observedAt:
-                      description: ObservedAt tells when; it decides nothing.
+                      description: ObservedAt is the time of the reading. No decision
+                        depends on it.
                       format: date-time
                       type: string
                     rank:
-                      description: 'Rank is the kind of life that the reading shows:
-                        None, Kernel, Userspace, Writer.'
+                      description: 'Rank says which part of the host the reading shows
+                        to be alive: None, Kernel, Userspace or Writer.'
                       type: string
                     reading:
                       description: Reading is the finding in words, for example "stale
@@ -283,8 +285,7 @@ spec:
                 x-kubernetes-list-type: atomic
               findings:
                 items:
-                  description: RuleFinding is what one rule of docs/spec/verdicts.md
-                    said.
+                  description: RuleFinding is the result of one rule of docs/spec/verdicts.md.
                   properties:
                     because:
                       type: string
@@ -300,7 +301,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               journalVersion:
-                description: JournalVersion says how the journal is to be read.
+                description: JournalVersion is the version of the journal's format.
                 format: int32
                 type: integer
               lastObserved:
@@ -312,7 +313,7 @@ spec:
                 type: string
               phases:
                 items:
-                  description: Phase is one stretch of the incident's time.
+                  description: Phase records how long one step of the incident took.
                   properties:
                     durationMillis:
                       description: DurationMillis is measured on the leader's monotonic
@@ -338,8 +339,8 @@ spec:
                   description: IncidentPod is one guarded pod of the host.
                   properties:
                     addresses:
-                      description: Addresses are those that the pod had for itself;
-                        a pod on its host's network has none.
+                      description: Addresses are the pod's own IP addresses. A pod
+                        on the host network has none.
                       items:
                         type: string
                       maxItems: 8
@@ -352,8 +353,8 @@ spec:
                     namespace:
                       type: string
                     releasedAt:
-                      description: ReleasedAt is set once the object is gone after
-                        proof.
+                      description: ReleasedAt is set once the pod's object is deleted
+                        after the proof.
                       format: date-time
                       type: string
                     uid:
@@ -369,8 +370,8 @@ spec:
                 - uid
                 x-kubernetes-list-type: map
               powerBack:
-                description: PowerBack is there when the host is to be switched on
-                  again after the release, or was.
+                description: PowerBack records whether the host is switched on again
+                  after the release.
                 properties:
                   answeredAt:
                     format: date-time
@@ -389,8 +390,8 @@ spec:
                     description: Method that was commanded.
                     type: string
                   state:
-                    description: PowerBackState is how far the power is of a host
-                      that Holdfast switched off. See docs/spec/fencing.md.
+                    description: PowerBackState is the state of the command that switches
+                      a fenced host on again. See docs/spec/fencing.md.
                     enum:
                     - Owed
                     - Intended
@@ -402,8 +403,8 @@ spec:
                 - state
                 type: object
               proof:
-                description: Proof is why the host cannot write any more, in this
-                  boot.
+                description: Proof records why this boot of the host can no longer
+                  write.
                 properties:
                   attemptID:
                     type: string
@@ -446,9 +447,9 @@ spec:
                         method:
                           type: string
                         strength:
-                          description: 'ProofStrength orders what counts as proof
-                            that a host cannot write any more: Attested, SelfFenced,
-                            PowerOff, Gone, from the weakest to the strongest.'
+                          description: |-
+                            ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Attested,
+                            SelfFenced, PowerOff and Gone.
                           enum:
                           - Attested
                           - SelfFenced
@@ -484,7 +485,8 @@ spec:
                 - strength
                 type: object
               proofSummary:
-                description: ProofSummary is for the column.
+                description: ProofSummary is the short form of the proof, as shown
+                  by kubectl get.
                 type: string
               repairs:
                 description: Repairs are restarts of the host's kubelet, the latest
@@ -497,8 +499,8 @@ spec:
                       format: date-time
                       type: string
                     because:
-                      description: Because says why it was owed, and Message what
-                        the agent answered.
+                      description: Because is the reason for the restart. Message
+                        is the agent's answer.
                       type: string
                     by:
                       description: By names the leader that made it.
@@ -512,8 +514,7 @@ spec:
                     message:
                       type: string
                     state:
-                      description: RepairState is what is known about one restart
-                        of a kubelet.
+                      description: RepairState is the state of one restart of a kubelet.
                       enum:
                       - Intended
                       - Withdrawn
@@ -532,11 +533,11 @@ spec:
                 - id
                 x-kubernetes-list-type: map
               resets:
-                description: Resets are the addresses of released pods, the connections
-                  to which are or were reset.
+                description: Resets lists the addresses of released pods to which
+                  connections are or were reset.
                 items:
-                  description: ConnectionReset is one address of a released pod, the
-                    connections to which are reset on the hosts that are left.
+                  description: ConnectionReset tracks how the remaining hosts reset
+                    connections to one address of a released pod.
                   properties:
                     address:
                       type: string
@@ -549,14 +550,14 @@ spec:
                     ended:
                       type: string
                     endedAt:
-                      description: EndedAt is when the address was let go, and Ended
-                        why.
+                      description: EndedAt is when agents stopped resetting connections
+                        to the address. Ended is the reason.
                       format: date-time
                       type: string
                     hosts:
-                      description: Hosts is how many hosts are asked, Done how many
-                        have done it at least once, and Connections how many connections
-                        they found.
+                      description: |-
+                        Hosts is how many hosts are asked to reset connections. Done is how many have done so at least once. Connections
+                        is how many connections they found.
                       format: int32
                       type: integer
                     since:
@@ -596,15 +597,14 @@ spec:
                     namespace:
                       type: string
                     state:
-                      description: RestorePointState is how far the snapshot of a
-                        claim has come.
+                      description: RestorePointState is the state of a claim's snapshot.
                       enum:
                       - Asked
                       - Taken
                       - Missed
                       type: string
                     volumeSnapshot:
-                      description: VolumeSnapshot is its name.
+                      description: VolumeSnapshot is the name of the snapshot.
                       type: string
                     withinSeconds:
                       format: int32
@@ -624,16 +624,16 @@ spec:
                 - claim
                 x-kubernetes-list-type: map
               settings:
-                description: Settings are those that the apps on the host, their profile
-                  and the GuardConfig ask for together.
+                description: Settings apply to the host. They are combined from its
+                  apps, its FencingProfile and the GuardConfig.
                 items:
-                  description: 'DecidedSetting is one setting by which the host is
-                    treated, and who asked for it: of several apps on a host the most
-                    careful wins.'
+                  description: |-
+                    DecidedSetting is one setting that applies to the host, with its source. If apps on the host differ, the most careful
+                    setting wins.
                   properties:
                     by:
-                      description: By names apps ("namespace/name"), or the FencingProfile
-                        whose floor it is.
+                      description: By names the apps ("namespace/name") that ask for
+                        the value, or the FencingProfile that sets it as a floor.
                       items:
                         type: string
                       maxItems: 32
@@ -652,9 +652,9 @@ spec:
                 - setting
                 x-kubernetes-list-type: map
               shutdownAnnouncedAt:
-                description: ShutdownAnnouncedAt is when it was written down that
-                  the host announced its shutdown. It is taken away when the shutdown
-                  is called off.
+                description: |-
+                  ShutdownAnnouncedAt is when Holdfast recorded that the host announced its shutdown. It is removed if the shutdown
+                  is cancelled.
                 format: date-time
                 type: string
               since:
@@ -662,7 +662,7 @@ spec:
                 format: date-time
                 type: string
               step:
-                description: IncidentStep is how far an incident has come.
+                description: IncidentStep is the current step of an incident.
                 enum:
                 - Suspected
                 - Holding

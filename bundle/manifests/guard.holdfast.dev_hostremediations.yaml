@@ -36,9 +36,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: HostRemediation is what a NodeHealthCheck of medik8s creates
-          for an unhealthy Node. Holdfast answers what it does about the host. It
-          never takes the request for proof.
+        description: |-
+          HostRemediation is a request that a NodeHealthCheck of medik8s creates for an unhealthy Node. Its status says what
+          Holdfast does about the host. The request never counts as proof that the host is down.
         properties:
           apiVersion:
             description: |-
@@ -62,8 +62,7 @@ spec:
               say how it is treated.'
             type: object
           status:
-            description: HostRemediationStatus answers in the conditions that medik8s
-              reads.
+            description: HostRemediationStatus has the conditions that medik8s reads.
             properties:
               conditions:
                 items:

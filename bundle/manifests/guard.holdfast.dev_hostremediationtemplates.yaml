@@ -23,8 +23,8 @@ spec:
   - name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: HostRemediationTemplate is what a NodeHealthCheck of medik8s
-          names to have Holdfast as its remediator.
+        description: HostRemediationTemplate makes Holdfast the remediator of any
+          medik8s NodeHealthCheck that refers to it.
         properties:
           apiVersion:
             description: |-
@@ -44,12 +44,12 @@ spec:
           metadata:
             type: object
           spec:
-            description: HostRemediationTemplateSpec is the form that medik8s asks
-              for.
+            description: HostRemediationTemplateSpec has the structure that medik8s
+              requires.
             properties:
               template:
-                description: HostRemediationResource is what the HostRemediations
-                  of a template begin with.
+                description: HostRemediationResource is the initial content of the
+                  HostRemediations that are created from a template.
                 properties:
                   spec:
                     description: 'HostRemediationSpec has no settings: the apps on

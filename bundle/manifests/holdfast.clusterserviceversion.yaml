@@ -197,8 +197,8 @@ spec:
   apiservicedefinitions: {}
   customresourcedefinitions:
     owned:
-    - description: Which hosts are fenced how; its status says which of them could
-        be fenced now.
+    - description: Says which devices fence which hosts, and whether they could do
+        so now.
       displayName: Fencing profile
       kind: FencingProfile
       name: fencingprofiles.guard.holdfast.dev
@@ -210,20 +210,20 @@ spec:
         name: ""
         version: v1
       specDescriptors:
-      - description: Chooses the hosts. Hosts that two profiles choose are fenced
-          by neither.
+      - description: Selects the hosts. If two profiles select a host, neither fences
+          it.
         displayName: Node selector
         path: nodeSelector
-      - description: Methods of fencing; a level is tried as a whole before the next
-          one.
+      - description: Groups of fencing methods, in order. The first usable method
+          is commanded.
         displayName: Levels
         path: levels
-      - description: Seconds of silence that no app on these hosts may go below.
+      - description: Lower limit for confirmAfterSeconds of all apps on these hosts.
         displayName: Least confirmation time
         path: floors.confirmAfterSeconds
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:number
-      - description: The weakest proof that releases a writer of these hosts.
+      - description: The weakest proof after which pods of these hosts may be released.
         displayName: Minimum proof
         path: minimumProof
       - description: Whether a host that Holdfast switched off is switched on again.
@@ -235,12 +235,13 @@ spec:
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:number
       statusDescriptors:
-      - description: Whether the profile is accepted and its hosts can be fenced.
+      - description: Whether the hosts can be observed and fenced, and whether another
+          profile selects them too.
         displayName: Conditions
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      - description: How many hosts the profile chooses.
+      - description: How many hosts the profile selects.
         displayName: Hosts
         path: hosts
         x-descriptors:
@@ -255,17 +256,18 @@ spec:
         path: unready
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: What each device said when it was last read.
+      - description: Whether each host could be fenced, according to the last reading
+          of its device.
         displayName: Readiness
         path: readiness
-      - description: When fencing was last tried out.
+      - description: When a drill last passed.
         displayName: Last drill
         path: lastDrill
         x-descriptors:
         - urn:alm:descriptor:text
       version: v1alpha1
-    - description: What concerns the whole cluster. There is one, with the name cluster;
-        the manager makes it.
+    - description: The settings of the whole cluster. The manager creates the only
+        one, named cluster.
       displayName: Guard config
       kind: GuardConfig
       name: guardconfigs.guard.holdfast.dev
@@ -277,56 +279,57 @@ spec:
         name: ""
         version: v1
       specDescriptors:
-      - description: How many Off commands may change state in a sliding window.
+      - description: Limits the Off commands to running hosts within a sliding window.
         displayName: Fence budget
         path: fenceBudget
-      - description: Off commands in the window; zero fences nothing.
+      - description: Off commands to running hosts that the window allows. Zero allows
+          none.
         displayName: Count
         path: fenceBudget.count
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:number
-      - description: Seconds of the window.
+      - description: Length of the window in seconds.
         displayName: Window
         path: fenceBudget.windowSeconds
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:number
-      - description: When Holdfast holds its own view to be the sick one.
+      - description: When the manager distrusts its own view of the cluster.
         displayName: Blindness
         path: blindness
-      - description: Seconds after which a kubelet's lease is stale; zero means the
-          lease's own duration.
+      - description: A kubelet's lease is late after three eighths of this many seconds.
+          Zero means the lease's own duration.
         displayName: Lease stale after
         path: leaseStaleSeconds
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:number
-      - description: Whether an agent watches on every host, and how it is reached.
+      - description: Settings of the witness agents, which run on every host if enabled.
         displayName: Witness agents
         path: witness
       statusDescriptors:
-      - description: Whether the guard stands.
+      - description: Whether Holdfast's own protection works.
         displayName: Conditions
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      - description: The admission policies that were proven.
+      - description: The version of the admission policies that were proven effective.
         displayName: Policy version
         path: policyVersion
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: When the canary was last refused everything that it should be
-          refused.
+      - description: When a test last showed that the admission policies refuse all
+          forbidden requests.
         displayName: Proven at
         path: policiesProvenAt
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: The replica that acts.
+      - description: The manager replica that leads.
         displayName: Leader
         path: leader
         x-descriptors:
         - urn:alm:descriptor:text
       version: v1alpha1
-    - description: One workload under guard; its status says what is held, why, since
-        when and on what evidence.
+    - description: Protects the volumes of one workload from a second writer. Its
+        status says which pods are held, why and since when.
       displayName: Guarded stateful app
       kind: GuardedStatefulApp
       name: guardedstatefulapps.guard.holdfast.dev
@@ -341,39 +344,40 @@ spec:
         name: ""
         version: v1
       specDescriptors:
-      - description: The StatefulSet that is guarded; it cannot be changed.
+      - description: The guarded StatefulSet or Deployment. It cannot be changed.
         displayName: Workload
         path: workloadRef
-      - description: The pods that are guarded where no workload is named; it cannot
-          be changed.
+      - description: Selects the guarded pods if no workload is named. It cannot be
+          changed.
         displayName: Pod selector
         path: podSelector
-      - description: Enforce acts, Shadow only says what it would do, Paused plans
-          nothing. Holds stand in each.
+      - description: Enforce acts, Shadow only reports what it would do, Paused plans
+          no action. Pods are held in every mode.
         displayName: Mode
         path: mode
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:select:Enforce
-      - description: How the application is asked whether it serves.
+      - description: How Holdfast checks that the application serves.
         displayName: Health
         path: health
-      - description: Questions to the application itself, at the address of the pod.
+      - description: Checks of the application, sent to the pod's own address.
         displayName: Probes
         path: health.probes
-      - description: The answer to failing probes on a host that is well.
+      - description: What to do when an application on a healthy host no longer answers
+          its probes.
         displayName: On application failure
         path: onApplicationFailure
-      - description: The answer to a host whose kubelet is gone while the host lives.
+      - description: What to do when the kubelet is down on a host that is alive.
         displayName: On kubelet failure
         path: onKubeletFailure
-      - description: The answer to a host that lives and is cut off.
+      - description: What to do with a host that is alive but cannot be reached.
         displayName: On isolation
         path: onIsolation
-      - description: The answer to a host that shows no sign of life.
+      - description: What to do with a host that shows no sign of life.
         displayName: On host loss
         path: onHostLoss
-      - description: Seconds of silence on every plane before a host whose power reads
-          On is fenced.
+      - description: Seconds for which every source must be silent before a host whose
+          power reads On is fenced.
         displayName: Confirm after
         path: onHostLoss.confirmAfterSeconds
         x-descriptors:
@@ -390,12 +394,12 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      - description: What is thought of the host that needs most attention.
+      - description: The verdict on the host that needs most attention.
         displayName: Verdict
         path: verdict
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: That host.
+      - description: The host that the verdict is about.
         displayName: Host
         path: host
         x-descriptors:
@@ -405,12 +409,12 @@ spec:
         path: since
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: Why the app is not ready.
+      - description: The rule that gave the verdict of the open incident.
         displayName: Reason
         path: reason
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: Why its old writer cannot write any more.
+      - description: The proof that the host can no longer write.
         displayName: Proof
         path: proof
         x-descriptors:
@@ -420,15 +424,15 @@ spec:
         path: incident
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: The dated readings that the verdict rests on.
+      - description: The observations on which the verdict is based.
         displayName: Evidence
         path: evidence
       - description: The pods of the app, each with its host, its hold and its claims.
         displayName: Members
         path: members
       version: v1alpha1
-    - description: A human's word that one host is dead in one boot; the last resort
-        where no device can prove it.
+    - description: A person's statement that one boot of a host is over. It is the
+        last resort if no fence device can prove it.
       displayName: Host attestation
       kind: HostAttestation
       name: hostattestations.guard.holdfast.dev
@@ -447,18 +451,18 @@ spec:
         path: bootID
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: How the human knows.
+      - description: How you know that the host is dead.
         displayName: Reason
         path: reason
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: After how many seconds it counts for nothing.
+      - description: Seconds for which the attestation is valid after its creation.
         displayName: Expires in
         path: expiresInSeconds
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:number
       version: v1alpha1
-    - description: The journal of one host's trouble in one boot. The manager makes
+    - description: The journal of one failure of a host in one boot. The manager creates
         it.
       displayName: Host incident
       kind: HostIncident
@@ -489,7 +493,7 @@ spec:
         path: bootID
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: The machine behind the host.
+      - description: The identity of the host's machine.
         displayName: System UUID
         path: systemUUID
         x-descriptors:
@@ -500,36 +504,37 @@ spec:
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:number
       statusDescriptors:
-      - description: Whether proof stands, writers are released and successors serve.
+      - description: Whether the loss is proven, pods are released and replacements
+          serve.
         displayName: Conditions
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      - description: How far the incident has come.
+      - description: The current step of the incident.
         displayName: Step
         path: step
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: What is thought of the host.
+      - description: The verdict on the host.
         displayName: Verdict
         path: verdict
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: What is being done.
+      - description: What Holdfast did last.
         displayName: Doing
         path: doing
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: What would end the present step.
+      - description: What Holdfast waits for.
         displayName: Next
         path: next
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: The Off commands, each written down before it was given.
+      - description: The Off commands, each recorded before it was sent.
         displayName: Attempts
         path: attempts
-      - description: The restarts of the kubelet, each written down before its agent
-          was asked.
+      - description: The restarts of the kubelet, each recorded before the agent was
+          asked.
         displayName: Repairs
         path: repairs
       - description: Why the host cannot write any more.
@@ -538,16 +543,16 @@ spec:
       - description: The guarded pods of the host.
         displayName: Pods
         path: pods
-      - description: The addresses of released pods, the connections to which are
-          or were reset.
+      - description: The addresses of released pods to which connections are or were
+          reset.
         displayName: Resets
         path: resets
-      - description: How long each part of the way took.
+      - description: How long each step took.
         displayName: Phases
         path: phases
       version: v1alpha1
-    - description: What a NodeHealthCheck of medik8s is told about one host. The NodeHealthCheck
-        makes it.
+    - description: A request that a NodeHealthCheck of medik8s creates for one host.
+        Its status has Holdfast's answer.
       displayName: Host remediation
       kind: HostRemediation
       name: hostremediations.guard.holdfast.dev
@@ -563,8 +568,8 @@ spec:
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
       version: v1alpha1
-    - description: What a NodeHealthCheck of medik8s names to have Holdfast as its
-        remediator.
+    - description: Makes Holdfast the remediator of any medik8s NodeHealthCheck that
+        refers to it.
       displayName: Host remediation template
       kind: HostRemediationTemplate
       name: hostremediationtemplates.guard.holdfast.dev
@@ -573,7 +578,8 @@ spec:
         name: ""
         version: v1alpha1
       specDescriptors:
-      - description: What the host remediations begin with. There is nothing to set.
+      - description: The initial content of host remediations. There is nothing to
+          set.
         displayName: Template
         path: template
       version: v1alpha1
@@ -581,23 +587,24 @@ spec:
     Holdfast guards applications that must never have two writers: databases, queues, ledgers, anything with a
     volume that one host may write at a time.
 
-    When a host falls silent, Kubernetes alone either waits forever or lets a second writer start. Holdfast gathers
+    When a host stops responding, Kubernetes alone either waits forever or lets a second writer start. Holdfast gathers
     evidence, reaches a verdict and acts on it:
 
-    * A host that **lives** is held: its pods are neither moved nor removed, and they keep their traffic while they
-      serve. The hold stands in the API server and outlives Holdfast itself.
-    * A host that is **silent** is powered off through its own management controller, read back off, and only then are
-      its pods released and started elsewhere.
-    * A host that **returns** is let in again once it is a new boot without old writers.
+    * If the host is **alive**, its pods are held: they are neither moved nor removed, and keep their traffic while they
+      serve. The API server enforces the hold, even while Holdfast is down.
+    * If the host is **silent**, Holdfast switches it off through its fence device. Its pods start elsewhere only after
+      the device confirms that it is off.
+    * If a fenced host **returns**, it takes pods again once it has rebooted and its old pods are gone.
 
     ## Before you install
 
     * Kubernetes 1.30 or later. From 1.36 on, pods are labelled as they are created.
-    * A management controller (BMC) with IPMI over LAN for every host that is to be fenced, and a Secret with its
-      credentials in Holdfast's namespace.
+    * A management controller (BMC) with IPMI over LAN or Redfish for every host that is to be fenced, and a Secret with
+      its credentials in Holdfast's namespace. With Metal3, Holdfast uses the BMC and credentials of the BareMetalHost.
+      Other devices need a bundle that was built with the container for fence agents.
 
-    Install into a namespace of its own, `holdfast-system` by preference: whoever may create pods there is as mighty as
-    Holdfast.
+    Install Holdfast into its own namespace, preferably `holdfast-system`. Any user who may create pods there has the
+    same rights as Holdfast.
   displayName: Holdfast
   icon:
   - base64data: PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9zdmciIHZpZXdCb3g9IjAgMCA2NCA2NCIgd2lkdGg9IjY0IiBoZWlnaHQ9IjY0Ij4KICA8cmVjdCB3aWR0aD0iNjQiIGhlaWdodD0iNjQiIHJ4PSIxMiIgZmlsbD0iIzE1MzI0YiIvPgogIDxwYXRoIGQ9Ik0zMiA4djI4IiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIgc3Ryb2tlLWxpbmVjYXA9InJvdW5kIi8+CiAgPGNpcmNsZSBjeD0iMzIiIGN5PSIxMiIgcj0iNSIgZmlsbD0ibm9uZSIgc3Ryb2tlPSIjZjJjMTRlIiBzdHJva2Utd2lkdGg9IjQiLz4KICA8cGF0aCBkPSJNMjAgMjRoMjQiIHN0cm9rZT0iI2YyYzE0ZSIgc3Ryb2tlLXdpZHRoPSI1IiBzdHJva2UtbGluZWNhcD0icm91bmQiLz4KICA8cGF0aCBkPSJNMTIgMzZjMiAxMyAxMCAxOSAyMCAxOXMxOC02IDIwLTE5IiBmaWxsPSJub25lIiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIgc3Ryb2tlLWxpbmVjYXA9InJvdW5kIi8+CiAgPHBhdGggZD0iTTMyIDM2djE4IiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIvPgo8L3N2Zz4K

@@ -3,5 +3,5 @@ kind: Kustomization
 # config/default with a container for fence agents beside the manager: kubectl apply --server-side -k config/fence-agents
 resources:
 - ../default
-patches:
-- path: container.yaml
+components:
+- container

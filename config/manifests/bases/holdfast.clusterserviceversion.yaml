@@ -51,7 +51,7 @@ spec:
     * Kubernetes 1.30 or later. From 1.36 on, pods are labelled as they are created.
     * A management controller (BMC) with IPMI over LAN or Redfish for every host that is to be fenced, and a Secret with
       its credentials in Holdfast's namespace. With Metal3, Holdfast uses the BMC and credentials of the BareMetalHost.
-      This bundle does not include the fence agents for other devices.
+      Other devices need a bundle that was built with the container for fence agents.
 
     Install Holdfast into its own namespace, preferably `holdfast-system`. Any user who may create pods there has the
     same rights as Holdfast.
