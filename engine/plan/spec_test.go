@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,17 +50,18 @@ func TestSpecListsStepTimeouts(t *testing.T) {
 	}
 }
 
-// TestSpecListsBlockReasons checks that docs/spec/exits.md lists every reason for which an incident needs a human.
-func TestSpecListsBlockReasons(t *testing.T) {
-	section := specRows(t, "## Blocked\n(?s:(.*?))\n## ")
-	if len(section) != 1 {
-		t.Fatal("docs/spec/exits.md has no section Blocked")
+// TestRunbookListsBlockReasons checks that the runbook has every reason for which an incident needs a human, and no other.
+func TestRunbookListsBlockReasons(t *testing.T) {
+	text, err := os.ReadFile("../../docs/runbooks/blocked.md")
+	if err != nil {
+		t.Fatal(err)
 	}
 	var told []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|").FindAllStringSubmatch(section[0][1], -1) {
-		told = append(told, row[1])
+	for _, row := range regexp.MustCompile("(?m)^\\| `([\\w`, ]+)`").FindAllStringSubmatch(string(text), -1) {
+		told = append(told, strings.Split(row[1], "`, `")...)
 	}
-	if !slices.Equal(told, plan.BlockReasons()) {
-		t.Errorf("docs/spec/exits.md lists\n%v\nthe code has\n%v", told, plan.BlockReasons())
+	slices.Sort(told)
+	if told = slices.Compact(told); !slices.Equal(told, slices.Sorted(slices.Values(plan.BlockReasons()))) {
+		t.Errorf("docs/runbooks/blocked.md lists\n%v\nthe code has\n%v", told, plan.BlockReasons())
 	}
 }
