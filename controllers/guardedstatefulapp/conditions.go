@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 
@@ -134,7 +135,11 @@ func (r *Reconciler) setHealthy(s *state, set setter) {
 		}
 		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionFalse, v1alpha1.ReasonProbesFail, message+s.advice())
 	case unknown > 0 || yes == 0:
-		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionUnknown, v1alpha1.ReasonNotProbed, s.app.Status.Healthy+" pods pass their probes; the others have not passed yet: see condition Observable"+s.advice())
+		message := s.app.Status.Healthy + " pods pass their probes; the others have not passed since they started"
+		if words := s.probeFailures(func(h observation.Health) []observation.ProbeFailure { return slices.Concat(h.NeverPassed, h.Failing) }); words != "" {
+			message += ": " + words
+		}
+		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionUnknown, v1alpha1.ReasonNotProbed, message+s.advice())
 	default:
 		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionTrue, v1alpha1.ReasonProbesPass, s.app.Status.Healthy+" pods pass their probes"+s.advice())
 	}

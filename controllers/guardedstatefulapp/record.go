@@ -109,7 +109,7 @@ func judgePod(a observation.Health, failed bool) verdict.Class {
 	switch {
 	case a.Serving == evidence.ServingNo || a.Serving == evidence.ServingUnread && failed:
 		return verdict.AppDown
-	case a.Serving == evidence.ServingUnread && len(a.NeverPassed) > 0:
+	case a.Serving == evidence.ServingUnread && len(a.NeverPassed)+len(a.Failing) > 0:
 		return verdict.Unknown // it is starting, or the probe is wrong
 	default:
 		return verdict.Healthy

@@ -68,10 +68,20 @@ func (r *Reconciler) silentApp(ctx context.Context, s *state) (plan.SilentApp, e
 		return a, nil
 	}
 	if silence := s.health[candidate.UID].Silence; silence.Silent {
-		a.OtherApps = r.Prober.SilentWith(key(&s.app), silence.Since, sharedCauseWithin)
+		a.OtherApps = r.Prober.SilentWith(key(&s.app), silence.Since, sharedCauseWithin, s.catchUpTime())
 	}
 	i := slices.IndexFunc(s.guarded.Pods, func(p corev1.Pod) bool { return string(p.UID) == candidate.UID })
 	return a, r.checkReplacement(ctx, s, &s.guarded.Pods[i], &a)
+}
+
+// catchUpTime is how long a pod may stay silent after others, which were silent with it, answer again. They do not all
+// recover at the same moment, and are not probed at the same moment.
+func (s *state) catchUpTime() time.Duration {
+	var period int32
+	for _, p := range s.app.Spec.Health.Probes {
+		period = max(period, p.PeriodSeconds)
+	}
+	return seconds(s.app.Spec.OnApplicationFailure.AfterSeconds + period)
 }
 
 // silentPod returns what the probes and the kubelet say about a pod.
@@ -79,6 +89,7 @@ func (r *Reconciler) silentPod(s *state, p *corev1.Pod) plan.SilentPod {
 	uid := string(p.UID)
 	h := s.health[uid]
 	out := plan.SilentPod{UID: uid, Name: p.Name, Host: p.Spec.NodeName, Serves: h.Serving == evidence.ServingYes, Ending: p.DeletionTimestamp != nil, AnsweredBefore: h.Silence.PassedBefore || s.answeredStart(p) != nil}
+	out.JustRecovered = h.LastSilence.EndedWithin(s.catchUpTime(), r.Clock.Instant())
 	if h.Silence.Silent {
 		out.SilentFor = max(r.Clock.Instant().Sub(h.Silence.Since), 1)
 	}

@@ -77,6 +77,8 @@ type podProbes struct {
 	since  evidence.Instant
 	uptime time.Duration
 	tally  map[string]*tally
+	// lastSilence is the last silence that has ended.
+	lastSilence EndedSilence
 
 	// lastReplies is kept when the probes change, while the pod has the same address.
 	lastReplies
@@ -300,7 +302,7 @@ func (p *podProbes) observe(probe v1alpha1.Probe, got result, sent evidence.Inst
 	passed, replied := t.streak > 0, t.streak > 0 || errors.Is(t.err, errUnhealthy)
 	t.count(err == nil, probe)
 	t.result = got
-	t.silence.observe(got, sent)
+	p.observeSilence(t, got, sent)
 	switch {
 	case err == nil:
 		p.hasAnswer, p.started, p.lastAnswer = true, true, max(p.lastAnswer, sent)
@@ -440,8 +442,9 @@ func onlyTCP(h v1alpha1.Health) bool {
 type Health struct {
 	Serving evidence.Serving
 	// Answer is the worst of the last answers to the probes. Its State is empty while nothing is known.
-	Answer  wire.ServerAnswer
-	Silence Silence
+	Answer      wire.ServerAnswer
+	Silence     Silence
+	LastSilence EndedSilence
 	// Started is true if a probe has passed since the last start of a container.
 	Started bool
 	// NeverPassed holds the probes that have not passed since they were set, each with its last error.
@@ -468,7 +471,7 @@ func (b *Prober) Health(uid string) (h Health, ok bool) {
 		return Health{}, false
 	}
 	h.Serving, h.Starting = serving(p, b.clock.Instant()), p.starting(b.clock.Instant())
-	h.Answer, h.Silence, h.Started = p.worst().said, p.silence(), p.started
+	h.Answer, h.Silence, h.LastSilence, h.Started = p.worst().said, p.silence(), p.lastSilence, p.started
 	fails := false
 	for _, probe := range p.target.Health.Probes {
 		t := p.tally[probe.Name]

@@ -5,6 +5,7 @@ package observation
 
 import (
 	"slices"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -19,6 +20,26 @@ type Silence struct {
 	// PassedBefore is true if the probe had passed since the container's last start, and since the application last
 	// recovered. Otherwise it may still be starting: some databases are silent while they replay their log.
 	PassedBefore bool
+}
+
+// EndedSilence is a silence that is over. The zero value means that there was none.
+type EndedSilence struct{ Since, Until evidence.Instant }
+
+// EndedWithin reports whether the silence has ended in the period before now.
+func (e EndedSilence) EndedWithin(period time.Duration, now evidence.Instant) bool {
+	return e != EndedSilence{} && now.Sub(e.Until) < period
+}
+
+// shortestSilence is the shortest silence that is remembered. In a large cluster some probe is always late.
+const shortestSilence = 4 * time.Second
+
+// observeSilence takes the next result of one probe, and remembers a silence that ends with it.
+func (p *podProbes) observeSilence(t *tally, r result, sent evidence.Instant) {
+	before := t.silence
+	t.silence.observe(r, sent)
+	if before.Silent && !t.silence.Silent && sent.Sub(before.Since) >= shortestSilence {
+		p.lastSilence = EndedSilence{before.Since, sent}
+	}
 }
 
 // observe takes the next result of the same probe.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -80,5 +81,31 @@ func TestHealthTellsSilence(t *testing.T) {
 	r.round(t)
 	if h, _ := r.prober.Health(podUID); h.Silence.Since != at(4) {
 		t.Errorf("after a restart: %+v", h.Silence)
+	}
+}
+
+func TestSilentWithCountsAppsThatJustRecovered(t *testing.T) {
+	r := newProberFixture(t, 1, sql(1, 1))
+	firstResult(t, r)
+	timeout := &net.OpError{Op: "dial", Err: syscall.ETIMEDOUT}
+	refused := &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED} // any answer ends a silence
+	for _, step := range []struct {
+		what          string
+		err           error
+		seconds, want int
+	}{
+		{"one probe is late", timeout, 1, 1},
+		{"the next is answered", refused, 1, 0},
+		{"it is silent", timeout, 6, 1},
+		{"it has just answered again", refused, 2, 1},
+		{"it has answered for a while", refused, 5, 0},
+	} {
+		r.fail(step.err)
+		for range step.seconds {
+			r.round(t)
+		}
+		if got := r.prober.SilentWith("shop/other", at(1), time.Minute, 5*time.Second); len(got) != step.want {
+			t.Errorf("%s: %v, want %d apps", step.what, got, step.want)
+		}
 	}
 }

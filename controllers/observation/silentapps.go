@@ -11,19 +11,19 @@ import (
 )
 
 // SilentWith returns the other applications of which a pod has become silent at about the same time, sorted by name.
-func (b *Prober) SilentWith(app string, since evidence.Instant, about time.Duration) []string {
+// They still count for the period linger after they answer again.
+func (b *Prober) SilentWith(app string, since evidence.Instant, about, linger time.Duration) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	now := b.clock.Instant()
+	together := func(other evidence.Instant) bool { return other.Sub(since).Abs() <= about }
 	var out []string
 	for _, p := range b.pods {
-		s := p.silence()
-		if p.target.App == app || !s.Silent || slices.Contains(out, p.target.App) {
-			continue
-		}
-		if apart := s.Since.Sub(since); apart <= about && apart >= -about {
+		s, last := p.silence(), p.lastSilence
+		if p.target.App != app && (s.Silent && together(s.Since) || last.EndedWithin(linger, now) && together(last.Since)) {
 			out = append(out, p.target.App)
 		}
 	}
 	slices.Sort(out)
-	return out
+	return slices.Compact(out)
 }

@@ -66,6 +66,8 @@ type SilentPod struct {
 	// last start of its container; otherwise it may still be starting.
 	SilentFor      time.Duration
 	AnsweredBefore bool
+	// JustRecovered is true for a while after a silence. Pods that were silent for the same cause get that time to follow.
+	JustRecovered bool
 	// Blocked says why the pod must not be evicted. It is empty if it may be.
 	Blocked string
 }
@@ -172,16 +174,16 @@ func (a SilentApp) begun(kind AppRepairKind) (n int) {
 
 // whyNoRepair says why a silent pod must be left alone. It returns "" if it may be repaired.
 func (a SilentApp) whyNoRepair(p *SilentPod, kind AppRepairKind) string {
-	silent := func(p SilentPod) bool { return p.SilentFor > 0 }
+	silent := func(p SilentPod) bool { return p.SilentFor > 0 || p.JustRecovered }
 	switch {
 	case a.Incident != "":
 		return "incident " + a.Incident + " is open"
 	case a.Rollout != "":
 		return a.Rollout
 	case len(a.OtherApps) > 0:
-		return "other applications are silent too, which suggests a shared cause such as storage or the network: " + strings.Join(a.OtherApps, ", ")
+		return "other applications are silent too, or just were, which suggests a shared cause such as storage or the network: " + strings.Join(a.OtherApps, ", ")
 	case len(a.Pods) > 1 && !slices.ContainsFunc(a.Pods, func(p SilentPod) bool { return !silent(p) }):
-		return "all pods are silent, which suggests a shared cause such as storage, the network or a client"
+		return "all pods are silent, or just were, which suggests a shared cause such as storage, the network or a client"
 	case p.Blocked != "":
 		return fmt.Sprintf("pod %s is left alone: %s", p.Name, p.Blocked)
 	case a.lastFailed(kind):

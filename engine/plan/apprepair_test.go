@@ -48,6 +48,7 @@ func TestDecideAppRepair(t *testing.T) {
 		"a rollout is under way":            {action: restart, change: func(a *plan.SilentApp) { a.Rollout = "a rollout is under way" }, says: "rollout"},
 		"another application is silent too": {action: restart, change: func(a *plan.SilentApp) { a.OtherApps = []string{"shop/redis"} }, says: "shop/redis"},
 		"all pods are silent":               {action: restart, change: func(a *plan.SilentApp) { a.Pods[1] = plan.SilentPod{UID: "1a", SilentFor: time.Second} }, says: "all pods"},
+		"the other pod has just recovered":  {action: restart, change: func(a *plan.SilentApp) { a.Pods[1].JustRecovered = true }, says: "all pods"},
 		"the only pod is silent":            {action: restart, change: func(a *plan.SilentApp) { a.Pods, a.Desired = a.Pods[:1], 1 }, evict: restart},
 		"the pod could not come back":       {action: restart, change: func(a *plan.SilentApp) { a.Pods[0].Blocked = "db-1 is not ready" }, says: "db-1 is not ready"},
 		"it was restarted before": {action: restart, change: func(a *plan.SilentApp) {

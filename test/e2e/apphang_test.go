@@ -33,13 +33,16 @@ func hangingApp(name string) cluster.AppSpec {
 // appHangsLeadersDie: the same, and the leader dies after every step that it has journalled.
 func appHangsLeadersDie(t *testing.T) {
 	s := startScenario(t, freeHost, hangingApp("wares"))
-	s.checkRepairs(func() {
-		leader, err := s.Leader(s.waitContext())
-		s.must(err)
-		id, err := s.ProcessOf(leader, "manager")
-		s.must(err)
-		s.must(id.Kill(s.ctx))
-	})
+	s.checkRepairs(s.killLeaderProcess)
+}
+
+func (s *scenario) killLeaderProcess() {
+	s.Helper()
+	leader, err := s.Leader(s.waitContext())
+	s.must(err)
+	id, err := s.ProcessOf(leader, "manager")
+	s.must(err)
+	s.must(id.Kill(s.ctx))
 }
 
 // checkRepairs calls after for each step of a repair that the journal shows.
@@ -80,10 +83,7 @@ func (s *scenario) checkRepairs(after func()) {
 		s.markTime(map[int]string{0: "recovered", 1: "released"}[n])
 	}
 	last := s.hangApp(p)
-	_, err := p.AwaitGuard(s.waitContext(), "the limit to be named", func(g *v1alpha1.GuardedStatefulApp) bool {
-		c := meta.FindStatusCondition(g.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
-		return len(g.Status.Repairs) == 2 && strings.Contains(c.Message, "spec.onApplicationFailure.limit")
-	})
+	_, err := p.AwaitGuard(s.waitContext(), "the limit to be named", stoppedAtLimit)
 	s.must(err)
 	now, err := p.AwaitPod(s.waitContext(), "the pod", func(*corev1.Pod) bool { return true })
 	s.must(err)
@@ -101,6 +101,16 @@ func (s *scenario) checkRepairs(after func()) {
 	s.checkLedgers()
 }
 
+// stoppedAtLimit reports whether the app says, after a restart and a move, that nothing more is tried.
+func stoppedAtLimit(g *v1alpha1.GuardedStatefulApp) bool {
+	return len(g.Status.Repairs) == 2 && healthSays(g, "spec.onApplicationFailure.limit")
+}
+
+func healthSays(g *v1alpha1.GuardedStatefulApp, words string) bool {
+	c := meta.FindStatusCondition(g.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
+	return c != nil && strings.Contains(c.Message, words)
+}
+
 // hangApp stops the application's process until its pod or the scenario ends.
 func (s *scenario) hangApp(p testApp) *corev1.Pod {
 	s.Helper()
@@ -112,8 +122,8 @@ func (s *scenario) hangApp(p testApp) *corev1.Pod {
 	return pod
 }
 
-// databasesHang: all processes of a real database under load are stopped. It is restarted, and moved the second time. It
-// has every row whose insertion it had acknowledged.
+// databasesHang: all processes of a real database under load are stopped. It is restarted, moved the second time, and
+// left alone the third time. It has every row whose insertion it had acknowledged.
 func databasesHang(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.markFault()
@@ -148,13 +158,7 @@ func (s *scenario) databaseHangs(t *testing.T, d cluster.Database) {
 		acknowledged, err := s.Load(s.ctx, d, pod)
 		must(err)
 		s.sleep(5 * time.Second)
-		processes, err := s.ProcessesOf(pod, d.Process)
-		must(err)
-		for _, p := range processes {
-			if err := p.Stop(s.ctx); !errors.Is(err, process.ErrGone) { // PostgreSQL has a process for each client
-				must(err)
-			}
-		}
+		must(s.stopDatabase(d, pod))
 		g, err := app.AwaitGuard(s.waitContext(), d.Name+" to answer after a "+action, func(g *v1alpha1.GuardedStatefulApp) bool {
 			return len(g.Status.Repairs) > n && g.Status.Repairs[n].EndedAt != nil
 		})
@@ -172,6 +176,36 @@ func (s *scenario) databaseHangs(t *testing.T, d cluster.Database) {
 			t.Error("acknowledged rows are lost, or there were none")
 		}
 	}
+	pod, err := app.CurrentPod(s.ctx)
+	must(err)
+	must(s.stopDatabase(d, pod))
+	_, err = app.AwaitGuard(s.waitContext(), "the limit to be named", stoppedAtLimit)
+	must(err)
+}
+
+// stopDatabase stops all processes of the server in a pod.
+func (s *scenario) stopDatabase(d cluster.Database, pod *corev1.Pod) error {
+	processes, err := s.ProcessesOf(pod, d.Process)
+	for _, p := range processes {
+		if failed := p.Stop(s.ctx); !errors.Is(failed, process.ErrGone) { // PostgreSQL has a process for each client
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
+// startDatabase starts a server until the end of the scenario.
+func (s *scenario) startDatabase(d cluster.Database) *cluster.App {
+	s.Helper()
+	s.extraWait = 2 * time.Minute
+	app := d.App(s.Cluster)
+	s.Cleanup(func() {
+		if err := app.Remove(context.Background()); err != nil {
+			s.Error(err)
+		}
+	})
+	s.must(s.StartDatabase(s.waitContext(), d))
+	return app
 }
 
 // databaseHostHangs: the host of a PostgreSQL hangs, and its kernel goes on accepting connections. Only the probe of the
@@ -179,15 +213,7 @@ func (s *scenario) databaseHangs(t *testing.T, d cluster.Database) {
 func databaseHostHangs(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.setWhenNotServing(v1alpha1.NotServingFence)
-	s.extraWait = 2 * time.Minute
-	d := cluster.Databases[0]
-	app := d.App(s.Cluster)
-	s.Cleanup(func() {
-		if err := app.Remove(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
-	s.must(s.StartDatabase(s.waitContext(), d))
+	app := s.startDatabase(cluster.Databases[0])
 	s.must(app.PatchGuard(s.ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Fence"}}}`))
 	pod, err := app.AwaitPod(s.waitContext(), "the pod to be ready", cluster.PodReady)
 	s.must(err)

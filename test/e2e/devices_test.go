@@ -74,12 +74,16 @@ func (s *scenario) useSecondLevel() {
 func (s *scenario) useFenceAgent(agent string, options map[string]string) {
 	s.Helper()
 	s.useLevels(func(m v1alpha1.FencingMethod) []v1alpha1.FencingLevel {
-		levels := byFenceAgent(m, agent, options)
-		for i := range levels[0].Methods[0].Device.Hosts {
-			levels[0].Methods[0].Device.Hosts[i].IdentityCheck = v1alpha1.IdentityCheckAddressOnly
-		}
-		return levels
+		return addressOnly(byFenceAgent(m, agent, options))
 	})
+}
+
+// addressOnly lets the devices of the first method fence without a drill.
+func addressOnly(levels []v1alpha1.FencingLevel) []v1alpha1.FencingLevel {
+	for i := range levels[0].Methods[0].Device.Hosts {
+		levels[0].Methods[0].Device.Hosts[i].IdentityCheck = v1alpha1.IdentityCheckAddressOnly
+	}
+	return levels
 }
 
 // byFenceAgent returns the only level with a fence agent for the BMCs of the usual method.
@@ -182,6 +186,29 @@ func powerLostByFenceAgent(t *testing.T) {
 	s.useFenceRedfish()
 	s.markFault()
 	s.must(s.host.PowerOff(s.ctx))
+	s.checkFailoverWith(func(offs int) bool { return offs == 0 })
+	s.powerOnAndAwaitReturn()
+}
+
+// powerLostBySecondLevel: the first level fails together with the host, and the fence agent of the second finds it off.
+func powerLostBySecondLevel(t *testing.T) {
+	s := startScenario(t, freeHost)
+	first := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "first", Namespace: cluster.HoldfastNamespace}, StringData: map[string]string{"username": "admin", "password": bmc.Password(s.host.Name())}}
+	s.must(client.IgnoreAlreadyExists(s.Client.Create(s.ctx, first)))
+	s.useLevels(func(m v1alpha1.FencingMethod) []v1alpha1.FencingLevel {
+		second := addressOnly(byFenceAgent(m, "fence_redfish", fenceRedfish))
+		second[0].Methods[0].Name = "second"
+		i := slices.IndexFunc(m.IPMI.Hosts, func(h v1alpha1.HostDevice) bool { return h.NodeName == s.host.Name() })
+		m.IPMI.Hosts[i].CredentialsSecretRef = &v1alpha1.SecretReference{Name: first.Name}
+		return append([]v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{m}}}, second...)
+	})
+	_, err := s.AwaitProfile(s.waitContext(), "the second level to read On", func(p *v1alpha1.FencingProfile) bool {
+		return slices.ContainsFunc(p.Status.OtherMethods, func(h v1alpha1.HostReadiness) bool { return h.Method == "second" && h.OnInBoot == s.boot })
+	})
+	s.must(err)
+	s.markFault()
+	s.must(s.host.PowerOff(s.ctx))
+	s.must(s.Client.Delete(s.ctx, first))
 	s.checkFailoverWith(func(offs int) bool { return offs == 0 })
 	s.powerOnAndAwaitReturn()
 }

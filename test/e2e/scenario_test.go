@@ -82,7 +82,7 @@ func reportTimes() error {
 	}
 	var out bytes.Buffer
 	w := tabwriter.NewWriter(&out, 0, 0, 1, ' ', 0)
-	fmt.Fprintf(w, "\n| scene\t| %s\t|\n", strings.Join(timeColumns, "\t| "))
+	fmt.Fprintf(w, "\n| scenario\t| %s\t|\n", strings.Join(timeColumns, "\t| "))
 	fmt.Fprintf(w, "|---%s\t|\n", strings.Repeat("\t|---", len(timeColumns)))
 	for _, r := range rows {
 		fmt.Fprintf(w, "| %s", r.test)
