@@ -720,3 +720,12 @@ func TestReadyNamesTheCause(t *testing.T) {
 		t.Errorf("Ready says %q", got)
 	}
 }
+
+func TestVerdictOfPodWithoutAddress(t *testing.T) {
+	s := newTestCluster()
+	s.startPod()
+	s.pod.Status.PodIP, s.pod.Status.PodIPs = "", nil // its host has rebooted, and cannot mount the volume
+	if got := s.reconcile(t).app.Status.Verdict; got != "Unknown" {
+		t.Errorf("verdict %s", got)
+	}
+}

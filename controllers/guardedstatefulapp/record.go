@@ -87,8 +87,8 @@ func (r *Reconciler) setMembers(s *state) {
 			case a.Answer.State == wire.ServerRecovering, a.Answer.State == wire.ServerClosed: // it starts again in the same container
 				m.AnsweredStart = nil
 			}
-		} else if p.Status.Phase == corev1.PodPending {
-			m.Verdict = verdict.Unknown.String() // it does not run yet
+		} else if p.Status.Phase == corev1.PodPending || p.Status.Phase == corev1.PodRunning && p.Status.PodIP == "" {
+			m.Verdict = verdict.Unknown.String() // it does not run yet, or not since its host rebooted
 		}
 		if h := s.incidents[p.Spec.NodeName]; h != nil && h.Status.Verdict != "" {
 			m.Verdict = h.Status.Verdict
