@@ -194,7 +194,7 @@ func (m *planner) chooseMethod() (evidence.Power, bool) {
 		why = strings.TrimPrefix(why+"; no usable method cuts volume "+evidence.UncutVolume(m.seen.Unreleased(), can), "; ")
 	}
 	if !slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool { return p.BeingRead }) {
-		m.block(BlockNoMethod, "no fencing method can be used ("+why+"): repair the device, or power the host off by hand"+m.attestationHint())
+		m.block(BlockNoMethod, "no fencing method can be used ("+why+"): correct that, or switch the host off by hand and attest it"+m.attestationHint())
 	}
 	if m.found.ProofRefuted {
 		for _, p := range m.seen.Power {
