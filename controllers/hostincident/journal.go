@@ -10,11 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -319,7 +321,19 @@ func nextAttemptID(attempts []v1alpha1.Attempt) string {
 
 // equalStatus reports whether two statuses are equal apart from values that change all the time, such as ages.
 func equalStatus(a, b *v1alpha1.HostIncidentStatus) bool {
-	return reflect.DeepEqual(withoutVolatile(a), withoutVolatile(b))
+	return reflect.DeepEqual(withoutVolatile(a), withoutVolatile(b)) && adviceOf(a) == adviceOf(b)
+}
+
+// numbers matches numbers and durations.
+var numbers = regexp.MustCompile(`[0-9][0-9.hms]*`)
+
+// adviceOf returns status.next without its numbers, if the incident waits for a person. They must see at once what
+// their action has changed. Other steps are not delayed by a write for it.
+func adviceOf(s *v1alpha1.HostIncidentStatus) string {
+	if s.Step != v1alpha1.StepResolved && !meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionBlocked) {
+		return ""
+	}
+	return numbers.ReplaceAllString(s.Next, "")
 }
 
 // equalDecision is like equalStatus, but ignores all findings except the deciding one. No action depends on the others,

@@ -150,3 +150,15 @@ func TestCompactAttemptsBoundsList(t *testing.T) {
 		t.Errorf("%d attempts after 10000, the last is %s", len(attempts), attempts[len(attempts)-1].ID)
 	}
 }
+
+func TestEqualStatusComparesAdvice(t *testing.T) {
+	resolved := func(next string) *v1alpha1.HostIncidentStatus {
+		return &v1alpha1.HostIncidentStatus{Step: v1alpha1.StepResolved, Next: next}
+	}
+	if equalStatus(resolved("the applications run on other hosts"), resolved("the host stays off")) {
+		t.Error("new advice is not written")
+	}
+	if !equalStatus(resolved("silent for 600ms"), resolved("silent for 1m2.5s")) {
+		t.Error("the status is written because time has passed")
+	}
+}

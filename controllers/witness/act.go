@@ -41,7 +41,7 @@ func (r *Reconciler) act(ctx context.Context, s *state) {
 			err = nil // changed by somebody else: the next reconcile reads it
 		}
 		s.rotation = rotation
-		unable, unread := r.limitations(ctx, s.nodes)
+		unable, unread := r.limitations(ctx, s)
 		s.limitations = unable
 		s.err = errors.Join(err, unread, r.applyAgents(ctx, s, s.config.Spec.Witness))
 	}

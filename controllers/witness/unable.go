@@ -21,16 +21,24 @@ import (
 // maxNamedHosts limits how many hosts are named for one limitation.
 const maxNamedHosts = 5
 
+// notArmed is the limitation of an agent that should have a watchdog, and announces no reset.
+const notArmed = "the watchdog is not armed, so it proves nothing: read the agent's log"
+
 // limitations returns a message with the limitations that agents report in their Leases, grouped by limitation.
-func (r *Reconciler) limitations(ctx context.Context, nodes []corev1.Node) (string, error) {
+func (r *Reconciler) limitations(ctx context.Context, s *state) (string, error) {
 	var leases coordinationv1.LeaseList
 	if err := r.Client.List(ctx, &leases, client.InNamespace(manifest.Namespace)); err != nil {
 		return "", fmt.Errorf("list the agents' Leases: %w", err)
 	}
 	hosts := map[string][]string{}
 	for _, l := range leases.Items {
-		known := slices.ContainsFunc(nodes, func(n corev1.Node) bool { return n.Name == l.Name })
-		if why := l.Annotations[wire.AnnotationUnable]; why != "" && known {
+		if !slices.ContainsFunc(s.nodes, func(n corev1.Node) bool { return n.Name == l.Name }) {
+			continue
+		}
+		if s.config.Spec.Witness.Watchdog != nil && l.Annotations[wire.AnnotationSelfFence] == "" {
+			hosts[notArmed] = append(hosts[notArmed], l.Name)
+		}
+		if why := l.Annotations[wire.AnnotationUnable]; why != "" {
 			hosts[why] = append(hosts[why], l.Name)
 		}
 	}

@@ -133,7 +133,8 @@ var beforeOffByMethod = []check{
 		return fmt.Sprintf("%d of %d Off commands are used", m.budget.Used, m.budget.Max), m.changesState() && !m.budget.Left() && !m.found.ProofRefuted
 	}, onRefusal: func(m *planner) {
 		m.out.BudgetExhausted = true
-		m.block(BlockBudgetSpent, "the budget of Off commands is spent: find out why so many hosts are lost, then raise fenceBudget.count of the GuardConfig, or wait")
+		m.block(BlockBudgetSpent, fmt.Sprintf("the budget of Off commands is spent (%d of %d): find out why so many hosts are lost, "+
+			"then raise fenceBudget.count of the GuardConfig, or wait", m.budget.Used, m.budget.Max))
 	}},
 }
 

@@ -42,6 +42,12 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	if slices.ContainsFunc(todo.Refusals, func(r plan.Refusal) bool { return r.By == plan.ShutdownAnnounced }) {
 		status.Next = describeReboot(seen, found.Policy, wall)
 	}
+	if status.Step == v1alpha1.StepResolved && status.Next == EndsWhen(verdict.Lost) {
+		status.Next = "the applications run on other hosts; if this host does not come back, repair it and switch it on, or delete its Node"
+	}
+	if status.Step.Over() {
+		status.Next = EndsWhen(verdict.Healthy)
+	}
 	if seen.InMaintenance() {
 		status.Doing += "; the host is in maintenance until " + maintenanceEnd(seen, wall)
 	}

@@ -60,3 +60,15 @@ func TestNextNamesTheCause(t *testing.T) {
 		}
 	}
 }
+
+func TestNextAfterRecovery(t *testing.T) {
+	for want, status := range map[string]v1alpha1.HostIncidentStatus{
+		"the applications run on other hosts;": {Step: v1alpha1.StepResolved},
+		"nothing to wait for":                  {Step: v1alpha1.StepRetired},
+	} {
+		UpdateStatus(&status, evidence.Snapshot{}, verdict.Result{Class: verdict.Lost}, plan.Plan{}, func(evidence.Instant) time.Time { return time.Time{} })
+		if !strings.HasPrefix(status.Next, want) {
+			t.Errorf("next is %q, want %q", status.Next, want)
+		}
+	}
+}

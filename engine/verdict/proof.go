@@ -136,14 +136,14 @@ func (in *input) proveByAttestation() {
 // attestation itself is valid.
 func (in *input) missingForAttestation(a evidence.Attestation, proves evidence.Strength) string {
 	switch {
-	case in.policy.MinimumProof > proves:
-		return fmt.Sprintf("minimumProof is %s", in.policy.MinimumProof)
 	case in.Journal.AttestationRefuted():
 		return "an earlier attestation was refuted in this incident, so none counts"
 	case a.BootID == "" || a.BootID != in.Host.BootID:
 		return "it is of boot " + shortID(a.BootID) + ", and not of the one in question"
 	case a.Expired:
 		return "it has expired"
+	case in.policy.MinimumProof > proves:
+		return fmt.Sprintf("minimumProof is %s: set Attested in every app on the host, and in its FencingProfile", in.policy.MinimumProof)
 	case a.At < in.Node.At:
 		return "it was read before the Node"
 	}

@@ -300,7 +300,7 @@ func writerAnswers(in input) (string, bool) {
 	if !in.kubeletLost() || len(in.serving) == 0 {
 		return "", false
 	}
-	return fmt.Sprintf("%s, but the application still answers (%s); port 10250: %s", in.describeLease(), strings.Join(in.serving, ", "), in.Port.Answer), true
+	return fmt.Sprintf("the kubelet does not report (%s), but the application in %s answers", in.describeLease(), strings.Join(in.serving, ", ")), true
 }
 
 func userspaceAnswers(in input) (string, bool) {

@@ -13,7 +13,7 @@ import (
 
 func TestExplain(t *testing.T) {
 	b := newBench(t, "kubelet dies")
-	incident := []string{"node-3 is KubeletDown: its kubelet does not report", "held      shop/orders-db-0", "since     5m ago", "why       lease late", "rule      WriterAnswers",
+	incident := []string{"node-3 is KubeletDown: its kubelet does not report", "held      shop/orders-db-0", "since     5m ago", "why       the kubelet does not report", "rule      WriterAnswers",
 		"next      waiting for the kubelet", "What you can do", "restart the kubelet on node-3", "Do not delete the pods by force", "Evidence", "Lease", "Userspace", "Power bmc", "identity Matches"}
 	for _, name := range []string{"node-3-2f0b7f6e-1", "node-3", "node/node-3", "orders-db", "shop/orders-db"} {
 		b.expect(0, "explain "+name, incident...)
