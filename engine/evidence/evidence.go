@@ -346,8 +346,6 @@ type Writer struct {
 	Removed bool
 	// Finished is true when the pod is in phase Succeeded or Failed.
 	Finished bool
-	// BootID is the boot in which the pod was last seen to start, if known.
-	BootID string
 	// Addresses are the pod's own IP addresses. It has none on its host's network.
 	Addresses []string
 }

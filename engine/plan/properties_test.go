@@ -332,7 +332,7 @@ func anyContact(t *rapid.T, of string) evidence.ProbeHistory {
 
 func anyWriter(t *rapid.T, i int) evidence.Writer {
 	return evidence.Writer{App: "ns/app", Namespace: "ns", Name: fmt.Sprintf("p%d", i), UID: fmt.Sprintf("w%d", i), Held: oneIn(t, 2, "held"),
-		Finished: oneIn(t, 6, "finished"), Removed: oneIn(t, 8, "removed"), BootID: rapid.SampledFrom([]string{"", "b1", "b2"}).Draw(t, "pod boot"),
+		Finished: oneIn(t, 6, "finished"), Removed: oneIn(t, 8, "removed"),
 		Volumes: []evidence.Volume{{Claim: "c", Driver: rapid.SampledFrom([]string{"d1", "d2"}).Draw(t, "driver")}}}
 }
 
@@ -623,7 +623,7 @@ func TestI1ReleaseOnlyOnProof(t *testing.T) {
 		n := s.seen.Node
 		if hasAction(p, plan.DeletePod) && s.seen.Journal.ProofRecorded && n.Read && !n.Missing && n.FencedTaint && n.BootID == "b2" && (n.SystemUUID == "m1" || endedByHuman(s)) && s.seen.Listed {
 			w := s.seen.Writers[slices.IndexFunc(s.seen.Writers, func(w evidence.Writer) bool { return w.UID == p.Actions[len(p.Actions)-1].Target })]
-			if w.BootID != "b2" {
+			if w.Held {
 				return
 			}
 		}

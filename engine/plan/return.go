@@ -80,11 +80,11 @@ func (m *planner) finishOldBoot() bool {
 	return false
 }
 
-// oldWriters returns the pods that the old boot ran.
+// oldWriters returns the pods that the old boot ran: those that its incident holds.
 func (m *planner) oldWriters() []evidence.Writer {
 	var out []evidence.Writer
 	for _, w := range m.removable() {
-		if (w.Held || w.BootID == m.seen.Host.BootID) && (w.BootID == "" || w.BootID != m.seen.Node.BootID) {
+		if w.Held {
 			out = append(out, w)
 		}
 	}

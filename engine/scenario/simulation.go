@@ -131,6 +131,8 @@ type host struct {
 
 type pod struct {
 	evidence.Writer
+	// boot is the boot in which the pod last started. Holdfast cannot observe it.
+	boot                          string
 	serves, probed, sharesAddress bool
 	// probesBlocked: a NetworkPolicy blocks the probes of the manager and the peers. tcpOnly: its probe only opens a
 	// connection.
@@ -232,7 +234,8 @@ func (w *Simulation) AddPod(name string, drivers ...string) {
 		volumes = append(volumes, evidence.Volume{Claim: claim, Driver: driver, Handle: "vol-" + name})
 	}
 	w.pods = append(w.pods, &pod{serves: true, probed: true, containersReady: true, ready: true, wasReady: true,
-		Writer: evidence.Writer{App: "shop/" + name, Namespace: "shop", Name: name, UID: uid, BootID: w.host.boot, Volumes: volumes,
+		boot: w.host.boot,
+		Writer: evidence.Writer{App: "shop/" + name, Namespace: "shop", Name: name, UID: uid, Volumes: volumes,
 			Addresses: []string{fmt.Sprintf("10.1.0.%d", len(w.pods)+1)}}})
 	w.attached = append(w.attached, evidence.Attachment{Name: "att-" + name, Volume: "vol-" + name, Driver: drivers[0], App: "shop/" + name, Attached: true})
 }
@@ -395,7 +398,7 @@ func (w *Simulation) bootAs(boot string) {
 			return
 		}
 		for _, p := range w.pods {
-			p.serves, p.BootID = true, boot
+			p.serves, p.boot = true, boot
 		}
 	})
 }
@@ -409,7 +412,7 @@ func (w *Simulation) mayWrite(p *pod) bool {
 			cutting = append(cutting, d.Power)
 		}
 	}
-	return w.host.powered && !w.host.noStorage && w.host.boot == p.BootID && !p.Finished && evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
+	return w.host.powered && !w.host.noStorage && w.host.boot == p.boot && !p.Finished && evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
 }
 
 func (w *Simulation) logf(format string, args ...any) {
