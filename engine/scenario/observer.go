@@ -72,6 +72,8 @@ type appMemory struct {
 	answered, refused       bool
 	hasAnswer, hasRefusal   bool
 	lastAnswer, lastRefusal time.Duration
+	onlyAccepted            bool // by the kernel of a frozen host
+	lastOnlyAccepted        time.Duration
 	passed, replied         evidence.ProbeHistory
 	serving                 evidence.Serving
 }
@@ -238,8 +240,11 @@ func (w *Simulation) probeApp(p *pod) {
 	reached := h.reachable && h.powered && h.kernel && !p.probesBlocked
 	m.answered = reached && (h.userspace && p.serves || p.tcpOnly && !h.userspace)
 	m.refused = reached && h.userspace && !p.serves || p.probesBlocked && w.firewall == "rejects"
+	if m.onlyAccepted = reached && !h.userspace && !m.answered; m.onlyAccepted {
+		m.lastOnlyAccepted = w.now
+	}
 	m.passed.AddProbe(m.answered, evidence.Instant(w.now))
-	m.replied.AddProbe(m.answered, evidence.Instant(w.now))
+	m.replied.AddProbe(m.answered || m.onlyAccepted, evidence.Instant(w.now))
 	switch {
 	case m.answered:
 		m.hasAnswer, m.lastAnswer = true, w.now
@@ -294,7 +299,10 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 		}
 	}
 	s.AgentReports, s.AgentLease, s.Addresses = w.agentReportsNow(), w.agentLease(), w.addressesNow()
-	s.Repairs = evidence.Repairs{Read: s.Listed, Tried: w.repairs.at > 0, Failed: w.repairs.failed, Ago: w.now - w.repairs.at}
+	s.Repairs = evidence.Repairs{Read: s.Listed, Tried: w.repairs.at > 0, Failed: w.repairs.failed}
+	if s.Repairs.Tried {
+		s.Repairs.Ago = w.now - w.repairs.at
+	}
 	if w.otherRepair.at > 0 {
 		s.Repairs.OtherHost, s.Repairs.OtherHostAgo = "another", w.now-w.otherRepair.at
 	}
@@ -308,6 +316,7 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 func (w *Simulation) appNow(p *pod, m *appMemory) evidence.App {
 	a := evidence.App{App: p.App, Pod: p.Name, PodUID: p.UID, Exclusive: !p.sharesAddress, HostNetwork: len(p.Addresses) == 0, TCPOnly: p.tcpOnly, Serving: m.serving, Asked: 1, Refused: m.refused,
 		HasAnswer: m.hasAnswer, LastAnswer: evidence.Instant(m.lastAnswer), HasRefusal: m.hasRefusal, LastRefusal: evidence.Instant(m.lastRefusal),
+		UnexpectedAnswer: m.onlyAccepted, HasUnexpectedAnswer: m.lastOnlyAccepted > 0, LastUnexpectedAnswer: evidence.Instant(m.lastOnlyAccepted),
 		Passed: m.passed, Replied: m.replied, EndpointReady: p.ready, WasReady: p.wasReady,
 		EndpointShouldBeReady: p.containersReady && !p.ready && !p.Terminating}
 	switch {
@@ -340,7 +349,9 @@ func (w *Simulation) journalNow() evidence.Journal {
 	j := w.journal
 	j.Attempts = slices.Clone(j.Attempts)
 	j.Pods = len(j.ExpectedPods)
-	j.StepFor = w.now - w.stepSince
+	if j.Open() {
+		j.StepFor = w.now - w.stepSince
+	}
 	j.ProvenSince = evidence.Instant(w.observer.proven)
 	if w.shutdownAt > 0 {
 		j.Shutdown = evidence.Shutdown{Announced: true, Ago: w.now - w.shutdownAt}
