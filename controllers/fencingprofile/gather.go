@@ -91,14 +91,14 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	return s, nil
 }
 
-// conflict returns a message about the first host that another profile selects too, or "".
+// conflict returns a message about the first host that another profile selects too, or says that there is none.
 func (s *state) conflict() string {
 	for _, n := range s.nodes {
 		if rival := s.otherProfiles[n.Name]; rival != "" {
 			return overlapMessage(n.Name, rival)
 		}
 	}
-	return ""
+	return "no other profile selects these hosts"
 }
 
 func overlapMessage(node, rival string) string {

@@ -4,6 +4,7 @@
 package guardedstatefulapp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,8 +36,9 @@ func (r *Reconciler) setConditions(ctx context.Context, s *state, acted error) {
 	r.setFencingReady(ctx, s, set)
 	r.setObservable(ctx, s, set)
 	r.setHeld(s, set)
+	setBlocked(s.currentIncident(), set)
 	s.setPosture(set)
-	set(v1alpha1.ConditionConflicted, conditionStatus(s.refused != nil && s.refused.reason == v1alpha1.ReasonWorkloadTaken), conflictReason(s), "")
+	s.setConflicted(set)
 	if causes := s.whyNotReady(); len(causes) > 0 {
 		set(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNotAllWell, strings.Join(causes, ". "))
 	} else {
@@ -66,25 +68,27 @@ func conditionStatus(yes bool) metav1.ConditionStatus {
 	return metav1.ConditionFalse
 }
 
-func conflictReason(s *state) string {
+func (s *state) setConflicted(set setter) {
 	if s.refused != nil && s.refused.reason == v1alpha1.ReasonWorkloadTaken {
-		return v1alpha1.ReasonWorkloadTaken
+		set(v1alpha1.ConditionConflicted, metav1.ConditionTrue, s.refused.reason, s.refused.message)
+	} else {
+		set(v1alpha1.ConditionConflicted, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "no conflict with another app was found")
 	}
-	return v1alpha1.ReasonNoneNeeded
 }
 
 func (r *Reconciler) setAccepted(s *state, acted error, set setter) {
 	if s.refused != nil {
 		set(v1alpha1.ConditionAccepted, metav1.ConditionFalse, s.refused.reason, s.refused.message)
+		set(v1alpha1.ConditionStalled, metav1.ConditionTrue, v1alpha1.ReasonPreflightFailed, s.refused.message)
 	} else {
 		set(v1alpha1.ConditionAccepted, metav1.ConditionTrue, v1alpha1.ReasonAccepted, "the workload can be guarded")
+		set(v1alpha1.ConditionStalled, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "the app is accepted")
 	}
-	set(v1alpha1.ConditionStalled, conditionStatus(s.refused != nil), map[bool]string{true: v1alpha1.ReasonPreflightFailed, false: v1alpha1.ReasonNoneNeeded}[s.refused != nil], "")
-	message := ""
 	if acted != nil {
-		message = acted.Error()
+		set(v1alpha1.ConditionReconciling, metav1.ConditionTrue, v1alpha1.ReasonPending, acted.Error())
+	} else {
+		set(v1alpha1.ConditionReconciling, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "no change is pending")
 	}
-	set(v1alpha1.ConditionReconciling, conditionStatus(acted != nil), map[bool]string{true: v1alpha1.ReasonPending, false: v1alpha1.ReasonNoneNeeded}[acted != nil], message)
 }
 
 // setProtected sets Protected to True only if the policies were proven and every pod has the label that they match.
@@ -209,25 +213,29 @@ func (r *Reconciler) setHeld(s *state, set setter) {
 		}
 		set(v1alpha1.ConditionHeld, metav1.ConditionTrue, reason, message)
 	}
-	approval, budget, budgetMessage := false, false, ""
+}
+
+// setBlocked sets the conditions that say why the app's open incident waits. h is nil without one.
+func setBlocked(h *v1alpha1.HostIncident, set setter) {
+	var blocked *metav1.Condition
 	if h != nil {
-		if c := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked); c != nil {
-			approval = c.Reason == v1alpha1.ReasonAwaitingApproval
-			if budget = c.Reason == v1alpha1.ReasonBudgetSpent; budget {
-				budgetMessage = c.Message
-			}
-		}
+		blocked = meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
 	}
-	set(v1alpha1.ConditionApprovalRequired, conditionStatus(approval), map[bool]string{true: v1alpha1.ReasonAwaitingApproval, false: v1alpha1.ReasonNoneNeeded}[approval], appsAskingFor(h, approval, "onHostLoss.approval"))
-	set(v1alpha1.ConditionBudgetExhausted, conditionStatus(budget), map[bool]string{true: v1alpha1.ReasonBudgetSpent, false: v1alpha1.ReasonWithinBudget}[budget], budgetMessage)
+	if blocked != nil && blocked.Reason == v1alpha1.ReasonAwaitingApproval {
+		set(v1alpha1.ConditionApprovalRequired, metav1.ConditionTrue, blocked.Reason, cmp.Or(appsAskingFor(h, "onHostLoss.approval"), blocked.Message))
+	} else {
+		set(v1alpha1.ConditionApprovalRequired, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "no incident of the app waits for approval")
+	}
+	if blocked != nil && blocked.Reason == v1alpha1.ReasonBudgetSpent {
+		set(v1alpha1.ConditionBudgetExhausted, metav1.ConditionTrue, blocked.Reason, blocked.Message)
+	} else {
+		set(v1alpha1.ConditionBudgetExhausted, metav1.ConditionFalse, v1alpha1.ReasonWithinBudget, "no incident of the app waits for the fence budget")
+	}
 }
 
 // appsAskingFor returns a message that names the apps which require a setting on this host. It may be another app than
 // this one.
-func appsAskingFor(h *v1alpha1.HostIncident, yes bool, setting string) string {
-	if !yes {
-		return ""
-	}
+func appsAskingFor(h *v1alpha1.HostIncident, setting string) string {
 	for _, d := range h.Status.Settings {
 		if d.Setting == setting {
 			return fmt.Sprintf("%s is %s for %s, required by %s", setting, d.Value, h.Spec.NodeName, strings.Join(d.By, ", "))

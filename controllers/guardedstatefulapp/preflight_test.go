@@ -224,6 +224,11 @@ func (s *outcome) reconcile() {
 	if err := s.Get(s.t.Context(), key, &s.app); err != nil {
 		s.t.Fatal(err)
 	}
+	for _, c := range s.app.Status.Conditions {
+		if c.Message == c.Reason {
+			s.t.Errorf("the message of condition %s only repeats its reason %s", c.Type, c.Reason)
+		}
+	}
 }
 
 // expectCondition fails unless the condition is as given and its message contains all the words.

@@ -5,6 +5,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -161,9 +162,16 @@ func conditions(status *v1alpha1.HostIncidentStatus, found verdict.Result, todo 
 	set(v1alpha1.ConditionRecovered, recovered, [2]string{v1alpha1.ReasonApplicationsUp, v1alpha1.ReasonNotRecovered}, "step "+string(status.Step))
 	set(v1alpha1.ConditionReturnCleared, status.Step == v1alpha1.StepClosed, [2]string{v1alpha1.ReasonNewBoot, v1alpha1.ReasonNotReturned}, "step "+string(status.Step))
 	set(v1alpha1.ConditionBlocked, todo.Blocked != "",
-		[2]string{blockedReasons[todo.BlockedBy], v1alpha1.ReasonNotBlocked}, todo.Blocked)
+		[2]string{blockedReasons[todo.BlockedBy], v1alpha1.ReasonNotBlocked}, cmp.Or(todo.Blocked, "nothing blocks the incident"))
 	set(v1alpha1.ConditionStalled, todo.Stalled != "", [2]string{v1alpha1.ReasonStepOverdue, v1alpha1.ReasonWithinBounds}, describeStall(todo, status.Next))
-	set(v1alpha1.ConditionProofRefuted, found.ProofRefuted, [2]string{v1alpha1.ReasonLifeAfterOff, v1alpha1.ReasonNotRefuted}, "")
+	set(v1alpha1.ConditionProofRefuted, found.ProofRefuted, [2]string{v1alpha1.ReasonLifeAfterOff, v1alpha1.ReasonNotRefuted}, describeRefutation(found))
+}
+
+func describeRefutation(found verdict.Result) string {
+	if found.ProofRefuted {
+		return "the host showed a sign of life in the boot that was declared lost"
+	}
+	return "no sign of life contradicts a proof"
 }
 
 func proofReason(p *v1alpha1.Proof) string {
@@ -196,7 +204,7 @@ var blockedReasons = map[string]string{
 
 func describeStall(todo plan.Plan, next string) string {
 	if todo.Stalled == "" {
-		return ""
+		return "no step is overdue"
 	}
 	return todo.Stalled + "; " + next
 }
