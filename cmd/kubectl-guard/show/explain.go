@@ -115,7 +115,7 @@ func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
 func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
 	out := &AppState{App: describeApp(s, app), Problems: []Weakness{}, Findings: app.Status.Findings, Evidence: app.Status.Evidence}
 	goodIfTrue := []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable}
-	goodIfFalse := []string{v1alpha1.ConditionStalled, v1alpha1.ConditionConflicted, v1alpha1.ConditionReconciling}
+	goodIfFalse := []string{v1alpha1.ConditionReconciling} // Stalled and Conflicted repeat the message of Accepted
 	for _, c := range app.Status.Conditions {
 		if slices.Contains(goodIfTrue, c.Type) && c.Status != metav1.ConditionTrue || slices.Contains(goodIfFalse, c.Type) && c.Status != metav1.ConditionFalse {
 			out.Problems = append(out.Problems, Weakness{c.Type, c.Reason, c.Message})
