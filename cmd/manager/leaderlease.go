@@ -74,9 +74,9 @@ type observedLease struct {
 // errNotReleased is returned instead of releasing the lease.
 var errNotReleased = errors.New("leader lease not released: actions may still be running; it will expire")
 
-// newLeaderLease returns the managers' Lease in a namespace. When ctx ends, the process has been asked to exit and does
-// not restart itself.
-func newLeaderLease(ctx context.Context, config *rest.Config, namespace string) (*leaderLease, error) {
+// newLeaderLease returns the managers' Lease in a namespace. exit ends the process, as exitProcess does. When ctx ends,
+// the process has been asked to exit and does not restart itself.
+func newLeaderLease(ctx context.Context, config *rest.Config, namespace string, exit func(why string, anew bool)) (*leaderLease, error) {
 	config = rest.AddUserAgent(rest.CopyConfig(config), "leader-election") // AddUserAgent changes its argument
 	config.Timeout = renewDeadline / 2                                     // one hanging request must not cost the lease
 	leases, err := coordinationv1.NewForConfig(config)
@@ -89,7 +89,7 @@ func newLeaderLease(ctx context.Context, config *rest.Config, namespace string) 
 	}
 	lock := &resourcelock.LeaseLock{LeaseMeta: metav1.ObjectMeta{Namespace: namespace, Name: admission.ManagersLease}, Client: leases,
 		LockConfig: resourcelock.ResourceLockConfig{Identity: host + "_" + string(uuid.NewUUID())}}
-	return &leaderLease{Interface: lock, lock: lock, clock: clock.RealClock{}, exit: func(why string) { exitProcess(why, ctx.Err() == nil) }}, nil
+	return &leaderLease{Interface: lock, lock: lock, clock: clock.RealClock{}, exit: func(why string) { exit(why, ctx.Err() == nil) }}, nil
 }
 
 // setEventRecorder enables Events for changes of leadership.

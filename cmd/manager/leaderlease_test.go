@@ -249,10 +249,26 @@ func TestLeaderLeaseTimings(t *testing.T) {
 // watches.
 func TestLeaderLeaseCopiesConfig(t *testing.T) {
 	config := &rest.Config{Host: "https://127.0.0.1:6443", UserAgent: "manager"}
-	if _, err := newLeaderLease(t.Context(), config, "holdfast-system"); err != nil {
+	if _, err := newLeaderLease(t.Context(), config, "holdfast-system", nil); err != nil {
 		t.Fatal(err)
 	}
 	if config.Timeout != 0 || config.UserAgent != "manager" {
 		t.Errorf("the shared config was changed: timeout %s, user agent %q", config.Timeout, config.UserAgent)
+	}
+}
+
+func TestLeaderLeaseRestartsUnlessAskedToEnd(t *testing.T) {
+	signals, terminate := context.WithCancel(t.Context())
+	var restarts bool
+	lease, err := newLeaderLease(signals, &rest.Config{Host: "https://127.0.0.1:6443"}, "holdfast-system", func(_ string, anew bool) { restarts = anew })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if lease.exit("cut off"); !restarts {
+		t.Error("a leader that lost its lease does not become a standby")
+	}
+	terminate()
+	if lease.exit("cut off"); restarts {
+		t.Error("a leader that was asked to end becomes a standby")
 	}
 }

@@ -189,7 +189,7 @@ func run(o options) error {
 	} else if err != nil {
 		return err
 	}
-	held, err := newLeaderLease(signals, config, o.namespace)
+	held, err := newLeaderLease(signals, config, o.namespace, exitProcess)
 	if err != nil {
 		return err
 	}
