@@ -4,8 +4,8 @@
 // Package hostincident handles failures of hosts that carry guarded pods: gather, decide, plan, act, record.
 //
 // Packages engine/verdict and engine/plan decide. act.go carries out the plan, offjournal.go journals Off commands, and
-// switchoff.go sends them. test/crash tests all of it against a real API server. docs/spec/invariants.md lists the
-// invariants that comments refer to.
+// switchoff.go sends them. test/crash tests all of it against a real API server. docs/contributing/invariants.md
+// lists the invariants that comments refer to.
 package hostincident
 
 import (

@@ -34,9 +34,9 @@ func (d receiptDriver) Isolate(context.Context, fencing.Target, func(string) err
 	return d.receipt, nil
 }
 
-// TestSwitchOffCountsReadingOfTheCommand checks that a reading of Off that began after the command counts as one for this
-// command, and that any other receipt counts for nothing.
-func TestSwitchOffCountsReadingOfTheCommand(t *testing.T) {
+// TestSwitchOffCountsOnlyOffReadAfterCommand checks that a reading of Off that began after the command counts as one
+// for this command, and that any other receipt counts for nothing.
+func TestSwitchOffCountsOnlyOffReadAfterCommand(t *testing.T) {
 	const machine = "4c4c4544-0042-3510-8051-b7c04f463232"
 	off := fencing.Reading{Power: fencing.PowerOff, Identity: machine, Took: time.Second}
 	for name, c := range map[string]struct {

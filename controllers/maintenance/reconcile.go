@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package maintenance handles the Node annotation that announces maintenance. It replaces a duration by its end time,
-// and removes the annotation if it is invalid or long over. See docs/spec/maintenance.md.
+// and removes the annotation if it is invalid or long over. See docs/runbooks/maintenance.md.
 package maintenance
 
 import (

@@ -6,7 +6,7 @@ package evidence
 import "time"
 
 // Maintenance is the announced maintenance of a host. The zero value means that there is none. See
-// docs/spec/maintenance.md.
+// docs/runbooks/maintenance.md.
 type Maintenance struct {
 	// Set is true during the maintenance, and after its end while the observer still knows of it.
 	Set bool

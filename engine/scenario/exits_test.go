@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,47 +18,43 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// specRows returns the rows of docs/spec/exits.md that match.
-func specRows(t *testing.T, row string) [][]string {
+// listedChanges returns the pairs of names, from and to, in a section of docs/spec/exits.md. A cell may have several
+// names. A dash is the empty name.
+func listedChanges(t *testing.T, heading string) (pairs [][2]string) {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/spec/exits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return regexp.MustCompile("(?m)^"+row).FindAllStringSubmatch(string(text), -1)
+	_, section, _ := strings.Cut(string(text), "## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	names := func(cell string) []string { return strings.Split(strings.Trim(cell, "`–"), "`, `") }
+	for _, row := range regexp.MustCompile("(?m)^\\| (–|`[^|]+`) \\| (`[^|]+`) \\| \\S").FindAllStringSubmatch(section, -1) {
+		for _, from := range names(row[1]) {
+			for _, to := range names(row[2]) {
+				pairs = append(pairs, [2]string{from, to})
+			}
+		}
+	}
+	return pairs
 }
 
-// listedStepChanges returns the changes of steps that docs/spec/exits.md lists.
 func listedStepChanges(t *testing.T) map[StepChange]bool {
 	t.Helper()
 	out := map[StepChange]bool{}
-	for _, row := range specRows(t, "\\| (?:–|`(\\w+)`) \\| `([A-Z]\\w+)` \\| \\S") {
-		if move := (StepChange{evidence.IncidentStep(row[1]), evidence.IncidentStep(row[2])}); !isVerdict(row[2]) {
-			out[move] = true
-		}
+	for _, pair := range listedChanges(t, "Moves between steps") {
+		out[StepChange{evidence.IncidentStep(pair[0]), evidence.IncidentStep(pair[1])}] = true
 	}
 	return out
 }
 
-// listedVerdictChanges returns the changes of verdicts that docs/spec/exits.md lists.
 func listedVerdictChanges(t *testing.T) map[VerdictChange]bool {
 	t.Helper()
 	out := map[VerdictChange]bool{}
-	for _, row := range specRows(t, "\\| `(\\w+)` \\| `(\\w+)` \\| \\S") {
-		if isVerdict(row[2]) {
-			out[VerdictChange{row[1], row[2]}] = true
-		}
+	for _, pair := range listedChanges(t, "Ways out of verdicts") {
+		out[VerdictChange{pair[0], pair[1]}] = true
 	}
 	return out
-}
-
-func isVerdict(name string) bool {
-	for c := verdict.Healthy; c <= verdict.Unknown; c++ {
-		if c.String() == name {
-			return true
-		}
-	}
-	return false
 }
 
 // runScenarios runs all scenarios. It returns the changes of steps by file, and the changes of verdicts.

@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// TestInvariantsNameRealTests checks that every test and mutant that docs/spec/invariants.md names exists.
+// TestInvariantsNameRealTests checks that every test and mutant that docs/contributing/invariants.md names exists.
 func TestInvariantsNameRealTests(t *testing.T) {
-	page, err := os.ReadFile("../../docs/spec/invariants.md")
+	page, err := os.ReadFile("../../docs/contributing/invariants.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestInvariantsNameRealTests(t *testing.T) {
 	}
 	for _, name := range regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(string(page), -1) {
 		if !strings.Contains(tests.String(), "func "+name[1]+"(") {
-			t.Errorf("docs/spec/invariants.md names %s, which is no test", name[1])
+			t.Errorf("docs/contributing/invariants.md names %s, which is no test", name[1])
 		}
 	}
 	for _, line := range strings.Split(string(page), "\n") {
@@ -42,7 +42,7 @@ func TestInvariantsNameRealTests(t *testing.T) {
 		}
 		for _, name := range regexp.MustCompile("`([a-z0-9-]+)`").FindAllStringSubmatch(cells[len(cells)-2], -1) {
 			if _, err := os.Stat("../../test/mutants/" + name[1] + ".patch"); err != nil {
-				t.Errorf("docs/spec/invariants.md names the mutant %s, which has no patch", name[1])
+				t.Errorf("docs/contributing/invariants.md names the mutant %s, which has no patch", name[1])
 			}
 		}
 	}

@@ -157,7 +157,7 @@ func (h *history) heardByPeer() bool {
 }
 
 // refusalsIgnored reports whether a device has read Off for so long that refused connections do not count. With a
-// device that lies, this is a known limit: see docs/spec/invariants.md.
+// device that lies, this is a known limit: see docs/contributing/invariants.md.
 func (h *history) refusalsIgnored() bool {
 	return slices.ContainsFunc(h.Snapshot().Power, func(p evidence.Power) bool { return p.HasOff && p.At.Sub(p.OffSince) >= evidence.RefusalsIgnoredAfter })
 }

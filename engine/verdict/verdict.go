@@ -7,7 +7,7 @@
 // fires gives the class. The names of classes and rules are API: they appear in status and in docs/spec/verdicts.md.
 //
 // proof.go decides whether there is proof that the host is lost. A peer is the agent on another host; names of rules call
-// it a witness. docs/spec/invariants.md lists the invariants that comments refer to.
+// it a witness. docs/contributing/invariants.md lists the invariants that comments refer to.
 package verdict
 
 import (

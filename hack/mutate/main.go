@@ -5,7 +5,7 @@
 // Its header names the feature and the tests that must then fail:
 //
 //	# takes away: the removed feature
-//	# promise: what it is for, for the table in docs/spec/invariants.md (only the most important mutants)
+//	# promise: what it is for, for the table in docs/contributing/invariants.md (only the most important mutants)
 //	# kills: go test ./test/scenario
 //	# kills: go test ./engine/...
 //
@@ -44,7 +44,7 @@ func main() {
 
 type mutant struct {
 	name, patch, takesAway string
-	// promise is what the feature is for, in docs/spec/invariants.md. It may be empty.
+	// promise is what the feature is for, in docs/contributing/invariants.md. It may be empty.
 	promise string
 	kills   [][]string
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// invariant is the name of an invariant in docs/spec/invariants.md.
+// invariant is the name of an invariant in docs/contributing/invariants.md.
 var invariant = regexp.MustCompile(`^I(\d+)$`)
 
 // promiseTable returns a table in Markdown of the promises in the headers of mutants: the tests that hold each one, and

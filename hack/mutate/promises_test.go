@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table into docs/spec/invariants.md")
+var update = flag.Bool("update", false, "write the table into docs/contributing/invariants.md")
 
 // TestPromiseTableIsCurrent compares the table in the docs with the headers of the mutants.
 func TestPromiseTableIsCurrent(t *testing.T) {
-	const page, begin, end = "../../docs/spec/invariants.md", "<!-- promises -->\n", "<!-- /promises -->"
+	const page, begin, end = "../../docs/contributing/invariants.md", "<!-- promises -->\n", "<!-- /promises -->"
 	mutants, err := read("../..", nil)
 	if err != nil {
 		t.Fatal(err)

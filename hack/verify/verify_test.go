@@ -122,3 +122,15 @@ func read(t *testing.T, name string) string {
 	}
 	return string(content)
 }
+
+// trackedFiles returns the files in git that match the pathspecs.
+func trackedFiles(t *testing.T, pathspecs ...string) []string {
+	t.Helper()
+	list := exec.CommandContext(t.Context(), "git", append([]string{"ls-files", "--"}, pathspecs...)...)
+	list.Dir = root
+	files, err := list.Output()
+	if err != nil || len(files) == 0 {
+		t.Fatalf("git ls-files %v finds nothing: %v", pathspecs, err)
+	}
+	return strings.Fields(string(files))
+}

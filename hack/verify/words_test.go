@@ -4,7 +4,6 @@
 package verify
 
 import (
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -35,13 +34,7 @@ var keptForCompatibility = strings.NewReplacer("GateNewcomer", "", "holdfast.dev
 	"NewcomerOnNode", "", "UngatedNewcomer", "", "NewcomerGate", "", "holdfast-newcomers", "", "holdfast-gated-newcomers", "")
 
 func TestNoRetiredWords(t *testing.T) {
-	list := exec.Command("git", "ls-files", "--", ":!hack/verify/words_test.go", ":!test/compat", ":!*.csv", ":!*.png", ":!*go.sum", ":!*go.mod")
-	list.Dir = root
-	files, err := list.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file := range strings.FieldsSeq(string(files)) {
+	for _, file := range trackedFiles(t, ":!hack/verify/words_test.go", ":!test/compat", ":!*.csv", ":!*.png", ":!*go.sum", ":!*go.mod") {
 		for _, found := range retiredIn(file + "\n" + read(t, file)) {
 			t.Errorf("%s has a retired word: %s", file, found)
 		}

@@ -19,7 +19,8 @@ const (
 	failed = "failed"
 )
 
-// row is the result of one case.
+// row is the result of one case. want has the allowed verdicts, and by the deadline for them after the fault. seen has
+// every verdict, and the column "since" says from when an allowed one stood for good.
 type row struct {
 	commit          string
 	seed, number    uint64

@@ -259,7 +259,7 @@ func (s *scenario) checkNothingReleased() {
 // volume has two.
 var unattachedApp = cluster.AppSpec{Name: "limit", Kind: "StatefulSet", Class: "permissive", Interval: "50ms"}
 
-// singleDeviceLimit shows the limit of proof by a single device, which docs/spec/invariants.md documents. The host
+// singleDeviceLimit shows the limit of proof by a single device, which docs/limits.md documents. The host
 // reaches neither the API nor the leader, and its device accepts Off, does nothing and reports Off. Holdfast believes
 // it and releases the pods. An array that refuses the detached host protects the ledger from a second writer. A volume
 // that is served to every host has two writers until the host is heard again. Then it is fenced at once.
@@ -309,13 +309,13 @@ func (s *scenario) awaitPowerLoss() {
 	})
 }
 
-// checkDocumented checks that docs/spec/invariants.md has the text.
+// checkDocumented checks that docs/limits.md has the text.
 func (s *scenario) checkDocumented(words string) {
 	s.Helper()
-	text, err := os.ReadFile(filepath.Join(s.Lab.Root(), "docs", "spec", "invariants.md"))
+	text, err := os.ReadFile(filepath.Join(s.Lab.Root(), "docs", "limits.md"))
 	s.must(err)
 	if !strings.Contains(string(text), words) {
-		s.Errorf("docs/spec/invariants.md does not say %q", words)
+		s.Errorf("docs/limits.md does not say %q", words)
 	}
 }
 

@@ -30,7 +30,7 @@ const (
 	// maxEndpointGap is the promised limit when only the kubelet fails.
 	maxEndpointGap = time.Second
 	// maxEndpointGapManyApps is the limit for four apps at once on an overloaded machine. It is more than the promised
-	// one: up to 1.8 s were measured, see docs/spec/invariants.md.
+	// one: up to 1.8 s were measured, see docs/limits.md.
 	maxEndpointGapManyApps = 3 * time.Second
 	// afterKubernetesTimeouts is longer than the sum of Kubernetes' reactions to a silent kubelet: NotReady after 50 s,
 	// eviction 300 s later, forced detach 360 s after that.

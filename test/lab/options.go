@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package lab runs a real Kubernetes cluster of several hosts on one Linux machine, and applies faults to it.
-// docs/spec/lab.md is its contract.
+// docs/contributing/lab.md is its contract.
 package lab
 
 import (
@@ -27,7 +27,7 @@ const (
 	FastTimings Timings = "fast"
 )
 
-// Site is the setup of the lab's cluster. docs/spec/lab.md lists the differences.
+// Site is the setup of the lab's cluster. docs/contributing/lab.md lists the differences.
 type Site string
 
 const (

@@ -29,7 +29,7 @@ const (
 	answerTimeout  = 10 * time.Second
 )
 
-// checkHardenedSite checks the differences in docs/spec/lab.md with packets, before and after a loss of power.
+// checkHardenedSite checks the differences in docs/contributing/lab.md with packets, before and after a loss of power.
 func checkHardenedSite(t *testing.T, l *Lab) {
 	app := startLedger(t, l)
 	system := startSystemPod(t, l)

@@ -123,7 +123,7 @@ func (l *Lab) hardened() bool { return l.Site() == HardenedSite }
 // Root returns the checkout that the lab was created from.
 func (l *Lab) Root() string { return l.state.Root }
 
-// StateDir returns the directory with all files of the lab. docs/spec/lab.md lists them.
+// StateDir returns the directory with all files of the lab. docs/contributing/lab.md lists them.
 func (l *Lab) StateDir() string { return l.dir }
 
 // path joins names to the state directory.

@@ -19,6 +19,8 @@ import (
 )
 
 // measureLoss makes one host silent, and then a twentieth of all hosts at once. Each has a guarded app.
+// A delay counts from when the loss can be known: the third probe has timed out, or the lease is 15 s old. The latest
+// hold is compared with that of the single host, of which at most 1 s counts.
 func (s *session) measureLoss(ctx context.Context) error {
 	one, err := s.loseHosts(ctx, []int{s.Apps - 1})
 	if err != nil {

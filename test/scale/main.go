@@ -3,7 +3,7 @@
 
 // Command scale measures the manager's resource use and speed in clusters of 100, 1,000 and 5,000 hosts. etcd,
 // kube-apiserver and the manager are real, and the hosts are simulated (test/scale/cluster). Each size runs in its own
-// namespaces, and ends with them. Rows are appended to docs/results/scale, whose README.md describes them. It needs
+// namespaces, and ends with them. Rows are appended to docs/results/scale. figures.go describes them. It needs
 // root.
 package main
 

@@ -74,7 +74,8 @@ const (
 // Mark is an event between the fault and the first write on another host.
 type Mark string
 
-// Marks in their order. Not every kind has every mark.
+// Marks in their order. Not every kind has every mark. Suspected is Holdfast's first request because of the loss, or
+// Ready=Unknown without Holdfast. Proven is the proof in the journal, or the taint of ManualTaint.
 const (
 	Suspected  Mark = "suspected"
 	Opened     Mark = "opened"

@@ -107,19 +107,19 @@ func (e entry) handling(verb string) string {
 	return ""
 }
 
-// TestUnprotectedPathsAreDocumented checks that docs/spec/admission.md lists the remaining risks.
+// TestUnprotectedPathsAreDocumented checks that docs/limits.md lists the remaining risks.
 func TestUnprotectedPathsAreDocumented(t *testing.T) {
 	root, err := envtest.Root()
 	must(t, err)
-	spec, err := os.ReadFile(filepath.Join(root, "docs", "spec", "admission.md"))
+	spec, err := os.ReadFile(filepath.Join(root, "docs", "limits.md"))
 	must(t, err)
-	_, limits, found := strings.Cut(string(spec), "## What this does not protect against")
+	_, limits, found := strings.Cut(string(spec), "## What admission does not protect against")
 	if !found {
-		t.Fatal("docs/spec/admission.md has no section on what is not protected")
+		t.Fatal("docs/limits.md has no section on what is not protected")
 	}
 	for name, e := range table {
 		if e.documentedRisk != "" && !strings.Contains(limits, "**"+e.documentedRisk) {
-			t.Errorf("%s: docs/spec/admission.md does not have %q", name, e.documentedRisk)
+			t.Errorf("%s: docs/limits.md does not have %q", name, e.documentedRisk)
 		}
 	}
 }

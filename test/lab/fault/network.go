@@ -34,8 +34,9 @@ const (
 // NetworkPaths has all paths.
 var NetworkPaths = []NetworkPath{API, HostAPI, Peers, Storage, BMC, All}
 
-// addresses has the addresses at the other end of each path except All, see docs/spec/lab.md. A host's own address and
-// its pods' are in the range of its peers. That is harmless, because packets between them never pass its uplink.
+// addresses has the addresses at the other end of each path except All, see docs/contributing/lab.md. A host's own
+// address and its pods' are in the range of its peers. That is harmless, because packets between them never pass its
+// uplink.
 var addresses = map[NetworkPath]string{
 	API:     "10.90.0.2, 10.90.0.3",
 	HostAPI: "10.90.0.2, 10.90.0.3",

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command lab creates a real Kubernetes cluster of several hosts on this machine, applies faults to it, and removes it.
-// docs/spec/lab.md is its contract.
+// docs/contributing/lab.md is its contract.
 package main
 
 import (

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package array is the storage array of the lab: it serves volumes over TCP, knows which host is attached to which
-// volume, and records every attempt to change one. See docs/spec/lab.md, "Storage".
+// volume, and records every attempt to change one. See docs/contributing/lab.md, "Storage".
 //
 // Accepted writes survive the end of the array's process, because they are in the page cache of the machine, which
 // stands for an array's battery-backed cache. An fsync is therefore a round trip and no disk flush.

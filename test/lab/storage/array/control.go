@@ -35,8 +35,8 @@ type bootRequest struct {
 	Boot string `json:"boot"`
 }
 
-// Control returns the handler of the control API, plain HTTP with JSON; see docs/spec/lab.md, "The array's control
-// API".
+// Control returns the handler of the control API, plain HTTP with JSON; see docs/contributing/lab.md,
+// "The array's control API".
 func (a *Array) Control() http.Handler {
 	mux := http.NewServeMux()
 	handle := func(pattern string, do func(*http.Request) (any, error)) {

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Command lab-csi is the CSI driver of the lab. See docs/spec/lab.md, "Storage".
+// Command lab-csi is the CSI driver of the lab. See docs/contributing/lab.md, "Storage".
 package main
 
 import (

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Command ledger is the lab's test application. See docs/spec/lab.md, "Storage".
+// Command ledger is the lab's test application. See docs/contributing/lab.md, "Storage".
 package main
 
 import (
