@@ -28,6 +28,9 @@ alone = flock /var/tmp/holdfast-lab-tests.lock
 # One setting for every build and test: packages are compiled once, also for another checkout, and binaries are static.
 export CGO_ENABLED = 0
 export GOFLAGS := $(strip $(shell go env GOFLAGS) -trimpath)
+# Compiler, linker and API servers collect garbage less often, until a process has 2 GiB.
+test-unit test-envtest mutate: export GOGC = 400
+test-unit test-envtest mutate: export GOMEMLIMIT = 2GiB
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
