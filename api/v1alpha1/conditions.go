@@ -95,6 +95,7 @@ const (
 	ReasonDisruptionBudgetMissing = "DisruptionBudgetMissing"
 	ReasonEvictionForbidden       = "EvictionForbidden"
 	ReasonProbeIntercepted        = "ProbeIntercepted"
+	ReasonProbeLogged             = "ProbeLogged"
 	ReasonProbeOnlyConnects       = "ProbeOnlyConnects"
 	ReasonVolumeOnOneHost         = "VolumeOnOneHost"
 	ReasonVolumeNotAttached       = "VolumeNotAttached"

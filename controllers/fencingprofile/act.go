@@ -24,13 +24,15 @@ import (
 // counts.
 const maxConcurrentReads = 16
 
+const notAnsweredYet = "the device has not answered yet"
+
 // act starts reading the devices of every host and returns a channel that is closed when all have answered. Until then
 // the hosts without an answer keep their previous readiness.
 func (r *Reconciler) act(ctx context.Context, s *state) (all <-chan struct{}) {
 	s.answers = make([][]v1alpha1.HostReadiness, len(s.nodes))
 	for i, n := range s.nodes {
 		s.answers[i] = []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonDeviceUnreadable, Power: "Unreadable", Identity: "Unchecked",
-			Message: "the device has not answered yet"}}
+			Message: notAnsweredYet}}
 		if old := s.previous[n.Name]; old != nil {
 			s.answers[i] = old
 		}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/tools/events"
 	clocktesting "k8s.io/utils/clock/testing"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -100,6 +101,21 @@ func TestReadinessReasons(t *testing.T) {
 				t.Errorf("got %+v, want %s with %q, and %s", got, c.a, c.words, c.b)
 			}
 		})
+	}
+}
+
+func TestEventOnceWhenHostCannotBeFenced(t *testing.T) {
+	for address, want := range map[string]int{"bmc-a": 0, "nowhere": 1} {
+		r, _, clock := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(a, _ *v1alpha1.HostDevice) { a.Address = address })
+		recorder := events.NewFakeRecorder(10)
+		r.Events = recorder
+		for range 3 {
+			readiness(t, r)
+			clock.Step(time.Minute)
+		}
+		if len(recorder.Events) != want || want > 0 && !strings.Contains(<-recorder.Events, "HostsUnready 1 of 2 hosts can be fenced; a: ") {
+			t.Errorf("device %s: want %d warnings that name host a", address, want)
+		}
 	}
 }
 

@@ -26,7 +26,7 @@ type Reconciler struct {
 	Client  client.Client
 	Clock   *observation.Clock
 	Devices *inventory.Devices
-	// Prober knows which hosts answer this process. Events receives a warning when some stop answering. Either may be
+	// Prober knows which hosts answer this process. Events receives warnings about the profile. Either may be
 	// nil.
 	Prober *observation.Prober
 	Events events.EventRecorder

@@ -6,6 +6,7 @@ package fencingprofile
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -16,9 +17,10 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
-// record writes the status, and an event if hosts have stopped answering.
+// record writes the status, and an event if hosts have stopped answering or cannot be fenced any more.
 func (r *Reconciler) record(ctx context.Context, s *state) error {
 	st := &s.profile.Status
+	wasBroken := isBroken(st)
 	st.ObservedGeneration = s.profile.Generation
 	st.Readiness, st.OtherMethods = s.readiness, s.otherMethods
 	st.Hosts, st.Unready = int32(len(s.readiness)), int32(s.unready()) //nolint:gosec // at most 5000 hosts
@@ -43,10 +45,26 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	if err := r.Client.Status().Update(ctx, &s.profile); err != nil {
 		return err
 	}
-	if warning != "" && r.Events != nil {
-		r.Events.Eventf(&s.profile, nil, corev1.EventTypeWarning, v1alpha1.ReasonPortsUnheard, v1alpha1.ReasonPortsUnheard, "%s", warning)
+	if warning != "" {
+		r.warn(s, v1alpha1.ReasonPortsUnheard, warning)
+	}
+	if !wasBroken && isBroken(st) {
+		r.warn(s, v1alpha1.ReasonHostsUnready, message)
 	}
 	return nil
+}
+
+// isBroken reports whether the status says that the profile selects no host, or that a host cannot be fenced. A device
+// that is still being read for the first time does not count.
+func isBroken(st *v1alpha1.FencingProfileStatus) bool {
+	return meta.IsStatusConditionFalse(st.Conditions, v1alpha1.ConditionFencingReady) && st.Hosts == 0 ||
+		slices.ContainsFunc(st.Readiness, func(h v1alpha1.HostReadiness) bool { return !isReady(h) && h.Message != notAnsweredYet })
+}
+
+func (r *Reconciler) warn(s *state, reason, message string) {
+	if r.Events != nil {
+		r.Events.Eventf(&s.profile, nil, corev1.EventTypeWarning, reason, reason, "%s", message)
+	}
 }
 
 // summary says how many hosts are ready, and names the first problem.

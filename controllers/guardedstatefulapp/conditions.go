@@ -131,7 +131,7 @@ func (r *Reconciler) setHealthy(s *state, set setter) {
 	switch {
 	case no > 0:
 		message := s.app.Status.Healthy + " pods pass their probes"
-		if words := s.probeFailures(func(h observation.Health) []observation.ProbeFailure { return h.Failing }); words != "" {
+		if words := s.probeFailures(false, func(h observation.Health) []observation.ProbeFailure { return h.Failing }); words != "" {
 			message += ": " + words
 		}
 		if s.repairWaits != "" {
@@ -140,7 +140,7 @@ func (r *Reconciler) setHealthy(s *state, set setter) {
 		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionFalse, v1alpha1.ReasonProbesFail, message+s.advice())
 	case unknown > 0 || yes == 0:
 		message := s.app.Status.Healthy + " pods pass their probes; the others have not passed since they started"
-		if words := s.probeFailures(func(h observation.Health) []observation.ProbeFailure { return slices.Concat(h.NeverPassed, h.Failing) }); words != "" {
+		if words := s.probeFailures(false, func(h observation.Health) []observation.ProbeFailure { return slices.Concat(h.NeverPassed, h.Failing) }); words != "" {
 			message += ": " + words
 		}
 		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionUnknown, v1alpha1.ReasonNotProbed, message+s.advice())
@@ -180,7 +180,7 @@ func (r *Reconciler) fencingProblem(ctx context.Context, name string) (reason, w
 	case errors.Is(err, inventory.ErrConflicted):
 		return v1alpha1.ReasonProfileConflicted, err.Error()
 	case err != nil:
-		return v1alpha1.ReasonNoProfile, err.Error() + ": add a FencingProfile that selects it"
+		return v1alpha1.ReasonNoProfile, err.Error() + ": add one, or correct its nodeSelector"
 	}
 	for _, h := range profile.Status.Readiness {
 		if h.NodeName != name {

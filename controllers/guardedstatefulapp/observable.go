@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -111,9 +112,10 @@ func (s *state) readHealth(prober *observation.Prober) {
 }
 
 // neverPassedProbes returns a reason and a message if probes have not passed since they were set. Failures of such
-// probes are ignored.
+// probes are ignored. A held pod cannot start this report, because its host may be the cause. It does not end it either.
 func (s *state) neverPassedProbes() (reason, message string) {
-	words := s.probeFailures(func(h observation.Health) []observation.ProbeFailure {
+	before := meta.FindStatusCondition(s.app.Status.Conditions, v1alpha1.ConditionObservable)
+	words := s.probeFailures(before != nil && before.Reason == v1alpha1.ReasonProbesUnheard, func(h observation.Health) []observation.ProbeFailure {
 		if h.Starting {
 			return nil
 		}
@@ -126,14 +128,14 @@ func (s *state) neverPassedProbes() (reason, message string) {
 		"; correct port or path, or allow the manager in the NetworkPolicy"
 }
 
-// probeFailures describes the chosen failures of the app's probes. Pods that are held are left out: their incident
-// describes them.
-func (s *state) probeFailures(of func(observation.Health) []observation.ProbeFailure) string {
+// probeFailures describes the chosen failures of the app's probes. Pods that are held are left out unless
+// ofHeld is set: their incident describes them.
+func (s *state) probeFailures(ofHeld bool, of func(observation.Health) []observation.ProbeFailure) string {
 	var words []string
 	for i := range s.guarded.Pods {
 		p := &s.guarded.Pods[i]
 		h, asked := s.health[string(p.UID)]
-		if !asked || placement.Finished(p) || p.Labels[v1alpha1.LabelHold] != "" {
+		if !asked || placement.Finished(p) || !ofHeld && p.Labels[v1alpha1.LabelHold] != "" {
 			continue
 		}
 		for _, u := range of(h) {

@@ -47,10 +47,16 @@ func (r *Reconciler) findings(ctx context.Context, s *state) []v1alpha1.Finding 
 	if s.guarded.Workload == nil {
 		return nil
 	}
-	out := slices.Concat(s.templateFindings(), s.claimFindings(), s.gateFindings(), r.spreadFindings(ctx, s), s.budgetFindings(), r.recoveryFindings(ctx, s), r.stopFindings(ctx, s))
+	out := slices.Concat(s.claimFindings(), s.gateFindings(), r.spreadFindings(ctx, s), s.budgetFindings(), r.recoveryFindings(ctx, s), r.stopFindings(ctx, s))
+	probes := slices.Clone(s.app.Spec.Health.Probes)
 	for i := range s.guarded.Pods {
-		out = append(out, probeFindings(&s.guarded.Pods[i], &s.app)...)
+		health, _ := r.Prober.Health(string(s.guarded.Pods[i].UID))
+		out = slices.Concat(out, probeFindings(&s.guarded.Pods[i], &s.app), refusalFindings(health.Answer))
+		for _, failure := range health.NeverPassed { // as a readinessProbe, it would take the pod out of its Services
+			probes = slices.DeleteFunc(probes, func(p v1alpha1.Probe) bool { return p.Name == failure.Probe })
+		}
 	}
+	out = append(out, s.templateFindings(probes)...)
 	for claim := range s.guarded.Claims {
 		out = append(out, r.volumeFindings(ctx, s.app.Namespace, claim)...)
 	}
@@ -62,8 +68,8 @@ func (r *Reconciler) findings(ctx context.Context, s *state) []v1alpha1.Finding 
 	return slices.CompactFunc(out, func(a, b v1alpha1.Finding) bool { return a.Message == b.Message })
 }
 
-// templateFindings returns what the pod template lacks.
-func (s *state) templateFindings() (out []v1alpha1.Finding) {
+// templateFindings returns what the pod template lacks. A readinessProbe that it suggests is made of one of the probes.
+func (s *state) templateFindings(probes []v1alpha1.Probe) (out []v1alpha1.Finding) {
 	w := s.guarded.Workload
 	pod := w.Template.Spec
 	for _, c := range pod.Containers {
@@ -71,7 +77,7 @@ func (s *state) templateFindings() (out []v1alpha1.Finding) {
 			continue
 		}
 		fix := ""
-		if probe := s.readinessProbe(c); probe != nil {
+		if probe := s.readinessProbe(c, probes); probe != nil {
 			fix = s.patchPodSpec(map[string]any{"containers": []any{map[string]any{"name": c.Name, "readinessProbe": probe}}})
 		}
 		out = append(out, finding(v1alpha1.ReasonReadinessProbeMissing, fix, "container %s has no readinessProbe", c.Name))
@@ -85,9 +91,9 @@ func (s *state) templateFindings() (out []v1alpha1.Finding) {
 
 // readinessProbe returns a probe of the kubelet that asks a container what the app's own probes ask it. Without such a
 // probe it asks the container's first port. It returns nil if the container has none.
-func (s *state) readinessProbe(c corev1.Container) *corev1.ProbeHandler {
+func (s *state) readinessProbe(c corev1.Container, probes []v1alpha1.Probe) *corev1.ProbeHandler {
 	pod := s.guarded.Workload.Template.Spec
-	for _, p := range s.app.Spec.Health.Probes {
+	for _, p := range probes {
 		port := p.TargetPort()
 		here := slices.ContainsFunc(c.Ports, func(has corev1.ContainerPort) bool {
 			return port.StrVal != "" && has.Name == port.StrVal || port.StrVal == "" && has.ContainerPort == port.IntVal

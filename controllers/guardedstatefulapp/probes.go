@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
@@ -71,6 +72,15 @@ func probeFindings(p *corev1.Pod, g *v1alpha1.GuardedStatefulApp) []v1alpha1.Fin
 		}
 	}
 	return out
+}
+
+// refusalFindings names a PostgreSQL that refuses the probe's login, because it logs every refusal.
+func refusalFindings(answer wire.ServerAnswer) []v1alpha1.Finding {
+	if answer != (wire.ServerAnswer{State: wire.ServerRefusesOnlyUs, Code: "28000"}) {
+		return nil
+	}
+	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeLogged, "",
+		`PostgreSQL refuses the probe's login, and logs that each time: add "host postgres postgres POD_NETWORK scram-sha-256" to pg_hba.conf. The probe sends no password`)}
 }
 
 // databasePorts are the usual ports of databases that have a probe of their own.

@@ -128,7 +128,7 @@ func (d *Devices) Profile(ctx context.Context, from client.Reader, node *corev1.
 		found = &list.Items[i]
 	}
 	if found == nil {
-		return nil, fmt.Errorf("%w: %s", ErrNoProfile, node.Name)
+		return nil, ErrNoProfile
 	}
 	return found, nil
 }

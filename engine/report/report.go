@@ -116,7 +116,7 @@ func EndsWhen(c verdict.Class) string {
 	case verdict.Silent:
 		return "waiting until the host answers or its loss is proven"
 	case verdict.Lost:
-		return "the applications run on other hosts, or are starting there; if this host stays off, repair it and power it on, or delete its Node"
+		return "the applications run on other hosts, or are starting there; unless Holdfast switches this host on once they serve, repair it and power it on, or delete its Node"
 	case verdict.Blind:
 		return "waiting until the manager reaches the cluster again: check the API server and the manager's network"
 	default:
@@ -248,7 +248,7 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 	}
 	if s.Lease.Read {
 		since := s.Lease.At - evidence.Instant(s.Lease.Age)
-		add("Lease", "last seen to move", evidence.RankUserspace, since)
+		add("Lease", "the last renewal that was seen", evidence.RankUserspace, since)
 	}
 	if s.Port.Answer != evidence.AnswerUnread {
 		add("KubeletPort", s.Port.Answer.String(), s.Port.Answer.Rank(), s.Port.Asked)
@@ -256,7 +256,7 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 	for _, a := range s.Apps {
 		rank, at, words := evidence.RankNone, s.At, "has never answered"
 		if a.HasAnswer {
-			rank, at, words = evidence.RankWriter, a.LastAnswer, "last answered"
+			rank, at, words = evidence.RankWriter, a.LastAnswer, "the time is that of its last answer"
 		}
 		add("Application "+a.Pod, fmt.Sprintf("serving %s, %s", a.Serving, words), rank, at)
 	}

@@ -73,10 +73,12 @@ func Next(found verdict.Result, todo plan.Plan) string {
 		return todo.Blocked
 	}
 	for _, r := range slices.Backward(todo.Refusals) {
-		switch r.What {
-		case "Reschedule":
-		case "SwitchOn":
+		switch {
+		case r.What == "Reschedule":
+		case r.What == "SwitchOn":
 			return r.Because // the host may stay off for days
+		case r.What == "Fence" && r.By == "Maintenance": // the host may be off already
+			return fmt.Sprintf("the pods stay on the host: %s (%s)", r.Because, r.By)
 		default:
 			return fmt.Sprintf("%s: %s (%s)%s", notYet[r.What], r.Because, r.By, describeShadow(todo))
 		}

@@ -16,7 +16,7 @@ import (
 var meanings = map[string]string{
 	"Healthy":     "its kubelet reports",
 	"KubeletDown": "its kubelet does not report, but processes or applications on it answer",
-	"Hung":        "its kernel answers, and nothing else does",
+	"Hung":        "its kernel answers, its kubelet does not, and no application is known to serve",
 	"RuntimeDown": "its container runtime is down",
 	"AppDown":     "the host is well, and an application on it fails its probes",
 	"Isolated":    "it lives, but the manager or the API cannot reach it",
@@ -33,7 +33,7 @@ var byVerdict = map[string][]string{
 	"Healthy":     {"nothing: the incident ends by itself"},
 	"KubeletDown": {"restart the kubelet on HOST (systemctl restart kubelet): containers run on, and the hold ends by itself"},
 	"RuntimeDown": {"restart the container runtime on HOST"},
-	"Hung":        {"look at the console of HOST", "if it cannot be repaired, " + switchOff},
+	"Hung":        {"look at the console of HOST, and restart its kubelet if you can", "if it cannot be repaired, " + switchOff},
 	"AppDown":     {"look at the logs of the application"},
 	"Isolated":    {"repair the network of HOST", "if it cannot be repaired, " + switchOff},
 	"Silent":      {"wait: Holdfast is about to switch HOST off, or says above why not", "if that takes too long, " + switchOff},

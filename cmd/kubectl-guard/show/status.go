@@ -212,6 +212,9 @@ func weaknesses(s *cluster.State) []Weakness {
 		for _, kind := range kinds {
 			if c := meta.FindStatusCondition(conditions, kind); c != nil && c.Status == metav1.ConditionFalse {
 				out = append(out, Weakness{object, c.Reason, c.Message})
+				if kind == v1alpha1.ConditionAccepted {
+					return // the others follow from it
+				}
 			}
 		}
 	}

@@ -54,7 +54,7 @@ var phaseMeanings = map[v1alpha1.IncidentStep]string{
 	v1alpha1.StepConfirmed:  "the host is to be switched off",
 	v1alpha1.StepFencing:    "the host is switched off, and that is proven",
 	v1alpha1.StepReleasing:  "pods are deleted, volumes detached",
-	v1alpha1.StepRecovering: "replacements start elsewhere",
+	v1alpha1.StepRecovering: "replacements start and recover",
 	v1alpha1.StepResolved:   "replacements serve; the host is awaited",
 }
 

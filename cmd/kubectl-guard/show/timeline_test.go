@@ -50,7 +50,7 @@ Phases
   Confirmed   23:22:19  0s                                   █           the host is to be switched off
   Fencing     23:22:19  416ms                                █           the host is switched off, and that is proven
   Releasing   23:22:20  742ms                                 ██         pods are deleted, volumes detached
-  Recovering  23:22:20  4.3s                                   ████████  replacements start elsewhere
+  Recovering  23:22:20  4.3s                                   ████████  replacements start and recover
   Resolved    23:22:25  4.2s                                             replacements serve; the host is awaited
 
 Events
