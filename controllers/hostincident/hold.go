@@ -81,17 +81,28 @@ func (r *Reconciler) cleanUpHolds(ctx context.Context, w *hostState) error {
 	if w.incident == nil || !w.snapshot.Listed {
 		return nil
 	}
-	namespaces := map[string]bool{}
 	for i := range w.incident.Status.Pods {
 		p := &w.incident.Status.Pods[i]
-		namespaces[p.Namespace] = true
 		if _, there := w.pods[p.UID]; !there && w.incident.Status.Proof != nil && p.ReleasedAt == nil {
 			p.ReleasedAt = &metav1.Time{Time: r.Clock.Now()}
 		}
 	}
+	return r.removeStaleHeldEntries(ctx, w, r.Client)
+}
+
+// removeStaleHeldEntries removes the entries of this boot whose pod is not held. The journal may lack such a pod, because
+// addHold writes the entry first.
+func (r *Reconciler) removeStaleHeldEntries(ctx context.Context, w *hostState, from client.Reader) error {
+	namespaces := map[string]bool{}
+	for _, p := range w.incident.Status.Pods {
+		namespaces[p.Namespace] = true
+	}
+	for _, p := range w.pods {
+		namespaces[p.Namespace] = true
+	}
 	for namespace := range namespaces {
 		var ns corev1.Namespace
-		if err := r.Client.Get(ctx, types.NamespacedName{Name: namespace}, &ns); err != nil {
+		if err := from.Get(ctx, types.NamespacedName{Name: namespace}, &ns); err != nil {
 			if apierrors.IsNotFound(err) {
 				continue
 			}
@@ -119,7 +130,7 @@ func (r *Reconciler) removeStaleHeldEntry(ctx context.Context, namespace string,
 }
 
 // removeAllHolds removes all holds on the host. It runs before an incident is closed or retired, because no hold may
-// outlive its incident.
+// outlive its incident. No later reconcile would remove an entry that the cache does not have yet.
 func (r *Reconciler) removeAllHolds(ctx context.Context, w *hostState) error {
 	for _, p := range w.pods {
 		if p.Labels[v1alpha1.LabelHold] == "" || p.Spec.NodeName != w.snapshot.Host.Node {
@@ -129,7 +140,7 @@ func (r *Reconciler) removeAllHolds(ctx context.Context, w *hostState) error {
 			return err
 		}
 	}
-	return r.cleanUpHolds(ctx, w)
+	return r.removeStaleHeldEntries(ctx, w, r.Live)
 }
 
 // updateHeldList changes the namespace's list of held pods. Pods of other hosts in that namespace may be held at the same
