@@ -208,7 +208,7 @@ func (w *Agents) Suspect(ctx context.Context, host string) {
 	w.mu.Lock()
 	before, known := w.suspects[host]
 	now := before
-	if h, listed := w.hosts[host]; listed {
+	if h, listed := w.hosts[host]; listed && h.Address != "" { // a Node that was made by hand has none
 		now = h
 	}
 	now.Node = host

@@ -393,6 +393,18 @@ func TestAgentsReportDeadHost(t *testing.T) {
 	}
 }
 
+// TestAgentsProbeHostWhoseNodeWasMadeByHand: that Node has no address, so the agents use the one from before.
+func TestAgentsProbeHostWhoseNodeWasMadeByHand(t *testing.T) {
+	c := newAgentsFixture(t, "a", "b", "c")
+	c.cluster.set(func() { c.cluster.powered = false })
+	c.suspect()
+	c.cluster.set(func() { c.hostList.Hosts[0] = Host{Node: "h"} })
+	c.pass(2 * listHostsEvery)
+	c.suspect()
+	c.pass(2 * evidence.PeerAnswerMaxAge)
+	c.until("all agents to probe the host in vain", func() bool { return c.snapshot().PeerProbesUnanswered() == 3 })
+}
+
 // TestProbeQueuePrefersHosts: with 5 requests about hosts and 50 about pods, an agent that answers 4 requests in a
 // round still probes every host in every third round.
 func TestProbeQueuePrefersHosts(t *testing.T) {

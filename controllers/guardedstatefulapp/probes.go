@@ -80,7 +80,7 @@ func refusalFindings(answer wire.ServerAnswer) []v1alpha1.Finding {
 		return nil
 	}
 	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeLogged, "",
-		`PostgreSQL refuses the probe's login, and logs that each time: add "host postgres postgres POD_NETWORK scram-sha-256" to pg_hba.conf. The probe sends no password`)}
+		`PostgreSQL refuses the probe's login, and logs that each time: add "host postgres postgres POD_NETWORK scram-sha-256" to pg_hba.conf, and reload. The probe sends no password`)}
 }
 
 // databasePorts are the usual ports of databases that have a probe of their own.

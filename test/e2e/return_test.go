@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -30,7 +31,34 @@ func TestCase4LostHost(t *testing.T) {
 		variant{"a dead device", false, deadDevice}, // every run of make test has one in the tests of the demo
 		variant{"two devices swapped", false, devicesSwapped},
 		variant{"a device with another machine's identity", false, wrongIdentity},
+		variant{"the Node is deleted and made by hand", false, nodeMadeByHand},
 	)
+}
+
+// nodeMadeByHand follows docs/runbooks/return.md for a machine that is gone, and whose Node was deleted too early.
+func nodeMadeByHand(t *testing.T) {
+	s := startScenario(t, freeHost)
+	s.enableAgents()
+	s.markFault()
+	s.must(s.host.SetBMCMode(s.ctx, bmc.Dead))
+	s.must(s.host.PowerOff(s.ctx))
+	hi := s.awaitIncident("Blocked", conditionIsTrue(v1alpha1.ConditionBlocked))
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: s.host.Name(), Labels: map[string]string{corev1.LabelOSStable: "linux"}}}
+	_, err := s.Kubectl(s.ctx, "annotate", "node", node.Name, v1alpha1.AnnotationOverride+"=it is gone")
+	s.must(err)
+	s.must(s.Client.Delete(s.ctx, node))
+	s.awaitIncident("the missing Node", verdictIs("Unknown"))
+	s.must(s.Client.Create(s.ctx, node))
+	s.sleep(10 * time.Second) // the manager lists the hosts anew for the agents
+	s.must(s.Client.Create(s.ctx, &v1alpha1.HostAttestation{ObjectMeta: metav1.ObjectMeta{Name: hi.Name},
+		Spec: v1alpha1.HostAttestationSpec{NodeName: node.Name, BootID: s.boot, MachineRemoved: hi.Spec.SystemUUID, Reason: "the mainboard was taken out"}}))
+	s.awaitIncident("Resolved", stepIs(v1alpha1.StepResolved))
+	s.markTime("recovered")
+	s.must(s.Client.Delete(s.ctx, node))
+	s.awaitIncident("Retired", stepIs(v1alpha1.StepRetired))
+	s.must(s.host.PowerOn(s.ctx))
+	s.awaitHostsReady()
+	s.checkLedgers()
 }
 
 // foreignFinalizer is a finalizer that only the scenario removes. The release waits for it.
