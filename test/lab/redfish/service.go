@@ -183,7 +183,7 @@ func (s *Service) reset(w http.ResponseWriter, r *http.Request, fault Fault) {
 			return
 		}
 	}
-	if err := s.Machine.Set(r.Context(), turnOn); err != nil {
+	if err := s.Machine.Set(context.WithoutCancel(r.Context()), turnOn); err != nil { // a BMC goes on when its client leaves
 		refuse(w, http.StatusInternalServerError, err.Error())
 		return
 	}
