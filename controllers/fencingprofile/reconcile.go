@@ -26,8 +26,7 @@ type Reconciler struct {
 	Client  client.Client
 	Clock   *observation.Clock
 	Devices *inventory.Devices
-	// Prober knows which hosts answer this process. Events receives warnings about the profile. Either may be
-	// nil.
+	// Prober knows which hosts answer this process. Events receives warnings about the profile. Either may be nil.
 	Prober *observation.Prober
 	Events events.EventRecorder
 	// Agents returns the reports of agents about a host; nil if there are no agents.
