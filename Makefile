@@ -141,6 +141,10 @@ test-lab: bin/gotestsum ## Test the lab, and both promises on it (root).
 	@$(alone) $(gotestsum) -p 1 -count 1 -timeout 40m $(TESTFLAGS) $$(hack/packages lab)
 	@if [ -f out/stage/times.md ]; then cat out/stage/times.md; fi
 
+.PHONY: test-install
+test-install: deps components ## Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm and OLM (root; 15 minutes).
+	@$(alone) go test -count 1 -timeout 2h -v $(TESTFLAGS) ./test/install
+
 .PHONY: e2e
 e2e: deps components ## Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
 	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e -args -full $(E2EFLAGS)

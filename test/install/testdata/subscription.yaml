@@ -1,0 +1,13 @@
+apiVersion: v1
+kind: Namespace
+metadata: {name: holdfast-system, labels: {pod-security.kubernetes.io/enforce: restricted}}
+---
+apiVersion: operators.coreos.com/v1
+kind: OperatorGroup
+metadata: {name: holdfast, namespace: holdfast-system}
+spec: {}
+---
+apiVersion: operators.coreos.com/v1alpha1
+kind: Subscription
+metadata: {name: holdfast, namespace: holdfast-system}
+spec: {channel: candidate-v0, name: holdfast, source: holdfast, sourceNamespace: olm}
