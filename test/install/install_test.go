@@ -55,7 +55,7 @@ func TestHelm(t *testing.T) {
 	})
 }
 
-func TestOLM(t *testing.T) {
+func TestOLMV0(t *testing.T) {
 	s := newSite(t, olmSpecs()...)
 	o := s.startOLM()
 	s.shell("make bundle VERSION=" + newVersion)
@@ -74,6 +74,25 @@ func TestOLM(t *testing.T) {
 			s.manual("docs/install.md", "for d in witness flowcontrol")
 		},
 		remove: func() { s.manual(removalPage, "kubectl delete subscription") },
+	})
+}
+
+func TestOLMV1(t *testing.T) {
+	s := newSite(t, olmV1Specs()...)
+	s.shell("make bundle VERSION=" + newVersion)
+	s.startOLMV1()
+	install := func() {
+		s.applyExtension(newVersion)
+		s.manual("docs/install.md", "for d in witness flowcontrol")
+	}
+	s.checkInstaller(installer{
+		install:         install,
+		installReleased: func() { s.applyExtension(releasedVersion) },
+		upgrade: func() {
+			s.manual("docs/upgrade.md", "crdUpgradeSafety")
+			install()
+		},
+		remove: func() { s.manual(removalPage, "kubectl delete clusterextension") },
 	})
 }
 

@@ -5,12 +5,9 @@ package install
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
-	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/process"
 )
 
@@ -19,12 +16,16 @@ const (
 	olmModule = "github.com/operator-framework/operator-lifecycle-manager"
 )
 
+var (
+	olmTags = []string{"json1", "containers_image_openpgp", "exclude_graphdriver_btrfs"}
+	opm     = pinned.Spec{Name: "opm", Dir: olmDir, Package: "github.com/operator-framework/operator-registry/cmd/opm", Tags: olmTags}
+)
+
 func olmSpecs() []pinned.Spec {
-	tags := []string{"json1", "containers_image_openpgp", "exclude_graphdriver_btrfs"}
 	return []pinned.Spec{
-		{Name: "olm", Dir: olmDir, Package: olmModule + "/cmd/olm", Tags: tags},
-		{Name: "catalog", Dir: olmDir, Package: olmModule + "/cmd/catalog", Tags: tags},
-		{Name: "opm", Dir: olmDir, Package: "github.com/operator-framework/operator-registry/cmd/opm", Tags: tags},
+		{Name: "olm", Dir: olmDir, Package: olmModule + "/cmd/olm", Tags: olmTags},
+		{Name: "catalog", Dir: olmDir, Package: olmModule + "/cmd/catalog", Tags: olmTags},
+		opm,
 	}
 }
 
@@ -56,29 +57,9 @@ kubectl config set clusters.lab.server https://10.90.0.2:6443`, olmDir, olmModul
 	return &olm{site: s}
 }
 
-func (s *site) program(name string) string { return filepath.Join(s.dir, "bin", name) }
-
-func (s *site) spawn(name, namespace string, args ...string) process.ID {
-	id, err := s.Lab.Spawn(s.deadline(), lab.Process{Name: name, NetNS: s.Lab.NetNS(namespace), Args: args})
-	s.must(err)
-	return id
-}
-
-// publish replaces the catalog by one with these versions. Each replaces the one before it.
+// publish replaces the catalog by one with these versions.
 func (o *olm) publish(versions ...string) {
-	dir := o.TempDir()
-	bundles := map[string]string{releasedVersion: o.released, newVersion: o.checkout}
-	var entries []string
-	replaces := ""
-	for _, v := range versions {
-		o.shell(fmt.Sprintf("opm render %s/bundle -o yaml > %s/%s.yaml", bundles[v], dir, v))
-		entries = append(entries, fmt.Sprintf("{name: holdfast.v%s, replaces: %q}", v, replaces))
-		replaces = "holdfast.v" + v
-	}
-	index := "schema: olm.package\nname: holdfast\ndefaultChannel: candidate-v0\n---\n" +
-		"schema: olm.channel\npackage: holdfast\nname: candidate-v0\nentries: [" + strings.Join(entries, ", ") + "]\n"
-	o.must(os.WriteFile(filepath.Join(dir, "package.yaml"), []byte(index), 0o600))
-
+	dir := o.writeCatalog("", versions...)
 	if o.catalogServer != nil {
 		o.shell("kubectl delete catalogsource -n olm holdfast") // or OLM keeps the old catalog for minutes
 		o.must(o.catalogServer.Kill(o.deadline()))

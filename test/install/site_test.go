@@ -17,7 +17,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
+	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
+	"github.com/holdfast-dev/holdfast/test/lab/process"
 )
 
 const (
@@ -78,6 +80,14 @@ func (s *site) loadImages(checkout, tag string) {
 		s.must(os.Rename(filepath.Join(checkout, "out", image+".tar"), file))
 		s.must(s.Lab.LoadImage(s.deadline(), file))
 	}
+}
+
+func (s *site) program(name string) string { return filepath.Join(s.dir, "bin", name) }
+
+func (s *site) spawn(name, namespace string, args ...string) process.ID {
+	id, err := s.Lab.Spawn(s.deadline(), lab.Process{Name: name, NetNS: s.Lab.NetNS(namespace), Args: args})
+	s.must(err)
+	return id
 }
 
 // objectsOfHoldfast lists the cluster-wide objects whose name says that they belong to Holdfast.
