@@ -66,6 +66,9 @@ type portState struct {
 	suspect bool
 	listed  bool
 	latest  evidence.Port
+	// blocked is true if the port failed again after its kubelet had reported. Until then the host may just have been
+	// down.
+	blocked bool
 }
 
 // updateKubelets takes the list of all hosts. Suspect hosts and those with a guarded pod are polled; sweepPorts probes
@@ -143,13 +146,14 @@ func (b *Prober) sweepPorts(ctx context.Context) {
 	}
 }
 
-// portsToSweep returns the ports that sweepPorts probes now.
+// portsToSweep returns the ports that sweepPorts probes now. The port of a host that is back is due at once.
 func (b *Prober) portsToSweep() (ports []*portState) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.clock.Instant()
 	for _, p := range b.ports {
-		if p.stop == nil && now >= p.nextSweep && len(ports) < maxPollsPerSecond {
+		due := p.stop == nil && now >= p.nextSweep || !p.suspect && !p.blocked && b.reportedSinceFailure(p)
+		if due && len(ports) < maxPollsPerSecond {
 			p.nextSweep = now + evidence.Instant(jitter(sweepEvery))
 			ports = append(ports, p)
 		}
@@ -166,7 +170,7 @@ func (b *Prober) sweepPort(ctx context.Context, p *portState) {
 			return
 		}
 		b.mu.Lock()
-		p.observe(answer, asked)
+		b.observePort(p, answer, asked)
 		again := p.latest.Failing
 		b.mu.Unlock()
 		if !again || !b.pause(ctx, nil, time.Second) {
@@ -221,7 +225,7 @@ func (b *Prober) pollPort(ctx context.Context, p *portState) {
 			return
 		}
 		b.mu.Lock()
-		changed := p.observe(answer, asked)
+		changed := b.observePort(p, answer, asked)
 		next := b.nextPoll(p, b.clock.Instant().Sub(asked))
 		b.mu.Unlock()
 		if changed {
@@ -233,10 +237,12 @@ func (b *Prober) pollPort(ctx context.Context, p *portState) {
 	}
 }
 
-// observe takes an answer, and reports whether the host is suspect and the answer has changed.
-func (p *portState) observe(answer evidence.Answer, asked evidence.Instant) (news bool) {
+// observePort takes an answer, and reports whether the host is suspect and the answer has changed. The caller holds the
+// lock.
+func (b *Prober) observePort(p *portState, answer evidence.Answer, asked evidence.Instant) (news bool) {
 	if answer != evidence.AnswerUnread {
 		p.latest.AddProbe(answer.Rank() > evidence.RankRefused, asked)
+		p.blocked = b.reportedSinceFailure(p)
 	}
 	switch answer {
 	case evidence.AnswerReset:
@@ -313,16 +319,26 @@ func (b *Prober) UnreachableHosts(hosts []string) (unreachable []string, known i
 		if !asked {
 			continue
 		}
-		contact, seen := p.latest.ProbeHistory, evidence.Snapshot{Lease: b.Leases.Lease(host, true, false)}
-		switch report := seen.Lease.At - evidence.Instant(seen.Lease.Age); {
-		case !contact.Failing:
+		switch {
+		case !p.latest.Failing:
 			known++
-		case seen.Lease.Moved && !seen.WasReachable(contact) && report > contact.FailingSince:
+		case p.blocked && b.reportedSinceFailure(p):
 			known++
 			unreachable = append(unreachable, host)
 		}
 	}
 	return unreachable, known
+}
+
+// reportedSinceFailure reports whether the port fails, and its kubelet has reported to the API since. The caller holds
+// the lock.
+func (b *Prober) reportedSinceFailure(p *portState) bool {
+	if b.Leases == nil || !p.latest.Failing {
+		return false
+	}
+	seen := evidence.Snapshot{Lease: b.Leases.Lease(p.kubelet.Node, true, false)}
+	report := seen.Lease.At - evidence.Instant(seen.Lease.Age)
+	return seen.Lease.Moved && !seen.WasReachable(p.latest.ProbeHistory) && report > p.latest.FailingSince
 }
 
 // maxNamedHosts is how many hosts a message names.

@@ -45,7 +45,7 @@ func (r *replica) renews(at time.Time) {
 }
 
 func (r *replica) asks(answer evidence.Answer) {
-	r.prober.ports["a"].observe(answer, r.prober.clock.Instant())
+	r.prober.observePort(r.prober.ports["a"], answer, r.prober.clock.Instant())
 }
 
 // stored returns the records that the replica saves.
@@ -113,11 +113,37 @@ func TestUnreachableHosts(t *testing.T) {
 	if r.renews(begin.Add(20 * time.Second)); r.heard() {
 		t.Error("silence counts although the kubelet reported after it")
 	}
+	r.asks(evidence.AnswerNone)
 	if unreachable, known := r.prober.UnreachableHosts([]string{"a", "b"}); len(unreachable) != 1 || known != 1 {
 		t.Errorf("unreachable: %v of %d, want a of 1", unreachable, known)
 	}
 	if r.asks(evidence.AnswerSpoke); !r.heard() {
 		t.Error("a port that was opened again does not count as reachable")
+	}
+}
+
+func TestPortOfReturnedHostIsAskedAgainBeforeItIsUnreachable(t *testing.T) {
+	source, _ := newFakeClock()
+	r := newReplica(t, source, "")
+	begin := time.Unix(1e9, 0)
+	r.renews(begin)
+	r.asks(evidence.AnswerSpoke)
+	source.Step(10 * time.Second)
+	r.prober.portsToSweep()
+	r.asks(evidence.AnswerNone)
+	source.Step(10 * time.Second)
+	if len(r.prober.portsToSweep()) != 0 {
+		t.Error("the port of a host that is down is due before its time")
+	}
+	r.renews(begin.Add(20 * time.Second))
+	if unreachable, _ := r.prober.UnreachableHosts([]string{"a"}); len(unreachable) != 0 {
+		t.Error("the port is unreachable, although it failed only while the host was down")
+	}
+	if len(r.prober.portsToSweep()) != 1 {
+		t.Error("the port of a host that is back is not due")
+	}
+	if r.asks(evidence.AnswerNone); len(r.prober.portsToSweep()) != 0 {
+		t.Error("a port behind a firewall is due again and again")
 	}
 }
 
