@@ -4,11 +4,16 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -19,6 +24,8 @@ const (
 	configOldAfter = time.Minute
 	// objectOldAfter is the same for open incidents, which a manager writes once a minute or more often.
 	objectOldAfter = 2 * time.Minute
+	// clockTolerance is how far a manager's clock may be behind the API server's.
+	clockTolerance = 5 * time.Second
 )
 
 // Age returns how long ago a time was, as kubectl writes it.
@@ -36,8 +43,23 @@ func (s *State) Old() string {
 		return "no manager has reported yet: " + remedy
 	case s.Now.Sub(s.Config.Status.LastObserved.Time) > configOldAfter:
 		return fmt.Sprintf("no manager has reported for %s, so everything here is old and nothing is moved: %s", s.Age(*s.Config.Status.LastObserved), remedy)
+	case s.NoLeader:
+		return "no manager leads, so everything here may be old and nothing is moved: " + remedy
 	}
 	return ""
+}
+
+// nobodyLeads reports whether the managers' Lease is given up or has expired. That shows sooner than an old GuardConfig.
+// Without the right to read Leases, and after any other error, only the GuardConfig tells.
+func (c *Cluster) nobodyLeads(ctx context.Context) bool {
+	var leases coordinationv1.LeaseList
+	if err := c.List(ctx, &leases, client.MatchingFields{"metadata.name": admission.ManagersLease}); err != nil {
+		return false
+	}
+	return len(leases.Items) > 0 && !slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
+		lasts := time.Duration(ptr.Deref(l.Spec.LeaseDurationSeconds, 0))*time.Second + clockTolerance
+		return ptr.Deref(l.Spec.HolderIdentity, "") != "" && l.Spec.RenewTime != nil && c.Now().Sub(l.Spec.RenewTime.Time) < lasts
+	})
 }
 
 // OldApp returns for how long no manager has checked the apps, and nothing while one does. Their status is written only

@@ -26,6 +26,8 @@ type State struct {
 	Profiles  []v1alpha1.FencingProfile
 	// Config is nil if it does not exist or could not be read.
 	Config *v1alpha1.GuardConfig
+	// NoLeader is true if the managers' Lease shows that none of them leads.
+	NoLeader bool
 	// Maintenance has for each Node the value of its annotation, where there is one.
 	Maintenance map[string]string
 	// Nodes is how many Nodes the cluster has. It is zero if they could not be read.
@@ -77,7 +79,7 @@ func (c *Cluster) Read(ctx context.Context) (*State, error) {
 			s.Maintenance[node.Name] = value
 		}
 	}
-	s.Now = c.Now()
+	s.NoLeader, s.Now = c.nobodyLeads(ctx), c.Now()
 	slices.SortFunc(s.Incidents, func(a, b v1alpha1.HostIncident) int { return cmp.Compare(a.Name, b.Name) })
 	return s, nil
 }

@@ -10,16 +10,19 @@ import (
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
 )
@@ -47,7 +50,8 @@ func newBench(t *testing.T, sentences ...string) *bench {
 		t.Fatal(err)
 	}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: recorded.Host}}
-	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects.App, objects.Incident, objects.Profile, objects.Config, node).Build()
+	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects.App, objects.Incident, objects.Profile, objects.Config, node).
+		WithIndex(&coordinationv1.Lease{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
 	return &bench{t: t, objects: objects, client: c, now: objects.Now}
 }
 
@@ -112,6 +116,28 @@ func TestStatusIsOldWithoutManager(t *testing.T) {
 	b := newBench(t, "kubelet dies")
 	b.now = b.now.Add(12 * time.Minute)
 	b.expect(0, "status", "no manager has reported for 12m", "node-3 is KubeletDown, for 17m (not updated for 12m)", "OLD", "12m", "nothing moves until a manager runs")
+}
+
+func TestStatusKnowsFromLeaseThatNobodyLeads(t *testing.T) {
+	for name, c := range map[string]struct {
+		holder string
+		age    time.Duration
+		want   []string
+	}{
+		"renewed":  {"manager-1", time.Second, []string{"its pods start elsewhere"}},
+		"given up": {"", time.Second, []string{"no manager leads", "nothing moves until a manager runs"}},
+		"expired":  {"manager-1", 25 * time.Second, []string{"no manager leads", "nothing moves until a manager runs"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t)
+			lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "operators", Name: admission.ManagersLease},
+				Spec: coordinationv1.LeaseSpec{HolderIdentity: &c.holder, LeaseDurationSeconds: ptr.To[int32](15), RenewTime: &metav1.MicroTime{Time: b.now.Add(-c.age)}}}
+			if err := b.client.Create(t.Context(), lease); err != nil {
+				t.Fatal(err)
+			}
+			b.expect(0, "status", c.want...)
+		})
+	}
 }
 
 func TestStatusAsJSON(t *testing.T) {
