@@ -363,6 +363,7 @@ type HostIncidentStatus struct {
 // +kubebuilder:printcolumn:name="Since",type=date,JSONPath=`.status.since`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Blocked",type=string,JSONPath=`.status.conditions[?(@.type=="Blocked")].reason`
+// +kubebuilder:printcolumn:name="Host-Back",type=string,JSONPath=`.status.conditions[?(@.type=="ReturnCleared")].status`
 // +kubebuilder:printcolumn:name="Next",type=string,priority=1,JSONPath=`.status.next`
 type HostIncident struct {
 	metav1.TypeMeta   `json:",inline"`

@@ -5,8 +5,12 @@ package guardedstatefulapp
 
 import (
 	"cmp"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // adviceByCode and adviceByState have the remedies for answers that no restart would cure. The code comes first.
@@ -29,6 +33,28 @@ func (s *state) advice() string {
 		answer := s.health[m.PodUID].Answer
 		if advice := cmp.Or(adviceByCode[answer.Code], adviceByState[answer.State]); advice != "" {
 			return "; the application in " + m.Pod + " " + advice
+		}
+	}
+	for i := range s.guarded.Pods {
+		p := &s.guarded.Pods[i]
+		if s.onlyKernelAnswers(p) {
+			return "; the host of " + p.Name + " hangs, and only its kernel accepts the connections of the probes"
+		}
+		if container := crashedContainer(p); container != "" {
+			return fmt.Sprintf("; container %s of %s has exited: see kubectl logs -n %s %[2]s -c %[1]s", container, p.Name, p.Namespace)
+		}
+	}
+	return ""
+}
+
+// crashedContainer names a container that has failed in a pod that should run, or returns "".
+func crashedContainer(p *corev1.Pod) string {
+	if p.DeletionTimestamp != nil || placement.Finished(p) {
+		return ""
+	}
+	for _, c := range p.Status.ContainerStatuses {
+		if c.State.Terminated != nil || c.State.Waiting != nil && c.State.Waiting.Reason == "CrashLoopBackOff" {
+			return c.Name
 		}
 	}
 	return ""

@@ -340,7 +340,7 @@ func (s *state) rolloutProblem() string {
 	for _, c := range w.ClaimEntries(s.app.Name) {
 		if !s.claims.ManyHosts(s.app.Namespace + "/" + c.Name) {
 			return fmt.Sprintf("Deployment %s starts new pods before old ones have stopped (strategy RollingUpdate), and both would wait for claim %s, which is for one host: "+
-				"set spec.strategy.type to Recreate", w.Name, c.Name)
+				"set spec.strategy.type to Recreate, and remove spec.strategy.rollingUpdate", w.Name, c.Name)
 		}
 	}
 	return ""

@@ -45,7 +45,7 @@ func (r *Reconciler) setObservable(ctx context.Context, s *state, set setter) {
 	case known == 0:
 		set(v1alpha1.ConditionObservable, metav1.ConditionUnknown, v1alpha1.ReasonPending, "no kubelet port has been tried yet")
 	case unprobed != "":
-		set(v1alpha1.ConditionObservable, metav1.ConditionUnknown, v1alpha1.ReasonPending, "the probes of "+unprobed+" have no result yet")
+		set(v1alpha1.ConditionObservable, metav1.ConditionUnknown, v1alpha1.ReasonPending, "the probes of "+unprobed+" have not passed yet")
 	default:
 		set(v1alpha1.ConditionObservable, metav1.ConditionTrue, v1alpha1.ReasonSourcesHeard, "the app's probes have passed, and every host answers without the API server")
 	}
@@ -125,7 +125,7 @@ func (s *state) neverPassedProbes() (reason, message string) {
 		return "", ""
 	}
 	return v1alpha1.ReasonProbesUnheard, "these probes have never passed, so their failures are ignored: " + words +
-		"; correct port or path, or allow the manager in the NetworkPolicy"
+		"; correct port or path, or allow the manager in the NetworkPolicy. Until then a pod leaves its Services if its kubelet fails"
 }
 
 // probeFailures describes the chosen failures of the app's probes. Pods that are held are left out unless

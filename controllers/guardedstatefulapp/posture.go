@@ -76,11 +76,14 @@ func (s *state) templateFindings(probes []v1alpha1.Probe) (out []v1alpha1.Findin
 		if c.ReadinessProbe != nil {
 			continue
 		}
-		fix := ""
+		fix, better := "", ""
 		if probe := s.readinessProbe(c, probes); probe != nil {
 			fix = s.patchPodSpec(map[string]any{"containers": []any{map[string]any{"name": c.Name, "readinessProbe": probe}}})
+			if probe.TCPSocket != nil {
+				better = "; the fix only tests the port, and the application's own check, such as pg_isready, is better"
+			}
 		}
-		out = append(out, finding(v1alpha1.ReasonReadinessProbeMissing, fix, "container %s has no readinessProbe", c.Name))
+		out = append(out, finding(v1alpha1.ReasonReadinessProbeMissing, fix, "container %s has no readinessProbe%s", c.Name, better))
 	}
 	if w.Replicas > 1 && (pod.Affinity == nil || pod.Affinity.PodAntiAffinity == nil) && len(pod.TopologySpreadConstraints) == 0 {
 		out = append(out, finding(v1alpha1.ReasonReplicasNotSpread, s.spread(corev1.LabelHostname),

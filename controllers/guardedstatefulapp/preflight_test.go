@@ -474,7 +474,7 @@ var findingCases = map[string]struct {
 		"or exclude the port from the mesh with the annotation config.linkerd.io/skip-inbound-ports"}},
 	"a container without readinessProbe": {func(s *testCluster) {
 		s.template().Spec.Containers[0].ReadinessProbe = nil
-	}, []string{"container db has no readinessProbe"}},
+	}, []string{"container db has no readinessProbe; the fix only tests the port, and the application's own check, such as pg_isready, is better"}},
 }
 
 func TestPostureFindings(t *testing.T) {
@@ -671,7 +671,7 @@ func TestObservableCondition(t *testing.T) {
 	saw := s.reconcile(t)
 	saw.reconciler.AssumeKubeletPorts(3)
 	saw.reconcile()
-	saw.expectCondition(v1alpha1.ConditionObservable, metav1.ConditionUnknown, v1alpha1.ReasonPending, "the probes of db-0 have no result yet")
+	saw.expectCondition(v1alpha1.ConditionObservable, metav1.ConditionUnknown, v1alpha1.ReasonPending, "the probes of db-0 have not passed yet")
 	saw.probeUntil(t, func(context.Context, string, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }, func() bool {
 		return meta.FindStatusCondition(saw.app.Status.Conditions, v1alpha1.ConditionObservable).Reason == v1alpha1.ReasonProbesUnheard
 	})

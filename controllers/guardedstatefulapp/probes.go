@@ -56,17 +56,21 @@ func excluded(list string, port int32) bool {
 	})
 }
 
+// onlyConnect reports whether all probes pass as soon as a connection is accepted.
+func onlyConnect(probes []v1alpha1.Probe) bool {
+	return !slices.ContainsFunc(probes, func(p v1alpha1.Probe) bool { return !p.OnlyConnects() })
+}
+
 // probeFindings returns advice on probes that show little or nothing about the application.
 func probeFindings(p *corev1.Pod, g *v1alpha1.GuardedStatefulApp) []v1alpha1.Finding {
 	var out []v1alpha1.Finding
 	probes := g.Spec.Health.Probes
-	connects := !slices.ContainsFunc(probes, func(p v1alpha1.Probe) bool { return !p.OnlyConnects() })
 	for i, probe := range probes {
 		if proxy := interceptingProxy(p, probe); proxy != "" {
 			out = append(out, finding(v1alpha1.ReasonProbeIntercepted, useDatabaseProbe(p, g, i),
 				"probe %s is not used: container %s accepts every connection instead of the application; add send or expect, or exclude the port from the mesh with the annotation %s",
 				probe.Name, proxy, meshProxies[proxy]))
-		} else if connects {
+		} else if onlyConnect(probes) {
 			out = append(out, finding(v1alpha1.ReasonProbeOnlyConnects, useDatabaseProbe(p, g, i),
 				"probe %s only opens a connection, which the kernel of a hung host still accepts: add send or expect, or use another type of probe, to see whether the application answers", probe.Name))
 		}

@@ -75,6 +75,9 @@ func (r *Reconciler) setMembers(s *state) {
 		m := v1alpha1.Member{Pod: p.Name, PodUID: string(p.UID), Host: p.Spec.NodeName, Healthy: "Unknown", Held: p.Labels[v1alpha1.LabelHold],
 			Claims: inventory.ClaimsOf(p), Verdict: verdict.Healthy.String()}
 		if a, ok := s.health[string(p.UID)]; ok {
+			if s.onlyKernelAnswers(p) {
+				a.Serving, a.Answer = evidence.ServingNo, wire.ServerAnswer{State: wire.ServerSilent}
+			}
 			m.Healthy, m.Answer = a.Serving.String(), a.Answer.Summary()
 			if a.Serving == evidence.ServingYes {
 				answering++
@@ -102,6 +105,13 @@ func (r *Reconciler) setMembers(s *state) {
 		want = max(want, s.guarded.Workload.Replicas)
 	}
 	s.app.Status.Healthy = fmt.Sprintf("%d/%d", answering, want)
+}
+
+// onlyKernelAnswers reports whether the pod's probes pass only because the kernel of its hung host accepts connections.
+func (s *state) onlyKernelAnswers(p *corev1.Pod) bool {
+	h := s.incidents[p.Spec.NodeName]
+	return h != nil && h.Status.Verdict == verdict.Hung.String() && s.health[string(p.UID)].Serving == evidence.ServingYes &&
+		onlyConnect(s.app.Spec.Health.Probes)
 }
 
 // judgePod returns the verdict on a pod whose host has no incident. failed means that an earlier leader found a failure.

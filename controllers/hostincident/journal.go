@@ -99,7 +99,7 @@ func (r *Reconciler) advance(w *hostState, to v1alpha1.IncidentStep) {
 	if to == v1alpha1.StepFencing || to == v1alpha1.StepConfirmed {
 		kind = "Warning"
 	}
-	r.event(w, kind, string(to), "host %s: incident %s is %s", w.snapshot.Host.Node, w.incident.Name, to)
+	r.event(w, kind, string(to), "host %s: incident %s is %s: %s", w.snapshot.Host.Node, w.incident.Name, to, report.StepMeaning(to))
 }
 
 func closeAttempt(h *v1alpha1.HostIncident, s plan.Action, now time.Time) {

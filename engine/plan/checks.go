@@ -119,7 +119,7 @@ var beforeOff = []check{
 // beforeOffByMethod refuses an Off command by the chosen method.
 var beforeOffByMethod = []check{
 	{name: "OffNotSettled", when: func(m *planner) (string, bool) {
-		return m.method.Method + " was commanded off and has only just begun to read Off", m.offPending(m.method)
+		return m.method.Method + " was commanded off, and has to read Off for a moment longer", m.offPending(m.method)
 	}, onRefusal: func(m *planner) { m.out.Next = nextSuspect }},
 	{name: "ModeShadow", when: func(m *planner) (string, bool) { return "an app on the host is in mode Shadow", m.policy.Shadow }},
 	{name: "ApprovalManual", when: func(m *planner) (string, bool) {

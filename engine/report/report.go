@@ -57,16 +57,19 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	conditions(status, found, todo, wall(seen.At))
 }
 
+// MayServe is part of status.next if a host seems to hang only because a probe may be wrong.
+const MayServe = "it may be serving"
+
 // describeHung says what becomes of a host that hangs.
 func describeHung(seen evidence.Snapshot, policy verdict.Policy) string {
 	pod := neverPassed(seen)
 	switch {
 	case pod != "":
-		return "restart the kubelet. The probes of " + pod + " have never passed, so it may be serving: correct them before you switch the host off"
+		return "restart the kubelet. The probes of " + pod + " have never passed, so " + MayServe + ": correct them before you switch the host off"
 	case policy.OnNotServing == verdict.Act:
 		return fmt.Sprintf("the host hangs; it is switched off when nothing on it has served for %s", policy.ConfirmAfter)
 	default:
-		return "the host hangs and Holdfast leaves it on, because whenNotServing is Hold: repair it or switch it off, or set Fence"
+		return "the host hangs and Holdfast leaves it on, because whenNotServing is Hold: repair it or switch it off, or set spec.onKubeletFailure.whenNotServing: Fence in all its apps"
 	}
 }
 
@@ -116,7 +119,7 @@ func EndsWhen(c verdict.Class) string {
 	case verdict.Silent:
 		return "waiting until the host answers or its loss is proven"
 	case verdict.Lost:
-		return "the applications run on other hosts, or are starting there; unless Holdfast switches this host on once they serve, repair it and power it on, or delete its Node"
+		return "the applications run on other hosts, or are starting there; if this host stays off once they serve, repair it and switch it on, or delete its Node"
 	case verdict.Blind:
 		return "waiting until the manager reaches the cluster again: check the API server and the manager's network"
 	default:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
@@ -92,4 +93,19 @@ func describeShadow(todo plan.Plan) string {
 		return ""
 	}
 	return "; in mode Enforce: " + describe(todo.ShadowActions[len(todo.ShadowActions)-1])
+}
+
+// StepMeaning says what a step of an incident means. docs/spec/hostincident.md has the same.
+func StepMeaning(step v1alpha1.IncidentStep) string { return stepMeanings[step] }
+
+var stepMeanings = map[v1alpha1.IncidentStep]string{
+	v1alpha1.StepSuspected:  "something is wrong; the pods are held",
+	v1alpha1.StepHolding:    "the host lives; the pods are held",
+	v1alpha1.StepConfirmed:  "the host is to be switched off",
+	v1alpha1.StepFencing:    "Off is commanded; Holdfast waits for proof",
+	v1alpha1.StepReleasing:  "pods are deleted, volumes detached",
+	v1alpha1.StepRecovering: "replacements start elsewhere",
+	v1alpha1.StepResolved:   "replacements serve; the host is not back yet",
+	v1alpha1.StepClosed:     "the host is back",
+	v1alpha1.StepRetired:    "the Node is deleted, or its machine is gone",
 }

@@ -351,7 +351,7 @@ func onlyKernelAnswers(in input) (string, bool) {
 		return "", false
 	}
 	if in.portRank != evidence.RankNone {
-		return fmt.Sprintf("%s; port 10250: %s; no application is known to serve", in.describeLease(), in.Port.Answer), true
+		return fmt.Sprintf("the kubelet does not report (%s), only the kernel answers on port 10250 (%s), and no application is known to serve", in.describeLease(), in.Port.Answer), true
 	}
 	if pod, ok := in.unexpectedAnswer(); ok {
 		return fmt.Sprintf("%s; the kernel answers for %s; no application is known to serve", in.describeLease(), pod), true

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
 // meanings says what each verdict means; docs/spec/verdicts.md has the same.
@@ -26,14 +27,20 @@ var meanings = map[string]string{
 	"Unknown":     "a source cannot be read, or sources contradict each other",
 }
 
-const switchOff = "switch HOST off, by hand or through its BMC: Holdfast verifies that, and moves its pods"
+const (
+	switchOff  = "switch HOST off, by hand or through its BMC: Holdfast verifies that, and moves its pods"
+	leaveHangs = "or have Holdfast do that: set spec.onKubeletFailure.whenNotServing: Fence in all apps on HOST"
+)
+
+// ifMayServe takes the place of the advice for a host that hangs, if a wrong probe may be the reason for that verdict.
+var ifMayServe = []string{"correct the probes named above, and leave HOST on until then: the application may be serving", "restart the kubelet on HOST"}
 
 // byVerdict says how a person can help while Holdfast goes on by itself; docs/runbooks/held.md explains it.
 var byVerdict = map[string][]string{
 	"Healthy":     {"nothing: the incident ends by itself"},
 	"KubeletDown": {"restart the kubelet on HOST (systemctl restart kubelet): containers run on, and the hold ends by itself"},
 	"RuntimeDown": {"restart the container runtime on HOST"},
-	"Hung":        {"look at the console of HOST, and restart its kubelet if you can", "if it cannot be repaired, " + switchOff},
+	"Hung":        {"look at the console of HOST, and restart its kubelet if you can", "if it cannot be repaired, " + switchOff, leaveHangs},
 	"AppDown":     {"look at the logs of the application"},
 	"Isolated":    {"repair the network of HOST", "if it cannot be repaired, " + switchOff},
 	"Silent":      {"wait: Holdfast is about to switch HOST off, or says above why not", "if that takes too long, " + switchOff},
@@ -64,6 +71,9 @@ func Advice(h *v1alpha1.HostIncident) []string {
 		return nil
 	}
 	advice := byVerdict[h.Status.Verdict]
+	if strings.Contains(h.Status.Next, report.MayServe) {
+		advice = ifMayServe
+	}
 	if c := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked); c != nil && c.Status == metav1.ConditionTrue {
 		advice = byReason[c.Reason]
 		if advice == nil {

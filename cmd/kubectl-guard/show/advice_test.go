@@ -4,12 +4,16 @@
 package show
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
@@ -34,6 +38,15 @@ func TestAdviceNamesModeThatForbidsMoving(t *testing.T) {
 	advice := Advice(h)
 	if want := "nothing is switched off or moved while shop/a has mode Shadow: set Enforce if it shall be"; advice[len(advice)-1] != want {
 		t.Errorf("got %q, want %q at the end", advice, want)
+	}
+}
+
+func TestAdviceLeavesHostOnIfProbeMayBeWrong(t *testing.T) {
+	h := &v1alpha1.HostIncident{}
+	wrongProbe := evidence.Snapshot{Apps: []evidence.App{{Pod: "shop/db-0", Asked: 1}}}
+	report.UpdateStatus(&h.Status, wrongProbe, verdict.Result{Class: verdict.Hung}, plan.Plan{}, func(evidence.Instant) time.Time { return time.Time{} })
+	if advice := strings.Join(Advice(h), "\n"); !strings.HasPrefix(advice, "correct the probes") || strings.Contains(advice, "switch") {
+		t.Errorf("the advice is:\n%s", advice)
 	}
 }
 

@@ -43,6 +43,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Blocked")].reason
       name: Blocked
       type: string
+    - jsonPath: .status.conditions[?(@.type=="ReturnCleared")].status
+      name: Host-Back
+      type: string
     - jsonPath: .status.next
       name: Next
       priority: 1
