@@ -142,7 +142,8 @@ test-lab: bin/gotestsum ## Test the lab, and both promises on it (root).
 	@if [ -f out/stage/times.md ]; then cat out/stage/times.md; fi
 
 .PHONY: test-install
-test-install: deps components ## Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1 (root; 20 minutes).
+test-install: deps components ## Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1, and restore etcd (root; 20 minutes).
+	@hack/debian-packages curl
 	@$(alone) go test -count 1 -timeout 2h -v $(TESTFLAGS) ./test/install
 
 .PHONY: e2e

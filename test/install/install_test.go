@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package install runs the manual's commands for installation, upgrade and removal on a lab, with kubectl, Helm and the
-// Operator Lifecycle Manager. It reads the commands from the manual's pages. Images are imported into the hosts, not
-// pulled from a registry, so the lines that begin with docker are left out.
+// Operator Lifecycle Manager, and those for a restore of etcd. It reads the commands from the manual's pages. Images are
+// imported into the hosts, not pulled from a registry, so the lines that begin with docker are left out.
 package install
 
 import (
@@ -176,6 +176,11 @@ func (s *site) checkFailover(host *lab.Host) {
 	s.must(err)
 	s.must(host.PowerOn(s.deadline()))
 	s.must(s.AwaitNoOpenIncident(s.deadline()))
+	s.checkLedger()
+}
+
+// checkLedger checks that no two hosts wrote at once, and that no acknowledged line is lost.
+func (s *site) checkLedger() {
 	report, err := s.CheckLedger(s.deadline())
 	s.must(err)
 	s.must(report.Violation())
