@@ -21,6 +21,13 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
+// newIdleReconciler returns a Reconciler that has no devices and runs no probes.
+func newIdleReconciler(cached client.Client, live client.Reader, source *clocktesting.FakeClock) *Reconciler {
+	own := observation.NewClock(source)
+	return &Reconciler{Client: cached, Live: live, Clock: own, Leases: observation.NewLeases(own), PowerHistory: observation.NewPowerHistory(own),
+		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &inventory.Devices{}}
+}
+
 // laggingClient reads from a cache that no write reaches, and cannot patch pods.
 type laggingClient struct {
 	client.Client
@@ -43,9 +50,7 @@ func (c laggingClient) Patch(ctx context.Context, o client.Object, patch client.
 func TestHoldHalfAddedEndsWithIncident(t *testing.T) {
 	objects := append(guardedPod(), &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}}, readyNode("h"), freshLease("h"))
 	cache, api := newAPI(t, objects...), newAPI(t, objects...)
-	own := observation.NewClock(clocktesting.NewFakeClock(time.Now()))
-	r := &Reconciler{Client: laggingClient{api, cache}, Live: api, Clock: own, Leases: observation.NewLeases(own), PowerHistory: observation.NewPowerHistory(own),
-		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &inventory.Devices{}}
+	r := newIdleReconciler(laggingClient{api, cache}, api, clocktesting.NewFakeClock(time.Now()))
 	listed := func() string {
 		var ns corev1.Namespace
 		must(t, api.Get(t.Context(), client.ObjectKey{Name: "shop"}, &ns))

@@ -19,8 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 )
 
 // noLists is a live reader that refuses lists. With leaseProxied, a proxy that does not know the path answers for Leases.
@@ -75,9 +73,7 @@ func TestHoldFirst(t *testing.T) {
 			objects := append(guardedPod(), &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}}, readyNode("h"), freshLease("h"))
 			cache, live := newAPI(t, objects...), newAPI(t, objects...)
 			fake := clocktesting.NewFakeClock(time.Now())
-			own := observation.NewClock(fake)
-			r := &Reconciler{Client: cache, Live: noLists{live, c.leaseProxied}, Clock: own, Leases: observation.NewLeases(own), PowerHistory: observation.NewPowerHistory(own),
-				Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &inventory.Devices{}}
+			r := newIdleReconciler(cache, noLists{live, c.leaseProxied}, fake)
 			r.gather(t.Context(), "h", fromCache)
 			fake.Step(time.Minute)
 			if c.cached != nil {
