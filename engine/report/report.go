@@ -235,6 +235,10 @@ func SetCondition(list *[]metav1.Condition, c metav1.Condition) {
 // SourceMaintenance is the source of the evidence record that says when the host's maintenance ends.
 const SourceMaintenance = "Maintenance"
 
+var probeResults = map[evidence.Serving]string{
+	evidence.ServingYes: "passes its probes", evidence.ServingNo: "fails its probes", evidence.ServingUnread: "its probes have no result",
+}
+
 // Evidence describes every reading, with the time at which it was made.
 func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 	var out []v1alpha1.EvidenceRecord
@@ -251,7 +255,7 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 	}
 	if s.Lease.Read {
 		since := s.Lease.At - evidence.Instant(s.Lease.Age)
-		add("Lease", "the last renewal that was seen", evidence.RankUserspace, since)
+		add("Lease", "last renewed", evidence.RankUserspace, since)
 	}
 	if s.Port.Answer != evidence.AnswerUnread {
 		add("KubeletPort", s.Port.Answer.String(), s.Port.Answer.Rank(), s.Port.Asked)
@@ -259,9 +263,9 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 	for _, a := range s.Apps {
 		rank, at, words := evidence.RankNone, s.At, "has never answered"
 		if a.HasAnswer {
-			rank, at, words = evidence.RankWriter, a.LastAnswer, "the time is that of its last answer"
+			rank, at, words = evidence.RankWriter, a.LastAnswer, "last answered"
 		}
-		add("Application "+a.Pod, fmt.Sprintf("serving %s, %s", a.Serving, words), rank, at)
+		add("Application "+a.Pod, probeResults[a.Serving]+"; "+words, rank, at)
 	}
 	for _, p := range s.Power {
 		words := p.State.String()

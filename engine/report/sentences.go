@@ -16,7 +16,7 @@ import (
 // doing says what each kind of action does. "%s" stands for the target of those that people know by name.
 var doing = map[plan.Kind]string{
 	plan.OpenIncident:            "opening the incident",
-	plan.Advance:                 "now %s",
+	plan.Advance:                 "moving to step %s",
 	plan.ArmHold:                 "holding a pod",
 	plan.DisarmHold:              "ending a hold",
 	plan.KeepServing:             "keeping a pod in traffic",
@@ -100,11 +100,11 @@ func StepMeaning(step v1alpha1.IncidentStep) string { return stepMeanings[step] 
 
 var stepMeanings = map[v1alpha1.IncidentStep]string{
 	v1alpha1.StepSuspected:  "something is wrong; the pods are held",
-	v1alpha1.StepHolding:    "the host lives; the pods are held",
+	v1alpha1.StepHolding:    "the host seems to live; the pods are held",
 	v1alpha1.StepConfirmed:  "the host is to be switched off",
 	v1alpha1.StepFencing:    "Off is commanded; Holdfast waits for proof",
 	v1alpha1.StepReleasing:  "pods are deleted, volumes detached",
-	v1alpha1.StepRecovering: "replacements start elsewhere",
+	v1alpha1.StepRecovering: "replacements start and recover",
 	v1alpha1.StepResolved:   "replacements serve; the host is not back yet",
 	v1alpha1.StepClosed:     "the host is back",
 	v1alpha1.StepRetired:    "the Node is deleted, or its machine is gone",

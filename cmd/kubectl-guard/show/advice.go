@@ -4,6 +4,7 @@
 package show
 
 import (
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -34,6 +35,10 @@ const (
 
 // ifMayServe takes the place of the advice for a host that hangs, if a wrong probe may be the reason for that verdict.
 var ifMayServe = []string{"correct the probes named above, and leave HOST on until then: the application may be serving", "restart the kubelet on HOST"}
+
+// ifInMaintenance takes the place of all advice by verdict, because somebody may be working on the host.
+var ifInMaintenance = []string{"leave HOST alone: it is in maintenance. Its pods, or their replacements on other hosts, wait until it is back",
+	"if it will not come back, end the maintenance: kubectl annotate node HOST " + v1alpha1.AnnotationMaintenance + "-"}
 
 // byVerdict says how a person can help while Holdfast goes on by itself; docs/runbooks/held.md explains it.
 var byVerdict = map[string][]string{
@@ -73,6 +78,9 @@ func Advice(h *v1alpha1.HostIncident) []string {
 	advice := byVerdict[h.Status.Verdict]
 	if strings.Contains(h.Status.Next, report.MayServe) {
 		advice = ifMayServe
+	}
+	if h.Status.Proof == nil && slices.ContainsFunc(h.Status.Evidence, func(e v1alpha1.EvidenceRecord) bool { return e.Source == report.SourceMaintenance }) {
+		advice = ifInMaintenance
 	}
 	if c := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked); c != nil && c.Status == metav1.ConditionTrue {
 		advice = byReason[c.Reason]

@@ -50,6 +50,13 @@ func TestAdviceLeavesHostOnIfProbeMayBeWrong(t *testing.T) {
 	}
 }
 
+func TestAdviceLeavesHostInMaintenanceAlone(t *testing.T) {
+	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Verdict: "Silent", Evidence: []v1alpha1.EvidenceRecord{{Source: report.SourceMaintenance}}}}
+	if advice := strings.Join(Advice(h), "\n"); !strings.Contains(advice, "end the maintenance") || strings.Contains(advice, "switch") {
+		t.Errorf("the advice is:\n%s", advice)
+	}
+}
+
 func TestUnknownReasonHasAdvice(t *testing.T) {
 	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Conditions: []metav1.Condition{{Type: v1alpha1.ConditionBlocked, Status: metav1.ConditionTrue, Reason: "New"}}}}
 	if len(Advice(h)) == 0 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
 // Timeline is what `kubectl guard timeline` shows of an incident.
@@ -47,17 +48,6 @@ type Event struct {
 	What string      `json:"what"`
 }
 
-// phaseMeanings has the table in docs/spec/hostincident.md.
-var phaseMeanings = map[v1alpha1.IncidentStep]string{
-	v1alpha1.StepSuspected:  "something is wrong; the pods are held",
-	v1alpha1.StepHolding:    "the host lives; the pods are held",
-	v1alpha1.StepConfirmed:  "the host is to be switched off",
-	v1alpha1.StepFencing:    "the host is switched off, and that is proven",
-	v1alpha1.StepReleasing:  "pods are deleted, volumes detached",
-	v1alpha1.StepRecovering: "replacements start and recover",
-	v1alpha1.StepResolved:   "replacements serve; the host is awaited",
-}
-
 // NewTimeline describes an incident.
 func NewTimeline(s *cluster.State, h *v1alpha1.HostIncident) Timeline {
 	out := Timeline{Incident: h.Name, Host: h.Spec.NodeName, Step: string(h.Status.Step), Began: h.CreationTimestamp, Pods: []string{}, Phases: phases(s.Now, h.Status.Phases), Events: events(&h.Status), Old: s.OldIncident(h)}
@@ -77,7 +67,7 @@ func phases(now time.Time, recorded []v1alpha1.Phase) []Phase {
 	var end, scale time.Duration
 	for _, p := range recorded {
 		step, _, _ := strings.Cut(p.Name, "-") // the second Holding is Holding-2
-		phase := Phase{Name: p.Name, Means: phaseMeanings[v1alpha1.IncidentStep(step)], StartedAt: p.StartedAt, Millis: p.DurationMillis, Running: p.DurationMillis < 0}
+		phase := Phase{Name: p.Name, Means: report.StepMeaning(v1alpha1.IncidentStep(step)), StartedAt: p.StartedAt, Millis: p.DurationMillis, Running: p.DurationMillis < 0}
 		if phase.Running {
 			phase.Millis = max(0, now.Sub(p.StartedAt.Time).Milliseconds())
 		}

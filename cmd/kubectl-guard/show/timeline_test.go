@@ -46,12 +46,12 @@ func TestTimelineOfStoredIncident(t *testing.T) {
 
 Phases
   PHASE       BEGAN     TOOK
-  Holding     23:22:02  17.7s  ███████████████████████████████           the host lives; the pods are held
+  Holding     23:22:02  17.7s  ███████████████████████████████           the host seems to live; the pods are held
   Confirmed   23:22:19  0s                                   █           the host is to be switched off
-  Fencing     23:22:19  416ms                                █           the host is switched off, and that is proven
+  Fencing     23:22:19  416ms                                █           Off is commanded; Holdfast waits for proof
   Releasing   23:22:20  742ms                                 ██         pods are deleted, volumes detached
   Recovering  23:22:20  4.3s                                   ████████  replacements start and recover
-  Resolved    23:22:25  4.2s                                             replacements serve; the host is awaited
+  Resolved    23:22:25  4.2s                                             replacements serve; the host is not back yet
 
 Events
   23:22:19  Off by ipmi (Settled)
