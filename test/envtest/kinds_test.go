@@ -183,7 +183,7 @@ func TestStatusSubresource(t *testing.T) {
 var columns = map[string]string{
 	"guardedstatefulapps": "Name Workload Mode Protected Healthy Held Verdict Host Since Age proof fencing reason",
 	"fencingprofiles":     "Name Hosts Ready Unready Last-Drill Age",
-	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked next",
+	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked Host-Back next",
 	"hostattestations":    "Name Node Boot Expires-In Age reason",
 	"guardconfigs":        "Name Policies Proven Leader Age Observed",
 	"hostremediations":    "Name Processing Succeeded Reason Age",
