@@ -29,8 +29,8 @@ var meanings = map[string]string{
 }
 
 const (
-	switchOff  = "switch HOST off, by hand or through its BMC: Holdfast verifies that, and moves its pods"
-	leaveHangs = "or have Holdfast do that: set spec.onKubeletFailure.whenNotServing: Fence in all apps on HOST"
+	switchOff = "switch HOST off, by hand or through its BMC: Holdfast verifies that, and moves its pods"
+	fenceHung = "or have Holdfast do that: set spec.onKubeletFailure.whenNotServing: Fence in all apps on HOST"
 )
 
 // ifMayServe takes the place of the advice for a host that hangs, if a wrong probe may be the reason for that verdict.
@@ -45,7 +45,7 @@ var byVerdict = map[string][]string{
 	"Healthy":     {"nothing: the incident ends by itself"},
 	"KubeletDown": {"restart the kubelet on HOST (systemctl restart kubelet): containers run on, and the hold ends by itself"},
 	"RuntimeDown": {"restart the container runtime on HOST"},
-	"Hung":        {"look at the console of HOST, and restart its kubelet if you can", "if it cannot be repaired, " + switchOff, leaveHangs},
+	"Hung":        {"look at the console of HOST, and restart its kubelet if you can", "if it cannot be repaired, " + switchOff, fenceHung},
 	"AppDown":     {"look at the logs of the application"},
 	"Isolated":    {"repair the network of HOST", "if it cannot be repaired, " + switchOff},
 	"Silent":      {"wait: Holdfast is about to switch HOST off, or says above why not", "if that takes too long, " + switchOff},
