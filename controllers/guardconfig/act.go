@@ -28,12 +28,7 @@ import (
 // act updates the deletion guard, deletes old incidents, and installs and proves the admission policies unless that was
 // done recently.
 func (r *Reconciler) act(ctx context.Context, s *state) {
-	if r.DeletionGuard != nil {
-		if err := r.DeletionGuard.Sync(ctx); err != nil {
-			logf.FromContext(ctx).Error(err, "Cannot update deletion protection of GuardConfig and CustomResourceDefinitions, retrying")
-			s.lockFailed = true
-		}
-	}
+	s.lockFailed = !r.syncDeletionGuard(ctx)
 	if err := r.deleteOldIncidents(ctx, s.config.Spec); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot delete old HostIncidents, retrying")
 	}
@@ -50,6 +45,18 @@ func (r *Reconciler) act(ctx context.Context, s *state) {
 	}
 	proof, err := admission.Prove(ctx, admission.Canary{Identity: r.Identity, Holdfast: r.Direct, Servers: r.Servers, Capabilities: caps, Version: s.installed.Version})
 	s.proof, s.err = &proof, err
+}
+
+// syncDeletionGuard reports whether the deletion guard is up to date now.
+func (r *Reconciler) syncDeletionGuard(ctx context.Context) bool {
+	if r.DeletionGuard == nil {
+		return true
+	}
+	err := r.DeletionGuard.Sync(ctx)
+	if err != nil {
+		logf.FromContext(ctx).Error(err, "Cannot update deletion protection of GuardConfig and CustomResourceDefinitions, retrying")
+	}
+	return err == nil
 }
 
 // deleteOldIncidents deletes incidents that are over: for each Node all but the newest, and those that are too old. The
@@ -129,6 +136,8 @@ const (
 	lockedValue = "armed"
 	// lockTimeout bounds the time for which a hold waits for Lock.
 	lockTimeout = 2 * time.Second
+	// incidents is the resource of HostIncidents.
+	incidents = "hostincidents"
 )
 
 // Lock protects the objects. It is called before a pod is held, and makes no requests if it succeeded within
@@ -173,6 +182,9 @@ func (b *DeletionGuard) incidentOpen(ctx context.Context) (bool, error) {
 }
 
 // setLocked sets label and condition on all objects, or removes them. The caller holds mu.
+//
+// The definition of incidents loses its protection last. If it were deleted first, nothing could show any more that no
+// incident is open, and the others would stay protected for good.
 func (b *DeletionGuard) setLocked(ctx context.Context, lock bool) error {
 	call, done := context.WithTimeout(ctx, lockTimeout)
 	defer done()
@@ -182,21 +194,30 @@ func (b *DeletionGuard) setLocked(ctx context.Context, lock bool) error {
 		failed[len(admission.OwnResources)] = b.setLabel(call, v1alpha1.GroupVersion.WithKind("GuardConfig"), v1alpha1.GuardConfigName, lock)
 	})
 	for i, plural := range admission.OwnResources {
-		labels.Go(func() {
-			name := plural + "." + v1alpha1.GroupVersion.Group
-			if failed[i] = b.setCondition(call, admission.CRDKind, name, lock); failed[i] == nil {
-				failed[i] = b.setLabel(call, admission.CRDKind, name, lock)
-			}
-		})
+		if lock || plural != incidents {
+			labels.Go(func() { failed[i] = b.setDefinition(call, plural, lock) })
+		}
 	}
 	labels.Wait()
 	err := errors.Join(failed...)
+	if !lock && err == nil {
+		err = b.setDefinition(call, incidents, false)
+	}
 	at := int64(0)
 	if lock && err == nil {
 		at = max(1, int64(b.Clock.Instant()))
 	}
 	b.lockedAt.Store(at)
 	return err
+}
+
+// setDefinition protects one definition, or removes its protection.
+func (b *DeletionGuard) setDefinition(ctx context.Context, plural string, lock bool) error {
+	name := plural + "." + v1alpha1.GroupVersion.Group
+	if err := b.setCondition(ctx, admission.CRDKind, name, lock); err != nil {
+		return err
+	}
+	return b.setLabel(ctx, admission.CRDKind, name, lock)
 }
 
 // setCondition sets the condition that protects a definition, or removes it.

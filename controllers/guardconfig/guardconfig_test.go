@@ -294,6 +294,33 @@ func TestDeletionGuardPartialFailure(t *testing.T) {
 	}
 }
 
+func TestDeletionGuardUnlocksIncidentsLast(t *testing.T) {
+	s := newTestCluster(t)
+	s.must(s.reconciler.DeletionGuard.Lock(t.Context()))
+	s.failPatchOf = "fencingprofiles.guard.holdfast.dev"
+	if err := s.reconciler.DeletionGuard.Sync(t.Context()); err == nil {
+		t.Fatal("Sync reports no error")
+	}
+	if got, want := s.lockedObjects(), []string{s.failPatchOf, "hostincidents.guard.holdfast.dev"}; !slices.Equal(got, want) {
+		t.Errorf("protected: %v, want %v", got, want)
+	}
+}
+
+func TestDeletionGuardUnlocksAfterGuardConfigKindIsDeleted(t *testing.T) {
+	s := newTestCluster(t)
+	s.must(s.reconciler.DeletionGuard.Lock(t.Context()))
+	refusing := interceptor.NewClient(s.WithWatch, interceptor.Funcs{Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error {
+		return errors.New("the server could not find the requested resource")
+	}})
+	s.reconciler.Client, s.reconciler.Direct = refusing, refusing
+	if _, err := s.reconciler.Reconcile(t.Context(), ctrl.Request{}); err == nil {
+		t.Fatal("a GuardConfig was created")
+	}
+	if got := s.lockedObjects(); len(got) != 0 {
+		t.Errorf("protected although no incident is open: %v", got)
+	}
+}
+
 func TestDeletionGuardWithoutGuardConfig(t *testing.T) {
 	s := newTestCluster(t)
 	if err := s.reconciler.DeletionGuard.Lock(t.Context()); err != nil {

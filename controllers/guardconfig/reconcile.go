@@ -50,6 +50,7 @@ const (
 func (r *Reconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 	seen, err := r.gather(ctx)
 	if err != nil {
+		r.syncDeletionGuard(ctx) // during a removal, the GuardConfig's definition may be deleted before the others
 		return ctrl.Result{}, err
 	}
 	r.act(ctx, seen)
