@@ -25,10 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// act updates the deletion guard, deletes old incidents, and installs and proves the admission policies unless that was
-// done recently.
+// act deletes old incidents, and installs and proves the admission policies unless that was done recently.
 func (r *Reconciler) act(ctx context.Context, s *state) {
-	s.lockFailed = !r.syncDeletionGuard(ctx)
 	if err := r.deleteOldIncidents(ctx, s.config.Spec); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot delete old HostIncidents, retrying")
 	}

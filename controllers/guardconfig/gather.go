@@ -22,12 +22,11 @@ const annotationRecreated = "guard.holdfast.dev/made-anew"
 
 // state is what one reconcile has read.
 type state struct {
-	config     v1alpha1.GuardConfig
-	proven     bool // the policies were proven recently, in the installed version
-	installed  admission.Installed
-	proof      *admission.Proof
-	err        error
-	lockFailed bool // the deletion guard could not be updated
+	config    v1alpha1.GuardConfig
+	proven    bool // the policies were proven recently, in the installed version
+	installed admission.Installed
+	proof     *admission.Proof
+	err       error
 }
 
 func (s *state) effective() bool {

@@ -49,8 +49,9 @@ const (
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 	seen, err := r.gather(ctx)
+	// Also after an error: during a removal, the GuardConfig's definition may be deleted before the others.
+	guardSynced := r.syncDeletionGuard(ctx)
 	if err != nil {
-		r.syncDeletionGuard(ctx) // during a removal, the GuardConfig's definition may be deleted before the others
 		return ctrl.Result{}, err
 	}
 	r.act(ctx, seen)
@@ -60,7 +61,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result
 		}
 		return ctrl.Result{}, err
 	}
-	if seen.lockFailed || !seen.effective() {
+	if !guardSynced || !seen.effective() {
 		return ctrl.Result{RequeueAfter: retryEvery}, nil
 	}
 	return ctrl.Result{RequeueAfter: max(writeStatusEvery-r.sinceStatusWritten(), time.Second)}, nil
