@@ -65,7 +65,7 @@ func (c *Cluster) nobodyLeads(ctx context.Context) bool {
 // OldApp returns for how long no manager has checked the apps, and nothing while one does. Their status is written only
 // when it changes, so the GuardConfig has to tell.
 func (s *State) OldApp() string {
-	if s.Config == nil || s.Config.Status.LastObserved == nil || s.Now.Sub(s.Config.Status.LastObserved.Time) <= configOldAfter {
+	if s.Config == nil || s.Config.Status.LastObserved == nil || s.Old() == "" {
 		return ""
 	}
 	return s.Age(*s.Config.Status.LastObserved)

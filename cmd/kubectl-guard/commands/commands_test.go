@@ -125,8 +125,8 @@ func TestStatusKnowsFromLeaseThatNobodyLeads(t *testing.T) {
 		want   []string
 	}{
 		"renewed":  {"manager-1", time.Second, []string{"its pods start elsewhere"}},
-		"given up": {"", time.Second, []string{"no manager leads", "nothing moves until a manager runs"}},
-		"expired":  {"manager-1", 25 * time.Second, []string{"no manager leads", "nothing moves until a manager runs"}},
+		"given up": {"", time.Second, []string{"no manager leads", "OLD", "nothing moves until a manager runs"}},
+		"expired":  {"manager-1", 25 * time.Second, []string{"no manager leads", "OLD", "nothing moves until a manager runs"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
