@@ -185,7 +185,7 @@ scale: deps components ## Measure what the manager costs and how fast it acts wi
 
 .PHONY: simulate
 simulate: ## Run 10, 100 and 1,000 agents in one process, over a network that loses packets and on a clock of their own (20 to 40 minutes).
-	go test ./test/simulation -count 1 -v -timeout 0 -run Losses -args -hosts 10,100,1000 -loss 0,0.01,0.05 -seeds 1,2,3 -rest 60s \
+	go test ./test/simulation -count 1 -v -timeout 0 -run TestClusterNoticesLostHosts -args -hosts 10,100,1000 -loss 0,0.01,0.05 -seeds 1,2,3 -rest 60s \
 		-out $(CURDIR)/docs/results/simulation/rows.csv $(SIMULATEFLAGS)
 
 .PHONY: lint
