@@ -80,6 +80,32 @@ func TestMakefileNamesExistingFiles(t *testing.T) {
 	}
 }
 
+var (
+	testSelection = regexp.MustCompile(`[ ']-(?:run|bench) (\w+)`)
+	testedPackage = regexp.MustCompile(`go test .*?\./([\w/]+)`)
+)
+
+// TestCommandsSelectTests checks the commands of Makefile and manual, because go test passes if it selects no test.
+func TestCommandsSelectTests(t *testing.T) {
+	for _, file := range trackedFiles(t, "Makefile", "*.md") {
+		for line := range strings.Lines(read(t, file)) {
+			selections := testSelection.FindAllStringSubmatch(line, -1)
+			if selections == nil {
+				continue
+			}
+			sources := "*_test.go"
+			if dir := testedPackage.FindStringSubmatch(line); dir != nil {
+				sources = ":(glob)" + dir[1] + "/*_test.go"
+			}
+			name := selections[len(selections)-1][1] // -bench follows a -run that selects nothing on purpose
+			function := regexp.MustCompile(`(?m)^func \w*` + name + `\w*\(\w \*testing\.[TB]\)`)
+			if !slices.ContainsFunc(trackedFiles(t, sources), func(source string) bool { return function.MatchString(read(t, source)) }) {
+				t.Errorf("%s: no test has %s in its name: %s", file, name, line)
+			}
+		}
+	}
+}
+
 func TestCIRunsMakeTest(t *testing.T) {
 	if !strings.HasSuffix(read(t, ".ci/run"), "set -eu\ncd \"$(dirname \"$0\")/..\"\nexec make test\n") {
 		t.Error(".ci/run does not run the same as make test")
