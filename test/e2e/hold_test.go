@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/events"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
@@ -192,11 +193,12 @@ func (s *scenario) awaitTaintManagerAttempts() {
 		q := events.ToPod(cluster.Namespace, p.pod.Name)
 		q.Verbs, q.User = []string{"delete"}, taintManager
 		var answers []events.Request
-		s.poll("the taint manager to delete "+p.pod.Name, func() (bool, error) {
+		interval := byTimings(250*time.Millisecond, 5*time.Second) // each look reads the whole audit log
+		s.must(await.Every(s.waitContext(), interval, "the taint manager to delete "+p.pod.Name, func() (bool, error) {
 			var err error
 			answers, err = s.Requests(s.faultAt, q)
 			return len(answers) > 0, err
-		})
+		}))
 		if p.Unguarded && answers[0].Code != 200 {
 			s.Errorf("%s has no guard, want it deleted: %s", p.Name, answers[0])
 		}
