@@ -19,7 +19,7 @@ func (m *planner) planTraffic() {
 		switch {
 		case m.keepsEndpoint(a) && m.appServes(a) && !a.EndpointReady:
 			step.Kind, step.Because = KeepServing, a.Pod+" answers its probes"
-		case a.EndpointReady && (m.found.Class == verdict.Lost || m.stopsTraffic() && m.appFails(a)):
+		case a.EndpointReady && (m.found.Class == verdict.Lost || m.stopsTraffic() && m.appFails(a) || m.onlyKernelAccepts(a)):
 			step.Kind, step.Because = StopServing, m.because()
 		default:
 			continue
@@ -60,6 +60,12 @@ func (m *planner) appServes(a evidence.App) bool {
 func (m *planner) appFails(a evidence.App) bool {
 	ours := m.seen.AppFails(a, m.leaseLate()) || (a.Serving == evidence.ServingYes && a.FailingFor > 0 && m.seen.PeersReportDead())
 	return a.Exclusive && ours && m.seen.AppFailsForPeers(a.PodUID)
+}
+
+// onlyKernelAccepts reports whether the probes pass only because the kernel of a hung host accepts connections. They
+// then never fail, and cannot tell whether the application serves. So the endpoint goes when Kubernetes would remove it.
+func (m *planner) onlyKernelAccepts(a evidence.App) bool {
+	return m.found.Class == verdict.Hung && a.TCPOnly && a.Serving == evidence.ServingYes && m.seen.Node.Ready == evidence.ReadyUnknown
 }
 
 func (m *planner) leaseLate() bool { return m.policy.LeaseLate(m.seen.Lease) }
