@@ -168,6 +168,8 @@ type GuardConfigStatus struct {
 	PoliciesProvenAt *metav1.Time `json:"policiesProvenAt,omitempty"`
 	Leader           string       `json:"leader,omitempty"`
 	LastObserved     *metav1.Time `json:"lastObserved,omitempty"`
+	// BudgetUsed is how many Off commands of the fence budget are used, and how many it allows, as in "1/2".
+	BudgetUsed string `json:"budgetUsed,omitempty"`
 }
 
 // GuardConfig has the settings of the whole cluster. There is only one, named "cluster".
@@ -180,6 +182,7 @@ type GuardConfigStatus struct {
 // +kubebuilder:printcolumn:name="Leader",type=string,JSONPath=`.status.leader`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Observed",type=date,JSONPath=`.status.lastObserved`
+// +kubebuilder:printcolumn:name="Budget-Used",type=string,JSONPath=`.status.budgetUsed`
 type GuardConfig struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`

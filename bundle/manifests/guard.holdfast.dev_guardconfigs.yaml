@@ -36,6 +36,9 @@ spec:
     - jsonPath: .status.lastObserved
       name: Observed
       type: date
+    - jsonPath: .status.budgetUsed
+      name: Budget-Used
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -284,6 +287,10 @@ spec:
             description: GuardConfigStatus says whether Holdfast's own protection
               works.
             properties:
+              budgetUsed:
+                description: BudgetUsed is how many Off commands of the fence budget
+                  are used, and how many it allows, as in "1/2".
+                type: string
               conditions:
                 items:
                   description: Condition contains details for one aspect of the current

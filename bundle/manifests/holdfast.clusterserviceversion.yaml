@@ -322,6 +322,12 @@ spec:
         path: policiesProvenAt
         x-descriptors:
         - urn:alm:descriptor:text
+      - description: How many Off commands of the fence budget are used, and how many
+          it allows.
+        displayName: Budget used
+        path: budgetUsed
+        x-descriptors:
+        - urn:alm:descriptor:text
       - description: The manager replica that leads.
         displayName: Leader
         path: leader

@@ -184,6 +184,21 @@ func TestUnknownGuardConfigGetsNoBudget(t *testing.T) {
 	}
 }
 
+func TestStatusShowsUsedBudget(t *testing.T) {
+	s := newTestCluster(t, &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName},
+		Spec: v1alpha1.GuardConfigSpec{FenceBudget: v1alpha1.FenceBudget{Count: 2, WindowSeconds: 3600}}})
+	s.createIncident("a", 1, time.Minute, func(h *v1alpha1.HostIncident) {
+		h.Status.Attempts = []v1alpha1.Attempt{{ID: "off-1", State: v1alpha1.AttemptSettled, IntendedAt: metav1.Time{Time: s.clock.Now()}}}
+	})
+	for _, want := range []string{"1/2", "1/2", "0/2"} {
+		s.reconcile()
+		if got := s.config().Status.BudgetUsed; got != want {
+			t.Errorf("at %s the budget is shown as %q, want %q", s.clock.Now(), got, want)
+		}
+		s.clock.Step(40 * time.Minute)
+	}
+}
+
 // TestLastObserved checks that the status is written every 30 s, and not more often.
 func TestLastObserved(t *testing.T) {
 	for _, proven := range []bool{true, false} {

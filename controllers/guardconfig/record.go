@@ -11,8 +11,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
@@ -20,6 +22,7 @@ import (
 func (r *Reconciler) record(ctx context.Context, s *state) error {
 	before := s.config.Status.DeepCopy()
 	r.setStatus(s)
+	s.config.Status.BudgetUsed = r.budgetUsed(ctx, s.config.Spec.FenceBudget)
 	if equality.Semantic.DeepEqual(*before, s.config.Status) && r.sinceStatusWritten() < writeStatusEvery {
 		return nil
 	}
@@ -29,6 +32,17 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	}
 	r.statusWrittenAt = r.Clock.Instant()
 	return nil
+}
+
+// budgetUsed returns the used part of the fence budget, as in "1/2", or "" if the incidents cannot be read.
+func (r *Reconciler) budgetUsed(ctx context.Context, budget v1alpha1.FenceBudget) string {
+	var incidents v1alpha1.HostIncidentList
+	if err := r.Client.List(ctx, &incidents); err != nil {
+		logf.FromContext(ctx).Error(err, "Cannot count the fence budget, retrying")
+		return ""
+	}
+	used, allowed := inventory.Budget(budget, incidents.Items, r.Clock.Now())
+	return fmt.Sprintf("%d/%d", used, allowed)
 }
 
 // sinceStatusWritten returns the time since this process last wrote the status.

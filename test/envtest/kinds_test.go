@@ -185,7 +185,7 @@ var columns = map[string]string{
 	"fencingprofiles":     "Name Hosts Ready Unready Last-Drill Age",
 	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked Host-Back next",
 	"hostattestations":    "Name Node Boot Expires-In Age reason",
-	"guardconfigs":        "Name Policies Proven Leader Age Observed",
+	"guardconfigs":        "Name Policies Proven Leader Age Observed Budget-Used",
 	"hostremediations":    "Name Processing Succeeded Reason Age",
 }
 

@@ -349,6 +349,10 @@ spec:
         displayName: Proven at
         description: When a test last showed that the admission policies refuse all forbidden requests.
         x-descriptors: ['urn:alm:descriptor:text']
+      - path: budgetUsed
+        displayName: Budget used
+        description: How many Off commands of the fence budget are used, and how many it allows.
+        x-descriptors: ['urn:alm:descriptor:text']
       - path: leader
         displayName: Leader
         description: The manager replica that leads.
