@@ -582,6 +582,7 @@ func TestRefusedAppKeepsLabels(t *testing.T) {
 	}
 	saw.reconcile()
 	saw.expectCondition(v1alpha1.ConditionAccepted, metav1.ConditionFalse, v1alpha1.ReasonPreflightFailed)
+	saw.expectCondition(v1alpha1.ConditionProtected, metav1.ConditionFalse, v1alpha1.ReasonPreflightFailed, "still held")
 	if !slices.Contains(saw.app.Finalizers, v1alpha1.FinalizerApp) || saw.appLabel() != "app" {
 		t.Errorf("the app has finalizers %v, its pod the app label %q", saw.app.Finalizers, saw.appLabel())
 	}
