@@ -30,7 +30,7 @@ type redisScenario struct {
 // end one pod hangs without such a cause, which shows that repairs were possible all the time.
 func databaseLeftAlone(t *testing.T) {
 	s := redisScenario{scenario: startScenario(t, freeHost), database: cluster.Databases[2]}
-	s.database.Name, s.database.VolumeBytes = "carts", 4<<20
+	s.database.Name, s.database.VolumeBytes = "sessions", 4<<20
 	s.database.Start += " --key-load-delay 100000" // it replays ten commands a second
 	s.app = s.startDatabase(s.database)
 	s.markFault()
@@ -38,7 +38,7 @@ func databaseLeftAlone(t *testing.T) {
 		failure()
 		s.must(s.app.AwaitReady(s.waitContext()))
 	}
-	s.signal("carts-1", unix.SIGSTOP)
+	s.signal("sessions-1", unix.SIGSTOP)
 	_, err := s.app.AwaitGuard(s.waitContext(), "a restart", hasRepairs)
 	s.must(err)
 	s.checkNothingFenced()
@@ -54,7 +54,7 @@ func (s redisScenario) connectionLimit() {
 // startupSeconds, and it is silent for most of that time.
 func (s redisScenario) longReplayAndNewLeader() {
 	s.shell("redis-cli -r 1500 incr n")
-	s.signal("carts-0", unix.SIGKILL)
+	s.signal("sessions-0", unix.SIGKILL)
 	s.checkLeftAlone("0/1", 3*noRepairPeriod)
 	s.killLeaderProcess()
 	s.checkLeftAlone("0/1", noRepairPeriod)
@@ -69,17 +69,17 @@ func (s redisScenario) fullDisk() {
 func (s redisScenario) allReplicasSilent() {
 	s.must(s.Lab.CreateVolume(s.ctx, s.database.Volume(1)))
 	s.replaceSecondPod(`{"spec":{"replicas":2}}`, "")
-	s.signal("carts-0", unix.SIGSTOP)
-	s.signal("carts-1", unix.SIGSTOP)
+	s.signal("sessions-0", unix.SIGSTOP)
+	s.signal("sessions-1", unix.SIGSTOP)
 	s.checkLeftAlone("all pods are silent", noRepairPeriod)
-	s.signal("carts-0", unix.SIGCONT)
-	s.signal("carts-1", unix.SIGCONT)
+	s.signal("sessions-0", unix.SIGCONT)
+	s.signal("sessions-1", unix.SIGCONT)
 }
 
 // badRollout has the first pod of a new revision answer and then hang. The rollout is taken back.
 func (s redisScenario) badRollout() {
 	s.replaceSecondPod(`{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1}},"template":{"metadata":{"labels":{"version":"bad"}}}}}`, "bad")
-	s.signal("carts-1", unix.SIGSTOP)
+	s.signal("sessions-1", unix.SIGSTOP)
 	s.checkLeftAlone("a rollout is under way", noRepairPeriod)
 	s.replaceSecondPod(`{"spec":{"template":{"metadata":{"labels":{"version":null}}}}}`, "")
 }
@@ -90,7 +90,7 @@ func (s redisScenario) replaceSecondPod(patch, version string) {
 	_, err := s.Kubectl(s.ctx, "patch", "-n", cluster.Namespace, s.app.Workload(), "--type=merge", "-p", patch)
 	s.must(err)
 	pod, err := s.app.AwaitPod(s.waitContext(), "the second pod", func(p *corev1.Pod) bool {
-		return p.Name == "carts-1" && p.Labels["version"] == version && cluster.PodReady(p)
+		return p.Name == "sessions-1" && p.Labels["version"] == version && cluster.PodReady(p)
 	})
 	s.must(err)
 	_, err = s.app.AwaitGuard(s.waitContext(), "both pods to answer", func(g *v1alpha1.GuardedStatefulApp) bool {
@@ -115,7 +115,7 @@ func hasRepairs(g *v1alpha1.GuardedStatefulApp) bool { return len(g.Status.Repai
 // shell runs a script in the first pod.
 func (s redisScenario) shell(script string) {
 	s.Helper()
-	_, err := s.Kubectl(s.ctx, "exec", "-n", cluster.Namespace, "carts-0", "--", "/bin/sh", "-c", script)
+	_, err := s.Kubectl(s.ctx, "exec", "-n", cluster.Namespace, "sessions-0", "--", "/bin/sh", "-c", script)
 	s.must(err)
 }
 
