@@ -17,7 +17,7 @@ import (
 
 // lossRules are tried in turn. The first that says something tells what would happen if a host died.
 var lossRules = []func(*cluster.State, string, []*v1alpha1.GuardedStatefulApp) string{
-	withoutManager, withIncident, inMaintenance, bySettings, byBudget, byDevice, byPerson, byObservation,
+	withoutManager, withIncident, withoutApps, inMaintenance, bySettings, byBudget, byDevice, byPerson, byObservation,
 }
 
 // IfLost says what would happen if a host died now. It goes by the status, as the manager wrote it.
@@ -65,6 +65,13 @@ func withIncident(s *cluster.State, host string, _ []*v1alpha1.GuardedStatefulAp
 		return "it may be dead already: see incident " + h.Name
 	}
 	return ""
+}
+
+func withoutApps(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulApp) string {
+	if len(apps) > 0 {
+		return ""
+	}
+	return "nothing moves, as no guarded pod is known on it"
 }
 
 func inMaintenance(s *cluster.State, host string, _ []*v1alpha1.GuardedStatefulApp) string {
