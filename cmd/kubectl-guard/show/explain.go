@@ -150,6 +150,9 @@ func (i Incident) print(p *Page, s *cluster.State) {
 	}
 	p.Title(head)
 	rows := [][2]string{{"held", strings.Join(i.Held, ", ")}, {"why", i.Why}, {"rule", i.Rule}, {"doing", i.Doing}, {"next", i.Next}, {"step", i.Step}, {"incident", i.Incident}}
+	if over {
+		rows = [][2]string{{"ended", i.Why}, {"rule", i.Rule}, {"next", i.Next}, {"incident", i.Incident}, {"history", "kubectl guard timeline " + i.Incident}}
+	}
 	if i.Since != nil {
 		rows = slices.Insert(rows, 1, [2]string{"since", s.Age(*i.Since) + " ago"})
 	}

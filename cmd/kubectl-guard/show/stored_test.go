@@ -26,5 +26,8 @@ func TestExplainIncidentOfOldManager(t *testing.T) {
 				t.Errorf("%s: the explanation does not say %q:\n%s", step, part, text)
 			}
 		}
+		if over := h.Status.Step.Over(); strings.Contains(text, "\n  history ") != over {
+			t.Errorf("%s: only an incident that is over should point to its timeline:\n%s", step, text)
+		}
 	}
 }
