@@ -921,9 +921,12 @@ func TestStopServingNeedsPeerMajority(t *testing.T) {
 		if !s.seen.AgentReports.Enabled || s.seen.AgentReports.Expected == 0 || found.Class == verdict.Lost {
 			return
 		}
+		hungAndNotReady := found.Class == verdict.Hung && s.seen.Node.Ready == evidence.ReadyUnknown
 		for _, step := range p.Actions {
-			onlyConnects := func(a evidence.App) bool { return a.PodUID == step.Target && a.TCPOnly }
-			if step.Kind != plan.StopServing || found.Class == verdict.Hung && slices.ContainsFunc(s.seen.Apps, onlyConnects) {
+			onlyConnects := func(a evidence.App) bool {
+				return a.PodUID == step.Target && a.TCPOnly && a.Serving == evidence.ServingYes
+			}
+			if step.Kind != plan.StopServing || hungAndNotReady && slices.ContainsFunc(s.seen.Apps, onlyConnects) {
 				continue
 			}
 			failed := 0

@@ -63,7 +63,8 @@ func (m *planner) appFails(a evidence.App) bool {
 }
 
 // onlyKernelAccepts reports whether the probes pass only because the kernel of a hung host accepts connections. They
-// then never fail, and cannot tell whether the application serves. So the endpoint goes when Kubernetes would remove it.
+// then never fail, and cannot tell whether the application serves. So the endpoint goes when Kubernetes would remove it,
+// even if the pod shares its address: no answer to a probe is relied on here.
 func (m *planner) onlyKernelAccepts(a evidence.App) bool {
 	return m.found.Class == verdict.Hung && a.TCPOnly && a.Serving == evidence.ServingYes && m.seen.Node.Ready == evidence.ReadyUnknown
 }
