@@ -6,6 +6,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -38,7 +39,7 @@ func databaseLeftAlone(t *testing.T) {
 		failure()
 		s.must(s.app.AwaitReady(s.waitContext()))
 	}
-	s.signal("sessions-1", unix.SIGSTOP)
+	s.signal(s.podName(1), unix.SIGSTOP)
 	_, err := s.app.AwaitGuard(s.waitContext(), "a restart", hasRepairs)
 	s.must(err)
 	s.checkNothingFenced()
@@ -54,7 +55,7 @@ func (s redisScenario) connectionLimit() {
 // startupSeconds, and it is silent for most of that time.
 func (s redisScenario) longReplayAndNewLeader() {
 	s.shell("redis-cli -r 1500 incr n")
-	s.signal("sessions-0", unix.SIGKILL)
+	s.signal(s.podName(0), unix.SIGKILL)
 	s.checkLeftAlone("0/1", 3*noRepairPeriod)
 	s.killLeaderProcess()
 	s.checkLeftAlone("0/1", noRepairPeriod)
@@ -69,17 +70,17 @@ func (s redisScenario) fullDisk() {
 func (s redisScenario) allReplicasSilent() {
 	s.must(s.Lab.CreateVolume(s.ctx, s.database.Volume(1)))
 	s.replaceSecondPod(`{"spec":{"replicas":2}}`, "")
-	s.signal("sessions-0", unix.SIGSTOP)
-	s.signal("sessions-1", unix.SIGSTOP)
+	s.signal(s.podName(0), unix.SIGSTOP)
+	s.signal(s.podName(1), unix.SIGSTOP)
 	s.checkLeftAlone("all pods are silent", noRepairPeriod)
-	s.signal("sessions-0", unix.SIGCONT)
-	s.signal("sessions-1", unix.SIGCONT)
+	s.signal(s.podName(0), unix.SIGCONT)
+	s.signal(s.podName(1), unix.SIGCONT)
 }
 
 // badRollout has the first pod of a new revision answer and then hang. The rollout is taken back.
 func (s redisScenario) badRollout() {
 	s.replaceSecondPod(`{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1}},"template":{"metadata":{"labels":{"version":"bad"}}}}}`, "bad")
-	s.signal("sessions-1", unix.SIGSTOP)
+	s.signal(s.podName(1), unix.SIGSTOP)
 	s.checkLeftAlone("a rollout is under way", noRepairPeriod)
 	s.replaceSecondPod(`{"spec":{"template":{"metadata":{"labels":{"version":null}}}}}`, "")
 }
@@ -90,7 +91,7 @@ func (s redisScenario) replaceSecondPod(patch, version string) {
 	_, err := s.Kubectl(s.ctx, "patch", "-n", cluster.Namespace, s.app.Workload(), "--type=merge", "-p", patch)
 	s.must(err)
 	pod, err := s.app.AwaitPod(s.waitContext(), "the second pod", func(p *corev1.Pod) bool {
-		return p.Name == "sessions-1" && p.Labels["version"] == version && cluster.PodReady(p)
+		return p.Name == s.podName(1) && p.Labels["version"] == version && cluster.PodReady(p)
 	})
 	s.must(err)
 	_, err = s.app.AwaitGuard(s.waitContext(), "both pods to answer", func(g *v1alpha1.GuardedStatefulApp) bool {
@@ -112,10 +113,14 @@ func (s redisScenario) checkLeftAlone(words string, period time.Duration) {
 
 func hasRepairs(g *v1alpha1.GuardedStatefulApp) bool { return len(g.Status.Repairs) > 0 }
 
+func (s redisScenario) podName(ordinal int) string {
+	return fmt.Sprintf("%s-%d", s.database.Name, ordinal)
+}
+
 // shell runs a script in the first pod.
 func (s redisScenario) shell(script string) {
 	s.Helper()
-	_, err := s.Kubectl(s.ctx, "exec", "-n", cluster.Namespace, "sessions-0", "--", "/bin/sh", "-c", script)
+	_, err := s.Kubectl(s.ctx, "exec", "-n", cluster.Namespace, s.podName(0), "--", "/bin/sh", "-c", script)
 	s.must(err)
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/bmc"
 	"github.com/holdfast-dev/holdfast/test/lab/events"
 	"github.com/holdfast-dev/holdfast/test/lab/fault"
@@ -328,21 +329,7 @@ func (s *scenario) checkContains(who, said string, words ...string) {
 // poll checks a condition four times a second, for sources without a watch such as the audit log.
 func (s *scenario) poll(what string, reached func() (bool, error)) {
 	s.Helper()
-	ctx := s.waitContext()
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		ok, err := reached()
-		s.must(err)
-		if ok {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			s.Fatalf("waiting for %s: %v", what, ctx.Err())
-		}
-	}
+	s.must(await.Every(s.waitContext(), 250*time.Millisecond, what, reached))
 }
 
 // holdfastStatusPatch matches a patch of a pod's status by Holdfast for the given reason.
