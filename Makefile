@@ -179,7 +179,7 @@ chaos: deps components ## Break hosts with N faults drawn from SEED, and compare
 	@$(alone) out/chaos -seed $(or $(SEED),1) -n $(or $(N),200) $(CHAOSFLAGS)
 
 .PHONY: scale
-scale: deps components ## Measure what the manager costs and how fast it acts with 100, 1,000 and 5,000 hosts (root; a quiet machine; 45 minutes).
+scale: deps components ## Measure what the manager costs and how fast it acts with 100, 1,000 and 2,500 hosts (root; a quiet machine).
 	@mkdir -p out && go build -trimpath -o out/scale ./test/scale
 	@$(alone) out/scale $(SCALEFLAGS)
 

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Command scale measures the manager's resource use and speed in clusters of 100, 1,000 and 5,000 hosts. etcd,
+// Command scale measures the manager's resource use and speed in clusters of 100, 1,000 and 2,500 hosts. etcd,
 // kube-apiserver and the manager are real, and the hosts are simulated (test/scale/cluster). Each size runs in its own
 // namespaces, and ends with them. Rows are appended to docs/results/scale. figures.go describes them. It needs
 // root.
@@ -45,9 +45,9 @@ func main() {
 	}
 	var o options
 	flags := flag.NewFlagSet("scale", flag.ContinueOnError)
-	flags.StringVar(&o.hosts, "hosts", "100,1000,5000", "sizes of clusters, by their number of hosts; other sizes than these have ten pods per host, an app on every fifth host, and no targets")
+	flags.StringVar(&o.hosts, "hosts", "100,1000,2500", "sizes of clusters, by their number of hosts; 5000 needs more than two cores; other sizes than 100, 1000 and 5000 have ten pods per host, an app on every fifth host, and no targets")
 	flags.StringVar(&o.steps, "steps", strings.Join(stepNames(), ","), "measurements to run; the order is always this")
-	flags.DurationVar(&o.rest, "rest", 2*time.Minute, "how long the cluster is watched at rest")
+	flags.DurationVar(&o.rest, "rest", 30*time.Second, "how long the cluster is watched at rest")
 	flags.StringVar(&o.manager, "manager", "", "the manager's binary; empty builds cmd/manager")
 	flags.StringVar(&o.profiles, "profiles", "", "directory for profiles of the processor and the heap after each step; this uses a special build of the manager, whose figures do not count")
 	flags.IntVar(&o.peer, "peer", 1000, "the size at which kube-controller-manager is measured too")
