@@ -28,7 +28,8 @@ type PowerHistory struct {
 // deviceHistory is the history of one device's readings.
 type deviceHistory struct {
 	used evidence.Instant
-	// offSince is the start of the present period of Off, and firstOff the first reading of Off in this incident.
+	// offSince is the start of the present period of Off, and firstOff the first reading of Off. A false Off counts
+	// against the device for forgetDeviceAfter, also in the next incident of that boot.
 	offSince, firstOff, lastOff, lastOn evidence.Instant
 	hasOff, hasOn                       bool
 	lastState                           evidence.PowerState
