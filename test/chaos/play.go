@@ -120,16 +120,12 @@ func (p *runner) runCase(ctx context.Context, n uint64) (row, error) {
 	return r, nil
 }
 
-// rebootAfterLie reboots the host by hand, as the incident asks if a running boot was commanded off because of a false
-// reading. Holdfast may send Off again, also after the power is back, so this repeats until the Node is Ready in
-// another boot.
+// rebootAfterLie reboots the host by hand. An incident asks for that if a running boot was commanded off because of a
+// false reading. Even without a command, the device would not be trusted in the next case of this boot. Holdfast may
+// send Off again, also after the power is back, so this repeats until the Node is Ready in another boot.
 func (p *runner) rebootAfterLie(ctx context.Context, host *lab.Host, boot string) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	incident, err := p.incident(ctx, host.Name(), boot)
-	if err != nil || len(incident.Status.Attempts) == 0 {
-		return err
-	}
 	if err := host.PowerOff(ctx); err != nil {
 		return err
 	}

@@ -138,7 +138,18 @@ func (f Faults) States() []scenario.State {
 	if f.Device == bmc.LieOff && f.API == fault.In { // a renewal that was already sent arrives and contradicts the device, which then counts as unreadable
 		states = withAlternative(states, "bmc", "unreadable")
 	}
+	if f.renewsAfterSilence() {
+		unheard := maps.Clone(s)
+		maps.Copy(unheard, scenario.State{"kubelet": "unheard", "agent": "unheard", "app": "unheard", "api": "dead", "peer": "dead"})
+		states = append(states, unheard)
+	}
 	return states
+}
+
+// renewsAfterSilence reports whether the lease may be renewed once more, after all other sources fell silent. A kubelet
+// that gets no packets from the API server can still send one request. The earlier silence then does not count.
+func (f Faults) renewsAfterSilence() bool {
+	return f.API == fault.In && f.Peers != 0 && !f.Kubelet && f.Host == NoFault
 }
 
 // deviceState returns the state of the device in the matrix.

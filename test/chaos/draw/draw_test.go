@@ -73,7 +73,9 @@ func TestStates(t *testing.T) {
 		{Faults{Peers: fault.Both, Device: bmc.Clear}, []string{"Isolated"}},
 		{Faults{Peers: fault.In, Device: bmc.Clear}, []string{"Healthy", "Isolated"}},
 		{Faults{API: fault.Both, Peers: fault.Both, Device: bmc.LieOff}, []string{"Lost"}},
-		{Faults{API: fault.In, Peers: fault.Both, Device: bmc.LieOff}, []string{"Isolated", "Lost", "Silent"}},
+		{Faults{API: fault.In, Peers: fault.Both, Device: bmc.LieOff}, []string{"Isolated", "Lost", "Silent", "Unknown"}},
+		{Faults{API: fault.In, Peers: fault.Both, Device: bmc.Clear}, []string{"Isolated", "Lost", "Unknown"}},
+		{Faults{Kubelet: true, API: fault.In, Peers: fault.Both, Device: bmc.Clear}, []string{"Isolated", "Lost"}},
 	} {
 		var got []string
 		for _, s := range c.f.States() {
