@@ -269,6 +269,9 @@ type activeFaults struct {
 // apply applies the faults. The device comes first, so that it gives no true reading after the others.
 func (x *activeFaults) apply(ctx context.Context, f draw.Faults) error {
 	err := x.host.SetBMCMode(ctx, f.Device)
+	if f.App { // before the storage is cut: a process that waits for its volume does not stop
+		err = errors.Join(err, x.stop(ctx, x.pod, "ledger"))
+	}
 	if f.Storage {
 		err = errors.Join(err, x.host.Cut(ctx, fault.Storage, fault.Both))
 	}
@@ -281,7 +284,6 @@ func (x *activeFaults) apply(ctx context.Context, f draw.Faults) error {
 		selected bool
 		apply    func(context.Context) error
 	}{
-		{f.App, func(ctx context.Context) error { return x.stop(ctx, x.pod, "ledger") }},
 		{f.Agent, x.stopAgent},
 		{f.Kubelet, x.host.KillKubelet},
 		{f.Runtime, x.stopRuntime},
