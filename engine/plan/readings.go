@@ -41,7 +41,7 @@ func MaxReadingAge(seen evidence.Snapshot, policy verdict.Policy, budget Budget)
 	if found.Class == verdict.Hung && slices.ContainsFunc(seen.Power, func(p evidence.Power) bool { return p.LastState.OffOrGone() }) {
 		return maxAgeSuspected // all answers may be refusals, which a run of Off outweighs
 	}
-	switch lost := found.Class == verdict.Lost && len(seen.Unreleased()) > 0; {
+	switch lost := found.Class == verdict.Lost && (len(seen.Unreleased()) > 0 || renewsSinceProof(seen, policy)); {
 	case seen.InMaintenance() && !lost && !slices.ContainsFunc(seen.Journal.Attempts, evidence.Attempt.Unsettled):
 		return maxAgeHeld
 	case lost, found.Class == verdict.Silent, found.Class == verdict.Blind, found.Class == verdict.Unknown, slices.ContainsFunc(seen.Journal.Attempts, evidence.Attempt.Unsettled):
@@ -49,6 +49,13 @@ func MaxReadingAge(seen evidence.Snapshot, policy verdict.Policy, budget Budget)
 	default:
 		return maxAgeHeld
 	}
+}
+
+// renewsSinceProof reports whether the lease is being renewed although the loss was proven. A lease names no boot, so
+// only an unbroken run of Off around the next renewal shows that the device lies.
+func renewsSinceProof(seen evidence.Snapshot, policy verdict.Policy) bool {
+	renewed := seen.Lease.At - evidence.Instant(seen.Lease.Age)
+	return seen.Journal.ProofRecorded && seen.Lease.Moved && renewed > seen.Journal.ProvenSince && !policy.LeaseLate(seen.Lease)
 }
 
 // awaitsOffEffect reports whether a reading may now show the effect of an Off command.

@@ -4,6 +4,7 @@
 package plan_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +18,11 @@ import (
 func TestMaxReadingAge(t *testing.T) {
 	resolved := releasable()
 	resolved.seen.Writers, resolved.seen.Journal.Step, resolved.seen.Journal.ProofRecorded = nil, evidence.StepResolved, true
+	resolved.seen.Journal.ProvenSince = ago(10 * time.Second)
+	renewing := resolved // since its last reading, which begins a new run of Off
+	renewing.seen.Lease = evidence.Lease{Read: true, At: now, Duration: 40 * time.Second, Age: time.Second, Moved: true, NotBefore: ago(2 * time.Second)}
+	renewing.seen.Power = slices.Clone(resolved.seen.Power)
+	renewing.seen.Power[0].OffSince = now
 	unconfirmed := fenceable()
 	unconfirmed.seen.Port.HasAnswer, unconfirmed.seen.Port.LastAnswer = true, ago(5*time.Second)
 	awaited, gone := fenceable(), fenceable()
@@ -29,6 +35,7 @@ func TestMaxReadingAge(t *testing.T) {
 	}{
 		"a held host":                              {repairable(), 30 * time.Second},
 		"a host whose successors serve":            {resolved, 30 * time.Second},
+		"a lost host that renews its lease":        {renewing, 5 * time.Second},
 		"a suspected host":                         {unconfirmed, 5 * time.Second},
 		"a host to be commanded off":               {fenceable(), 0},
 		"a host commanded off that still reads On": {awaited, 0},
