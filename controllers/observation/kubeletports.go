@@ -337,8 +337,7 @@ func (b *Prober) reportedSinceFailure(p *portState) bool {
 		return false
 	}
 	seen := evidence.Snapshot{Lease: b.Leases.Lease(p.kubelet.Node, true, false)}
-	report := seen.Lease.At - evidence.Instant(seen.Lease.Age)
-	return seen.Lease.Moved && !seen.WasReachable(p.latest.ProbeHistory) && report > p.latest.FailingSince
+	return seen.Lease.Moved && !seen.WasReachable(p.latest.ProbeHistory) && seen.Lease.RenewalSeen() > p.latest.FailingSince
 }
 
 // maxNamedHosts is how many hosts a message names.

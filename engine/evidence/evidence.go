@@ -181,6 +181,9 @@ type Lease struct {
 	NotBefore Instant
 }
 
+// RenewalSeen returns when this observer first saw the latest renewal. The renewal happened no later.
+func (l Lease) RenewalSeen() Instant { return l.At - Instant(l.Age) }
+
 // Answer is how a TCP port of the host answered.
 type Answer uint8
 

@@ -18,7 +18,7 @@ func (s Snapshot) LastLife() Instant {
 		}
 	}
 	if s.Lease.Read && s.Lease.Moved && s.SameBoot() {
-		see(s.Lease.At - Instant(s.Lease.Age))
+		see(s.Lease.RenewalSeen())
 	}
 	if s.Node.StatusSeen && s.SameBoot() {
 		see(s.Node.StatusNotBefore)

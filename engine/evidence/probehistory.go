@@ -61,7 +61,7 @@ func (s Snapshot) WasReachable(c ProbeHistory) bool {
 	if !s.Lease.Moved || !s.SameBoot() {
 		return true // this observer has seen no report of this boot since the source answered
 	}
-	report := s.Lease.At - Instant(s.Lease.Age)
+	report := s.Lease.RenewalSeen()
 	if c.Failing && report.Sub(c.FailingSince) >= reportLag {
 		return false
 	}

@@ -54,8 +54,7 @@ func MaxReadingAge(seen evidence.Snapshot, policy verdict.Policy, budget Budget)
 // renewsSinceProof reports whether the lease is being renewed although the loss was proven. A lease names no boot, so
 // only an unbroken run of Off around the next renewal shows that the device lies.
 func renewsSinceProof(seen evidence.Snapshot, policy verdict.Policy) bool {
-	renewed := seen.Lease.At - evidence.Instant(seen.Lease.Age)
-	return seen.Journal.ProofRecorded && seen.Lease.Moved && renewed > seen.Journal.ProvenSince && !policy.LeaseLate(seen.Lease)
+	return seen.Journal.ProofRecorded && seen.Lease.Moved && seen.Lease.RenewalSeen() > seen.Journal.ProvenSince && !policy.LeaseLate(seen.Lease)
 }
 
 // awaitsOffEffect reports whether a reading may now show the effect of an Off command.

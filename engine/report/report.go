@@ -254,8 +254,7 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 		add("Node", fmt.Sprintf("Ready=%s (%s), boot %s", s.Node.Ready, s.Node.ReadyReason, s.Node.BootID), evidence.RankNone, s.Node.At)
 	}
 	if s.Lease.Read {
-		since := s.Lease.At - evidence.Instant(s.Lease.Age)
-		add("Lease", "last renewed", evidence.RankUserspace, since)
+		add("Lease", "last renewed", evidence.RankUserspace, s.Lease.RenewalSeen())
 	}
 	if s.Port.Answer != evidence.AnswerUnread {
 		add("KubeletPort", s.Port.Answer.String(), s.Port.Answer.Rank(), s.Port.Asked)
