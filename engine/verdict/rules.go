@@ -413,7 +413,7 @@ func notObservable(in input) (string, bool) {
 	if !in.leaseLate || !in.nothingHeard() || in.heardByPeer != "" || len(in.silentSources) > 0 {
 		return "", false
 	}
-	return in.describeLease() + ", and no other source answered while the kubelet still reported: not port 10250, no application and no agent. Check firewalls and NetworkPolicies", true
+	return in.describeLease() + ", and no other source answered its last check before the kubelet stopped reporting: not port 10250, no application and no agent. Check firewalls and NetworkPolicies", true
 }
 
 // appFails needs a sign of the kubelet besides the failing application: on its port or, if the port does not
