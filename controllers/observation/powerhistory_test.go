@@ -70,8 +70,8 @@ func TestPowerHistoryKnownFor(t *testing.T) {
 	}
 }
 
-// TestPowerHistoryForgetsOldOff: a false Off in an earlier incident of the same boot does not discredit the device in
-// the next one.
+// TestPowerHistoryForgetsOldOff: a false Off in an earlier incident of the same boot stops discrediting the device once
+// it was not read for five minutes.
 func TestPowerHistoryForgetsOldOff(t *testing.T) {
 	source, clock := newFakeClock()
 	powers := NewPowerHistory(clock)

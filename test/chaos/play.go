@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/chaos/draw"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/bmc"
 	"github.com/holdfast-dev/holdfast/test/lab/fault"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
@@ -129,25 +130,14 @@ func (p *runner) rebootAfterLie(ctx context.Context, host *lab.Host, boot string
 	if err := host.PowerOff(ctx); err != nil {
 		return err
 	}
-	look := time.NewTicker(time.Second)
-	defer look.Stop()
-	for {
+	return await.Every(ctx, time.Second, host.Name()+" to come back in another boot", func() (bool, error) {
 		if !host.Powered() {
-			if err := host.PowerOn(ctx); err != nil {
-				return err
-			}
+			return false, host.PowerOn(ctx)
 		}
 		var node corev1.Node
 		err := p.cluster.Client.Get(ctx, client.ObjectKey{Name: host.Name()}, &node)
-		if err == nil && node.Status.NodeInfo.BootID != boot && cluster.NodeReady(&node) {
-			return nil
-		}
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("waiting for %s to come back in another boot: %w", host.Name(), ctx.Err()), err)
-		}
-	}
+		return err == nil && node.Status.NodeInfo.BootID != boot && cluster.NodeReady(&node), nil
+	})
 }
 
 // prepare moves the ledger to a host without a manager, and waits until everything was healthy for a while plus a
