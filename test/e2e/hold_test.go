@@ -33,6 +33,9 @@ const (
 	// maxEndpointGapManyApps is the limit for four apps at once on an overloaded machine. It is more than the promised
 	// one: up to 1.8 s were measured, see docs/limits.md.
 	maxEndpointGapManyApps = 3 * time.Second
+	// endpointNotRestored is a gap that no load explains. An endpoint that Holdfast does not put back is missing until
+	// the fault ends, which takes more than twice as long.
+	endpointNotRestored = 8 * time.Second
 	// afterKubernetesTimeouts is longer than the sum of Kubernetes' reactions to a silent kubelet: NotReady after 50 s,
 	// eviction 300 s later, forced detach 360 s after that.
 	afterKubernetesTimeouts = 13 * time.Minute
@@ -287,6 +290,15 @@ func (s *scenario) checkWroteThroughout(until int64) {
 	}
 }
 
+// endpointGapLimit returns the promised limit in a full run, which has the machine to itself. Other runs share it with
+// other tests, so they check only that endpoints are put back.
+func endpointGapLimit(promised time.Duration) time.Duration {
+	if *full {
+		return promised
+	}
+	return endpointNotRestored
+}
+
 // checkEndpointGaps checks that no Service of a guarded app was without endpoints for longer than promised. Nothing is
 // promised for apps that Holdfast cannot probe.
 func (s *scenario) checkEndpointGaps(until int64) {
@@ -294,8 +306,9 @@ func (s *scenario) checkEndpointGaps(until int64) {
 	s.checkEndpointGapsWithin(until, maxEndpointGap)
 }
 
-func (s *scenario) checkEndpointGapsWithin(until int64, most time.Duration) {
+func (s *scenario) checkEndpointGapsWithin(until int64, promised time.Duration) {
 	s.Helper()
+	most := endpointGapLimit(promised)
 	s.times["gap"] = 0
 	for _, p := range s.guardedApps() {
 		gap := p.Endpoints.NotReadyFor(s.faultAt, until)
