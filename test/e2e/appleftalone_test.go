@@ -48,7 +48,7 @@ func databaseLeftAlone(t *testing.T) {
 func (s redisScenario) connectionLimit() {
 	s.shell(`({ echo config set maxclients 1; until [ -e /tmp/over ]; do sleep 1; done; echo config set maxclients 100; } | redis-cli) >/dev/null 2>&1 &`)
 	s.checkLeftAlone("has no free connection", noRepairPeriod)
-	s.shell("touch /tmp/over")
+	s.shell(`touch /tmp/over; until [ "$(redis-cli ping 2>&1)" = PONG ]; do sleep 1; done`)
 }
 
 // longReplayAndNewLeader kills the server as the OOM killer does. Its replay takes 150 s, which is longer than
@@ -120,7 +120,7 @@ func (s redisScenario) podName(ordinal int) string {
 // shell runs a script in the first pod.
 func (s redisScenario) shell(script string) {
 	s.Helper()
-	_, err := s.Kubectl(s.ctx, "exec", "-n", cluster.Namespace, s.podName(0), "--", "/bin/sh", "-c", script)
+	_, err := s.Kubectl(s.waitContext(), "exec", "-n", cluster.Namespace, s.podName(0), "--", "/bin/sh", "-c", script)
 	s.must(err)
 }
 
