@@ -70,8 +70,8 @@ func TestPowerHistoryKnownFor(t *testing.T) {
 	}
 }
 
-// TestPowerHistoryForgetsOldOff: a false Off in an earlier incident of the same boot stops discrediting the device once
-// it was not read for five minutes.
+// TestPowerHistoryForgetsOldOff: a false Off in an earlier incident of the same boot stops counting once
+// the device has not read Off for five minutes.
 func TestPowerHistoryForgetsOldOff(t *testing.T) {
 	source, clock := newFakeClock()
 	powers := NewPowerHistory(clock)
