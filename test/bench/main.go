@@ -58,7 +58,7 @@ func main() {
 	flags.IntVar(&o.stock, "stock", 2, "cases of B0 and of B1 each: a stock StatefulSet, a stock Deployment")
 	flags.Uint64Var(&o.seed, "seed", 1, "determines when hosts are lost, and which; rows with the same seed are one run")
 	flags.DurationVar(&o.censor, "censor", 780*time.Second, "when cases of B0 and B1 are stopped")
-	o.Flags(flags, "docs/results/bench-failover", "rows.csv, outages.csv, usage.csv and README.md")
+	o.Flags(flags, "docs/results/bench-failover", "rows.csv, outages.csv, usage.csv and "+reportFile)
 	campaign.Main(flags, func(ctx context.Context) error { return run(ctx, o) })
 }
 
@@ -177,18 +177,32 @@ func (o options) summarise(description string) error {
 	if run.Usages, err = figures.LoadUsages(o.usages(), o.seed); err != nil {
 		return err
 	}
-	path := filepath.Join(o.Out, "README.md")
 	if description == "" {
-		description = environmentIn(path)
+		description = environmentIn(o.Out)
 	}
-	return os.WriteFile(path, []byte(figures.Markdown(description, run)), 0o644)
+	return writeReport(o.Out, figures.Markdown(description, run))
 }
 
-func environmentIn(path string) string {
-	text, _ := os.ReadFile(path) // a missing report has no description
-	for line := range strings.Lines(string(text)) {
-		if description, ok := strings.CutPrefix(line, figures.EnvironmentPrefix); ok {
-			return strings.TrimSpace(description)
+// reportFile is the generated report. README.md beside it is a page of the manual, and is written by hand.
+const reportFile = "report.md"
+
+func writeReport(dir, text string) error {
+	path := filepath.Join(dir, reportFile)
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		return err
+	}
+	campaign.Logf("the report is in %s", path)
+	return nil
+}
+
+// environmentIn returns the description of the lab in the last report, or else in the manual's page.
+func environmentIn(dir string) string {
+	for _, name := range []string{reportFile, "README.md"} {
+		text, _ := os.ReadFile(filepath.Join(dir, name)) // a missing file has no description
+		for line := range strings.Lines(string(text)) {
+			if description, ok := strings.CutPrefix(line, figures.EnvironmentPrefix); ok {
+				return strings.TrimSpace(description)
+			}
 		}
 	}
 	return "not recorded"

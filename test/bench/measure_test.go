@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -188,18 +189,25 @@ func TestConnectionMarks(t *testing.T) {
 	}
 }
 
-func TestSummaryKeepsEnvironment(t *testing.T) {
+func TestSummaryKeepsEnvironmentAndManual(t *testing.T) {
 	o := options{seed: 7, Options: campaign.Options{Out: t.TempDir()}}
 	if err := figures.Append(o.rows(), figures.Row{Commit: "abc", Case: figures.Case{Seed: 7, Kind: figures.WithoutAgents, Number: 1}, Outcome: figures.Recovered}); err != nil {
 		t.Fatal(err)
 	}
-	for _, scene := range []string{"a quiet room", ""} {
-		if err := o.summarise(scene); err != nil {
+	page, text := filepath.Join(o.Out, "README.md"), figures.EnvironmentPrefix+"2 CPUs\n"
+	if err := os.WriteFile(page, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, run := range []struct{ given, want string }{{"", "2 CPUs"}, {"4 CPUs", "4 CPUs"}, {"", "4 CPUs"}} {
+		if err := o.summarise(run.given); err != nil {
 			t.Fatal(err)
 		}
-		if got := environmentIn(filepath.Join(o.Out, "README.md")); got != "a quiet room" {
-			t.Errorf("the summary names the scene %q", got)
+		if got, err := os.ReadFile(filepath.Join(o.Out, reportFile)); !strings.Contains(string(got), figures.EnvironmentPrefix+run.want) {
+			t.Errorf("the report does not name %s (%v):\n%s", run.want, err, got)
 		}
+	}
+	if got, err := os.ReadFile(page); string(got) != text {
+		t.Errorf("the manual's page was changed (%v):\n%s", err, got)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -47,7 +46,7 @@ func comparePeers() {
 	flags.IntVar(&o.kubelet, "kubelet", 1, "dead kubelets with each of the three")
 	flags.DurationVar(&o.watch, "watch", 7*time.Minute, "how long an application without kubelet is observed if nobody moves it")
 	flags.Uint64Var(&o.seed, "seed", 1, "determines when the faults happen; rows with the same seed are one run")
-	o.Flags(flags, "docs/results/bench-peers", "rows.csv and README.md")
+	o.Flags(flags, "docs/results/bench-peers", "rows.csv and "+reportFile)
 	campaign.Main(flags, func(ctx context.Context) error { return runPeers(ctx, o) })
 }
 
@@ -109,13 +108,12 @@ func (o peerOptions) summarise(description string) error {
 	if err != nil || len(rows) == 0 {
 		return err
 	}
-	path := filepath.Join(o.Out, "README.md")
 	if description == "" {
-		description = environmentIn(path)
+		description = environmentIn(o.Out)
 	}
 	text, err := figures.PeersMarkdown(description, rows)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, []byte(text), 0o644)
+	return writeReport(o.Out, text)
 }
