@@ -290,15 +290,6 @@ func (s *scenario) checkWroteThroughout(until int64) {
 	}
 }
 
-// endpointGapLimit returns the promised limit in a full run, which has the machine to itself. Other runs share it with
-// other tests, so they check only that endpoints are put back.
-func endpointGapLimit(promised time.Duration) time.Duration {
-	if *full {
-		return promised
-	}
-	return endpointNotRestored
-}
-
 // checkEndpointGaps checks that no Service of a guarded app was without endpoints for longer than promised. Nothing is
 // promised for apps that Holdfast cannot probe.
 func (s *scenario) checkEndpointGaps(until int64) {
@@ -306,9 +297,11 @@ func (s *scenario) checkEndpointGaps(until int64) {
 	s.checkEndpointGapsWithin(until, maxEndpointGap)
 }
 
-func (s *scenario) checkEndpointGapsWithin(until int64, promised time.Duration) {
+func (s *scenario) checkEndpointGapsWithin(until int64, most time.Duration) {
 	s.Helper()
-	most := endpointGapLimit(promised)
+	if !*full { // other tests share the machine, so this checks only that endpoints are put back
+		most = endpointNotRestored
+	}
 	s.times["gap"] = 0
 	for _, p := range s.guardedApps() {
 		gap := p.Endpoints.NotReadyFor(s.faultAt, until)
