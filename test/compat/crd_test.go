@@ -103,7 +103,7 @@ func addFields(t *testing.T, to inventory, path string, schema apiextensionsv1.J
 	if schema.Items != nil {
 		addFields(t, to, path+"[]", *schema.Items.Schema)
 	}
-	if schema.AdditionalProperties != nil {
+	if schema.AdditionalProperties != nil && schema.AdditionalProperties.Schema != nil {
 		addFields(t, to, path+"{}", *schema.AdditionalProperties.Schema)
 	}
 	schema.Properties, schema.Items, schema.AdditionalProperties = nil, nil, nil

@@ -31,6 +31,7 @@ var freeze = flag.String("freeze", "", "commit whose interface is written to tes
 type inventory map[string]string
 
 // inventories has the parts of the interface by their file name in testdata. Each is read from the root of a checkout.
+// A release that was frozen without a part has no file for it.
 var inventories = map[string]func(*testing.T, string) inventory{
 	"kinds.txt":     kinds,
 	"fields.txt":    fields,
@@ -39,21 +40,24 @@ var inventories = map[string]func(*testing.T, string) inventory{
 	"flags.txt":     flags,
 	"objects.txt":   installedObjects,
 	"make.txt":      makeNames,
+	"metrics.txt":   metrics,
+	"chart.txt":     chartValues,
+	"plugin.txt":    plugin,
 }
 
 func TestInterfaceIsKept(t *testing.T) {
 	if *freeze != "" {
 		freezeCommit(t, *freeze)
 	}
-	releases, err := filepath.Glob("testdata/*")
-	if err != nil || len(releases) == 0 {
-		t.Fatalf("no release in testdata (%v)", err)
-	}
 	for _, file := range slices.Sorted(maps.Keys(inventories)) {
 		t.Run(file, func(t *testing.T) {
+			frozen, err := filepath.Glob(filepath.Join("testdata", "*", file))
+			if err != nil || len(frozen) == 0 {
+				t.Fatalf("no release in testdata has this file (%v)", err)
+			}
 			today := inventories[file](t, root)
-			for _, release := range releases {
-				compare(t, filepath.Base(release), load(t, filepath.Join(release, file)), today)
+			for _, path := range frozen {
+				compare(t, filepath.Base(filepath.Dir(path)), load(t, path), today)
 			}
 		})
 	}
@@ -82,6 +86,10 @@ func compare(t *testing.T, release string, then, now inventory) {
 func freezeCommit(t *testing.T, commit string) {
 	t.Helper()
 	checkout, release := t.TempDir(), filepath.Join("testdata", commit)
+	program := filepath.Join("program", "api_"+commit+".go")
+	if exists(program) {
+		t.Fatalf("%s is frozen already, and its data never changes", commit)
+	}
 	archive := exec.CommandContext(t.Context(), "git", "-C", root, "archive", commit)
 	extract := exec.CommandContext(t.Context(), "tar", "-x", "-C", checkout)
 	extract.Stdin = bytes.NewReader(output(t, archive))
@@ -90,9 +98,16 @@ func freezeCommit(t *testing.T, commit string) {
 		t.Fatal(err)
 	}
 	for file, read := range inventories {
-		save(t, filepath.Join(release, file), read(t, checkout))
+		if entries := read(t, checkout); len(entries) > 0 {
+			save(t, filepath.Join(release, file), entries)
+		}
 	}
-	writeGoAPI(t, checkout, commit, filepath.Join("program", "api_"+commit+".go"))
+	writeGoAPI(t, checkout, commit, program)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 // output runs a command and returns what it prints.

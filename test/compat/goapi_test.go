@@ -14,13 +14,15 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// goPackages are the packages that users' programs import.
-var goPackages = []string{"api/v1alpha1", "fencing", "fencing/ipmi"}
+// goPackages are the packages that users' programs import: the API, the drivers, and what the tests of a user's own
+// driver need.
+var goPackages = []string{"api/v1alpha1", "fencing", "fencing/agents", "fencing/conformance", "fencing/fake", "fencing/ipmi", "fencing/metal3", "fencing/redfish"}
 
 const module = "github.com/holdfast-dev/holdfast/"
 
@@ -33,8 +35,9 @@ func writeGoAPI(t *testing.T, checkout, commit, file string) {
 		imports[p.Path()] = p.Name()
 		return p.Name()
 	}
-	load := exportData(t, checkout)
-	for _, path := range goPackages {
+	present := slices.DeleteFunc(slices.Clone(goPackages), func(path string) bool { return !exists(filepath.Join(checkout, path)) })
+	load := exportData(t, checkout, present...)
+	for _, path := range present {
 		exported, err := load.Import(module + path)
 		if err != nil {
 			t.Fatal(err)
@@ -94,10 +97,10 @@ func use(to io.Writer, object types.Object, qualify types.Qualifier) {
 }
 
 // exportData reads the packages' export data of the compiler.
-func exportData(t *testing.T, checkout string) types.Importer {
+func exportData(t *testing.T, checkout string, packages ...string) types.Importer {
 	t.Helper()
 	list := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}")
-	for _, path := range goPackages {
+	for _, path := range packages {
 		list.Args = append(list.Args, "./"+path)
 	}
 	list.Dir = checkout

@@ -109,6 +109,9 @@ func lost(path string, had, has any) []string {
 		}
 		var differences []string
 		for _, key := range slices.Sorted(maps.Keys(had)) {
+			if path == ".metadata" && reflect.DeepEqual(had[key], map[string]any{}) {
+				continue // the API server omits empty labels and annotations
+			}
 			if _, there := now[key]; !there {
 				differences = append(differences, fmt.Sprintf("%s.%s is gone, it was %v", path, key, had[key]))
 				continue
