@@ -5,9 +5,6 @@ package gate
 
 import (
 	"context"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,14 +12,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/client-go/tools/clientcmd"
-	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/holdfast-dev/holdfast/hack/pinned"
-	"github.com/holdfast-dev/holdfast/test/envtest"
-	"github.com/holdfast-dev/holdfast/test/lab/components"
 )
 
 // TestFixesOfFindings pastes the fix of every finding into a shell, and expects that none is left.
@@ -34,7 +25,7 @@ func TestFixesOfFindings(t *testing.T) {
 		err := cluster.Client.Get(ctx, client.ObjectKeyFromObject(app), app)
 		return len(app.Status.Findings) == 4, err
 	})
-	paste := s.shell()
+	paste := cluster.Shell(t)
 	for _, f := range app.Status.Findings {
 		if out, err := paste(f.Fix); f.Fix == "" || err != nil {
 			t.Errorf("%s: %s: %v\n%s", f.Reason, f.Fix, err, out)
@@ -63,28 +54,5 @@ func (s *testNamespace) createCareless() {
 	for pod, host := range map[string]string{"db-0": "one", "db-1": "two"} {
 		s.create(s.pod(pod, set, "data-"+pod))
 		s.schedule(pod, s.node(host))
-	}
-}
-
-// shell returns a function that runs a command in a shell which has kubectl and the rights of an administrator.
-func (s *testNamespace) shell() func(command string) ([]byte, error) {
-	s.t.Helper()
-	root, err := envtest.Root()
-	s.must(err)
-	specs, err := pinned.Select(components.Specs(), []string{"kubectl"})
-	s.must(err)
-	paths, err := pinned.Ensure(s.t.Context(), root, specs, os.Stderr)
-	s.must(err)
-	home := s.t.TempDir()
-	file := clientcmdapi.NewConfig()
-	file.Clusters["c"] = &clientcmdapi.Cluster{Server: cluster.Config.Host, CertificateAuthorityData: cluster.Config.CAData}
-	file.AuthInfos["u"] = &clientcmdapi.AuthInfo{ClientCertificateData: cluster.Config.CertData, ClientKeyData: cluster.Config.KeyData}
-	file.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
-	file.CurrentContext = "x"
-	s.must(clientcmd.WriteToFile(*file, filepath.Join(home, "config")))
-	return func(command string) ([]byte, error) {
-		sh := exec.CommandContext(s.t.Context(), "sh", "-c", command)
-		sh.Env = []string{"PATH=" + filepath.Dir(paths["kubectl"]), "HOME=" + home, "KUBECONFIG=" + filepath.Join(home, "config")}
-		return sh.CombinedOutput()
 	}
 }
