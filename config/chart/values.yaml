@@ -20,6 +20,7 @@ nodeSelector: {}
 tolerations: []
 # Merged into Holdfast's own, which keeps managers on different hosts.
 affinity: {}
+# Of the managers. Agents run as system-node-critical.
 priorityClassName: holdfast
 
 # Log more.
@@ -32,7 +33,7 @@ fenceAgents:
   enabled: false
 
 witness:
-  # Adds the namespace and the rights of the agents, which run only if the GuardConfig asks for them.
+  # Adds the namespace, the rights and the quota of the agents, which run only if the GuardConfig asks for them.
   # If you set this to false later, what is there stays.
   enabled: true
 

@@ -5,6 +5,7 @@ kind: Kustomization
 # kubectl kustomize config/witness | sed 's/holdfast-system/NAMESPACE/g' | kubectl apply --server-side -f -
 resources:
 - namespace.yaml
+- resource_quota.yaml
 - service_account.yaml
 - witness_role.yaml
 - lease_policy.yaml

@@ -7,3 +7,5 @@ metadata:
     pod-security.kubernetes.io/enforce: privileged
     pod-security.kubernetes.io/audit: privileged
     pod-security.kubernetes.io/warn: privileged
+    # Tells the manager that resource_quota.yaml is applied, so that agents can run as system-node-critical.
+    witness.holdfast.dev/node-critical: "true"

@@ -46,7 +46,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) (settled bool, err er
 // readyReason returns reason and message of the condition.
 func (s *state) readyReason() (reason, message string) {
 	defer func() {
-		for _, more := range []string{s.rotation, s.limitations} {
+		for _, more := range []string{s.rotation, s.limitations, s.priorityWarning()} {
 			if more != "" && message != "" {
 				message += "; " + more
 			}
@@ -80,6 +80,15 @@ func (s *state) readyReason() (reason, message string) {
 	default:
 		return v1alpha1.ReasonWitnessesReady, fmt.Sprintf("%d agents are ready", all)
 	}
+}
+
+// priorityWarning says how to protect agents that a kubelet may evict. It returns "" if there are none.
+func (s *state) priorityWarning() string {
+	if s.agents == nil || s.nodeCritical {
+		return ""
+	}
+	return fmt.Sprintf("a full disk can evict agents, because namespace %s is not prepared for the priority class system-node-critical: "+
+		"apply config/witness of this version (%s)", manifest.Namespace, namespaceCommand(s.managerNamespace))
 }
 
 // namespaceCommand returns the command that creates the agents' namespace, for a manager in the namespace home.

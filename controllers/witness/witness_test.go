@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 	clocktesting "k8s.io/utils/clock/testing"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -39,7 +40,9 @@ import (
 
 var cluster *envtest.Cluster
 
-func TestMain(m *testing.M) { os.Exit(envtest.Main(m, &cluster)) }
+func TestMain(m *testing.M) {
+	os.Exit(envtest.Main(m, &cluster, "admission-control-config-file=testdata/critical_pods_need_quota.yaml"))
+}
 
 // unlimitedClient is the administrator's client without rate limit.
 var unlimitedClient = sync.OnceValues(func() (client.Client, error) {
@@ -552,5 +555,68 @@ func TestInvalidKeysAreReported(t *testing.T) {
 	}
 	if got := s.seeds(); got != "10.0.0.1\n" {
 		t.Errorf("seeds %q: not updated because of the invalid key", got)
+	}
+}
+
+// criticalPriority is the lowest priority that the kubelet spares under disk pressure.
+const criticalPriority = 2_000_000_000
+
+// awaitAgentPod creates a pod of the DaemonSet in dry runs until it is refused with the words, or admitted if there are
+// none. The API server learns of quotas with a delay.
+func (s *testCluster) awaitAgentPod(refusal string) *corev1.Pod {
+	s.Helper()
+	agents, err := s.daemonSet()
+	s.must(err)
+	var pod *corev1.Pod
+	if wait.PollUntilContextTimeout(s.Context(), 50*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+		pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: manifest.Namespace, Name: "agent"}, Spec: *agents.Spec.Template.Spec.DeepCopy()}
+		if err = s.Create(ctx, pod, client.DryRunAll); refusal == "" {
+			return err == nil, nil
+		}
+		return err != nil && strings.Contains(err.Error(), refusal), nil
+	}) != nil {
+		s.Fatalf("creating an agent's pod: %v, want %q", err, refusal)
+	}
+	return pod
+}
+
+// TestAgentsAreNodeCritical runs on an API server that admits critical pods only with a quota; see TestMain.
+func TestAgentsAreNodeCritical(t *testing.T) {
+	s := newTestCluster(t, true)
+	s.applyNamespace()
+	s.reconcile()
+	if pod := s.awaitAgentPod(""); *pod.Spec.Priority < criticalPriority {
+		t.Errorf("agents have priority %d of class %s: a full disk evicts them", *pod.Spec.Priority, pod.Spec.PriorityClassName)
+	}
+	if c := meta.FindStatusCondition(s.config().Status.Conditions, v1alpha1.ConditionWitnessesReady); strings.Contains(c.Message, "full disk") {
+		t.Errorf("the condition warns without cause: %s", c.Message)
+	}
+	s.must(s.DeleteAllOf(t.Context(), &corev1.ResourceQuota{}, client.InNamespace(manifest.Namespace)))
+	s.awaitAgentPod("insufficient quota to match these scopes")
+}
+
+// TestAgentsStartInNamespaceOfEarlierRelease covers an upgrade by OLM, which replaces the manager and leaves
+// config/witness as it was.
+func TestAgentsStartInNamespaceOfEarlierRelease(t *testing.T) {
+	s := newTestCluster(t, true)
+	s.applyNamespace()
+	s.must(s.DeleteAllOf(t.Context(), &corev1.ResourceQuota{}, client.InNamespace(manifest.Namespace)))
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: manifest.Namespace}}
+	s.must(s.get(namespace))
+	value := namespace.Labels[manifest.LabelNodeCritical]
+	delete(namespace.Labels, manifest.LabelNodeCritical)
+	s.must(s.Update(t.Context(), namespace))
+	s.reconcile()
+	if class := s.awaitAgentPod("").Spec.PriorityClassName; class != "holdfast" {
+		t.Errorf("agents have class %s, want the one that they had", class)
+	}
+	s.expectCondition(metav1.ConditionFalse, v1alpha1.ReasonRollingOut, "system-node-critical: apply config/witness")
+
+	namespace.Labels[manifest.LabelNodeCritical] = value
+	s.must(s.Update(t.Context(), namespace))
+	s.applyNamespace()
+	s.reconcile()
+	if class := s.awaitAgentPod("").Spec.PriorityClassName; class != "system-node-critical" {
+		t.Errorf("agents have class %s after config/witness was applied", class)
 	}
 }
