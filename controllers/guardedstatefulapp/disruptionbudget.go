@@ -66,11 +66,18 @@ func (r *Reconciler) manageBudget(ctx context.Context, s *state) error {
 		return r.createBudget(ctx, s)
 	}
 	want := is.DeepCopy()
-	want.Spec.Selector, want.Spec.MinAvailable, want.Spec.MaxUnavailable = w.Selector, nil, ptr.To(intstr.FromInt32(1))
+	want.Spec = managedBudget(w.Selector)
 	if equality.Semantic.DeepEqual(is.Spec, want.Spec) {
 		return nil
 	}
 	return client.IgnoreNotFound(r.Client.Patch(ctx, want, client.MergeFrom(is)))
+}
+
+// managedBudget lets ready pods be evicted one at a time, and unready ones always. By default, Kubernetes refuses to
+// evict an unready pod that is the only replica, or one of several that are unready. That would block its repair, and
+// the drain of its host.
+func managedBudget(selector *metav1.LabelSelector) policyv1.PodDisruptionBudgetSpec {
+	return policyv1.PodDisruptionBudgetSpec{Selector: selector, MaxUnavailable: ptr.To(intstr.FromInt32(1)), UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow)}
 }
 
 func (s *state) asksForBudget() bool {
@@ -80,7 +87,7 @@ func (s *state) asksForBudget() bool {
 
 func (r *Reconciler) createBudget(ctx context.Context, s *state) error {
 	b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: s.app.Namespace, Name: "holdfast-" + s.app.Name},
-		Spec: policyv1.PodDisruptionBudgetSpec{Selector: s.guarded.Workload.Selector, MaxUnavailable: ptr.To(intstr.FromInt32(1))}}
+		Spec: managedBudget(s.guarded.Workload.Selector)}
 	// Blocking the deletion of the app would need a right to its finalizers.
 	if err := controllerutil.SetControllerReference(&s.app, b, r.Client.Scheme(), controllerutil.WithBlockOwnerDeletion(false)); err != nil {
 		return err
@@ -123,11 +130,13 @@ func forbidsEvictions(b *policyv1.PodDisruptionBudget) bool {
 	return b.Status.ObservedGeneration == b.Generation && b.Status.ExpectedPods > 0 && b.Status.DesiredHealthy >= b.Status.ExpectedPods
 }
 
-// allowOneEviction returns a command that makes a budget allow one eviction at a time. It returns "" if an operator would
-// undo the change, or the owner of the pods is not known: only some have the number of replicas that maxUnavailable needs.
+// allowOneEviction returns a command that makes a budget allow what [managedBudget] does. It returns "" if an operator
+// would undo the change, or the owner of the pods is not known: only some have the number of replicas that maxUnavailable
+// needs.
 func (s *state) allowOneEviction(b *policyv1.PodDisruptionBudget) string {
 	if metav1.GetControllerOfNoCopy(b) != nil || s.guarded.Workload.Kind == inventory.KindPods {
 		return ""
 	}
-	return patchCommand(b.Namespace, "poddisruptionbudget", b.Name, "merge", map[string]any{"spec": map[string]any{"minAvailable": nil, "maxUnavailable": 1}})
+	spec := map[string]any{"minAvailable": nil, "maxUnavailable": 1, "unhealthyPodEvictionPolicy": policyv1.AlwaysAllow}
+	return patchCommand(b.Namespace, "poddisruptionbudget", b.Name, "merge", map[string]any{"spec": spec})
 }
