@@ -345,7 +345,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err := gate.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	profiles := &fencingprofile.Reconciler{Client: mgr.GetClient(), Clock: watch, Devices: devices, Prober: prober, Events: mgr.GetEventRecorder("holdfast"), CallDeadline: callDeadline,
+	profiles := &fencingprofile.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch, Devices: devices, Prober: prober, Events: mgr.GetEventRecorder("holdfast"), CallDeadline: callDeadline,
 		Agents: agents.Reports}
 	drills := &drill.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Devices: devices, Agents: agents, Clock: watch, Events: mgr.GetEventRecorder("holdfast")}
 	if err := drills.SetupWithManager(mgr); err != nil {

@@ -163,6 +163,17 @@ func (r *Reconciler) checkRights(ctx context.Context, d inventory.Device) error 
 	return nil
 }
 
+// forgetOldRights drops the answers that no longer count. A fingerprint changes with every boot and every new password,
+// so most of them would never be overwritten.
+func (r *Reconciler) forgetOldRights() {
+	now := r.Clock.Instant()
+	for device, at := range r.rightsAt.Range {
+		if now.Sub(at.(evidence.Instant)) >= checkRightsEvery {
+			r.rightsAt.CompareAndDelete(device, at)
+		}
+	}
+}
+
 // readDevice reads the device and returns the time of the reading. It uses the reading of an incident if that is
 // recent.
 func (r *Reconciler) readDevice(ctx context.Context, d inventory.Device) (reading fencing.Reading, at time.Time, err error) {

@@ -55,7 +55,7 @@ func newReconciler(t *testing.T, nodes, devices [2]string, change func(a, b *v1a
 		Levels: []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "bmc", IPMI: &v1alpha1.IPMIMethod{CredentialsSecretRef: &v1alpha1.SecretReference{Name: "bmc"}, Hosts: hosts}}}}}}}
 	c := inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p)).Build()
 	clock := clocktesting.NewFakeClock(time.Now())
-	return &Reconciler{Client: c, Clock: observation.NewClock(clock), CallDeadline: time.Second,
+	return &Reconciler{Client: c, Live: c, Clock: observation.NewClock(clock), CallDeadline: time.Second,
 		Devices: &inventory.Devices{Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": world.Driver()}}}, world, clock
 }
 
@@ -231,5 +231,19 @@ func TestReadUsesMethodTimeout(t *testing.T) {
 	r.checkDevice(t.Context(), "a", inventory.Device{Driver: d, Timeout: time.Minute})
 	if by := <-d.deadline; by.Before(begun.Add(time.Minute)) {
 		t.Errorf("deadline %s after the start, want a minute", by.Sub(begun))
+	}
+}
+
+func TestOldAnswersAboutRightsAreForgotten(t *testing.T) {
+	r, _, clock := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(_, _ *v1alpha1.HostDevice) {})
+	r.rightsAt.Store("before a reboot", r.Clock.Instant())
+	clock.Step(checkRightsEvery - time.Minute)
+	r.rightsAt.Store("after it", r.Clock.Instant())
+	clock.Step(time.Minute)
+	readiness(t, r)
+	for device, want := range map[string]bool{"before a reboot": false, "after it": true} {
+		if _, got := r.rightsAt.Load(device); got != want {
+			t.Errorf("the answer from %s is kept: %v, want %v", device, got, want)
+		}
 	}
 }

@@ -23,7 +23,9 @@ import (
 
 // Reconciler reconciles FencingProfiles.
 type Reconciler struct {
+	// Client reads from the cache and writes; Live reads from the API server.
 	Client  client.Client
+	Live    client.Reader
 	Clock   *observation.Clock
 	Devices *inventory.Devices
 	// Prober knows which hosts answer this process. Events receives warnings about the profile. Either may be nil.
@@ -44,6 +46,7 @@ const retryEvery = 10 * time.Second
 
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	r.forgetOldRights()
 	seen, err := r.gather(ctx, req)
 	if seen == nil || err != nil {
 		return ctrl.Result{}, err

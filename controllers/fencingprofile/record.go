@@ -23,6 +23,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	wasBroken := isBroken(st)
 	st.ObservedGeneration = s.profile.Generation
 	st.Readiness, st.OtherMethods = s.readiness, s.otherMethods
+	st.Verified = slices.DeleteFunc(st.Verified, func(v v1alpha1.VerifiedDevice) bool { return s.deleted.Has(v.NodeName) })
 	st.Hosts, st.Unready = int32(len(s.readiness)), int32(s.unready()) //nolint:gosec // at most 5000 hosts
 	st.Ready = st.Hosts - st.Unready
 	now := metav1.Time{Time: r.Clock.Now()}
