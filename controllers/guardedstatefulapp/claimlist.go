@@ -30,6 +30,8 @@ type writtenNamespace struct {
 	sync.Mutex
 	last corev1.Namespace
 	at   evidence.Instant
+	// pruned is true once the entry is no longer in the map.
+	pruned bool
 }
 
 // maxCacheLag is how long a written version counts. A restore of etcd may bring back older versions, which must then
@@ -38,10 +40,30 @@ const maxCacheLag = 5 * time.Second
 
 // lock returns the entry of a Namespace. The caller unlocks it.
 func (w *writtenNamespaces) lock(name string) *writtenNamespace {
-	entry, _ := w.LoadOrStore(name, &writtenNamespace{})
-	n := entry.(*writtenNamespace)
-	n.Lock()
-	return n
+	for {
+		entry, _ := w.LoadOrStore(name, &writtenNamespace{})
+		n := entry.(*writtenNamespace)
+		n.Lock()
+		if !n.pruned {
+			return n
+		}
+		n.Unlock()
+	}
+}
+
+// prune drops the entries that are not in use, and whose write neither the cache nor an API server can still miss.
+func (w *writtenNamespaces) prune(now evidence.Instant) {
+	for name, entry := range w.Range {
+		n := entry.(*writtenNamespace)
+		if !n.TryLock() {
+			continue
+		}
+		if n.last.Name == "" || now.Sub(n.at) > max(maxCacheLag, gateDelay) {
+			n.pruned = true
+			w.CompareAndDelete(name, n)
+		}
+		n.Unlock()
+	}
 }
 
 // newest returns the newer of the cached version and the one that was just written.

@@ -4,6 +4,9 @@
 package guardedstatefulapp
 
 import (
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,4 +35,52 @@ func TestNewestNamespace(t *testing.T) {
 			t.Errorf("%s: version %s, want %s", name, got, c.want)
 		}
 	}
+}
+
+func TestWrittenNamespacesArePruned(t *testing.T) {
+	const now = evidence.Instant(time.Hour)
+	for name, c := range map[string]struct {
+		written, locked, kept bool
+		age                   time.Duration
+	}{
+		"an entry without a write is dropped":       {},
+		"an old write is dropped":                   {written: true, age: time.Minute},
+		"a write that the cache may miss stays":     {written: true, age: maxCacheLag, kept: true},
+		"a write that an API server may miss stays": {written: true, age: gateDelay - 1, kept: true},
+		"an entry in use stays":                     {locked: true, kept: true},
+	} {
+		var w writtenNamespaces
+		n := w.lock("shop")
+		if c.written {
+			n.last.Name, n.at = "shop", now-evidence.Instant(c.age)
+		}
+		if !c.locked {
+			n.Unlock()
+		}
+		w.prune(now)
+		if _, kept := w.Load("shop"); kept != c.kept {
+			t.Errorf("%s: kept is %v", name, kept)
+		}
+	}
+}
+
+func TestPruningKeepsOneWriterPerNamespace(t *testing.T) {
+	var w writtenNamespaces
+	var writers atomic.Int32
+	var all sync.WaitGroup
+	for range 8 {
+		all.Go(func() {
+			for range 2000 {
+				n := w.lock("shop")
+				if writers.Add(1) > 1 {
+					t.Error("two reconciles have the lock of one Namespace")
+				}
+				runtime.Gosched()
+				writers.Add(-1)
+				n.Unlock()
+				w.prune(1)
+			}
+		})
+	}
+	all.Wait()
 }

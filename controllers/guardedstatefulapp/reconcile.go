@@ -65,6 +65,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if r.AwaitHolds != nil {
 		r.AwaitHolds(ctx)
 	}
+	r.namespaces.prune(r.Clock.Instant())
 	seen, err := r.gather(ctx, req)
 	if seen == nil || err != nil {
 		r.statuses.Delete(req.String())
