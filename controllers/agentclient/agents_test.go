@@ -375,9 +375,7 @@ func TestAgentsReportDeadHost(t *testing.T) {
 	c.changeReported("h")
 	c.cluster.set(func() { c.cluster.powered = false })
 	c.until("gossip to suspect the host", func() bool { return c.SuspectedByGossip("h") })
-	if !c.changeReported("h") {
-		t.Error("the change was not reported")
-	}
+	waitUntil(t, "the change to be reported", func() bool { return c.changeReported("h") }) // without moving the clock
 	c.suspect()
 	c.until("all agents to report the host dead and probe it in vain", func() bool { s := c.snapshot(); return s.PeersReportDead() && s.PeerProbesUnanswered() == 3 })
 	for range 20 { // the result stays the same while the host is suspect
