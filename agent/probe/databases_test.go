@@ -270,8 +270,11 @@ func TestMariaDBDoesNotLockTheProbeOut(t *testing.T) {
 	for range 5 {
 		greeting() // and hang up
 	}
-	if first := greeting(); first != 0xFF {
-		t.Errorf("after clients that hung up the greeting begins with %x: this server locks nobody out, and the test shows nothing", first)
+	// The server counts a client that hung up only when the thread of that connection has noticed it.
+	ctx, done := context.WithTimeout(t.Context(), time.Minute)
+	defer done()
+	if err := await.Until(ctx, "clients that hang up to be locked out", func() (bool, error) { return greeting() == 0xFF, nil }); err != nil {
+		t.Errorf("this server locks nobody out, and the test shows nothing: %v", err)
 	}
 }
 

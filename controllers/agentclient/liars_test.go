@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -96,19 +97,18 @@ func planAfter(t *testing.T, sentences []string, change func(*fakeCluster), lie 
 // TestAgentsLogInvalidAnswerOnce: an invalid view is ignored, and logged once in a minute.
 func TestAgentsLogInvalidAnswerOnce(t *testing.T) {
 	c := newAgentsFixture(t, "a", "b", "c")
-	said := 0
-	c.set(func() { c.Log = logTo(func(string) { said++ }) })
+	var said atomic.Int32
+	c.set(func() { c.Log = logTo(func(string) { said.Add(1) }) })
 	c.suspect()
 	c.cluster.set(func() { c.cluster.lies["a"] = lies["host both alive and dead"]; c.cluster.publishView() })
 	c.until("several views to be rejected", func() bool { return c.ErrorCounts()[InvalidAnswer] > 5 })
 	if v := peerViewOf(c.snapshot(), "a"); v.Answered || v.State != evidence.GossipAlive {
 		t.Errorf("the invalid view was used: %+v", v)
 	}
-	c.set(func() {
-		if said != 1 {
-			t.Errorf("logged %d times in a minute, want once", said)
-		}
-	})
+	waitUntil(t, "the invalid view to be logged", func() bool { return said.Load() > 0 })
+	if n := said.Load(); n != 1 {
+		t.Errorf("logged %d times in a minute, want once", n)
+	}
 }
 
 func TestAgentsIgnoreUnknownHosts(t *testing.T) {

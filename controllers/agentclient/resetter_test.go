@@ -131,6 +131,7 @@ func TestResetterRetriesSilentAgent(t *testing.T) {
 	r.cluster.set(func() { r.cluster.mute["b"] = true })
 	r.Begin("h", lostAddress, 2*time.Minute)
 	r.until("the other agents to reset connections", r.lostAt("a", "c"))
+	waitUntil(t, "their answers to be counted", func() bool { now, _ := r.Resetter.Progress(lostAddress); return now.Done >= 2 })
 	r.pass(5 * time.Second)
 	if now, _ := r.Resetter.Progress(lostAddress); now.Done != 2 || now.Hosts != 3 {
 		t.Errorf("%+v", now)

@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
 // fakeAgents are agents that each report ten connections.
@@ -126,15 +127,15 @@ func newRecycleTest(t *testing.T, change func(*testCluster)) *recycleTest {
 	}
 	c.agentClient = agentclient.NewAgents(c.clock, func(string) {})
 	c.agentClient.NewClient = func(node string) agentclient.Agent { return fakeAgent{c.fakeAgents, node} }
-	rolled := make(chan struct{}, 1000)
 	c.agentClient.ListHosts = func(context.Context) (agentclient.HostList, error) {
-		rolled <- struct{}{}
 		return agentclient.HostList{On: true, Port: wire.Port, Hosts: []agentclient.Host{{Node: "node-1", Address: "192.0.2.101", Ready: true}, {Node: "node-2", Address: "192.0.2.102", Ready: true}}}, nil
 	}
 	c.agentClient.Targets = func(string) []observation.Target { return nil }
 	c.run(c.prober.Start)
 	c.run(c.agentClient.Start)
-	<-rolled
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	must(t, await.Until(ctx, "the agents to be listed", func() (bool, error) { return c.agentClient.On(), nil }))
 	c.startLeader("manager")
 	c.reconciler.Events = events.NewFakeRecorder(100)
 	return c
