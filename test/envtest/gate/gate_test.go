@@ -369,6 +369,11 @@ func TestGateWithStatefulSetPod(t *testing.T) {
 	s.awaitClaimList("app=data-db-*@db-*,app=data-db-0")
 	s.schedule("backup", s.node("one"))
 	s.must(s.kubelet(s.node("one")).Delete(t.Context(), s.get("db-0"), client.GracePeriodSeconds(0)))
+	s.await("the API server to read the new list of claims", func(ctx context.Context) (bool, error) {
+		p := s.pod("db-0", set, "data-db-0")
+		err := cluster.Client.Create(ctx, p, client.DryRunAll)
+		return placement.Gated(p), err
+	})
 	again := s.pod("db-0", set, "data-db-0")
 	s.create(again)
 	if !placement.Gated(again) {

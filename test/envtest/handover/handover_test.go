@@ -243,12 +243,13 @@ func TestIsolatedLeaderEndsBeforeHandover(t *testing.T) {
 			second.awaitTakeover(t)
 			select {
 			case before := <-over:
-				if !before || !first.logged("this process ends at once") {
-					t.Errorf("another manager led before this one stopped leading: %v", !before)
+				if !before {
+					t.Error("another manager led before this one stopped leading")
 				}
-			default:
-				t.Error("another manager leads, and this one has not stopped leading")
+			case <-time.After(time.Minute):
+				t.Fatal("another manager leads, and this one has not stopped leading")
 			}
+			await(t, "the first to log its end", time.Minute, func(context.Context) (bool, error) { return first.logged("this process ends at once"), nil })
 			heal()
 			await(t, "the first to become a standby", time.Minute, func(context.Context) (bool, error) {
 				return strings.Count(strings.ToLower(first.text()), "attempting to acquire leader lease") == 2, nil

@@ -57,6 +57,7 @@ func checkMaintenance(t *testing.T, cluster *envtest.Cluster, node *corev1.Node,
 		left, ends, err := v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], time.Now())
 		return err == nil && ends && left > 25*time.Minute && left <= 30*time.Minute
 	})
+	await(t, cluster, app, "the app's status to name its incident", func() bool { return app.Status.Incident != "" })
 	incident := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: app.Status.Incident}}
 	until := "in maintenance until " + node.Annotations[v1alpha1.AnnotationMaintenance][:len("2026-12-21T18:00")]
 	await(t, cluster, incident, "the incident's status to have the maintenance", func() bool {
