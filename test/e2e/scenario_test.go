@@ -343,10 +343,10 @@ func holdfastStatusPatch(pod, reason string) events.Query {
 // firstRequest returns the first request since the fault for which the condition is true.
 func (s *scenario) firstRequest(what string, q events.Query) events.Request {
 	s.Helper()
-	found, err := s.Requests(s.faultAt, q)
-	s.must(err)
-	if len(found) == 0 {
-		s.Fatalf("%s is not in the audit log", what)
-	}
+	var found []events.Request
+	s.poll(what+" to be in the audit log", func() (_ bool, err error) { // a request is logged after it has had its effect
+		found, err = s.Requests(s.faultAt, q)
+		return len(found) > 0, err
+	})
 	return found[0]
 }

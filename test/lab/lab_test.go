@@ -460,8 +460,12 @@ func checkAuditLog(t *testing.T, l *Lab, _ *corev1.Pod) {
 		ObjectMeta: metav1.ObjectMeta{Name: "s"}, StringData: map[string]string{"password": "trust-nobody-here"},
 	}, metav1.CreateOptions{})
 	must(t, err)
-	text, err := os.ReadFile(l.path("audit", "kube-apiserver-1.log"))
-	must(t, err)
+	var text []byte
+	must(t, untilAPI(within(t, 30*time.Second), "the secret's creation to be logged", func() (_ bool, err error) { // that may follow the answer
+		text, err = os.ReadFile(l.path("audit", "kube-apiserver-1.log"))
+		whole := bytes.HasSuffix(text, []byte("\n")) // no line is being written
+		return whole && bytes.Contains(text, []byte(`"resource":"secrets","namespace":"default","name":"s"`)), err
+	}))
 	if bytes.Contains(text, []byte("trust-nobody-here")) || bytes.Contains(text, []byte(secret)) {
 		t.Error("the audit log contains a secret")
 	}
