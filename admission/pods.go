@@ -216,7 +216,8 @@ func podVariables(id Identity, stamp, root string) []variable {
 			" : 'it is guarded (app ' + variables.app + ') and may still be writing on host ' + variables.node"},
 		{"way", "(variables.incident != ''" +
 			" ? 'It is released once the host is back or proven off: kubectl get hi ' + variables.incident" +
-			" : 'A graceful delete works while its kubelet does; if the host is dead, Holdfast releases the pod once the host is proven off: kubectl get hi')" +
+			" : 'A graceful delete works while its kubelet and its storage do. If the pod does not end, or the host is dead, switch the host off: " +
+			"Holdfast moves the pod safely once the host is proven off: kubectl get hi')" +
 			" + '. To override, annotate the pod with " + v1alpha1.AnnotationOverride + "=<reason>' + (variables.incident != '' ? ', remove its finalizer " + v1alpha1.FinalizerHold + ",' : '') + ' and repeat; it needs the verb override on guardedstatefulapps ' + variables.app"},
 	}
 	vars = append(vars, overrideVariables(mayOverride("variables.home", "variables.app"))...)

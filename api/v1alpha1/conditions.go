@@ -104,6 +104,7 @@ const (
 	ReasonMigrateUnsupported      = "MigrateUnsupported"
 	ReasonGracePeriodUsedUp       = "GracePeriodUsedUp"
 	ReasonPreStopMissing          = "PreStopMissing"
+	ReasonPodCannotEnd            = "PodCannotEnd"
 
 	ReasonWaiting = "Waiting"
 	// ReasonLetIn says that the pod was admitted. The name is kept for compatibility.
@@ -135,6 +136,14 @@ const (
 	ReasonActionHold         = "ActionHold"
 	ReasonSameBoot           = "SameBoot"
 	ReasonUnsettledAttempt   = "UnsettledAttempt"
+	ReasonBlind              = "Blind"
+	ReasonLossNotConfirmed   = "LossNotConfirmed"
+	ReasonModeNotEnforce     = "ModeNotEnforce"
+	ReasonEtcdQuorum         = "EtcdQuorum"
+	ReasonStillAttached      = "StillAttached"
+	ReasonNoSuccessor        = "NoSuccessor"
+	ReasonHostNeedsRepair    = "HostNeedsRepair"
+	ReasonHostStaysOff       = "HostStaysOff"
 
 	ReasonOverlap          = "OverlappingProfiles"
 	ReasonSecretMissing    = "SecretMissing"

@@ -185,11 +185,11 @@ type FencingProfileSpec struct {
 	Floors Floors `json:"floors,omitempty,omitzero"`
 	// +kubebuilder:default=PowerOff
 	MinimumProof MinimumProof `json:"minimumProof,omitempty"`
-	// AfterRelease says whether a host that Holdfast switched off is switched on again once its applications serve
-	// elsewhere.
+	// AfterRelease says whether a host that Holdfast switched off is switched on again once its pods are released.
 	// +kubebuilder:default=PowerOn
 	AfterRelease AfterRelease `json:"afterRelease,omitempty"`
-	// AwaitRebootSeconds is how long a host that announced its shutdown gets to come back before it is fenced.
+	// AwaitRebootSeconds is how long a host gets to come back by itself before it is fenced: after it announced its
+	// shutdown, after a power outage that hit other hosts too, or if its pods can run on no other host.
 	// +kubebuilder:default=600
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400

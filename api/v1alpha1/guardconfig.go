@@ -5,9 +5,10 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// FenceBudget limits the Off commands to running hosts within a sliding window, for the whole cluster.
+// FenceBudget limits how many running hosts are switched off within a sliding window, for the whole cluster.
 type FenceBudget struct {
-	// Count is the number of Off commands to running hosts that the window allows. Zero allows none.
+	// Count is the number of running hosts that may be switched off in the window. Several commands for one host count
+	// once. Zero allows none.
 	// +kubebuilder:default=2
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=100
@@ -168,7 +169,7 @@ type GuardConfigStatus struct {
 	PoliciesProvenAt *metav1.Time `json:"policiesProvenAt,omitempty"`
 	Leader           string       `json:"leader,omitempty"`
 	LastObserved     *metav1.Time `json:"lastObserved,omitempty"`
-	// BudgetUsed is how many Off commands of the fence budget are used, and how many it allows, as in "1/2".
+	// BudgetUsed is how many hosts count against the fence budget, and how many it allows, as in "1/2".
 	BudgetUsed string `json:"budgetUsed,omitempty"`
 }
 

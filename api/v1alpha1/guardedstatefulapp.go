@@ -198,7 +198,15 @@ type Limit struct {
 	WindowSeconds int32 `json:"windowSeconds,omitempty"`
 }
 
-// OnApplicationFailure says what to do when an application on a healthy host no longer answers its probes.
+// Values of OnApplicationFailure.WhenPodCannotEnd.
+const (
+	// PodCannotEndWait reports the pod, and leaves its host alone.
+	PodCannotEndWait = "Wait"
+	// PodCannotEndFence switches the host off, and moves its pods after proof.
+	PodCannotEndFence = "Fence"
+)
+
+// OnApplicationFailure says what to do when an application fails on a host whose kubelet reports.
 type OnApplicationFailure struct {
 	// +kubebuilder:default=None
 	// +kubebuilder:validation:Enum=None;Restart;Migrate
@@ -209,6 +217,11 @@ type OnApplicationFailure struct {
 	AfterSeconds int32 `json:"afterSeconds,omitempty"`
 	// +kubebuilder:default={count: 1, windowSeconds: 3600}
 	Limit Limit `json:"limit,omitempty,omitzero"`
+	// WhenPodCannotEnd says what to do if a pod on the host outlasts its grace period, or leaves its volume mounted, as
+	// happens when the path to the storage hangs. The host is fenced only if all apps on it say Fence.
+	// +kubebuilder:default=Wait
+	// +kubebuilder:validation:Enum=Wait;Fence
+	WhenPodCannotEnd string `json:"whenPodCannotEnd,omitempty"`
 }
 
 // WhenNotServing says what to do with a host that is alive while its application does not serve.
@@ -469,6 +482,8 @@ type AppRepair struct {
 	Claims []string `json:"claims,omitempty"`
 	// Pods is how many pods the app had.
 	Pods int32 `json:"pods,omitempty"`
+	// HostFault is the evidence against the host for which the pod was evicted. It is empty if the pod was only silent.
+	HostFault string `json:"hostFault,omitempty"`
 	// By names the leader that began it, and Message says how it ended.
 	By      string       `json:"by"`
 	Message string       `json:"message,omitempty"`

@@ -144,8 +144,8 @@ const (
 	PowerBackUnclear PowerBackState = "Unclear"
 )
 
-// PowerBack is the single command that switches the host on again. It is journalled before it is sent. It is absent
-// from journals of Holdfast versions without this feature.
+// PowerBack is the latest command that switches the host on again. It is journalled before it is sent. It is absent
+// if Holdfast has not switched the host off while it had power.
 type PowerBack struct {
 	State PowerBackState `json:"state"`
 	// Method that was commanded.
@@ -156,6 +156,10 @@ type PowerBack struct {
 	By string `json:"by,omitempty"`
 	// Message is the device's answer in words, without secrets, or why the device was not called.
 	Message string `json:"message,omitempty"`
+	// Commands counts the commands. They are repeated until the host has power.
+	Commands int32 `json:"commands,omitempty"`
+	// SeenOnAt is when the host's device read On again. No command follows after that.
+	SeenOnAt *metav1.Time `json:"seenOnAt,omitempty"`
 }
 
 // ProofPart is what one method contributes to a proof.
@@ -202,6 +206,8 @@ type IncidentPod struct {
 	Addresses []string `json:"addresses,omitempty"`
 	// ReleasedAt is set once the pod's object is deleted after the proof.
 	ReleasedAt *metav1.Time `json:"releasedAt,omitempty"`
+	// RecoveredAt is set once the pod's app serves elsewhere. From then on the incident does not concern that app.
+	RecoveredAt *metav1.Time `json:"recoveredAt,omitempty"`
 }
 
 // ConnectionReset tracks how the remaining hosts reset connections to one address of a released pod.

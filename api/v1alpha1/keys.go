@@ -69,6 +69,9 @@ const (
 	FinalizerApp = "guard.holdfast.dev/app"
 	// TaintFenced is Holdfast's own NoExecute taint; the value is the HostIncident's name.
 	TaintFenced = "guard.holdfast.dev/fenced"
+	// AnnotationTaints on a Node lists the keys of the taints that Holdfast has set there, separated by commas. Holdfast
+	// removes no others.
+	AnnotationTaints = "guard.holdfast.dev/taints"
 	// TaintOutOfService is the taint of Kubernetes that releases attachments at once.
 	TaintOutOfService = "node.kubernetes.io/out-of-service"
 )

@@ -64,17 +64,17 @@ spec:
             properties:
               afterRelease:
                 default: PowerOn
-                description: |-
-                  AfterRelease says whether a host that Holdfast switched off is switched on again once its applications serve
-                  elsewhere.
+                description: AfterRelease says whether a host that Holdfast switched
+                  off is switched on again once its pods are released.
                 enum:
                 - PowerOn
                 - StayOff
                 type: string
               awaitRebootSeconds:
                 default: 600
-                description: AwaitRebootSeconds is how long a host that announced
-                  its shutdown gets to come back before it is fenced.
+                description: |-
+                  AwaitRebootSeconds is how long a host gets to come back by itself before it is fenced: after it announced its
+                  shutdown, after a power outage that hit other hosts too, or if its pods can run on no other host.
                 format: int32
                 maximum: 86400
                 minimum: 1

@@ -322,8 +322,8 @@ spec:
         path: policiesProvenAt
         x-descriptors:
         - urn:alm:descriptor:text
-      - description: How many Off commands of the fence budget are used, and how many
-          it allows.
+      - description: How many hosts count against the fence budget, and how many it
+          allows.
         displayName: Budget used
         path: budgetUsed
         x-descriptors:
@@ -369,8 +369,8 @@ spec:
       - description: Checks of the application, sent to the pod's own address.
         displayName: Probes
         path: health.probes
-      - description: What to do when an application on a healthy host no longer answers
-          its probes.
+      - description: What to do when an application fails on a host whose kubelet
+          reports.
         displayName: On application failure
         path: onApplicationFailure
       - description: What to do when the kubelet is down on a host that is alive.

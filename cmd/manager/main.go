@@ -331,7 +331,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 		return err
 	}
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch, Prober: prober, Devices: devices, Self: self,
-		Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds}
+		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds}
 	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler)); err != nil {
 		return err
 	}

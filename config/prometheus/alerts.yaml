@@ -44,13 +44,30 @@ spec:
         description: They neither serve nor move to another host. {{ $value }} are down.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpoddown
     - alert: HoldfastIncidentBlocked
-      expr: max by (incident, node, reason) (holdfast_incident_blocked) > 0
+      # HoldfastHostNeedsRepair has the reasons for which no application need be down.
+      expr: max by (incident, node, reason) (holdfast_incident_blocked{reason!~"HostNeedsRepair|HostStaysOff"}) > 0
       for: 1m
       labels: {severity: critical}
       annotations:
         summary: The incident of host {{ $labels.node }} waits for a human ({{ $labels.reason }}).
         description: HostIncident {{ $labels.incident }} does not go on by itself.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastincidentblocked
+    - alert: HoldfastHostNeedsRepair
+      expr: max by (incident, node, reason) (holdfast_incident_blocked{reason=~"HostNeedsRepair|HostStaysOff"}) > 0
+      for: 1m
+      labels: {severity: warning}
+      annotations:
+        summary: Host {{ $labels.node }} does not come back without a person ({{ $labels.reason }}).
+        description: The condition Blocked of HostIncident {{ $labels.incident }} says what to do.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostneedsrepair
+    - alert: HoldfastPodCannotEnd
+      expr: max by (namespace, app) (holdfast_pods_cannot_end) > 0
+      for: 2m
+      labels: {severity: critical}
+      annotations:
+        summary: A pod of {{ $labels.namespace }}/{{ $labels.app }} cannot leave its host.
+        description: The host's path to the storage probably hangs. Switching the host off moves the pod safely.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodcannotend
     - alert: HoldfastFenceDeviceNotReady
       expr: min by (profile, node) (holdfast_fence_device_ready) == 0
       for: 15m

@@ -350,7 +350,7 @@ func TestDrillDistrustsDeviceOfRunningHost(t *testing.T) {
 
 func TestDrillsThatAreRefused(t *testing.T) {
 	controlPlane := func(name string) *corev1.Node {
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"rack": "r", controlPlaneLabel: ""}},
+		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"rack": "r", "node-role.kubernetes.io/control-plane": ""}},
 			Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
 	}
 	other := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: "other"}, Status: v1alpha1.FencingProfileStatus{Drill: &v1alpha1.Drill{NodeName: "c", Step: v1alpha1.DrillDraining}}}

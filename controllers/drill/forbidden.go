@@ -15,9 +15,6 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
 
-// controlPlaneLabel is that of hosts that run the control plane.
-const controlPlaneLabel = "node-role.kubernetes.io/control-plane"
-
 // whyForbidden returns why the host must not be switched off now, or nil.
 func (r *Reconciler) whyForbidden(ctx context.Context, p *v1alpha1.FencingProfile, node *corev1.Node) (forbidden, err error) {
 	one, err := r.Devices.Profile(ctx, r.Live, node)
@@ -67,20 +64,14 @@ func (r *Reconciler) otherDrill(ctx context.Context, p *v1alpha1.FencingProfile)
 
 // endangersControlPlane refuses if etcd would lose its quorum without the host.
 func (r *Reconciler) endangersControlPlane(ctx context.Context, node *corev1.Node) (forbidden, err error) {
-	if _, is := node.Labels[controlPlaneLabel]; !is {
+	if !inventory.MayRunEtcd(node) {
 		return nil, nil
 	}
 	var all corev1.NodeList
-	if err := r.Live.List(ctx, &all, client.HasLabels{controlPlaneLabel}); err != nil {
+	if err := r.Live.List(ctx, &all); err != nil {
 		return nil, err
 	}
-	left := 0
-	for i := range all.Items {
-		if n := &all.Items[i]; n.Name != node.Name && inventory.NodeReady(n) {
-			left++
-		}
-	}
-	if left < len(all.Items)/2+1 {
+	if inventory.ControlPlaneOf(node, all.Items, func(string) bool { return false }).NeedsHost() { // no incident is open
 		return errors.New("the control plane would lose its quorum without this host"), nil
 	}
 	return nil, nil

@@ -32,19 +32,19 @@ func (r *Reconciler) act(ctx context.Context, s *state) error {
 		r.Recycler.Stop(key(&s.app), "the app is being deleted")
 		err := r.release(ctx, s)
 		if !s.gone {
-			r.setProbeTargets(s) // probed until its hold ends, also by a new leader
+			r.setProbeTargets(ctx, s) // probed until its hold ends, also by a new leader
 		}
 		return err
 	}
 	if s.refused != nil && !controllerutil.ContainsFinalizer(&s.app, v1alpha1.FinalizerApp) {
 		s.guarded.Pods, s.otherPods = nil, nil // never accepted: no pod is changed
-		r.setProbeTargets(s)
+		r.setProbeTargets(ctx, s)
 		return nil
 	}
 	if s.refused != nil {
 		// An app that was accepted once stays guarded: its labels stay, and new pods on its claims are labelled.
 		r.Recycler.Stop(key(&s.app), "the app is not accepted")
-		r.setProbeTargets(s)
+		r.setProbeTargets(ctx, s)
 		return errors.Join(r.markPods(ctx, s), r.markAttachments(ctx, s), r.markVolumes(ctx, s, true), r.manageBudget(ctx, s))
 	}
 	if controllerutil.AddFinalizer(&s.app, v1alpha1.FinalizerApp) {
@@ -53,7 +53,7 @@ func (r *Reconciler) act(ctx context.Context, s *state) error {
 		}
 	}
 	err := errors.Join(r.updateClaimList(ctx, s, true), r.markPods(ctx, s), r.markAttachments(ctx, s), r.markVolumes(ctx, s, true), r.manageBudget(ctx, s))
-	r.setProbeTargets(s)
+	r.setProbeTargets(ctx, s)
 	others := errors.Join(r.listRestorePoints(ctx, s), r.recycle(ctx, s))
 	if err != nil { // a move relies on the list of claims
 		return errors.Join(err, others)

@@ -56,6 +56,8 @@ type state struct {
 	recycling plan.Recycling
 	// repairWaits says what happens about a silent application, or why nothing does.
 	repairWaits string
+	// mayBeMoved is true while a pod fails that is moved if something speaks against its host.
+	mayBeMoved bool
 	// restorePoints are those in the journals of all incidents.
 	restorePoints []v1alpha1.RestorePoint
 	// statusChanged is true if the status has a change that is not written yet.

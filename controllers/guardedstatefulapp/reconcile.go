@@ -31,6 +31,8 @@ type Reconciler struct {
 	Clock   *observation.Clock
 	Prober  *observation.Prober
 	Devices *inventory.Devices
+	// Agents has the reports of the hosts' agents. It is nil if there are none.
+	Agents *agentclient.Agents
 	// Recycler ends connections to older pods; nil disables recycling. Events may be nil.
 	Recycler *agentclient.Recycler
 	Events   events.EventRecorder
@@ -43,6 +45,8 @@ type Reconciler struct {
 	statuses   writtenStatuses
 	// kubeletPorts caches which kubelet ports answer.
 	kubeletPorts kubeletPorts
+	// movesMu lets one app at a time begin a repair for a fault of a host.
+	movesMu sync.Mutex
 	// separateAccounts is true once the controller manager was seen to use a service account for each controller.
 	// accountsMu lets only one reconcile look for them.
 	accountsMu       sync.Mutex

@@ -164,7 +164,7 @@ func (s *state) currentIncident() *v1alpha1.HostIncident {
 	for _, node := range hosts {
 		h := s.incidents[node]
 		for _, p := range h.Status.Pods {
-			if p.Namespace == s.app.Namespace && p.App == s.app.Name && h.Status.Step != v1alpha1.StepResolved {
+			if p.Namespace == s.app.Namespace && p.App == s.app.Name && p.RecoveredAt == nil && h.Status.Step != v1alpha1.StepResolved {
 				return h
 			}
 		}
@@ -227,7 +227,7 @@ func (r *Reconciler) setRoundProgress(s *state) {
 
 // requeueAfter returns the delay until the next reconcile.
 func (s *state) requeueAfter() time.Duration {
-	if s.repairWaits != "" {
+	if s.repairWaits != "" || s.mayBeMoved {
 		return repairEvery
 	}
 	if j := s.app.Status.Connections; j != nil && (j.Waits != "" || j.Round != nil && j.Round.EndedAt == nil) {

@@ -25,7 +25,7 @@ const (
 	maxRepairs = 32
 )
 
-// repair evicts the pod of a silent application, if the app asks for that. It is journalled first, so that no leader
+// repair evicts the pod of a failing application, if the app asks for that. It is journalled first, so that no leader
 // does it twice.
 func (r *Reconciler) repair(ctx context.Context, s *state) error {
 	s.readHealth(r.Prober)
@@ -35,6 +35,7 @@ func (r *Reconciler) repair(ctx context.Context, s *state) error {
 	}
 	d := plan.DecideAppRepair(app)
 	s.repairWaits = d.WaitReason
+	s.mayBeMoved = app.Action == plan.MigratePod && slices.ContainsFunc(app.Pods, func(p plan.SilentPod) bool { return p.FailsFor > 0 })
 	if d.End != "" {
 		r.endRepair(s, d)
 	}
@@ -51,16 +52,31 @@ func (r *Reconciler) repair(ctx context.Context, s *state) error {
 		if err != nil || refused != nil {
 			return err
 		}
-		if err := r.beginRepair(ctx, s, pod, d.Kind, len(app.Pods)); err != nil {
+		if begun, err := r.beginInTurn(ctx, s, pod, d, len(app.Pods)); !begun {
 			return err
 		}
 	}
 	return r.evict(ctx, s, pod)
 }
 
+// beginInTurn journals a repair, unless it is for a fault of the host and another app has just begun one there. The cache
+// may not show that yet.
+func (r *Reconciler) beginInTurn(ctx context.Context, s *state, pod *corev1.Pod, d plan.AppRepairDecision, pods int) (begun bool, err error) {
+	if d.HostFault != "" {
+		r.movesMu.Lock()
+		defer r.movesMu.Unlock()
+		var now plan.HostEvidence
+		if err := r.addOtherMoves(ctx, r.Live, &now, otherMoves{host: pod.Spec.NodeName, app: key(&s.app)}); err != nil || now.Moving != "" {
+			return false, err
+		}
+	}
+	err = r.beginRepair(ctx, s, pod, d, pods)
+	return err == nil, err
+}
+
 // beginRepair journals a repair.
-func (r *Reconciler) beginRepair(ctx context.Context, s *state, pod *corev1.Pod, kind plan.AppRepairKind, pods int) error {
-	st := &s.app.Status
+func (r *Reconciler) beginRepair(ctx context.Context, s *state, pod *corev1.Pod, d plan.AppRepairDecision, pods int) error {
+	st, kind := &s.app.Status, d.Kind
 	window := seconds(s.app.Spec.OnApplicationFailure.Limit.WindowSeconds)
 	number := int64(1)
 	if n := len(st.Repairs); n > 0 {
@@ -68,11 +84,15 @@ func (r *Reconciler) beginRepair(ctx context.Context, s *state, pod *corev1.Pod,
 	}
 	st.Repairs = slices.DeleteFunc(st.Repairs, func(j v1alpha1.AppRepair) bool { return r.Clock.Since(j.BeganAt.Time) > window })
 	st.Repairs = append(st.Repairs[max(0, len(st.Repairs)-maxRepairs+1):], v1alpha1.AppRepair{Number: number, Action: string(kind), State: string(plan.AppRepairIntended),
-		Pod: pod.Name, PodUID: string(pod.UID), Host: pod.Spec.NodeName, Claims: inventory.ClaimsOf(pod), Pods: int32(pods), By: r.Self, BeganAt: metav1.Time{Time: r.Clock.Now()}})
+		Pod: pod.Name, PodUID: string(pod.UID), Host: pod.Spec.NodeName, Claims: inventory.ClaimsOf(pod), Pods: int32(pods), HostFault: d.HostFault, By: r.Self, BeganAt: metav1.Time{Time: r.Clock.Now()}})
 	if err := r.updateStatus(ctx, &s.app); err != nil {
 		return fmt.Errorf("write down that pod %s is evicted: %w", pod.Name, err)
 	}
-	r.warningEvent(s, "ApplicationSilent", fmt.Sprintf("pod %s on host %s does not answer: %s begins", pod.Name, pod.Spec.NodeName, kind))
+	if d.HostFault != "" {
+		r.warningEvent(s, "HostAtFault", fmt.Sprintf("%s: %s of pod %s begins", d.HostFault, kind, pod.Name))
+	} else {
+		r.warningEvent(s, "ApplicationSilent", fmt.Sprintf("pod %s on host %s does not answer: %s begins", pod.Name, pod.Spec.NodeName, kind))
+	}
 	if kind != plan.MigratePod {
 		return nil
 	}

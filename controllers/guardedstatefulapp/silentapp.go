@@ -7,8 +7,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -25,15 +23,11 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
-const (
-	// sharedCauseWithin is how close together applications become silent if a shared cause is suspected.
-	sharedCauseWithin = 5 * time.Minute
-	// replaceTime is how long a new pod may take to be scheduled and to get its volume, beside the time that the old one
-	// has to end and the application to start.
-	replaceTime = 2 * time.Minute
-)
+// replaceTime is how long a new pod may take to be scheduled and to get its volume, beside the time that the old one has
+// to end and the application to start.
+const replaceTime = 2 * time.Minute
 
-// silentApp gathers the input of the decision on repairs. It reads from the API server only if a pod is silent.
+// silentApp gathers the input of the decision on repairs. It reads from the API server only if a pod may be repaired.
 func (r *Reconciler) silentApp(ctx context.Context, s *state) (plan.SilentApp, error) {
 	asked := s.app.Spec.OnApplicationFailure
 	a := plan.SilentApp{After: seconds(asked.AfterSeconds), Limit: int(asked.Limit.Count), Window: seconds(asked.Limit.WindowSeconds),
@@ -54,7 +48,7 @@ func (r *Reconciler) silentApp(ctx context.Context, s *state) (plan.SilentApp, e
 		a.Desired = len(a.Pods) // nobody says how many there should be
 	}
 	for _, j := range s.app.Status.Repairs {
-		past := plan.AppRepair{Kind: plan.AppRepairKind(j.Action), State: plan.AppRepairState(j.State), Pod: j.Pod, UID: j.PodUID, BegunAgo: r.Clock.Since(j.BeganAt.Time)}
+		past := plan.AppRepair{Kind: plan.AppRepairKind(j.Action), State: plan.AppRepairState(j.State), Pod: j.Pod, UID: j.PodUID, Host: j.Host, BegunAgo: r.Clock.Since(j.BeganAt.Time)}
 		if past.State.Over() && past.BegunAgo > a.Window {
 			continue
 		}
@@ -68,9 +62,18 @@ func (r *Reconciler) silentApp(ctx context.Context, s *state) (plan.SilentApp, e
 		return a, nil
 	}
 	if silence := s.health[candidate.UID].Silence; silence.Silent {
-		a.OtherApps = r.Prober.SilentWith(key(&s.app), silence.Since, sharedCauseWithin, s.catchUpTime())
+		a.OtherApps = r.Prober.SilentWith(key(&s.app), silence.Since, s.catchUpTime())
 	}
 	i := slices.IndexFunc(s.guarded.Pods, func(p corev1.Pod) bool { return string(p.UID) == candidate.UID })
+	if a.Action == plan.MigratePod {
+		var err error
+		if a.Host, err = r.hostEvidence(ctx, &s.guarded.Pods[i], candidate.FailsFor, key(&s.app)); err != nil {
+			return a, err
+		}
+	}
+	if candidate.SilentFor == 0 && a.HostFault(candidate) == "" {
+		return a, nil
+	}
 	return a, r.checkReplacement(ctx, s, &s.guarded.Pods[i], &a)
 }
 
@@ -93,11 +96,19 @@ func (r *Reconciler) silentPod(s *state, p *corev1.Pod) plan.SilentPod {
 	if h.Silence.Silent {
 		out.SilentFor = max(r.Clock.Instant().Sub(h.Silence.Since), 1)
 	}
+	switch state := h.Answer.State; {
+	case crashLoops(p):
+		out.FailsFor, out.Broken = h.FailsFor, true
+	case h.Started && state != wire.ServerRecovering && state != wire.ServerStopping:
+		out.FailsFor, out.Broken = h.FailsFor, state == wire.ServerAnswers
+	}
+	out.NotStarted = p.Spec.NodeName != "" && p.Status.Phase == corev1.PodPending && p.Status.PodIP == ""
 	switch {
 	case p.DeletionTimestamp != nil:
 		out.Blocked = "it is being deleted already"
 	case metav1.GetControllerOf(p) == nil:
 		out.Blocked = "it has no controller that would start a new one"
+	case !h.Silence.Silent:
 	case restarting(p):
 		out.Blocked = "the kubelet restarts it already"
 	case s.app.Spec.Health.Readiness != v1alpha1.ReadinessIgnore && inventory.PodConditionTrue(p, corev1.PodReady) && (h.Answer.Code == wire.CodeNoConnection || asksApplication(p)):
@@ -133,6 +144,14 @@ func answers(h observation.Health) bool {
 	return h.Started && h.Serving == evidence.ServingYes && h.Answer.State == wire.ServerAnswers && h.Answer.Code != wire.CodeTCP
 }
 
+// crashLoops reports whether the kubelet has given up restarting a container at once.
+func crashLoops(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		failedAgain := c.State.Terminated != nil && c.LastTerminationState.Terminated != nil
+		return failedAgain || c.State.Waiting != nil && c.State.Waiting.Reason == "CrashLoopBackOff"
+	})
+}
+
 func restarting(p *corev1.Pod) bool {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.State.Waiting != nil {
@@ -161,7 +180,7 @@ func (r *Reconciler) checkReplacement(ctx context.Context, s *state, pod *corev1
 	if a.Rollout, err = r.rollout(ctx, s); err != nil {
 		return err
 	}
-	if lower := s.lowerPodNotReady(pod); lower != "" {
+	if lower := s.guarded.LowerPodNotReady(pod.Name); lower != "" {
 		blocked = fmt.Sprintf("the StatefulSet starts no new one before pod %s is ready (podManagementPolicy OrderedReady)", lower)
 	}
 	for i := range a.Pods {
@@ -176,7 +195,8 @@ func (r *Reconciler) checkReplacement(ctx context.Context, s *state, pod *corev1
 		a.NoOtherHost = needsMutatingPolicies
 		return nil
 	}
-	a.NoOtherHost, err = r.whyNoOtherHost(ctx, s, pod)
+	others := inventory.OtherHosts{Cache: r.Client, Live: r.Live, HasIncident: func(host string) bool { return s.incidents[host] != nil }}
+	a.NoOtherHost, err = others.WhyNone(ctx, pod, s.guarded.Workload)
 	return err
 }
 
@@ -206,29 +226,6 @@ func (r *Reconciler) rollout(ctx context.Context, s *state) (string, error) {
 		}
 	}
 	return "", nil
-}
-
-// lowerPodNotReady returns the name of a pod that has to be ready before the StatefulSet starts this one again, or "".
-func (s *state) lowerPodNotReady(pod *corev1.Pod) string {
-	if !s.guarded.Workload.OrderedReady {
-		return ""
-	}
-	for i := range s.guarded.Pods {
-		p := &s.guarded.Pods[i]
-		if ordinal(p.Name) < ordinal(pod.Name) && !inventory.PodConditionTrue(p, corev1.PodReady) {
-			return p.Name
-		}
-	}
-	return ""
-}
-
-// ordinal returns the number at the end of the name of a StatefulSet's pod.
-func ordinal(pod string) int {
-	n, err := strconv.Atoi(pod[strings.LastIndex(pod, "-")+1:])
-	if err != nil {
-		return -1
-	}
-	return n
 }
 
 func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }

@@ -85,14 +85,14 @@ func (r *Reconciler) otherHosts(ctx context.Context, pods []*corev1.Pod, selecto
 		return false, false
 	}
 	for _, p := range pods {
-		volumes, err := r.volumeAffinities(ctx, p)
+		volumes, err := inventory.VolumeAffinities(ctx, r.Client, p)
 		for i := range nodes.Items {
 			n := &nodes.Items[i]
-			if n.Name == p.Spec.NodeName || unfit(n, p, nil) != "" {
+			if n.Name == p.Spec.NodeName || inventory.WhyUnfit(n, p, nil) != "" {
 				continue
 			}
 			others = true
-			if err == nil && unfit(n, p, volumes) == "" {
+			if err == nil && inventory.WhyUnfit(n, p, volumes) == "" {
 				return true, true
 			}
 		}

@@ -18,8 +18,8 @@ import (
 )
 
 // setProbeTargets tells the prober which pods to probe.
-func (r *Reconciler) setProbeTargets(s *state) {
-	r.Prober.SetTargets(key(&s.app), targets(&s.guarded, r.Clock))
+func (r *Reconciler) setProbeTargets(ctx context.Context, s *state) {
+	r.Prober.SetTargets(key(&s.app), targets(ctx, r.Client, &s.guarded, r.Clock))
 }
 
 // StandbyTargets returns a function that lists the pods of all guarded apps, by app. A prober uses it while this
@@ -32,14 +32,14 @@ func StandbyTargets(from client.Reader, clock *observation.Clock) func(context.C
 		}
 		out := map[string][]observation.Target{}
 		for i := range apps {
-			out[apps[i].Key()] = targets(&apps[i], clock)
+			out[apps[i].Key()] = targets(ctx, from, &apps[i], clock)
 		}
 		return out, nil
 	}
 }
 
 // targets returns the app's pods that can be probed.
-func targets(app *inventory.App, clock *observation.Clock) []observation.Target {
+func targets(ctx context.Context, from client.Reader, app *inventory.App, clock *observation.Clock) []observation.Target {
 	var out []observation.Target
 	for i := range app.Pods {
 		p := &app.Pods[i]
@@ -47,7 +47,8 @@ func targets(app *inventory.App, clock *observation.Clock) []observation.Target 
 			continue
 		}
 		out = append(out, observation.Target{App: app.Key(), Pod: p.Namespace + "/" + p.Name, UID: string(p.UID), Host: p.Spec.NodeName,
-			IP: p.Status.PodIP, IPs: inventory.PodIPs(p), Ports: ports(p.Spec), Health: withoutIntercepted(p, app.Spec.Health), Uptime: uptime(p, clock)})
+			IP: p.Status.PodIP, IPs: inventory.PodIPs(p), Ports: ports(p.Spec), Health: withoutIntercepted(p, app.Spec.Health), Uptime: uptime(p, clock),
+			Drivers: inventory.DriversOf(ctx, from, p)})
 	}
 	return out
 }

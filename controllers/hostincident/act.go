@@ -23,7 +23,6 @@ import (
 )
 
 const (
-	outOfServiceValue = "nodeshutdown"
 	// reasonStopsServing is the reason of a pod's conditions after Holdfast took the pod out of traffic.
 	reasonStopsServing = "HoldfastStopsServing"
 )
@@ -79,9 +78,7 @@ func (r *Reconciler) act(ctx context.Context, w *hostState, found verdict.Result
 		}
 	}
 	if step.Kind == plan.TaintOutOfService {
-		return r.updateTaints(ctx, fresh, func(taints []corev1.Taint) []corev1.Taint {
-			return withTaint(taints, corev1.Taint{Key: v1alpha1.TaintOutOfService, Value: outOfServiceValue, Effect: corev1.TaintEffectNoExecute})
-		})
+		return r.updateTaints(ctx, fresh, nil, outOfService)
 	}
 	p, there := fresh.pods[step.Target]
 	if !there {
@@ -162,17 +159,15 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 	case plan.StopServing:
 		return r.patchPodReady(ctx, w.pods[s.Target], corev1.ConditionFalse, reasonStopsServing, s.Because)
 	case plan.Taint:
-		return r.updateTaints(ctx, w, func(taints []corev1.Taint) []corev1.Taint {
-			return withTaint(taints, corev1.Taint{Key: v1alpha1.TaintFenced, Value: w.incident.Name, Effect: corev1.TaintEffectNoExecute})
-		})
+		return r.updateTaints(ctx, w, nil, corev1.Taint{Key: v1alpha1.TaintFenced, Value: w.incident.Name, Effect: corev1.TaintEffectNoExecute})
 	case plan.Detach:
 		r.deleteAttachment(ctx, s.Target)
 	case plan.RemoveOutOfServiceTaint:
-		return r.updateTaints(ctx, w, func(taints []corev1.Taint) []corev1.Taint { return withoutTaint(taints, v1alpha1.TaintOutOfService) })
+		return r.updateTaints(ctx, w, []string{v1alpha1.TaintOutOfService})
 	case plan.Untaint:
-		return r.updateTaints(ctx, w, func(taints []corev1.Taint) []corev1.Taint {
-			return withoutTaint(withoutTaint(taints, v1alpha1.TaintOutOfService), v1alpha1.TaintFenced)
-		})
+		return r.updateTaints(ctx, w, []string{v1alpha1.TaintOutOfService, v1alpha1.TaintFenced})
+	case plan.RecordPowerOn:
+		w.incident.Status.PowerBack.SeenOnAt = &metav1.Time{Time: r.Clock.Now()}
 	case plan.Advance:
 		if s.Target == string(evidence.StepRetired) {
 			if err := r.removeAllHolds(ctx, w); err != nil {
@@ -187,7 +182,7 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 	case plan.RecordProof:
 		r.recordProof(w, found)
 	case plan.Close:
-		if err := r.removeAllHolds(ctx, w); err != nil {
+		if err := errors.Join(r.removeAllHolds(ctx, w), r.forgetTaints(ctx, w)); err != nil {
 			return err
 		}
 		r.advance(w, v1alpha1.StepClosed)
@@ -205,17 +200,6 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 	return nil
 }
 
-// updateTaints changes the taints that this reconcile read from the Node. If the Node has changed since, the patch
-// fails with a conflict and the next reconcile retries.
-func (r *Reconciler) updateTaints(ctx context.Context, w *hostState, change func([]corev1.Taint) []corev1.Taint) error {
-	if w.node == nil {
-		return errors.New("the Node was not read")
-	}
-	base := w.node.DeepCopy()
-	w.node.Spec.Taints = change(append([]corev1.Taint(nil), w.node.Spec.Taints...))
-	return r.Client.Patch(ctx, w.node, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{}))
-}
-
 // deleteAttachment deletes a VolumeAttachment. Kubernetes deletes it too when its pod is gone, but then polls only every
 // 500 ms for the result (csiAttacher in pkg/volume/csi). An error here costs only that time.
 func (r *Reconciler) deleteAttachment(ctx context.Context, name string) {
@@ -223,20 +207,6 @@ func (r *Reconciler) deleteAttachment(ctx context.Context, name string) {
 	if err := client.IgnoreNotFound(r.Client.Delete(ctx, v)); err != nil {
 		logf.FromContext(ctx).Info("Cannot delete a volume attachment; Kubernetes will detach the volume", "attachment", name, "because", err.Error())
 	}
-}
-
-func withTaint(taints []corev1.Taint, t corev1.Taint) []corev1.Taint {
-	return append(withoutTaint(taints, t.Key), t)
-}
-
-func withoutTaint(taints []corev1.Taint, key string) []corev1.Taint {
-	var out []corev1.Taint
-	for _, t := range taints {
-		if t.Key != key {
-			out = append(out, t)
-		}
-	}
-	return out
 }
 
 // deletePod deletes a pod after proof, by UID and resource version and with grace 0, and removes the hold's finalizer.

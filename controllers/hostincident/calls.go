@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // deviceCalls has the commands that this process is sending to devices, and the answers that are not journalled yet. If
@@ -25,6 +26,8 @@ type deviceCall struct {
 	message    string
 	answeredAt time.Time
 	unreported bool
+	// foundOn is true if the device read On in the session of an Off command.
+	foundOn bool
 }
 
 func callKey(incident, attempt string) string { return incident + "/" + attempt }
@@ -42,7 +45,17 @@ func (c *deviceCalls) begin(name string) {
 func (c *deviceCalls) end(name string, state v1alpha1.AttemptState, words string, at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.all[name] = &deviceCall{done: true, state: state, message: words, answeredAt: at, unreported: true}
+	one := c.all[name]
+	one.done, one.state, one.message, one.answeredAt, one.unreported = true, state, words, at, true
+}
+
+// foundOn notes that the device read On right before it was commanded off.
+func (c *deviceCalls) foundOn(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if one, ok := c.all[name]; ok {
+		one.foundOn = true
+	}
 }
 
 func (c *deviceCalls) underway(name string) bool {
@@ -77,6 +90,10 @@ func (c *deviceCalls) addAnswers(h *v1alpha1.HostIncident) {
 		a := &h.Status.Attempts[i]
 		if one := c.answerFor(callKey(h.Name, a.ID), a.State == v1alpha1.AttemptIntended); one != nil {
 			a.State, a.Message, a.AnsweredAt = one.state, one.message, &metav1.Time{Time: one.answeredAt}
+			if one.foundOn && a.PowerBefore != evidence.PowerOn.String() { // the host was switched on after the decision
+				a.PowerBefore = evidence.PowerOn.String()
+				notePowerWasOn(&h.Status, *a)
+			}
 		}
 	}
 	if p := h.Status.PowerBack; p != nil {

@@ -5,6 +5,7 @@ package hostincident
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
@@ -22,8 +24,10 @@ import (
 type clusterHosts struct {
 	mu sync.Mutex
 	// hosts has the names of all Nodes.
-	hosts    []string
-	listedAt evidence.Instant
+	hosts []string
+	// offOnPurpose has those that are cordoned or in maintenance.
+	offOnPurpose map[string]bool
+	listedAt     evidence.Instant
 	// hostCount is the number of hosts that are not proven to be off. leaseSummary summarizes their Leases.
 	hostCount    int
 	provenOff    map[string]bool
@@ -47,22 +51,68 @@ func (o *clusterHosts) due(read, now evidence.Instant, every time.Duration) bool
 }
 
 func (r *Reconciler) gatherCluster(ctx context.Context, w *hostState) {
-	c := evidence.Cluster{APISilent: r.API.SilentFor(), ObservedFor: r.Clock.Instant().Sub(evidence.Instant(r.observingSince.Load()))}
-	o := &r.clusterHosts
+	now, host := r.Clock.Instant(), w.snapshot.Host.Node
+	w.snapshot.Cluster = evidence.Cluster{APISilent: r.API.SilentFor(), ObserverAge: now.Sub(0),
+		ObservedFor: now.Sub(evidence.Instant(r.observingSince.Load())), ConnectedFor: now.Sub(evidence.Instant(r.connectedSince.Load()))}
+	c := &w.snapshot.Cluster
+	r.gatherOtherLeases(ctx, w)
+	if own := r.Leases.Lease(r.OwnHost, true, false); own.Moved && r.OwnHost != host {
+		c.OwnHostNotBefore = own.NotBefore
+	}
+	if w.policy.LeaseLate(w.snapshot.Lease) {
+		c.ObserverRebooted = r.Prober.Records.RebootedSinceHeard(host)
+		c.Reboots = slices.DeleteFunc(slices.Clone(r.Leases.Reboots()), w.causedByFence)
+	}
+	if w.node != nil && inventory.MayRunEtcd(w.node) {
+		c.ControlPlane = r.controlPlane(ctx, w)
+	}
+}
+
+// gatherOtherLeases counts the hosts whose leases are late, and finds the latest write of another host.
+func (r *Reconciler) gatherOtherLeases(ctx context.Context, w *hostState) {
+	o, c, host := &r.clusterHosts, &w.snapshot.Cluster, w.snapshot.Host.Node
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if err := r.updateClusterHosts(ctx, w.policy.LeaseLate); err == nil {
-		host := w.snapshot.Host.Node
-		c.Hosts, c.StaleHosts = o.hostCount, o.leaseSummary.LateExcept(host)
-		if o.provenOff[host] {
-			c.Hosts++
-		}
-		if w.node != nil && w.policy.LeaseLate(r.Leases.Lease(host, true, false)) {
-			c.StaleHosts++
-		}
-		c.OtherHostSeen, c.OtherHostNotBefore = o.leaseSummary.OtherHostWrote(host, r.OwnHost)
+	if err := r.updateClusterHosts(ctx, w.policy.LeaseLate); err != nil {
+		return
 	}
-	w.snapshot.Cluster = c
+	nodes := o.hostCount
+	if o.provenOff[host] {
+		nodes++
+	}
+	c.CountLate(nodes, r.Leases.LateBeside(host, o.leaseSummary, o.offOnPurpose), w.node != nil && w.policy.LeaseLate(r.Leases.Lease(host, true, false)))
+	c.OtherHostSeen, c.OtherHostNotBefore = o.leaseSummary.OtherHostWrote(host, r.OwnHost)
+}
+
+// causedByFence reports whether Holdfast had switched off the boot that ended with a reboot.
+func (w *hostState) causedByFence(b evidence.Reboot) bool {
+	for i := range w.allIncidents {
+		if h := &w.allIncidents[i]; h.Spec.NodeName == b.Host && h.Spec.BootID == b.OldBoot && h.Status.PowerBack != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// hasIncident reports whether a host has an open incident.
+func (w *hostState) hasIncident(host string) bool {
+	for i := range w.allIncidents {
+		if h := &w.allIncidents[i]; h.Spec.NodeName == host && !h.Status.Step.Over() {
+			return true
+		}
+	}
+	return false
+}
+
+// controlPlane counts the hosts that run etcd. If the Nodes cannot be listed, this one counts as the only one.
+func (r *Reconciler) controlPlane(ctx context.Context, w *hostState) evidence.ControlPlane {
+	var nodes corev1.NodeList
+	if err := r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
+		return evidence.ControlPlane{Members: 1}
+	}
+	return inventory.ControlPlaneOf(w.node, nodes.Items, func(host string) bool {
+		return w.hasIncident(host) || w.policy.LeaseLate(r.Leases.Lease(host, true, false))
+	})
 }
 
 // updateClusterHosts updates the shared data where it is too old. r.clusterHosts.mu must be held.
@@ -73,9 +123,13 @@ func (r *Reconciler) updateClusterHosts(ctx context.Context, late func(evidence.
 		if err := r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 			return err
 		}
-		o.hosts, o.listedAt = make([]string, 0, len(nodes.Items)), now
+		o.hosts, o.offOnPurpose, o.listedAt = make([]string, 0, len(nodes.Items)), map[string]bool{}, now
 		for i := range nodes.Items {
-			o.hosts = append(o.hosts, nodes.Items[i].Name)
+			n := &nodes.Items[i]
+			o.hosts = append(o.hosts, n.Name)
+			if n.Spec.Unschedulable || n.Annotations[v1alpha1.AnnotationMaintenance] != "" {
+				o.offOnPurpose[n.Name] = true
+			}
 		}
 	}
 	if !o.due(o.summarizedAt, now, summaryMaxAge) {

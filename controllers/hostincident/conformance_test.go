@@ -72,6 +72,7 @@ func TestGatherMatchesSimulation(t *testing.T) {
 // sameSnapshot lets times differ by one period of the application's probe.
 var sameSnapshot = cmp.Options{
 	cmpopts.EquateEmpty(),
+	cmpopts.IgnoreFields(evidence.Cluster{}, "OwnHostNotBefore"), // this manager runs on no Node
 	cmp.Comparer(func(a, b time.Duration) bool { return (a - b).Abs() <= 2*time.Second }),
 	cmp.Comparer(func(a, b evidence.Instant) bool { return a.Sub(b).Abs() <= 2*time.Second }),
 }

@@ -6,6 +6,7 @@ package hostincident
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,6 +48,7 @@ type hostState struct {
 	hasGuardedPod  bool                    // whether a pod of a guarded app is on the host
 	labelStale     bool                    // whether the Node's label could not be updated
 	apps           []inventory.App
+	recoveredApps  []string // the keys of the incident's apps that serve elsewhere
 	profile        *v1alpha1.FencingProfile
 	settings       []v1alpha1.DecidedSetting
 	budgetSince    time.Time // the budget counts from here; if zero, it counts everything
@@ -90,6 +92,7 @@ func (r *Reconciler) gatherExcept(ctx context.Context, host string, how readMode
 		last.Go(func() { r.gatherAttestations(ctx, w) })
 		last.Go(func() { r.findDevices(ctx, w) })
 		last.Go(func() { r.gatherRestorePoints(ctx, w) })
+		last.Go(func() { r.gatherPlaces(ctx, w) })
 	}
 	last.Wait()
 	r.gatherPower(ctx, w)
@@ -164,20 +167,11 @@ func fillNode(n *evidence.Node, node *corev1.Node) {
 		n.RuntimeDown = c.Status == corev1.ConditionFalse && runtimeDown(c.Message)
 		n.ShuttingDown = c.Status == corev1.ConditionFalse && announcesShutdown(c.Message)
 	}
-	for _, t := range node.Spec.Taints {
-		n.FencedTaint = n.FencedTaint || (t.Key == v1alpha1.TaintFenced && t.Effect == corev1.TaintEffectNoExecute)
-		n.OutOfService = n.OutOfService || (t.Key == v1alpha1.TaintOutOfService && t.Value == outOfServiceValue)
-	}
-}
-
-// fencedBy returns the name of the incident that tainted the Node.
-func fencedBy(node *corev1.Node) string {
-	for _, t := range node.Spec.Taints {
-		if t.Key == v1alpha1.TaintFenced {
-			return t.Value
-		}
-	}
-	return ""
+	n.FencedTaint = slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool {
+		return t.Key == v1alpha1.TaintFenced && t.Effect == corev1.TaintEffectNoExecute
+	})
+	n.OutOfService = hasTaint(node, v1alpha1.TaintOutOfService)
+	n.ForeignOutOfService = n.OutOfService && !ownsOutOfService(node)
 }
 
 // gatherPolicy reads the settings of apps, profile and cluster, the budget, and the journal.
@@ -197,7 +191,7 @@ func (r *Reconciler) gatherPolicy(ctx context.Context, w *hostState, from client
 	if window := config.Spec.FenceBudget.WindowSeconds; window > 0 {
 		w.budgetSince = r.Clock.Now().Add(-time.Duration(window) * time.Second)
 	}
-	w.budget = w.budgetOf(config.Spec.FenceBudget)
+	w.budget = w.budgetOf(config.Spec.FenceBudget, r.Clock.Now())
 	if w.policy.RestartKubelet && w.incidentsRead {
 		w.snapshot.Repairs = w.repairs(r.Clock.Now())
 	}

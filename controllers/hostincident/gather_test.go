@@ -142,10 +142,10 @@ func TestRepairsCountAllIncidents(t *testing.T) {
 
 func TestBudgetIsEmptyWhenIncidentsUnread(t *testing.T) {
 	b := v1alpha1.FenceBudget{Count: 2, WindowSeconds: 600}
-	if got := (&hostState{incidentsRead: true}).budgetOf(b); !got.Left() || got.Max != 2 {
+	if got := (&hostState{incidentsRead: true}).budgetOf(b, time.Now()); !got.Left() || got.Max != 2 {
 		t.Errorf("no Off command was sent, and the budget is %+v", got)
 	}
-	if got := (&hostState{}).budgetOf(b); got.Left() {
+	if got := (&hostState{}).budgetOf(b, time.Now()); got.Left() {
 		t.Errorf("the journals are unread, and the budget is %+v", got)
 	}
 }

@@ -17,20 +17,13 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
-// budgetOf counts the Off commands in the window that changed the power state or may have, without the current attempt.
+// budgetOf counts the other hosts that were switched off in the window.
 // Without a GuardConfig no budget is left: deleting it must not allow more.
-func (w *hostState) budgetOf(b v1alpha1.FenceBudget) plan.Budget {
+func (w *hostState) budgetOf(b v1alpha1.FenceBudget, now time.Time) plan.Budget {
 	if b.WindowSeconds == 0 || !w.incidentsRead {
 		return plan.Budget{} // nothing left: what cannot be counted is not spent
 	}
-	out := plan.Budget{Max: int(b.Count)}
-	used, known := inventory.CountOffCommands(w.allIncidents, w.budgetSince, func(h *v1alpha1.HostIncident, a v1alpha1.Attempt) bool {
-		return w.incident != nil && h.Name == w.incident.Name && a.ID == w.ignoredCommand
-	})
-	if out.Used = used; !known {
-		out.Used = out.Max
-	}
-	return out
+	return inventory.BudgetFor(w.snapshot.Host.Node, b, w.allIncidents, now)
 }
 
 // repairs returns the latest kubelet restarts in all journals, without the current one. A restart that may have been
@@ -70,6 +63,7 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 		if evidence.IsStrongAttestation(s.Proof.Method) {
 			j.DevicelessProof = s.Proof.Method
 		}
+		j.OnlyVolumesCut = !slices.Contains(s.Proof.Covers, coversHost)
 		j.ProvenSince = r.Clock.Instant() - evidence.Instant(r.PowerHistory.KnownFor(w.incident.Name+"/proof/"+s.Proof.EstablishedAt.String()))
 	}
 	for _, a := range s.Attempts {
@@ -84,7 +78,7 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 			j.Released++
 		}
 	}
-	j.ExpectedPods, j.PowerBack, j.Shutdown = w.expectedPods(), w.powerBack(), journalledShutdown(s, r.Clock.Now())
+	j.ExpectedPods, j.PowerBack, j.Shutdown = w.expectedPods(), r.powerBack(w), journalledShutdown(s, r.Clock.Now())
 	return j
 }
 

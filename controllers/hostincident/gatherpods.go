@@ -36,6 +36,7 @@ func (r *Reconciler) gatherGuarded(ctx context.Context, w *hostState, from clien
 	concerned := map[string]inventory.App{}
 	r.gatherWriters(ctx, w, pods.Items, guards, concerned)
 	gatherAttachments(w, attached, guards, concerned)
+	r.gatherStuck(ctx, w, attached)
 	r.gatherSuccessors(ctx, w, from, concerned)
 	for _, key := range slices.Sorted(maps.Keys(concerned)) {
 		w.apps = append(w.apps, concerned[key])
@@ -169,6 +170,9 @@ func volumesOf(attached []storagev1.VolumeAttachment) []string {
 func gatherAttachments(w *hostState, attached []storagev1.VolumeAttachment, guards inventory.GuardingApps, concerned map[string]inventory.App) {
 	for _, a := range attached {
 		seen := evidence.Attachment{Name: a.Name, Volume: *a.Spec.Source.PersistentVolumeName, Driver: a.Spec.Attacher, Attached: a.Status.Attached, Ending: a.DeletionTimestamp != nil}
+		if a.Status.DetachError != nil {
+			seen.DetachError = a.Status.DetachError.Message
+		}
 		for _, app := range guards.OfVolume(seen.Volume) {
 			concerned[app.Key()], seen.App = *app, app.Key()
 		}

@@ -142,10 +142,13 @@ func provenWithoutDevice(part verdict.Part) bool {
 	return part.Strength < evidence.StrengthPowerOff || evidence.IsStrongAttestation(part.Method)
 }
 
+// coversHost stands for the whole host in what a proof covers.
+const coversHost = "Host"
+
 // proofPart returns what one method contributes to a proof. An attestation, a watchdog and a removed machine cover the
 // whole host.
 func proofPart(part verdict.Part, devices []inventory.Device) (v1alpha1.ProofPart, bool) {
-	out := v1alpha1.ProofPart{Method: part.Method, Strength: v1alpha1.ProofStrength(part.Strength.String()), Covers: []string{"Host"}, AttemptID: part.Attempt}
+	out := v1alpha1.ProofPart{Method: part.Method, Strength: v1alpha1.ProofStrength(part.Strength.String()), Covers: []string{coversHost}, AttemptID: part.Attempt}
 	if provenWithoutDevice(part) {
 		return out, true
 	}
@@ -177,6 +180,7 @@ func (r *Reconciler) writeJournal(ctx context.Context, w *hostState, found verdi
 		r.advance(w, v1alpha1.StepSuspected)
 	}
 	r.notePods(w)
+	r.noteRecovered(w)
 	r.noteResets(w)
 	noteShutdown(&h.Status, w.snapshot, r.Clock.Now())
 	report.UpdateStatus(&h.Status, w.snapshot, found, todo, r.Clock.Wall)
@@ -327,10 +331,10 @@ func equalStatus(a, b *v1alpha1.HostIncidentStatus) bool {
 // numbers matches numbers and durations.
 var numbers = regexp.MustCompile(`[0-9][0-9.hms]*`)
 
-// adviceOf returns status.next without its numbers, if the incident waits for a person. They must see at once what
-// their action has changed. Other steps are not delayed by a write for it.
+// adviceOf returns status.next without its numbers, if the incident waits for a person or for successors. People must
+// see at once what their action has changed. Other steps are not delayed by a write for it.
 func adviceOf(s *v1alpha1.HostIncidentStatus) string {
-	if s.Step != v1alpha1.StepResolved && !meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionBlocked) {
+	if s.Step != v1alpha1.StepResolved && s.Step != v1alpha1.StepRecovering && !meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionBlocked) {
 		return ""
 	}
 	return numbers.ReplaceAllString(s.Next, "")

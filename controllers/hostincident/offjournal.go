@@ -66,9 +66,9 @@ func (r *Reconciler) recordOffIntent(ctx context.Context, w *hostState, found ve
 	if _, err := r.writeJournal(ctx, w, found, todo, equalStatus); err != nil {
 		return offCall{}, err
 	}
-	budget := r.countBudget(ctx, w, a.ID)
+	budget := r.countBudget(ctx, w.snapshot.Host.Node)
 	if again := plan.Make(found, w.snapshot, budget); again.LastAction().Kind != plan.SwitchOff {
-		err := fmt.Errorf("%w: %d of %d Off commands are spent", errPlanChanged, budget.Used, budget.Max)
+		err := fmt.Errorf("%w: %d other hosts were switched off, and the budget is %d", errPlanChanged, budget.Used, budget.Max)
 		r.withdrawAttempt(w, a.ID, err)
 		return offCall{}, err
 	}
@@ -81,8 +81,8 @@ func (r *Reconciler) recordOffIntent(ctx context.Context, w *hostState, found ve
 	return offCall{host: w.snapshot.Host.Node, incident: w.incident.Name, attempt: a, action: step, budget: budget, startedAt: begun}, nil
 }
 
-// countBudget counts the budget by live reads, without the given attempt. If a read fails, no budget is left.
-func (r *Reconciler) countBudget(ctx context.Context, w *hostState, attempt string) plan.Budget {
+// countBudget counts the budget by live reads. If a read fails, no budget is left.
+func (r *Reconciler) countBudget(ctx context.Context, host string) plan.Budget {
 	var config v1alpha1.GuardConfig
 	var list v1alpha1.HostIncidentList
 	if _, err := r.read(ctx, func(c context.Context) error {
@@ -91,9 +91,7 @@ func (r *Reconciler) countBudget(ctx context.Context, w *hostState, attempt stri
 		logf.FromContext(ctx).Error(err, "Cannot count the fence budget; no Off command is sent")
 		return plan.Budget{}
 	}
-	now := &hostState{incident: w.incident, allIncidents: list.Items, incidentsRead: true, ignoredCommand: attempt,
-		budgetSince: r.Clock.Now().Add(-time.Duration(config.Spec.FenceBudget.WindowSeconds) * time.Second)}
-	return now.budgetOf(config.Spec.FenceBudget)
+	return inventory.BudgetFor(host, config.Spec.FenceBudget, list.Items, r.Clock.Now())
 }
 
 // withdrawAttempt marks an attempt as failed before its device was called, which record writes.

@@ -72,9 +72,12 @@ type Reconciler struct {
 	phases        phaseTimes
 	maintenances  maintenanceHistory
 	machines      machineHistory
+	places        placeAnswers
 	// observingSince is when this process became the leader, or when its own view was last found bad. Silence of a host
 	// counts only from then on.
 	observingSince atomic.Int64
+	// connectedSince is like observingSince, but starts anew only when the API has not answered.
+	connectedSince atomic.Int64
 	// agentLeasesReadAt is when the Leases of the asked agents were last read.
 	agentLeasesReadAt atomic.Int64
 	// deletedPods has the UIDs of released pods that are deleted, and when. The cache may still have them for a moment.
@@ -154,6 +157,9 @@ func (r *Reconciler) decide(w *hostState) verdict.Result {
 	found := verdict.Decide(w.snapshot, w.policy)
 	if found.Blind() {
 		r.observingSince.Store(int64(w.snapshot.At))
+	}
+	if found.Deaf() {
+		r.connectedSince.Store(int64(w.snapshot.At))
 	}
 	return found
 }

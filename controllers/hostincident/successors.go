@@ -4,10 +4,14 @@
 package hostincident
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
@@ -38,11 +42,40 @@ func (r *Reconciler) gatherSuccessors(ctx context.Context, w *hostState, from cl
 			continue
 		}
 		concerned[app.Key()] = *app
-		expected := app.ExpectedPods(w.lostPods(app.Key()))
-		for _, s := range app.Successors(w.snapshot.Host.Node, r.successorServes) {
-			if slices.Contains(expected, s.App) {
-				w.snapshot.Successors = append(w.snapshot.Successors, s)
-			}
+		r.addSuccessors(w, app)
+	}
+}
+
+// slowSuccessor is how long an incident is at a step before a successor that has a host is named as an obstacle.
+const slowSuccessor = 20 * time.Second
+
+// addSuccessors adds the successors of an app's lost pods, and what keeps them from serving.
+func (r *Reconciler) addSuccessors(w *hostState, app *inventory.App) {
+	lost, serving, slow := w.lostPods(app.Key()), 0, ""
+	expected := app.ExpectedPods(lost)
+	for _, s := range app.Successors(w.snapshot.Host.Node, r.successorServes) {
+		if !slices.Contains(expected, s.App) {
+			continue
+		}
+		w.snapshot.Successors = append(w.snapshot.Successors, s)
+		if s.Serving == evidence.ServingYes {
+			serving++
+		} else if r.phases.elapsed(w.incident, r.Clock) >= slowSuccessor {
+			slow = fmt.Sprintf("pod %s is on host %s and does not pass its probes yet: see its events and logs", s.Pod, s.Host)
+		}
+	}
+	if serving == len(expected) {
+		w.recoveredApps = append(w.recoveredApps, app.Key())
+		return
+	}
+	w.snapshot.SuccessorObstacle = cmp.Or(w.snapshot.SuccessorObstacle, app.SuccessorObstacle(lost), slow)
+}
+
+// noteRecovered journals which released pods belong to apps that serve elsewhere.
+func (r *Reconciler) noteRecovered(w *hostState) {
+	for i := range w.incident.Status.Pods {
+		if p := &w.incident.Status.Pods[i]; p.ReleasedAt != nil && p.RecoveredAt == nil && slices.Contains(w.recoveredApps, p.Namespace+"/"+p.App) {
+			p.RecoveredAt = &metav1.Time{Time: r.Clock.Now()}
 		}
 	}
 }

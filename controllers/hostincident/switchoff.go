@@ -116,6 +116,9 @@ func (r *Reconciler) switchOff(ctx context.Context, w *hostState, d inventory.De
 	logf.FromContext(ctx).Info("Commanding Off", "method", d.Method, "host", w.snapshot.Host.Node, "boot", w.snapshot.Host.BootID)
 	receipt, err := d.Driver.Isolate(call, d.Target, func(identity string) error { return r.permit(call, w, d, identity) })
 	failed = err != nil && !errors.Is(err, errNotCommanded)
+	if receipt.Before == fencing.PowerOn {
+		r.calls.foundOn(callKey(o.incident, o.attempt.ID))
+	}
 	if err == nil && receipt.AlreadyOff {
 		err = checkAlreadyOff(w, d, o.tainted)
 	}
@@ -170,7 +173,7 @@ func (r *Reconciler) permit(ctx context.Context, w *hostState, d inventory.Devic
 // host that is fenced although it is known to run.
 func (r *Reconciler) checkStillSilent(ctx context.Context, w *hostState) error {
 	found := verdict.Decide(w.snapshot, w.policy)
-	if found.ProofRefuted || !w.policy.LeaseLate(w.snapshot.Lease) && (found.Class == verdict.Isolated || found.Class == verdict.RuntimeDown) {
+	if found.ProofRefuted || !w.policy.LeaseLate(w.snapshot.Lease) && (found.Class == verdict.Isolated || found.Class == verdict.RuntimeDown || found.Rule() == verdict.RulePodCannotEnd) {
 		return nil
 	}
 	missing, err := r.readLease(ctx, r.Live, w.snapshot.Host.Node, r.Clock.Instant(), live)

@@ -5,6 +5,7 @@ package hostincident
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,24 +22,27 @@ import (
 // switchOnID is the ID of the command that switches the host on, where Off commands have the IDs of their attempts.
 const switchOnID = "on"
 
-// notePowerWasOn journals, with an Off command, that the host was on and must be switched on again. After proof it does
-// nothing: an older manager that does not keep the field may have switched the host on already.
+// notePowerWasOn journals, with an Off command, that the host was on and must be switched on again.
 func notePowerWasOn(s *v1alpha1.HostIncidentStatus, a v1alpha1.Attempt) {
-	if s.PowerBack == nil && s.Proof == nil && a.PowerBefore == evidence.PowerOn.String() {
+	if a.PowerBefore == evidence.PowerOn.String() {
 		s.PowerBack = &v1alpha1.PowerBack{State: v1alpha1.PowerBackOwed}
 	}
 }
 
 // powerBack returns what the journals say about switching the host on again, without the current command, which the
 // check before the call leaves out.
-func (w *hostState) powerBack() evidence.PowerBack {
+func (r *Reconciler) powerBack(w *hostState) evidence.PowerBack {
 	p := w.incident.Status.PowerBack
 	if p == nil {
 		return evidence.PowerBack{}
 	}
-	out := evidence.PowerBack{State: evidence.PowerBackState(p.State), EarlierFence: w.earlierFence()}
-	if w.ignoredCommand == switchOnID && p.State == v1alpha1.PowerBackIntended {
+	out := evidence.PowerBack{State: evidence.PowerBackState(p.State), SeenOn: p.SeenOnAt != nil, EarlierFence: w.earlierFence()}
+	switch {
+	case w.ignoredCommand == switchOnID && p.State == v1alpha1.PowerBackIntended:
 		out.State = evidence.PowerBackOwed
+	case p.State != v1alpha1.PowerBackOwed && p.Commands > 0: // one that was withdrawn needs no pause
+		out.Commands, out.Underway = int(p.Commands), r.calls.underway(callKey(w.incident.Name, switchOnID))
+		out.Ago = r.PowerHistory.KnownFor(fmt.Sprintf("%s/%d/%v", callKey(w.incident.Name, switchOnID), p.Commands, p.IntendedAt))
 	}
 	return out
 }
@@ -61,10 +65,11 @@ func (w *hostState) earlierFence() string {
 }
 
 // switchOn journals the command that switches the host on, and sends it in the background, as [Reconciler.isolate] does
-// with Off. It is sent only once, whatever the result.
+// with Off.
 func (r *Reconciler) switchOn(ctx context.Context, w *hostState, found verdict.Result, todo plan.Plan, step plan.Action) error {
 	owed, host, incident := w.incident.Status.PowerBack, w.snapshot.Host.Node, w.incident.Name
-	w.incident.Status.PowerBack = &v1alpha1.PowerBack{State: v1alpha1.PowerBackIntended, Method: step.Target, IntendedAt: &metav1.Time{Time: r.Clock.Now()}, By: r.Self}
+	w.incident.Status.PowerBack = &v1alpha1.PowerBack{State: v1alpha1.PowerBackIntended, Method: step.Target, IntendedAt: &metav1.Time{Time: r.Clock.Now()}, By: r.Self,
+		Commands: owed.Commands + 1}
 	if _, err := r.writeJournal(ctx, w, found, todo, equalStatus); err != nil {
 		w.incident.Status.PowerBack = owed
 		return err
@@ -117,6 +122,6 @@ func (r *Reconciler) reportSwitchOn(w *hostState) {
 	case v1alpha1.PowerBackState(state) == v1alpha1.PowerBackAccepted:
 		r.event(w, "Normal", "SwitchOn", "host %s is switched on again: its device accepted the command", w.snapshot.Host.Node)
 	default:
-		r.event(w, "Warning", "SwitchOn", "host %s: the command to switch it on is %s. If the host stays off, switch it on by hand", w.snapshot.Host.Node, state)
+		r.event(w, "Warning", "SwitchOn", "host %s: the command to switch it on is %s, and is repeated unless the host has power", w.snapshot.Host.Node, state)
 	}
 }

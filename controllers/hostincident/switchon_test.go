@@ -104,9 +104,9 @@ func (r *releasedHost) countOn() int {
 	return len(slices.DeleteFunc(r.bmcs.Calls(), func(c fake.Call) bool { return c.Operation != fake.On }))
 }
 
-// TestAHostIsSwitchedOnOnce checks that the command is journalled before the device is called, and sent only once,
-// whatever the result.
-func TestAHostIsSwitchedOnOnce(t *testing.T) {
+// TestSwitchOnIsJournalledFirst checks that the command is journalled before the device is called, and not repeated at
+// once, whatever the result.
+func TestSwitchOnIsJournalledFirst(t *testing.T) {
 	for fault, want := range map[fake.Fault]v1alpha1.PowerBackState{
 		fake.FaultNone: v1alpha1.PowerBackAccepted, fake.FaultUnanswered: v1alpha1.PowerBackUnclear, fake.FaultUnsupported: v1alpha1.PowerBackFailed,
 	} {
@@ -141,9 +141,13 @@ func TestSwitchOnIsRefusedWithReason(t *testing.T) {
 		change func(*releasedHost)
 		says   string
 	}{
-		"the journal is from the first release":     {func(r *releasedHost) { r.incident.Status.PowerBack = nil }, "does not say that Holdfast is to switch it on"},
-		"a leader that died journalled the command": {func(r *releasedHost) { r.incident.Status.PowerBack.State = v1alpha1.PowerBackIntended }, "not given it twice"},
-		"the profile forbids it":                    {func(r *releasedHost) { r.profile.Spec.AfterRelease = v1alpha1.AfterReleaseStayOff }, "afterRelease of its FencingProfile is StayOff"},
+		"the journal is from the first release":         {func(r *releasedHost) { r.incident.Status.PowerBack = nil }, "does not say that Holdfast is to switch it on"},
+		"a release that did not count has commanded it": {func(r *releasedHost) { r.incident.Status.PowerBack.State = v1alpha1.PowerBackAccepted }, "it was commanded on before"},
+		"the host has had its power back":               {func(r *releasedHost) { r.incident.Status.PowerBack.SeenOnAt = &metav1.Time{Time: time.Now()} }, "it was commanded on before"},
+		"a leader that died journalled the command": {func(r *releasedHost) {
+			r.incident.Status.PowerBack = &v1alpha1.PowerBack{State: v1alpha1.PowerBackIntended, Commands: 1}
+		}, "it is repeated after 30s"},
+		"the profile forbids it": {func(r *releasedHost) { r.profile.Spec.AfterRelease = v1alpha1.AfterReleaseStayOff }, "afterRelease of its FencingProfile is StayOff"},
 		"the host was fenced yesterday too": {func(r *releasedHost) {
 			r.earlier.Status.Attempts = offAttempts(23*time.Hour, v1alpha1.AttemptSuperseded)
 		}, "in incident h-1"},
@@ -192,19 +196,24 @@ func (a changingReader) List(ctx context.Context, list client.ObjectList, opts .
 	return a.Reader.List(ctx, list, opts...)
 }
 
-// TestNotePowerWasOn checks that the state is set with an Off command, but not after proof, because the host may have
-// been switched on again already.
-func TestNotePowerWasOn(t *testing.T) {
+// TestPowerIsOwedIfTheHostHadIt checks the reading before the decision, and the one in the session of the command.
+func TestPowerIsOwedIfTheHostHadIt(t *testing.T) {
 	for name, c := range map[string]struct {
-		before string
-		proof  *v1alpha1.Proof
-		owed   bool
+		before        string
+		foundOn, owed bool
 	}{
-		"on": {"On", nil, true}, "off": {"Off", nil, false}, "unread": {"Unreadable", nil, false}, "fenced again": {"On", &v1alpha1.Proof{}, false},
+		"on": {"On", true, true}, "off": {"Off", false, false}, "unread": {"Unreadable", false, false}, "switched on meanwhile": {"Off", true, true},
 	} {
-		s := v1alpha1.HostIncidentStatus{Proof: c.proof}
-		if notePowerWasOn(&s, v1alpha1.Attempt{PowerBefore: c.before}); (s.PowerBack != nil) != c.owed {
-			t.Errorf("%s: %+v", name, s.PowerBack)
+		h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Attempts: []v1alpha1.Attempt{{ID: "off-1", State: v1alpha1.AttemptIntended, PowerBefore: c.before}}}}
+		notePowerWasOn(&h.Status, h.Status.Attempts[0])
+		var calls deviceCalls
+		key := callKey(h.Name, "off-1")
+		if calls.begin(key); c.foundOn {
+			calls.foundOn(key)
+		}
+		calls.end(key, v1alpha1.AttemptAccepted, "", time.Now())
+		if calls.addAnswers(h); (h.Status.PowerBack != nil) != c.owed || (h.Status.Attempts[0].PowerBefore == "On") != c.owed {
+			t.Errorf("%s: %+v after %+v", name, h.Status.PowerBack, h.Status.Attempts[0])
 		}
 	}
 }

@@ -127,6 +127,7 @@ func (r *Reconciler) watchLeases(mgr ctrl.Manager) error {
 	node := func(o any) {
 		if n, ok := o.(*corev1.Node); ok {
 			r.Leases.ObserveNode(n, r.Clock.Instant(), false)
+			r.Leases.ObserveBoot(n)
 		}
 	}
 	return errors.Join(mgr.Add(watchAll(mgr, &coordinationv1.Lease{}, lease)), mgr.Add(watchAll(mgr, &corev1.Node{}, node)))
@@ -161,6 +162,7 @@ func (leaderlessRunnable) NeedLeaderElection() bool { return false }
 // ping calls the API server regularly, so that its silence is noticed even if nothing else is read.
 func (r *Reconciler) ping(ctx context.Context) error {
 	r.observingSince.Store(int64(r.Clock.Instant()))
+	r.connectedSince.Store(int64(r.Clock.Instant()))
 	tick := r.Clock.NewTicker(pingInterval)
 	defer tick.Stop()
 	for {

@@ -257,6 +257,7 @@ func PolicyFor(apps []App, profile *v1alpha1.FencingProfile, config v1alpha1.Gua
 		AwaitLease:     config.Witness.AwaitKubeletLease,
 		KeepTraffic:    true,
 		RestartKubelet: len(apps) > 0,
+		FenceIfStuck:   len(apps) > 0,
 
 		ResetConnections: config.Witness.Resets(),
 	}
@@ -273,6 +274,7 @@ func PolicyFor(apps []App, profile *v1alpha1.FencingProfile, config v1alpha1.Gua
 		p.ManualApproval = p.ManualApproval || s.OnHostLoss.Approval == "Manual"
 		p.KeepTraffic = p.KeepTraffic && s.OnKubeletFailure.Traffic != v1alpha1.TrafficFollow
 		p.RestartKubelet = p.RestartKubelet && s.OnKubeletFailure.Repair == v1alpha1.RepairRestartKubelet
+		p.FenceIfStuck = p.FenceIfStuck && s.OnApplicationFailure.WhenPodCannotEnd == v1alpha1.PodCannotEndFence
 		if s.OnHostLoss.Action == "Hold" {
 			p.OnLoss = verdict.Hold
 		}
@@ -298,6 +300,9 @@ var settings = []struct {
 	{"onHostLoss.approval", func(p verdict.Policy) string { return choose(p.ManualApproval, "Manual", "Automatic") }},
 	{"onHostLoss.confirmAfterSeconds", func(p verdict.Policy) string { return strconv.Itoa(int(p.ConfirmAfter / time.Second)) }},
 	{"onHostLoss.minimumProof", func(p verdict.Policy) string { return p.MinimumProof.String() }},
+	{"onApplicationFailure.whenPodCannotEnd", func(p verdict.Policy) string {
+		return choose(p.FenceIfStuck, v1alpha1.PodCannotEndFence, v1alpha1.PodCannotEndWait)
+	}},
 	{"onKubeletFailure.repair", func(p verdict.Policy) string {
 		return choose(p.RestartKubelet, v1alpha1.RepairRestartKubelet, v1alpha1.RepairNone)
 	}},

@@ -5,12 +5,14 @@ package inventory
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
@@ -81,6 +83,55 @@ func (a App) Successors(lostHost string, serving func(*corev1.Pod) evidence.Serv
 		out[i].App = a.replicaName(i)
 	}
 	return out
+}
+
+// SuccessorObstacle says what keeps the app from getting a successor with a host for each lost pod. It is empty if
+// nothing is known to.
+func (a App) SuccessorObstacle(lost []string) string {
+	for i := range a.Pods {
+		p := &a.Pods[i]
+		if p.Spec.NodeName != "" {
+			continue
+		}
+		for _, c := range p.Status.Conditions {
+			switch {
+			case c.Status != corev1.ConditionFalse:
+			case c.Type == v1alpha1.ConditionLetIn:
+				return fmt.Sprintf("pod %s/%s waits at Holdfast's scheduling gate: %s", p.Namespace, p.Name, c.Message)
+			case c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable:
+				return fmt.Sprintf("the scheduler finds no host for pod %s/%s: %s", p.Namespace, p.Name, strings.TrimSuffix(c.Message, "."))
+			}
+		}
+	}
+	for _, name := range lost {
+		if lower := a.LowerPodNotReady(name); lower != "" && !slices.ContainsFunc(a.Pods, func(p corev1.Pod) bool { return p.Name == name }) {
+			return fmt.Sprintf("StatefulSet %s/%s creates pod %s only after pod %s is ready (podManagementPolicy OrderedReady)", a.Namespace, a.Workload.Name, name, lower)
+		}
+	}
+	return ""
+}
+
+// LowerPodNotReady names a pod that has to be ready before the StatefulSet creates the given one again. It is empty if
+// there is none.
+func (a App) LowerPodNotReady(pod string) string {
+	if a.Workload == nil || !a.Workload.OrderedReady {
+		return ""
+	}
+	for i := range a.Pods {
+		if p := &a.Pods[i]; ordinal(p.Name) < ordinal(pod) && !PodConditionTrue(p, corev1.PodReady) {
+			return p.Name
+		}
+	}
+	return ""
+}
+
+// ordinal returns the number at the end of the name of a StatefulSet's pod.
+func ordinal(pod string) int {
+	n, err := strconv.Atoi(pod[strings.LastIndex(pod, "-")+1:])
+	if err != nil {
+		return -1
+	}
+	return n
 }
 
 // Sidecars returns the init containers that keep running beside the other containers.

@@ -37,10 +37,11 @@ var (
 		"When the leader last wrote the status of the GuardConfig. 0 if none ever did.")
 	policiesProven = describe("policies_proven_timestamp_seconds",
 		"When the admission policies were last proven. 0 if they never were.")
-	fenceBudgetUsed    = describe("fence_budget_used", "Off commands that count against the fence budget now.")
-	fenceBudgetAllowed = describe("fence_budget_allowed", "Off commands that the fence budget allows in its window.")
+	fenceBudgetUsed    = describe("fence_budget_used", "Hosts that count against the fence budget now.")
+	fenceBudgetAllowed = describe("fence_budget_allowed", "Hosts that the fence budget allows to be switched off in its window.")
 	heldPods           = describe("held_pods", "Pods of a guarded app that are held.", "namespace", "app")
 	heldPodsDown       = describe("held_pods_down", "Held pods that do not pass their probes.", "namespace", "app")
+	podsCannotEnd      = describe("pods_cannot_end", "Pods of a guarded app that have outlasted their grace period, or wait for a volume that another host does not unmount.", "namespace", "app")
 	fenceDeviceReady   = describe("fence_device_ready", "1 if a host could be fenced now, 0 if not.", "profile", "node")
 	hostObservable     = describe("host_observable", "1 if this replica could tell that a host hangs, 0 if not.", "node")
 	hostVerdict        = describe("host_verdict",

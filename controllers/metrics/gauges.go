@@ -45,6 +45,15 @@ func (o *objects) apps(send sender) {
 		}
 		send(heldPods, float64(held), app.Namespace, app.Name)
 		send(heldPodsDown, float64(down), app.Namespace, app.Name)
+		stuck := 0
+		for _, f := range app.Status.Findings {
+			if f.Reason == v1alpha1.ReasonPodCannotEnd {
+				stuck++
+			}
+		}
+		if stuck > 0 {
+			send(podsCannotEnd, float64(stuck), app.Namespace, app.Name)
+		}
 	}
 }
 

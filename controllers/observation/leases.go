@@ -27,6 +27,7 @@ type Leases struct {
 	status   map[string]*trackedValue
 	duration map[string]time.Duration
 	agent    map[string]*agentLease
+	boots    bootHistory
 }
 
 // agentLease is the Lease that the agent of a host writes. The embedded AgentLease holds only the fields that depend on
@@ -99,6 +100,9 @@ func (l *Leases) ObserveLease(lease *coordinationv1.Lease, asked evidence.Instan
 	value := lease.Spec.RenewTime.UTC().Format(renewFormat)
 	if m.stale(value, asked, live) {
 		return
+	}
+	if m.value != "" && m.value != value {
+		l.boots.renewed(lease.Name, m.firstSeen, asked)
 	}
 	m.observe(value, asked, live)
 	if s := lease.Spec.LeaseDurationSeconds; s != nil {
@@ -198,6 +202,7 @@ func (l *Leases) Forget(host string) {
 	delete(l.status, host)
 	delete(l.duration, host)
 	delete(l.agent, host)
+	delete(l.boots.hosts, host)
 }
 
 // ObserveNode takes a Node whose read was sent at the given instant.

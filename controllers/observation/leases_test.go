@@ -186,8 +186,9 @@ func TestLeasesSummarize(t *testing.T) {
 	late := func(l evidence.Lease) bool { return l.Age > 3*time.Second }
 	summary := leases.Summarize([]string{"a", "b", "c", "own"}, late)
 	other, notBefore := summary.OtherHostWrote("a", "own")
-	if summary.LateExcept("") != 2 || summary.LateExcept("a") != 1 || summary.LateExcept("b") != 2 || !other || notBefore != 0 {
-		t.Errorf("late %d, other %v not before %v; want 2 (a and c), b's renewal, not before 0", summary.LateExcept(""), other, notBefore)
+	beside := func(host string) int { return len(leases.LateBeside(host, summary, nil)) }
+	if beside("a") != 1 || beside("b") != 2 || !other || notBefore != 0 {
+		t.Errorf("late beside a %d, beside b %d, other %v not before %v; want 1 (c), 2 (a and c), b's renewal, not before 0", beside("a"), beside("b"), other, notBefore)
 	}
 	if other, _ := leases.Summarize([]string{"a", "own"}, late).OtherHostWrote("a", "own"); other {
 		t.Error("an excluded host was returned as another host")

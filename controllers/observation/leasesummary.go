@@ -6,15 +6,23 @@ package observation
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // LeaseSummary combines the Leases of many hosts at one instant.
 type LeaseSummary struct {
-	late map[string]bool
+	late []lateLease
 	// latestWrites are the hosts that wrote through the API last, the latest first.
 	latestWrites []hostWrite
+}
+
+// lateLease is a lease that is late, with its last renewal: when it was seen, and its time by the kubelet's own clock.
+type lateLease struct {
+	host    string
+	lease   evidence.Lease
+	renewed time.Time
 }
 
 // hostWrite is a host, and an instant at which its latest write had not yet happened.
@@ -31,11 +39,11 @@ const maxExcluded = 2
 func (l *Leases) Summarize(hosts []string, late func(evidence.Lease) bool) LeaseSummary {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, out := l.clock.Instant(), LeaseSummary{late: map[string]bool{}}
+	now, out := l.clock.Instant(), LeaseSummary{}
 	for _, h := range hosts {
 		lease := l.knownLease(h, now)
 		if late(lease) {
-			out.late[h] = true
+			out.late = append(out.late, lateLease{h, lease, l.renewedAt(h)})
 		} else if lease.Moved {
 			out.addWrite(hostWrite{h, lease.NotBefore})
 		}
@@ -60,12 +68,27 @@ func (s *LeaseSummary) addWrite(w hostWrite) {
 	s.latestWrites = s.latestWrites[:min(len(s.latestWrites), maxExcluded+1)]
 }
 
-// LateExcept counts the hosts whose lease is late, without the given one.
-func (s LeaseSummary) LateExcept(without string) int {
-	if s.late[without] {
-		return len(s.late) - 1
+// LateBeside returns the other hosts of a summary whose leases are late, as seen from the given one. explained has those
+// that are known to be off on purpose. If this process has not seen both leases renewed, it compares their stored times.
+// Those are by different clocks, which at worst makes it doubt its own view more or less than it should.
+func (l *Leases) LateBeside(host string, s LeaseSummary, explained map[string]bool) (out []evidence.LateHost) {
+	if len(s.late) == 0 {
+		return nil
 	}
-	return len(s.late)
+	own, renewed := l.Lease(host, true, false), l.RenewedAt(host)
+	for _, other := range s.late {
+		h := evidence.LateHost{Explained: explained[other.host]}
+		switch {
+		case other.host == host:
+			continue
+		case own.Moved && other.lease.Moved:
+			h.Earlier = own.RenewalSeen().Sub(other.lease.RenewalSeen())
+		case !renewed.IsZero():
+			h.Earlier = renewed.Sub(other.renewed)
+		}
+		out = append(out, h)
+	}
+	return out
 }
 
 // OtherHostWrote reports whether a host other than the two given ones wrote, and an instant at which its latest write

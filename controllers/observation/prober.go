@@ -34,6 +34,8 @@ type Target struct {
 	Health v1alpha1.Health
 	// Uptime is how long the pod's containers had been running when the target was made.
 	Uptime time.Duration
+	// Drivers are the CSI drivers of the pod's volumes. Like Uptime, they may change without a new start of the probes.
+	Drivers []string
 }
 
 // Prober probes guarded pods and the kubelet ports of their hosts all the time, and returns the latest answers. It
@@ -74,11 +76,14 @@ type podProbes struct {
 	stop   context.CancelFunc
 	// since is when this process learned of the pod or of its last restart. uptime is how long the pod had been running
 	// then.
-	since  evidence.Instant
-	uptime time.Duration
-	tally  map[string]*tally
+	since   evidence.Instant
+	uptime  time.Duration
+	drivers []string
+	tally   map[string]*tally
 	// lastSilence is the last silence that has ended.
 	lastSilence EndedSilence
+	// failure is the present or the last time in which a probe that had passed did not.
+	failure failure
 
 	// lastReplies is kept when the probes change, while the pod has the same address.
 	lastReplies
@@ -187,12 +192,13 @@ func (b *Prober) SetTargets(app string, targets []Target) {
 		old, ok := b.pods[t.UID]
 		if ok && sameTarget(old.target, t) {
 			old.noteRestart(t.Uptime, b.clock.Instant())
+			old.drivers = t.Drivers
 			continue
 		}
 		if ok && old.stop != nil {
 			old.stop()
 		}
-		p := &podProbes{target: t, since: b.clock.Instant(), uptime: t.Uptime, tally: map[string]*tally{}}
+		p := &podProbes{target: t, since: b.clock.Instant(), uptime: t.Uptime, drivers: t.Drivers, tally: map[string]*tally{}}
 		if ok && old.target.IP == t.IP {
 			p.lastReplies, p.replied = old.lastReplies, old.replied
 		}
@@ -226,7 +232,7 @@ func (b *Prober) Targets(host string) []Target {
 }
 
 func sameTarget(a, b Target) bool {
-	a.Uptime, b.Uptime = 0, 0
+	a.Uptime, b.Uptime, a.Drivers, b.Drivers = 0, 0, nil, nil
 	return reflect.DeepEqual(a, b)
 }
 
@@ -303,6 +309,7 @@ func (p *podProbes) observe(probe v1alpha1.Probe, got result, sent evidence.Inst
 	t.count(err == nil, probe)
 	t.result = got
 	p.observeSilence(t, got, sent)
+	p.observeFailure(sent)
 	switch {
 	case err == nil:
 		p.hasAnswer, p.started, p.lastAnswer = true, true, max(p.lastAnswer, sent)
@@ -445,6 +452,8 @@ type Health struct {
 	Answer      wire.ServerAnswer
 	Silence     Silence
 	LastSilence EndedSilence
+	// FailsFor is how long probes have failed that had passed in this pod. It is zero if none does.
+	FailsFor time.Duration
 	// Started is true if a probe has passed since the last start of a container.
 	Started bool
 	// NeverPassed holds the probes that have not passed since they were set, each with its last error.
@@ -472,6 +481,9 @@ func (b *Prober) Health(uid string) (h Health, ok bool) {
 	}
 	h.Serving, h.Starting = serving(p, b.clock.Instant()), p.starting(b.clock.Instant())
 	h.Answer, h.Silence, h.LastSilence, h.Started = p.worst().said, p.silence(), p.lastSilence, p.started
+	if p.failure.ongoing {
+		h.FailsFor = max(b.clock.Instant().Sub(p.failure.since), 1)
+	}
 	fails := false
 	for _, probe := range p.target.Health.Probes {
 		t := p.tally[probe.Name]

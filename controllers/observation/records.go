@@ -5,6 +5,7 @@ package observation
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/base64"
@@ -29,6 +30,8 @@ type Records struct {
 	Load func(context.Context) (string, error)
 	Save func(context.Context, string) error
 	Log  logr.Logger
+	// OwnHost is the Node that this process runs on.
+	OwnHost string
 
 	clock  *Clock
 	leases *Leases
@@ -43,6 +46,8 @@ type hostRecord struct {
 	// Renewed is when the kubelet had last renewed its lease when this was written, by the kubelet's own clock. It is
 	// compared only with other renewals.
 	Renewed time.Time `json:"renewed"`
+	// Boot is the boot ID that the manager's own host had when a renewal was last seen.
+	Boot string `json:"boot,omitempty"`
 	// Port is true when the kubelet's port answered.
 	Port bool `json:"port,omitempty"`
 	// Pods holds bits by pod UID: podPassed if the pod's probes passed, podReplied if anything answered at its address.
@@ -156,7 +161,7 @@ func unpack(text string) (hosts map[string]hostRecord, err error) {
 
 // update renews the record of every host whose kubelet has reported since, and reports whether any record has changed.
 func (r *Records) update() (news bool) {
-	now := r.prober.contacts()
+	now, boot := r.prober.contacts(), r.leases.bootOf(r.OwnHost)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for host, c := range now {
@@ -169,9 +174,10 @@ func (r *Records) update() (news bool) {
 			c.Recorded = was && stillValid(before, renewed)
 			return seen.WasReachable(c)
 		}
-		one := hostRecord{Renewed: renewed, Port: reachable(c.port, before.Port), Pods: map[string]int{}}
+		one := hostRecord{Renewed: renewed, Boot: boot, Port: reachable(c.port, before.Port), Pods: map[string]int{}}
 		if !seen.Lease.Moved && stillValid(before, renewed) {
 			maps.Copy(one.Pods, before.Pods) // the pods may not be listed yet
+			one.Boot = cmp.Or(before.Boot, boot)
 		}
 		for uid, p := range c.pods {
 			bits := 0
@@ -215,6 +221,17 @@ func (r *Records) validRecord(host string) (hostRecord, bool) {
 func stillValid(one hostRecord, renewed time.Time) bool {
 	since := renewed.Sub(one.Renewed)
 	return since >= 0 && since <= evidence.AnswerValidFor
+}
+
+// RebootedSinceHeard reports whether the manager's own host has rebooted since a manager on it last saw the host renew
+// its lease.
+func (r *Records) RebootedSinceHeard(host string) bool {
+	one, known := r.validRecord(host)
+	if !known || one.Boot == "" {
+		return false
+	}
+	now := r.leases.bootOf(r.OwnHost)
+	return now != "" && now != one.Boot
 }
 
 func (r *Records) port(host string) bool {

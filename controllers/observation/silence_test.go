@@ -104,7 +104,7 @@ func TestSilentWithCountsAppsThatJustRecovered(t *testing.T) {
 		for range step.seconds {
 			r.round(t)
 		}
-		if got := r.prober.SilentWith("shop/other", at(1), time.Minute, 5*time.Second); len(got) != step.want {
+		if got := r.prober.SilentWith("shop/other", at(1), 5*time.Second); len(got) != step.want {
 			t.Errorf("%s: %v, want %d apps", step.what, got, step.want)
 		}
 	}

@@ -238,12 +238,28 @@ func (s Snapshot) answeringPeers() []PeerView {
 	if !s.AgentReports.Enabled {
 		return nil
 	}
-	var out []PeerView
-	known := map[string]bool{s.Host.Node: true}
-	for _, v := range s.AgentReports.Peers {
-		if v.Answered && s.At.Sub(v.At) <= PeerAnswerMaxAge && !known[v.Node] {
-			known[v.Node] = true
-			out = append(out, v)
+	peers := s.AgentReports.Peers
+	answers := func(v *PeerView) bool { return v.Answered && s.At.Sub(v.At) <= PeerAnswerMaxAge }
+	return keep(peers, func(i int) bool {
+		for j := range i {
+			if peers[j].Node == peers[i].Node && answers(&peers[j]) {
+				return false
+			}
+		}
+		return answers(&peers[i]) && peers[i].Node != s.Host.Node
+	})
+}
+
+// keep returns the elements whose index passes the test. Mostly all do, and then nothing is copied.
+func keep[T any](all []T, passes func(int) bool) []T {
+	n := 0
+	for n < len(all) && passes(n) {
+		n++
+	}
+	out := all[:n:n]
+	for i := n + 1; i < len(all); i++ {
+		if passes(i) {
+			out = append(out, all[i])
 		}
 	}
 	return out
@@ -295,13 +311,7 @@ func (s Snapshot) agentAnsweredRecently(v PeerView) bool {
 
 // exclusiveProbes returns the peer's probes of applications that share their address with no other pod.
 func (s Snapshot) exclusiveProbes(v PeerView) []RemoteProbe {
-	var out []RemoteProbe
-	for _, a := range v.Apps {
-		if s.exclusive(a.PodUID) {
-			out = append(out, a)
-		}
-	}
-	return out
+	return keep(v.Apps, func(i int) bool { return s.exclusive(v.Apps[i].PodUID) })
 }
 
 // remoteRank returns the rank of an application's answer to a peer as a sign of life.
@@ -415,18 +425,24 @@ func (s Snapshot) PeerQuorum() bool {
 // PeerLife is the strongest current sign of life of this boot that a peer has, with a description. The state in gossip
 // does not count.
 func (s Snapshot) PeerLife() (best Rank, words string) {
-	see := func(r Rank, at Instant, by string) {
-		if r = s.discountRefusal(r); s.At.Sub(at) <= PeerAnswerMaxAge && r > best {
-			best, words = r, by
+	isBetter := func(r Rank, at Instant) bool {
+		if r = s.discountRefusal(r); s.At.Sub(at) > PeerAnswerMaxAge || r <= best {
+			return false
 		}
+		best = r
+		return true
 	}
 	for _, v := range s.answeringPeers() {
 		if s.agentAnsweredRecently(v) && v.sawBoot(s.Host.BootID) && best < RankUserspace {
 			best, words = RankUserspace, "its agent answers "+v.Node
 		}
-		see(v.Port.Rank(), v.PortAsked, fmt.Sprintf("port 10250 from %s: %s", v.Node, v.Port))
+		if isBetter(v.Port.Rank(), v.PortAsked) {
+			words = "port 10250 from " + v.Node + ": " + v.Port.String()
+		}
 		for _, a := range s.exclusiveProbes(v) {
-			see(s.remoteRank(a.PodUID, a.Answer), a.Asked, fmt.Sprintf("application from %s: %s", v.Node, a.Answer))
+			if isBetter(s.remoteRank(a.PodUID, a.Answer), a.Asked) {
+				words = "application from " + v.Node + ": " + a.Answer.String()
+			}
 		}
 	}
 	return best, words

@@ -75,6 +75,11 @@ type Snapshot struct {
 	Attachments []Attachment
 	// Successors are guarded pods of the incident's apps on other hosts.
 	Successors []Successor
+	// SuccessorObstacle says what keeps a successor from serving, such as the scheduler's message. It is empty if
+	// nothing is known.
+	SuccessorObstacle string
+	// Stuck is the pod or volume that the host's kubelet has failed for longest to get rid of.
+	Stuck Stuck
 	// Journal is the record in the open incident. It is empty if no incident is open.
 	Journal Journal
 	// Repairs says when kubelets were restarted, by the journals of all hosts.
@@ -85,6 +90,17 @@ type Snapshot struct {
 	Addresses []Address
 	// RestorePoints are the snapshots that apps want of the claims of their pods on the host, and those in the journal.
 	RestorePoints []RestorePoint
+}
+
+// Stuck is a guarded pod that has outlasted its grace period, or a guarded volume that stays mounted after its pod has
+// ended. The zero value means that there is none.
+type Stuck struct {
+	// What describes it in a sentence. For is how long this observer has seen it so while the kubelet reported.
+	What string
+	For  time.Duration
+	// FailsElsewhere names a pod on another host that uses the same storage and has begun to fail at about the same time.
+	// It is empty if there is none.
+	FailsElsewhere string
 }
 
 // Address is an IP address that a pod of the incident did not share with others, and its present use.
@@ -146,15 +162,16 @@ type Node struct {
 	RuntimeDown bool
 	// ShuttingDown is true when the kubelet reports that its host shuts down.
 	ShuttingDown bool
-	// FencedTaint is true while Holdfast's NoExecute taint is on the Node, and OutOfService while the out-of-service
-	// taint is.
+	// FencedTaint is true while Holdfast's NoExecute taint is on the Node.
 	FencedTaint bool
 	// FencedTaintOutdated is true when Holdfast's taint is of an incident of another boot, whose journal was deleted.
 	FencedTaintOutdated bool
 	// FencedTaintSince is when this observer first saw the taint in a live read of this Node in this boot. Every live
 	// read since then has shown it.
 	FencedTaintSince Instant
-	OutOfService     bool
+	// OutOfService is true while the out-of-service taint is on the Node. ForeignOutOfService is true as well if
+	// somebody else has set it.
+	OutOfService, ForeignOutOfService bool
 	// StatusSeen is true when this observer has seen the kubelet post a status (heartbeat) for the boot ID above.
 	// StatusNotBefore is then the last instant at which the latest status had not yet been posted. Unlike a lease, a
 	// status names its boot.
@@ -164,6 +181,9 @@ type Node struct {
 	// UUID.
 	MachineSince Instant
 }
+
+// OwnOutOfService reports whether the Node has an out-of-service taint that Holdfast has set.
+func (n Node) OwnOutOfService() bool { return n.OutOfService && !n.ForeignOutOfService }
 
 // Lease is the kubelet's lease, read live.
 type Lease struct {
@@ -303,24 +323,6 @@ type App struct {
 	EndpointShouldBeReady bool
 }
 
-// Cluster is the observer's view of the cluster, by which it checks itself.
-type Cluster struct {
-	// Hosts counts all Nodes. StaleHosts counts those whose lease has not been renewed for too long, as seen by the
-	// observer.
-	Hosts      int
-	StaleHosts int
-	// APISilent is how long no live read of the observer was answered.
-	APISilent time.Duration
-	// OtherHostSeen is true when the observer has seen another host write through the API: its kubelet renewed its
-	// lease, or its agent wrote its own. Neither the host in question nor the observer's own counts. OtherHostNotBefore
-	// is then the last instant at which the latest such write had not yet happened.
-	OtherHostSeen      bool
-	OtherHostNotBefore Instant
-	// ObservedFor is how long the observer's own view has been good: since its start, or since the last check that
-	// found the view bad. Silence before that says nothing about the host.
-	ObservedFor time.Duration
-}
-
 // Volume is one guarded claim of a writer.
 type Volume struct {
 	Claim  string
@@ -351,6 +353,9 @@ type Writer struct {
 	Finished bool
 	// Addresses are the pod's own IP addresses. It has none on its host's network.
 	Addresses []string
+	// NoOtherHost says why the pod's successor could run on no other host. It is empty if one could, or if that is not
+	// known.
+	NoOtherHost string
 }
 
 // Attachment is a VolumeAttachment of a guarded claim to the host.
@@ -364,6 +369,8 @@ type Attachment struct {
 	// Attached is the status that the attacher reports. Ending is true once the object is deleted, and is kept only
 	// until the volume is detached.
 	Attached, Ending bool
+	// DetachError is the driver's message if its last try to detach the volume has failed.
+	DetachError string
 }
 
 // SameBoot reports whether the Node, as last read, is in the boot of the snapshot. It is true if the Node was not read

@@ -114,6 +114,8 @@ type Journal struct {
 	// attestation. It is empty otherwise. ProvenSince is when this observer first saw a recorded proof.
 	DevicelessProof string
 	ProvenSince     Instant
+	// OnlyVolumesCut is true if that proof covers the guarded volumes and not the whole host, which may still run.
+	OnlyVolumesCut bool
 	// Released counts the pods whose objects are known to be gone after proof. Pods counts all that were ever listed.
 	Released int
 	Pods     int

@@ -6,7 +6,7 @@ package evidence
 import "time"
 
 // RepeatedFenceWindow is how long after an Off command another incident of the same host counts as a repeated fence.
-// The host then stays off after its pods are released.
+// The host then stays off, if its applications can do without it.
 const RepeatedFenceWindow = 24 * time.Hour
 
 // PowerBackState says how far switching a fenced host on again has come, as in the API.
@@ -26,6 +26,15 @@ const (
 // PowerBack is the record in the journals about switching the host on again.
 type PowerBack struct {
 	State PowerBackState
+	// Commands counts the On commands, and Ago is the time since the last. A release that gave one command at most did
+	// not count it.
+	Commands int
+	Ago      time.Duration
+	// Underway is true while this process sends an On command.
+	Underway bool
+	// SeenOn is true once the host's devices have read On again. If the host is off after that, somebody else has
+	// switched it off.
+	SeenOn bool
 	// EarlierFence names another incident in which this host was commanded Off less than RepeatedFenceWindow before
 	// this one. It is empty if there is none.
 	EarlierFence string

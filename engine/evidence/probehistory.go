@@ -192,3 +192,13 @@ func (s Snapshot) AppNotServingFor(a App, late bool) time.Duration {
 		return 0
 	}
 }
+
+// NeverPassed names a pod whose probes have never passed since they were set. It is empty if there is none.
+func (s Snapshot) NeverPassed() string {
+	for _, a := range s.Apps {
+		if a.Asked > 0 && !a.Passed.HasAnswer && !a.Passed.Recorded {
+			return a.Pod
+		}
+	}
+	return ""
+}

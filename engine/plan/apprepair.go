@@ -4,13 +4,14 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 )
 
-// AppRepairKind is what is done about an application that has stopped to answer on a host that is well.
+// AppRepairKind is what is done about an application that fails on a host whose kubelet reports.
 type AppRepairKind string
 
 // Values of AppRepairKind, as in spec.onApplicationFailure.action.
@@ -51,10 +52,10 @@ func (s AppRepairState) Over() bool { return s != AppRepairIntended && s != AppR
 
 // AppRepair is one repair in the journal of an app.
 type AppRepair struct {
-	Kind     AppRepairKind
-	State    AppRepairState
-	Pod, UID string
-	BegunAgo time.Duration
+	Kind           AppRepairKind
+	State          AppRepairState
+	Pod, UID, Host string
+	BegunAgo       time.Duration
 }
 
 // SilentPod is a pod of an app, with what matters for a repair.
@@ -68,6 +69,12 @@ type SilentPod struct {
 	AnsweredBefore bool
 	// JustRecovered is true for a while after a silence. Pods that were silent for the same cause get that time to follow.
 	JustRecovered bool
+	// FailsFor is how long it has failed its probes in any way after it had served, except by saying that it recovers or
+	// stops. Broken is true if it fails by answering with an error, or by ending again and again.
+	FailsFor time.Duration
+	Broken   bool
+	// NotStarted is true while the pod has a host and no container has run.
+	NotStarted bool
 	// Blocked says why the pod must not be evicted. It is empty if it may be.
 	Blocked string
 }
@@ -89,6 +96,8 @@ type SilentApp struct {
 	Incident, Rollout string
 	// OtherApps are applications that have become silent at about the same time as the Candidate.
 	OtherApps []string
+	// Host is the evidence for and against the Candidate's host.
+	Host HostEvidence
 	// NoOtherHost says why the Candidate can run nowhere else. It is empty if it can.
 	NoOtherHost string
 	// VerifyWithin is how long a new pod may take to answer, with the end of the old one.
@@ -104,6 +113,8 @@ type AppRepairDecision struct {
 	Evict *SilentPod
 	Kind  AppRepairKind
 	New   bool
+	// HostFault is the evidence against the pod's host, if that is the reason for a new repair.
+	HostFault string
 	// End is the final state of the open repair, and EndReason says why it ends.
 	End       AppRepairState
 	EndReason string
@@ -114,6 +125,9 @@ type AppRepairDecision struct {
 // Candidate returns the pod that a repair would evict, or nil.
 func (a SilentApp) Candidate() *SilentPod {
 	i := slices.IndexFunc(a.Pods, a.needsRepair)
+	if i < 0 {
+		i = slices.IndexFunc(a.Pods, a.mayNeedMove)
+	}
 	if n := len(a.Journal); n > 0 && !a.Journal[n-1].State.Over() {
 		i = slices.IndexFunc(a.Pods, func(p SilentPod) bool { return p.UID == a.Journal[n-1].UID })
 	}
@@ -123,15 +137,19 @@ func (a SilentApp) Candidate() *SilentPod {
 	return &a.Pods[i]
 }
 
-// DecideAppRepair says whether a silent application is repaired, and whether a repair has ended. One pod is repaired at
+// DecideAppRepair says whether a failing application is repaired, and whether a repair has ended. One pod is repaired at
 // a time. In doubt nothing is done.
 func DecideAppRepair(a SilentApp) AppRepairDecision {
 	if n := len(a.Journal); n > 0 && !a.Journal[n-1].State.Over() {
 		return a.continueRepair(a.Journal[n-1])
 	}
-	pod, kind := a.Candidate(), a.nextKind()
+	pod := a.Candidate()
 	if pod == nil || a.Action == "" || a.Paused {
 		return AppRepairDecision{}
+	}
+	kind, fault := a.nextKind(), a.HostFault(pod)
+	if fault != "" && a.NoOtherHost == "" {
+		kind = MigratePod
 	}
 	if why := a.whyNoRepair(pod, kind); why != "" {
 		return AppRepairDecision{WaitReason: why}
@@ -139,7 +157,7 @@ func DecideAppRepair(a SilentApp) AppRepairDecision {
 	if a.Shadow {
 		return AppRepairDecision{WaitReason: fmt.Sprintf("a %s of pod %s would begin now in mode Enforce", kind.noun(), pod.Name)}
 	}
-	return AppRepairDecision{Evict: pod, Kind: kind, New: true}
+	return AppRepairDecision{Evict: pod, Kind: kind, New: true, HostFault: fault}
 }
 
 // needsRepair reports whether a pod has been silent for long enough. One that has never answered may still be starting,
@@ -172,18 +190,17 @@ func (a SilentApp) begun(kind AppRepairKind) (n int) {
 	return n
 }
 
-// whyNoRepair says why a silent pod must be left alone. It returns "" if it may be repaired.
+// whyNoRepair says why a failing pod must be left alone. It returns "" if it may be repaired.
 func (a SilentApp) whyNoRepair(p *SilentPod, kind AppRepairKind) string {
-	silent := func(p SilentPod) bool { return p.SilentFor > 0 || p.JustRecovered }
-	switch {
+	switch cause := a.whyNotThePod(p); {
 	case a.Incident != "":
 		return "incident " + a.Incident + " is open"
 	case a.Rollout != "":
 		return a.Rollout
-	case len(a.OtherApps) > 0:
-		return "other applications are silent too, or just were, which suggests a shared cause such as storage or the network: " + strings.Join(a.OtherApps, ", ")
-	case len(a.Pods) > 1 && !slices.ContainsFunc(a.Pods, func(p SilentPod) bool { return !silent(p) }):
-		return "all pods are silent, or just were, which suggests a shared cause such as storage, the network or a client"
+	case cause != "":
+		return cause
+	case kind == MigratePod && a.sharedCause() != "":
+		return a.sharedCause()
 	case p.Blocked != "":
 		return fmt.Sprintf("pod %s is left alone: %s", p.Name, p.Blocked)
 	case a.lastFailed(kind):
@@ -197,25 +214,48 @@ func (a SilentApp) whyNoRepair(p *SilentPod, kind AppRepairKind) string {
 	}
 }
 
+// whyNotThePod says why a new pod, here or elsewhere, would not help or has to wait. It returns "" if one may help now.
+func (a SilentApp) whyNotThePod(p *SilentPod) string {
+	silent := func(p SilentPod) bool { return p.SilentFor > 0 || p.JustRecovered }
+	switch fault := a.HostFault(p); {
+	case fault != "" && a.Host.Moving != "":
+		return fmt.Sprintf("%s; pod %s is moved first, and pod %s follows", fault, a.Host.Moving, p.Name)
+	case fault != "":
+		return ""
+	case !a.needsRepair(*p):
+		return cmp.Or(a.sharedCause(), fmt.Sprintf("pod %s is not moved, because nothing speaks against its host %s", p.Name, p.Host))
+	case len(a.OtherApps) > 0:
+		return "other applications are silent too, or just were, which suggests a shared cause such as storage or the network: " + strings.Join(a.OtherApps, ", ")
+	case len(a.Pods) > 1 && !slices.ContainsFunc(a.Pods, func(p SilentPod) bool { return !silent(p) }):
+		return "all pods are silent, or just were, which suggests a shared cause such as storage, the network or a client"
+	default:
+		return ""
+	}
+}
+
 // continueRepair evicts the pod of a journalled repair, and waits until the application answers again.
 func (a SilentApp) continueRepair(r AppRepair) AppRepairDecision {
 	old := a.Candidate()
 	if old != nil && r.State == AppRepairIntended && !old.Ending {
 		return a.evictAgain(old, r)
 	}
-	serving := 0
+	serving, left := 0, 0 // pods that a move has left on a faulty host do not count against it
 	for _, p := range a.Pods {
-		if p.Serves && p.UID != r.UID {
+		switch {
+		case p.UID == r.UID:
+		case p.Serves:
 			serving++
+		case r.Kind == MigratePod && p.Host == r.Host && p.FailsFor > 0:
+			left++
 		}
 	}
 	switch {
-	case serving >= a.Desired && serving > 0:
+	case serving+left >= a.Desired && serving > 0:
 		return AppRepairDecision{End: AppRepairVerified, EndReason: "the application answers again"}
 	case a.Incident != "":
 		return AppRepairDecision{End: AppRepairFailed, EndReason: "incident " + a.Incident + " came in between"}
 	case r.BegunAgo > a.VerifyWithin && old != nil:
-		return AppRepairDecision{End: AppRepairFailed, EndReason: fmt.Sprintf("pod %s has not ended %s after it was evicted: look at its host", r.Pod, a.VerifyWithin)}
+		return AppRepairDecision{End: AppRepairFailed, EndReason: fmt.Sprintf("pod %s has not ended %s after it was evicted: %s", r.Pod, a.VerifyWithin, StuckAdvice(old.Host))}
 	case r.BegunAgo > a.VerifyWithin:
 		return AppRepairDecision{End: AppRepairFailed, EndReason: fmt.Sprintf("not all pods answer %s after pod %s was evicted", a.VerifyWithin, r.Pod)}
 	default:
@@ -227,11 +267,12 @@ func (a SilentApp) continueRepair(r AppRepair) AppRepairDecision {
 func (a SilentApp) evictAgain(p *SilentPod, r AppRepair) AppRepairDecision {
 	before := a
 	before.Journal = a.Journal[:len(a.Journal)-1]
-	why := before.whyNoRepair(p, r.Kind)
+	before.After, before.Host.Moving = 0, "" // it has had its time and its turn
+	why, fails := before.whyNoRepair(p, r.Kind), p.SilentFor > 0 || p.FailsFor > 0 || p.NotStarted
 	switch {
-	case p.SilentFor == 0 && r.BegunAgo < a.After: // a new leader has not asked it yet
+	case !fails && r.BegunAgo < a.After: // a new leader has not asked it yet
 		return AppRepairDecision{WaitReason: fmt.Sprintf("pod %s is about to be evicted, if it is still silent", p.Name)}
-	case p.SilentFor == 0:
+	case !fails:
 		why = "the application answers again"
 	case a.Paused || a.Shadow || a.Action == "":
 		why = "the app no longer asks for it"

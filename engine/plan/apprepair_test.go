@@ -108,7 +108,7 @@ func TestDecideAppRepair(t *testing.T) {
 		"the owner starts no successor": {action: restart, change: func(a *plan.SilentApp) { successor(a, plan.AppRepairEvicted, 6*time.Minute); a.Pods = a.Pods[1:] }, end: plan.AppRepairFailed},
 		"the evicted pod does not end": {action: restart, change: func(a *plan.SilentApp) {
 			a.Journal = []plan.AppRepair{journal(restart, plan.AppRepairEvicted, 6*time.Minute)}
-		}, end: plan.AppRepairFailed, says: "look at its host"},
+		}, end: plan.AppRepairFailed, says: "switch the host off"},
 		"the host is lost after eviction": {action: restart, change: func(a *plan.SilentApp) { successor(a, plan.AppRepairEvicted, time.Minute); a.Incident = "h0-1" }, end: plan.AppRepairFailed, says: "h0-1"},
 	} {
 		t.Run(name, func(t *testing.T) {

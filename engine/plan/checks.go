@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -42,33 +43,30 @@ var duringMaintenance = []check{
 // beforeFence refuses to fence a host if the manager may be cut off, too little is known, or a peer still hears the
 // host.
 var beforeFence = []check{
-	{name: "Blind", when: func(m *planner) (string, bool) { return m.because(), m.found.Class == verdict.Blind }},
+	{name: "Blind", when: func(m *planner) (string, bool) {
+		return m.because(), m.found.Class == verdict.Blind && !m.found.Attested
+	}},
 	{name: "Unknown", when: func(m *planner) (string, bool) {
 		removed := m.found.MachineRemoved && m.found.Rule() == BlockNotObservable // a human has seen the machine
 		return m.because(), m.found.Class == verdict.Unknown && !m.found.ProofRefuted && !removed
 	}, onRefusal: func(m *planner) {
 		m.out.Next = nextSuspect
-		words, ok := remedies[m.found.Rule()]
-		if ok && m.found.Rule() != BlockDeviceContradicted {
-			words += m.removalHint()
-		}
-		if ok {
-			m.block(m.found.Rule(), words)
+		switch rule := m.found.Rule(); rule {
+		case BlockNodeMissing:
+			m.block(rule, "the Node object is gone while the incident is open: let the machine register again, or create a Node of that name by hand"+m.removalHint())
+		case BlockNotObservable:
+			m.block(rule, "the host does not report, and nobody can tell whether it lives: if it runs, restart its kubelet or reboot it; if it is dead, "+m.switchOffAdvice()+
+				". For the next time, open port 10250 or a probe's port to the manager, or enable agents (spec.witness.enabled of the GuardConfig)"+m.removalHint())
+		case BlockOtherMachine:
+			m.block(rule, "another machine has taken the Node's name, and the first one may still write: power it off by hand"+m.removalHint())
+		case BlockDeviceContradicted:
+			m.block(rule, "the fence device reads Off while the host shows life: repair the device, or power the host off by hand")
 		}
 	}},
 	{name: "WitnessHears", when: func(m *planner) (string, bool) {
 		words, heard := m.seen.HeardByPeer()
 		return words, heard && m.found.Class == verdict.Silent // a living host is fenced only if its apps ask for it
 	}, onRefusal: func(m *planner) { m.out.Next = nextSuspect }},
-}
-
-// remedies tells a human what to do, by the rule that gave the verdict, if waiting does not help.
-var remedies = map[string]string{
-	BlockNodeMissing: "the Node object is gone while the incident is open: let the machine register again, or create a Node of that name by hand",
-	BlockNotObservable: "the host does not report, and nobody can tell whether it lives: if it is dead, switch it off by hand or by its device; " +
-		"for the next time, open port 10250 or a probe's port to the manager, or enable agents (spec.witness.enabled of the GuardConfig)",
-	BlockOtherMachine:       "another machine has taken the Node's name, and the first one may still write: power it off by hand",
-	BlockDeviceContradicted: "the fence device reads Off while the host shows life: repair the device, or power the host off by hand",
 }
 
 // beforeSilentFence refuses to fence a silent host whose device does not read Off.
@@ -85,6 +83,23 @@ var beforeSilentFence = []check{
 	}},
 	{name: "NoQuorum", when: func(m *planner) (string, bool) {
 		return fmt.Sprintf("%d of %d agents on other hosts have probed this host without an answer; more than half must", m.seen.PeerProbesUnanswered(), m.seen.AgentReports.Expected), !m.seen.PeerQuorum()
+	}},
+}
+
+// beforeStuckFence refuses to fence a host because a pod on it cannot end.
+var beforeStuckFence = []check{
+	{name: "StorageFailsElsewhere", when: func(m *planner) (string, bool) {
+		other := m.seen.Stuck.FailsElsewhere
+		return "pod " + other + " on another host fails too, so the storage is probably at fault and not this host", other != "" && !m.fenceUnderway()
+	}},
+}
+
+// beforeLivingFence refuses to fence a host that shows life.
+var beforeLivingFence = []check{
+	{name: "EtcdQuorum", when: func(m *planner) (string, bool) {
+		c := m.seen.Cluster.ControlPlane
+		return fmt.Sprintf("only %d other of the %d hosts of the control plane are well, so etcd would lose its quorum without this one", c.OthersUp, c.Members),
+			c.NeedsHost() && !m.fenceUnderway()
 	}},
 }
 
@@ -130,10 +145,10 @@ var beforeOffByMethod = []check{
 	}},
 	{name: "Budget", when: func(m *planner) (string, bool) {
 		// A boot that was declared lost and shows life is fenced at once, because a second writer may run.
-		return fmt.Sprintf("%d of %d Off commands are used", m.budget.Used, m.budget.Max), m.changesState() && !m.budget.Left() && !m.found.ProofRefuted
+		return fmt.Sprintf("%d other hosts were switched off within the window, and the budget is %d", m.budget.Used, m.budget.Max), m.changesState() && !m.budget.Left() && !m.found.ProofRefuted
 	}, onRefusal: func(m *planner) {
 		m.out.BudgetExhausted = true
-		m.block(BlockBudgetSpent, fmt.Sprintf("the budget of Off commands is spent (%d of %d): find out why so many hosts are lost, "+
+		m.block(BlockBudgetSpent, fmt.Sprintf("the fence budget is spent (%d of %d hosts): find out why so many hosts are lost, "+
 			"then raise fenceBudget.count of the GuardConfig, or wait", m.budget.Used, m.budget.Max))
 	}},
 }
@@ -154,7 +169,7 @@ var beforeRelease = []check{
 var beforeReturn = []check{
 	{name: "UnsettledAttempt", when: func(m *planner) (string, bool) {
 		return m.describeUnsettled(), m.unsettled()
-	}},
+	}, onRefusal: (*planner).blockedByAttempt},
 	{name: "NotHeard", when: func(m *planner) (string, bool) {
 		return "the manager has not yet seen the kubelet renew its lease and report Ready", !m.kubeletHealthy()
 	}},
@@ -170,8 +185,7 @@ var beforeReturn = []check{
 	{name: "StillAttached", when: func(m *planner) (string, bool) {
 		// Without the fenced taint, the new boot may have started the pods again. Their volumes are then attached
 		// rightly.
-		n := len(m.seen.Attachments)
-		return fmt.Sprintf("%d volumes are still attached from the old boot", n), m.seen.Journal.ProofRecorded && m.seen.Node.FencedTaint && n > 0
+		return m.describeAttached(), m.seen.Journal.ProofRecorded && m.seen.Node.FencedTaint && len(m.seen.Attachments) > 0
 	}},
 	{name: "ModePaused", when: func(m *planner) (string, bool) {
 		return "an app on the host is paused, so the holds stay", m.policy.Paused
@@ -180,16 +194,13 @@ var beforeReturn = []check{
 
 // beforeRecovering refuses to end the step Releasing.
 var beforeRecovering = []check{
-	{name: "StillAttached", when: func(m *planner) (string, bool) {
-		n := len(m.seen.Attachments)
-		return fmt.Sprintf("%d volumes are still attached", n), n > 0
-	}},
+	{name: "StillAttached", when: func(m *planner) (string, bool) { return m.describeAttached(), len(m.seen.Attachments) > 0 }},
 }
 
 // beforeResolved refuses to end the step Recovering.
 var beforeResolved = []check{
 	{name: "NotServingYet", when: func(m *planner) (string, bool) {
-		return "not every application serves elsewhere yet", !m.recovered()
+		return cmp.Or(m.seen.SuccessorObstacle, "not every application serves elsewhere yet"), !m.recovered()
 	}},
 }
 
@@ -209,7 +220,7 @@ var checkGroups = []struct {
 	checks *[]check
 }{
 	{"Fence", &duringMaintenance}, {"Fence", &duringReboot},
-	{"Fence", &beforeFence}, {"Fence", &beforeSilentFence}, {"Fence", &repairGrace}, {"Fence", &beforeOff}, {"Fence", &beforeOffByMethod}, {"Release", &beforeRelease}, {"Return", &beforeReturn},
+	{"Fence", &beforeFence}, {"Fence", &beforeSilentFence}, {"Fence", &repairGrace}, {"Fence", &beforeStuckFence}, {"Fence", &beforeLivingFence}, {"Fence", &beforeOff}, {"Fence", &beforeOffByMethod}, {"Release", &beforeRelease}, {"Return", &beforeReturn},
 	{"Recover", &beforeRecovering}, {"Resolve", &beforeResolved}, {"Repair", &beforeRepair}, {"SwitchOn", &beforeSwitchOn},
 }
 

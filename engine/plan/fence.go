@@ -18,7 +18,7 @@ func (m *planner) fenceUnderway() bool { return m.unsettled() || m.wasFenced() }
 // wasFenced reports whether the boot of the incident is known to have been commanded off.
 func (m *planner) wasFenced() bool {
 	j := m.seen.Journal
-	if j.ProofRecorded || !m.seen.Node.FencedTaintOutdated && (m.seen.Node.FencedTaint || m.seen.Node.OutOfService) {
+	if j.ProofRecorded || !m.seen.Node.FencedTaintOutdated && (m.seen.Node.FencedTaint || m.seen.Node.OwnOutOfService()) {
 		return true
 	}
 	for _, a := range j.Attempts {
@@ -31,7 +31,7 @@ func (m *planner) wasFenced() bool {
 
 // planLiving holds the pods of a living host. It fences the host if no application serves and all apps ask for that.
 func (m *planner) planLiving(notServing verdict.Reaction, because string) {
-	if notServing != verdict.Act || !m.noAppServes() || m.downOnPurpose() || m.refused("Fence", repairGrace) {
+	if notServing != verdict.Act || !m.noAppServes() || m.mayComeBack() || m.refused("Fence", repairGrace) || m.refused("Fence", beforeLivingFence) {
 		m.hold()
 		m.repair()
 		return
@@ -42,9 +42,23 @@ func (m *planner) planLiving(notServing verdict.Reaction, because string) {
 	}
 }
 
-// downOnPurpose reports whether no fence is started because the host is down on purpose. A fence that was started
-// before is completed.
-func (m *planner) downOnPurpose() bool {
+// fencedBecauseStuck fences a host on which a pod cannot end, if all apps ask for that, and reports whether it does.
+// Otherwise nothing is held: that would keep the other pods from leaving the host in order.
+func (m *planner) fencedBecauseStuck() bool {
+	p := m.policy
+	if m.found.Rule() != verdict.RulePodCannotEnd || !p.FenceIfStuck || p.Paused || p.Shadow || p.OnLoss != verdict.Act {
+		return false
+	}
+	if m.mayComeBack() || m.refused("Fence", beforeStuckFence) || m.refused("Fence", beforeLivingFence) || !m.openHold() {
+		return false
+	}
+	m.fence(m.seen.Stuck.What + " (onApplicationFailure.whenPodCannotEnd: Fence)")
+	return true
+}
+
+// mayComeBack reports whether no fence is started because the host is down on purpose, or gets time to come back
+// by itself. A fence that was started before is completed.
+func (m *planner) mayComeBack() bool {
 	return !m.fenceUnderway() && (m.refused("Fence", duringMaintenance) || m.refused("Fence", duringReboot))
 }
 
@@ -84,7 +98,7 @@ func (m *planner) planSilent() {
 		m.advance(evidence.StepRetired, "the Node was removed, and no guarded pod was left on it")
 		return
 	}
-	if m.downOnPurpose() {
+	if m.mayComeBack() {
 		if m.found.Class == verdict.Silent { // its loss has to be confirmed again
 			m.advance(evidence.StepSuspected, m.because())
 		}
@@ -93,8 +107,8 @@ func (m *planner) planSilent() {
 	if m.refused("Fence", beforeFence) {
 		return
 	}
-	off := m.found.Rule() == "PowerReadsOff"
-	if !off && !m.wasReadOff() && m.refused("Fence", beforeSilentFence) {
+	confirmed := m.found.Rule() == "PowerReadsOff" || m.found.Attested || m.wasReadOff()
+	if !confirmed && m.refused("Fence", beforeSilentFence) {
 		m.out.Next = nextSuspect
 		if left := m.policy.ConfirmAfter - m.seen.SilentFor(); left > 0 {
 			m.out.Next = min(m.out.Next, left)
@@ -194,7 +208,7 @@ func (m *planner) chooseMethod() (evidence.Power, bool) {
 		why = strings.TrimPrefix(why+"; no usable method cuts volume "+evidence.UncutVolume(m.seen.Unreleased(), can), "; ")
 	}
 	if !slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool { return p.BeingRead }) {
-		m.block(BlockNoMethod, "no fencing method can be used ("+why+"): correct that, or switch the host off by hand and attest it"+m.attestationHint())
+		m.block(BlockNoMethod, "no fencing method can be used ("+why+"): "+m.remedyForMethods())
 	}
 	if m.found.ProofRefuted {
 		for _, p := range m.seen.Power {
@@ -204,6 +218,18 @@ func (m *planner) chooseMethod() (evidence.Power, bool) {
 		}
 	}
 	return evidence.Power{}, false
+}
+
+// remedyForMethods says what a human can do if the host has fencing methods and none can be used.
+func (m *planner) remedyForMethods() string {
+	if m.found.ProofRefuted {
+		return rebootRefuted
+	}
+	if on := m.deviceReadingOn(); on != "" && !m.seen.OtherMachine() {
+		return fmt.Sprintf("correct that, or switch the host off by hand. If the machine is dead and %s goes on reading On, as the API of a failed hypervisor may, "+
+			"take the host out of its FencingProfile and then attest its loss: no attestation counts while a device reads On", on)
+	}
+	return "correct that, or switch the host off by hand and attest it" + m.attestationHint()
 }
 
 // whyNoMethod says why no method is known, and what to do about it.

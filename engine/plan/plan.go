@@ -45,9 +45,9 @@ const (
 	Taint
 	// Detach deletes the VolumeAttachment Target of a host that is out of service. Kubernetes does that too, but later.
 	Detach
-	// RemoveOutOfServiceTaint removes the out-of-service taint and leaves Holdfast's.
+	// RemoveOutOfServiceTaint removes the out-of-service taint from a host that may run, and leaves the fenced taint.
 	RemoveOutOfServiceTaint
-	// Untaint removes both taints, when the conditions for the host's return are met.
+	// Untaint removes the taints that Holdfast has set, when the conditions for the host's return are met.
 	Untaint
 	// Close ends the incident.
 	Close
@@ -62,6 +62,8 @@ const (
 	// was not.
 	KeepRestorePoint
 	MissRestorePoint
+	// RecordPowerOn journals that the host has its power back, so that it is not switched on again.
+	RecordPowerOn
 
 	// SwitchOff sends an Off command by the method Target.
 	SwitchOff
@@ -79,7 +81,7 @@ const (
 func (k Kind) String() string {
 	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
 		"Taint", "Detach", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
-		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn"}
+		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn"}
 	if int(k) >= len(names) {
 		return names[0]
 	}
@@ -143,18 +145,8 @@ func (p Plan) LastAction() Action {
 	return p.Actions[len(p.Actions)-1]
 }
 
-// Budget counts the Off commands in the sliding window that changed a host's power, as read from the API.
-type Budget struct {
-	Used int
-	Max  int
-}
-
-// Left reports whether the budget allows one more Off command that changes a host's power.
-func (b Budget) Left() bool { return b.Used < b.Max }
-
-// maxTries is how many Off commands without effect one method gets in an incident while its device reads On. Each of
-// them uses budget that other hosts may need. A device that reads Off, but does not say whether it accepted the
-// command, is asked again without a limit, with pauses.
+// maxTries is how many Off commands without effect one method gets in an incident while its device reads On. A device
+// that reads Off, but does not say whether it accepted the command, is asked again without a limit, with pauses.
 const maxTries = 2
 
 // Intervals after which a host is looked at again if no event comes before.
@@ -173,13 +165,15 @@ const (
 // Make makes the plan for a verdict. It is a pure function: equal arguments give equal plans.
 func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	m := &planner{found: found, policy: found.Policy, seen: seen, budget: budget}
-	m.stalled()
 	m.planTraffic()
 	m.closeAttempts()
 	m.distrust()
+	m.endOutOfService()
 	switch found.Class {
 	case verdict.Healthy, verdict.AppDown: // a failed application is no fault of its host
-		m.planHealthy()
+		if !m.fencedBecauseStuck() {
+			m.planHealthy()
+		}
 	case verdict.KubeletDown, verdict.Hung, verdict.RuntimeDown:
 		m.planLiving(m.policy.OnNotServing, "the host lives, its kubelet or runtime does not, and no application on it serves (onKubeletFailure.whenNotServing: Fence)")
 	case verdict.Isolated:
@@ -192,6 +186,8 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 		panic(fmt.Sprintf("plan: verdict %s has no plan", found.Class))
 	}
 	m.planConnectionResets()
+	m.stalled()
+	m.askForHelp()
 	if in := m.policy.LeaseLateIn(seen.Lease); in > 0 && seen.Guarded() {
 		m.out.Next = min(m.out.Next, in) // no event comes when a kubelet stops renewing
 	}

@@ -475,6 +475,8 @@ func anyJournal(t *rapid.T) evidence.Journal {
 		j.Attempts = append(j.Attempts, a)
 	}
 	j.StepFor = 3 * span(t, "at this step for")
+	j.PowerBack.Commands, j.PowerBack.Ago = rapid.IntRange(0, 5).Draw(t, "commands on"), 3*span(t, "commanded on")
+	j.PowerBack.SeenOn, j.PowerBack.Underway = oneIn(t, 4, "seen on"), oneIn(t, 8, "on underway")
 	j.PowerBack.State = rapid.SampledFrom([]evidence.PowerBackState{evidence.PowerBackNone, evidence.PowerBackOwed, evidence.PowerBackOwed, evidence.PowerBackIntended, evidence.PowerBackAccepted,
 		evidence.PowerBackFailed, evidence.PowerBackUnclear}).Draw(t, "power back")
 	if oneIn(t, 3, "fenced before") {
@@ -1000,7 +1002,8 @@ func TestRestartKubeletKeepsVerdict(t *testing.T) {
 }
 
 // TestResetConnectionsOfReleasedPods checks that connections are reset only to addresses of a lost host whose pod
-// object is gone and that nobody else uses, for two minutes. The rest of the plan does not change.
+// object is gone and that nobody else uses, for two minutes. The rest of the plan does not change, but the power
+// waits for them.
 func TestResetConnectionsOfReleasedPods(t *testing.T) {
 	reset, resetsEnded := 0, 0
 	checkProperty(t, func(t *rapid.T, s situation) {
@@ -1019,6 +1022,11 @@ func TestResetConnectionsOfReleasedPods(t *testing.T) {
 			t.Fatalf("resets change the verdict %s to %s", without.Class, found.Class)
 		}
 		of := func(s plan.Action) bool { return s.Kind == plan.ResetConnections || s.Kind == plan.StopConnectionReset }
+		if i := slices.IndexFunc(p.Refusals, func(r plan.Refusal) bool { return r.By == "ResettingConnections" }); i >= 0 {
+			power := func(r plan.Refusal) bool { return r.What == "SwitchOn" }
+			p.Refusals, pWithout.Refusals = slices.DeleteFunc(p.Refusals, power), slices.DeleteFunc(pWithout.Refusals, power)
+			pWithout.Actions = slices.DeleteFunc(pWithout.Actions, func(s plan.Action) bool { return s.Kind == plan.SwitchOn })
+		}
 		if rest := slices.DeleteFunc(slices.Clone(p.Actions), of); !slices.Equal(rest, pWithout.Actions) || !slices.Equal(p.Refusals, pWithout.Refusals) || p.Next > pWithout.Next {
 			t.Fatalf("resets change the actions %v to %v", pWithout.Actions, p.Actions)
 		}

@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -23,7 +24,7 @@ func (m *planner) planLost() {
 	if m.seen.Node.OutOfService && m.seen.Journal.ProofRecorded { // the proof is journalled first
 		m.detach(because)
 	}
-	if len(m.seen.Unreleased()) == 0 {
+	if len(m.seen.Unreleased()) == 0 && !m.lacksOutOfService() {
 		m.planAfterRelease()
 		return
 	}
@@ -62,17 +63,58 @@ func (m *planner) removable() []evidence.Writer {
 	return out
 }
 
-// planAfterRelease waits until the volumes are detached, removes the out-of-service taint, and waits for the
-// successors.
+// lacksOutOfService reports whether a host that is off, and has nothing to release, has not got the out-of-service taint
+// in this incident. Pods that nobody guards need it to leave the host.
+func (m *planner) lacksOutOfService() bool {
+	step := m.seen.Journal.Step
+	return !m.seen.Node.OutOfService && step != evidence.StepRecovering && step != evidence.StepResolved && !m.mayStillRun() && !m.policy.Paused && !m.policy.Shadow
+}
+
+// planAfterRelease follows the recovery, and gives the host its power back.
 func (m *planner) planAfterRelease() {
+	if m.followRecovery(); !m.closesIncident() {
+		m.switchOn()
+	}
+}
+
+// mayStillRun reports whether the proof covers only the guarded volumes. Pods that nobody guards may then still write
+// to theirs.
+func (m *planner) mayStillRun() bool {
+	if m.seen.Journal.ProofRecorded {
+		return m.seen.Journal.OnlyVolumesCut
+	}
+	return m.found.Proof.OnlyVolumes
+}
+
+// endOutOfService removes Holdfast's out-of-service taint from a host that may run: Kubernetes would take the volumes
+// from its unguarded pods. On a host that is off the taint stays until the incident is closed, as Kubernetes documents.
+func (m *planner) endOutOfService() {
+	switch {
+	case !m.seen.Node.OwnOutOfService() || !m.seen.Journal.Open():
+	case m.found.ProofRefuted:
+		m.add(Action{Kind: RemoveOutOfServiceTaint, Because: m.because()})
+	case m.mayStillRun() && m.seen.Listed && len(m.seen.Unreleased()) == 0 && len(m.seen.Attachments) == 0:
+		m.add(Action{Kind: RemoveOutOfServiceTaint, Because: "no guarded volume is attached any more, and the host may still run"})
+	}
+}
+
+// describeAttached says which volumes are still attached to the lost boot, with a driver's error if there is one.
+func (m *planner) describeAttached() string {
+	for _, a := range m.seen.Attachments {
+		if a.DetachError != "" {
+			return fmt.Sprintf("driver %s cannot detach volume %s (VolumeAttachment %s): %s", a.Driver, a.Volume, a.Name, a.DetachError)
+		}
+	}
+	return fmt.Sprintf("%d volumes are still attached", len(m.seen.Attachments))
+}
+
+// followRecovery waits until the volumes are detached, and then for the successors.
+func (m *planner) followRecovery() {
 	if m.refused("Recover", beforeRecovering) {
 		m.out.Next = nextFencing
 		return
 	}
 	switch step := m.seen.Journal.Step; {
-	case m.seen.Node.OutOfService:
-		m.add(Action{Kind: RemoveOutOfServiceTaint, Because: "no volume is attached any more"})
-		m.advance(evidence.StepRecovering, "every writer is released and detached")
 	case step == evidence.StepRecovering:
 		m.out.Next = nextSuspect
 		if !m.refused("Resolve", beforeResolved) {
@@ -83,7 +125,6 @@ func (m *planner) planAfterRelease() {
 	case step == evidence.StepResolved && m.machineGone() && !m.unsettled():
 		m.advance(evidence.StepRetired, "the machine does not exist any more")
 	case step == evidence.StepResolved:
-		m.switchOn()
 		m.out.Next = nextReturn
 	default:
 		m.advance(evidence.StepRecovering, "every writer is released and detached")

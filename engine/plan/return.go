@@ -30,7 +30,7 @@ func (m *planner) planHealthy() {
 // closeIncident removes holds and taints, and ends the incident.
 func (m *planner) closeIncident(because string) {
 	m.disarmHolds()
-	if m.seen.Node.FencedTaint || m.seen.Node.OutOfService {
+	if m.seen.Node.FencedTaint || m.seen.Node.OwnOutOfService() {
 		m.add(Action{Kind: Untaint, Because: because})
 	}
 	m.add(Action{Kind: Close, Because: because})

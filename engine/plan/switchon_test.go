@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
-// switchOnOwed is a host that this incident switched off while it was on, and whose applications serve elsewhere.
+// switchOnOwed is a host that this incident switched off while it was on, and whose pods are released.
 func switchOnOwed() situation {
 	s := releasable()
 	s.seen.Writers, s.seen.Apps = nil, nil
@@ -34,23 +34,26 @@ func TestSwitchOnConditions(t *testing.T) {
 		if !hasAction(p, plan.SwitchOn) {
 			return
 		}
-		n, j := s.seen.Node, s.seen.Journal
+		n, j, back := s.seen.Node, s.seen.Journal, s.seen.Journal.PowerBack
 		device := slices.IndexFunc(s.seen.Power, func(d evidence.Power) bool { return d.Method == p.LastAction().Target })
 		d := s.seen.Power[max(device, 0)]
 		for what, so := range map[string]bool{
-			"the journal says to do it, and it was not done": j.PowerBack.State == evidence.PowerBackOwed,
-			"the host was not fenced twice within a day":     j.PowerBack.EarlierFence == "",
-			"the profile allows it":                          !s.policy.StayOff,
-			"no app is paused or in mode Shadow":             !s.policy.Paused && !s.policy.Shadow,
-			"the host is not in maintenance":                 !s.seen.Maintenance.Set || s.seen.Maintenance.Left <= 0,
-			"successors serve":                               j.Step == evidence.StepResolved && j.StepFor < 10*time.Minute,
-			"nothing is left to release":                     s.seen.Listed && len(s.seen.Unreleased()) == 0 && len(s.seen.Attachments) == 0,
-			"the Node has Holdfast's taint, and no other":    n.FencedTaint && !n.OutOfService,
-			"the Node names that machine and boot":           n.Read && !n.Missing && n.UID == "u1" && n.SystemUUID == "m1" && n.BootID == "b1",
-			"its device has a fresh reading of Off":          device >= 0 && d.CoversHost && d.State == evidence.PowerOff && now.Sub(d.At) <= d.Took+5*time.Second,
-			"the device belongs to this machine":             d.Identity == evidence.IdentityMatches && !slices.Contains(j.Distrusted, d.Method),
-			"it read On before it accepted the Off command": slices.ContainsFunc(j.Attempts, func(a evidence.Attempt) bool {
-				return a.Method == d.Method && a.PowerBefore == evidence.PowerOn && (a.State == evidence.AttemptSettled || a.State == evidence.AttemptAccepted)
+			"the journal says to do it":         back.State == evidence.PowerBackOwed || back.State != evidence.PowerBackNone && back.Commands > 0,
+			"the host has not had power since":  !back.SeenOn,
+			"the last command has had its time": !back.Underway && (back.Commands == 0 || back.Ago >= 30*time.Second),
+			"the host was not fenced twice within a day, or an application has waited for it": back.EarlierFence == "" || j.Step != evidence.StepResolved && j.StepFor >= time.Minute,
+			"the profile allows it":                 !s.policy.StayOff,
+			"no app is paused or in mode Shadow":    !s.policy.Paused && !s.policy.Shadow,
+			"the host is not in maintenance":        !s.seen.Maintenance.Set || s.seen.Maintenance.Left <= 0,
+			"the loss is proven":                    j.ProofRecorded,
+			"nothing is left to release":            s.seen.Listed && len(s.seen.Unreleased()) == 0,
+			"the volumes have had their time":       len(s.seen.Attachments) == 0 || j.StepFor >= 30*time.Second,
+			"the Node has Holdfast's taint":         n.FencedTaint,
+			"the Node names that machine and boot":  n.Read && !n.Missing && n.UID == "u1" && n.SystemUUID == "m1" && n.BootID == "b1",
+			"its device has a fresh reading of Off": device >= 0 && d.CoversHost && d.State == evidence.PowerOff && now.Sub(d.At) <= d.Took+5*time.Second,
+			"the device belongs to this machine":    d.Identity == evidence.IdentityMatches && !slices.Contains(j.Distrusted, d.Method),
+			"it read On before an Off command that it did not refuse": slices.ContainsFunc(j.Attempts, func(a evidence.Attempt) bool {
+				return a.Method == d.Method && a.PowerBefore == evidence.PowerOn && a.State != evidence.AttemptFailed
 			}),
 		} {
 			if !so {

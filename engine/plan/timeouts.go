@@ -11,30 +11,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// Reasons why only a human can continue an incident. They are reasons of the condition Blocked in status, and
-// docs/spec/exits.md explains them.
-const (
-	BlockNoMethod           = "NoFencingMethod"
-	BlockDeviceContradicted = "DeviceContradicted"
-	BlockNodeMissing        = "NodeMissing"
-	BlockNotObservable      = "NotObservable"
-	BlockOtherMachine       = "OtherMachine"
-	BlockForeignFinalizer   = "ForeignFinalizer"
-	BlockActionHold         = "ActionHold"
-	BlockSameBoot           = "SameBoot"
-	BlockUnsettledAttempt   = "UnsettledAttempt"
-	BlockAwaitingApproval   = "AwaitingApproval"
-	BlockBudgetSpent        = "BudgetSpent"
-)
-
-// BlockReasons lists the reasons.
-func BlockReasons() []string {
-	return []string{BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
-		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent}
-}
-
-func (m *planner) block(by, words string) { m.out.Blocked, m.out.BlockedBy = words, by }
-
 // StepTimeout is how long an incident may be at a step before it counts as stalled.
 type StepTimeout struct {
 	Step    evidence.IncidentStep
@@ -55,7 +31,7 @@ func StepTimeouts() []StepTimeout {
 	}
 }
 
-// stalled reports a step that takes too long. It changes nothing else in the plan.
+// stalled reports a step that takes too long.
 func (m *planner) stalled() {
 	j := m.seen.Journal
 	i := slices.IndexFunc(StepTimeouts(), func(b StepTimeout) bool { return b.Step == j.Step })
@@ -73,8 +49,10 @@ func (m *planner) stalled() {
 	if work := m.seen.Maintenance; work.Set && !m.fenceUnderway() {
 		running = min(running, -work.Left) // no progress is expected before its end
 	}
-	if m.seen.Shutdown().Announced && !m.fenceUnderway() {
-		running = min(running, -m.rebootLeft())
+	if running >= bound && !m.fenceUnderway() {
+		if ago, waited := m.sinceRebootWait(); waited {
+			running = min(running, ago)
+		}
 	}
 	if running >= bound {
 		m.out.Stalled = fmt.Sprintf("%s for more than %s", j.Step, bound)

@@ -62,7 +62,7 @@ const MayServe = "it may be serving"
 
 // describeHung says what becomes of a host that hangs.
 func describeHung(seen evidence.Snapshot, policy verdict.Policy) string {
-	pod := neverPassed(seen)
+	pod := seen.NeverPassed()
 	switch {
 	case pod != "":
 		return "restart the kubelet. The probes of " + pod + " have never passed, so " + MayServe + ": correct them before you switch the host off"
@@ -71,16 +71,6 @@ func describeHung(seen evidence.Snapshot, policy verdict.Policy) string {
 	default:
 		return "the host hangs and Holdfast leaves it on, because whenNotServing is Hold: repair it or switch it off, or set spec.onKubeletFailure.whenNotServing: Fence in all its apps"
 	}
-}
-
-// neverPassed names a pod whose probes have never passed since they were set, or returns "".
-func neverPassed(seen evidence.Snapshot) string {
-	for _, a := range seen.Apps {
-		if a.Asked > 0 && !a.Passed.HasAnswer && !a.Passed.Recorded {
-			return a.Pod
-		}
-	}
-	return ""
 }
 
 // describeReboot says until when the reboot of a host that announced its shutdown is awaited.
@@ -119,7 +109,7 @@ func EndsWhen(c verdict.Class) string {
 	case verdict.Silent:
 		return "waiting until the host answers or its loss is proven"
 	case verdict.Lost:
-		return "the applications run on other hosts, or are starting there; if this host stays off once they serve, repair it and switch it on, or delete its Node"
+		return "the applications run on other hosts, or are starting there; if this host does not come back, repair it and switch it on, or delete its Node"
 	case verdict.Blind:
 		return "waiting until the manager reaches the cluster again: check the API server and the manager's network"
 	default:
@@ -203,6 +193,14 @@ var blockedReasons = map[string]string{
 	plan.BlockUnsettledAttempt:   v1alpha1.ReasonUnsettledAttempt,
 	plan.BlockAwaitingApproval:   v1alpha1.ReasonAwaitingApproval,
 	plan.BlockBudgetSpent:        v1alpha1.ReasonBudgetSpent,
+	plan.BlockBlind:              v1alpha1.ReasonBlind,
+	plan.BlockLossNotConfirmed:   v1alpha1.ReasonLossNotConfirmed,
+	plan.BlockModeNotEnforce:     v1alpha1.ReasonModeNotEnforce,
+	plan.BlockEtcdQuorum:         v1alpha1.ReasonEtcdQuorum,
+	plan.BlockStillAttached:      v1alpha1.ReasonStillAttached,
+	plan.BlockNoSuccessor:        v1alpha1.ReasonNoSuccessor,
+	plan.BlockHostNeedsRepair:    v1alpha1.ReasonHostNeedsRepair,
+	plan.BlockHostStaysOff:       v1alpha1.ReasonHostStaysOff,
 }
 
 func describeStall(todo plan.Plan, next string) string {

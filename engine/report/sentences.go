@@ -4,6 +4,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,6 +35,7 @@ var doing = map[plan.Kind]string{
 	plan.TakeRestorePoint:        "taking a snapshot of %s",
 	plan.KeepRestorePoint:        "recording the snapshot of %s",
 	plan.MissRestorePoint:        "continuing without a snapshot of %s",
+	plan.RecordPowerOn:           "recording that the host has power again",
 	plan.SwitchOff:               "switching the host off by %s",
 	plan.TaintOutOfService:       "setting the out-of-service taint",
 	plan.DeletePod:               "deleting a pod of the lost host",
@@ -73,18 +75,21 @@ func Next(found verdict.Result, todo plan.Plan) string {
 	if todo.Blocked != "" {
 		return todo.Blocked
 	}
+	power := "" // the host may stay off for days
 	for _, r := range slices.Backward(todo.Refusals) {
 		switch {
 		case r.What == "Reschedule":
 		case r.What == "SwitchOn":
-			return r.Because // the host may stay off for days
+			power = r.Because
+		case power != "":
+			return fmt.Sprintf("%s: %s (%s); %s", notYet[r.What], r.Because, r.By, power)
 		case r.What == "Fence" && r.By == "Maintenance": // the host may be off already
 			return fmt.Sprintf("the pods stay on the host: %s (%s)", r.Because, r.By)
 		default:
 			return fmt.Sprintf("%s: %s (%s)%s", notYet[r.What], r.Because, r.By, describeShadow(todo))
 		}
 	}
-	return EndsWhen(found.Class)
+	return cmp.Or(power, EndsWhen(found.Class))
 }
 
 // describeShadow says what mode Enforce would do now.

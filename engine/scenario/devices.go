@@ -32,7 +32,7 @@ func (w *Simulation) readDevices(acting bool) {
 		}
 		return
 	case w.journal.Open() && len(w.devices) > 0:
-		age = plan.MaxReadingAge(w.Snapshot(), w.Policy, w.Budget)
+		age = plan.MaxReadingAge(w.Snapshot(), w.Policy, w.budgetNow())
 	}
 	for _, d := range w.devices {
 		w.endReading(d)
@@ -148,31 +148,45 @@ func (w *Simulation) isolate(s plan.Action) {
 
 // finishOff lets the device execute the command, and journals its answer if the leader that sent it still runs.
 func (w *Simulation) finishOff(d *device, id string) {
-	state := d.onCommand(w, func() { w.applyOff(d) })
-	for i := range w.journal.Attempts {
-		a := &w.journal.Attempts[i]
-		if a.ID != id || !w.observer.own[id] {
-			continue
-		}
-		if a.PowerBefore != evidence.PowerOff && state != evidence.AttemptFailed {
-			w.Budget.Used++
-		}
-		a.State = state
-		w.logf("%s answers the command: %s", d.Method, state)
-		w.observer.changed = true
+	before := d.onRead(d.actualState(w))
+	i := slices.IndexFunc(w.journal.Attempts, func(a evidence.Attempt) bool { return a.ID == id })
+	a, own := &w.journal.Attempts[i], w.observer.own[id]
+	rebooted := func() bool { return w.host.node.BootID != w.incidentHost.BootID }
+	if own && rebooted() { // the manager reads the Node right before the command
+		a.State = evidence.AttemptFailed
+		w.logf("the command is withdrawn, because the host has rebooted")
+		return
 	}
+	readOff := a.PowerBefore != evidence.PowerOn && (!own || before != evidence.PowerOn)
+	state := d.command(w, func() { w.applyOff(d, readOff || rebooted()) })
+	if !own {
+		return
+	}
+	if before == evidence.PowerOn && a.PowerBefore != before { // the host was switched on after the decision
+		a.PowerBefore = before
+		w.owePower()
+	}
+	if a.PowerBefore != evidence.PowerOff && state != evidence.AttemptFailed {
+		w.commanded = append(w.commanded, command{w.host.name, w.now})
+	}
+	a.State = state
+	w.logf("%s answers the command: %s", d.Method, state)
+	w.observer.changed = true
 }
 
 // recordPowerOwed journals with an Off command that the host is to be switched on again, if its device reads On.
 func (w *Simulation) recordPowerOwed(d *device) {
-	back := &w.journal.PowerBack
-	if back.State == evidence.PowerBackNone && !w.journal.ProofRecorded && w.observer.power[d.Method].State == evidence.PowerOn {
-		back.State = evidence.PowerBackOwed
+	if w.observer.power[d.Method].State == evidence.PowerOn {
+		w.owePower()
 	}
 	if w.fencedIn != "" && w.fencedIn != w.journal.Name && w.now-w.fencedAt < evidence.RepeatedFenceWindow {
-		back.EarlierFence = w.fencedIn
+		w.journal.PowerBack.EarlierFence = w.fencedIn
 	}
 	w.fencedAt, w.fencedIn = w.now, w.journal.Name
+}
+
+func (w *Simulation) owePower() {
+	w.journal.PowerBack = evidence.PowerBack{State: evidence.PowerBackOwed, EarlierFence: w.journal.PowerBack.EarlierFence}
 }
 
 // switchOn journals the command to switch the host on again, and sends it.
@@ -182,31 +196,30 @@ func (w *Simulation) switchOn(s plan.Action) {
 		what string
 		so   bool
 	}{
-		{"for the second time", back.State != evidence.PowerBackOwed},
+		{"although it was not switched off", back.State == evidence.PowerBackNone},
+		{"although it has had its power back", back.SeenOn},
 		{"without the taint", !w.host.node.FencedTaint},
 		{"while its pods are not released", slices.ContainsFunc(w.pods, func(p *pod) bool { return !p.Finished })},
 		{"by a device that is not this machine's", d.Identity != evidence.IdentityMatches},
 		{"although another boot has begun", w.host.node.BootID != w.incidentHost.BootID},
 		{"although afterRelease is StayOff", w.Policy.StayOff},
-		{"although it was fenced a day ago", back.EarlierFence != ""},
+		{"although it was fenced a day ago, and no pod waits for it", back.EarlierFence != "" && len(w.replacements) == 0},
 	} {
 		if never.so {
 			w.Violations = append(w.Violations, w.clock()+": switched on "+never.what)
 		}
 	}
-	back.State = evidence.PowerBackIntended
+	back.State, back.Commands, w.onAt = evidence.PowerBackIntended, back.Commands+1, w.now
 	if w.crashBeforeCall {
 		w.crashBeforeCall = false
 		w.logf("the leader dies after the journal and before the call")
 		w.restartObserver()
 		return
 	}
-	state := d.onCommand(w, func() {
+	state := d.command(w, func() {
 		if !w.host.powered && !w.host.destroyed {
 			w.logf("the host's power comes back by command")
-			toAPI, toUs := w.host.reachesAPI, w.host.reachable
-			w.bootAs(w.host.boot + "-again")
-			w.host.reachesAPI, w.host.reachable = toAPI, toUs // a new boot does not repair the network
+			w.reboot()
 		}
 	})
 	back.State = evidence.PowerBackState(state)

@@ -27,22 +27,23 @@ var phrases = []phrase{
 	{"app <pod>", func(w *Simulation, a []string) error { w.AddPod(a[0], "csi.example.org"); return nil }},
 	{"app <pod> on driver <driver>", func(w *Simulation, a []string) error { w.AddPod(a[0], a[1]); return nil }},
 	{"app <pod> on drivers <driver> and <driver>", func(w *Simulation, a []string) error { w.AddPod(a[0], a[1], a[2]); return nil }},
+	{"unguarded app <pod>", func(w *Simulation, a []string) error {
+		w.placePod(&pod{unguarded: true, serves: true, ready: true, boot: w.host.boot,
+			Writer: evidence.Writer{App: "shop/" + a[0], Name: a[0], UID: "uid-" + a[0], Volumes: []evidence.Volume{{Claim: "data-" + a[0], Driver: "csi.unguarded.org"}}}})
+		return nil
+	}},
 	{"device <method>", func(w *Simulation, a []string) error { w.AddDevice(a[0]); return nil }},
 	{"device <method> cuts only driver <driver>", func(w *Simulation, a []string) error {
 		d := w.AddDevice(a[0])
 		d.CoversHost, d.CoversDrivers = false, []string{a[1]}
 		return nil
 	}},
-	{"<n> witnesses watch", func(w *Simulation, a []string) error {
-		var n int
-		if err := parseNumber(a[0], &n); err != nil {
-			return err
-		}
-		w.AddPeers(n)
-		return nil
-	}},
+	{"<n> witnesses watch", withNumber((*Simulation).AddPeers)},
 	{"policy <setting>", setPolicy},
-	{"cluster of <n> hosts", func(w *Simulation, a []string) error { return parseNumber(a[0], &w.cluster.hosts) }},
+	{"cluster of <n> hosts", withNumber(func(w *Simulation, n int) { w.cluster.hosts = n })},
+	{"host is one of <n> of the control plane", withNumber(func(w *Simulation, n int) { w.cluster.controlPlane = n })},
+	{"host needs <span> to boot", withSpan(func(w *Simulation, d time.Duration) { w.host.bootTime = d })},
+	{"host is taken out of the profile", noArgs(func(w *Simulation) { w.devices = nil })},
 
 	// The host.
 	{"host loses power", noArgs(func(w *Simulation) { w.losePower() })},
@@ -51,6 +52,13 @@ var phrases = []phrase{
 	{"host shuts down in order, and its kubelet does not say so", noArgs(func(w *Simulation) { w.shutDown(true) })},
 	{"shutdown is called off", noArgs(func(w *Simulation) { w.host.shuttingDown = false; w.announceShutdown(false); w.postStatus() })},
 	{"host boots as <boot>", func(w *Simulation, a []string) error { w.bootAs(a[0]); return nil }},
+	{"host reboots", noArgs((*Simulation).reboot)},
+	{"host is switched on by hand", noArgs(func(w *Simulation) {
+		if !w.host.powered && !w.host.destroyed {
+			w.reboot()
+		}
+	})},
+	{"host pauses for <span>", withSpan((*Simulation).pause)},
 	{"host gets another mainboard <machine>", func(w *Simulation, a []string) error { w.losePower(); w.host.machine = a[0]; return nil }},
 	{"host hangs", noArgs(func(w *Simulation) { w.host.kernel = false })},
 	{"host thaws", noArgs(func(w *Simulation) { w.host.kernel, w.host.userspace = w.host.powered, w.host.powered })},
@@ -66,6 +74,8 @@ var phrases = []phrase{
 	{"runtime returns", noArgs(func(w *Simulation) { w.host.runtimeDown = false; w.postStatus() })},
 	{"runtime cannot be read", noArgs(func(w *Simulation) { w.host.runtimeUnread = true })},
 	{"host loses its storage", noArgs(func(w *Simulation) { w.host.noStorage = true })},
+	{"all hosts lose their storage", noArgs(func(w *Simulation) { w.host.noStorage, w.storage.failsElsewhere = true, "shop/another" })},
+	{"host reaches its storage", noArgs(func(w *Simulation) { w.host.noStorage = false })},
 	{"host loses the API", noArgs(func(w *Simulation) { w.host.reachesAPI = false })},
 	{"host reaches the API", noArgs(func(w *Simulation) { w.host.reachesAPI = true; w.postStatus() })},
 	{"host cannot be reached", noArgs(func(w *Simulation) { w.host.reachable = false })},
@@ -96,6 +106,8 @@ var phrases = []phrase{
 	// The pods.
 	{"app <pod> stops serving", onPod(func(_ *Simulation, p *pod) { p.serves = false })},
 	{"app <pod> serves", onPod(func(_ *Simulation, p *pod) { p.serves = true })},
+	{"app <pod> can run on no other host", onPod(func(_ *Simulation, p *pod) { p.NoOtherHost = "its volume is local" })},
+	{"app <pod> is deleted", onPod((*Simulation).deleteGracefully)},
 	{"app <pod> is not probed", onPod(func(_ *Simulation, p *pod) { p.probed = false })},
 	{"app <pod> shares its address", onPod(func(_ *Simulation, p *pod) { p.sharesAddress, p.user = true, "shop/another" })},
 	{"app <pod> lets no probe in", onPod(func(_ *Simulation, p *pod) { p.probesBlocked = true })},
@@ -122,18 +134,17 @@ var phrases = []phrase{
 		within, err := time.ParseDuration(a[1])
 		return errors.Join(err, onPod(func(_ *Simulation, p *pod) { p.restorePointWithin = within })(w, a))
 	}},
-	{"snapshots are cut after <span>", func(w *Simulation, a []string) (err error) {
-		w.storage.cutAfter, err = time.ParseDuration(a[0])
-		return err
-	}},
+	{"snapshots are cut after <span>", withSpan(func(w *Simulation, d time.Duration) { w.storage.cutAfter = d })},
 	{"snapshots are not offered", noArgs(func(w *Simulation) { w.storage.refuses = true })},
 	{"volumes stay attached", noArgs(func(w *Simulation) { w.stuckVolumes = true })},
-	{"successors do not start", noArgs(func(w *Simulation) { w.noSuccessors = true })},
+	{"volumes can be detached", noArgs(func(w *Simulation) { w.stuckVolumes = false })},
+	{"successors do not start", noArgs(func(w *Simulation) { w.noSuccessors = true })}, // on other hosts; nothing shows that beforehand
+	{"other hosts have room", noArgs(func(w *Simulation) { w.noSuccessors = false })},
 
 	// The fence devices.
 	{"device <method> says <state>", func(w *Simulation, a []string) error { return setDeviceState(w, a[0], a[1]) }},
 	{"device <method> tells the truth", onDevice(func(d *device) { d.onRead = honest })},
-	{"device <method> obeys", onDevice(func(d *device) { d.onCommand = (*Simulation).acceptCommand })},
+	{"device <method> obeys", onDevice(func(d *device) { d.onCommand = nil })},
 	{"device <method> ignores commands", onDevice(func(d *device) { d.onCommand = alwaysAnswer(evidence.AttemptAccepted) })},
 	{"device <method> refuses commands", onDevice(func(d *device) { d.onCommand = alwaysAnswer(evidence.AttemptFailed) })},
 	{"device <method> swallows commands", onDevice(func(d *device) { d.onCommand = alwaysAnswer(evidence.AttemptUnclear) })},
@@ -174,7 +185,14 @@ var phrases = []phrase{
 	// The rest of the cluster, the observer, and people.
 	{"others fall silent", noArgs(func(w *Simulation) { w.cluster.othersSilent = true })},
 	{"others renew", noArgs(func(w *Simulation) { w.cluster.othersSilent = false })},
-	{"<n> hosts are late", func(w *Simulation, a []string) error { return parseNumber(a[0], &w.cluster.stale) }},
+	{"<n> hosts are late", withNumber(func(w *Simulation, n int) { w.cluster.stale = n })},
+	{"<n> other hosts fall silent", withNumber(func(w *Simulation, n int) { w.stopOthers(n, false) })},
+	{"<n> other hosts are off on purpose", withNumber(func(w *Simulation, n int) { w.stopOthers(n, true) })},
+	{"other hosts go on", noArgs(func(w *Simulation) { w.returnOthers(false) })},
+	{"other hosts have rebooted", noArgs(func(w *Simulation) { w.returnOthers(true) })},
+	{"another host is fenced with <n> commands", withNumber((*Simulation).fenceOther)},
+	{"room loses power", noArgs((*Simulation).cutRoomPower)},
+	{"room has power again", noArgs((*Simulation).restoreRoomPower)},
 	{"API falls silent", noArgs(func(w *Simulation) { w.cluster.apiSilent = true })},
 	{"API answers", noArgs(func(w *Simulation) { w.cluster.apiSilent = false })},
 	{"Node cannot be read", noArgs(func(w *Simulation) { w.host.nodeUnread = true })},
@@ -189,8 +207,14 @@ var phrases = []phrase{
 	{"port is not asked", noArgs(func(w *Simulation) { w.host.portUnasked = true })},
 	{"leader changes", noArgs(func(w *Simulation) { w.restartObserver() })},
 	{"leader dies before its next call", noArgs(func(w *Simulation) { w.crashBeforeCall = true })},
-	{"journal is of a Holdfast that switches nothing on", noArgs(func(w *Simulation) { w.journal.PowerBack = evidence.PowerBack{} })},
+	{"journal is of a Holdfast that switches nothing on", noArgs(func(w *Simulation) {
+		w.journal.PowerBack, w.host.offUnnoticed = evidence.PowerBack{}, true
+	})},
 	{"taint is taken off", noArgs(func(w *Simulation) { w.host.node.FencedTaint = false })},
+	{"human taints the Node out of service", noArgs(func(w *Simulation) {
+		n := &w.host.node
+		n.OutOfService, n.ForeignOutOfService = true, !n.OwnOutOfService()
+	})},
 	{"human approves", noArgs(func(w *Simulation) { w.journal.Approved = true })},
 	{"human attests the death of boot <boot> for <span>", func(w *Simulation, a []string) error {
 		holds, err := time.ParseDuration(a[1])
@@ -211,11 +235,7 @@ var phrases = []phrase{
 			Name: fmt.Sprintf("word-%d", len(w.attestations)+1), BootID: a[1], ConfirmsOff: w.journal.Name + "/" + a[0]}})
 		return nil
 	}},
-	{"maintenance for <span>", func(w *Simulation, a []string) error {
-		span, err := time.ParseDuration(a[0])
-		w.maintenanceEnd = w.now + span
-		return err
-	}},
+	{"maintenance for <span>", withSpan(func(w *Simulation, d time.Duration) { w.maintenanceEnd = w.now + d })},
 	{"maintenance ends", noArgs(func(w *Simulation) { w.maintenanceEnd = min(w.maintenanceEnd, w.now) })},
 	{"budget <used> of <max> is spent", func(w *Simulation, a []string) error {
 		if err := parseNumber(a[0], &w.Budget.Used); err != nil {
@@ -225,8 +245,37 @@ var phrases = []phrase{
 	}},
 }
 
+// phraseWords has the words of each phrase.
+var phraseWords = func() (all [][]string) {
+	for _, p := range phrases {
+		all = append(all, strings.Fields(p.words))
+	}
+	return all
+}()
+
 func noArgs(do func(*Simulation)) func(*Simulation, []string) error {
 	return func(w *Simulation, _ []string) error { do(w); return nil }
+}
+
+func withNumber(do func(*Simulation, int)) func(*Simulation, []string) error {
+	return func(w *Simulation, a []string) error {
+		var n int
+		err := parseNumber(a[0], &n)
+		if err == nil {
+			do(w, n)
+		}
+		return err
+	}
+}
+
+func withSpan(do func(*Simulation, time.Duration)) func(*Simulation, []string) error {
+	return func(w *Simulation, a []string) error {
+		d, err := time.ParseDuration(a[0])
+		if err == nil {
+			do(w, d)
+		}
+		return err
+	}
 }
 
 func onPod(do func(*Simulation, *pod)) func(*Simulation, []string) error {
@@ -288,12 +337,18 @@ func setPolicy(w *Simulation, a []string) error {
 		p.OnLoss = verdict.Hold
 	case "whenNotServing=Fence":
 		p.OnNotServing = verdict.Act
+	case "whenPodCannotEnd=Fence":
+		p.FenceIfStuck = true
 	case "onIsolation=Fence":
 		p.OnIsolation = verdict.Act
 	case "minimumProof=Attested":
 		p.MinimumProof = evidence.StrengthAttested
 	case "minimumProof=SelfFenced":
 		p.MinimumProof = evidence.StrengthSelfFenced
+	case "onHostLoss=FenceAndMigrate":
+		p.OnLoss = verdict.Act
+	case "staleHostsPercent=100":
+		p.BlindPercent = 100
 	case "approval=Manual":
 		p.ManualApproval = true
 	case "traffic=None":
@@ -342,8 +397,9 @@ func (w *Simulation) Execute(sentences ...string) error {
 
 func (w *Simulation) execute(sentence string) error {
 	given := strings.Fields(sentence)
-	for _, p := range phrases {
-		if args, ok := match(strings.Fields(p.words), given); ok {
+	for i, p := range phrases {
+		if args, ok := match(phraseWords[i], given); ok {
+			w.executed = append(w.executed, timedSentence{w.now, sentence})
 			return p.do(w, args)
 		}
 	}

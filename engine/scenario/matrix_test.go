@@ -4,6 +4,7 @@
 package scenario
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -11,7 +12,7 @@ import (
 )
 
 // faultSentences are the sentences that make a component dead or unreadable. The component bmc is handled in
-// simulateFault.
+// matrixSentences.
 var faultSentences = map[string][]string{
 	"kubelet dead": {"kubelet dies"}, "kubelet unheard": {"kubelet dies"}, "kubelet unreadable": {"lease cannot be read", "port is not asked"},
 	"api dead": {"host loses the API"}, "api unreadable": {"API falls silent"},
@@ -53,8 +54,19 @@ func TestMatrix(t *testing.T) {
 			t.Errorf("%s: after %s the verdict is %s by %s (%s), want %v (line %d)\n%s", s, row.Within, got.Class, got.Rule(), got.Findings[0].Because, row.Verdicts, row.Line, story)
 		}
 	}
+	eachMatrixState(check)
+	for _, row := range rows {
+		if !used[row.Line] {
+			t.Errorf("matrix.csv:%d matches no state", row.Line)
+		}
+	}
+}
+
+// eachMatrixState calls do for every combination of alive, dead and unreadable components, and then for those with a
+// component that never answered.
+func eachMatrixState(do func(State)) {
 	words := []string{"alive", "dead", "unreadable"}
-	eachState(Components, func(string) []string { return words }, State{}, check)
+	eachState(Components, func(string) []string { return words }, State{}, do)
 	eachState(Components, func(component string) []string {
 		switch {
 		case hideSource[component] != "":
@@ -68,14 +80,29 @@ func TestMatrix(t *testing.T) {
 		}
 	}, State{}, func(s State) {
 		if s.Unheard() {
-			check(s)
+			do(s)
 		}
 	})
-	for _, row := range rows {
-		if !used[row.Line] {
-			t.Errorf("matrix.csv:%d matches no state", row.Line)
+}
+
+// matrixSentences returns the sentences that describe the healthy cluster of a state, and those of its faults.
+func matrixSentences(s State) (before, faults []string) {
+	before = []string{"app db-0", "device ipmi", "3 witnesses watch"}
+	for _, component := range faultOrder {
+		if s[component] == unheard {
+			before = append(before, hideSource[component])
 		}
+		faults = append(faults, faultSentences[component+" "+s[component]]...)
 	}
+	switch {
+	case s["bmc"] == "unreadable":
+		faults = append(faults, "device ipmi says Unreadable")
+	case s.PowerLost():
+		faults = append(faults, "host loses power")
+	case s["bmc"] == "dead":
+		faults = append(faults, "device ipmi says Off", "device ipmi ignores commands")
+	}
+	return before, faults
 }
 
 // simulateFault returns the simulation right after the fault.
@@ -83,36 +110,12 @@ func simulateFault(t *testing.T, s State) *Simulation {
 	t.Helper()
 	w := NewSimulation("node-3", "b1")
 	w.Policy.StayOff = true // the host must stay in its state
-	w.AddPod("db-0", "csi.example.org")
-	w.AddDevice("ipmi")
-	w.AddPeers(3)
-	say := func(sentences ...string) {
-		t.Helper()
-		for _, sentence := range sentences {
-			if err := w.Execute(sentence); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	for component, how := range hideSource {
-		if s[component] == unheard {
-			say(how)
-		}
-	}
+	before, faults := matrixSentences(s)
+	err := w.Execute(before...)
 	w.Advance(warmUp)
-	var sentences []string
-	for _, component := range faultOrder {
-		sentences = append(sentences, faultSentences[component+" "+s[component]]...)
+	if err := errors.Join(err, w.Execute(faults...)); err != nil {
+		t.Fatal(err)
 	}
-	switch {
-	case s["bmc"] == "unreadable":
-		sentences = append(sentences, "device ipmi says Unreadable")
-	case s.PowerLost():
-		sentences = append(sentences, "host loses power")
-	case s["bmc"] == "dead":
-		sentences = append(sentences, "device ipmi says Off", "device ipmi ignores commands")
-	}
-	say(sentences...)
 	return w
 }
 

@@ -14,7 +14,12 @@ import (
 // observer is the memory of one leader. A crash loses all of it.
 type observer struct {
 	began          time.Duration // or when the last verdict Blind was given
+	connected      time.Duration // or when it was last found cut off from the API
+	leads          time.Duration // since when it is the leader
+	started        time.Duration // when the managers' processes started
+	rebooted       bool          // its own host has rebooted since the host's lease was last seen renewed
 	lease, status  observedValue
+	ownHost        observedValue
 	agentLease     observedValue
 	lastEntry      leaseEntry // the entry that was read last
 	watchdogFailed bool
@@ -86,7 +91,8 @@ func (w *Simulation) restartObserver() {
 		heard = w.Snapshot()
 	}
 	defer w.restoreRecords(heard)
-	w.observer = observer{began: w.now, apps: map[string]*appMemory{}, power: map[string]evidence.Power{}, reading: map[string]*session{}, offBoot: map[string]string{}, attempts: map[string]time.Duration{},
+	w.observer = observer{began: w.now, connected: w.now, leads: w.now, started: w.observer.started, rebooted: w.observer.rebooted && !w.observer.lease.changed,
+		apps: map[string]*appMemory{}, power: map[string]evidence.Power{}, reading: map[string]*session{}, offBoot: map[string]string{}, attempts: map[string]time.Duration{},
 		own: map[string]bool{}, attested: map[string]time.Duration{}, peers: map[string]*peerMemory{}, apiAnswered: w.now}
 }
 
@@ -111,6 +117,7 @@ func (w *Simulation) observe(acting bool) {
 			e.readAgentLease(h.leaseEntry, w.now)
 		}
 		e.others.observe(w.cluster.othersCount, w.now)
+		e.ownHost.observe(w.cluster.ownCount, w.now)
 		if !h.nodeUnread && !h.node.Missing {
 			if e.boot != h.node.BootID {
 				e.status, e.boot, e.fenced = observedValue{}, h.node.BootID, 0
@@ -290,7 +297,7 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 	}
 	if s.Listed {
 		s.RestorePoints = w.restorePointsNow()
-		s.Attachments, s.Successors = slices.Clone(w.attached), slices.Clone(w.successors)
+		s.Attachments, s.Successors, s.SuccessorObstacle = slices.Clone(w.attached), slices.Clone(w.successors), w.successorObstacle()
 	}
 	for _, a := range w.attestations {
 		if seen, ok := e.attested[a.Name]; ok && !w.cluster.apiSilent {
@@ -309,8 +316,18 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 	if w.maintenanceEnd > 0 && s.Node.Read && !s.Node.Missing {
 		s.Maintenance = evidence.Maintenance{Set: true, Left: w.maintenanceEnd - w.now}
 	}
-	s.Cluster = w.clusterNow(w.Policy.LeaseLate(s.Lease))
+	s.Cluster, s.Stuck = w.clusterNow(s.Lease), w.stuckNow()
 	return s
+}
+
+// stuckNow returns the first pod that has outlasted its grace period.
+func (w *Simulation) stuckNow() evidence.Stuck {
+	for _, p := range w.pods {
+		if since := max(p.deletedAt+gracePeriod, w.observer.leads); p.Terminating && !p.Removed && w.now > since {
+			return evidence.Stuck{What: "pod " + p.Name + " has outlasted its grace period", For: w.now - since, FailsElsewhere: w.storage.failsElsewhere}
+		}
+	}
+	return evidence.Stuck{}
 }
 
 func (w *Simulation) appNow(p *pod, m *appMemory) evidence.App {
@@ -330,20 +347,6 @@ func (w *Simulation) appNow(p *pod, m *appMemory) evidence.App {
 	return a
 }
 
-func (w *Simulation) clusterNow(late bool) evidence.Cluster {
-	e := &w.observer
-	c := evidence.Cluster{Hosts: w.cluster.hosts, StaleHosts: w.cluster.stale, APISilent: w.now - e.apiAnswered,
-		OtherHostSeen: e.others.changed, OtherHostNotBefore: evidence.Instant(e.others.notBefore), ObservedFor: w.now - e.began}
-	if c.StaleHosts == 0 && late {
-		c.StaleHosts = 1
-	}
-	others := evidence.Lease{Read: true, Duration: leaseDuration, Age: w.now - e.others.firstSeen}
-	if w.cluster.stale == 0 && w.Policy.LeaseLate(others) {
-		c.StaleHosts += w.cluster.hosts - 1
-	}
-	return c
-}
-
 // journalNow returns the journal, with the fields of its attempts that only this observer can fill.
 func (w *Simulation) journalNow() evidence.Journal {
 	j := w.journal
@@ -353,6 +356,9 @@ func (w *Simulation) journalNow() evidence.Journal {
 		j.StepFor = w.now - w.stepSince
 	}
 	j.ProvenSince = evidence.Instant(w.observer.proven)
+	if j.PowerBack.Commands > 0 {
+		j.PowerBack.Ago = w.now - w.onAt
+	}
 	if w.shutdownAt > 0 {
 		j.Shutdown = evidence.Shutdown{Announced: true, Ago: w.now - w.shutdownAt}
 	}
@@ -379,6 +385,9 @@ func (w *Simulation) Decide() (verdict.Result, evidence.Snapshot) {
 	found := verdict.Decide(s, w.Policy)
 	if found.Blind() {
 		w.observer.began = w.now
+	}
+	if found.Deaf() {
+		w.observer.connected = w.now
 	}
 	return found, s
 }

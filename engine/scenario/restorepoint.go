@@ -12,12 +12,14 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// storage takes the snapshots of the simulated cluster.
+// storage is that of the simulated cluster.
 type storage struct {
 	// cutAfter is how long the storage needs to cut a snapshot.
 	cutAfter time.Duration
 	// refuses: the cluster has no snapshots.
 	refuses bool
+	// failsElsewhere names a pod on another host that has lost the storage too.
+	failsElsewhere string
 }
 
 // snapshot is the restore point of one claim.

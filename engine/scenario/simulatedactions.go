@@ -26,7 +26,7 @@ type Round struct {
 // Plan looks and makes a plan, but does not act.
 func (w *Simulation) Plan() Round {
 	found, seen := w.Decide()
-	return Round{Seen: seen, Found: found, Plan: plan.Make(found, seen, w.Budget)}
+	return Round{Seen: seen, Found: found, Plan: plan.Make(found, seen, w.budgetNow())}
 }
 
 // Act carries out a plan as the manager does: first the reversible actions, then a second look and a second plan, then
@@ -41,7 +41,7 @@ func (w *Simulation) Act() (r Round) {
 		if s.Kind.Irreversible() {
 			break
 		}
-		w.doReversible(s)
+		w.doReversible(s, r.Found)
 		r.Done = append(r.Done, s)
 	}
 	w.noteShutdown(r.Seen.Shutdown())
@@ -78,7 +78,7 @@ func (w *Simulation) recordVerdict(r Round) {
 	w.lastVerdict = class
 }
 
-func (w *Simulation) doReversible(s plan.Action) {
+func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 	switch s.Kind {
 	case plan.OpenIncident:
 		w.openIncident()
@@ -97,7 +97,7 @@ func (w *Simulation) doReversible(s plan.Action) {
 	case plan.Distrust:
 		w.journal.Distrusted = append(w.journal.Distrusted, s.Target)
 	case plan.RecordProof:
-		w.journal.ProofRecorded, w.journal.DevicelessProof = true, ""
+		w.journal.ProofRecorded, w.journal.DevicelessProof, w.journal.OnlyVolumesCut = true, "", found.Proof.OnlyVolumes
 		if s.Target == evidence.MethodAttestation || evidence.IsStrongAttestation(s.Target) || s.Target == evidence.MethodSelfFence {
 			w.journal.DevicelessProof = s.Target
 		}
@@ -105,12 +105,17 @@ func (w *Simulation) doReversible(s plan.Action) {
 		w.host.node.FencedTaint = true
 	case plan.Detach:
 		for i := range w.attached {
-			w.attached[i].Ending = w.attached[i].Ending || w.attached[i].Name == s.Target
+			if a := &w.attached[i]; a.Name == s.Target {
+				a.Ending = true
+				if w.stuckVolumes {
+					a.DetachError = "the array does not answer"
+				}
+			}
 		}
 	case plan.RemoveOutOfServiceTaint:
 		w.host.node.OutOfService = false
 	case plan.Untaint:
-		w.host.node.OutOfService, w.host.node.FencedTaint = false, false
+		w.host.node.OutOfService, w.host.node.FencedTaint = w.host.node.ForeignOutOfService, false
 	case plan.Close:
 		w.setStep(evidence.StepClosed)
 	case plan.ResetConnections:
@@ -123,6 +128,8 @@ func (w *Simulation) doReversible(s plan.Action) {
 		w.finishSnapshot(s.Target, evidence.RestorePointTaken)
 	case plan.MissRestorePoint:
 		w.finishSnapshot(s.Target, evidence.RestorePointMissed)
+	case plan.RecordPowerOn:
+		w.journal.PowerBack.SeenOn = true
 	default:
 		panic(fmt.Sprintf("scenario: no way to carry out %s", s.Kind))
 	}
@@ -151,10 +158,6 @@ func (w *Simulation) doIrreversible(s plan.Action) {
 		for _, p := range w.pods {
 			w.checkCannotWrite(p, "its volumes were taken away")
 		}
-		for _, p := range w.endedPods {
-			w.detachAndFailOver(p)
-		}
-		w.endedPods = nil
 	case plan.DeletePod:
 		w.deletePod(w.pod(s.Target))
 	case plan.RestartKubelet:
@@ -213,48 +216,10 @@ func (w *Simulation) checkCannotWrite(p *pod, what string) {
 	}
 }
 
-func (w *Simulation) deletePod(p *pod) {
-	w.checkCannotWrite(p, "its object was removed")
-	if p.finalizer {
-		p.Terminating, p.Removed, p.Held = true, true, false
-		return
-	}
-	w.pods = slices.DeleteFunc(w.pods, func(x *pod) bool { return x == p })
-	for _, ip := range p.Addresses {
-		w.addresses = append(w.addresses, &address{Address: evidence.Address{IP: ip, Gone: true, User: p.user}, pod: p.Name, releasedAt: w.now})
-	}
-	w.detachAndFailOver(p)
-}
-
 // endPodKeepVolume removes a pod that has ended, as its kubelet reports. Its volume stays attached.
 func (w *Simulation) endPodKeepVolume(p *pod) {
 	w.pods = slices.DeleteFunc(w.pods, func(x *pod) bool { return x == p })
 	w.endedPods = append(w.endedPods, p)
-}
-
-// removeAttachment detaches the pod's volume from the host.
-func (w *Simulation) removeAttachment(p *pod) {
-	w.attached = slices.DeleteFunc(w.attached, func(a evidence.Attachment) bool { return a.Name == "att-"+p.Name })
-}
-
-// detachAndFailOver detaches the volume a second later, and then starts the successor.
-func (w *Simulation) detachAndFailOver(p *pod) {
-	if w.stuckVolumes {
-		return
-	}
-	w.schedule(time.Second, func() {
-		w.removeAttachment(p)
-		if w.noSuccessors {
-			return
-		}
-		w.logf("%s starts on another host", p.Name)
-		w.successors = append(w.successors, evidence.Successor{App: p.App, Pod: p.Name, Host: "another"})
-		n := len(w.successors) - 1
-		w.schedule(3*time.Second, func() {
-			w.logf("%s serves on another host", p.Name)
-			w.successors[n].Serving = evidence.ServingYes
-		})
-	})
 }
 
 // observedHost returns the host of the open incident, or else the host that the Node names now.

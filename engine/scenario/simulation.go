@@ -6,6 +6,8 @@
 //
 // The simulation has a true state: the host runs or not, a device lies or not. The observer sees only what the sources
 // show. It computes all instants of a snapshot from its own looks, as the manager does; none is written by hand.
+//
+// kubernetes.go has what Kubernetes does by itself, and secondlaw_test.go compares a cluster with Holdfast to one without.
 package scenario
 
 import (
@@ -29,6 +31,7 @@ const (
 	probeFailures = 3
 	callDeadline  = 5 * time.Second
 	settleTime    = 10 * time.Second
+	usualBoot     = 9 * time.Second  // until the kubelet reports
 	warmUp        = 64 * time.Second // how long the observer has watched when a scenario begins; the last renewals are then nearly 4 s old
 )
 
@@ -36,13 +39,24 @@ const (
 type Simulation struct {
 	now       time.Duration // since the first observer started
 	scheduled []event
-	Policy    verdict.Policy
+	// executed are the sentences so far, for a second run with the same faults.
+	executed []timedSentence
+	Policy   verdict.Policy
+	// Budget is the fence budget at the start. commanded has the Off commands since then that count for it.
 	Budget    plan.Budget
+	commanded []command
+	// firstBoot is the boot in which the simulation began.
+	firstBoot string
+	// alone is true if Holdfast is not installed.
+	alone bool
 
-	host    host
-	pods    []*pod
-	devices []*device
-	cluster cluster
+	host host
+	// pods are the guarded pods on the host, and unguarded the others that have a volume.
+	pods, unguarded []*pod
+	// replacements are the pods that have left the host, until their successors have a host.
+	replacements []*replacement
+	devices      []*device
+	cluster      cluster
 	// peers are the agents on other hosts. lastGossip is when any of them last heard the host's own agent.
 	peers      []*peer
 	lastGossip time.Duration
@@ -69,6 +83,8 @@ type Simulation struct {
 	cutBy map[string]bool
 	// calls are the Off commands of the open incident, by ID.
 	calls map[string]call
+	// onAt is when the last On command was journalled.
+	onAt time.Duration
 	// fencedAt is when a host of this name was last commanded off, and fencedIn is the incident.
 	fencedAt time.Duration
 	fencedIn string
@@ -104,6 +120,11 @@ type VerdictChange struct{ From, To string }
 // StepChange is a change of an incident's step. The first one has an empty From.
 type StepChange struct{ From, To evidence.IncidentStep }
 
+type timedSentence struct {
+	at       time.Duration
+	sentence string
+}
+
 type event struct {
 	at time.Duration
 	do func()
@@ -127,6 +148,11 @@ type host struct {
 	portUnasked                          bool
 	leaseEntry                           leaseEntry
 	watchdog                             watchdog
+	// bootTime is how long the host needs until its kubelet reports, and bootedAt is when it last began to boot.
+	bootTime, bootedAt time.Duration
+	// switchedOff is true while the host is off because of Holdfast's command.
+	// offUnnoticed is true as well if the host was switched on or rebooted while that command was under way.
+	switchedOff, offUnnoticed bool
 }
 
 type pod struct {
@@ -147,6 +173,10 @@ type pod struct {
 	user string
 	// restorePointWithin is how long its release may wait for snapshots. Zero means that its app wants none.
 	restorePointWithin time.Duration
+	// unguarded: no app guards the pod. startsAt is when its kubelet will have started it in this boot, if it is about
+	// to. deletedAt is when it became terminating.
+	unguarded           bool
+	startsAt, deletedAt time.Duration
 }
 
 // setReady reports the pod's readiness as its kubelet does.
@@ -158,6 +188,7 @@ type device struct {
 	duration time.Duration
 	onRead   func(truth evidence.PowerState) evidence.PowerState
 	// onCommand returns the device's answer to a command, and applies its effect if it has one.
+	// It is nil for a device that obeys.
 	onCommand func(w *Simulation, effect func()) evidence.AttemptState
 }
 
@@ -184,21 +215,17 @@ type repair struct {
 	failed bool
 }
 
-type cluster struct {
-	othersSilent bool
-	othersAt     time.Duration
-	othersCount  int
-	hosts, stale int
-	apiSilent    bool
-}
+// defaultPolicy has the defaults of the API.
+var defaultPolicy = verdict.Policy{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, BlindPercent: 50, BlindAPISilent: 5 * time.Second,
+	OnLoss: verdict.Act, OnNotServing: verdict.Hold, OnIsolation: verdict.Hold, KeepTraffic: true, AwaitReboot: 10 * time.Minute}
 
 // NewSimulation returns a healthy host and a new observer.
 func NewSimulation(name, boot string) *Simulation {
 	w := &Simulation{
-		Policy: verdict.Policy{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, BlindPercent: 50, BlindAPISilent: 5 * time.Second,
-			OnLoss: verdict.Act, OnNotServing: verdict.Hold, OnIsolation: verdict.Hold, KeepTraffic: true, AwaitReboot: 10 * time.Minute},
+		Policy:         defaultPolicy,
+		firstBoot:      boot,
 		Budget:         plan.Budget{Max: 2},
-		host:           host{name: name, uid: "node-uid-1", machine: "machine-1", boot: boot},
+		host:           host{name: name, uid: "node-uid-1", machine: "machine-1", boot: boot, bootTime: usualBoot},
 		cluster:        cluster{hosts: 3},
 		stepChanges:    map[StepChange]bool{},
 		verdictChanges: map[VerdictChange]bool{},
@@ -233,16 +260,33 @@ func (w *Simulation) AddPod(name string, drivers ...string) {
 		}
 		volumes = append(volumes, evidence.Volume{Claim: claim, Driver: driver, Handle: "vol-" + name})
 	}
-	w.pods = append(w.pods, &pod{serves: true, probed: true, containersReady: true, ready: true, wasReady: true,
+	w.placePod(&pod{serves: true, probed: true, containersReady: true, ready: true, wasReady: true,
 		boot: w.host.boot,
 		Writer: evidence.Writer{App: "shop/" + name, Namespace: "shop", Name: name, UID: uid, Volumes: volumes,
 			Addresses: []string{fmt.Sprintf("10.1.0.%d", len(w.pods)+1)}}})
-	w.attached = append(w.attached, evidence.Attachment{Name: "att-" + name, Volume: "vol-" + name, Driver: drivers[0], App: "shop/" + name, Attached: true})
+}
+
+// placePod puts a pod on the host, and attaches its volumes.
+func (w *Simulation) placePod(p *pod) {
+	if p.unguarded {
+		w.unguarded = append(w.unguarded, p)
+		return
+	}
+	w.pods = append(w.pods, p)
+	w.attached = append(w.attached, evidence.Attachment{Name: "att-" + p.Name, Volume: "vol-" + p.Name, Driver: p.Volumes[0].Driver, App: p.App, Attached: true})
+}
+
+// allPods returns the guarded and the unguarded pods on the host.
+func (w *Simulation) allPods() []*pod {
+	if len(w.unguarded) == 0 {
+		return w.pods
+	}
+	return slices.Concat(w.pods, w.unguarded)
 }
 
 // AddDevice gives the host a fence device on the next level. The device obeys, tells the truth, and covers the host.
 func (w *Simulation) AddDevice(method string) *device {
-	d := &device{onRead: honest, onCommand: (*Simulation).acceptCommand,
+	d := &device{onRead: honest,
 		Power: evidence.Power{Method: method, Level: len(w.devices) + 1, Strength: evidence.StrengthPowerOff, CoversHost: true, Identity: evidence.IdentityMatches}}
 	w.devices = append(w.devices, d)
 	return d
@@ -254,13 +298,21 @@ func always(s evidence.PowerState) func(evidence.PowerState) evidence.PowerState
 	return func(evidence.PowerState) evidence.PowerState { return s }
 }
 
+// command gives the device a command, and returns its answer.
+func (d *device) command(w *Simulation, effect func()) evidence.AttemptState {
+	if d.onCommand == nil {
+		return w.acceptCommand(effect)
+	}
+	return d.onCommand(w, effect)
+}
+
 func (w *Simulation) acceptCommand(effect func()) evidence.AttemptState {
 	w.schedule(300*time.Millisecond, effect)
 	return evidence.AttemptAccepted
 }
 
-// applyOff is the effect of an Off command.
-func (w *Simulation) applyOff(d *device) {
+// applyOff is the effect of an Off command. unnoticed is true if the journal cannot know that it switches a running boot off.
+func (w *Simulation) applyOff(d *device, unnoticed bool) {
 	if !d.CoversHost {
 		w.logf("the host is cut from the volumes of %s by command", strings.Join(d.CoversDrivers, ", "))
 		w.cutBy[d.Method] = true
@@ -269,6 +321,7 @@ func (w *Simulation) applyOff(d *device) {
 	if w.host.powered {
 		w.logf("the host's power goes off by command")
 		w.losePower()
+		w.host.switchedOff, w.host.offUnnoticed = true, unnoticed
 	}
 }
 
@@ -303,9 +356,9 @@ func (w *Simulation) update() {
 		if h.node.Ready == evidence.ReadyUnknown {
 			w.postStatus()
 		}
-		for _, p := range w.pods {
+		for _, p := range w.allPods() {
 			if !returns { // a kubelet that returns reports its pods with its next renewal
-				p.wasReady = p.serves && !h.runtimeDown && !p.isFollower
+				p.wasReady = p.serves && !h.runtimeDown && !p.isFollower && !p.Terminating
 				p.setReady(p.wasReady)
 			}
 		}
@@ -314,17 +367,8 @@ func (w *Simulation) update() {
 	w.renewAgentLease()
 	w.renewPeerLeases()
 	w.runWatchdog()
-	if !w.cluster.othersSilent && w.now-w.cluster.othersAt >= renewEvery {
-		w.cluster.othersAt = w.now
-		w.cluster.othersCount++
-	}
-	if w.now-h.lastRenewal > monitorGrace && h.node.Ready != evidence.ReadyUnknown {
-		h.node.Ready, h.node.ReadyReason, h.node.ShuttingDown = evidence.ReadyUnknown, "NodeStatusUnknown", false
-		for _, p := range w.pods {
-			p.ready = false
-		}
-		w.observer.changed = true
-	}
+	w.renewOtherLeases()
+	w.runKubernetes()
 }
 
 func (w *Simulation) kubeletReports() bool {
@@ -350,8 +394,8 @@ func (w *Simulation) postStatus() {
 func (w *Simulation) losePower() {
 	h := &w.host
 	h.powered, h.kernel, h.userspace, h.kubelet, h.agent = false, false, false, false, false
-	for _, p := range w.pods {
-		p.serves = false
+	for _, p := range w.allPods() {
+		p.serves, p.startsAt = false, 0
 	}
 }
 
@@ -362,7 +406,7 @@ func (w *Simulation) shutDown(untold bool) {
 	h.shuttingDown, h.kubeletSilentOnShutdown = true, untold
 	w.announceShutdown(true)
 	w.postStatus()
-	for _, p := range w.pods {
+	for _, p := range w.allPods() {
 		p.serves = false
 	}
 	boot := h.boot
@@ -373,32 +417,51 @@ func (w *Simulation) shutDown(untold bool) {
 	})
 }
 
-// bootAs boots the host. The kernel answers after 7 s, the kubelet after 9 s and the agent after 11 s. The pods start
-// after 14 s, unless the fenced taint prevents that.
+// bootAs boots the host. The kubelet reports after the host's boot time. The kernel answers 2 s before that, and the
+// agent 2 s after.
 func (w *Simulation) bootAs(boot string) {
 	w.losePower()
 	h := &w.host
 	h.powered, h.runtimeDown, h.shuttingDown, h.kubeletSilentOnShutdown, h.boot = true, false, false, false, boot
 	h.watchdog.armed, h.watchdog.opened, h.watchdog.paused = false, false, false
-	h.reachesAPI, h.reachable = true, true
+	h.reachesAPI, h.reachable, h.switchedOff, h.bootedAt = true, true, false, w.now
 	clear(w.cutBy) // a host that is switched on gets its volumes back
-	here := func() bool { return h.powered && h.boot == boot }
-	w.schedule(7*time.Second, func() { h.kernel, h.userspace = here(), here() })
-	w.schedule(9*time.Second, func() {
-		if !here() {
-			return
-		}
+	inThisBoot := func(after time.Duration, do func()) {
+		w.schedule(h.bootTime+after, func() {
+			if h.powered && h.boot == boot {
+				do()
+			}
+		})
+	}
+	inThisBoot(-2*time.Second, func() { h.kernel, h.userspace = true, true })
+	inThisBoot(0, func() {
 		h.kubelet, h.apiConnectionHangs = true, false
 		h.lastRenewal = w.now - renewEvery
 		w.postStatus()
 	})
-	w.schedule(11*time.Second, func() { h.agent = here() })
-	w.schedule(14*time.Second, func() {
-		if !w.kubeletReports() || h.boot != boot || h.node.FencedTaint {
-			return
-		}
-		for _, p := range w.pods {
-			p.serves, p.boot = true, boot
+	inThisBoot(2*time.Second, func() { h.agent = true })
+}
+
+// reboot boots the host without a human, so that its network stays as it is.
+func (w *Simulation) reboot() {
+	h := &w.host
+	toAPI, toUs := h.reachesAPI, h.reachable
+	w.bootAs(h.boot + "-again")
+	h.reachesAPI, h.reachable = toAPI, toUs
+}
+
+// pause stops the whole machine for a while, as a hypervisor does for a snapshot.
+func (w *Simulation) pause(span time.Duration) {
+	h := &w.host
+	if !h.kernel {
+		return
+	}
+	boot := h.boot
+	h.kernel = false
+	w.schedule(span, func() {
+		if h.powered && h.boot == boot {
+			w.logf("the pause of the host ends")
+			h.kernel = true
 		}
 	})
 }

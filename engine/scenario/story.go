@@ -68,6 +68,7 @@ func (s *script) rewrite(text string) (string, error) {
 }
 
 type script struct {
+	earlier        []*Simulation // those of the text before the present one
 	simulation     *Simulation
 	warmedUp       bool
 	answer         string
@@ -82,7 +83,10 @@ func (s *script) line(line string) error {
 	case len(words) == 0:
 		return nil
 	case words[0] == "host" && len(words) == 4 && words[2] == "boot":
-		*s = script{simulation: NewSimulation(words[1], words[3]), stepChanges: s.stepChanges, verdictChanges: s.verdictChanges}
+		if s.simulation != nil {
+			s.earlier = append(s.earlier, s.simulation)
+		}
+		*s = script{earlier: s.earlier, simulation: NewSimulation(words[1], words[3]), stepChanges: s.stepChanges, verdictChanges: s.verdictChanges}
 		s.simulation.stepChanges, s.simulation.verdictChanges = s.stepChanges, s.verdictChanges
 		return nil
 	case s.simulation == nil:

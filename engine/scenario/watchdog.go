@@ -4,7 +4,6 @@
 package scenario
 
 import (
-	"fmt"
 	"time"
 )
 
@@ -71,7 +70,8 @@ func (w *Simulation) runWatchdog() {
 	case !d.armed:
 		return
 	case w.now-d.lastFed > d.actual(d.timeout) && !d.broken:
-		w.resetByWatchdog()
+		w.logf("the watchdog resets the host")
+		w.reboot()
 		return
 	case !runs:
 		d.paused = true
@@ -82,15 +82,6 @@ func (w *Simulation) runWatchdog() {
 	default:
 		d.stoppedFeeding = true
 	}
-}
-
-// resetByWatchdog starts another boot. The state of the network stays.
-func (w *Simulation) resetByWatchdog() {
-	h := &w.host
-	toAPI, toUs := h.reachesAPI, h.reachable
-	w.logf("the watchdog resets the host")
-	w.bootAs(fmt.Sprintf("%s-again", h.boot))
-	h.reachesAPI, h.reachable = toAPI, toUs
 }
 
 // stopAgent ends the agent in order. It disarms the watchdog if the API accepted its announcement to do so.

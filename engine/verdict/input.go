@@ -19,6 +19,8 @@ type input struct {
 	portRank           evidence.Rank // what the port's latest answer shows
 	silentSources      []string      // sources that were reachable while the kubelet still reported, and are silent now
 	heardByPeer        string        // current sign of life that a peer has, as text; empty if none has any
+	peerRank           evidence.Rank // strongest current sign of life of this boot that a peer has
+	peerSign           string        // that sign, as text
 	peersReportDead    bool          // a majority of the peers reports the host dead, and none has a sign of life
 	serving            []string      // pods that pass their probes
 	failing            []string      // pods that fail their probes
@@ -29,6 +31,7 @@ type input struct {
 	missingForProof    string // why there is no proof yet
 	provableIn         time.Duration
 	proofWithoutDevice string // attestation or watchdog that is proof, or would be once the Node is tainted
+	attested           bool   // whether that is an attestation
 	machineRemoved     bool   // whether that attestation says that the machine is out of service for good
 	replacedBy         string // attestation by which another machine has the Node's name for good
 }
@@ -36,6 +39,7 @@ type input struct {
 func newInput(s evidence.Snapshot, p Policy) input {
 	in := input{Snapshot: s, policy: p, leaseLate: p.LeaseLate(s.Lease), portRank: s.PortRank(), silentSources: s.SilentSources(), missingForProof: noDevice, peersReportDead: s.PeersReportDead()}
 	in.heardByPeer, _ = s.HeardByPeer()
+	in.peerRank, in.peerSign = s.PeerLife()
 	for _, a := range s.Apps {
 		switch {
 		case in.peersReportDead && a.Serving == evidence.ServingYes && a.FailingFor > 0: // its probes fail, but not yet often enough for ServingNo

@@ -47,10 +47,11 @@ func (in *input) proveByDevices() {
 		}
 		return
 	}
-	in.proof = Proof{Fresh: true}
+	in.proof = Proof{Fresh: true, OnlyVolumes: true}
 	for _, pw := range evidence.FewestMethods(writers, proving) {
 		attempt, _ := lastAccepted(in.Journal, pw.Method)
 		in.proof.Parts = append(in.proof.Parts, Part{Method: pw.Method, Attempt: attempt.ID, Strength: pw.Proves()})
+		in.proof.OnlyVolumes = in.proof.OnlyVolumes && !pw.Covers("")
 		if in.proof.Strength == evidence.StrengthNone || pw.Proves() < in.proof.Strength {
 			in.proof.Strength = pw.Proves()
 		}
@@ -92,7 +93,7 @@ func (in *input) missingForWatchdogProof(l evidence.AgentLease) string {
 	case l.UnchangedFor() < l.ResetCertainAfter():
 		return fmt.Sprintf("the agent's Lease has not changed for %s; the watchdog has certainly reset the host after %s", formatDuration(l.UnchangedFor()), formatDuration(l.ResetCertainAfter()))
 	}
-	return in.missingForStatement(l.NotAfter + evidence.Instant(l.ResetCertainAfter()))
+	return in.missingForStatement(l.NotAfter+evidence.Instant(l.ResetCertainAfter()), in.policy.SilenceConfirmed(in.Snapshot))
 }
 
 // watchdogFailed reports whether this boot has shown a sign of life after its watchdog should have reset it. A sign of
@@ -116,13 +117,13 @@ func (in *input) proveByAttestation() {
 			missing = in.missingForAttestation(a, strength)
 		}
 		if missing == "" {
-			missing = in.missingForStatement(a.FirstSeen)
+			missing = in.missingForStatement(a.FirstSeen, in.policy.silenceConfirmedForHuman(in.Snapshot, a.FirstSeen))
 		}
 		if missing != "" {
 			in.missingForProof = "attestation " + a.Name + ": " + missing
 			continue
 		}
-		in.proofWithoutDevice, in.machineRemoved = "attestation "+a.Name, a.MachineRemoved != ""
+		in.proofWithoutDevice, in.attested, in.machineRemoved = "attestation "+a.Name, true, a.MachineRemoved != ""
 		if !in.Node.FencedTaint {
 			in.missingForProof = "attestation " + a.Name + ": the Node does not carry the fenced taint yet"
 			continue
@@ -152,7 +153,7 @@ func (in *input) missingForAttestation(a evidence.Attestation, proves evidence.S
 
 // missingForStatement says why a statement of a human or a watchdog, that the host is dead since the given instant, is
 // no proof. It is empty if nothing contradicts it.
-func (in *input) missingForStatement(from evidence.Instant) string {
+func (in *input) missingForStatement(from evidence.Instant, silenceConfirmed bool) string {
 	_, since := in.LifeSince(from)
 	switch {
 	case in.Journal.ProofRecorded && len(in.contradicted)+len(in.outdatedOff) > 0:
@@ -167,7 +168,7 @@ func (in *input) missingForStatement(from evidence.Instant) string {
 		return "the Node names another machine"
 	case since != "":
 		return since + " showed life since"
-	case !in.policy.SilenceConfirmed(in.Snapshot):
+	case !silenceConfirmed:
 		return "the silence is not confirmed"
 	case in.WasReachable(in.Port.ProbeHistory) && !in.Port.Silent():
 		return "port 10250 has not yet been probed without an answer"

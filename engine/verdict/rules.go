@@ -18,8 +18,15 @@ type rule struct {
 	when  func(input) (because string, fires bool)
 }
 
-// RuleNotEnoughSeen is the rule that decides if no other does.
-const RuleNotEnoughSeen = "NotEnoughSeen"
+// Names of the rules that other packages refer to.
+const (
+	// RuleManyHostsLate doubts the observer's view because too many hosts are late.
+	RuleManyHostsLate = "ManyHostsLate"
+	// RulePodCannotEnd finds a pod that a kubelet which reports cannot end.
+	RulePodCannotEnd = "PodCannotEnd"
+	// RuleNotEnoughSeen decides if no other rule does.
+	RuleNotEnoughSeen = "NotEnoughSeen"
+)
 
 // rules are in order of precedence. docs/spec/verdicts.md has one line for each.
 var rules = []rule{
@@ -35,7 +42,7 @@ var rules = []rule{
 	{"NodeMissing", Unknown, nodeMissing},
 	{"PowerReadsOff", Silent, powerReadsOff},
 	{"DeviceContradicted", Unknown, deviceContradicted},
-	{"ManyHostsLate", Blind, manyHostsLate},
+	{RuleManyHostsLate, Blind, manyHostsLate},
 	{"KubeletSaysRuntimeDown", RuntimeDown, runtimeDown},
 	{"WriterAnswers", KubeletDown, writerAnswers},
 	{"UserspaceAnswers", KubeletDown, userspaceAnswers},
@@ -47,6 +54,7 @@ var rules = []rule{
 	{"WitnessesSilent", Blind, witnessesSilent},
 	{"NothingAnswers", Silent, nothingAnswers},
 	{"NotObservable", Unknown, notObservable},
+	{RulePodCannotEnd, AppDown, podCannotEnd},
 	{"LeaseFreshAppFails", AppDown, appFails},
 	{"LeaseFresh", Healthy, leaseFresh},
 	{RuleNotEnoughSeen, Unknown, notEnoughSeen},
@@ -286,7 +294,7 @@ func manyHostsLate(in input) (string, bool) {
 	if !in.isSuspected() || c.StaleHosts < 2 || c.Hosts == 0 || c.StaleHosts*100 < in.policy.BlindPercent*c.Hosts {
 		return "", false
 	}
-	return fmt.Sprintf("%d of %d hosts have a late lease: the manager's view is probably at fault, not the hosts", c.StaleHosts, c.Hosts), true
+	return fmt.Sprintf("%d of %d hosts have a late lease: either they have failed together, or the manager's view is at fault", c.StaleHosts, c.Hosts), true
 }
 
 func runtimeDown(in input) (string, bool) {
@@ -321,7 +329,7 @@ func userspaceAnswers(in input) (string, bool) {
 // cutFromAPI fires if the host's own agent reports to a peer that it does not reach the API server. So it separates an
 // isolated host from one whose kubelet died.
 func cutFromAPI(in input) (string, bool) {
-	rank, words := in.PeerLife()
+	rank, words := in.peerRank, in.peerSign
 	report, ok := in.CurrentReport()
 	if !in.kubeletLost() || !in.silentToUs() || rank < evidence.RankUserspace || !ok || report.API != evidence.HealthDead {
 		return "", false
@@ -332,7 +340,7 @@ func cutFromAPI(in input) (string, bool) {
 // heardByWitness fires if a peer has a sign of life from the host's userspace or its application, even if the host is
 // silent to this observer.
 func heardByWitness(in input) (string, bool) {
-	rank, words := in.PeerLife()
+	rank, words := in.peerRank, in.peerSign
 	if !in.kubeletLost() || rank < evidence.RankUserspace {
 		return "", false
 	}
@@ -343,7 +351,7 @@ func heardByWitness(in input) (string, bool) {
 }
 
 func onlyKernelAnswers(in input) (string, bool) {
-	rank, words := in.PeerLife()
+	rank, words := in.peerRank, in.peerSign
 	if rank >= evidence.RankUserspace {
 		return "", false
 	}
@@ -385,7 +393,7 @@ func onlyLeaseMoves(in input) (string, bool) {
 // outOfOurReach fires if a host whose lease is not late yet answers peers but not this observer. The observer is then
 // cut off from the host.
 func outOfOurReach(in input) (string, bool) {
-	rank, words := in.PeerLife()
+	rank, words := in.peerRank, in.peerSign
 	if in.leaseLate || len(in.failing) == 0 || !in.silentToUs() && !in.isUnreachable() || rank < evidence.RankUserspace {
 		return "", false
 	}
@@ -414,6 +422,17 @@ func notObservable(in input) (string, bool) {
 		return "", false
 	}
 	return in.describeLease() + ", and no other source answered its last check before the kubelet stopped reporting: not port 10250, no application and no agent. Check firewalls and NetworkPolicies", true
+}
+
+// StuckAfter is how long a pod or volume must be stuck before that counts. File systems with a time limit for I/O give up
+// within it.
+const StuckAfter = time.Minute
+
+func podCannotEnd(in input) (string, bool) {
+	if in.leaseLate || !in.Lease.Moved || in.Node.Ready != evidence.ReadyTrue || in.Stuck.For < max(StuckAfter, in.policy.ConfirmAfter) {
+		return "", false
+	}
+	return in.Stuck.What + ", although the kubelet reports: a process probably waits for its storage", true
 }
 
 // appFails needs a sign of the kubelet besides the failing application: on its port or, if the port does not

@@ -81,6 +81,8 @@ type Policy struct {
 	OnNotServing Reaction
 	// OnIsolation Act allows an isolated host to be fenced that still lives, if no application on it answers.
 	OnIsolation Reaction
+	// FenceIfStuck allows a living host to be fenced on which a pod cannot end.
+	FenceIfStuck bool
 	// ManualApproval requires a human's approval before an Off command that changes the power state.
 	ManualApproval bool
 	// KeepTraffic restores endpoints while the application passes its probes and the kubelet cannot report that.
@@ -91,7 +93,8 @@ type Policy struct {
 	ResetConnections bool
 	// StayOff leaves a host off after Holdfast has switched it off.
 	StayOff bool
-	// AwaitReboot is how long the reboot of a host is awaited after it announced its shutdown.
+	// AwaitReboot is how long a host gets to come back by itself: after it announced its shutdown, after a common
+	// outage, or if its pods can run nowhere else.
 	AwaitReboot time.Duration
 }
 
@@ -118,6 +121,8 @@ type Result struct {
 	// LossStatedBy names the attestation or the watchdog that proves the loss without a device, or would once the
 	// Node is tainted.
 	LossStatedBy string
+	// Attested is true if that is an attestation.
+	Attested bool
 	// MachineRemoved is true if that attestation says that the machine is out of service for good.
 	MachineRemoved bool
 	// MachineReplaced is true if another machine has the Node's name and an attestation says that the first one is
@@ -144,8 +149,11 @@ func (f Result) Rule() string {
 
 // Blind reports whether the observer's own view was found bad, whatever the class.
 func (f Result) Blind() bool {
-	return f.hasFinding("ObserverDeaf") || f.hasFinding("ManyHostsLate") || f.hasFinding("WitnessesSilent")
+	return f.Deaf() || f.hasFinding(RuleManyHostsLate) || f.hasFinding("WitnessesSilent")
 }
+
+// Deaf reports whether the observer was found to be cut off from the API, whatever the class.
+func (f Result) Deaf() bool { return f.hasFinding("ObserverDeaf") }
 
 // Proof shows that nothing on the host can still write in its boot. The zero value is no proof.
 type Proof struct {
@@ -153,6 +161,8 @@ type Proof struct {
 	Parts []Part
 	// Strength is the strength of the weakest part.
 	Strength evidence.Strength
+	// OnlyVolumes is true if no part covers the whole host.
+	OnlyVolumes bool
 	// Fresh is true when the proof comes from this snapshot. Only a fresh proof allows a release (invariant I6).
 	Fresh bool
 }
@@ -230,6 +240,18 @@ func (p Policy) SilenceConfirmed(s evidence.Snapshot) bool {
 	return s.SilentFor() >= p.ConfirmAfter && p.LeaseLate(s.Lease) && p.HasContrast(s) && s.PeerQuorum() && !heard
 }
 
+// silenceConfirmedForHuman is SilenceConfirmed for a host that a human has declared dead at the given instant. The
+// human has looked at the host, so many late hosts are no reason for doubt while any other host, the observer's own
+// included, has written to the API since.
+func (p Policy) silenceConfirmedForHuman(s evidence.Snapshot, stated evidence.Instant) bool {
+	if p.SilenceConfirmed(s) {
+		return true
+	}
+	c := &s.Cluster
+	c.ObservedFor, c.OtherHostSeen, c.OtherHostNotBefore = c.ConnectedFor, true, max(c.OtherHostNotBefore, c.OwnHostNotBefore)
+	return c.OtherHostNotBefore > stated && p.SilenceConfirmed(s)
+}
+
 // HasContrast reports whether another host was heard at a time when this host, if healthy, would also have been heard
 // again.
 func (p Policy) HasContrast(s evidence.Snapshot) bool {
@@ -239,7 +261,7 @@ func (p Policy) HasContrast(s evidence.Snapshot) bool {
 // Decide returns the verdict. It evaluates every rule, and the first that fires gives the class.
 func Decide(s evidence.Snapshot, p Policy) Result {
 	in := newInput(s, p)
-	found := Result{Policy: p, LossStatedBy: in.proofWithoutDevice, MachineRemoved: in.machineRemoved, MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
+	found := Result{Policy: p, LossStatedBy: in.proofWithoutDevice, Attested: in.attested, MachineRemoved: in.machineRemoved, MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
 	if !in.proof.Fresh {
 		found.MissingForProof = in.missingForProof
 	}

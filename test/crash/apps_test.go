@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -102,39 +103,39 @@ func TestApprovalStillNeededAfterAppDeleted(t *testing.T) {
 	l.expectFor(8*time.Second, "held and not switched off", func() bool { l.reconcileApps(); return w.countTrace("Off") == 0 && isHeld(w.originalPod()) })
 }
 
-// TestBudgetCountsOtherLeadersCommands: the budget is counted from the API, so it includes commands of other processes
-// and of closed incidents.
-func TestBudgetCountsOtherLeadersCommands(t *testing.T) {
-	t.Parallel()
-	w := newTestCluster(t)
-	w.budget = 1
-	l := w.startManager()
-	l.observeHealthy()
-	w.hangHost()
-	l.waitFor("every volume is detached", stepIs(w, v1alpha1.StepRecovering))
-	w.startSuccessor(w.guardedApps[0], nextIP)
-	l.reconcileApps()
-	l.waitFor("the successor serves", stepIs(w, v1alpha1.StepResolved))
-	w.rebootHost()
-	l.waitFor("the incident is closed", stepIs(w, v1alpha1.StepClosed))
-	second := w.addApp("second")
-	w.set(func() { w.appServes = true })
-	l = restartManager(l)
-	for range 4 {
-		l.reconcileHost()
-		w.advanceClock(time.Second)
-	}
-	w.hangHost()
-	open := func() *v1alpha1.HostIncident {
-		list := w.incidents()
-		i := slices.IndexFunc(list, func(h v1alpha1.HostIncident) bool { return !h.Status.Step.Over() })
-		if i < 0 {
-			return &v1alpha1.HostIncident{}
-		}
-		return &list[i]
-	}
-	l.waitFor("the budget is spent", func() bool {
-		return isTrueBecause(open().Status.Conditions, v1alpha1.ConditionBlocked, v1alpha1.ReasonBudgetSpent)
+const earlierBoot = "boot-0"
+
+// createClosedIncident stores an incident of a host's earlier boot, as another process has left it.
+func (w *testCluster) createClosedIncident(letter string, episode int32, attempts ...v1alpha1.Attempt) {
+	w.t.Helper()
+	h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: w.nodeName(letter) + "-earlier"},
+		Spec: v1alpha1.HostIncidentSpec{NodeName: w.nodeName(letter), NodeUID: string(w.node(letter).UID), SystemUUID: machine, BootID: earlierBoot, Episode: episode}}
+	w.create(h)
+	h.Status = v1alpha1.HostIncidentStatus{JournalVersion: v1alpha1.JournalVersionNewest, Step: v1alpha1.StepClosed, Attempts: attempts}
+	w.must(w.admin.Status().Update(w.ctx(), h))
+}
+
+func (w *testCluster) budgetIsSpent() bool {
+	return slices.ContainsFunc(w.incidents(), func(h v1alpha1.HostIncident) bool {
+		return isTrueBecause(h.Status.Conditions, v1alpha1.ConditionBlocked, v1alpha1.ReasonBudgetSpent)
 	})
-	l.expectFor(5*time.Second, "held and not switched off again", func() bool { return isHeld(w.originalPodOf(second)) && w.offsWhileOn == 1 })
+}
+
+// TestBudgetCountsOtherHosts: the budget is counted from the API, so it includes commands of other processes and of
+// closed incidents. An earlier command for the same host costs nothing.
+func TestBudgetCountsOtherHosts(t *testing.T) {
+	t.Parallel()
+	for letter, spends := range map[string]bool{"a": false, "b": true} {
+		t.Run(letter, func(t *testing.T) {
+			t.Parallel()
+			w, l := newHungCluster(t, func(w *testCluster) { w.budget = 1 })
+			w.createClosedIncident(letter, 1, v1alpha1.Attempt{ID: "off-1", Method: "power", State: v1alpha1.AttemptSettled, PowerBefore: "On", IntendedAt: metav1.NewTime(w.clock.Now())})
+			if !spends {
+				l.waitFor("the pod is released", func() bool { return w.originalPod() == nil })
+				return
+			}
+			l.waitFor("the budget is spent", w.budgetIsSpent)
+			l.expectFor(5*time.Second, "held and not switched off", func() bool { return isHeld(w.originalPod()) && w.countTrace("Off") == 0 })
+		})
+	}
 }

@@ -266,26 +266,13 @@ func TestTaintOfDeletedIncidentIsRemoved(t *testing.T) {
 	l.waitFor("the incident that removed the taint is closed", stepIs(w, v1alpha1.StepClosed))
 }
 
-// TestDeletedIncidentCountsAgainstBudget: commands of a deleted incident cannot be counted, so they use up a budget of
-// one.
+// TestDeletedIncidentCountsAgainstBudget: the commands of host b's deleted incident cannot be counted, so they use up a
+// budget of one.
 func TestDeletedIncidentCountsAgainstBudget(t *testing.T) {
 	t.Parallel()
-	w := newCheckedCluster(t, func(g *v1alpha1.GuardedStatefulApp) { g.Spec.OnHostLoss.Approval = "Manual" })
-	w.budget = 1
-	l := w.startManager()
-	l.observeHealthy()
-	w.hangHost()
-	l.waitFor("approval is asked for", func() bool {
-		return isTrueBecause(w.incident().Status.Conditions, v1alpha1.ConditionBlocked, v1alpha1.ReasonAwaitingApproval)
-	})
-	w.must(w.admin.Delete(t.Context(), w.incident()))
-	l.waitFor("approval is asked for again", func() bool {
-		return isTrueBecause(w.incident().Status.Conditions, v1alpha1.ConditionBlocked, v1alpha1.ReasonAwaitingApproval)
-	})
-	w.must(w.admin.Patch(t.Context(), w.incident(), mergePatch(`{"metadata":{"annotations":{"guard.holdfast.dev/approved":"boot-1"}}}`)))
-	l.waitFor("the budget is spent", func() bool {
-		return isTrueBecause(w.incident().Status.Conditions, v1alpha1.ConditionBlocked, v1alpha1.ReasonBudgetSpent)
-	})
+	w, l := newHungCluster(t, func(w *testCluster) { w.budget = 1 })
+	w.createClosedIncident("b", 2)
+	l.waitFor("the budget is spent", w.budgetIsSpent)
 	l.expectFor(5*time.Second, "not switched off", func() bool { return w.countTrace("Off") == 0 })
 }
 

@@ -174,8 +174,8 @@ func (w *testCluster) checkReleased(t *testing.T) {
 	if _, fenced := findTaint(n, v1alpha1.TaintFenced); !fenced {
 		t.Error("the Node is not fenced")
 	}
-	if _, out := findTaint(n, v1alpha1.TaintOutOfService); out {
-		t.Error("the out-of-service taint is still there")
+	if _, out := findTaint(n, v1alpha1.TaintOutOfService); !out {
+		t.Error("the out-of-service taint is gone before the host is back")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -467,10 +468,10 @@ func (w *testCluster) incidents() []v1alpha1.HostIncident {
 	return mine.Items
 }
 
-// incident returns the only incident, or an empty one.
+// incident returns the only incident that a manager has opened, or an empty one.
 func (w *testCluster) incident() *v1alpha1.HostIncident {
 	w.t.Helper()
-	switch list := w.incidents(); len(list) {
+	switch list := slices.DeleteFunc(w.incidents(), func(h v1alpha1.HostIncident) bool { return h.Spec.BootID == earlierBoot }); len(list) {
 	case 0:
 		return &v1alpha1.HostIncident{}
 	case 1:

@@ -118,7 +118,7 @@ func (s *scenario) checkFailoverWith(offs func(int) bool) *v1alpha1.HostIncident
 	s.checkProof(hi)
 	s.must(s.AwaitGone(s.waitContext(), s.pod))
 	s.markTime("released")
-	hi = s.awaitIncident("Resolved", stepIs(v1alpha1.StepResolved))
+	hi = s.awaitIncident("Recovered", conditionIsTrue(v1alpha1.ConditionRecovered))
 	s.must(s.AwaitServed(s.waitContext()))
 	s.markRecovered()
 	s.markEndpointOut()
@@ -232,8 +232,8 @@ func (s *scenario) checkPhases(hi *v1alpha1.HostIncident) {
 // powerOnAndAwaitReturn powers the host on by hand and waits until the incident is closed.
 func (s *scenario) powerOnAndAwaitReturn() {
 	s.Helper()
-	n, err := s.AwaitNode(s.waitContext(), s.host.Name(), "only the fence's own taint", func(n *corev1.Node) bool {
-		return hasTaint(n, v1alpha1.TaintFenced) && !hasTaint(n, v1alpha1.TaintOutOfService)
+	n, err := s.AwaitNode(s.waitContext(), s.host.Name(), "both taints to stay", func(n *corev1.Node) bool {
+		return hasTaint(n, v1alpha1.TaintFenced) && hasTaint(n, v1alpha1.TaintOutOfService)
 	})
 	s.must(err)
 	if n.Status.NodeInfo.BootID != s.boot {

@@ -139,3 +139,8 @@ func began(h *v1alpha1.HostIncident) time.Time {
 	}
 	return h.CreationTimestamp.Time
 }
+
+// HasVolumeOnOneHost reports whether an app has a volume that only one host can use.
+func HasVolumeOnOneHost(app *v1alpha1.GuardedStatefulApp) bool {
+	return slices.ContainsFunc(app.Status.Findings, func(f v1alpha1.Finding) bool { return f.Reason == v1alpha1.ReasonVolumeOnOneHost })
+}

@@ -49,7 +49,7 @@ var byVerdict = map[string][]string{
 	"AppDown":     {"look at the logs of the application"},
 	"Isolated":    {"repair the network of HOST", "if it cannot be repaired, " + switchOff},
 	"Silent":      {"wait: Holdfast is about to switch HOST off, or says above why not", "if that takes too long, " + switchOff},
-	"Lost":        {"wait: the pods start on other hosts", "repair HOST, and switch it on"},
+	"Lost":        {"wait while the pods start elsewhere; the lines above say if anything keeps them", "if HOST does not come back by itself, repair it and switch it on"},
 	"Blind":       {"repair the API servers, or the manager's network"},
 	"Unknown":     {"look at the evidence below for a source that does not answer, and repair it"},
 }
@@ -68,6 +68,15 @@ var byReason = map[string][]string{
 	v1alpha1.ReasonSameBoot:           {"reboot HOST: the command to switch it off had no effect"},
 	v1alpha1.ReasonAwaitingApproval:   {"look at HOST. If it may be switched off, approve that: kubectl guard approve HOST"},
 	v1alpha1.ReasonBudgetSpent:        {"find out why so many hosts failed", "then raise fenceBudget.count: kubectl edit guardconfig cluster"},
+	v1alpha1.ReasonBlind: {"if the hosts run, repair the API servers or the network to them",
+		"if they have failed, raise blindness.staleHostsPercent: kubectl edit guardconfig cluster", "or make sure that HOST is off, and say so: kubectl guard attest HOST --help"},
+	v1alpha1.ReasonLossNotConfirmed: {"look at HOST. If it runs, repair its network or reboot it", "if it does not, " + switchOff},
+	v1alpha1.ReasonModeNotEnforce:   {"set spec.mode of the apps on HOST to Enforce"},
+	v1alpha1.ReasonEtcdQuorum:       {"repair the other hosts of the control plane, or repair HOST", "do not switch HOST off before that: the cluster would lose its API"},
+	v1alpha1.ReasonStillAttached:    {"repair the CSI driver or its storage; its error is in: kubectl get volumeattachments -o yaml"},
+	v1alpha1.ReasonNoSuccessor:      {"remove the obstacle that is named above", "if the pods can run only on HOST, switch it on"},
+	v1alpha1.ReasonHostNeedsRepair:  {"repair HOST as said above"},
+	v1alpha1.ReasonHostStaysOff:     {"find out why HOST failed, and switch it on by hand", "if it is gone for good: kubectl delete node HOST"},
 }
 
 // Advice says how a person can help with an incident.
@@ -83,8 +92,11 @@ func Advice(h *v1alpha1.HostIncident) []string {
 		advice = ifInMaintenance
 	}
 	if c := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked); c != nil && c.Status == metav1.ConditionTrue {
-		advice = byReason[c.Reason]
-		if advice == nil {
+		switch known := byReason[c.Reason]; {
+		case c.Reason == v1alpha1.ReasonHostNeedsRepair && h.Status.Step == v1alpha1.StepHolding: // the verdict says more
+		case known != nil:
+			advice = known
+		default:
 			advice = []string{"do what is said above"} // a newer manager has a reason that this plugin does not know
 		}
 	}

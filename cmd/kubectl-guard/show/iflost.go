@@ -17,7 +17,7 @@ import (
 
 // lossRules are tried in turn. The first that says something tells what would happen if a host died.
 var lossRules = []func(*cluster.State, string, []*v1alpha1.GuardedStatefulApp) string{
-	withoutManager, withIncident, withoutApps, inMaintenance, bySettings, byBudget, byDevice, byPerson, byObservation,
+	withoutManager, withIncident, withoutApps, inMaintenance, bySettings, withoutOtherHost, byBudget, byDevice, byPerson, byObservation,
 }
 
 // IfLost says what would happen if a host died now. It goes by the status, as the manager wrote it.
@@ -94,15 +94,23 @@ func bySettings(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulApp)
 	return ""
 }
 
+// withoutOtherHost answers if every app has a volume on this host alone.
+func withoutOtherHost(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulApp) string {
+	if first(apps, func(a *v1alpha1.GuardedStatefulApp) bool { return !cluster.HasVolumeOnOneHost(a) }) != "" {
+		return ""
+	}
+	return "its pods wait for it, as their volumes are on this host alone; if it hangs for awaitRebootSeconds, a fence device switches it off and on"
+}
+
 // unlessHung is said where only a command that switches the host off is in question. A host without power needs none.
 const unlessHung = "its pods start elsewhere if its power is gone; if it hangs "
 
-func byBudget(s *cluster.State, _ string, _ []*v1alpha1.GuardedStatefulApp) string {
+func byBudget(s *cluster.State, host string, _ []*v1alpha1.GuardedStatefulApp) string {
 	if s.Config == nil || !s.MayRead("HostIncidents") {
 		return ""
 	}
-	if used, allowed := inventory.Budget(s.Config.Spec.FenceBudget, s.Incidents, s.Now); used >= allowed {
-		return fmt.Sprintf("%sthey are held, as the budget of Off commands is spent (%d of %d)", unlessHung, used, allowed)
+	if b := inventory.BudgetFor(host, s.Config.Spec.FenceBudget, s.Incidents, s.Now); !b.Left() {
+		return fmt.Sprintf("%sthey are held, as the fence budget is spent (%d of %d)", unlessHung, b.Used, b.Max)
 	}
 	return ""
 }
@@ -158,9 +166,7 @@ func byObservation(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulA
 
 // boundToHost names an app that cannot start elsewhere.
 func boundToHost(apps []*v1alpha1.GuardedStatefulApp) string {
-	if by := first(apps, func(a *v1alpha1.GuardedStatefulApp) bool {
-		return slices.ContainsFunc(a.Status.Findings, func(f v1alpha1.Finding) bool { return f.Reason == v1alpha1.ReasonVolumeOnOneHost })
-	}); by != "" {
+	if by := first(apps, cluster.HasVolumeOnOneHost); by != "" {
 		return ", except those of " + by + ", which has a volume on one host"
 	}
 	return ""

@@ -25,7 +25,7 @@ func TestIfLost(t *testing.T) {
 		"has mode Shadow":                                                  func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Spec.Mode = v1alpha1.ModeShadow },
 		"onHostLoss.action Hold":                                           func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Spec.OnHostLoss.Action = "Hold" },
 		"until you approve":                                                func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Spec.OnHostLoss.Approval = "Manual" },
-		"budget of Off commands is spent (0 of 0)":                         func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Config.Spec.FenceBudget.Count = 0 },
+		"the fence budget is spent (0 of 0)":                               func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Config.Spec.FenceBudget.Count = 0 },
 		"no FencingProfile has it":                                         func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Profiles = nil },
 		"not ready (DeviceDenied)": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
 			s.Profiles[0].Status.Readiness[0] = v1alpha1.HostReadiness{NodeName: recorded.Host, Ready: "False", Reason: v1alpha1.ReasonDeviceDenied}
@@ -41,7 +41,7 @@ func TestIfLost(t *testing.T) {
 		"if it hangs they may be held": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
 			app.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionObservable, Status: metav1.ConditionFalse}}
 		},
-		"except those of shop/orders-db, which has a volume on one host": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+		"its pods wait for it, as their volumes are on this host alone": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
 			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonVolumeOnOneHost}}
 		},
 	} {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
@@ -83,7 +82,7 @@ func Run(s *cluster.State, host string, fault Fault) (*Result, error) {
 func notes(s *cluster.State, host string) []string {
 	out := []string{"assumed: the rest of the cluster is healthy, its kubelets have default settings, and a pod starts within 4 s"}
 	for _, app := range s.AppsOn(host) {
-		if slices.ContainsFunc(app.Status.Findings, func(f v1alpha1.Finding) bool { return f.Reason == v1alpha1.ReasonVolumeOnOneHost }) {
+		if cluster.HasVolumeOnOneHost(app) {
 			out = append(out, fmt.Sprintf("%s/%s has a volume on one host, so its pods cannot start elsewhere", app.Namespace, app.Name))
 		}
 	}
@@ -99,6 +98,7 @@ type teller struct {
 	lastEvent        time.Duration
 	// servedAfter is when all pods served elsewhere.
 	servedAfter time.Duration
+	switchedOff bool
 	last        scenario.Round
 }
 
@@ -124,6 +124,7 @@ func (t *teller) hear(at time.Duration, r scenario.Round) bool {
 	if t.servedAfter == 0 && served(r.Seen.Successors) >= t.pods {
 		t.servedAfter = at
 	}
+	t.switchedOff = t.switchedOff || slices.ContainsFunc(r.Done, func(a plan.Action) bool { return a.Kind == plan.SwitchOff })
 	t.last = r
 	return at > t.lastEvent+quietFor || at > time.Minute && !r.Seen.Journal.Open()
 }
@@ -177,6 +178,8 @@ func (t *teller) outcome() string {
 	switch {
 	case t.servedAfter > 0:
 		return fmt.Sprintf("%s would serve elsewhere after %s", pods, t.servedAfter.Round(time.Second))
+	case !r.Seen.Journal.Open() && t.switchedOff:
+		return fmt.Sprintf("%s would start again on %s after %s, when the host has been switched off and on", pods, host, t.lastEvent.Round(time.Second))
 	case !r.Seen.Journal.Open():
 		return fmt.Sprintf("%s would stay on %s and go on, and nothing would be switched off", pods, host)
 	case r.Found.Class == verdict.KubeletDown:

@@ -56,9 +56,8 @@ func TestFaults(t *testing.T) {
 			[]string{"would be held on node-3"}, "proven"},
 		{"hang", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Status.Members[0].Healthy = "Unknown" }, []string{"would serve elsewhere"}, "needs you"},
 		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "3h" }, []string{"would be held on node-3"}, off},
-		{"power", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonVolumeOnOneHost}}
-		}, []string{"shop/orders-db has a volume on one host"}, "needs you"},
+		{"power", localVolume, []string{"shop/orders-db has a volume on one host", "needs you", "Switch it on by hand"}, "would serve"},
+		{"hang", localVolume, []string{"would start again on node-3 after", off, "switches the host on again"}, "needs you"},
 	} {
 		s := recorded.HealthyState(t)
 		if c.change != nil {
@@ -74,6 +73,10 @@ func TestFaults(t *testing.T) {
 			t.Errorf("%s: %q is in\n%s", c.fault, c.never, got)
 		}
 	}
+}
+
+func localVolume(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+	app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonVolumeOnOneHost}}
 }
 
 func TestHostWithoutGuardedPods(t *testing.T) {

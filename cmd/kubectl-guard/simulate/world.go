@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 )
 
@@ -33,8 +32,7 @@ func addSettings(w *scenario.Simulation, s *cluster.State, host string) error {
 	var config v1alpha1.GuardConfigSpec
 	if s.Config != nil {
 		config = s.Config.Spec
-		used, allowed := inventory.Budget(config.FenceBudget, s.Incidents, s.Now)
-		w.Budget = plan.Budget{Used: used, Max: allowed}
+		w.Budget = inventory.BudgetFor(host, config.FenceBudget, s.Incidents, s.Now)
 	}
 	var apps []inventory.App
 	for _, app := range s.AppsOn(host) {
@@ -70,6 +68,9 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 			}
 			name := app.Namespace + "/" + m.Pod
 			w.AddPod(name, "any")
+			if cluster.HasVolumeOnOneHost(app) {
+				sentences = append(sentences, "app "+name+" can run on no other host")
+			}
 			switch m.Healthy {
 			case string(metav1.ConditionFalse):
 				sentences = append(sentences, "app "+name+" stops serving")

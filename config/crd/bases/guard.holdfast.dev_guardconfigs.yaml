@@ -94,13 +94,14 @@ spec:
                 default:
                   count: 2
                   windowSeconds: 3600
-                description: FenceBudget limits the Off commands to running hosts
-                  within a sliding window, for the whole cluster.
+                description: FenceBudget limits how many running hosts are switched
+                  off within a sliding window, for the whole cluster.
                 properties:
                   count:
                     default: 2
-                    description: Count is the number of Off commands to running hosts
-                      that the window allows. Zero allows none.
+                    description: |-
+                      Count is the number of running hosts that may be switched off in the window. Several commands for one host count
+                      once. Zero allows none.
                     format: int32
                     maximum: 100
                     minimum: 0
@@ -286,8 +287,8 @@ spec:
               works.
             properties:
               budgetUsed:
-                description: BudgetUsed is how many Off commands of the fence budget
-                  are used, and how many it allows, as in "1/2".
+                description: BudgetUsed is how many hosts count against the fence
+                  budget, and how many it allows, as in "1/2".
                 type: string
               conditions:
                 items:

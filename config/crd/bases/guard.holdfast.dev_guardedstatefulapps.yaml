@@ -451,7 +451,7 @@ spec:
                 default:
                   action: None
                 description: OnApplicationFailure says what to do when an application
-                  on a healthy host no longer answers its probes.
+                  fails on a host whose kubelet reports.
                 properties:
                   action:
                     default: None
@@ -486,6 +486,15 @@ spec:
                         minimum: 60
                         type: integer
                     type: object
+                  whenPodCannotEnd:
+                    default: Wait
+                    description: |-
+                      WhenPodCannotEnd says what to do if a pod on the host outlasts its grace period, or leaves its volume mounted, as
+                      happens when the path to the storage hangs. The host is fenced only if all apps on it say Fence.
+                    enum:
+                    - Wait
+                    - Fence
+                    type: string
                 type: object
               onHostLoss:
                 default:
@@ -1022,6 +1031,11 @@ spec:
                       format: date-time
                       type: string
                     host:
+                      type: string
+                    hostFault:
+                      description: HostFault is the evidence against the host for
+                        which the pod was evicted. It is empty if the pod was only
+                        silent.
                       type: string
                     message:
                       type: string

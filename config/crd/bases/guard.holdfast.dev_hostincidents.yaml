@@ -353,6 +353,11 @@ spec:
                       type: string
                     namespace:
                       type: string
+                    recoveredAt:
+                      description: RecoveredAt is set once the pod's app serves elsewhere.
+                        From then on the incident does not concern that app.
+                      format: date-time
+                      type: string
                     releasedAt:
                       description: ReleasedAt is set once the pod's object is deleted
                         after the proof.
@@ -380,6 +385,11 @@ spec:
                   by:
                     description: By names the leader that gave the command.
                     type: string
+                  commands:
+                    description: Commands counts the commands. They are repeated until
+                      the host has power.
+                    format: int32
+                    type: integer
                   intendedAt:
                     format: date-time
                     type: string
@@ -389,6 +399,11 @@ spec:
                     type: string
                   method:
                     description: Method that was commanded.
+                    type: string
+                  seenOnAt:
+                    description: SeenOnAt is when the host's device read On again.
+                      No command follows after that.
+                    format: date-time
                     type: string
                   state:
                     description: PowerBackState is the state of the command that switches

@@ -107,7 +107,7 @@ spec:
         description: Checks of the application, sent to the pod's own address.
       - path: onApplicationFailure
         displayName: On application failure
-        description: What to do when an application on a healthy host no longer answers its probes.
+        description: What to do when an application fails on a host whose kubelet reports.
       - path: onKubeletFailure
         displayName: On kubelet failure
         description: What to do when the kubelet is down on a host that is alive.
@@ -351,7 +351,7 @@ spec:
         x-descriptors: ['urn:alm:descriptor:text']
       - path: budgetUsed
         displayName: Budget used
-        description: How many Off commands of the fence budget are used, and how many it allows.
+        description: How many hosts count against the fence budget, and how many it allows.
         x-descriptors: ['urn:alm:descriptor:text']
       - path: leader
         displayName: Leader

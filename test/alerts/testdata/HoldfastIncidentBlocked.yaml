@@ -36,3 +36,11 @@ tests:
   - eval_time: 5m
     alertname: HoldfastIncidentBlocked
     exp_alerts: []
+- name: is silent for a host that stays off, which has an alert of its own
+  interval: 1m
+  input_series:
+  - {series: 'holdfast_incident_blocked{incident="host-3-a-1",node="host-3",reason="HostStaysOff",instance="a"}', values: '_ 1x5'}
+  alert_rule_test:
+  - eval_time: 3m
+    alertname: HoldfastIncidentBlocked
+    exp_alerts: []

@@ -1,0 +1,109 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
+)
+
+// hostEvidence gathers what speaks for and against the host of a pod of the app that has failed for this long.
+func (r *Reconciler) hostEvidence(ctx context.Context, pod *corev1.Pod, failsFor time.Duration, app string) (plan.HostEvidence, error) {
+	host := pod.Spec.NodeName
+	others := r.Prober.Compare(host, inventory.DriversOf(ctx, r.Client, pod), failsFor)
+	delete(others.FailHere, app)
+	out := plan.HostEvidence{FailHere: slices.Sorted(maps.Values(others.FailHere)), FailsElsewhere: others.FailsElsewhere, WellElsewhere: others.WellElsewhere}
+	if report := r.Agents.Reports(host).OwnReport; report.Heard && r.Clock.Instant().Sub(report.NotBefore) <= evidence.AgentAnswerMaxAge {
+		out.StorageStuck = report.Storage == evidence.HealthDead
+	}
+	var pods corev1.PodList
+	if err := r.Client.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: host}, client.UnsafeDisableDeepCopy); err != nil {
+		return out, err
+	}
+	for i := range pods.Items {
+		if s, is := inventory.StuckPod(ctx, r.Client, &pods.Items[i], r.Clock.Now().Add(-verdict.StuckAfter)); is {
+			out.Stuck = max(out.Stuck, s.What)
+		}
+	}
+	return out, r.addOtherMoves(ctx, r.Client, &out, otherMoves{host: host, app: app, since: r.Clock.Now().Add(-failsFor)})
+}
+
+// otherMoves selects the moves from a host by all apps but one that had not ended at a time.
+type otherMoves struct {
+	host, app string
+	since     time.Time
+}
+
+// addOtherMoves adds how those moves have ended.
+func (r *Reconciler) addOtherMoves(ctx context.Context, from client.Reader, to *plan.HostEvidence, which otherMoves) error {
+	var apps v1alpha1.GuardedStatefulAppList
+	if err := from.List(ctx, &apps, client.UnsafeDisableDeepCopy); err != nil {
+		return fmt.Errorf("list the repairs of other apps: %w", err)
+	}
+	for i := range apps.Items {
+		other := &apps.Items[i]
+		for _, move := range other.Status.Repairs {
+			if key(other) == which.app || move.Host != which.host || move.HostFault == "" || move.EndedAt != nil && move.EndedAt.Time.Before(which.since) {
+				continue
+			}
+			switch pod := other.Namespace + "/" + move.Pod; plan.AppRepairState(move.State) {
+			case plan.AppRepairIntended, plan.AppRepairEvicted:
+				to.Moving = pod
+			case plan.AppRepairVerified:
+				to.Moved = pod
+			case plan.AppRepairFailed:
+				to.NotCured = pod
+			}
+		}
+	}
+	return nil
+}
+
+// stuckFindings names the app's pods that cannot end, and its volumes that a host does not unmount. A host with an incident
+// has another explanation.
+func (r *Reconciler) stuckFindings(ctx context.Context, s *state) (out []v1alpha1.Finding) {
+	before := r.Clock.Now().Add(-verdict.StuckAfter)
+	for i := range s.guarded.Pods {
+		p := &s.guarded.Pods[i]
+		stuck, is := inventory.StuckPod(ctx, r.Client, p, before)
+		if !is && p.Status.Phase == corev1.PodPending && p.Spec.NodeName != "" {
+			stuck, is = r.stuckVolumeOf(ctx, p)
+		}
+		if is && stuck.Due.Before(before) && s.incidents[stuck.Host] == nil {
+			out = append(out, finding(v1alpha1.ReasonPodCannotEnd, "", "%s: %s. With spec.onApplicationFailure.whenPodCannotEnd: Fence in all apps on the host, Holdfast switches it off itself",
+				stuck.What, plan.StuckAdvice(stuck.Host)))
+		}
+	}
+	return out
+}
+
+// stuckVolumeOf returns a volume that a pod waits for because another host does not unmount it.
+func (r *Reconciler) stuckVolumeOf(ctx context.Context, p *corev1.Pod) (inventory.Stuck, bool) {
+	for _, claim := range inventory.ClaimsOf(p) {
+		var attached storagev1.VolumeAttachmentList
+		pv, err := inventory.VolumeOf(ctx, r.Client, p.Namespace, claim)
+		if err != nil || r.Client.List(ctx, &attached, client.MatchingFields{inventory.IndexAttachmentVolume: pv.Name}, client.UnsafeDisableDeepCopy) != nil {
+			continue
+		}
+		for i := range attached.Items {
+			if stuck, is := inventory.StuckVolume(ctx, r.Client, &attached.Items[i]); is {
+				return stuck, true
+			}
+		}
+	}
+	return inventory.Stuck{}, false
+}

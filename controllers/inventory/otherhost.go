@@ -1,0 +1,192 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/component-helpers/resource"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+)
+
+const (
+	// maxNamedHosts limits the hosts in a message.
+	maxNamedHosts = 3
+	// maxFullHosts is how many hosts are asked for their free resources. If more suit the pod, one is assumed to have room.
+	maxFullHosts = 10
+)
+
+// OtherHosts tells whether a pod could run on another host.
+type OtherHosts struct {
+	// Cache has the Nodes and volumes. Live is asked for resources and for the pods of a host, which the cache lacks.
+	Cache, Live client.Reader
+	// HasIncident reports whether a host has an open incident.
+	HasIncident func(host string) bool
+}
+
+// WhyNone says why the successor of a pod could run on no other host than the pod's own. It returns "" if one fits. The
+// scheduler knows more rules, so a successor may still find no host. workload is nil if the pod has none.
+func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *Workload) (string, error) {
+	var nodes corev1.NodeList
+	if err := o.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
+		return "", err
+	}
+	volumes, err := VolumeAffinities(ctx, o.Cache, pod)
+	if err != nil {
+		return "", err
+	}
+	pod = withoutGateRules(pod, workload)
+	var reasons []string
+	full := 0
+	for i := range nodes.Items {
+		n := &nodes.Items[i]
+		if n.Name == pod.Spec.NodeName {
+			continue
+		}
+		why := WhyUnfit(n, pod, volumes)
+		if why == "" && o.HasIncident(n.Name) {
+			why = "has an open incident"
+		}
+		if why == "" && full < maxFullHosts {
+			full++
+			if why, err = o.unfitBeside(ctx, n.Name, pod); err != nil {
+				return "", err
+			}
+		}
+		if why == "" {
+			return "", nil
+		}
+		reasons = append(reasons, n.Name+" "+why)
+	}
+	slices.Sort(reasons)
+	if len(reasons) == 0 {
+		return "there is none", nil
+	}
+	if more := len(reasons) - maxNamedHosts; more > 0 {
+		reasons = append(reasons[:maxNamedHosts], fmt.Sprintf("%d more do not fit either", more))
+	}
+	return strings.Join(reasons, ", "), nil
+}
+
+// withoutGateRules returns the pod without the rules that the scheduling gate may have added. Its successor will not
+// have them.
+func withoutGateRules(pod *corev1.Pod, workload *Workload) *corev1.Pod {
+	if !PodConditionTrue(pod, v1alpha1.ConditionLetIn) {
+		return pod
+	}
+	var template corev1.PodSpec
+	if workload != nil && workload.Kind != KindPods && workload.owns(pod) {
+		template = workload.Template.Spec
+	}
+	pod = pod.DeepCopy()
+	if template.NodeSelector[corev1.LabelHostname] == "" {
+		delete(pod.Spec.NodeSelector, corev1.LabelHostname)
+	}
+	if pod.Spec.Affinity != nil {
+		pod.Spec.Affinity.NodeAffinity = ptr.Deref(template.Affinity, corev1.Affinity{}).NodeAffinity
+	}
+	return pod
+}
+
+// VolumeAffinities returns the rules on which hosts can use the pod's volumes.
+func VolumeAffinities(ctx context.Context, c client.Reader, pod *corev1.Pod) ([]*corev1.NodeSelector, error) {
+	var out []*corev1.NodeSelector
+	for _, claim := range ClaimsOf(pod) {
+		pv, err := VolumeOf(ctx, c, pod.Namespace, claim)
+		if err != nil {
+			return nil, err
+		}
+		if pv.Spec.NodeAffinity != nil && pv.Spec.NodeAffinity.Required != nil {
+			out = append(out, pv.Spec.NodeAffinity.Required)
+		}
+	}
+	return out, nil
+}
+
+// WhyUnfit says why a host itself does not suit the pod.
+func WhyUnfit(n *corev1.Node, pod *corev1.Pod, volumes []*corev1.NodeSelector) string {
+	if !NodeReady(n) {
+		return "is not Ready"
+	}
+	if n.Spec.Unschedulable {
+		return "is cordoned"
+	}
+	hard := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
+	if taint, found := scheduling.FindMatchingUntoleratedTaint(klog.Background(), n.Spec.Taints, pod.Spec.Tolerations, hard, false); found {
+		return "has the taint " + taint.Key
+	}
+	if fits, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(n); err != nil || !fits {
+		return "does not match the pod's nodeSelector or nodeAffinity"
+	}
+	for _, v := range volumes {
+		if selector, err := nodeaffinity.NewNodeSelector(v); err != nil || !selector.Match(n) {
+			return "cannot use its volume"
+		}
+	}
+	return ""
+}
+
+// unfitBeside says why the pod does not fit beside the pods that a host has. Those that it could preempt do not count.
+func (o OtherHosts) unfitBeside(ctx context.Context, host string, pod *corev1.Pod) (string, error) {
+	wants := resource.PodRequests(pod, resource.PodResourcesOptions{})
+	if len(wants) == 0 && (pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil) {
+		return "", nil
+	}
+	var n corev1.Node
+	var pods corev1.PodList
+	if err := errors.Join(o.Live.Get(ctx, client.ObjectKey{Name: host}, &n), o.Live.List(ctx, &pods, client.MatchingFields{IndexPodNode: host})); err != nil {
+		return "", err
+	}
+	preempts := ptr.Deref(pod.Spec.PreemptionPolicy, corev1.PreemptLowerPriority) == corev1.PreemptLowerPriority
+	free := n.Status.Allocatable.DeepCopy()
+	for i := range pods.Items {
+		p := &pods.Items[i]
+		if placement.TerminalPhase(p) || preempts && scheduling.PodPriority(p) < scheduling.PodPriority(pod) {
+			continue
+		}
+		if keepsAway(pod, p) {
+			return "has pod " + p.Name + ", which the pod's podAntiAffinity rules out", nil
+		}
+		for name, used := range resource.PodRequests(p, resource.PodResourcesOptions{}) {
+			left := free[name]
+			left.Sub(used)
+			free[name] = left
+		}
+	}
+	for name, wanted := range wants {
+		if left := free[name]; wanted.Sign() > 0 && left.Cmp(wanted) < 0 {
+			return "has too little " + string(name), nil
+		}
+	}
+	return "", nil
+}
+
+// keepsAway reports whether a rule of the pod forbids the other pod on its host. Rules over zones are left to the
+// scheduler.
+func keepsAway(pod, other *corev1.Pod) bool {
+	if pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil || pod.Namespace != other.Namespace {
+		return false
+	}
+	for _, term := range pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
+		selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
+		if term.TopologyKey == corev1.LabelHostname && err == nil && selector.Matches(labels.Set(other.Labels)) {
+			return true
+		}
+	}
+	return false
+}

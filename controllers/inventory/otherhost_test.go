@@ -1,0 +1,112 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory_test
+
+import (
+	"errors"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+func readyNode(name string, labels ...string) *corev1.Node {
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}, Status: corev1.NodeStatus{
+		Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}, Allocatable: memory("4Gi")}}
+	for _, label := range labels {
+		n.Labels[label] = ""
+	}
+	return n
+}
+
+func memory(amount string) corev1.ResourceList {
+	return corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(amount)}
+}
+
+func podWithMemory(name, host, amount string) *corev1.Pod {
+	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{"app": "db"}}, Spec: corev1.PodSpec{NodeName: host,
+		Containers: []corev1.Container{{Resources: corev1.ResourceRequirements{Requests: memory(amount)}}}}}
+}
+
+// TestWhyNoOtherHost has a pod on host a, and changes what host b offers.
+func TestWhyNoOtherHost(t *testing.T) {
+	type cluster struct {
+		pod, neighbour *corev1.Pod
+		b              *corev1.Node
+		volume         *corev1.PersistentVolume
+		incident       bool
+	}
+	onlyA := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{
+		{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{"a"}}}}}}
+	full := func(c *cluster) { c.neighbour.Spec.Containers[0].Resources.Requests = memory("3Gi") }
+	pinned := func(c *cluster) { c.pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "a"} }
+	for name, test := range map[string]struct {
+		change func(*cluster)
+		want   string
+	}{
+		"it fits":          {func(*cluster) {}, ""},
+		"a local volume":   {func(c *cluster) { c.volume.Spec.NodeAffinity = &corev1.VolumeNodeAffinity{Required: onlyA} }, "b cannot use its volume"},
+		"not ready":        {func(c *cluster) { c.b.Status.Conditions = nil }, "b is not Ready"},
+		"an open incident": {func(c *cluster) { c.incident = true }, "b has an open incident"},
+		"a taint":          {func(c *cluster) { c.b.Spec.Taints = []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectNoSchedule}} }, "b has the taint gpu"},
+		"a soft taint": {func(c *cluster) {
+			c.b.Spec.Taints = []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectPreferNoSchedule}}
+		}, ""},
+		"a nodeSelector": {pinned, "b does not match the pod's nodeSelector or nodeAffinity"},
+		"a nodeSelector of the scheduling gate": {func(c *cluster) {
+			pinned(c)
+			c.pod.Status.Conditions = []corev1.PodCondition{{Type: v1alpha1.ConditionLetIn, Status: corev1.ConditionTrue}}
+		}, ""},
+		"full":                     {full, "b has too little memory"},
+		"full of a finished pod":   {func(c *cluster) { full(c); c.neighbour.Status.Phase = corev1.PodSucceeded }, ""},
+		"full of a lower priority": {func(c *cluster) { full(c); c.pod.Spec.Priority = ptr.To[int32](10) }, ""},
+		"a replica that it shuns": {func(c *cluster) {
+			c.pod.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{
+				{TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: c.pod.Labels}}}}}
+		}, "b has pod db-1, which the pod's podAntiAffinity rules out"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := &cluster{pod: podWithMemory("db-0", "a", "2Gi"), neighbour: podWithMemory("db-1", "b", "1Gi"), b: readyNode("b"),
+				volume: &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}}
+			c.pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
+			test.change(c)
+			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv"}}
+			kinds := runtime.NewScheme()
+			if err := errors.Join(scheme.AddToScheme(kinds), v1alpha1.AddToScheme(kinds)); err != nil {
+				t.Fatal(err)
+			}
+			api := inventorytest.WithIndexes(fake.NewClientBuilder().WithScheme(kinds)).WithObjects(readyNode("a"), c.b, c.pod, c.neighbour, c.volume, claim).Build()
+			got, err := inventory.OtherHosts{Cache: api, Live: api, HasIncident: func(string) bool { return c.incident }}.WhyNone(t.Context(), c.pod, nil)
+			if got != test.want || err != nil {
+				t.Errorf("%q, %v; want %q", got, err, test.want)
+			}
+		})
+	}
+}
+
+func TestControlPlaneOf(t *testing.T) {
+	const plane, etcd = "node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/etcd"
+	for name, c := range map[string]struct {
+		nodes []corev1.Node
+		want  evidence.ControlPlane
+	}{
+		"a worker":                 {[]corev1.Node{*readyNode("a"), *readyNode("b", plane)}, evidence.ControlPlane{}},
+		"one of three":             {[]corev1.Node{*readyNode("a", plane), *readyNode("b", plane), *readyNode("ill", plane), *readyNode("d")}, evidence.ControlPlane{Members: 3, OthersUp: 1}},
+		"etcd has hosts to itself": {[]corev1.Node{*readyNode("a", plane), *readyNode("b", etcd)}, evidence.ControlPlane{}},
+	} {
+		if got := inventory.ControlPlaneOf(&c.nodes[0], c.nodes, func(host string) bool { return host == "ill" }); got != c.want {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}

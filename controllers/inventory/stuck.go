@@ -1,0 +1,69 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// Stuck is a pod or a volume that its kubelet should have got rid of by now.
+type Stuck struct {
+	// Key identifies it, and What describes it in a sentence.
+	Key, What string
+	Host      string
+	// Due is when it should have been gone, by the API server's clock.
+	Due time.Time
+	// Drivers are the CSI drivers of its volumes.
+	Drivers []string
+}
+
+// StuckPod reports whether a pod has outlasted its grace period. A pod that only finalizers keep does not count: its
+// kubelet has ended it, and has set the grace period to zero.
+func StuckPod(ctx context.Context, c client.Reader, p *corev1.Pod, now time.Time) (Stuck, bool) {
+	if p.DeletionTimestamp == nil || !now.After(p.DeletionTimestamp.Time) || ptr.Deref(p.DeletionGracePeriodSeconds, 0) == 0 {
+		return Stuck{}, false
+	}
+	return Stuck{Key: string(p.UID), What: fmt.Sprintf("pod %s/%s has outlasted its grace period", p.Namespace, p.Name), Host: p.Spec.NodeName,
+		Due: p.DeletionTimestamp.Time, Drivers: DriversOf(ctx, c, p)}, true
+}
+
+// StuckVolume reports whether a pod on another host waits for a volume that no pod on the attachment's host uses any more.
+// Kubernetes does not begin to detach a volume that a kubelet has not unmounted.
+func StuckVolume(ctx context.Context, c client.Reader, a *storagev1.VolumeAttachment) (Stuck, bool) {
+	var pv corev1.PersistentVolume
+	var users corev1.PodList
+	if a.DeletionTimestamp != nil || c.Get(ctx, client.ObjectKey{Name: ptr.Deref(a.Spec.Source.PersistentVolumeName, "")}, &pv, client.UnsafeDisableDeepCopy) != nil ||
+		c.List(ctx, &users, client.MatchingFields{IndexPodClaim: claimedBy(&pv)}, client.UnsafeDisableDeepCopy) != nil {
+		return Stuck{}, false
+	}
+	var waiting *corev1.Pod
+	for i := range users.Items {
+		switch p := &users.Items[i]; {
+		case p.Spec.NodeName == a.Spec.NodeName:
+			return Stuck{}, false
+		case p.Spec.NodeName != "" && p.Status.Phase == corev1.PodPending:
+			waiting = p
+		}
+	}
+	if waiting == nil {
+		return Stuck{}, false
+	}
+	return Stuck{Key: string(a.UID), What: fmt.Sprintf("volume %s is not unmounted, and pod %s/%s waits for it", pv.Name, waiting.Namespace, waiting.Name),
+		Host: a.Spec.NodeName, Due: waiting.CreationTimestamp.Time, Drivers: []string{a.Spec.Attacher}}, true
+}
+
+// DriversOf returns the CSI driver of each of a pod's volumes. It is empty for a volume without one.
+func DriversOf(ctx context.Context, c client.Reader, p *corev1.Pod) (drivers []string) {
+	for _, v := range VolumesOf(ctx, c, p) {
+		drivers = append(drivers, v.Driver)
+	}
+	return drivers
+}

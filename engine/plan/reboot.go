@@ -1,0 +1,99 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
+)
+
+// maxRebootOff is how long a host may read Off before its reboot is no longer awaited. A host that reboots is off for
+// seconds at most.
+const maxRebootOff = 30 * time.Second
+
+// Refusals to fence a host that gets time to come back by itself.
+const (
+	// ShutdownAnnounced: the host announced its shutdown.
+	ShutdownAnnounced = "ShutdownAnnounced"
+	// CommonOutage: the host lost power together with others, and probably boots.
+	CommonOutage = "CommonOutage"
+	// NoOtherHost: a fence would move nothing.
+	NoOtherHost = "NoOtherHost"
+)
+
+// duringReboot refuses the first Off command to a host that gets Policy.AwaitReboot to come back by itself.
+var duringReboot = []check{
+	awaitingReboot(ShutdownAnnounced, (*planner).sinceShutdown),
+	awaitingReboot(CommonOutage, (*planner).sinceOutage),
+	awaitingReboot(NoOtherHost, (*planner).sinceSilentWithoutPlace),
+}
+
+// rebootWait returns why a host gets time to come back, and how much of that time it has had. The reason is empty if the
+// host gets none.
+type rebootWait func(*planner) (reason string, waited time.Duration)
+
+func awaitingReboot(name string, wait rebootWait) check {
+	return check{name: name, when: func(m *planner) (string, bool) {
+		reason, waited := wait(m)
+		left := m.policy.AwaitReboot - waited
+		if reason == "" || left <= 0 || m.willNotReboot() {
+			return "", false
+		}
+		return fmt.Sprintf("%s, and gets another %s to come back", reason, left.Round(time.Second)), true
+	}}
+}
+
+func (m *planner) sinceShutdown() (string, time.Duration) {
+	shutdown := m.seen.Shutdown()
+	return reasonIf(shutdown.Announced, "the host announced its shutdown"), shutdown.Ago
+}
+
+// sinceOutage does not apply to a host that a human or its watchdog has declared dead, or whose kubelet reports.
+func (m *planner) sinceOutage() (string, time.Duration) {
+	other, ago, found := m.seen.CommonOutage()
+	if !found || !m.leaseLate() || m.found.LossStatedBy != "" {
+		return "", 0
+	}
+	return fmt.Sprintf("the host has not been heard since an outage after which %s has rebooted; it probably boots too", other), ago
+}
+
+// sinceSilentWithoutPlace applies to a silent host if no pod on it could run elsewhere. If the host is still silent
+// after the wait, it is switched off and on again, which cures a hang.
+func (m *planner) sinceSilentWithoutPlace() (string, time.Duration) {
+	if m.found.Class != verdict.Silent || m.found.LossStatedBy != "" {
+		return "", 0
+	}
+	writers := m.seen.Unreleased()
+	if len(writers) == 0 || slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
+		return "", 0
+	}
+	w := writers[0]
+	return fmt.Sprintf("a fence would move nothing, because pod %s/%s can run on no other host (%s). The host is silent", w.Namespace, w.Name, w.NoOtherHost), m.seen.SilentFor()
+}
+
+// sinceRebootWait returns how long ago the last wait for the host to come back by itself has ended, which is negative
+// during the wait. waited is false if there was none.
+func (m *planner) sinceRebootWait() (ago time.Duration, waited bool) {
+	for _, wait := range []rebootWait{(*planner).sinceShutdown, (*planner).sinceOutage, (*planner).sinceSilentWithoutPlace} {
+		if reason, had := wait(m); reason != "" && (!waited || had-m.policy.AwaitReboot < ago) {
+			ago, waited = had-m.policy.AwaitReboot, true
+		}
+	}
+	return ago, waited && !m.willNotReboot()
+}
+
+// willNotReboot reports whether a trusted device has read Off for maxRebootOff, and never On in between.
+func (m *planner) willNotReboot() bool {
+	return slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool {
+		since := p.FirstOff
+		if since == 0 || p.HasOn && p.LastOn > since {
+			since = p.OffSince
+		}
+		return p.CoversHost && slices.Contains(m.found.ReadsOff, p.Method) && m.seen.At.Sub(since) >= maxRebootOff
+	})
+}

@@ -1,0 +1,24 @@
+rule_files: [rules.yaml]
+evaluation_interval: 1m
+tests:
+- name: fires when a pod stays stuck
+  interval: 1m
+  input_series:
+  - {series: 'holdfast_pods_cannot_end{namespace="shop",app="db",instance="a"}', values: '_ 1x5'}
+  - {series: 'holdfast_pods_cannot_end{namespace="shop",app="db",instance="b"}', values: '_ 1x5'}
+  alert_rule_test:
+  - eval_time: 4m
+    alertname: HoldfastPodCannotEnd
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: shop, app: db}
+      exp_annotations:
+        summary: A pod of shop/db cannot leave its host.
+        description: The host's path to the storage probably hangs. Switching the host off moves the pod safely.
+- name: is silent when the pod ends or its host is fenced soon
+  interval: 1m
+  input_series:
+  - {series: 'holdfast_pods_cannot_end{namespace="shop",app="db",instance="a"}', values: '_ 1 1 stale'}
+  alert_rule_test:
+  - eval_time: 4m
+    alertname: HoldfastPodCannotEnd
+    exp_alerts: []
