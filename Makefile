@@ -109,7 +109,7 @@ bundle: manifests bin/kustomize bin/operator-sdk ## Generate the OLM bundle from
 ##@ Check
 
 .PHONY: test
-test: deps ## Run everything that has to pass, and say what each stage took.
+test: verify-mutants deps ## Run everything that has to pass, and say what each stage took.
 	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover -- lint test-unit test-bundle test-envtest test-storage
 
 .PHONY: test-unit
@@ -151,8 +151,12 @@ e2e: deps components ## Play every numbered case at length, with the timings of 
 	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e -args -full $(E2EFLAGS)
 
 .PHONY: mutate
-mutate: deps components ## Take every safety feature away, one at a time, and show which test notices (half an hour).
+mutate: deps components ## Break every invariant, promise and law, one at a time, and show which test notices (a quarter of an hour).
 	go run ./hack/mutate $(MUTANTS)
+
+.PHONY: mutate-refresh
+mutate-refresh: ## Merge the mutants that no longer apply onto the changed code.
+	@go run ./hack/mutate -refresh $(MUTANTS)
 
 .PHONY: bench-devices
 bench-devices: deps components ## Measure how fast each driver proves a host off (root; 2 minutes).
@@ -194,7 +198,7 @@ lint: bin/golangci-lint ## Run the linters, the import law and the clock law amo
 
 .PHONY: verify
 verify: tools ## Regenerate everything and compare, lint, and break the laws on purpose.
-	@MAKE=$(MAKE) hack/stages verify-generated verify-imports verify-words lint verify-laws
+	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-words lint verify-laws
 
 .PHONY: verify-generated
 verify-generated: ## Regenerate in a copy and compare with the checkout.
@@ -203,6 +207,10 @@ verify-generated: ## Regenerate in a copy and compare with the checkout.
 .PHONY: verify-imports
 verify-imports: ## Check who imports whom, transitively.
 	go test -count 1 -run Imports ./hack/verify
+
+.PHONY: verify-mutants
+verify-mutants: ## Check that every mutant still applies.
+	@go run ./hack/mutate -check
 
 .PHONY: verify-words
 verify-words: ## Check that no retired name or phrase is used.

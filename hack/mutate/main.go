@@ -5,7 +5,7 @@
 // Its header names the feature and the tests that must then fail:
 //
 //	# takes away: the removed feature
-//	# promise: what it is for, for the table in docs/contributing/invariants.md (only the most important mutants)
+//	# promise: what it is for, for the table in docs/contributing/invariants.md: an invariant, a promise or a law
 //	# kills: go test ./test/scenario
 //	# kills: go test ./engine/...
 //
@@ -13,6 +13,8 @@
 //
 // The patches are applied to copies of the tree, one for each processor. A mutant that survives, does not apply or does
 // not compile is a failure. With arguments, only the named mutants run.
+//
+// With -check it only reports the patches that no longer apply. With -refresh it merges them onto the changed code.
 package main
 
 import (
@@ -35,8 +37,16 @@ import (
 
 func main() {
 	verbose := flag.Bool("v", false, "print the output of the tests")
+	checks := flag.Bool("check", false, "only check that every patch applies")
+	refreshes := flag.Bool("refresh", false, "merge the patches that no longer apply onto the working tree")
 	flag.Parse()
-	if err := run(*verbose, flag.Args()); err != nil {
+	do := func(root string, mutants []mutant) error { return run(root, mutants, *verbose) }
+	if *checks {
+		do = check
+	} else if *refreshes {
+		do = refresh
+	}
+	if err := withMutants(flag.Args(), do); err != nil {
 		fmt.Fprintln(os.Stderr, "mutate:", err)
 		os.Exit(1)
 	}
@@ -44,12 +54,12 @@ func main() {
 
 type mutant struct {
 	name, patch, takesAway string
-	// promise is what the feature is for, in docs/contributing/invariants.md. It may be empty.
+	// promise is what the feature is for, in docs/contributing/invariants.md.
 	promise string
 	kills   [][]string
 }
 
-func run(verbose bool, only []string) error {
+func withMutants(only []string, do func(root string, mutants []mutant) error) error {
 	root, err := output(".", "git", "rev-parse", "--show-toplevel")
 	if err != nil {
 		return fmt.Errorf("find the repository: %w", err)
@@ -59,6 +69,10 @@ func run(verbose bool, only []string) error {
 	if err != nil {
 		return err
 	}
+	return do(root, mutants)
+}
+
+func run(root string, mutants []mutant, verbose bool) error {
 	next := make(chan mutant, len(mutants))
 	for _, m := range mutants {
 		next <- m
@@ -145,8 +159,8 @@ func read(root string, only []string) ([]mutant, error) {
 		odd := func(kill []string) bool {
 			return len(kill) < 3 || kill[0] != "go" || kill[1] != "test" || strings.ContainsAny(strings.Join(kill, ""), `'"`)
 		}
-		if len(m.kills) == 0 || slices.ContainsFunc(m.kills, odd) || m.takesAway == "" {
-			return nil, fmt.Errorf(`%s: the header wants "# takes away: …" and "# kills: go test …", without quotes, because no shell reads it`, patch)
+		if len(m.kills) == 0 || slices.ContainsFunc(m.kills, odd) || m.takesAway == "" || m.promise == "" {
+			return nil, fmt.Errorf(`%s: the header wants "# takes away: …", "# promise: …" and "# kills: go test …", without quotes, because no shell reads it`, patch)
 		}
 		out = append(out, m)
 	}
@@ -194,13 +208,18 @@ func output(dir, name string, args ...string) (string, error) {
 	return out.String(), err
 }
 
-// copyTree copies the files of the working tree that git tracks or would add.
-func copyTree(root, dir string) error {
+// treeFiles returns the files of the working tree that git tracks or would add. Some may have been deleted.
+func treeFiles(root string) ([]string, error) {
 	list, err := output(root, "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+	return strings.Split(strings.TrimSuffix(list, "\x00"), "\x00"), err
+}
+
+func copyTree(root, dir string) error {
+	names, err := treeFiles(root)
 	if err != nil {
 		return err
 	}
-	for _, name := range strings.Split(strings.TrimSuffix(list, "\x00"), "\x00") {
+	for _, name := range names {
 		data, err := os.ReadFile(filepath.Join(root, name)) //nolint:gosec // a file of this repository
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // deleted in the working tree

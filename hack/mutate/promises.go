@@ -21,12 +21,10 @@ func promiseTable(mutants []mutant) string {
 	byPromise := map[string][]mutant{}
 	var promises []string
 	for _, m := range mutants {
-		if m.promise != "" {
-			if byPromise[m.promise] == nil {
-				promises = append(promises, m.promise)
-			}
-			byPromise[m.promise] = append(byPromise[m.promise], m)
+		if byPromise[m.promise] == nil {
+			promises = append(promises, m.promise)
 		}
+		byPromise[m.promise] = append(byPromise[m.promise], m)
 	}
 	number := func(promise string) int {
 		if found := invariant.FindStringSubmatch(promise); found != nil {

@@ -44,7 +44,7 @@ func TestDefaultsOfAnApp(t *testing.T) {
 			}},
 		},
 		OnApplicationFailure: v1alpha1.OnApplicationFailure{
-			Action: "None", AfterSeconds: 60, Limit: v1alpha1.Limit{Count: 1, WindowSeconds: 3600},
+			Action: "None", WhenPodCannotEnd: "Wait", AfterSeconds: 60, Limit: v1alpha1.Limit{Count: 1, WindowSeconds: 3600},
 		},
 		OnKubeletFailure: v1alpha1.OnKubeletFailure{Traffic: "Keep", Repair: "None", WhenNotServing: v1alpha1.NotServingHold},
 		OnIsolation:      v1alpha1.OnIsolation{WhenNotServing: v1alpha1.NotServingHold},
