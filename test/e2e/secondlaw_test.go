@@ -18,10 +18,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
-// TestCase10NeverWorseOff has failures in which a careless fence, or a fence that never comes, leaves people worse off
+// TestCase11NeverWorseOff has failures in which a careless fence, or a fence that never comes, leaves people worse off
 // than Kubernetes alone.
-func TestCase10NeverWorseOff(t *testing.T) {
-	runCase(t, 10,
+func TestCase11NeverWorseOff(t *testing.T) {
+	runCase(t, 11,
 		variant{"a volume of one host, and a stall", false, localVolumeStalls},
 		variant{"a volume of one host, and a hang", false, localVolumeHangs},
 		variant{"a cold start with a slow host", false, coldStart},
