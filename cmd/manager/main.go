@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	certificatesv1 "k8s.io/api/certificates/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -34,8 +35,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
-
-	coordinationv1 "k8s.io/api/coordination/v1"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -53,6 +52,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/podcache"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
 	"github.com/holdfast-dev/holdfast/controllers/witness"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
@@ -280,7 +280,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 			}
 		}
 	}
-	prober, sessions := observation.NewProber(watch, changed), observation.NewDeviceSessions(watch, changed)
+	prober, sessions := observation.NewProber(watch, changed), power.NewDeviceSessions(watch, changed)
 	direct, err := client.New(mgr.GetConfig(), client.Options{Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper()})
 	if err != nil {
 		return err
@@ -303,7 +303,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	drivers.Add(redfish.New())
 	drivers.Add(metal3.New(fencerAPI))
 	drivers.Add(fenceagents.New(fenceagents.Socket{Path: o.fenceAgents, Token: accounts.tokenFor("holdfast-fencer").get}))
-	devices := &inventory.Devices{Secrets: secrets, Namespace: o.namespace, Drivers: drivers, Cache: mgr.GetClient(), Now: watch.Instant}
+	devices := &power.Devices{Secrets: secrets, Namespace: o.namespace, Drivers: drivers, Cache: mgr.GetClient(), Now: watch.Instant}
 	self := fmt.Sprintf("%s/%d", o.name, time.Now().UnixNano()%1e9) // distinguishes restarts of a replica
 
 	signer, err := accounts.clientFor("holdfast-authority", "")
@@ -321,7 +321,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	deletionGuard := &guardconfig.DeletionGuard{Direct: direct, Clock: watch}
 	queue := eventqueue.New(mgr.GetEventRecorder("holdfast"), mgr.GetScheme())
 	hosts := &hostincident.Reconciler{LockRecords: deletionGuard.Lock, Client: mgr.GetClient(), Live: mgr.GetAPIReader(), OtherPods: others, Events: queue,
-		Clock: watch, Leases: leases, PowerHistory: observation.NewPowerHistory(watch), DeviceSessions: sessions, Prober: prober, Agents: agents, API: observation.NewAPIContact(watch), Devices: devices,
+		Clock: watch, Leases: leases, Timers: observation.NewTimers(watch), PowerHistory: power.NewPowerHistory(watch), DeviceSessions: sessions, Prober: prober, Agents: agents, API: observation.NewAPIContact(watch), Devices: devices,
 		Self: self, OwnHost: o.host, CallDeadline: callDeadline, Resetter: agentclient.NewResetter(agents, changed)}
 	hosts.Resetter.AddressUser = hosts.AddressUser
 	if o.leaderElect {
@@ -351,7 +351,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err := drills.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	resolver := &fencingprofile.NameResolver{Client: mgr.GetClient(), Clock: watch, Resolve: names.Resolve}
+	resolver := &power.NameResolver{Client: mgr.GetClient(), Clock: watch, Resolve: names.Resolve}
 	if err := errors.Join(profiles.SetupWithManager(mgr), mgr.Add(resolver)); err != nil {
 		return err
 	}

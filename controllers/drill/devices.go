@@ -15,12 +15,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
 // readPower reads a device. An identity that it reports has to be the host's.
-func readPower(ctx context.Context, d inventory.Device) (fencing.Power, error) {
+func readPower(ctx context.Context, d power.Device) (fencing.Power, error) {
 	if d.Err != nil {
 		return fencing.PowerUnreadable, d.Err
 	}
@@ -32,7 +32,7 @@ func readPower(ctx context.Context, d inventory.Device) (fencing.Power, error) {
 }
 
 // testDevices commands each method off and on. The host is off, so this takes no power from anything.
-func (r *Reconciler) testDevices(ctx context.Context, p *v1alpha1.FencingProfile, node *corev1.Node, devices []inventory.Device) error {
+func (r *Reconciler) testDevices(ctx context.Context, p *v1alpha1.FencingProfile, node *corev1.Node, devices []power.Device) error {
 	d := p.Status.Drill
 	r.begin(d, v1alpha1.DrillTesting, "the devices are commanded off and on")
 	if err := r.save(ctx, p); err != nil { // another leader must not command them off while the host boots
@@ -59,7 +59,7 @@ func (r *Reconciler) testDevices(ctx context.Context, p *v1alpha1.FencingProfile
 const onAttempts = 3
 
 // switchOn commands all devices on, because a host may need more than one.
-func (r *Reconciler) switchOn(ctx context.Context, devices []inventory.Device) (failed error) {
+func (r *Reconciler) switchOn(ctx context.Context, devices []power.Device) (failed error) {
 	for _, d := range devices {
 		var err error
 		for range onAttempts {
@@ -78,7 +78,7 @@ func (r *Reconciler) switchOn(ctx context.Context, devices []inventory.Device) (
 }
 
 // testOff commands a device off while its host is silent, and reads it. It returns how long both took.
-func (r *Reconciler) testOff(ctx context.Context, node string, d inventory.Device) (time.Duration, error) {
+func (r *Reconciler) testOff(ctx context.Context, node string, d power.Device) (time.Duration, error) {
 	began := r.Clock.Instant()
 	call, done := context.WithTimeout(ctx, d.Timeout)
 	defer done()
@@ -100,7 +100,7 @@ func (r *Reconciler) testOff(ctx context.Context, node string, d inventory.Devic
 }
 
 // verify records that the devices belong to the host.
-func (r *Reconciler) verify(p *v1alpha1.FencingProfile, node *corev1.Node, devices []inventory.Device, took []time.Duration) {
+func (r *Reconciler) verify(p *v1alpha1.FencingProfile, node *corev1.Node, devices []power.Device, took []time.Duration) {
 	for i, d := range devices {
 		p.Status.Verified = slices.DeleteFunc(p.Status.Verified, func(v v1alpha1.VerifiedDevice) bool { return v.NodeName == node.Name && v.Method == d.Method })
 		p.Status.Verified = append(p.Status.Verified, v1alpha1.VerifiedDevice{NodeName: node.Name, Method: d.Method, Device: d.Address(),

@@ -29,9 +29,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
@@ -105,7 +105,7 @@ func newRack(t *testing.T, outlets [2]string, objects ...client.Object) *rack {
 	builder := clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p, &corev1.Node{})
 	c := interceptor.NewClient(inventorytest.WithIndexes(builder).Build(), interceptor.Funcs{SubResourceCreate: s.evict})
 	s.Reconciler = &Reconciler{Client: c, Live: c, Agents: s, Clock: observation.NewClock(clock), Events: events.NewFakeRecorder(100),
-		Devices: &inventory.Devices{Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": s.world.Driver()}}}
+		Devices: &power.Devices{Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": s.world.Driver()}}}
 	return s
 }
 

@@ -17,7 +17,7 @@ import (
 
 // whyForbidden returns why the host must not be switched off now, or nil.
 func (r *Reconciler) whyForbidden(ctx context.Context, p *v1alpha1.FencingProfile, node *corev1.Node) (forbidden, err error) {
-	one, err := r.Devices.Profile(ctx, r.Live, node)
+	one, err := inventory.ProfileOf(ctx, r.Live, node)
 	switch {
 	case errors.Is(err, inventory.ErrNoProfile), errors.Is(err, inventory.ErrConflicted), err == nil && one.Name != p.Name:
 		return fmt.Errorf("this profile does not select host %s, or not alone", node.Name), nil

@@ -27,8 +27,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 )
 
 const (
@@ -51,7 +51,7 @@ type Reconciler struct {
 	Client client.Client
 	// Live reads past the cache.
 	Live    client.Reader
-	Devices *inventory.Devices
+	Devices *power.Devices
 	Agents  Agents
 	Clock   *observation.Clock
 	Events  events.EventRecorder

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
@@ -105,7 +105,7 @@ func (r *Reconciler) checkHost(ctx context.Context, s *state, n *corev1.Node) []
 
 func isReady(h v1alpha1.HostReadiness) bool { return h.Ready == "True" }
 
-func (r *Reconciler) checkDevice(ctx context.Context, node string, d inventory.Device) v1alpha1.HostReadiness {
+func (r *Reconciler) checkDevice(ctx context.Context, node string, d power.Device) v1alpha1.HostReadiness {
 	h := v1alpha1.HostReadiness{NodeName: node, Ready: "False", Method: d.Method, Device: d.Address(), Power: "Unreadable", Identity: "Unchecked"}
 	reading, at, err := r.readDevice(ctx, d)
 	if err != nil {
@@ -145,7 +145,7 @@ const checkRightsEvery = time.Hour
 
 // checkRights returns an error if the device says that the account may not switch the host off. Errors of the question
 // itself do not count, because the device has just been read.
-func (r *Reconciler) checkRights(ctx context.Context, d inventory.Device) error {
+func (r *Reconciler) checkRights(ctx context.Context, d power.Device) error {
 	driver, can := d.Driver.(fencing.RightsChecker)
 	if !can {
 		return nil
@@ -176,7 +176,7 @@ func (r *Reconciler) forgetOldRights() {
 
 // readDevice reads the device and returns the time of the reading. It uses the reading of an incident if that is
 // recent.
-func (r *Reconciler) readDevice(ctx context.Context, d inventory.Device) (reading fencing.Reading, at time.Time, err error) {
+func (r *Reconciler) readDevice(ctx context.Context, d power.Device) (reading fencing.Reading, at time.Time, err error) {
 	if d.Err != nil {
 		return reading, at, d.Err
 	}
@@ -186,7 +186,7 @@ func (r *Reconciler) readDevice(ctx context.Context, d inventory.Device) (readin
 	}
 	reading, err = d.Observe(ctx)
 	if d.Driver.Describe().Heavy {
-		r.Devices.RememberAnswer(d, inventory.DeviceAnswer{Reading: reading, Err: err, At: now})
+		r.Devices.RememberAnswer(d, power.DeviceAnswer{Reading: reading, Err: err, At: now})
 	}
 	return reading, r.Clock.Now(), err
 }
@@ -196,9 +196,9 @@ func reason(err error) string {
 		err    error
 		reason string
 	}{
-		{inventory.ErrSecretMissing, v1alpha1.ReasonSecretMissing}, {inventory.ErrSecretMalformed, v1alpha1.ReasonSecretMalformed},
-		{inventory.ErrUnlisted, v1alpha1.ReasonHostUnlisted}, {fencing.ErrIdentity, v1alpha1.ReasonIdentityMismatch},
-		{fencing.ErrDenied, v1alpha1.ReasonDeviceDenied}, {inventory.ErrIdentityShared, v1alpha1.ReasonIdentityShared}, {inventory.ErrAddressShared, v1alpha1.ReasonAddressShared},
+		{power.ErrSecretMissing, v1alpha1.ReasonSecretMissing}, {power.ErrSecretMalformed, v1alpha1.ReasonSecretMalformed},
+		{power.ErrUnlisted, v1alpha1.ReasonHostUnlisted}, {fencing.ErrIdentity, v1alpha1.ReasonIdentityMismatch},
+		{fencing.ErrDenied, v1alpha1.ReasonDeviceDenied}, {power.ErrIdentityShared, v1alpha1.ReasonIdentityShared}, {power.ErrAddressShared, v1alpha1.ReasonAddressShared},
 	} {
 		if errors.Is(err, k.err) {
 			return k.reason

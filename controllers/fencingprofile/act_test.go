@@ -22,9 +22,9 @@ import (
 	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
@@ -56,7 +56,7 @@ func newReconciler(t *testing.T, nodes, devices [2]string, change func(a, b *v1a
 	c := inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p)).Build()
 	clock := clocktesting.NewFakeClock(time.Now())
 	return &Reconciler{Client: c, Live: c, Clock: observation.NewClock(clock), CallDeadline: time.Second,
-		Devices: &inventory.Devices{Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": world.Driver()}}}, world, clock
+		Devices: &power.Devices{Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": world.Driver()}}}, world, clock
 }
 
 // readiness reconciles and returns the readiness of the hosts from status.
@@ -127,7 +127,7 @@ func TestReadingOfIncidentIsReused(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := r.Devices.ForHost(t.Context(), &p, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, uuidA)[0]
-	r.Devices.RememberAnswer(a, inventory.DeviceAnswer{Reading: fencing.Reading{Power: fencing.PowerOff, Identity: uuidA}, At: r.Clock.Instant()})
+	r.Devices.RememberAnswer(a, power.DeviceAnswer{Reading: fencing.Reading{Power: fencing.PowerOff, Identity: uuidA}, At: r.Clock.Instant()})
 	clock.Step(30 * time.Second)
 	if got := readiness(t, r); got["a"].Power != "Off" || got["a"].Ready != "True" || got["a"].LastGoodRead.Unix() != clock.Now().Add(-30*time.Second).Unix() {
 		t.Errorf("status %+v, want the incident's reading Off", got["a"])
@@ -228,7 +228,7 @@ func TestReadUsesMethodTimeout(t *testing.T) {
 	r, _, _ := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(_, _ *v1alpha1.HostDevice) {})
 	d := deadlineDriver{Driver: fake.NewWorld().Driver(), deadline: make(chan time.Time, 1)}
 	begun := time.Now()
-	r.checkDevice(t.Context(), "a", inventory.Device{Driver: d, Timeout: time.Minute})
+	r.checkDevice(t.Context(), "a", power.Device{Driver: d, Timeout: time.Minute})
 	if by := <-d.deadline; by.Before(begun.Add(time.Minute)) {
 		t.Errorf("deadline %s after the start, want a minute", by.Sub(begun))
 	}

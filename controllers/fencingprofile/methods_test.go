@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -62,7 +62,7 @@ func TestReadinessNamesChecksThatAreOff(t *testing.T) {
 		"the agent is not in the table": {"bmc-a", "true", true, "Matches", "the fence agent is trusted without a check of its answers (trustUnlisted)"},
 	} {
 		target := fencing.Target{Address: c.address, Credentials: fencing.Credentials{Username: "u", Password: "p"}, Options: map[string]string{fencing.OptionTrustUnlisted: c.unlisted}}
-		h := r.checkDevice(t.Context(), "b", inventory.Device{Driver: world.Driver(), Target: target, Timeout: time.Minute, SystemUUID: uuidB, AddressOnly: true, Verified: c.drilled})
+		h := r.checkDevice(t.Context(), "b", power.Device{Driver: world.Driver(), Target: target, Timeout: time.Minute, SystemUUID: uuidB, AddressOnly: true, Verified: c.drilled})
 		if !isReady(h) || h.Identity != c.identity || h.Message != c.message {
 			t.Errorf("%s: %+v, want it ready, %s and %q", name, h, c.identity, c.message)
 		}

@@ -10,14 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/client-go/tools/events"
-
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
@@ -27,7 +26,7 @@ type Reconciler struct {
 	Client  client.Client
 	Live    client.Reader
 	Clock   *observation.Clock
-	Devices *inventory.Devices
+	Devices *power.Devices
 	// Prober knows which hosts answer this process. Events receives warnings about the profile. Either may be nil.
 	Prober *observation.Prober
 	Events events.EventRecorder

@@ -177,7 +177,7 @@ func (r *Reconciler) fencingProblem(ctx context.Context, name string) (reason, w
 	if err := r.Client.Get(ctx, types.NamespacedName{Name: name}, &node); err != nil {
 		return v1alpha1.ReasonNodeMissing, err.Error()
 	}
-	profile, err := r.Devices.Profile(ctx, r.Client, &node)
+	profile, err := inventory.ProfileOf(ctx, r.Client, &node)
 	switch {
 	case errors.Is(err, inventory.ErrConflicted):
 		return v1alpha1.ReasonProfileConflicted, err.Error()

@@ -19,8 +19,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 )
 
 // Reconciler reconciles GuardedStatefulApps.
@@ -30,7 +30,7 @@ type Reconciler struct {
 	Live    client.Reader
 	Clock   *observation.Clock
 	Prober  *observation.Prober
-	Devices *inventory.Devices
+	Devices *power.Devices
 	// Agents has the reports of the hosts' agents. It is nil if there are none.
 	Agents *agentclient.Agents
 	// Recycler ends connections to older pods; nil disables recycling. Events may be nil.

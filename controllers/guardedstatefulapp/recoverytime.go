@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 )
 
 // maxObjective is the highest objectives.recoverWithinSeconds.
@@ -44,7 +45,7 @@ func (r *Reconciler) recoveryFindings(ctx context.Context, s *state) []v1alpha1.
 		if err := r.Client.Get(ctx, types.NamespacedName{Name: s.guarded.Pods[i].Spec.NodeName}, &node, client.UnsafeDisableDeepCopy); err != nil {
 			continue // the condition FencingReady tells this, and a host without a profile
 		}
-		if profile, err := r.Devices.Profile(ctx, r.Client, &node); err == nil {
+		if profile, err := inventory.ProfileOf(ctx, r.Client, &node); err == nil {
 			if t := s.recoveryTime(profile, &node); t.seconds > worst.seconds {
 				worst = t
 			}
@@ -73,7 +74,7 @@ func (s *state) recoveryTime(profile *v1alpha1.FencingProfile, node *corev1.Node
 		setting, silence = "3/8 of GuardConfig's leaseStaleSeconds", late
 	}
 	t.add(setting, silence)
-	devices := inventory.DeviceAddresses(profile, node)
+	devices := power.DeviceAddresses(profile, node)
 	for _, l := range profile.Spec.Levels {
 		for _, m := range l.Methods {
 			if devices[m.Name] != "" {

@@ -25,8 +25,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 )
@@ -117,8 +117,8 @@ func observeHost(t *testing.T, first hostBehaviour) *observedHost {
 	t.Helper()
 	api, own := newAPI(t, simulatedObjects()...), observation.NewClock(clock.RealClock{})
 	h := &observedHost{Reconciler: &Reconciler{Client: api, Live: api, Clock: own, Leases: observation.NewLeases(own),
-		PowerHistory: observation.NewPowerHistory(own), DeviceSessions: observation.NewDeviceSessions(own, func(string) {}),
-		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &inventory.Devices{}}}
+		Timers: observation.NewTimers(own), PowerHistory: power.NewPowerHistory(own), DeviceSessions: power.NewDeviceSessions(own, func(string) {}),
+		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &power.Devices{}}}
 	h.behaviour.Store(&first)
 	h.Prober.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
 		if strings.HasSuffix(address, ":10250") {

@@ -8,8 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/fencing"
@@ -26,9 +25,9 @@ func (r *Reconciler) gatherTaintAge(w *hostState, how readMode) {
 	case how != live:
 		n.FencedTaintSince = r.Clock.Instant()
 	case n.FencedTaint:
-		n.FencedTaintSince = r.PowerHistory.FirstSeen(taint)
+		n.FencedTaintSince = r.Timers.FirstSeen(taint)
 	default:
-		r.PowerHistory.Forget(taint)
+		r.Timers.Forget(taint)
 	}
 }
 
@@ -43,7 +42,7 @@ func (r *Reconciler) findDevices(ctx context.Context, w *hostState) {
 }
 
 // minRereadDelay is the minimum delay before a reconcile that reads a device again. The device may still be in its
-// pause between sessions. Together with [observation.SessionPause] it is less than [evidence.MaxOffGap].
+// pause between sessions. Together with [power.SessionPause] it is less than [evidence.MaxOffGap].
 const minRereadDelay = 500 * time.Millisecond
 
 // gatherPower reads all devices at the same time. It uses earlier readings up to the age that [plan.MaxReadingAge]
@@ -76,12 +75,12 @@ func (r *Reconciler) gatherPower(ctx context.Context, w *hostState) {
 }
 
 // powerKey returns the key of a device's reading history, which is separate for each boot of the host.
-func powerKey(h evidence.Host, d inventory.Device) string {
+func powerKey(h evidence.Host, d power.Device) string {
 	return h.Node + "/" + h.BootID + "/" + d.Method + "/" + d.Address()
 }
 
 // lastReading returns the device's last reading without asking the device.
-func (r *Reconciler) lastReading(h evidence.Host, d inventory.Device) evidence.Power {
+func (r *Reconciler) lastReading(h evidence.Host, d power.Device) evidence.Power {
 	out := powerWithoutReading(d)
 	if last, ok := r.DeviceSessions.Last(d.Address(), deviceQueryKey(h, d)); ok {
 		out.State, out.Identity, out.At, out.Took, out.UnreadReason = last.State, last.Identity, last.At, last.Took, last.UnreadReason
@@ -91,13 +90,13 @@ func (r *Reconciler) lastReading(h evidence.Host, d inventory.Device) evidence.P
 }
 
 // readDevice reads one device and adds its reading history, which stays known when the device cannot be read.
-func (r *Reconciler) readDevice(ctx context.Context, w *hostState, d inventory.Device, age time.Duration) evidence.Power {
+func (r *Reconciler) readDevice(ctx context.Context, w *hostState, d power.Device, age time.Duration) evidence.Power {
 	key, out := powerKey(w.snapshot.Host, d), powerWithoutReading(d)
 	out.At = r.Clock.Instant()
 	if d.Err != nil {
 		out.UnreadReason = d.Err.Error()
 	} else {
-		read := r.DeviceSessions.Read(ctx, observation.PowerQuery{Host: w.snapshot.Host.Node, Device: d.Address(), Key: deviceQueryKey(w.snapshot.Host, d), MaxAge: age,
+		read := r.DeviceSessions.Read(ctx, power.PowerQuery{Host: w.snapshot.Host.Node, Device: d.Address(), Key: deviceQueryKey(w.snapshot.Host, d), MaxAge: age,
 			NotBefore: w.snapshot.ReadingValidFrom(d.Method), Wait: r.CallDeadline, Ask: func(ctx context.Context) (evidence.Power, error) { return r.askDevice(ctx, key, d) }})
 		out.State, out.Identity, out.At, out.Took, out.UnreadReason, out.BeingRead = read.State, read.Identity, read.At, read.Took, read.UnreadReason, read.BeingRead
 	}
@@ -109,10 +108,10 @@ func (r *Reconciler) readDevice(ctx context.Context, w *hostState, d inventory.D
 var powerStates = map[fencing.Power]evidence.PowerState{fencing.PowerOn: evidence.PowerOn, fencing.PowerOff: evidence.PowerOff, fencing.PowerGone: evidence.PowerGone}
 
 // askDevice reads the device in one session, which may take as long as the method's timeout, and stores the reading.
-func (r *Reconciler) askDevice(ctx context.Context, key string, d inventory.Device) (evidence.Power, error) {
+func (r *Reconciler) askDevice(ctx context.Context, key string, d power.Device) (evidence.Power, error) {
 	out := evidence.Power{At: r.Clock.Instant()}
 	reading, err := d.Observe(ctx)
-	r.Devices.RememberAnswer(d, inventory.DeviceAnswer{Reading: reading, Err: err, At: r.Clock.Instant()})
+	r.Devices.RememberAnswer(d, power.DeviceAnswer{Reading: reading, Err: err, At: r.Clock.Instant()})
 	if err != nil {
 		return out, err
 	}
@@ -124,7 +123,7 @@ func (r *Reconciler) askDevice(ctx context.Context, key string, d inventory.Devi
 }
 
 // powerWithoutReading returns what is known of a method without asking its device.
-func powerWithoutReading(d inventory.Device) evidence.Power {
+func powerWithoutReading(d power.Device) evidence.Power {
 	out := evidence.Power{Method: d.Method, Level: int(d.Level)}
 	if d.Err != nil {
 		return out
@@ -139,11 +138,11 @@ func powerWithoutReading(d inventory.Device) evidence.Power {
 
 // deviceQueryKey returns a key that changes with the device's address and its Secret. A new key means that no earlier
 // answer is used.
-func deviceQueryKey(h evidence.Host, d inventory.Device) string {
+func deviceQueryKey(h evidence.Host, d power.Device) string {
 	return powerKey(h, d) + "/" + d.SystemUUID + "/" + d.Fingerprint()
 }
 
-func compareIdentity(d inventory.Device, given string) evidence.Identity {
+func compareIdentity(d power.Device, given string) evidence.Identity {
 	switch {
 	case d.CheckIdentity(given) == nil:
 		return evidence.IdentityMatches

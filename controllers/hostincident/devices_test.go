@@ -9,8 +9,8 @@ import (
 
 	clocktesting "k8s.io/utils/clock/testing"
 
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
@@ -19,7 +19,7 @@ import (
 func TestTaintAgeNeedsLiveReads(t *testing.T) {
 	source := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
 	clock := observation.NewClock(source)
-	r := &Reconciler{Clock: clock, PowerHistory: observation.NewPowerHistory(clock)}
+	r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock)}
 	since := func(how readMode, uid, boot string, fenced bool) time.Duration {
 		source.Step(time.Second)
 		w := &hostState{}
@@ -51,7 +51,7 @@ func TestTaintAgeNeedsLiveReads(t *testing.T) {
 // TestDeviceQueryKeyChangesWithSecret checks that a device is asked at once after its Secret has changed. Its earlier
 // answer may have been a refusal of the old credentials.
 func TestDeviceQueryKeyChangesWithSecret(t *testing.T) {
-	d := inventory.Device{Method: "ipmi", Target: fencing.Target{Address: "bmc-a", Credentials: fencing.Credentials{Username: "admin", Password: "of-today"}}}
+	d := power.Device{Method: "ipmi", Target: fencing.Target{Address: "bmc-a", Credentials: fencing.Credentials{Username: "admin", Password: "of-today"}}}
 	rotated := d
 	rotated.Target.Credentials.Password = "of-tomorrow"
 	if h := (evidence.Host{Node: "a", BootID: "b1"}); deviceQueryKey(h, d) == deviceQueryKey(h, rotated) {

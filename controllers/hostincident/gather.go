@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -52,7 +53,7 @@ type hostState struct {
 	profile        *v1alpha1.FencingProfile
 	settings       []v1alpha1.DecidedSetting
 	budgetSince    time.Time // the budget counts from here; if zero, it counts everything
-	devices        []inventory.Device
+	devices        []power.Device
 	rereadIn       time.Duration // delay until a device must be read again; zero if none must
 	ignoredCommand string        // the current attempt, which the check before its call leaves out
 	restorePoints  map[string]wantedRestorePoint
@@ -206,7 +207,7 @@ func (r *Reconciler) gatherProfile(ctx context.Context, w *hostState, from clien
 	if w.node == nil {
 		return
 	}
-	p, err := r.Devices.Profile(ctx, from, w.node)
+	p, err := inventory.ProfileOf(ctx, from, w.node)
 	switch {
 	case err == nil:
 		w.profile = p

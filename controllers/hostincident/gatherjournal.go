@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
@@ -64,7 +65,7 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 			j.DevicelessProof = s.Proof.Method
 		}
 		j.OnlyVolumesCut = !slices.Contains(s.Proof.Covers, coversHost)
-		j.ProvenSince = r.Clock.Instant() - evidence.Instant(r.PowerHistory.KnownFor(w.incident.Name+"/proof/"+s.Proof.EstablishedAt.String()))
+		j.ProvenSince = r.Clock.Instant() - evidence.Instant(r.Timers.KnownFor(w.incident.Name+"/proof/"+s.Proof.EstablishedAt.String()))
 	}
 	for _, a := range s.Attempts {
 		if a.ID == w.ignoredCommand {
@@ -86,7 +87,7 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 // If the profile has another device for the method, and no method for the device, it returns a name of its own. No new
 // reading can then close the attempt or use it as proof. A distrusted method keeps its name.
 func (w *hostState) attemptMethod(a v1alpha1.Attempt) string {
-	now := inventory.DeviceAddresses(w.profile, w.node)
+	now := power.DeviceAddresses(w.profile, w.node)
 	if a.Device == "" || now[a.Method] == a.Device || slices.Contains(w.incident.Status.Distrusted, a.Method) {
 		return a.Method
 	}
@@ -106,7 +107,7 @@ func (w *hostState) attemptMethod(a v1alpha1.Attempt) string {
 func (w *hostState) distrusted() []string {
 	s := w.incident.Status
 	out := slices.Clone(s.Distrusted)
-	now := inventory.DeviceAddresses(w.profile, w.node)
+	now := power.DeviceAddresses(w.profile, w.node)
 	for _, method := range slices.Sorted(maps.Keys(now)) {
 		lied := func(a v1alpha1.Attempt) bool {
 			return a.Device == now[method] && (slices.Contains(s.Distrusted, a.Method) || slices.Contains(s.Distrusted, methodAtDevice(a)))
@@ -154,7 +155,7 @@ func (r *Reconciler) gatherAttestations(ctx context.Context, w *hostState) {
 		if a.Spec.NodeName != w.snapshot.Host.Node {
 			continue
 		}
-		watched := r.PowerHistory.KnownFor("attestation/" + string(a.UID))
+		watched := r.Timers.KnownFor("attestation/" + string(a.UID))
 		w.snapshot.Attestations = append(w.snapshot.Attestations, evidence.Attestation{Name: a.Name, BootID: a.Spec.BootID, ConfirmsOff: a.Spec.ConfirmsOff, MachineRemoved: a.Spec.MachineRemoved, At: at,
 			FirstSeen: r.Clock.Instant() - evidence.Instant(watched), Expired: inventory.AttestationExpired(a, r.Clock.Now(), watched)})
 	}

@@ -34,8 +34,8 @@ func (r *Reconciler) gatherStuck(ctx context.Context, w *hostState, attached []s
 	reports := w.snapshot.Node.Ready == evidence.ReadyTrue && !(verdict.Policy{}).LeaseLate(w.snapshot.Lease)
 	for _, s := range all {
 		if !reports {
-			r.PowerHistory.Forget("stuck/" + s.Key)
-		} else if known := r.PowerHistory.KnownFor("stuck/" + s.Key); known >= w.snapshot.Stuck.For {
+			r.Timers.Forget("stuck/" + s.Key)
+		} else if known := r.Timers.KnownFor("stuck/" + s.Key); known >= w.snapshot.Stuck.For {
 			w.snapshot.Stuck = evidence.Stuck{What: s.What, For: known, FailsElsewhere: r.Prober.Compare(s.Host, s.Drivers, r.Clock.Since(s.Due)).FailsElsewhere}
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
@@ -24,8 +24,8 @@ import (
 // newIdleReconciler returns a Reconciler that has no devices and runs no probes.
 func newIdleReconciler(cached client.Client, live client.Reader, source *clocktesting.FakeClock) *Reconciler {
 	own := observation.NewClock(source)
-	return &Reconciler{Client: cached, Live: live, Clock: own, Leases: observation.NewLeases(own), PowerHistory: observation.NewPowerHistory(own),
-		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &inventory.Devices{}}
+	return &Reconciler{Client: cached, Live: live, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own), PowerHistory: power.NewPowerHistory(own),
+		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &power.Devices{}}
 }
 
 // laggingClient reads from a cache that no write reaches, and cannot patch pods.

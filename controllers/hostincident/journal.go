@@ -21,7 +21,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -147,7 +147,7 @@ const coversHost = "Host"
 
 // proofPart returns what one method contributes to a proof. An attestation, a watchdog and a removed machine cover the
 // whole host.
-func proofPart(part verdict.Part, devices []inventory.Device) (v1alpha1.ProofPart, bool) {
+func proofPart(part verdict.Part, devices []power.Device) (v1alpha1.ProofPart, bool) {
 	out := v1alpha1.ProofPart{Method: part.Method, Strength: v1alpha1.ProofStrength(part.Strength.String()), Covers: []string{coversHost}, AttemptID: part.Attempt}
 	if provenWithoutDevice(part) {
 		return out, true

@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -59,7 +59,7 @@ func (r *Reconciler) recordOffIntent(ctx context.Context, w *hostState, found ve
 	begun := r.Clock.Instant()
 	a := v1alpha1.Attempt{ID: nextAttemptID(w.incident.Status.Attempts), Method: step.Target, Level: int32(step.Level), //nolint:gosec // small
 		State: v1alpha1.AttemptIntended, IntendedAt: metav1.Time{Time: r.Clock.Now()}, By: r.Self, PowerBefore: powerOf(w, step.Target),
-		Device: inventory.DeviceAddresses(w.profile, w.node)[step.Target], CallSeconds: r.callSeconds(w, step.Target), Because: step.Because}
+		Device: power.DeviceAddresses(w.profile, w.node)[step.Target], CallSeconds: r.callSeconds(w, step.Target), Because: step.Because}
 	w.incident.Status.Attempts = append(w.incident.Status.Attempts, a)
 	notePowerWasOn(&w.incident.Status, a)
 	r.advance(w, v1alpha1.StepFencing)
@@ -124,7 +124,7 @@ func (r *Reconciler) callSeconds(w *hostState, method string) int32 {
 	length := 2 * r.CallDeadline
 	for _, d := range w.devices {
 		if d.Method == method && (d.Timeout > length || r.DeviceSessions.Slow(d.Address(), r.CallDeadline/2)) {
-			length += d.Timeout + observation.SessionPause
+			length += d.Timeout + power.SessionPause
 		}
 	}
 	return int32((length + time.Second - 1) / time.Second) //nolint:gosec // minutes at most
@@ -153,13 +153,13 @@ const legacyCallSeconds = 5
 // leader has ended when its full length has passed since this process first saw the attempt.
 func (r *Reconciler) attemptEvidence(w *hostState, a v1alpha1.Attempt) evidence.Attempt {
 	name := callKey(w.incident.Name, a.ID)
-	first := r.PowerHistory.FirstSeen(name + "/" + string(a.State))
+	first := r.Timers.FirstSeen(name + "/" + string(a.State))
 	known := r.Clock.Instant().Sub(first)
 	own, settle, length := a.By == r.Self, r.offEffectTimeout(w, a.Method), r.callLength(a)
 	out := evidence.Attempt{ID: a.ID, Method: w.attemptMethod(a), Level: int(a.Level), State: evidence.AttemptState(a.State), Own: own,
 		CallEnded: own && !r.calls.underway(name) || !own && known > length, EffectOverdue: known > settle, StateSince: first, EffectDue: first + evidence.Instant(settle)}
 	if out.Accepted() {
-		out.StateSince = r.PowerHistory.FirstSeen(acceptedKey(name))
+		out.StateSince = r.Timers.FirstSeen(acceptedKey(name))
 	} else if !own {
 		out.EffectDue = first + evidence.Instant(max(settle, length))
 	}

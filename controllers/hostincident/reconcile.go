@@ -22,9 +22,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/podcache"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -41,16 +41,17 @@ type Reconciler struct {
 
 	Clock        *observation.Clock
 	Leases       *observation.Leases
-	PowerHistory *observation.PowerHistory
+	Timers       *observation.Timers
+	PowerHistory *power.PowerHistory
 	// DeviceSessions has the sessions with fence devices.
-	DeviceSessions *observation.DeviceSessions
+	DeviceSessions *power.DeviceSessions
 	Prober         *observation.Prober
 	// Agents asks the agents on the hosts. It is nil if there are none.
 	Agents *agentclient.Agents
 	// Resetter has the agents reset connections. It is nil if there are no agents.
 	Resetter *agentclient.Resetter
 	API      *observation.APIContact
-	Devices  *inventory.Devices
+	Devices  *power.Devices
 	// LockRecords protects the records of holds from deletion. It is called before a hold is added. If nil, nothing is
 	// protected.
 	LockRecords func(context.Context) error

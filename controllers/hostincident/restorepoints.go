@@ -39,7 +39,7 @@ func (r *Reconciler) gatherRestorePoints(ctx context.Context, w *hostState) {
 		key := restorePointKey(*p)
 		now := evidence.RestorePoint{Claim: key, Within: time.Duration(p.WithinSeconds) * time.Second, State: evidence.RestorePointState(p.State), Exists: true}
 		if p.State == v1alpha1.RestorePointAsked {
-			now.AskedFor = max(r.Clock.Since(p.AskedAt.Time), r.PowerHistory.KnownFor(w.incident.Name+"/snapshot/"+key))
+			now.AskedFor = max(r.Clock.Since(p.AskedAt.Time), r.Timers.KnownFor(w.incident.Name+"/snapshot/"+key))
 			if _, wanted := w.restorePoints[key]; wanted {
 				r.readSnapshot(ctx, p, &now)
 			}

@@ -17,7 +17,7 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -52,7 +52,7 @@ func (r *Reconciler) recheckAndSwitchOff(ctx context.Context, o offCall) (v1alph
 
 // checkAlreadyOff returns an error if a host must not count as switched off, although its device reads Off and was sent
 // no command. The host may be restarting, or the device may belong to another machine that is off.
-func checkAlreadyOff(w *hostState, d inventory.Device, tainted bool) error {
+func checkAlreadyOff(w *hostState, d power.Device, tainted bool) error {
 	wasOn := func(h v1alpha1.HostReadiness) bool {
 		return h.NodeName == w.snapshot.Host.Node && h.Method == d.Method && h.Device == d.Address() && h.OnInBoot == w.snapshot.Host.BootID
 	}
@@ -72,24 +72,24 @@ func (r *Reconciler) timeLeft(o offCall) time.Duration {
 }
 
 // attemptDevice returns the device that the attempt names, or an error if anything about it differs from the journal.
-func (r *Reconciler) attemptDevice(fresh *hostState, o offCall) (inventory.Device, error) {
+func (r *Reconciler) attemptDevice(fresh *hostState, o offCall) (power.Device, error) {
 	a := o.attempt
 	if i := slices.IndexFunc(fresh.incident.Status.Attempts, func(b v1alpha1.Attempt) bool { return b.ID == a.ID }); i < 0 || r.callLength(fresh.incident.Status.Attempts[i]) < r.callLength(a) {
-		return inventory.Device{}, errors.New("the journal has lost the length of the call: apply the HostIncident CRD of this version of Holdfast")
+		return power.Device{}, errors.New("the journal has lost the length of the call: apply the HostIncident CRD of this version of Holdfast")
 	}
 	if now := powerOf(fresh, a.Method); now != a.PowerBefore { // the budget counts by the journalled power state
-		return inventory.Device{}, fmt.Errorf("%s read %s before and reads %s now", a.Method, a.PowerBefore, now)
+		return power.Device{}, fmt.Errorf("%s read %s before and reads %s now", a.Method, a.PowerBefore, now)
 	}
 	for _, d := range fresh.devices {
 		switch {
 		case d.Method != a.Method:
 		case d.Address() != a.Device:
-			return inventory.Device{}, errors.New("the method has another device now, " + d.Address())
+			return power.Device{}, errors.New("the method has another device now, " + d.Address())
 		case d.Err == nil:
 			return d, nil
 		}
 	}
-	return inventory.Device{}, errors.New("the method is no longer configured")
+	return power.Device{}, errors.New("the method is no longer configured")
 }
 
 func powerOf(w *hostState, method string) string {
@@ -102,7 +102,7 @@ func powerOf(w *hostState, method string) string {
 }
 
 // switchOff calls the driver when the device is free. It ends before another leader may assume that the call has ended.
-func (r *Reconciler) switchOff(ctx context.Context, w *hostState, d inventory.Device, o offCall) (v1alpha1.AttemptState, string) {
+func (r *Reconciler) switchOff(ctx context.Context, w *hostState, d power.Device, o offCall) (v1alpha1.AttemptState, string) {
 	ctx, done := context.WithTimeout(ctx, r.timeLeft(o))
 	defer done()
 	end, err := r.DeviceSessions.Open(ctx, d.Address())
@@ -146,7 +146,7 @@ var errNotCommanded = errors.New("nothing was commanded")
 // permit checks the host once more in the session that commands Off, right before the command, because the login may
 // take a minute. It returns an error if anything has changed since the decision or cannot be read (invariants I4, I6).
 // test/crash/fresh_test.go and slow_test.go test it.
-func (r *Reconciler) permit(ctx context.Context, w *hostState, d inventory.Device, identity string) error {
+func (r *Reconciler) permit(ctx context.Context, w *hostState, d power.Device, identity string) error {
 	if err := d.CheckIdentity(identity); err != nil {
 		return err
 	}
@@ -209,14 +209,14 @@ func (r *Reconciler) taintBeforeOff(ctx context.Context, w *hostState, o offCall
 		return err
 	})
 	if err == nil {
-		r.PowerHistory.FirstSeen(taintKey(w.snapshot.Node))
+		r.Timers.FirstSeen(taintKey(w.snapshot.Node))
 	}
 	return err
 }
 
 // storeOffReading stores what the device read in the session of the Off command, if it read Off. A slow device then
 // proves the host's end without a second session. A reading of On only shows that the command needs more time.
-func (r *Reconciler) storeOffReading(h evidence.Host, d inventory.Device, o offCall, receipt fencing.Receipt) {
+func (r *Reconciler) storeOffReading(h evidence.Host, d power.Device, o offCall, receipt fencing.Receipt) {
 	state := powerStates[receipt.After.Power]
 	if !state.OffOrGone() {
 		return
@@ -224,7 +224,7 @@ func (r *Reconciler) storeOffReading(h evidence.Host, d inventory.Device, o offC
 	ended := r.Clock.Instant()
 	reading := evidence.Power{State: state, Identity: compareIdentity(d, receipt.After.Identity), Took: receipt.After.Took,
 		At: ended - evidence.Instant(receipt.After.Took), UnreadReason: receipt.After.Detail}
-	r.PowerHistory.SetFirstSeen(acceptedKey(callKey(o.incident, o.attempt.ID)), reading.At)
+	r.Timers.SetFirstSeen(acceptedKey(callKey(o.incident, o.attempt.ID)), reading.At)
 	r.PowerHistory.Observe(powerKey(h, d), &reading, ended)
 	r.DeviceSessions.Store(d.Address(), deviceQueryKey(h, d), reading)
 }

@@ -15,8 +15,8 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
@@ -50,10 +50,10 @@ func TestSwitchOffCountsOnlyOffReadAfterCommand(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			source := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
 			clock := observation.NewClock(source)
-			r := &Reconciler{Clock: clock, PowerHistory: observation.NewPowerHistory(clock), DeviceSessions: observation.NewDeviceSessions(clock, func(string) {})}
+			r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock), DeviceSessions: power.NewDeviceSessions(clock, func(string) {})}
 			w, o := &hostState{}, offCall{incident: "h-1", attempt: v1alpha1.Attempt{ID: "off-1", CallSeconds: 60}, startedAt: clock.Instant()}
 			w.snapshot.Host = evidence.Host{Node: "h", BootID: "b", SystemUUID: machine}
-			d := inventory.Device{Method: "bmc", Driver: receiptDriver{clock: source, receipt: c.receipt}, Timeout: time.Minute, SystemUUID: machine}
+			d := power.Device{Method: "bmc", Driver: receiptDriver{clock: source, receipt: c.receipt}, Timeout: time.Minute, SystemUUID: machine}
 			d.Target.Address = "bmc-h"
 			if state, words := r.switchOff(t.Context(), w, d, o); state != v1alpha1.AttemptAccepted {
 				t.Fatalf("the command is %s: %s", state, words)
@@ -62,7 +62,7 @@ func TestSwitchOffCountsOnlyOffReadAfterCommand(t *testing.T) {
 			if last.State != c.want {
 				t.Fatalf("the device reads %s, want %s", last.State, c.want)
 			}
-			if accepted := r.PowerHistory.FirstSeen(acceptedKey("h-1/off-1")); c.want == evidence.PowerOff && (last.At < accepted || last.Identity != evidence.IdentityMatches || accepted != evidence.Instant(2*time.Second)) {
+			if accepted := r.Timers.FirstSeen(acceptedKey("h-1/off-1")); c.want == evidence.PowerOff && (last.At < accepted || last.Identity != evidence.IdentityMatches || accepted != evidence.Instant(2*time.Second)) {
 				t.Errorf("the reading began at %s with identity %s, and the command was accepted at %s, want 2s", time.Duration(last.At), last.Identity, time.Duration(accepted))
 			}
 		})
@@ -86,11 +86,11 @@ func TestSwitchOffWithoutCommand(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			source := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
 			clock := observation.NewClock(source)
-			r := &Reconciler{Clock: clock, PowerHistory: observation.NewPowerHistory(clock), DeviceSessions: observation.NewDeviceSessions(clock, func(string) {})}
+			r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock), DeviceSessions: power.NewDeviceSessions(clock, func(string) {})}
 			w := &hostState{profile: &v1alpha1.FencingProfile{Status: v1alpha1.FencingProfileStatus{Readiness: []v1alpha1.HostReadiness{{NodeName: "h", Method: "pve", Device: c.device, OnInBoot: c.onInBoot}}}}}
 			w.snapshot.Host = evidence.Host{Node: "h", BootID: "b"}
 			receipt := fencing.Receipt{Before: fencing.PowerOff, AlreadyOff: true, After: fencing.Reading{Power: fencing.PowerOff}}
-			d := inventory.Device{Method: "pve", Driver: receiptDriver{clock: source, receipt: receipt}, Timeout: time.Minute, AddressOnly: true,
+			d := power.Device{Method: "pve", Driver: receiptDriver{clock: source, receipt: receipt}, Timeout: time.Minute, AddressOnly: true,
 				Target: fencing.Target{Node: "h", Address: "pve", Options: map[string]string{"plug": "7"}}}
 			state, words := r.switchOff(t.Context(), w, d, offCall{incident: "h-1", attempt: v1alpha1.Attempt{ID: "off-1", CallSeconds: 60}, startedAt: clock.Instant(), tainted: c.tainted})
 			if state != c.want {
@@ -109,7 +109,7 @@ func TestSwitchOffTaintsFirstAfterConflict(t *testing.T) {
 	for boot, want := range map[string]bool{"b1": true, "b2": false} {
 		api := newAPI(t, readyNode("h"))
 		clock := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
-		r := &Reconciler{Client: api, Live: api, Clock: clock, PowerHistory: observation.NewPowerHistory(clock)}
+		r := &Reconciler{Client: api, Live: api, Clock: clock, Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock)}
 		var seen, now corev1.Node
 		key := types.NamespacedName{Name: "h"}
 		if err := api.Get(t.Context(), key, &seen); err != nil {
@@ -163,8 +163,8 @@ func TestSwitchOffUsesMethodTimeout(t *testing.T) {
 	profile.Spec.Levels[0].Methods[0].IPMI.CredentialsSecretRef = &v1alpha1.SecretReference{Name: "bmc"}
 	api := newAPI(t, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "holdfast-system", Name: "bmc"}, Data: map[string][]byte{"username": []byte("u"), "password": []byte("p")}})
 	clock := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
-	r := &Reconciler{Clock: clock, PowerHistory: observation.NewPowerHistory(clock), DeviceSessions: observation.NewDeviceSessions(clock, func(string) {}), CallDeadline: 2500 * time.Millisecond,
-		Devices: &inventory.Devices{Secrets: api, Cache: api, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": driver}}}
+	r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock), DeviceSessions: power.NewDeviceSessions(clock, func(string) {}), CallDeadline: 2500 * time.Millisecond,
+		Devices: &power.Devices{Secrets: api, Cache: api, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": driver}}}
 	w := &hostState{profile: profile, node: &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}}
 	w.snapshot.Host.Node = "a"
 	r.findDevices(t.Context(), w)
@@ -190,7 +190,7 @@ func TestSwitchOffWithoutCommandByFallback(t *testing.T) {
 			OtherMethods: []v1alpha1.HostReadiness{{NodeName: "h", Method: "second", Device: "bmc", OnInBoot: onInBoot}},
 		}}}
 		w.snapshot.Host = evidence.Host{Node: "h", BootID: "b"}
-		if err := checkAlreadyOff(w, inventory.Device{Method: "second", Target: fencing.Target{Address: "bmc"}}, true); (err == nil) != want {
+		if err := checkAlreadyOff(w, power.Device{Method: "second", Target: fencing.Target{Address: "bmc"}}, true); (err == nil) != want {
 			t.Errorf("the second method read On in boot %q: %v", onInBoot, err)
 		}
 	}

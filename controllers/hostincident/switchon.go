@@ -12,8 +12,7 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -42,7 +41,7 @@ func (r *Reconciler) powerBack(w *hostState) evidence.PowerBack {
 		out.State = evidence.PowerBackOwed
 	case p.State != v1alpha1.PowerBackOwed && p.Commands > 0: // one that was withdrawn needs no pause
 		out.Commands, out.Underway = int(p.Commands), r.calls.underway(callKey(w.incident.Name, switchOnID))
-		out.Ago = r.PowerHistory.KnownFor(fmt.Sprintf("%s/%d/%v", callKey(w.incident.Name, switchOnID), p.Commands, p.IntendedAt))
+		out.Ago = r.Timers.KnownFor(fmt.Sprintf("%s/%d/%v", callKey(w.incident.Name, switchOnID), p.Commands, p.IntendedAt))
 	}
 	return out
 }
@@ -90,12 +89,12 @@ func (r *Reconciler) recheckAndSwitchOn(ctx context.Context, host, incident stri
 	if err != nil {
 		return v1alpha1.PowerBackOwed, withdrawnPrefix + err.Error()
 	}
-	i := slices.IndexFunc(fresh.devices, func(d inventory.Device) bool { return d.Method == step.Target && d.Err == nil })
+	i := slices.IndexFunc(fresh.devices, func(d power.Device) bool { return d.Method == step.Target && d.Err == nil })
 	if i < 0 {
 		return v1alpha1.PowerBackOwed, withdrawnPrefix + "the method is no longer configured"
 	}
 	d := fresh.devices[i]
-	wait, done := context.WithTimeout(ctx, observation.SessionPause+d.Timeout) // for a reading that is under way and the pause after it
+	wait, done := context.WithTimeout(ctx, power.SessionPause+d.Timeout) // for a reading that is under way and the pause after it
 	defer done()
 	end, err := r.DeviceSessions.Open(wait, d.Address())
 	if err != nil {

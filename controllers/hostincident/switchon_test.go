@@ -22,9 +22,9 @@ import (
 	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
@@ -79,8 +79,8 @@ func newReleasedHost(t *testing.T, change func(*releasedHost)) *releasedHost {
 			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "holdfast", Name: "bmc"}, Data: map[string][]byte{"username": []byte("u"), "password": []byte("p")}})).Build()
 	own := observation.NewClock(clock.RealClock{})
 	told := func(string) {}
-	r.Reconciler = &Reconciler{Client: api, Live: api, Clock: own, Leases: observation.NewLeases(own), PowerHistory: observation.NewPowerHistory(own), DeviceSessions: observation.NewDeviceSessions(own, told), Prober: observation.NewProber(own, told),
-		API: observation.NewAPIContact(own), Devices: &inventory.Devices{Secrets: api, Namespace: "holdfast", Drivers: fencing.Registry{"ipmi": r.bmcs.Driver()}, Cache: api}, Self: "manager", CallDeadline: time.Second}
+	r.Reconciler = &Reconciler{Client: api, Live: api, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own), PowerHistory: power.NewPowerHistory(own), DeviceSessions: power.NewDeviceSessions(own, told), Prober: observation.NewProber(own, told),
+		API: observation.NewAPIContact(own), Devices: &power.Devices{Secrets: api, Namespace: "holdfast", Drivers: fencing.Registry{"ipmi": r.bmcs.Driver()}, Cache: api}, Self: "manager", CallDeadline: time.Second}
 	return r
 }
 

@@ -28,8 +28,8 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/agents"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
@@ -63,10 +63,10 @@ func (w *testCluster) startManager() *managerProcess {
 	clock := observation.NewClock(w.clock)
 	board := observation.NewProber(clock, func(string) {})
 	board.Dial = w.dial
-	devices := &inventory.Devices{Secrets: api, Namespace: w.name, Drivers: fencing.Registry{"ipmi": watchedDevice{Driver: w.bmcs.Driver(), manager: l}, agents.Name: agents.New(w.fenceAgent)}, Cache: l.cache}
+	devices := &power.Devices{Secrets: api, Namespace: w.name, Drivers: fencing.Registry{"ipmi": watchedDevice{Driver: w.bmcs.Driver(), manager: l}, agents.Name: agents.New(w.fenceAgent)}, Cache: l.cache}
 	l.deletionGuard = &guardconfig.DeletionGuard{Direct: api, Clock: clock}
-	l.hostReconciler = &hostincident.Reconciler{LockRecords: l.deletionGuard.Lock, Client: l.cache, Live: api, Events: l, Clock: clock, Leases: observation.NewLeases(clock), PowerHistory: observation.NewPowerHistory(clock),
-		DeviceSessions: observation.NewDeviceSessions(clock, func(string) {}), // never started: calls run synchronously, and a crash ends the reconcile
+	l.hostReconciler = &hostincident.Reconciler{LockRecords: l.deletionGuard.Lock, Client: l.cache, Live: api, Events: l, Clock: clock, Leases: observation.NewLeases(clock), Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock),
+		DeviceSessions: power.NewDeviceSessions(clock, func(string) {}), // never started: calls run synchronously, and a crash ends the reconcile
 		Prober:         board, API: observation.NewAPIContact(clock), Devices: devices, Self: l.self, CallDeadline: callDeadline}
 	l.appReconciler = &guardedstatefulapp.Reconciler{Client: l.cache, Live: api, Clock: clock, Prober: board, Devices: devices, Self: l.self}
 	board.Leases, board.Records = l.hostReconciler.Leases, observation.NewRecords(clock, l.hostReconciler.Leases, board)

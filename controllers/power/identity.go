@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package inventory
+package power
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -118,7 +119,7 @@ func (d *Devices) otherHostsWith(ctx context.Context, node, identity string) ([]
 		return nil, nil
 	}
 	var nodes corev1.NodeList
-	if err := d.Cache.List(ctx, &nodes, client.MatchingFields{IndexNodeMachine: key}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := d.Cache.List(ctx, &nodes, client.MatchingFields{inventory.IndexNodeMachine: key}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, fmt.Errorf("list Nodes: %w", err)
 	}
 	entries, err := d.entries(ctx)

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package fencingprofile
+package power
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 )
 
@@ -64,7 +63,7 @@ func (n *NameResolver) resolveAll(ctx context.Context) {
 func listedAddresses(p *v1alpha1.FencingProfile) (all []string) {
 	for _, l := range p.Spec.Levels {
 		for _, m := range l.Methods {
-			for _, d := range inventory.DeviceMethods(m) {
+			for _, d := range DeviceMethods(m) {
 				for _, h := range d.Hosts {
 					all = append(all, h.Address)
 				}

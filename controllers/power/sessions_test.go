@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package observation
+package power
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
@@ -31,7 +32,7 @@ func newSessionsFixture(t *testing.T) sessionsFixture {
 	t.Helper()
 	source := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
 	told := make(chan string, 100)
-	s := sessionsFixture{NewDeviceSessions(NewClock(source), func(host string) { told <- host }), t, source, told}
+	s := sessionsFixture{NewDeviceSessions(observation.NewClock(source), func(host string) { told <- host }), t, source, told}
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Start(ctx) }()
@@ -182,7 +183,7 @@ func TestSessionsPauseBetweenSessions(t *testing.T) {
 
 // TestSessionsEndWithLeadership: Start returns when every command has ended, and no command starts after that.
 func TestSessionsEndWithLeadership(t *testing.T) {
-	s := NewDeviceSessions(NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))), func(string) {})
+	s := NewDeviceSessions(observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))), func(string) {})
 	ctx, stop := context.WithCancel(t.Context())
 	over := make(chan error)
 	go func() { over <- s.Start(ctx) }()

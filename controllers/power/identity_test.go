@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package inventory_test
+package power_test
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -43,7 +43,7 @@ func profileWithEntries(name string, change func(hosts map[string]*v1alpha1.Host
 }
 
 // deviceOf returns the device of host a in the first profile, in a cluster with these Nodes.
-func deviceOf(t *testing.T, systemUUID string, profiles []*v1alpha1.FencingProfile, nodes ...*corev1.Node) inventory.Device {
+func deviceOf(t *testing.T, systemUUID string, profiles []*v1alpha1.FencingProfile, nodes ...*corev1.Node) power.Device {
 	t.Helper()
 	objects := []client.Object{secret(map[string]string{"username": "u", "password": "p"})}
 	for _, p := range profiles {
@@ -96,7 +96,7 @@ func TestDevicesForHostRefusesDuplicateIdentity(t *testing.T) {
 			[]string{"host b in FencingProfile r"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantError(t, deviceOf(t, uuidA, c.profiles, c.nodes...).Err, inventory.ErrIdentityShared, c.words...)
+			wantError(t, deviceOf(t, uuidA, c.profiles, c.nodes...).Err, power.ErrIdentityShared, c.words...)
 		})
 	}
 	pinned := profileWithEntries("r", pin("a", uuidA), "a")
@@ -152,7 +152,7 @@ func TestSharedDeviceNeedsIdentity(t *testing.T) {
 		return profileWithEntries("r", func(h hostEntries) { h["a"].Address, h["b"].Address, h["a"].IdentityCheck = "BMC-1", "bmc-1.", check }, "a", "b")
 	}
 	nodes := []*corev1.Node{node("a", uuidA), node("b", uuidB)}
-	wantError(t, deviceOf(t, uuidA, []*v1alpha1.FencingProfile{same(v1alpha1.IdentityCheckAddressOnly)}, nodes...).Err, inventory.ErrAddressShared, "BMC-1", "host a", "host b in FencingProfile r")
+	wantError(t, deviceOf(t, uuidA, []*v1alpha1.FencingProfile{same(v1alpha1.IdentityCheckAddressOnly)}, nodes...).Err, power.ErrAddressShared, "BMC-1", "host a", "host b in FencingProfile r")
 	d := deviceOf(t, uuidA, []*v1alpha1.FencingProfile{same("")}, nodes...)
 	if d.Err != nil || d.CheckIdentity(uuidA) != nil || !strings.Contains(d.SharedWith, "host b") {
 		t.Errorf("a wrong address in the entry of host b disables host a: %v, %v, shared with %q", d.Err, d.CheckIdentity(uuidA), d.SharedWith)

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package observation
+package power
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/clock"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
@@ -28,7 +29,7 @@ const (
 // not wait for a slow device: onAnswer is called when the reading is there. Before Start, every session runs in the
 // caller's goroutine.
 type DeviceSessions struct {
-	clock *Clock
+	clock *observation.Clock
 	// onAnswer is called with the name of a host when its device has answered after the caller gave up waiting, or when
 	// a command has ended.
 	onAnswer func(host string)
@@ -73,7 +74,7 @@ type PowerQuery struct {
 }
 
 // NewDeviceSessions returns sessions without any device. answered becomes onAnswer.
-func NewDeviceSessions(c *Clock, answered func(host string)) *DeviceSessions {
+func NewDeviceSessions(c *observation.Clock, answered func(host string)) *DeviceSessions {
 	return &DeviceSessions{clock: c, onAnswer: answered, devices: map[string]*device{}}
 }
 

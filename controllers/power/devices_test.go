@@ -1,18 +1,15 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package inventory_test
+package power_test
 
 import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -23,8 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
-	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
@@ -36,82 +32,6 @@ func newClient(t *testing.T, objects ...client.Object) client.Client {
 		t.Fatal(err)
 	}
 	return inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...)).Build()
-}
-
-func newApp(change func(*v1alpha1.GuardedStatefulAppSpec)) inventory.App {
-	a := inventory.App{}
-	a.Spec.Mode = v1alpha1.ModeEnforce
-	a.Spec.OnHostLoss = v1alpha1.OnHostLoss{Action: "FenceAndMigrate", ConfirmAfterSeconds: 10, Approval: "Automatic"}
-	a.Spec.OnKubeletFailure = v1alpha1.OnKubeletFailure{Traffic: "Keep", WhenNotServing: v1alpha1.NotServingFence}
-	a.Spec.OnIsolation.WhenNotServing = v1alpha1.NotServingFence
-	a.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofAttested
-	if change != nil {
-		change(&a.Spec)
-	}
-	return a
-}
-
-func TestPolicyForTakesStrictestApp(t *testing.T) {
-	bold := newApp(nil)
-	tests := []struct {
-		name   string
-		change func(*v1alpha1.GuardedStatefulAppSpec)
-		was    func(verdict.Policy) bool
-	}{
-		{"confirmAfter is the largest", func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnHostLoss.ConfirmAfterSeconds = 30 },
-			func(p verdict.Policy) bool { return p.ConfirmAfter == 30*time.Second }},
-		{"one Shadow is enough", func(s *v1alpha1.GuardedStatefulAppSpec) { s.Mode = v1alpha1.ModeShadow }, func(p verdict.Policy) bool { return p.Shadow }},
-		{"one Paused is enough", func(s *v1alpha1.GuardedStatefulAppSpec) { s.Mode = v1alpha1.ModePaused }, func(p verdict.Policy) bool { return p.Paused }},
-		{"one Manual is enough", func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnHostLoss.Approval = "Manual" }, func(p verdict.Policy) bool { return p.ManualApproval }},
-		{"one Hold is enough", func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnHostLoss.Action = "Hold" }, func(p verdict.Policy) bool { return p.OnLoss == verdict.Hold }},
-		{"one Follow is enough", func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnKubeletFailure.Traffic = "Follow" }, func(p verdict.Policy) bool { return !p.KeepTraffic }},
-		{"whenNotServing unset holds", func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnKubeletFailure.WhenNotServing = "" },
-			func(p verdict.Policy) bool { return p.OnNotServing == verdict.Hold }},
-		{"onIsolation.whenNotServing unset holds", func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnIsolation.WhenNotServing = "" },
-			func(p verdict.Policy) bool { return p.OnIsolation == verdict.Hold }},
-		{"one minimumProof unset requires PowerOff", func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnHostLoss.MinimumProof = "" },
-			func(p verdict.Policy) bool { return p.MinimumProof == evidence.StrengthPowerOff }},
-	}
-	before := inventory.PolicyFor([]inventory.App{bold, bold}, nil, v1alpha1.GuardConfigSpec{})
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			if test.was(before) {
-				t.Fatalf("the policy is already so without the stricter app: %+v", before)
-			}
-			for _, order := range [][]inventory.App{{bold, newApp(test.change)}, {newApp(test.change), bold}} {
-				if p := inventory.PolicyFor(order, nil, v1alpha1.GuardConfigSpec{}); !test.was(p) {
-					t.Errorf("the stricter app does not win: %+v", p)
-				}
-			}
-		})
-	}
-}
-
-func TestPolicyForProfileFloorsAndDefaults(t *testing.T) {
-	profile := &v1alpha1.FencingProfile{Spec: v1alpha1.FencingProfileSpec{Floors: v1alpha1.Floors{ConfirmAfterSeconds: 60}}}
-	p := inventory.PolicyFor([]inventory.App{newApp(nil)}, profile, v1alpha1.GuardConfigSpec{})
-	if p.ConfirmAfter != time.Minute || p.BlindPercent != 50 || p.BlindAPISilent != 5*time.Second || p.StaleAfter != 0 || p.MinimumProof != evidence.StrengthPowerOff {
-		t.Errorf("got %+v", p)
-	}
-	profile.Spec.AwaitRebootSeconds = 600
-	if p := inventory.PolicyFor(nil, profile, v1alpha1.GuardConfigSpec{}); p.AwaitReboot != 10*time.Minute {
-		t.Errorf("awaitRebootSeconds is 600, but the policy has %s", p.AwaitReboot)
-	}
-	profile.Spec.MinimumProof = v1alpha1.MinimumProofAttested
-	if p := inventory.PolicyFor([]inventory.App{newApp(nil)}, profile, v1alpha1.GuardConfigSpec{}); p.MinimumProof != evidence.StrengthAttested {
-		t.Errorf("app and profile accept an attestation, but the policy requires %s", p.MinimumProof)
-	}
-	profile.Spec.MinimumProof = v1alpha1.MinimumProofSelfFenced
-	if p := inventory.PolicyFor([]inventory.App{newApp(nil)}, profile, v1alpha1.GuardConfigSpec{}); p.MinimumProof != evidence.StrengthSelfFenced {
-		t.Errorf("the app accepts an attestation and the profile a watchdog, but the policy requires %s", p.MinimumProof)
-	}
-	if p := inventory.PolicyFor(nil, profile, v1alpha1.GuardConfigSpec{}); p.MinimumProof != evidence.StrengthPowerOff {
-		t.Errorf("without apps, the policy requires only %s", p.MinimumProof)
-	}
-	profile.Spec.Floors.ConfirmAfterSeconds = 5
-	if p := inventory.PolicyFor([]inventory.App{newApp(nil)}, profile, v1alpha1.GuardConfigSpec{}); p.ConfirmAfter != 10*time.Second {
-		t.Errorf("a lower floor of the profile reduces the app's confirmAfter to %s", p.ConfirmAfter)
-	}
 }
 
 const password = "correct-horse-battery"
@@ -146,22 +66,22 @@ func nodeInRack(name string) *corev1.Node {
 // fakeDrivers returns a registry with the fake driver in place of IPMI.
 func fakeDrivers() fencing.Registry { return fencing.Registry{"ipmi": fake.NewWorld().Driver()} }
 
-func devices(t *testing.T, objects ...client.Object) *inventory.Devices {
+func devices(t *testing.T, objects ...client.Object) *power.Devices {
 	t.Helper()
 	c := newClient(t, objects...)
-	return &inventory.Devices{Secrets: c, Namespace: "holdfast-system", Drivers: fakeDrivers(), Cache: c}
+	return &power.Devices{Secrets: c, Namespace: "holdfast-system", Drivers: fakeDrivers(), Cache: c}
 }
 
 func TestProfileMustBeUniqueForNode(t *testing.T) {
 	one, two := profile("one", ipmiMethod("a")), profile("two", ipmiMethod("a"))
-	if p, err := devices(t).Profile(t.Context(), newClient(t, one), nodeInRack("a")); err != nil || p.Name != "one" {
+	if p, err := inventory.ProfileOf(t.Context(), newClient(t, one), nodeInRack("a")); err != nil || p.Name != "one" {
 		t.Errorf("got %v, %v", p, err)
 	}
-	_, err := devices(t).Profile(t.Context(), newClient(t, one, two), nodeInRack("a"))
+	_, err := inventory.ProfileOf(t.Context(), newClient(t, one, two), nodeInRack("a"))
 	if !errors.Is(err, inventory.ErrConflicted) || !strings.Contains(err.Error(), "one and two") || !strings.Contains(err.Error(), "nodeSelector") {
 		t.Errorf("two profiles: %v", err)
 	}
-	if _, err := devices(t).Profile(t.Context(), newClient(t, one), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "elsewhere"}}); !errors.Is(err, inventory.ErrNoProfile) {
+	if _, err := inventory.ProfileOf(t.Context(), newClient(t, one), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "elsewhere"}}); !errors.Is(err, inventory.ErrNoProfile) {
 		t.Errorf("no profile: %v", err)
 	}
 }
@@ -177,11 +97,11 @@ func TestDevicesForHostCredentials(t *testing.T) {
 	}{
 		{"valid", "a", secret(good), nil, nil},
 		{"from a file", "a", secret(map[string]string{"username": "admin", "password": password + "\n"}), nil, nil},
-		{"only a newline", "a", secret(map[string]string{"username": "admin", "password": "\n"}), inventory.ErrSecretMalformed, []string{"holdfast-system/bmc", "password"}},
-		{"unlisted", "b", secret(good), inventory.ErrUnlisted, []string{"b", "power"}},
-		{"no secret", "a", nil, inventory.ErrSecretMissing, []string{"holdfast-system/bmc", "username", "password"}},
-		{"no username", "a", secret(map[string]string{"password": password}), inventory.ErrSecretMalformed, []string{"holdfast-system/bmc", "username"}},
-		{"empty password", "a", secret(map[string]string{"username": "root-of-all", "password": ""}), inventory.ErrSecretMalformed, []string{"holdfast-system/bmc", "password"}},
+		{"only a newline", "a", secret(map[string]string{"username": "admin", "password": "\n"}), power.ErrSecretMalformed, []string{"holdfast-system/bmc", "password"}},
+		{"unlisted", "b", secret(good), power.ErrUnlisted, []string{"b", "power"}},
+		{"no secret", "a", nil, power.ErrSecretMissing, []string{"holdfast-system/bmc", "username", "password"}},
+		{"no username", "a", secret(map[string]string{"password": password}), power.ErrSecretMalformed, []string{"holdfast-system/bmc", "username"}},
+		{"empty password", "a", secret(map[string]string{"username": "root-of-all", "password": ""}), power.ErrSecretMalformed, []string{"holdfast-system/bmc", "password"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -280,7 +200,7 @@ func TestHostTemplate(t *testing.T) {
 		if got.Err != nil || got.Address() != "pve-1:624/"+want || got.Target.Options["pve_node_auto"] != "1" {
 			t.Errorf("%s: device %q with %v (%v), want plug %s", plug, got.Address(), got.Target.Options, got.Err, want)
 		}
-		if now := inventory.DeviceAddresses(p, node)["power"]; now != got.Address() {
+		if now := power.DeviceAddresses(p, node)["power"]; now != got.Address() {
 			t.Errorf("%s: the address is %s in one place and %s in the other", plug, now, got.Address())
 		}
 	}
@@ -298,7 +218,7 @@ func TestDevicesThatMustAllBeOff(t *testing.T) {
 	p.Spec.Levels[0].Methods[0].Devices = []v1alpha1.DeviceMethod{method("pdu-a"), method("pdu-b")}
 	all := devices(t, secret(map[string]string{"username": "u", "password": "p"}), p)
 	got := all.ForHost(t.Context(), p, host("a"), "node-uuid")
-	if len(got) != 1 || got[0].Err != nil || got[0].Address() != "pdu-a and pdu-b" || got[0].SystemUUID != "node-uuid" || inventory.DeviceAddresses(p, host("a"))["power"] != got[0].Address() {
+	if len(got) != 1 || got[0].Err != nil || got[0].Address() != "pdu-a and pdu-b" || got[0].SystemUUID != "node-uuid" || power.DeviceAddresses(p, host("a"))["power"] != got[0].Address() {
 		t.Errorf("got %+v, want one device of both", got)
 	}
 	if err := got[0].NameSecrets(fencing.ErrDenied); !strings.Contains(err.Error(), "pdu-b uses Secret holdfast-system/bmc") {
@@ -310,7 +230,7 @@ func TestDevicesThatMustAllBeOff(t *testing.T) {
 		t.Error("the fingerprint stays although a device has changed")
 	}
 	p.Spec.Levels[0].Methods[0].Devices[1].Hosts[0].NodeName = "b"
-	if got := all.ForHost(t.Context(), p, host("a"), "node-uuid"); !errors.Is(got[0].Err, inventory.ErrUnlisted) {
+	if got := all.ForHost(t.Context(), p, host("a"), "node-uuid"); !errors.Is(got[0].Err, power.ErrUnlisted) {
 		t.Errorf("one of the devices does not list the host: error %v", got[0].Err)
 	}
 }
@@ -323,56 +243,7 @@ func TestHostTemplateSharedPlug(t *testing.T) {
 	a, b := host("a"), host("b")
 	a.Annotations, b.Annotations = map[string]string{"vm": "101"}, map[string]string{"vm": "101"}
 	got := devices(t, secret(map[string]string{"username": "u", "password": "p"}), p, a, b).ForHost(t.Context(), p, a, "node-uuid")[0]
-	if !errors.Is(got.Err, inventory.ErrAddressShared) || !strings.Contains(got.Err.Error(), "host b") {
+	if !errors.Is(got.Err, power.ErrAddressShared) || !strings.Contains(got.Err.Error(), "host b") {
 		t.Errorf("error %v, want one that names host b", got.Err)
-	}
-}
-
-func podWithClaims(claims ...string) *corev1.Pod {
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0", Labels: map[string]string{}}}
-	for _, c := range claims {
-		p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: c, VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: c}}})
-	}
-	return p
-}
-
-func TestVolumesOfUnresolvedClaimHasNoDriver(t *testing.T) {
-	bound := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv-1"}}
-	pending := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "pending"}}
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-1"}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: corev1.PersistentVolumeSource{
-		CSI: &corev1.CSIPersistentVolumeSource{Driver: "csi.example.com", VolumeHandle: "h-1"}}}}
-	got := inventory.VolumesOf(t.Context(), newClient(t, bound, pending, pv), podWithClaims("data", "pending", "missing"))
-	want := []evidence.Volume{{Claim: "data", Driver: "csi.example.com", Handle: "h-1"}, {Claim: "pending"}, {Claim: "missing"}}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-}
-
-func TestAppsKeepsAcceptedAppWithoutWorkload(t *testing.T) {
-	guarded := v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db", Finalizers: []string{v1alpha1.FinalizerApp}},
-		Spec: v1alpha1.GuardedStatefulAppSpec{WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "db"}}}
-	refused := *guarded.DeepCopy()
-	refused.Name, refused.Finalizers = "never-accepted", nil
-	pod := podWithClaims("data")
-	pod.Labels[v1alpha1.LabelApp] = "db"
-	c := newClient(t, &guarded, &refused, pod)
-	apps, err := inventory.Apps(t.Context(), c, c)
-	if err != nil || len(apps) != 1 || apps[0].Key() != "shop/db" || !apps[0].Claims["data"] || len(apps[0].Pods) != 1 {
-		t.Errorf("got %+v, %v", apps, err)
-	}
-}
-
-func TestResolveAppFindsUnlabelledPod(t *testing.T) {
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db", UID: "set-1"}}
-	pod := podWithClaims("data")
-	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
-	other := podWithClaims("data")
-	other.Name = "other"
-	g := v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"},
-		Spec: v1alpha1.GuardedStatefulAppSpec{WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "db"}}}
-	app, err := inventory.ResolveApp(t.Context(), newClient(t, set, pod, other), g)
-	if err != nil || len(app.Pods) != 1 || app.Pods[0].Name != "db-0" || len(app.ForeignPods) != 1 || app.ForeignPods[0].Name != "other" {
-		t.Errorf("got %+v, %+v, %v", app.Pods, app.ForeignPods, err)
 	}
 }

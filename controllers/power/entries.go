@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package inventory
+package power
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
@@ -109,7 +110,7 @@ func (e *entryIndex) addTemplated(ctx context.Context, cache client.Reader, p *v
 	}
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
-		if listed[n.Name] || !ProfileSelects(p, n) {
+		if listed[n.Name] || !inventory.ProfileSelects(p, n) {
 			continue
 		}
 		if h, err := hostEntry(m, n); err == nil {

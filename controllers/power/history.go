@@ -1,12 +1,13 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package observation
+package power
 
 import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
@@ -15,14 +16,13 @@ import (
 const forgetUnusedAfter = time.Hour
 
 // PowerHistory remembers since when each device has read Off or Gone without interruption, and its last readings of Off
-// and On. It also remembers when something was first seen.
+// and On.
 type PowerHistory struct {
-	clock *Clock
+	clock *observation.Clock
 
-	mu        sync.Mutex
-	devices   map[string]*deviceHistory
-	firstSeen map[string]*firstUse
-	prunedAt  evidence.Instant
+	mu       sync.Mutex
+	devices  map[string]*deviceHistory
+	prunedAt evidence.Instant
 }
 
 // deviceHistory is the history of one device's readings.
@@ -35,12 +35,9 @@ type deviceHistory struct {
 	lastState                           evidence.PowerState
 }
 
-// firstUse is when a key was first used, and when last.
-type firstUse struct{ at, used evidence.Instant }
-
 // NewPowerHistory returns an empty history.
-func NewPowerHistory(c *Clock) *PowerHistory {
-	return &PowerHistory{clock: c, devices: map[string]*deviceHistory{}, firstSeen: map[string]*firstUse{}}
+func NewPowerHistory(c *observation.Clock) *PowerHistory {
+	return &PowerHistory{clock: c, devices: map[string]*deviceHistory{}}
 }
 
 // Observe takes a reading that was complete at the given instant, and adds the device's history to it. An unreadable
@@ -108,46 +105,4 @@ func (p *PowerHistory) prune(now evidence.Instant) {
 			delete(p.devices, key)
 		}
 	}
-	for key, s := range p.firstSeen {
-		if now.Sub(s.used) >= forgetUnusedAfter {
-			delete(p.firstSeen, key)
-		}
-	}
-}
-
-// KnownFor returns how long ago FirstSeen was first called for the key.
-func (p *PowerHistory) KnownFor(key string) time.Duration {
-	first := p.FirstSeen(key)
-	return p.clock.Instant().Sub(first)
-}
-
-// FirstSeen returns when it was first called for the key: now, at the first call.
-func (p *PowerHistory) FirstSeen(key string) evidence.Instant {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := p.clock.Instant()
-	p.prune(now)
-	s, ok := p.firstSeen[key]
-	if !ok {
-		s = &firstUse{at: now}
-		p.firstSeen[key] = s
-	}
-	s.used = now
-	return s.at
-}
-
-// SetFirstSeen sets what FirstSeen returns for the key, unless that is earlier already.
-func (p *PowerHistory) SetFirstSeen(key string, at evidence.Instant) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if s, ok := p.firstSeen[key]; !ok || at < s.at {
-		p.firstSeen[key] = &firstUse{at: at, used: p.clock.Instant()}
-	}
-}
-
-// Forget makes the next call of FirstSeen start anew.
-func (p *PowerHistory) Forget(key string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.firstSeen, key)
 }

@@ -1,9 +1,10 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package inventory
+package power
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -26,7 +28,7 @@ func DeviceMethods(m v1alpha1.FencingMethod) []v1alpha1.DeviceMethod {
 		return []v1alpha1.DeviceMethod{*m.Device}
 	case m.IPMI != nil:
 		return []v1alpha1.DeviceMethod{{Driver: "ipmi", Port: m.IPMI.Port, CredentialsSecretRef: m.IPMI.CredentialsSecretRef, Hosts: m.IPMI.Hosts,
-			Options: map[string]string{"cipherSuite": strconv.Itoa(int(orDefault(m.IPMI.CipherSuite, 3)))}}}
+			Options: map[string]string{"cipherSuite": strconv.Itoa(int(cmp.Or(m.IPMI.CipherSuite, 3)))}}}
 	default:
 		return m.Devices
 	}
@@ -149,3 +151,5 @@ func nodeField(path string, node *corev1.Node) string {
 	}
 	return ""
 }
+
+func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }

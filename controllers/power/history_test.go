@@ -1,17 +1,20 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package observation
+package power
 
 import (
 	"testing"
 	"time"
 
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // readDevice observes a reading of the device "bmc", one second after the last one.
-func readDevice(step func(time.Duration), clock *Clock, powers *PowerHistory, state evidence.PowerState) evidence.Power {
+func readDevice(step func(time.Duration), clock *observation.Clock, powers *PowerHistory, state evidence.PowerState) evidence.Power {
 	step(time.Second)
 	p := evidence.Power{State: state, Identity: evidence.IdentityMatches, At: clock.Instant()}
 	powers.Observe("bmc", &p, clock.Instant())
@@ -54,22 +57,6 @@ func TestPowerHistoryOnEndsOffSince(t *testing.T) {
 	}
 }
 
-func TestPowerHistoryKnownFor(t *testing.T) {
-	source, clock := newFakeClock()
-	powers := NewPowerHistory(clock)
-	source.Step(time.Hour)
-	if d := powers.KnownFor("off-1/Intended"); d != 0 {
-		t.Errorf("known for %s at the first call, want 0s", d)
-	}
-	source.Step(time.Second)
-	if d := powers.KnownFor("off-1/Intended"); d != time.Second {
-		t.Errorf("known for %s, want 1s", d)
-	}
-	if d := powers.KnownFor("off-1/Accepted"); d != 0 {
-		t.Errorf("another key is known for %s, want 0s", d)
-	}
-}
-
 // TestPowerHistoryForgetsOldOff: a false Off in an earlier incident of the same boot stops counting once
 // the device has not read Off for five minutes.
 func TestPowerHistoryForgetsOldOff(t *testing.T) {
@@ -85,3 +72,10 @@ func TestPowerHistoryForgetsOldOff(t *testing.T) {
 		t.Errorf("off first at %v, want %v", p.FirstOff, p.OffSince)
 	}
 }
+
+func newFakeClock() (*clocktesting.FakeClock, *observation.Clock) {
+	source := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
+	return source, observation.NewClock(source)
+}
+
+func at(seconds float64) evidence.Instant { return evidence.Instant(seconds * float64(time.Second)) }

@@ -1,7 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package inventory
+// Package power finds the fence devices of hosts, and keeps the sessions with them and their readings.
+package power
 
 import (
 	"cmp"
@@ -14,8 +15,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -26,8 +25,6 @@ import (
 
 // Errors that occur when a device is looked up. Each is a reason of the condition FencingReady.
 var (
-	ErrNoProfile       = errors.New("no FencingProfile selects this host")
-	ErrConflicted      = errors.New("two FencingProfiles select this host")
 	ErrUnlisted        = errors.New("host is not listed")
 	ErrSecretMissing   = fencing.ErrSecretMissing
 	ErrSecretMalformed = fencing.ErrSecretMalformed
@@ -40,7 +37,7 @@ type Devices struct {
 	Secrets   client.Reader
 	Namespace string
 	Drivers   fencing.Registry
-	// Cache reads Nodes, by IndexNodeMachine, and FencingProfiles from the manager's cache.
+	// Cache reads Nodes, by inventory.IndexNodeMachine, and FencingProfiles from the manager's cache.
 	Cache client.Reader
 	// Now is the clock. Without it, nothing that depends on Nodes is kept.
 	Now func() evidence.Instant
@@ -110,35 +107,6 @@ func (d Device) Address() string {
 	return addressOf(d.Target.Address, d.Target.Port, d.Target.Options[fencing.OptionPlug])
 }
 
-// Profile returns the one profile that selects the node. The caller must not change it. The error wraps ErrNoProfile or
-// ErrConflicted.
-func (d *Devices) Profile(ctx context.Context, from client.Reader, node *corev1.Node) (*v1alpha1.FencingProfile, error) {
-	var list v1alpha1.FencingProfileList
-	if err := from.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
-		return nil, fmt.Errorf("list fencing profiles: %w", err)
-	}
-	var found *v1alpha1.FencingProfile
-	for i := range list.Items {
-		if !ProfileSelects(&list.Items[i], node) {
-			continue
-		}
-		if found != nil {
-			return nil, fmt.Errorf("%w: %s and %s; narrow the nodeSelector of one", ErrConflicted, found.Name, list.Items[i].Name)
-		}
-		found = &list.Items[i]
-	}
-	if found == nil {
-		return nil, ErrNoProfile
-	}
-	return found, nil
-}
-
-// ProfileSelects reports whether the profile's selector matches the node. An empty or malformed selector matches none.
-func ProfileSelects(p *v1alpha1.FencingProfile, node *corev1.Node) bool {
-	s, err := metav1.LabelSelectorAsSelector(&p.Spec.NodeSelector)
-	return err == nil && !s.Empty() && s.Matches(labels.Set(node.Labels))
-}
-
 // ForHost returns the devices of a host in order of level, with credentials. A method that cannot be used is returned
 // with its error.
 func (d *Devices) ForHost(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, systemUUID string) []Device {
@@ -152,7 +120,7 @@ func (d *Devices) ForHost(ctx context.Context, profile *v1alpha1.FencingProfile,
 			}
 			dev := joinDevices(node, systemUUID, parts)
 			dev.Method, dev.Level, dev.BootID = m.Name, int32(level+1), node.Status.NodeInfo.BootID //nolint:gosec // at most 8 levels
-			dev.Timeout, dev.Settle = seconds(orDefault(m.TimeoutSeconds, 5)), seconds(orDefault(m.SettleSeconds, 20))
+			dev.Timeout, dev.Settle = seconds(cmp.Or(m.TimeoutSeconds, 5)), seconds(cmp.Or(m.SettleSeconds, 20))
 			if dev.Err != nil {
 				dev.Err = fmt.Errorf("method %s: %w", m.Name, dev.Err)
 			}
