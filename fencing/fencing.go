@@ -20,7 +20,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -128,35 +127,6 @@ func (t Target) Endpoint(defaultPort int) (address, port string, err error) {
 	return t.Address, strconv.Itoa(number), nil
 }
 
-// Credentials of a device. Its formatted value never shows them.
-type Credentials struct {
-	Username string
-	Password string
-}
-
-// ParseCredentials reads the keys username and password of a Secret. secret is its name, for errors.
-func ParseCredentials(secret string, data map[string][]byte) (Credentials, error) {
-	text := func(key string) string { return strings.TrimRight(string(data[key]), "\r\n") } // files that people write end in a newline
-	for _, key := range []string{"username", "password"} {
-		if text(key) == "" {
-			return Credentials{}, fmt.Errorf("%w: Secret %s has no key %s", ErrSecretMalformed, secret, key)
-		}
-	}
-	return Credentials{Username: text("username"), Password: text("password")}, nil
-}
-
-// String hides the credentials.
-func (Credentials) String() string { return "[hidden]" }
-
-// GoString hides the credentials.
-func (Credentials) GoString() string { return "[hidden]" }
-
-// Format hides the credentials from every verb.
-func (Credentials) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("[hidden]")) }
-
-// MarshalJSON hides the credentials.
-func (Credentials) MarshalJSON() ([]byte, error) { return []byte(`"[hidden]"`), nil }
-
 // Reading is what one Observe saw.
 type Reading struct {
 	Power Power
@@ -170,7 +140,15 @@ type Reading struct {
 	Detail string
 	// Partly is set if the host is on by some of its devices only, where a method has several.
 	Partly bool
+	// Parts is the power of each part of a Group, in the order of the parts. Other drivers leave it empty.
+	Parts Powers
 }
+
+// Powers is a list of Power values, made by Powers([]Power{…}). It is a string so that readings can be compared with ==.
+type Powers string
+
+// List returns the values.
+func (p Powers) List() []Power { return []Power(p) }
 
 // Receipt is a device's answer to a command. It says that the command was taken, not that it worked.
 type Receipt struct {
@@ -213,6 +191,14 @@ type RightsChecker interface {
 	CheckRights(ctx context.Context, t Target) error
 }
 
+// Cleaner is implemented by drivers whose Isolate leaves something behind that keeps the host off. Their Description has
+// KeepsOff.
+type Cleaner interface {
+	// CleanUp removes what Isolate has left behind. It is idempotent, and succeeds if the object that carried it is gone.
+	// It sends no power command, but whoever kept the host off may then switch it on.
+	CleanUp(ctx context.Context, t Target) error
+}
+
 // Description is what a driver is.
 type Description struct {
 	// Name as in FencingProfile, for example "ipmi".
@@ -223,6 +209,9 @@ type Description struct {
 	ReadsSecrets bool
 	// Heavy means that each call costs the manager's host much, so that healthy hosts are read rarely.
 	Heavy bool
+	// KeepsOff is empty if Isolate leaves nothing behind. Otherwise it tells a person how to switch the host on before
+	// CleanUp or Release, and follows the words "To switch it on, ".
+	KeepsOff string
 }
 
 // Errors of drivers. Test with errors.Is; the caller's duty stands with each.

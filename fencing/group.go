@@ -30,7 +30,7 @@ type group []Part
 // Describe implements Driver. The group proves as much as its weakest part.
 func (g group) Describe() Description {
 	out := Description{Coverage: Coverage{Host: true}}
-	var names []string
+	var names, keepsOff []string
 	for _, p := range g {
 		d := p.Driver.Describe()
 		names = append(names, d.Name)
@@ -38,8 +38,11 @@ func (g group) Describe() Description {
 		if out.Strength == 0 || d.Strength < out.Strength {
 			out.Strength = d.Strength
 		}
+		if d.KeepsOff != "" && !slices.Contains(keepsOff, d.KeepsOff) {
+			keepsOff = append(keepsOff, d.KeepsOff)
+		}
 	}
-	out.Name = strings.Join(names, "+")
+	out.Name, out.KeepsOff = strings.Join(names, "+"), strings.Join(keepsOff, ", and ")
 	return out
 }
 
@@ -76,6 +79,7 @@ func combine(readings []Reading) Reading {
 	count := map[Power]int{}
 	for _, r := range readings {
 		count[r.Power]++
+		out.Parts += Powers([]Power{r.Power})
 		words = append(words, r.Power.String())
 	}
 	out.Detail = "the devices read " + strings.Join(words, ", ")
@@ -135,6 +139,17 @@ func (g group) CheckRights(ctx context.Context, _ Target) error {
 	g.all(func(i int, p Part) {
 		if c, can := p.Driver.(RightsChecker); can {
 			errs[i] = c.CheckRights(ctx, p.Target)
+		}
+	})
+	return join(errs)
+}
+
+// CleanUp implements Cleaner. A part that fails does not keep the others from being cleaned up.
+func (g group) CleanUp(ctx context.Context, _ Target) error {
+	errs := make([]error, len(g))
+	g.all(func(i int, p Part) {
+		if c, can := p.Driver.(Cleaner); can {
+			errs[i] = c.CleanUp(ctx, p.Target)
 		}
 	})
 	return join(errs)

@@ -7,12 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
 
 // outlet feeds one power supply of a host.
@@ -81,6 +83,9 @@ func TestGroupIsOffOnlyIfEveryPartIs(t *testing.T) {
 		if err != nil || got.Power != c.want || got.Partly != c.partly {
 			t.Errorf("%s and %s: %s, partly %t (%v), want %s, partly %t", c.a, c.b, got.Power, got.Partly, err, c.want, c.partly)
 		}
+		if !slices.Equal(got.Parts.List(), []fencing.Power{c.a, c.b}) {
+			t.Errorf("%s and %s: the parts read %v", c.a, c.b, got.Parts.List())
+		}
 	}
 	for name, bad := range map[string]*outlet{"dead": {power: off, fails: fencing.ErrUnreachable}, "another machine's": {power: off, identity: "other"}} {
 		if got, err := hostOf(&outlet{power: off}, bad).Observe(t.Context(), fencing.Target{}); err == nil || got.Power != unread {
@@ -130,5 +135,36 @@ func TestGroupCommandsAllOrNone(t *testing.T) {
 	_, err := hostOf(&outlet{}, &outlet{fails: fencing.ErrUnclear}).Isolate(t.Context(), fencing.Target{}, func(string) error { return nil })
 	if !errors.Is(err, fencing.ErrUnclear) {
 		t.Errorf("one device did not answer: error %v, want %v", err, fencing.ErrUnclear)
+	}
+}
+
+// Released programs may compare readings and receipts with ==.
+var _ = fencing.Receipt{} == fencing.Receipt{After: fencing.Reading{}}
+
+func TestGroupCleansUpEveryPart(t *testing.T) {
+	world, anyone := fake.NewWorld(), func(string) error { return nil }
+	a, b := world.Add("a", "", fencing.Credentials{}), world.Add("b", "", fencing.Credentials{})
+	group := fencing.Group([]fencing.Part{
+		{Driver: world.Keeper(), Target: fencing.Target{Address: "a"}, Check: anyone},
+		{Driver: &outlet{}, Check: anyone},
+		{Driver: world.Keeper(), Target: fencing.Target{Address: "b"}, Check: anyone},
+	})
+	if got, want := group.Describe().KeepsOff, world.Keeper().Describe().KeepsOff; got != want || got == "" {
+		t.Errorf("KeepsOff is %q, want %q", got, want)
+	}
+	if got := hostOf(&outlet{}, &outlet{}).Describe().KeepsOff; got != "" {
+		t.Errorf("no part leaves anything, and KeepsOff is %q", got)
+	}
+	if _, err := group.Isolate(t.Context(), fencing.Target{}, anyone); err != nil || !a.KeptOff() || !b.KeptOff() {
+		t.Fatalf("kept off: %t and %t (%v), want both", a.KeptOff(), b.KeptOff(), err)
+	}
+	cleaner := group.(fencing.Cleaner)
+	a.SetCleanUpError(fencing.ErrDenied)
+	if err := cleaner.CleanUp(t.Context(), fencing.Target{}); !errors.Is(err, fencing.ErrDenied) || !a.KeptOff() || b.KeptOff() {
+		t.Errorf("the first fails: kept off: %t and %t (%v), want only the first, and its error", a.KeptOff(), b.KeptOff(), err)
+	}
+	a.SetCleanUpError(nil)
+	if err := cleaner.CleanUp(t.Context(), fencing.Target{}); err != nil || a.KeptOff() || a.Power() != fencing.PowerOff {
+		t.Errorf("kept off: %t, power %s (%v), want no mark and no power", a.KeptOff(), a.Power(), err)
 	}
 }

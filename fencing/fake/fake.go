@@ -43,6 +43,7 @@ const (
 	Observe Operation = "observe"
 	Off     Operation = "off"
 	On      Operation = "on"
+	CleanUp Operation = "clean-up"
 )
 
 // Call is one operation that a device took.
@@ -74,6 +75,8 @@ type Host struct {
 	latency     time.Duration
 	settle      int
 	pending     int // readings until a pending Off takes effect; 0 means none is pending
+	keptOff     bool
+	cleanUpErr  error
 }
 
 // otherIdentity is what a device says under FaultWrongIdentity.
@@ -259,6 +262,7 @@ func (w *World) perform(h *Host, address string, op Operation) {
 
 // undergo is what an operation does to the host.
 func (h *Host) undergo(op Operation) {
+	h.keptOff = h.keptOff && op != On && op != CleanUp
 	refuses := h.fault == FaultIgnore || h.fault == FaultLieOff || h.power == fencing.PowerGone
 	switch {
 	case op == On && h.power != fencing.PowerGone:

@@ -163,3 +163,21 @@ func TestACrashAfterTheCommandLeavesItsEffectAndNoReceipt(t *testing.T) {
 		t.Errorf("calls are %v, want %v", got, want)
 	}
 }
+
+func TestKeeperMarksOnlyAfterAnAcceptedOff(t *testing.T) {
+	world, host, target := one(t)
+	host.SetFault(fake.FaultDead)
+	if _, err := world.Keeper().Isolate(t.Context(), target, anyone); err == nil || host.KeptOff() {
+		t.Errorf("a dead device: kept off: %t (%v)", host.KeptOff(), err)
+	}
+	host.SetFault(fake.FaultIgnore)
+	if _, err := world.Keeper().Isolate(t.Context(), target, anyone); err != nil || !host.KeptOff() {
+		t.Errorf("an Off without effect: kept off: %t (%v)", host.KeptOff(), err)
+	}
+	if _, err := world.Keeper().Release(t.Context(), target); err != nil || host.KeptOff() {
+		t.Errorf("after On: kept off: %t (%v)", host.KeptOff(), err)
+	}
+	if err := world.Keeper().CleanUp(t.Context(), fencing.Target{Address: "192.0.2.250"}); err != nil {
+		t.Errorf("a host that is gone: %v", err)
+	}
+}

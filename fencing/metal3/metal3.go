@@ -10,6 +10,7 @@ package metal3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -25,6 +26,7 @@ type Driver struct{ api API }
 var (
 	_ fencing.Driver        = Driver{}
 	_ fencing.RightsChecker = Driver{}
+	_ fencing.Cleaner       = Driver{}
 )
 
 // New returns the driver. It reads BareMetalHosts and their Secrets through api.
@@ -32,7 +34,8 @@ func New(api API) Driver { return Driver{api: api} }
 
 // Describe implements fencing.Driver.
 func (Driver) Describe() fencing.Description {
-	return fencing.Description{Name: Name, Strength: fencing.StrengthPowerOff, Coverage: fencing.Coverage{Host: true}, ReadsSecrets: true}
+	return fencing.Description{Name: Name, Strength: fencing.StrengthPowerOff, Coverage: fencing.Coverage{Host: true}, ReadsSecrets: true,
+		KeepsOff: "remove the annotation " + annotation + " from its BareMetalHost"}
 }
 
 // Observe implements fencing.Driver.
@@ -90,6 +93,19 @@ func (d Driver) Release(ctx context.Context, t fencing.Target) (fencing.Receipt,
 	}
 	receipt.Took = time.Since(began)
 	return receipt, nameHost(t, err)
+}
+
+// CleanUp implements fencing.Cleaner. It needs neither the BMC nor its Secret. Without the annotation, the operator
+// switches the host on if its spec.online says so.
+func (d Driver) CleanUp(ctx context.Context, t fencing.Target) error {
+	host, err := hostOf(t)
+	if err == nil {
+		err = d.api.letOn(ctx, host)
+	}
+	if errors.Is(err, errNotFound) {
+		return nil
+	}
+	return nameHost(t, err)
 }
 
 // CheckRights implements fencing.RightsChecker for the annotation, by a dry run, and for the account of the BMC.

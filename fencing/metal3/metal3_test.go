@@ -60,6 +60,38 @@ func TestHostIsKeptOff(t *testing.T) {
 	}
 }
 
+// TestCleanUp: a BMC took Off without effect, and the host is well again. The operator must not switch it off later.
+func TestCleanUp(t *testing.T) {
+	o, h := one(t)
+	target := o.target("node-1")
+	h.annotations["reboot.metal3.io/other"] = ""
+	h.machine.SetFault(t, conformance.FaultIgnore)
+	if _, err := o.driver().Isolate(t.Context(), target, permit); err != nil || len(h.annotations) != 2 {
+		t.Fatalf("annotations %v (%v), want two", h.annotations, err)
+	}
+	if how := o.driver().Describe().KeepsOff; !strings.Contains(how, "reboot.metal3.io/holdfast") {
+		t.Errorf("KeepsOff is %q, and does not name the annotation", how)
+	}
+	o.forbidden = http.MethodPatch
+	if err := o.driver().CleanUp(t.Context(), target); !errors.Is(err, fencing.ErrDenied) || !strings.Contains(err.Error(), "metal3/node-1") {
+		t.Errorf("error %v, want %v that names the host", err, fencing.ErrDenied)
+	}
+	o.forbidden, h.state, h.address = "", "deprovisioning", "" // neither may stand in its way
+	commands := h.machine.Commands(t)
+	for range 2 {
+		if err := o.driver().CleanUp(t.Context(), target); err != nil || len(h.annotations) != 1 || h.annotations["reboot.metal3.io/other"] == nil {
+			t.Errorf("annotations %v (%v), want only that of the other", h.annotations, err)
+		}
+	}
+	if now := h.machine.Commands(t); now != commands {
+		t.Errorf("the BMC has had the commands %+v, and %+v before the clean-up", now, commands)
+	}
+	target.Address = "metal3/deleted"
+	if err := o.driver().CleanUp(t.Context(), target); err != nil {
+		t.Errorf("the BareMetalHost is gone: %v", err)
+	}
+}
+
 // TestFailedCommandIsNotCarriedOutLater: the operator would act on an annotation at any later time.
 func TestFailedCommandIsNotCarriedOutLater(t *testing.T) {
 	o, h := one(t)
