@@ -138,7 +138,7 @@ linters:
           - {pkg: github.com/holdfast-dev/holdfast, desc: "admission imports the API and nothing else of ours"}
         controllers:
           list-mode: lax
-          files: ["${config-path}/controllers/**", "!$test"]
+          files: ["${config-path}/controllers/**", "!${config-path}/controllers/power/drivers/**", "!$test"]
           allow:
           - github.com/holdfast-dev/holdfast/admission
           - github.com/holdfast-dev/holdfast/api
@@ -150,7 +150,7 @@ linters:
           - github.com/holdfast-dev/holdfast/agent/probe$
           - github.com/holdfast-dev/holdfast/agent/wire$
           deny:
-          - {pkg: github.com/holdfast-dev/holdfast, desc: "controllers import the API, the engine, the admission policies, the fencing contract, and of the agent what goes between it and the manager and how a question is tried and keys are turned over; drivers come from cmd"}
+          - {pkg: github.com/holdfast-dev/holdfast, desc: "controllers import the API, the engine, the admission policies, the fencing contract, and of the agent what goes between it and the manager and how a question is tried and keys are turned over; drivers come from controllers/power/drivers"}
         cmd:
           list-mode: lax
           files: ["${config-path}/cmd/**", "!$test"]

@@ -144,6 +144,7 @@ const (
 	ReasonNoSuccessor        = "NoSuccessor"
 	ReasonHostNeedsRepair    = "HostNeedsRepair"
 	ReasonHostStaysOff       = "HostStaysOff"
+	ReasonCleanUpFails       = "CleanUpFails"
 
 	ReasonOverlap          = "OverlappingProfiles"
 	ReasonSecretMissing    = "SecretMissing"
@@ -156,6 +157,9 @@ const (
 	ReasonNodeMissing      = "NodeMissing"
 	ReasonDeviceReady      = "DeviceReady"
 	ReasonPartlyOn         = "PartlyOn"
+	ReasonDeviceReadsOff   = "DeviceReadsOff"
+	ReasonDeviceRefuted    = "DeviceRefuted"
+	ReasonDeviceSlow       = "DeviceSlow"
 
 	ReasonTimedOut       = "TimedOut"
 	ReasonNothingGuarded = "NothingGuarded"

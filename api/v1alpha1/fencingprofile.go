@@ -27,7 +27,7 @@ type HostDevice struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	NodeName string `json:"nodeName"`
-	// Address is the device's IP address or host name, without port. For metal3 it is NAMESPACE/NAME of the
+	// Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
 	// BareMetalHost. It is required, except for some fence agents.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
@@ -164,7 +164,7 @@ type Floors struct {
 type AfterRelease string
 
 const (
-	// AfterReleasePowerOn switches the host on again once its applications serve elsewhere.
+	// AfterReleasePowerOn switches the host on again once its pods are released.
 	AfterReleasePowerOn AfterRelease = "PowerOn"
 	// AfterReleaseStayOff leaves it off until somebody switches it on.
 	AfterReleaseStayOff AfterRelease = "StayOff"
@@ -274,10 +274,43 @@ type Drill struct {
 	Message string `json:"message"`
 	// BootID is the host's boot at the start.
 	BootID string `json:"bootID,omitempty"`
+	// SystemUUID is the host's machine at the start.
+	SystemUUID string `json:"systemUUID,omitempty"`
+	// Methods has the result for each method, once the host is told to shut down.
+	// +listType=atomic
+	Methods []DrillMethod `json:"methods,omitempty"`
 	// Cordoned is true while the drill keeps the host cordoned.
 	Cordoned   bool         `json:"cordoned,omitempty"`
 	StartedAt  metav1.Time  `json:"startedAt"`
 	FinishedAt *metav1.Time `json:"finishedAt,omitempty"`
+}
+
+// DrillMethod is what a drill has found out about the device of one method.
+type DrillMethod struct {
+	// NodeName is the host for which the profile lists the device. It is not the drilled host if the two were swapped.
+	NodeName string `json:"nodeName"`
+	Method   string `json:"method"`
+	// Device is the device's address, with port and plug if they are set.
+	Device string `json:"device,omitempty"`
+	// TurnedOff is true if the device has turned off together with the drilled host. It is commanded on again.
+	TurnedOff bool `json:"turnedOff,omitempty"`
+	// Result is empty at first, and Commanded while the Off command may be under way. It ends as Works, as Broken if a
+	// command has failed, as Wrong if the device is not the host's, or as Untested.
+	Result string `json:"result,omitempty"`
+	// Message says why the result is not Works.
+	Message string `json:"message,omitempty"`
+	// OffMilliseconds is how long the Off command took.
+	OffMilliseconds int64 `json:"offMilliseconds,omitempty"`
+}
+
+// RefutedDevice is a device that a drill has shown not to belong to a host.
+type RefutedDevice struct {
+	NodeName string `json:"nodeName"`
+	Method   string `json:"method"`
+	// Device is the device's address, with port and plug if they are set.
+	Device string `json:"device"`
+	// Message says what the drill has seen.
+	Message string `json:"message"`
 }
 
 // VerifiedDevice is a device that a drill has shown to belong to a host.
@@ -316,6 +349,10 @@ type FencingProfileStatus struct {
 	// Verified has the devices that drills have shown to belong to their hosts.
 	// +listType=atomic
 	Verified []VerifiedDevice `json:"verified,omitempty"`
+	// Refuted has the devices that drills have shown not to belong to their hosts. They are not used, whatever their
+	// identityCheck, until a drill has verified them.
+	// +listType=atomic
+	Refuted []RefutedDevice `json:"refuted,omitempty"`
 }
 
 // FencingProfile says which devices fence which hosts, and whether they could do so now.

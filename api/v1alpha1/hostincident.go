@@ -94,6 +94,10 @@ type Attempt struct {
 	Message string `json:"message,omitempty"`
 	// Because is why the host was commanded off.
 	Because string `json:"because,omitempty"`
+	// CleanedUp is true once the driver has removed what its command has left behind to keep the host off, such as
+	// Metal3's annotation. CleanUpError says why it could not. Most drivers leave nothing.
+	CleanedUp    bool   `json:"cleanedUp,omitempty"`
+	CleanUpError string `json:"cleanUpError,omitempty"`
 }
 
 // RepairState is the state of one restart of a kubelet.

@@ -59,8 +59,16 @@ const (
 	// guard.holdfast.dev may change it. See ParseMaintenance.
 	AnnotationMaintenance = "guard.holdfast.dev/maintenance"
 	// AnnotationDrill on a FencingProfile requests a drill of one host. The value is the Node's name, optionally
-	// followed by a space and any text. Changing that text requests a new drill.
+	// followed by a space and any text. Changing that text requests a new drill. If the text has a word boot=ID, the
+	// drill begins only in that boot of the host.
 	AnnotationDrill = "guard.holdfast.dev/drill"
+	// AnnotationDrillTaken on a FencingProfile, and on the drilled Node, has the last value of AnnotationDrill that
+	// Holdfast has acted on. So a profile that is restored or created again does not repeat the drill.
+	AnnotationDrillTaken = "guard.holdfast.dev/drill-taken"
+	// AnnotationCordonedBy on a Node names the FencingProfile whose drill has cordoned it.
+	AnnotationCordonedBy = "guard.holdfast.dev/cordoned-by"
+	// FinalizerDrill keeps a FencingProfile until its drill has ended.
+	FinalizerDrill = "guard.holdfast.dev/drill"
 	// FinalizerRemediation keeps a HostRemediation until its Node has no AnnotationExcluded.
 	FinalizerRemediation = "guard.holdfast.dev/remediation"
 	// AnnotationExcluded on a Node says that Holdfast excluded it from the remediators of medik8s, by their label.

@@ -189,7 +189,7 @@ spec:
                                   properties:
                                     address:
                                       description: |-
-                                        Address is the device's IP address or host name, without port. For metal3 it is NAMESPACE/NAME of the
+                                        Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
                                         BareMetalHost. It is required, except for some fence agents.
                                       maxLength: 253
                                       minLength: 1
@@ -328,7 +328,7 @@ spec:
                                     properties:
                                       address:
                                         description: |-
-                                          Address is the device's IP address or host name, without port. For metal3 it is NAMESPACE/NAME of the
+                                          Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
                                           BareMetalHost. It is required, except for some fence agents.
                                         maxLength: 253
                                         minLength: 1
@@ -449,7 +449,7 @@ spec:
                                   properties:
                                     address:
                                       description: |-
-                                        Address is the device's IP address or host name, without port. For metal3 it is NAMESPACE/NAME of the
+                                        Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
                                         BareMetalHost. It is required, except for some fence agents.
                                       maxLength: 253
                                       minLength: 1
@@ -724,6 +724,48 @@ spec:
                     description: Message says what the drill waits for, or why it
                       failed.
                     type: string
+                  methods:
+                    description: Methods has the result for each method, once the
+                      host is told to shut down.
+                    items:
+                      description: DrillMethod is what a drill has found out about
+                        the device of one method.
+                      properties:
+                        device:
+                          description: Device is the device's address, with port and
+                            plug if they are set.
+                          type: string
+                        message:
+                          description: Message says why the result is not Works.
+                          type: string
+                        method:
+                          type: string
+                        nodeName:
+                          description: NodeName is the host for which the profile
+                            lists the device. It is not the drilled host if the two
+                            were swapped.
+                          type: string
+                        offMilliseconds:
+                          description: OffMilliseconds is how long the Off command
+                            took.
+                          format: int64
+                          type: integer
+                        result:
+                          description: |-
+                            Result is empty at first, and Commanded while the Off command may be under way. It ends as Works, as Broken if a
+                            command has failed, as Wrong if the device is not the host's, or as Untested.
+                          type: string
+                        turnedOff:
+                          description: TurnedOff is true if the device has turned
+                            off together with the drilled host. It is commanded on
+                            again.
+                          type: boolean
+                      required:
+                      - method
+                      - nodeName
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                   nodeName:
                     type: string
                   request:
@@ -751,6 +793,9 @@ spec:
                   stepAt:
                     description: StepAt is when the step began.
                     format: date-time
+                    type: string
+                  systemUUID:
+                    description: SystemUUID is the host's machine at the start.
                     type: string
                 required:
                 - message
@@ -868,6 +913,33 @@ spec:
               ready:
                 format: int32
                 type: integer
+              refuted:
+                description: |-
+                  Refuted has the devices that drills have shown not to belong to their hosts. They are not used, whatever their
+                  identityCheck, until a drill has verified them.
+                items:
+                  description: RefutedDevice is a device that a drill has shown not
+                    to belong to a host.
+                  properties:
+                    device:
+                      description: Device is the device's address, with port and plug
+                        if they are set.
+                      type: string
+                    message:
+                      description: Message says what the drill has seen.
+                      type: string
+                    method:
+                      type: string
+                    nodeName:
+                      type: string
+                  required:
+                  - device
+                  - message
+                  - method
+                  - nodeName
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               unready:
                 format: int32
                 type: integer

@@ -663,6 +663,12 @@ spec:
         - apiGroups:
           - guard.holdfast.dev
           resources:
+          - fencingprofiles
+          verbs:
+          - patch
+        - apiGroups:
+          - guard.holdfast.dev
+          resources:
           - hostincidents
           verbs:
           - get

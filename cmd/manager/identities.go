@@ -21,7 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
-	"github.com/holdfast-dev/holdfast/fencing/metal3"
+	"github.com/holdfast-dev/holdfast/controllers/power/drivers"
 )
 
 // serviceAccounts creates clients that act as Holdfast's other service accounts. The manager does not have their
@@ -44,15 +44,15 @@ func (i serviceAccounts) clientFor(account, address string) (client.Client, erro
 	return c, nil
 }
 
-// apiFor returns the API as the driver metal3 uses it. It acts as the service account.
-func (i serviceAccounts) apiFor(account string) (metal3.API, error) {
+// fencer returns how drivers act as the service account.
+func (i serviceAccounts) fencer(account, agentsSocket string) (drivers.Fencer, error) {
 	config := i.configFor(account, "")
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
-		return metal3.API{}, err
+		return drivers.Fencer{}, err
 	}
 	client, err := rest.HTTPClientFor(config)
-	return metal3.API{URL: server.String(), Client: client}, err
+	return drivers.Fencer{APIServer: server.String(), Client: client, AgentsSocket: agentsSocket, Token: i.tokenFor(account).get}, err
 }
 
 func (i serviceAccounts) configFor(account, address string) *rest.Config {

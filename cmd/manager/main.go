@@ -53,15 +53,10 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/podcache"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/controllers/power/drivers"
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
 	"github.com/holdfast-dev/holdfast/controllers/witness"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
-	"github.com/holdfast-dev/holdfast/fencing"
-	fenceagents "github.com/holdfast-dev/holdfast/fencing/agents"
-	"github.com/holdfast-dev/holdfast/fencing/ipmi"
-	"github.com/holdfast-dev/holdfast/fencing/metal3"
-	"github.com/holdfast-dev/holdfast/fencing/names"
-	"github.com/holdfast-dev/holdfast/fencing/redfish"
 )
 
 // apiTimeout bounds the requests of the fencer and the canary, which have no watches. A timeout on the other clients
@@ -189,12 +184,12 @@ func run(o options) error {
 	} else if err != nil {
 		return err
 	}
-	held, err := newLeaderLease(signals, config, o.namespace, exitProcess)
+	leader, err := newLeaderLease(signals, config, o.namespace, exitProcess)
 	if err != nil {
 		return err
 	}
 	others := &podcache.UncachedPods{}
-	settings := managerOptions(o, scheme, held, others)
+	settings := managerOptions(o, scheme, leader, others)
 	if settings.Cache.HTTPClient, err = cacheClient(config); err != nil {
 		return err
 	}
@@ -202,13 +197,13 @@ func run(o options) error {
 	if err != nil {
 		return err
 	}
-	held.setEventRecorder(mgr.GetEventRecorderFor(held.Identity())) //nolint:staticcheck // the lock only takes this type
-	if err := inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer()); err != nil {
+	leader.setEventRecorder(mgr.GetEventRecorderFor(leader.Identity())) //nolint:staticcheck // the lock only takes this type
+	if err := inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer(), power.MachineIndex); err != nil {
 		return err
 	}
 	stepsDown := false
 	down := func() { stepsDown = true; stop() }
-	if err := setupControllers(mgr, o, config, leadership{held.LeadingFor, held.IsLeader, down}, others); err != nil {
+	if err := setupControllers(mgr, o, config, leadership{leader.LeadingFor, leader.IsLeader, down}, others); err != nil {
 		return err
 	}
 	if err := mgr.AddHealthzCheck("healthz", healthz.Ping); err != nil {
@@ -218,8 +213,8 @@ func run(o options) error {
 		return err
 	}
 	err = mgr.Start(ctx)
-	if ctx.Err() == nil && held.LeadingFor() > 0 { // the lease is lost, and client-go noticed before leaderLease did
-		held.exit(fmt.Sprint(err))
+	if ctx.Err() == nil && leader.LeadingFor() > 0 { // the lease is lost, and client-go noticed before leaderLease did
+		leader.exit(fmt.Sprint(err))
 	}
 	if err != nil || !stepsDown {
 		return err
@@ -239,11 +234,11 @@ type leadership struct {
 	stepDown   func()
 }
 
-func managerOptions(o options, scheme *runtime.Scheme, held *leaderLease, others *podcache.UncachedPods) ctrl.Options {
+func managerOptions(o options, scheme *runtime.Scheme, leader *leaderLease, others *podcache.UncachedPods) ctrl.Options {
 	lease, renew, retry, warm := leaseDuration, renewDeadline, retryPeriod, true
 	return ctrl.Options{
 		Scheme: scheme, HealthProbeBindAddress: o.health, Metrics: metricsserver.Options{BindAddress: "0"}, // setupMetrics serves them
-		LeaderElection: o.leaderElect, LeaderElectionResourceLockInterface: held,
+		LeaderElection: o.leaderElect, LeaderElectionResourceLockInterface: leader,
 		LeaseDuration: &lease, RenewDeadline: &renew, RetryPeriod: &retry,
 		// leaderLease refuses the release while actions may still be running.
 		LeaderElectionReleaseOnCancel: true,
@@ -266,9 +261,9 @@ func trim(o any) (any, error) {
 	return o, nil
 }
 
-// setupControllers creates the controllers and the fence drivers. No other code depends on a concrete driver.
+// setupControllers creates the controllers.
 func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead leadership, others *podcache.UncachedPods) error {
-	watch := observation.NewClock(clock.RealClock{})
+	steady := observation.NewClock(clock.RealClock{})
 	toHosts, toApps := make(chan event.GenericEvent, 1024), make(chan event.GenericEvent, 1024)
 	changed := func(host string) {
 		node := &corev1.Node{}
@@ -280,13 +275,13 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 			}
 		}
 	}
-	prober, sessions := observation.NewProber(watch, changed), power.NewDeviceSessions(watch, changed)
+	prober := observation.NewProber(steady, changed)
 	direct, err := client.New(mgr.GetConfig(), client.Options{Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper()})
 	if err != nil {
 		return err
 	}
-	leases := observation.NewLeases(watch)
-	if err := errors.Join(setupProber(mgr, o, direct, watch, leases, prober), mgr.Add(sessions)); err != nil {
+	leases := observation.NewLeases(steady)
+	if err := setupProber(mgr, o, direct, steady, leases, prober); err != nil {
 		return err
 	}
 	accounts := serviceAccounts{config: config, namespace: o.namespace, scheme: mgr.GetScheme(), mapper: mgr.GetRESTMapper(), direct: direct}
@@ -294,64 +289,59 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err != nil {
 		return err
 	}
-	fencerAPI, err := accounts.apiFor("holdfast-fencer")
+	fencer, err := accounts.fencer("holdfast-fencer", o.fenceAgents)
 	if err != nil {
 		return err
 	}
-	drivers := fencing.Registry{}
-	drivers.Add(ipmi.New())
-	drivers.Add(redfish.New())
-	drivers.Add(metal3.New(fencerAPI))
-	drivers.Add(fenceagents.New(fenceagents.Socket{Path: o.fenceAgents, Token: accounts.tokenFor("holdfast-fencer").get}))
-	devices := &power.Devices{Secrets: secrets, Namespace: o.namespace, Drivers: drivers, Cache: mgr.GetClient(), Now: watch.Instant}
+	devices := &power.Devices{Secrets: secrets, Namespace: o.namespace, Drivers: drivers.All(fencer), Cache: mgr.GetClient(), Clock: steady, OnAnswer: changed}
+	if o.leaderElect {
+		devices.IsLeader = lead.isLeader
+	}
 	self := fmt.Sprintf("%s/%d", o.name, time.Now().UnixNano()%1e9) // distinguishes restarts of a replica
 
 	signer, err := accounts.clientFor("holdfast-authority", "")
 	if err != nil {
 		return err
 	}
-	authority := &certificate.Authority{Client: signer, Clock: watch, Secret: types.NamespacedName{Namespace: o.namespace, Name: manifest.AuthoritySecret}}
-	agents, err := setupAgentClient(mgr, o, authority, prober, agentclient.NewAgents(watch, changed))
+	authority := &certificate.Authority{Client: signer, Clock: steady, Secret: types.NamespacedName{Namespace: o.namespace, Name: manifest.AuthoritySecret}}
+	agents, err := setupAgentClient(mgr, o, authority, prober, agentclient.NewAgents(steady, changed))
 	if err != nil {
 		return err
 	}
 	if err := mgr.Add(&leaderSelfCheck{cache: mgr.GetClient(), live: mgr.GetAPIReader(), namespace: o.namespace, pod: o.name, host: o.host, ownHostReport: agents.OwnHostReport, leadingFor: lead.leadingFor, clock: clock.RealClock{}, stepDown: lead.stepDown}); err != nil {
 		return err
 	}
-	deletionGuard := &guardconfig.DeletionGuard{Direct: direct, Clock: watch}
+	deletionGuard := &guardconfig.DeletionGuard{Direct: direct, Clock: steady}
 	queue := eventqueue.New(mgr.GetEventRecorder("holdfast"), mgr.GetScheme())
 	hosts := &hostincident.Reconciler{LockRecords: deletionGuard.Lock, Client: mgr.GetClient(), Live: mgr.GetAPIReader(), OtherPods: others, Events: queue,
-		Clock: watch, Leases: leases, Timers: observation.NewTimers(watch), PowerHistory: power.NewPowerHistory(watch), DeviceSessions: sessions, Prober: prober, Agents: agents, API: observation.NewAPIContact(watch), Devices: devices,
+		Clock: steady, Leases: leases, Timers: observation.NewTimers(steady), Prober: prober, Agents: agents, API: observation.NewAPIContact(steady), Devices: devices,
 		Self: self, OwnHost: o.host, CallDeadline: callDeadline, Resetter: agentclient.NewResetter(agents, changed)}
 	hosts.Resetter.AddressUser = hosts.AddressUser
-	if o.leaderElect {
-		hosts.IsLeader = lead.isLeader
-	}
-	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), mgr.Add(hosts.Resetter), mgr.Add(queue)); err != nil {
+	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), mgr.Add(hosts.Resetter), mgr.Add(devices), mgr.Add(queue)); err != nil {
 		return err
 	}
-	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch, Prober: prober, Devices: devices, Self: self,
+	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Prober: prober, Self: self,
 		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds}
 	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler)); err != nil {
 		return err
 	}
-	if err := (&maintenance.Reconciler{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("holdfast"), Clock: watch}).SetupWithManager(mgr); err != nil {
+	if err := (&maintenance.Reconciler{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("holdfast"), Clock: steady}).SetupWithManager(mgr); err != nil {
 		return err
 	}
-	if err := (&remediation.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch}).SetupWithManager(mgr); err != nil {
+	if err := (&remediation.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady}).SetupWithManager(mgr); err != nil {
 		return err
 	}
-	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("holdfast"), Clock: watch}
+	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("holdfast"), Clock: steady}
 	if err := gate.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	profiles := &fencingprofile.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch, Devices: devices, Prober: prober, Events: mgr.GetEventRecorder("holdfast"), CallDeadline: callDeadline,
+	profiles := &fencingprofile.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Leases: leases, Devices: devices, Prober: prober, Events: mgr.GetEventRecorder("holdfast"), CallDeadline: callDeadline,
 		Agents: agents.Reports}
-	drills := &drill.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Devices: devices, Agents: agents, Clock: watch, Events: mgr.GetEventRecorder("holdfast")}
+	drills := &drill.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Devices: devices, Agents: agents, Clock: steady, Leases: leases, Events: mgr.GetEventRecorder("holdfast")}
 	if err := drills.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	resolver := &power.NameResolver{Client: mgr.GetClient(), Clock: watch, Resolve: names.Resolve}
+	resolver := &power.NameResolver{Client: mgr.GetClient(), Clock: steady, Resolve: drivers.Resolve}
 	if err := errors.Join(profiles.SetupWithManager(mgr), mgr.Add(resolver)); err != nil {
 		return err
 	}
@@ -359,7 +349,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err != nil {
 		return err
 	}
-	if err := (&guardconfig.Reconciler{Client: mgr.GetClient(), Direct: direct, Clock: watch, Self: self, DeletionGuard: deletionGuard,
+	if err := (&guardconfig.Reconciler{Client: mgr.GetClient(), Direct: direct, Clock: steady, Self: self, DeletionGuard: deletionGuard,
 		Identity: admission.Identity{Namespace: o.namespace}, Servers: servers}).SetupWithManager(mgr); err != nil {
 		return err
 	}

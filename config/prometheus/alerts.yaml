@@ -68,6 +68,13 @@ spec:
         summary: A pod of {{ $labels.namespace }}/{{ $labels.app }} cannot leave its host.
         description: The host's path to the storage probably hangs. Switching the host off moves the pod safely.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodcannotend
+    - alert: HoldfastDrillFailed
+      expr: max by (profile) (holdfast_drill_failed) > 0
+      labels: {severity: warning}
+      annotations:
+        summary: A drill of FencingProfile {{ $labels.profile }} has failed.
+        description: A fence device is wrong or broken, or the host has not come back. The host may be off.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastdrillfailed
     - alert: HoldfastFenceDeviceNotReady
       expr: min by (profile, node) (holdfast_fence_device_ready) == 0
       for: 15m

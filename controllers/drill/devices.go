@@ -6,107 +6,119 @@ package drill
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
+	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/power"
-	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// readPower reads a device. An identity that it reports has to be the host's.
-func readPower(ctx context.Context, d power.Device) (fencing.Power, error) {
-	if d.Err != nil {
-		return fencing.PowerUnreadable, d.Err
-	}
-	reading, err := d.Observe(ctx)
-	if err == nil && reading.Identity != "" {
-		err = d.CheckIdentity(reading.Identity)
-	}
-	return reading.Power, err
-}
+const (
+	// strayMaxAge is how old the reading of another host's device may be, and maxStrayReads how many are read at a time.
+	strayMaxAge   = time.Minute
+	maxStrayReads = 16
+)
 
-// testDevices commands each method off and on. The host is off, so this takes no power from anything.
-func (r *Reconciler) testDevices(ctx context.Context, p *v1alpha1.FencingProfile, node *corev1.Node, devices []power.Device) error {
-	d := p.Status.Drill
-	r.begin(d, v1alpha1.DrillTesting, "the devices are commanded off and on")
-	if err := r.save(ctx, p); err != nil { // another leader must not command them off while the host boots
-		return err
+// gatherMethods reads the devices of the journal's methods. Until the journal has any, they are the profile's.
+func (r *Reconciler) gatherMethods(ctx context.Context, s *state) error {
+	journal := s.profile.Status.Drill
+	methods := journal.Methods
+	if len(methods) == 0 {
+		methods = firstMethods(journal, r.Devices.ForDrill(ctx, s.profile, s.node, s.host))
 	}
-	took := make([]time.Duration, len(devices))
-	var failed error
-	for i, device := range devices {
-		var err error
-		if took[i], err = r.testOff(ctx, node.Name, device); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("method %s: %w", device.Method, err))
+	for _, m := range methods {
+		key, dev := methodKey(m.NodeName, m.Method), r.deviceOf(ctx, s, m)
+		one := plan.DrillMethod{Host: m.NodeName, Name: m.Method, TurnedOff: m.TurnedOff, Result: plan.DrillResult(m.Result), Message: m.Message,
+			Verified: power.IsVerified(s.profile, s.host, m.Method, m.Device), CallTime: power.SessionPause + dev.Timeout + dev.Settle,
+			Off: r.lastCall(s, plan.DrillSwitchOff, key), On: r.lastCall(s, plan.DrillSwitchOn, key)}
+		if (m.Result == "" || m.TurnedOff) && (s.drill.Step != plan.DrillDraining || s.drill.Left == "") {
+			one.Reading = r.Devices.ReadForDrill(ctx, dev, 0)
 		}
+		if one.On.Given {
+			s.drill.SwitchedOnFor = s.timers.KnownFor("switched on")
+		}
+		s.drill.Methods = append(s.drill.Methods, one)
 	}
-	if err := errors.Join(failed, r.switchOn(ctx, devices)); err != nil {
-		r.end(p, err)
-		return nil
+	if s.drill.NeedsStrays() {
+		return r.gatherStrays(ctx, s)
 	}
-	r.verify(p, node, devices, took)
-	r.begin(d, v1alpha1.DrillAwaitingReturn, "the devices were commanded off and on; waiting until the host is Ready")
 	return nil
 }
 
-// onAttempts is how often each device is commanded on, if it does not take the command.
-const onAttempts = 3
-
-// switchOn commands all devices on, because a host may need more than one.
-func (r *Reconciler) switchOn(ctx context.Context, devices []power.Device) (failed error) {
-	for _, d := range devices {
-		var err error
-		for range onAttempts {
-			call, done := context.WithTimeout(ctx, d.Timeout)
-			_, err = d.Driver.Release(call, d.Target)
-			done()
-			if err == nil {
-				break
-			}
+// firstMethods returns the methods of a journal that has none. In a later step, that is the journal of a release which
+// tested all methods as one.
+func firstMethods(journal *v1alpha1.Drill, devices []power.Device) (out []v1alpha1.DrillMethod) {
+	for _, dev := range devices {
+		m := v1alpha1.DrillMethod{NodeName: journal.NodeName, Method: dev.Method, Device: dev.Address()}
+		switch journal.Step {
+		case v1alpha1.DrillTesting: // the devices may have been commanded on already
+			m.TurnedOff, m.Result, m.Message = true, string(plan.DrillUntested), "the test was interrupted"
+		case v1alpha1.DrillAwaitingReturn:
+			m.TurnedOff, m.Result = true, string(plan.DrillWorks)
 		}
-		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("method %s: %w. Switch the host on by hand", d.Method, err))
-		}
+		out = append(out, m)
 	}
-	return failed
+	return out
 }
 
-// testOff commands a device off while its host is silent, and reads it. It returns how long both took.
-func (r *Reconciler) testOff(ctx context.Context, node string, d power.Device) (time.Duration, error) {
-	began := r.Clock.Instant()
-	call, done := context.WithTimeout(ctx, d.Timeout)
-	defer done()
-	_, err := d.Driver.Isolate(call, d.Target, func(string) error {
-		silent, err := r.silentFor(ctx, node)
-		if err == nil && silent < silentWhenOff {
-			err = errors.New("the host runs again")
+// deviceOf returns the device that the journal names: the profile's, or else the one that this process remembers.
+func (r *Reconciler) deviceOf(ctx context.Context, s *state, m v1alpha1.DrillMethod) power.Device {
+	node, host := s.node, s.host
+	if m.NodeName != host.Node {
+		node = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: m.NodeName}}
+		_ = r.Client.Get(ctx, client.ObjectKeyFromObject(node), node) // its name is enough for a host that the profile lists
+		host = power.HostOf(node)
+	}
+	key, found := methodKey(m.NodeName, m.Method), power.Device{Method: m.Method, Err: errors.New("the profile does not have this device any more")}
+	for _, dev := range r.Devices.ForDrill(ctx, s.profile, node, host) {
+		if dev.Method == m.Method && (dev.Err != nil || dev.Address() == m.Device) {
+			found = dev
 		}
+	}
+	if known, has := s.devices[key]; !has || found.Err == nil || known.Err != nil {
+		s.devices[key] = found
+	}
+	return s.devices[key]
+}
+
+// gatherStrays finds the devices of other hosts that have turned off, although those hosts run.
+func (r *Reconciler) gatherStrays(ctx context.Context, s *state) error {
+	var nodes corev1.NodeList
+	if err := r.Client.List(ctx, &nodes); err != nil {
 		return err
-	})
-	if err != nil && !errors.Is(err, fencing.ErrUnsupported) { // some fence agents command no machine that reads off
-		return 0, err
 	}
-	power, err := readPower(ctx, d)
-	if err == nil && power != fencing.PowerOff {
-		err = fmt.Errorf("it reads %s after an Off command", power)
+	var mu sync.Mutex
+	var reading errgroup.Group
+	reading.SetLimit(maxStrayReads)
+	for i := range nodes.Items {
+		n := &nodes.Items[i]
+		if n.Name == s.host.Node || !inventory.NodeReady(n) || !inventory.ProfileSelects(s.profile, n) {
+			continue
+		}
+		reading.Go(func() error {
+			for _, dev := range r.Devices.ForDrill(ctx, s.profile, n, power.HostOf(n)) {
+				if got := r.Devices.ReadForDrill(ctx, dev, strayMaxAge); got.State != evidence.PowerOff || got.NamesHost || !got.WasOn {
+					continue
+				}
+				lease, err := r.Leases.ReadLive(ctx, r.Live, n.Name)
+				if err != nil || !lease.Moved || (verdict.Policy{}).LeaseLate(lease) {
+					return err
+				}
+				mu.Lock()
+				s.drill.Strays, s.devices[methodKey(n.Name, dev.Method)] = append(s.drill.Strays, plan.DrillMethod{Host: n.Name, Name: dev.Method}), dev
+				mu.Unlock()
+			}
+			return nil
+		})
 	}
-	return r.Clock.Instant().Sub(began), err
-}
-
-// verify records that the devices belong to the host.
-func (r *Reconciler) verify(p *v1alpha1.FencingProfile, node *corev1.Node, devices []power.Device, took []time.Duration) {
-	for i, d := range devices {
-		p.Status.Verified = slices.DeleteFunc(p.Status.Verified, func(v v1alpha1.VerifiedDevice) bool { return v.NodeName == node.Name && v.Method == d.Method })
-		p.Status.Verified = append(p.Status.Verified, v1alpha1.VerifiedDevice{NodeName: node.Name, Method: d.Method, Device: d.Address(),
-			SystemUUID: node.Status.NodeInfo.SystemUUID, At: metav1.Time{Time: r.Clock.Now()}, OffMilliseconds: took[i].Milliseconds()})
-	}
-	slices.SortFunc(p.Status.Verified, func(a, b v1alpha1.VerifiedDevice) int {
-		return strings.Compare(a.NodeName+" "+a.Method, b.NodeName+" "+b.Method)
-	})
+	return reading.Wait()
 }

@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
@@ -104,9 +105,60 @@ func newRack(t *testing.T, outlets [2]string, objects ...client.Object) *rack {
 	p.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{method}}}
 	builder := clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p, &corev1.Node{})
 	c := interceptor.NewClient(inventorytest.WithIndexes(builder).Build(), interceptor.Funcs{SubResourceCreate: s.evict})
-	s.Reconciler = &Reconciler{Client: c, Live: c, Agents: s, Clock: observation.NewClock(clock), Events: events.NewFakeRecorder(100),
-		Devices: &power.Devices{Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": s.world.Driver()}}}
+	s.Reconciler = &Reconciler{Client: c, Live: c}
+	s.restart()
 	return s
+}
+
+// restart replaces the manager by one with empty memory.
+func (s *rack) restart() {
+	clock := observation.NewClock(s.clock)
+	s.Reconciler = &Reconciler{Client: s.Client, Live: s.Live, Agents: s, Clock: clock, Leases: observation.NewLeases(clock), Events: &events.FakeRecorder{},
+		Devices: &power.Devices{Secrets: s.Live, Cache: s.Live, Namespace: "holdfast-system", Clock: clock, Drivers: power.DriversOf(fencing.Registry{"ipmi": s.world.Driver()})}}
+}
+
+// stepTimeout is that of the engine.
+const stepTimeout = 15 * time.Minute
+
+func (s *rack) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *rack) edit(change func(*v1alpha1.FencingProfile)) {
+	s.Helper()
+	p := s.run(0)
+	change(&p)
+	s.must(s.Client.Update(s.Context(), &p))
+}
+
+// reading returns what an incident of the host would read from its first method.
+func (s *rack) reading(host string) evidence.Power {
+	p, n := s.run(0), s.node(host)
+	return s.Devices.Read(s.Context(), s.Devices.ForHost(s.Context(), &p, n, power.HostOf(n))[0], power.Query{Wait: time.Second})
+}
+
+// runUntil lets time pass until the drill has reached a step.
+func (s *rack) runUntil(step v1alpha1.DrillStep) v1alpha1.FencingProfile {
+	s.Helper()
+	for range 400 {
+		if p := s.run(time.Nanosecond); p.Status.Drill != nil && p.Status.Drill.Step == step {
+			return p
+		}
+	}
+	s.Fatalf("the drill does not reach the step %s: %+v", step, s.run(0).Status.Drill)
+	return v1alpha1.FencingProfile{}
+}
+
+// pass plays a drill of host a to its end.
+func (s *rack) pass() v1alpha1.FencingProfile {
+	s.Helper()
+	s.runUntil(v1alpha1.DrillAwaitingReturn)
+	s.run(10 * time.Second)
+	s.boot("a")
+	return s.runUntil(v1alpha1.DrillPassed)
 }
 
 func newConfig(budget int32) *v1alpha1.GuardConfig {
@@ -168,9 +220,7 @@ func (s *rack) run(d time.Duration) v1alpha1.FencingProfile {
 		d -= result.RequeueAfter
 	}
 	var p v1alpha1.FencingProfile
-	if err := s.Client.Get(s.Context(), name, &p); err != nil {
-		s.Fatal(err)
-	}
+	s.must(client.IgnoreNotFound(s.Client.Get(s.Context(), name, &p)))
 	return p
 }
 
@@ -205,8 +255,8 @@ func TestDrillVerifiesDevice(t *testing.T) {
 	if s.powers["a"].Power() != fencing.PowerOn || s.commands("pdu-b") != 0 {
 		t.Errorf("host a is %s, and the device of b got %d commands", s.powers["a"].Power(), s.commands("pdu-b"))
 	}
-	if d := s.Devices.ForHost(t.Context(), &p, s.node("a"), "machine-a")[0]; d.CheckIdentity("") != nil {
-		t.Errorf("the device is not accepted after the drill: %v", d.CheckIdentity(""))
+	if got := s.reading("a"); got.Identity != evidence.IdentityUnchecked {
+		t.Errorf("the device is accepted before its host is back: %+v", got)
 	}
 	s.boot("a")
 	p = s.run(10 * time.Second)
@@ -217,11 +267,17 @@ func TestDrillVerifiesDevice(t *testing.T) {
 	if s.node("a").Spec.Unschedulable {
 		t.Error("the host takes no pods after the drill")
 	}
-	p.Spec.Levels[0].Methods[0].IPMI.Hosts[0].Address = "pdu-c"
-	if d := s.Devices.ForHost(t.Context(), &p, s.node("a"), "machine-a")[0]; !errors.Is(d.CheckIdentity(""), fencing.ErrIdentity) {
-		t.Errorf("another device is accepted without a drill: %v", d.CheckIdentity(""))
+	if got := s.reading("a"); got.Identity != evidence.IdentityMatches || len(p.Finalizers) != 0 {
+		t.Errorf("after the drill the device reads %+v, and the profile has the finalizers %v", got, p.Finalizers)
+	}
+	s.world.Add("pdu-c", "", credentials)
+	s.edit(func(p *v1alpha1.FencingProfile) { p.Spec.Levels[0].Methods[0].IPMI.Hosts[0].Address = "pdu-c" })
+	if got := s.reading("a"); got.Identity != evidence.IdentityUnchecked {
+		t.Errorf("another device is accepted without a drill: %+v", got)
 	}
 }
+
+var credentials = fencing.Credentials{Username: "u", Password: "p"}
 
 // TestDrillWithoutAgent: a person shuts the host down, and had cordoned it before.
 func TestDrillWithoutAgent(t *testing.T) {
@@ -256,19 +312,21 @@ func TestDrillLeavesHostThatIsNotEmpty(t *testing.T) {
 			s.agents = fmt.Errorf("%w: a persistent volume is mounted on this host", wire.ErrNothingDone)
 		},
 		"has no controller": func(s *rack) {
-			s.run(lookEvery) // the pod comes after the check
+			s.run(lookSoon) // the pod comes after the check
 			if err := s.Client.Create(s.Context(), newPod("bare", "a", "")); err != nil {
 				s.Fatal(err)
 			}
 		},
 		"needs 1 healthy pod": func(s *rack) {
-			s.run(lookEvery) // the budget is used up after the drill has begun
+			s.run(lookSoon) // the budget is used up after the drill has begun
 			s.budget = "db-0"
 		},
 	} {
 		s := newRack(t, [2]string{"pdu-a", "pdu-b"}, newPod("db-0", "a", "StatefulSet"))
 		leave(s)
-		s.expect(s.run(time.Minute), v1alpha1.DrillDraining, says)
+		if d := s.run(time.Minute).Status.Drill; d.FinishedAt != nil || !strings.Contains(d.Message, says) {
+			t.Errorf("drill %+v, want it to wait with %q", d, says)
+		}
 		s.clock.Step(stepTimeout)
 		s.expect(s.run(2*lookEvery), v1alpha1.DrillRefused, says)
 		if s.powers["a"].Power() != fencing.PowerOn || s.node("a").Spec.Unschedulable {
@@ -277,16 +335,17 @@ func TestDrillLeavesHostThatIsNotEmpty(t *testing.T) {
 	}
 }
 
-// TestDrillInterruptedWhileTesting: the next leader does not know whether the devices were commanded. The host has to get
-// its power back, and no device may be commanded off again.
-func TestDrillInterruptedWhileTesting(t *testing.T) {
+// TestDrillInterruptedByAnUpgrade: an older manager has journalled nothing about its commands. The host has to get its
+// power back, and no device may be commanded off again.
+func TestDrillInterruptedByAnUpgrade(t *testing.T) {
 	s := newRack(t, [2]string{"pdu-a", "pdu-b"})
 	p := s.run(3 * lookEvery)
-	p.Status.Drill.Step = v1alpha1.DrillTesting
-	if err := s.Client.Status().Update(t.Context(), &p); err != nil {
-		t.Fatal(err)
-	}
-	p = s.run(time.Minute)
+	p.Status.Drill.Step, p.Status.Drill.Methods = v1alpha1.DrillTesting, nil
+	s.must(s.Client.Status().Update(t.Context(), &p))
+	s.restart()
+	s.run(time.Minute)
+	s.boot("a")
+	p = s.run(lookEvery)
 	s.expect(p, v1alpha1.DrillFailed, "interrupted")
 	if s.powers["a"].Power() != fencing.PowerOn || s.commands("pdu-a") != 1 || len(p.Status.Verified) != 0 {
 		t.Errorf("host a is %s after %d commands, status %+v", s.powers["a"].Power(), s.commands("pdu-a"), p.Status)
@@ -296,8 +355,8 @@ func TestDrillInterruptedWhileTesting(t *testing.T) {
 // TestDrillWritesBeforeItCommands: without the API server no device is commanded.
 func TestDrillWritesBeforeItCommands(t *testing.T) {
 	s := newRack(t, [2]string{"pdu-a", "pdu-b"})
-	s.run(3 * lookEvery)
-	s.Client = interceptor.NewClient(s.Client.(client.WithWatch), interceptor.Funcs{SubResourceUpdate: func(context.Context, client.Client, string, client.Object, ...client.SubResourceUpdateOption) error {
+	s.runUntil(v1alpha1.DrillTesting)
+	s.Client = interceptor.NewClient(s.Client.(client.WithWatch), interceptor.Funcs{SubResourcePatch: func(context.Context, client.Client, string, client.Object, client.Patch, ...client.SubResourcePatchOption) error {
 		return errors.New("the API server does not answer")
 	}})
 	for range 6 {
@@ -313,7 +372,7 @@ func TestDrillWritesBeforeItCommands(t *testing.T) {
 
 func TestDrillIsWithdrawn(t *testing.T) {
 	s := newRack(t, [2]string{"pdu-a", "pdu-b"}, newPod("db-0", "a", "StatefulSet"))
-	p := s.run(lookEvery)
+	p := s.run(lookSoon)
 	p.Annotations = nil
 	if err := s.Client.Update(t.Context(), &p); err != nil {
 		t.Fatal(err)
@@ -321,16 +380,6 @@ func TestDrillIsWithdrawn(t *testing.T) {
 	s.expect(s.run(10*time.Second), v1alpha1.DrillRefused, "withdrawn")
 	if s.powers["a"].Power() != fencing.PowerOn || s.node("a").Spec.Unschedulable {
 		t.Error("the host was shut down, or takes no pods")
-	}
-}
-
-// TestDrillFindsSwappedDevices: the profile has the device of b for a. No host may lose its power.
-func TestDrillFindsSwappedDevices(t *testing.T) {
-	s := newRack(t, [2]string{"pdu-b", "pdu-a"})
-	p := s.run(5 * time.Minute)
-	s.expect(p, v1alpha1.DrillFailed, "host b, which runs, reads Off: the two may be swapped")
-	if n := s.commands("pdu-a") + s.commands("pdu-b"); n != 0 || len(p.Status.Verified) != 0 || p.Status.LastDrill != nil {
-		t.Errorf("%d commands, status %+v", n, p.Status)
 	}
 }
 
@@ -342,7 +391,7 @@ func TestDrillDistrustsDeviceOfRunningHost(t *testing.T) {
 	s.powers["a"].SetFault(fake.FaultLieOff)
 	s.expect(s.run(time.Minute), v1alpha1.DrillAwaitingShutdown, "")
 	s.clock.Step(stepTimeout)
-	s.expect(s.run(lookEvery), v1alpha1.DrillFailed, "not shut down")
+	s.expect(s.run(lookEvery), v1alpha1.DrillRefused, "not shut down")
 	if n := s.commands("pdu-a"); n != 0 {
 		t.Errorf("%d commands to a host that runs", n)
 	}
@@ -353,14 +402,24 @@ func TestDrillsThatAreRefused(t *testing.T) {
 		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"rack": "r", "node-role.kubernetes.io/control-plane": ""}},
 			Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
 	}
+	appIn := func(mode v1alpha1.Mode) []client.Object {
+		pod := newPod("db-0", "a", "StatefulSet")
+		pod.Labels = map[string]string{v1alpha1.LabelApp: "db"}
+		return []client.Object{pod, &v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"}, Spec: v1alpha1.GuardedStatefulAppSpec{Mode: mode}}}
+	}
+	inMaintenance := controlPlane("a")
+	inMaintenance.Annotations = map[string]string{v1alpha1.AnnotationMaintenance: "4h"}
 	other := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: "other"}, Status: v1alpha1.FencingProfileStatus{Drill: &v1alpha1.Drill{NodeName: "c", Step: v1alpha1.DrillDraining}}}
 	for says, objects := range map[string][]client.Object{
-		"has no controller":   {newPod("db-0", "a", "")},
-		"incident b-1":        {&v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "b-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "b"}, Status: v1alpha1.HostIncidentStatus{Step: v1alpha1.StepHolding}}},
-		"quorum":              {controlPlane("a"), controlPlane("b")},
-		"budget is used up":   {newConfig(0)},
-		"drill of host c":     {other},
-		"needs 1 healthy pod": {newPod("db-0", "a", "StatefulSet"), newPod("full", "a", "StatefulSet")},
+		"has no controller":                     {newPod("db-0", "a", "")},
+		"incident b-1":                          {&v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "b-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "b"}, Status: v1alpha1.HostIncidentStatus{Step: v1alpha1.StepHolding}}},
+		"quorum":                                {controlPlane("a"), controlPlane("b")},
+		"budget is used up":                     {newConfig(0)},
+		"drill of host c":                       {other},
+		"shop/db on the host is Paused":         appIn(v1alpha1.ModePaused),
+		"shop/db on the host is in mode Shadow": appIn(v1alpha1.ModeShadow),
+		"in maintenance":                        {inMaintenance},
+		"needs 1 healthy pod":                   {newPod("db-0", "a", "StatefulSet"), newPod("full", "a", "StatefulSet")},
 	} {
 		s := newRack(t, [2]string{"pdu-a", "pdu-b"}, objects...)
 		s.budget = "full"

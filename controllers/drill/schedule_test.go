@@ -41,20 +41,19 @@ func TestScheduledDrills(t *testing.T) {
 			t.Fatalf("drill %+v, want one of host %s", d, host)
 		}
 		s.boot(host)
-		s.expect(s.run(lookEvery), v1alpha1.DrillPassed, "host "+host)
-		s.run(lookEvery) // it takes pods again
+		s.expect(s.runUntil(v1alpha1.DrillPassed), v1alpha1.DrillPassed, "host "+host)
 	}
 	if d := s.run(time.Hour).Status.Drill; d.NodeName != "a" || d.Step != v1alpha1.DrillPassed {
 		t.Errorf("drill %+v, though both hosts were tested tonight", d)
 	}
 }
 
-// TestScheduledDrillsEndAfterFailure: with swapped devices, a host stays off. The next one must not follow.
+// TestScheduledDrillsEndAfterFailure: with devices that do not turn off, a host stays off. The next one must not follow.
 func TestScheduledDrillsEndAfterFailure(t *testing.T) {
 	s := newScheduledRack(t, [2]string{"pdu-b", "pdu-a"})
 	s.clock.Step(time.Minute)
 	first := s.run(time.Hour)
-	s.expect(first, v1alpha1.DrillFailed, "may be swapped")
+	s.expect(first, v1alpha1.DrillFailed, "Nothing was commanded")
 	if s.powers["b"].Power() != fencing.PowerOff || s.powers["a"].Power() != fencing.PowerOn {
 		t.Errorf("host a is %s, b is %s", s.powers["a"].Power(), s.powers["b"].Power())
 	}
@@ -70,16 +69,16 @@ func TestScheduledDrillLeavesFullHostForAnotherDay(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.clock.Step(time.Minute)
-	s.run(lookEvery)
+	s.run(lookSoon)
 	s.budget = "db-0" // its budget is used up after the drill has begun
 	s.expect(s.run(lookEvery), v1alpha1.DrillDraining, "needs 1 healthy pod")
 	s.clock.Step(stepTimeout)
 	s.expect(s.run(2*lookEvery), v1alpha1.DrillRefused, "needs 1 healthy pod")
-	if d := s.run(3 * scheduleEvery).Status.Drill; d.Step != v1alpha1.DrillRefused {
+	if d := s.run(3 * idleEvery).Status.Drill; d.Step != v1alpha1.DrillRefused {
 		t.Errorf("drill %+v in the same night", d)
 	}
 	s.clock.Step(24 * time.Hour)
-	if d := s.run(scheduleEvery + lookEvery).Status.Drill; d.NodeName != "a" {
+	if d := s.run(idleEvery + lookEvery).Status.Drill; d.NodeName != "a" {
 		t.Errorf("drill %+v in the next night, want one of host a", d)
 	}
 }
@@ -88,8 +87,8 @@ func TestScheduledDrillLeavesFullHostForAnotherDay(t *testing.T) {
 func TestRefusedRequestDoesNotRestartSchedule(t *testing.T) {
 	s := newScheduledRack(t, [2]string{"pdu-b", "pdu-a"})
 	s.clock.Step(time.Minute)
-	p := s.run(10 * time.Minute)
-	s.expect(p, v1alpha1.DrillFailed, "may be swapped")
+	p := s.run(20 * time.Minute)
+	s.expect(p, v1alpha1.DrillFailed, "Nothing was commanded")
 	p.Annotations = map[string]string{v1alpha1.AnnotationDrill: "hots-a now"}
 	if err := s.Client.Update(t.Context(), &p); err != nil {
 		t.Fatal(err)

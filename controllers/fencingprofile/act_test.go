@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -25,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
@@ -51,12 +53,13 @@ func newReconciler(t *testing.T, nodes, devices [2]string, change func(a, b *v1a
 		objects = append(objects, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: h.NodeName, Labels: rack}, Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: nodes[i]}}})
 	}
 	change(&hosts[0], &hosts[1])
-	p := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: "rack"}, Spec: v1alpha1.FencingProfileSpec{NodeSelector: metav1.LabelSelector{MatchLabels: rack},
+	p := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: "rack"}, Spec: v1alpha1.FencingProfileSpec{CheckEverySeconds: 5, NodeSelector: metav1.LabelSelector{MatchLabels: rack},
 		Levels: []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "bmc", IPMI: &v1alpha1.IPMIMethod{CredentialsSecretRef: &v1alpha1.SecretReference{Name: "bmc"}, Hosts: hosts}}}}}}}
 	c := inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p)).Build()
 	clock := clocktesting.NewFakeClock(time.Now())
-	return &Reconciler{Client: c, Live: c, Clock: observation.NewClock(clock), CallDeadline: time.Second,
-		Devices: &power.Devices{Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: fencing.Registry{"ipmi": world.Driver()}}}, world, clock
+	own := observation.NewClock(clock)
+	return &Reconciler{Client: c, Live: c, Clock: own, Leases: observation.NewLeases(own), CallDeadline: time.Second,
+		Devices: &power.Devices{Clock: own, Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: power.DriversOf(fencing.Registry{"ipmi": world.Driver()})}}, world, clock
 }
 
 // readiness reconciles and returns the readiness of the hosts from status.
@@ -126,17 +129,17 @@ func TestReadingOfIncidentIsReused(t *testing.T) {
 	if err := r.Client.Get(t.Context(), types.NamespacedName{Name: "rack"}, &p); err != nil {
 		t.Fatal(err)
 	}
-	a := r.Devices.ForHost(t.Context(), &p, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, uuidA)[0]
-	r.Devices.RememberAnswer(a, power.DeviceAnswer{Reading: fencing.Reading{Power: fencing.PowerOff, Identity: uuidA}, At: r.Clock.Instant()})
+	a := r.Devices.ForHost(t.Context(), &p, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, evidence.Host{SystemUUID: uuidA})[0]
+	r.Devices.Read(t.Context(), a, power.Query{Wait: time.Second})
 	clock.Step(30 * time.Second)
-	if got := readiness(t, r); got["a"].Power != "Off" || got["a"].Ready != "True" || got["a"].LastGoodRead.Unix() != clock.Now().Add(-30*time.Second).Unix() {
-		t.Errorf("status %+v, want the incident's reading Off", got["a"])
+	if got := readiness(t, r); got["a"].Ready != "True" || got["a"].LastGoodRead.Unix() != clock.Now().Add(-30*time.Second).Unix() {
+		t.Errorf("status %+v, want the incident's reading", got["a"])
 	}
-	if calls := world.Calls(); len(calls) != 1 || calls[0].Address != "bmc-b" {
+	if calls := world.Calls(); len(calls) != 2 || calls[1].Address != "bmc-b" {
 		t.Errorf("calls %+v, want the other device only", calls)
 	}
 	clock.Step(time.Minute)
-	if got := readiness(t, r); got["a"].Power != "On" || len(world.Calls()) != 3 {
+	if got := readiness(t, r); got["a"].Power != "On" || len(world.Calls()) != 4 {
 		t.Errorf("status %+v a minute after the incident's last reading, want a new reading", got["a"])
 	}
 }
@@ -153,7 +156,7 @@ func (h heavyDriver) Describe() fencing.Description {
 // TestHeavyDeviceIsReadRarely: with hundreds of hosts, one that is not ready must not have all others read every 10 s.
 func TestHeavyDeviceIsReadRarely(t *testing.T) {
 	r, world, clock := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidA}, func(_, _ *v1alpha1.HostDevice) {})
-	r.Devices.Drivers = fencing.Registry{"ipmi": heavyDriver{world.Driver()}}
+	r.Devices.Drivers = power.DriversOf(fencing.Registry{"ipmi": heavyDriver{world.Driver()}})
 	for range 60 {
 		readiness(t, r)
 		clock.Step(10 * time.Second)
@@ -196,7 +199,7 @@ func (r readerDriver) CheckRights(context.Context, fencing.Target) error {
 func TestAccountThatMayOnlyReadIsReported(t *testing.T) {
 	r, world, clock := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(_, _ *v1alpha1.HostDevice) {})
 	asked := 0
-	r.Devices.Drivers = fencing.Registry{"ipmi": readerDriver{world.Driver(), &asked}}
+	r.Devices.Drivers = power.DriversOf(fencing.Registry{"ipmi": readerDriver{world.Driver(), &asked}})
 	if got := readiness(t, r)["a"]; got.Ready != "False" || got.Reason != v1alpha1.ReasonDeviceDenied {
 		t.Errorf("status %+v, want %s", got, v1alpha1.ReasonDeviceDenied)
 	}
@@ -211,39 +214,53 @@ func TestAccountThatMayOnlyReadIsReported(t *testing.T) {
 	}
 }
 
-// deadlineDriver records the deadline of its call.
-type deadlineDriver struct {
-	fencing.Driver
-	deadline chan time.Time
-}
-
-func (l deadlineDriver) Observe(ctx context.Context, _ fencing.Target) (fencing.Reading, error) {
-	by, _ := ctx.Deadline()
-	l.deadline <- by
-	return fencing.Reading{}, nil
-}
-
-// TestReadUsesMethodTimeout checks that CallDeadline does not shorten the method's timeout.
-func TestReadUsesMethodTimeout(t *testing.T) {
-	r, _, _ := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(_, _ *v1alpha1.HostDevice) {})
-	d := deadlineDriver{Driver: fake.NewWorld().Driver(), deadline: make(chan time.Time, 1)}
-	begun := time.Now()
-	r.checkDevice(t.Context(), "a", power.Device{Driver: d, Timeout: time.Minute})
-	if by := <-d.deadline; by.Before(begun.Add(time.Minute)) {
-		t.Errorf("deadline %s after the start, want a minute", by.Sub(begun))
+// TestOnlyTheUnreadyHostIsReadAgainSoon: its profile is reconciled every 10 s.
+func TestOnlyTheUnreadyHostIsReadAgainSoon(t *testing.T) {
+	r, world, clock := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(a, _ *v1alpha1.HostDevice) { a.Address = "nowhere" })
+	p := storedProfile(t, r)
+	p.Spec.CheckEverySeconds = 60
+	if err := r.Client.Update(t.Context(), p); err != nil {
+		t.Fatal(err)
+	}
+	for range 6 {
+		readiness(t, r)
+		clock.Step(10 * time.Second)
+	}
+	if calls := world.Calls(); len(calls) != 1 {
+		t.Errorf("calls %+v in a minute, want one of the device that is well", calls)
 	}
 }
 
-func TestOldAnswersAboutRightsAreForgotten(t *testing.T) {
-	r, _, clock := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(_, _ *v1alpha1.HostDevice) {})
-	r.rightsAt.Store("before a reboot", r.Clock.Instant())
-	clock.Step(checkRightsEvery - time.Minute)
-	r.rightsAt.Store("after it", r.Clock.Instant())
-	clock.Step(time.Minute)
-	readiness(t, r)
-	for device, want := range map[string]bool{"before a reboot": false, "after it": true} {
-		if _, got := r.rightsAt.Load(device); got != want {
-			t.Errorf("the answer from %s is kept: %v, want %v", device, got, want)
+// TestDeviceThatReadsOffUnderARunningHost is another machine's.
+func TestDeviceThatReadsOffUnderARunningHost(t *testing.T) {
+	for name, c := range map[string]struct{ wasOn, renews, ready bool }{
+		"it has never read On":                 {},
+		"the kubelet goes on":                  {wasOn: true, renews: true},
+		"the host has just lost its power too": {wasOn: true, ready: true},
+	} {
+		r, world, clock := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{"", uuidB}, func(a, _ *v1alpha1.HostDevice) {
+			a.Address, a.IdentityCheck = "plug", v1alpha1.IdentityCheckAddressOnly
+		})
+		plug, node := world.Add("plug", "", fencing.Credentials{Username: "u", Password: "p"}), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+		lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: corev1.NamespaceNodeLease, Name: "a"}, Spec: coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: clock.Now()}}}
+		if err := errors.Join(r.Client.Create(t.Context(), lease), r.Client.Status().Patch(t.Context(), node,
+			client.RawPatch(types.MergePatchType, []byte(`{"status":{"nodeInfo":{"bootID":"b1"},"conditions":[{"type":"Ready","status":"True"}]}}`)))); err != nil {
+			t.Fatal(err)
+		}
+		if c.wasOn {
+			readiness(t, r)
+		}
+		plug.SetPower(fencing.PowerOff)
+		var got v1alpha1.HostReadiness
+		for range 3 {
+			clock.Step(power.RetryEvery)
+			if lease.Spec.RenewTime.Time = clock.Now(); c.renews && r.Client.Update(t.Context(), lease) != nil {
+				t.Fatal("the lease is not renewed")
+			}
+			got = readiness(t, r)["a"]
+		}
+		if isReady(got) != c.ready || (got.OnInBoot == "b1") != c.ready || !c.ready && got.Reason != v1alpha1.ReasonDeviceReadsOff {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }

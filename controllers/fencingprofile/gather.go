@@ -9,13 +9,12 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/sets"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
@@ -29,10 +28,10 @@ type state struct {
 	otherProfiles map[string]string
 	// previous has, by Node, what the status said about its methods.
 	previous map[string][]v1alpha1.HostReadiness
-	// deleted has the hosts in status.verified whose entries are to be dropped.
-	deleted sets.Set[string]
 	// readiness and otherMethods are the fields of the status.
 	readiness, otherMethods []v1alpha1.HostReadiness
+	// again is true if a device is to be checked again soon.
+	again atomic.Bool
 
 	mu sync.Mutex
 	// answers has the result of checkHost for each of nodes.
@@ -52,6 +51,10 @@ func (s *state) copyAnswers() {
 	}
 	sort.SliceStable(others, func(i, j int) bool { return !isReady(others[i]) && isReady(others[j]) })
 	s.readiness, s.otherMethods = first, others[:min(len(others), maxOtherMethods)]
+}
+
+func (s *state) checkEvery() time.Duration {
+	return time.Duration(max(5, s.profile.Spec.CheckEverySeconds)) * time.Second
 }
 
 func (s *state) unready() int {
@@ -93,43 +96,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 		}
 	}
 	sort.Slice(s.nodes, func(i, j int) bool { return s.nodes[i].Name < s.nodes[j].Name })
-	var err error
-	if s.deleted, err = r.deletedHosts(ctx, &s.profile, nodes.Items); err != nil { // the devices are checked all the same
-		logf.FromContext(ctx).Error(err, "Cannot tell whether Nodes in status.verified were deleted, keeping their entries")
-	}
 	return s, nil
-}
-
-// deletedHosts returns the hosts in status.verified that have neither a Node nor an open incident, which may still need
-// the device. Only a drill brings an entry back, so the API server has to confirm that a Node is gone.
-func (r *Reconciler) deletedHosts(ctx context.Context, p *v1alpha1.FencingProfile, cached []corev1.Node) (sets.Set[string], error) {
-	hosts := sets.New[string]()
-	for _, v := range p.Status.Verified {
-		hosts.Insert(v.NodeName)
-	}
-	for i := range cached {
-		hosts.Delete(cached[i].Name)
-	}
-	if hosts.Len() == 0 {
-		return nil, nil
-	}
-	for host := range hosts {
-		if err := r.Live.Get(ctx, client.ObjectKey{Name: host}, &corev1.Node{}); err == nil {
-			hosts.Delete(host)
-		} else if !apierrors.IsNotFound(err) {
-			return nil, fmt.Errorf("read Node %s: %w", host, err)
-		}
-	}
-	var incidents v1alpha1.HostIncidentList
-	if err := r.Live.List(ctx, &incidents); err != nil {
-		return nil, fmt.Errorf("list incidents: %w", err)
-	}
-	for i := range incidents.Items {
-		if h := &incidents.Items[i]; !h.Status.Step.Over() {
-			hosts.Delete(h.Spec.NodeName)
-		}
-	}
-	return hosts, nil
 }
 
 // conflict returns a message about the first host that another profile selects too, or says that there is none.

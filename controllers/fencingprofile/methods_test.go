@@ -6,14 +6,11 @@ package fencingprofile
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/power"
-	"github.com/holdfast-dev/holdfast/fencing"
 )
 
 func storedProfile(t *testing.T, r *Reconciler) *v1alpha1.FencingProfile {
@@ -45,26 +42,6 @@ func TestReadinessNamesBrokenMethod(t *testing.T) {
 		}
 		if c := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionReady); c.Status != "True" || !strings.Contains(c.Message, "b not by method "+broken) {
 			t.Errorf("%s is broken: %+v", broken, c)
-		}
-	}
-}
-
-func TestReadinessNamesChecksThatAreOff(t *testing.T) {
-	r, world, _ := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{"", uuidB}, func(_, _ *v1alpha1.HostDevice) {})
-	for name, c := range map[string]struct {
-		address, unlisted string
-		drilled           bool
-		identity, message string
-	}{
-		"the device has no identity":    {"bmc-a", "", false, "Unchecked", "no drill has verified this device (AddressOnly)"},
-		"a drill has verified it":       {"bmc-a", "", true, "Matches", ""},
-		"it has the host's identity":    {"bmc-b", "", false, "Matches", ""},
-		"the agent is not in the table": {"bmc-a", "true", true, "Matches", "the fence agent is trusted without a check of its answers (trustUnlisted)"},
-	} {
-		target := fencing.Target{Address: c.address, Credentials: fencing.Credentials{Username: "u", Password: "p"}, Options: map[string]string{fencing.OptionTrustUnlisted: c.unlisted}}
-		h := r.checkDevice(t.Context(), "b", power.Device{Driver: world.Driver(), Target: target, Timeout: time.Minute, SystemUUID: uuidB, AddressOnly: true, Verified: c.drilled})
-		if !isReady(h) || h.Identity != c.identity || h.Message != c.message {
-			t.Errorf("%s: %+v, want it ready, %s and %q", name, h, c.identity, c.message)
 		}
 	}
 }

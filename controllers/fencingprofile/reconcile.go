@@ -7,7 +7,6 @@ package fencingprofile
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -25,6 +24,7 @@ type Reconciler struct {
 	// Client reads from the cache and writes; Live reads from the API server.
 	Client  client.Client
 	Live    client.Reader
+	Leases  *observation.Leases
 	Clock   *observation.Clock
 	Devices *power.Devices
 	// Prober knows which hosts answer this process. Events receives warnings about the profile. Either may be nil.
@@ -35,17 +35,10 @@ type Reconciler struct {
 	// CallDeadline is how long a slow device delays the status of the others. The reading itself may take as long as
 	// its method allows.
 	CallDeadline time.Duration
-
-	// rightsAt has by fingerprint when a device last said that its account may command it.
-	rightsAt sync.Map
 }
-
-// retryEvery is the interval for a profile with an unready host.
-const retryEvery = 10 * time.Second
 
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.forgetOldRights()
 	seen, err := r.gather(ctx, req)
 	if seen == nil || err != nil {
 		return ctrl.Result{}, err
@@ -63,9 +56,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if apierrors.IsConflict(err) {
 		return ctrl.Result{RequeueAfter: 100 * time.Millisecond}, nil
 	}
-	next := time.Duration(max(5, seen.profile.Spec.CheckEverySeconds)) * time.Second
-	if seen.unready() > 0 {
-		next = min(next, retryEvery)
+	next := seen.checkEvery()
+	if seen.again.Load() || seen.unready() > 0 {
+		next = min(next, power.RetryEvery) // only the devices that need it are read then
 	}
 	return ctrl.Result{RequeueAfter: next}, err
 }

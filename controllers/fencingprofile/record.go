@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
@@ -23,7 +24,6 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	wasBroken := isBroken(st)
 	st.ObservedGeneration = s.profile.Generation
 	st.Readiness, st.OtherMethods = s.readiness, s.otherMethods
-	st.Verified = slices.DeleteFunc(st.Verified, func(v v1alpha1.VerifiedDevice) bool { return s.deleted.Has(v.NodeName) })
 	st.Hosts, st.Unready = int32(len(s.readiness)), int32(s.unready()) //nolint:gosec // at most 5000 hosts
 	st.Ready = st.Hosts - st.Unready
 	now := metav1.Time{Time: r.Clock.Now()}
@@ -43,7 +43,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	announced := r.shutdownsCondition(s)
 	announced.ObservedGeneration, announced.LastTransitionTime = s.profile.Generation, now
 	report.SetCondition(&st.Conditions, announced)
-	if err := r.Client.Status().Update(ctx, &s.profile); err != nil {
+	if err := r.Client.Status().Update(ctx, &s.profile, client.FieldOwner("holdfast-readiness")); err != nil {
 		return err
 	}
 	if warning != "" {

@@ -8,6 +8,7 @@ import (
 	"maps"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -21,8 +22,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
-// SetupWithManager registers the controller. Changes of any profile's spec and of Node labels trigger it. Secrets are
-// not watched: they are read in each reconcile, so that is when a rotated one is used.
+// SetupWithManager registers the controller. Changes of any profile's spec, results of drills, and a Node's labels or
+// boot trigger it. Secrets are not watched: they are read in each reconcile, so that is when a rotated one is used.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	all := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
 		var list v1alpha1.FencingProfileList
@@ -36,20 +37,31 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return out
 	})
 	return ctrl.NewControllerManagedBy(mgr).Named("fencingprofile").
-		For(&v1alpha1.FencingProfile{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		For(&v1alpha1.FencingProfile{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, trustChanged()))).
 		Watches(&v1alpha1.FencingProfile{}, all, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&corev1.Node{}, all, builder.WithPredicates(labelsChanged())).
+		Watches(&corev1.Node{}, all, builder.WithPredicates(hostChanged())).
 		WithOptions(controller.Options{MaxConcurrentReconciles: maxConcurrentReads}). // a profile waits for its slowest device
 		Complete(r)
 }
 
-// labelsChanged passes the events of Nodes whose labels changed, except for LabelCarries. Holdfast changes that label
-// itself, mostly when hosts are lost, and each reconcile of a profile reads all its devices.
-func labelsChanged() predicate.Predicate {
+// trustChanged passes the events of profiles in which a drill has verified or refuted a device.
+func trustChanged() predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		old, now := &e.ObjectOld.(*v1alpha1.FencingProfile).Status, &e.ObjectNew.(*v1alpha1.FencingProfile).Status
+		return !equality.Semantic.DeepEqual(old.Verified, now.Verified) || !equality.Semantic.DeepEqual(old.Refuted, now.Refuted)
+	}}
+}
+
+// hostChanged passes the events of Nodes in a new boot, in which their devices have to read On, and of those whose labels
+// changed. LabelCarries does not count: Holdfast changes it itself, mostly when hosts are lost.
+func hostChanged() predicate.Predicate {
 	others := func(o client.Object) map[string]string {
 		labels := maps.Clone(o.GetLabels())
 		delete(labels, v1alpha1.LabelCarries)
 		return labels
 	}
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return !maps.Equal(others(e.ObjectOld), others(e.ObjectNew)) }}
+	boot := func(o client.Object) string { return o.(*corev1.Node).Status.NodeInfo.BootID }
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		return boot(e.ObjectOld) != boot(e.ObjectNew) || !maps.Equal(others(e.ObjectOld), others(e.ObjectNew))
+	}}
 }

@@ -29,7 +29,7 @@ func TestOwnLabelTriggersNoReconcile(t *testing.T) {
 		"another label changes":           {rack, map[string]string{"rack": "2"}, true},
 		"the last other label is removed": {rack, map[string]string{v1alpha1.LabelCarries: "true"}, true},
 	} {
-		if got := labelsChanged().Update(event.UpdateEvent{ObjectOld: node(c.before), ObjectNew: node(c.after)}); got != c.want {
+		if got := hostChanged().Update(event.UpdateEvent{ObjectOld: node(c.before), ObjectNew: node(c.after)}); got != c.want {
 			t.Errorf("%s: reconcile %v, want %v", says, got, c.want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -27,7 +28,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 		return nil
 	}
 	s.config.Status.LastObserved = &metav1.Time{Time: r.Clock.Now()}
-	if err := r.Direct.Status().Update(ctx, &s.config); err != nil {
+	if err := r.Direct.Status().Update(ctx, &s.config, client.FieldOwner("holdfast-policies")); err != nil {
 		return err
 	}
 	r.statusWrittenAt = r.Clock.Instant()

@@ -37,7 +37,6 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
@@ -212,7 +211,7 @@ func (s *testCluster) reconcile(t *testing.T) *outcome {
 			}
 			return c.Get(ctx, key, o, opts...)
 		}})
-	out.reconciler = &guardedstatefulapp.Reconciler{Client: out.WithWatch, Live: live, Clock: clock, Prober: observation.NewProber(clock, func(string) {}), Devices: &power.Devices{}, Self: "manager"}
+	out.reconciler = &guardedstatefulapp.Reconciler{Client: out.WithWatch, Live: live, Clock: clock, Prober: observation.NewProber(clock, func(string) {}), Self: "manager"}
 	out.reconcile()
 	return out
 }

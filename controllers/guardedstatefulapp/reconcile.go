@@ -20,17 +20,15 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 )
 
 // Reconciler reconciles GuardedStatefulApps.
 type Reconciler struct {
 	// Client reads from the cache and writes; Live reads from the API server.
-	Client  client.Client
-	Live    client.Reader
-	Clock   *observation.Clock
-	Prober  *observation.Prober
-	Devices *power.Devices
+	Client client.Client
+	Live   client.Reader
+	Clock  *observation.Clock
+	Prober *observation.Prober
 	// Agents has the reports of the hosts' agents. It is nil if there are none.
 	Agents *agentclient.Agents
 	// Recycler ends connections to older pods; nil disables recycling. Events may be nil.

@@ -74,7 +74,7 @@ func (s *state) recoveryTime(profile *v1alpha1.FencingProfile, node *corev1.Node
 		setting, silence = "3/8 of GuardConfig's leaseStaleSeconds", late
 	}
 	t.add(setting, silence)
-	devices := power.DeviceAddresses(profile, node)
+	devices := power.Addresses(profile, node)
 	for _, l := range profile.Spec.Levels {
 		for _, m := range l.Methods {
 			if devices[m.Name] != "" {

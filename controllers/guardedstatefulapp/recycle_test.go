@@ -169,7 +169,7 @@ func (c *recycleTest) startLeader(self string) {
 		}
 		return to.SubResource(name).Update(ctx, o, opts...)
 	}})
-	c.reconciler = &guardedstatefulapp.Reconciler{Client: api, Live: before.Live, Clock: c.clock, Prober: c.prober, Devices: before.Devices, Self: self,
+	c.reconciler = &guardedstatefulapp.Reconciler{Client: api, Live: before.Live, Clock: c.clock, Prober: c.prober, Self: self,
 		Recycler: agentclient.NewRecycler(c.agentClient), Events: before.Events}
 	c.run(c.reconciler.Recycler.Start)
 }

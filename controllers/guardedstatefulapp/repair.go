@@ -5,6 +5,7 @@ package guardedstatefulapp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -45,11 +46,7 @@ func (r *Reconciler) repair(ctx context.Context, s *state) error {
 	i := slices.IndexFunc(s.guarded.Pods, func(p corev1.Pod) bool { return string(p.UID) == d.Evict.UID })
 	pod := &s.guarded.Pods[i]
 	if d.New {
-		refused, err := inventory.Evict(ctx, r.Client, pod, true)
-		if refused != nil {
-			s.repairWaits = refused.Error()
-		}
-		if err != nil || refused != nil {
+		if evicted, err := r.tryEviction(ctx, s, pod, true); !evicted {
 			return err
 		}
 		if begun, err := r.beginInTurn(ctx, s, pod, d, len(app.Pods)); !begun {
@@ -106,11 +103,7 @@ func (r *Reconciler) evict(ctx context.Context, s *state, pod *corev1.Pod) error
 		s.repairWaits = fmt.Sprintf("pod %s is about to be moved", pod.Name)
 		return nil
 	}
-	refused, err := inventory.Evict(ctx, r.Client, pod, false)
-	if refused != nil {
-		s.repairWaits = refused.Error()
-	}
-	if err != nil || refused != nil {
+	if evicted, err := r.tryEviction(ctx, s, pod, false); !evicted {
 		return err
 	}
 	now.State, s.statusChanged = string(plan.AppRepairEvicted), true
@@ -135,4 +128,14 @@ func (r *Reconciler) endRepair(s *state, d plan.AppRepairDecision) {
 	} else {
 		r.normalEvent(s, "Repair"+string(d.End), words)
 	}
+}
+
+// tryEviction reports whether the API server has accepted an eviction. If it refuses, the repair waits.
+func (r *Reconciler) tryEviction(ctx context.Context, s *state, pod *corev1.Pod, dryRun bool) (bool, error) {
+	err := inventory.Evict(ctx, r.Client, pod, dryRun)
+	if errors.Is(err, inventory.ErrNotEvicted) {
+		s.repairWaits = err.Error()
+		return false, nil
+	}
+	return err == nil, err
 }

@@ -105,7 +105,7 @@ func (c *silenceTest) startLeader(self string) {
 		c.evictions.Add(1)
 		return to.Delete(ctx, o)
 	}})
-	c.reconciler = &guardedstatefulapp.Reconciler{Client: api, Live: before.Live, Clock: c.clock, Prober: c.prober, Devices: before.Devices, Self: self, Events: events.NewFakeRecorder(100)}
+	c.reconciler = &guardedstatefulapp.Reconciler{Client: api, Live: before.Live, Clock: c.clock, Prober: c.prober, Self: self, Events: events.NewFakeRecorder(100)}
 }
 
 // await reconciles until the status is as wanted. The probes and the time since the last answer cause no event.

@@ -59,7 +59,7 @@ func (r *Reconciler) act(ctx context.Context, w *hostState, found verdict.Result
 		return nil
 	}
 	if step.Kind == plan.SwitchOff {
-		return r.isolate(ctx, w, found, todo, step)
+		return r.switchOff(ctx, w, found, todo, step)
 	}
 	if step.Kind == plan.RestartKubelet {
 		return r.restartKubelet(ctx, w, found, todo, step)
@@ -166,6 +166,8 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 		return r.updateTaints(ctx, w, []string{v1alpha1.TaintOutOfService})
 	case plan.Untaint:
 		return r.updateTaints(ctx, w, []string{v1alpha1.TaintOutOfService, v1alpha1.TaintFenced})
+	case plan.CleanUp:
+		r.cleanUp(ctx, w, s.Target)
 	case plan.RecordPowerOn:
 		w.incident.Status.PowerBack.SeenOnAt = &metav1.Time{Time: r.Clock.Now()}
 	case plan.Advance:

@@ -7,17 +7,15 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/holdfast-dev/holdfast/controllers/liveread"
 )
 
-// readTimeout limits one live read. An API server that takes longer counts as silent.
-const readTimeout = 2 * time.Second
-
-// read runs do with readTimeout, and reports whether an API server answered.
+// read runs do with liveread.Timeout, and reports whether an API server answered.
 func (r *Reconciler) read(ctx context.Context, do func(context.Context) error) (answered bool, err error) {
-	call, done := context.WithTimeout(ctx, readTimeout)
+	call, done := context.WithTimeout(ctx, liveread.Timeout)
 	defer done()
 	err = do(call)
 	return apiAnswered(err), err

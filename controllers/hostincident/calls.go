@@ -4,12 +4,14 @@
 package hostincident
 
 import (
+	"context"
 	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
@@ -21,41 +23,33 @@ type deviceCalls struct {
 }
 
 type deviceCall struct {
-	done       bool
-	state      v1alpha1.AttemptState
-	message    string
-	answeredAt time.Time
-	unreported bool
-	// foundOn is true if the device read On in the session of an Off command.
-	foundOn bool
+	power.Result
+	done, unreported bool
+	answeredAt       time.Time
 }
 
 func callKey(incident, attempt string) string { return incident + "/" + attempt }
 
-// begin must be called after the attempt is journalled and before anything else reconciles its host.
-func (c *deviceCalls) begin(name string) {
+// send runs a journalled command in the background, because a device may take minutes. It must be called before anything
+// else reconciles the host.
+func (r *Reconciler) send(ctx context.Context, host, name string, command func(context.Context) power.Result) error {
+	r.calls.set(name, deviceCall{})
+	return r.Devices.Go(ctx, host, func(ctx context.Context) {
+		result := power.Result{State: v1alpha1.AttemptUnclear, Message: "the call was interrupted", Called: true}
+		defer func() {
+			r.calls.set(name, deviceCall{Result: result, done: true, unreported: true, answeredAt: r.Clock.Now()})
+		}()
+		result = command(ctx)
+	})
+}
+
+func (c *deviceCalls) set(name string, call deviceCall) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.all == nil {
 		c.all = map[string]*deviceCall{}
 	}
-	c.all[name] = &deviceCall{}
-}
-
-func (c *deviceCalls) end(name string, state v1alpha1.AttemptState, words string, at time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	one := c.all[name]
-	one.done, one.state, one.message, one.answeredAt, one.unreported = true, state, words, at, true
-}
-
-// foundOn notes that the device read On right before it was commanded off.
-func (c *deviceCalls) foundOn(name string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if one, ok := c.all[name]; ok {
-		one.foundOn = true
-	}
+	c.all[name] = &call
 }
 
 func (c *deviceCalls) underway(name string) bool {
@@ -89,8 +83,8 @@ func (c *deviceCalls) addAnswers(h *v1alpha1.HostIncident) {
 	for i := range h.Status.Attempts {
 		a := &h.Status.Attempts[i]
 		if one := c.answerFor(callKey(h.Name, a.ID), a.State == v1alpha1.AttemptIntended); one != nil {
-			a.State, a.Message, a.AnsweredAt = one.state, one.message, &metav1.Time{Time: one.answeredAt}
-			if one.foundOn && a.PowerBefore != evidence.PowerOn.String() { // the host was switched on after the decision
+			a.State, a.Message, a.AnsweredAt = one.State, one.Message, &metav1.Time{Time: one.answeredAt}
+			if one.FoundOn && a.PowerBefore != evidence.PowerOn.String() { // the host was switched on after the decision
 				a.PowerBefore = evidence.PowerOn.String()
 				notePowerWasOn(&h.Status, *a)
 			}
@@ -98,7 +92,7 @@ func (c *deviceCalls) addAnswers(h *v1alpha1.HostIncident) {
 	}
 	if p := h.Status.PowerBack; p != nil {
 		if one := c.answerFor(callKey(h.Name, switchOnID), p.State == v1alpha1.PowerBackIntended); one != nil {
-			p.State, p.Message, p.AnsweredAt = v1alpha1.PowerBackState(one.state), one.message, &metav1.Time{Time: one.answeredAt}
+			p.State, p.Message, p.AnsweredAt = v1alpha1.PowerBackState(one.State), one.Message, &metav1.Time{Time: one.answeredAt}
 		}
 	}
 }
@@ -125,5 +119,5 @@ func (c *deviceCalls) takeUnreported(name string) (v1alpha1.AttemptState, bool) 
 		return "", false
 	}
 	one.unreported = false
-	return one.state, true
+	return one.State, true
 }

@@ -117,7 +117,7 @@ func observeHost(t *testing.T, first hostBehaviour) *observedHost {
 	t.Helper()
 	api, own := newAPI(t, simulatedObjects()...), observation.NewClock(clock.RealClock{})
 	h := &observedHost{Reconciler: &Reconciler{Client: api, Live: api, Clock: own, Leases: observation.NewLeases(own),
-		Timers: observation.NewTimers(own), PowerHistory: power.NewPowerHistory(own), DeviceSessions: power.NewDeviceSessions(own, func(string) {}),
+		Timers: observation.NewTimers(own),
 		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &power.Devices{}}}
 	h.behaviour.Store(&first)
 	h.Prober.Dial = func(_ context.Context, _, address string) (net.Conn, error) {

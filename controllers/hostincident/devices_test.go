@@ -10,16 +10,14 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/fencing"
 )
 
 // TestTaintAgeNeedsLiveReads checks that the taint's age counts only live reads of one Node in one boot.
 func TestTaintAgeNeedsLiveReads(t *testing.T) {
 	source := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
 	clock := observation.NewClock(source)
-	r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock)}
+	r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock)}
 	since := func(how readMode, uid, boot string, fenced bool) time.Duration {
 		source.Step(time.Second)
 		w := &hostState{}
@@ -45,16 +43,5 @@ func TestTaintAgeNeedsLiveReads(t *testing.T) {
 		if got := since(c.how, c.uid, c.boot, c.fenced); got != c.want {
 			t.Errorf("read %d, %s: the taint is known since %s, want %s", i+1, c.what, got, c.want)
 		}
-	}
-}
-
-// TestDeviceQueryKeyChangesWithSecret checks that a device is asked at once after its Secret has changed. Its earlier
-// answer may have been a refusal of the old credentials.
-func TestDeviceQueryKeyChangesWithSecret(t *testing.T) {
-	d := power.Device{Method: "ipmi", Target: fencing.Target{Address: "bmc-a", Credentials: fencing.Credentials{Username: "admin", Password: "of-today"}}}
-	rotated := d
-	rotated.Target.Credentials.Password = "of-tomorrow"
-	if h := (evidence.Host{Node: "a", BootID: "b1"}); deviceQueryKey(h, d) == deviceQueryKey(h, rotated) {
-		t.Errorf("both passwords give the key %s", deviceQueryKey(h, d))
 	}
 }

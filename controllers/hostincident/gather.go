@@ -37,27 +37,27 @@ const (
 
 // hostState is a snapshot with the objects that it was made from.
 type hostState struct {
-	snapshot       evidence.Snapshot
-	policy         verdict.Policy
-	budget         plan.Budget
-	kubelet        observation.Kubelet
-	node           *corev1.Node
-	incident       *v1alpha1.HostIncident
-	allIncidents   []v1alpha1.HostIncident // of all hosts, including closed ones
-	incidentsRead  bool                    // false if the journals are unknown
-	pods           map[string]*corev1.Pod  // writers on the host, by UID
-	hasGuardedPod  bool                    // whether a pod of a guarded app is on the host
-	labelStale     bool                    // whether the Node's label could not be updated
-	apps           []inventory.App
-	recoveredApps  []string // the keys of the incident's apps that serve elsewhere
-	profile        *v1alpha1.FencingProfile
-	settings       []v1alpha1.DecidedSetting
-	budgetSince    time.Time // the budget counts from here; if zero, it counts everything
-	devices        []power.Device
-	rereadIn       time.Duration // delay until a device must be read again; zero if none must
-	ignoredCommand string        // the current attempt, which the check before its call leaves out
-	restorePoints  map[string]wantedRestorePoint
-	snapshotFailed bool // the API server did not create a VolumeSnapshot, and may do so later
+	snapshot           evidence.Snapshot
+	policy             verdict.Policy
+	budget             plan.Budget
+	kubelet            observation.Kubelet
+	node               *corev1.Node
+	incident           *v1alpha1.HostIncident
+	allIncidents       []v1alpha1.HostIncident // of all hosts, including closed ones
+	incidentsRead      bool                    // false if the journals are unknown
+	pods               map[string]*corev1.Pod  // writers on the host, by UID
+	hasGuardedPod      bool                    // whether a pod of a guarded app is on the host
+	labelStale         bool                    // whether the Node's label could not be updated
+	apps               []inventory.App
+	recoveredApps      []string // the keys of the incident's apps that serve elsewhere
+	profile            *v1alpha1.FencingProfile
+	settings           []v1alpha1.DecidedSetting
+	budgetSince        time.Time // the budget counts from here; if zero, it counts everything
+	devices            []power.Device
+	rereadIn           time.Duration // delay until a device must be read again; zero if none must
+	ignoredCommand     string        // the current attempt, which the check before its call leaves out
+	restorePoints      map[string]wantedRestorePoint
+	restorePointFailed bool // the API server did not create a VolumeSnapshot, and may do so later
 	// startedAt is when gathering began. Nothing in the state was requested earlier.
 	startedAt evidence.Instant
 }

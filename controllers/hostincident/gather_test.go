@@ -25,7 +25,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
@@ -402,7 +401,7 @@ func TestKubeletProbeUsesPortFromNode(t *testing.T) {
 func TestAttestationNamesConfirmedCommand(t *testing.T) {
 	clock := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
 	attestation := &v1alpha1.HostAttestation{ObjectMeta: metav1.ObjectMeta{Name: "word"}, Spec: v1alpha1.HostAttestationSpec{NodeName: "h", BootID: "b1", ConfirmsOff: "h-1/off-1"}}
-	r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock), Live: newAPI(t, attestation)}
+	r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), Live: newAPI(t, attestation)}
 	w := &hostState{}
 	w.snapshot.Host.Node = "h"
 	r.gatherAttestations(t.Context(), w)

@@ -87,7 +87,7 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 // If the profile has another device for the method, and no method for the device, it returns a name of its own. No new
 // reading can then close the attempt or use it as proof. A distrusted method keeps its name.
 func (w *hostState) attemptMethod(a v1alpha1.Attempt) string {
-	now := power.DeviceAddresses(w.profile, w.node)
+	now := power.Addresses(w.profile, w.node)
 	if a.Device == "" || now[a.Method] == a.Device || slices.Contains(w.incident.Status.Distrusted, a.Method) {
 		return a.Method
 	}
@@ -107,7 +107,7 @@ func (w *hostState) attemptMethod(a v1alpha1.Attempt) string {
 func (w *hostState) distrusted() []string {
 	s := w.incident.Status
 	out := slices.Clone(s.Distrusted)
-	now := power.DeviceAddresses(w.profile, w.node)
+	now := power.Addresses(w.profile, w.node)
 	for _, method := range slices.Sorted(maps.Keys(now)) {
 		lied := func(a v1alpha1.Attempt) bool {
 			return a.Device == now[method] && (slices.Contains(s.Distrusted, a.Method) || slices.Contains(s.Distrusted, methodAtDevice(a)))
@@ -143,8 +143,8 @@ func (w *hostState) expectedPods() []string {
 // gatherAttestations reads the attestations for the host. If they cannot be read, there are none.
 func (r *Reconciler) gatherAttestations(ctx context.Context, w *hostState) {
 	at := r.Clock.Instant()
-	shared := &prefetchReader{Reader: r.Live, pending: map[string]*pendingRead{}}
-	prefetchShared[v1alpha1.HostAttestationList](ctx, r, shared)
+	shared := r.sharedReads.Batch(r.Live)
+	shared.WillListShared(ctx, &v1alpha1.HostAttestationList{})
 	var list v1alpha1.HostAttestationList
 	if _, err := r.read(ctx, func(c context.Context) error { return shared.List(c, &list) }); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot list attestations; they do not count in this reconcile")

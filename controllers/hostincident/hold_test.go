@@ -24,7 +24,7 @@ import (
 // newIdleReconciler returns a Reconciler that has no devices and runs no probes.
 func newIdleReconciler(cached client.Client, live client.Reader, source *clocktesting.FakeClock) *Reconciler {
 	own := observation.NewClock(source)
-	return &Reconciler{Client: cached, Live: live, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own), PowerHistory: power.NewPowerHistory(own),
+	return &Reconciler{Client: cached, Live: live, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own),
 		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &power.Devices{}}
 }
 

@@ -26,7 +26,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/fencing"
 )
 
 // openIncident creates the incident. The object is the lock for its host. Its name has the node, the boot, and a number
@@ -115,12 +114,12 @@ func (r *Reconciler) recordProof(w *hostState, found verdict.Result) {
 	proof := v1alpha1.Proof{Strength: v1alpha1.ProofStrength(found.Proof.Strength.String()), Method: found.Proof.Methods(), BootID: w.incident.Spec.BootID,
 		EstablishedAt: metav1.Time{Time: r.Clock.Now()}}
 	for _, part := range found.Proof.Parts {
-		p, ok := proofPart(part, w.devices)
+		p, ok := w.proofPart(part)
 		if !ok {
 			return // cannot happen: this reconcile has read the device
 		}
 		if provenWithoutDevice(part) {
-			p.Identity = fencing.Normalise(w.snapshot.Host.SystemUUID)
+			p.Identity = power.FormatIdentity(w.snapshot.Host.SystemUUID)
 		}
 		proof.Parts = append(proof.Parts, p)
 		for _, c := range p.Covers {
@@ -147,19 +146,19 @@ const coversHost = "Host"
 
 // proofPart returns what one method contributes to a proof. An attestation, a watchdog and a removed machine cover the
 // whole host.
-func proofPart(part verdict.Part, devices []power.Device) (v1alpha1.ProofPart, bool) {
+func (w *hostState) proofPart(part verdict.Part) (v1alpha1.ProofPart, bool) {
 	out := v1alpha1.ProofPart{Method: part.Method, Strength: v1alpha1.ProofStrength(part.Strength.String()), Covers: []string{coversHost}, AttemptID: part.Attempt}
 	if provenWithoutDevice(part) {
 		return out, true
 	}
-	for _, d := range devices {
+	for i, d := range w.devices {
 		if d.Method != part.Method {
 			continue
 		}
-		if c := d.Driver.Describe().Coverage; !c.Host && part.Strength != evidence.StrengthGone {
-			out.Covers = c.Drivers
+		if p := w.snapshot.Power[i]; !p.CoversHost && part.Strength != evidence.StrengthGone {
+			out.Covers = p.CoversDrivers
 		}
-		out.Identity = fencing.Normalise(d.SystemUUID)
+		out.Identity = power.FormatIdentity(d.SystemUUID)
 		return out, true
 	}
 	return out, false

@@ -31,24 +31,17 @@ type offCall struct {
 	budget plan.Budget
 	// startedAt is the instant just before the attempt was journalled. The length of the call counts from here.
 	startedAt evidence.Instant
-	// tainted is set if the Node had Holdfast's taint before the device was called.
-	tainted bool
 }
 
-// isolate sends one Off command: journal the intent, count the budget, read the state again, plan again, command the
+// switchOff sends one Off command: journal the intent, count the budget, read the state again, plan again, command the
 // device, journal the answer (invariants I2, I5, I6, I9). All after the budget runs in the background, because a device
 // may take minutes.
-func (r *Reconciler) isolate(ctx context.Context, w *hostState, found verdict.Result, todo plan.Plan, step plan.Action) error {
+func (r *Reconciler) switchOff(ctx context.Context, w *hostState, found verdict.Result, todo plan.Plan, step plan.Action) error {
 	o, err := r.recordOffIntent(ctx, w, found, todo, step)
 	if err != nil {
 		return err
 	}
-	return r.DeviceSessions.Go(ctx, o.host, func(ctx context.Context) {
-		name := callKey(o.incident, o.attempt.ID)
-		state, words := v1alpha1.AttemptUnclear, "the call was interrupted"
-		defer func() { r.calls.end(name, state, words, r.Clock.Now()) }()
-		state, words = r.recheckAndSwitchOff(ctx, o)
-	})
+	return r.send(ctx, o.host, callKey(o.incident, o.attempt.ID), func(ctx context.Context) power.Result { return r.recheckAndSwitchOff(ctx, o) })
 }
 
 // recordOffIntent journals an Off command and counts the budget. It does so for one host at a time, so that each sees
@@ -59,7 +52,7 @@ func (r *Reconciler) recordOffIntent(ctx context.Context, w *hostState, found ve
 	begun := r.Clock.Instant()
 	a := v1alpha1.Attempt{ID: nextAttemptID(w.incident.Status.Attempts), Method: step.Target, Level: int32(step.Level), //nolint:gosec // small
 		State: v1alpha1.AttemptIntended, IntendedAt: metav1.Time{Time: r.Clock.Now()}, By: r.Self, PowerBefore: powerOf(w, step.Target),
-		Device: power.DeviceAddresses(w.profile, w.node)[step.Target], CallSeconds: r.callSeconds(w, step.Target), Because: step.Because}
+		Device: power.Addresses(w.profile, w.node)[step.Target], CallSeconds: r.callSeconds(w, step.Target), Because: step.Because}
 	w.incident.Status.Attempts = append(w.incident.Status.Attempts, a)
 	notePowerWasOn(&w.incident.Status, a)
 	r.advance(w, v1alpha1.StepFencing)
@@ -72,7 +65,6 @@ func (r *Reconciler) recordOffIntent(ctx context.Context, w *hostState, found ve
 		r.withdrawAttempt(w, a.ID, err)
 		return offCall{}, err
 	}
-	r.calls.begin(callKey(w.incident.Name, a.ID))
 	if a.PowerBefore == evidence.PowerOff.String() {
 		r.event(w, "Warning", "Isolate", "host %s reads off already; it is commanded off by %s (%s), as proof that it stays off", w.snapshot.Host.Node, a.Method, a.ID)
 	} else {
@@ -98,7 +90,7 @@ func (r *Reconciler) countBudget(ctx context.Context, host string) plan.Budget {
 func (r *Reconciler) withdrawAttempt(w *hostState, id string, why error) {
 	for i := range w.incident.Status.Attempts {
 		if a := &w.incident.Status.Attempts[i]; a.ID == id {
-			a.State, a.Message, a.AnsweredAt = v1alpha1.AttemptFailed, withdrawnPrefix+why.Error(), &metav1.Time{Time: r.Clock.Now()}
+			a.State, a.Message, a.AnsweredAt = v1alpha1.AttemptFailed, power.Withdrawn+why.Error(), &metav1.Time{Time: r.Clock.Now()}
 		}
 	}
 	r.event(w, "Warning", "Isolate", "host %s: Off command %s was withdrawn, and its device not called: %s", w.snapshot.Host.Node, id, why)
@@ -123,7 +115,7 @@ func (r *Reconciler) reportAnswers(w *hostState) {
 func (r *Reconciler) callSeconds(w *hostState, method string) int32 {
 	length := 2 * r.CallDeadline
 	for _, d := range w.devices {
-		if d.Method == method && (d.Timeout > length || r.DeviceSessions.Slow(d.Address(), r.CallDeadline/2)) {
+		if d.Method == method && (d.Timeout > length || r.Devices.Slow(d, r.CallDeadline/2)) {
 			length += d.Timeout + power.SessionPause
 		}
 	}
@@ -157,7 +149,7 @@ func (r *Reconciler) attemptEvidence(w *hostState, a v1alpha1.Attempt) evidence.
 	known := r.Clock.Instant().Sub(first)
 	own, settle, length := a.By == r.Self, r.offEffectTimeout(w, a.Method), r.callLength(a)
 	out := evidence.Attempt{ID: a.ID, Method: w.attemptMethod(a), Level: int(a.Level), State: evidence.AttemptState(a.State), Own: own,
-		CallEnded: own && !r.calls.underway(name) || !own && known > length, EffectOverdue: known > settle, StateSince: first, EffectDue: first + evidence.Instant(settle)}
+		CallEnded: own && !r.calls.underway(name) || !own && known > length, EffectOverdue: known > settle, StateSince: first, EffectDue: first + evidence.Instant(settle), CleanedUp: a.CleanedUp, CleanUpError: a.CleanUpError}
 	if out.Accepted() {
 		out.StateSince = r.Timers.FirstSeen(acceptedKey(name))
 	} else if !own {

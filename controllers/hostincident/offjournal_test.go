@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 )
 
 // TestAttemptIsOverAfterCallSeconds checks that the call of another leader ends CallSeconds after this process first
@@ -35,12 +34,12 @@ func TestAttemptIsOverAfterCallSeconds(t *testing.T) {
 	} {
 		source := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
 		clock := observation.NewClock(source)
-		r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock), CallDeadline: 2500 * time.Millisecond, Self: "us"}
+		r := &Reconciler{Clock: clock, Timers: observation.NewTimers(clock), CallDeadline: 2500 * time.Millisecond, Self: "us"}
 		a := v1alpha1.Attempt{ID: "off-1", Method: "power", State: v1alpha1.AttemptIntended, By: c.by, CallSeconds: c.seconds,
 			IntendedAt: metav1.Time{Time: source.Now().Add(-time.Hour)}} // the stored time must not count
 		w := &hostState{incident: &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "i"}, Status: v1alpha1.HostIncidentStatus{Attempts: []v1alpha1.Attempt{a}}}}
 		if c.by == "us" && !c.over {
-			r.calls.begin(callKey("i", "off-1"))
+			r.calls.set(callKey("i", "off-1"), deviceCall{})
 		}
 		r.attemptEvidence(w, a)
 		source.Step(c.after)

@@ -4,7 +4,7 @@
 // Package hostincident handles failures of hosts that carry guarded pods: gather, decide, plan, act, record.
 //
 // Packages engine/verdict and engine/plan decide. act.go carries out the plan, offjournal.go journals Off commands, and
-// switchoff.go sends them. test/crash tests all of it against a real API server. docs/contributing/invariants.md
+// switchoff.go has the last checks before package power sends them. test/crash tests all of it against a real API server. docs/contributing/invariants.md
 // lists the invariants that comments refer to.
 package hostincident
 
@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
+	"github.com/holdfast-dev/holdfast/controllers/liveread"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/podcache"
 	"github.com/holdfast-dev/holdfast/controllers/power"
@@ -39,13 +40,10 @@ type Reconciler struct {
 	OtherPods *podcache.UncachedPods
 	Events    events.EventRecorder
 
-	Clock        *observation.Clock
-	Leases       *observation.Leases
-	Timers       *observation.Timers
-	PowerHistory *power.PowerHistory
-	// DeviceSessions has the sessions with fence devices.
-	DeviceSessions *power.DeviceSessions
-	Prober         *observation.Prober
+	Clock  *observation.Clock
+	Leases *observation.Leases
+	Timers *observation.Timers
+	Prober *observation.Prober
 	// Agents asks the agents on the hosts. It is nil if there are none.
 	Agents *agentclient.Agents
 	// Resetter has the agents reset connections. It is nil if there are no agents.
@@ -63,10 +61,8 @@ type Reconciler struct {
 	// CallDeadline is how long a reconcile waits for a device or an agent. An Off command whose attempt has no
 	// CallSeconds takes at most twice as long.
 	CallDeadline time.Duration
-	// IsLeader reports whether this process is the leader. It is asked just before an Off command. Nil means always.
-	IsLeader func() bool
 
-	sharedReads   sharedReads
+	sharedReads   liveread.Shared
 	firstHolds    callsUnderway
 	clusterHosts  clusterHosts
 	watchedLeases watchedLeases

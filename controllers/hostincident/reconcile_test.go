@@ -148,7 +148,7 @@ func newTestManager(t *testing.T, guarded bool) *testManager {
 	w := &testManager{T: t, agents: &fakeAgents{state: wire.StateAlive, changed: make(chan struct{}), probed: map[string]bool{}}, dialled: make(chan string, 1000), enqueued: make(chan string, 1000)}
 	own := observation.NewClock(clock.RealClock{})
 	changed := func(host string) { w.enqueued <- host }
-	w.Reconciler = &Reconciler{Client: api, Live: api, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own), PowerHistory: power.NewPowerHistory(own), DeviceSessions: power.NewDeviceSessions(own, changed),
+	w.Reconciler = &Reconciler{Client: api, Live: api, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own),
 		Prober: observation.NewProber(own, changed), API: observation.NewAPIContact(own), Devices: &power.Devices{}, Self: "manager", Agents: agentclient.NewAgents(own, changed)}
 	w.Prober.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
 		w.dialled <- address

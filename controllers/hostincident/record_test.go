@@ -37,12 +37,12 @@ func randomAttempts(rng *rand.Rand) []v1alpha1.Attempt {
 func TestProofPartWithoutDeviceCoversHost(t *testing.T) {
 	for _, part := range []verdict.Part{{Method: evidence.MethodSelfFence, Attempt: evidence.MethodSelfFence, Strength: evidence.StrengthSelfFenced}, {Method: evidence.MethodAttestation, Attempt: "attestation-1", Strength: evidence.StrengthAttested},
 		{Method: evidence.MethodMachineRemoved, Attempt: "attestation-1", Strength: evidence.StrengthGone}} {
-		got, ok := proofPart(part, nil)
+		got, ok := new(hostState).proofPart(part)
 		if !ok || got.Method != part.Method || string(got.Strength) != part.Strength.String() || got.AttemptID != part.Attempt || !slices.Equal(got.Covers, []string{"Host"}) {
 			t.Errorf("%s: %+v, %v", part.Method, got, ok)
 		}
 	}
-	if _, ok := proofPart(verdict.Part{Method: evidence.MethodSelfFence, Attempt: "off-1", Strength: evidence.StrengthPowerOff}, nil); ok {
+	if _, ok := new(hostState).proofPart(verdict.Part{Method: evidence.MethodSelfFence, Attempt: "off-1", Strength: evidence.StrengthPowerOff}); ok {
 		t.Error("proof by a missing device is accepted because of its method's name")
 	}
 }

@@ -108,7 +108,7 @@ func (r *Reconciler) takeRestorePoint(ctx context.Context, w *hostState, key str
 		want.State, want.AskedAt = v1alpha1.RestorePointAsked, metav1.Time{Time: r.Clock.Now()}
 		*points, i = append(*points, want.IncidentRestorePoint), len(*points)
 	}
-	if w.snapshotFailed {
+	if w.restorePointFailed {
 		return // a slow API server must not be waited for once for each claim
 	}
 	s := inventory.VolumeSnapshot(want.Namespace, want.VolumeSnapshot)
@@ -126,7 +126,7 @@ func (r *Reconciler) takeRestorePoint(ctx context.Context, w *hostState, key str
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsNotFound(err):
 		r.missRestorePoint(w, &(*points)[i], err.Error())
 	default:
-		w.snapshotFailed, (*points)[i].Message = true, err.Error()
+		w.restorePointFailed, (*points)[i].Message = true, err.Error()
 	}
 }
 

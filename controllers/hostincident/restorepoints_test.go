@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -29,7 +28,7 @@ const restorePointClaim = "shop/data-db-0"
 // newSnapshotReconciler returns a new process at the same API server.
 func newSnapshotReconciler(api client.Client) *Reconciler {
 	c := observation.NewClock(clock.RealClock{})
-	return &Reconciler{Client: api, Live: api, Clock: c, Timers: observation.NewTimers(c), PowerHistory: power.NewPowerHistory(c)}
+	return &Reconciler{Client: api, Live: api, Clock: c, Timers: observation.NewTimers(c)}
 }
 
 // lostDatabase is a lost host with one pod, whose app wants a restore point. Its journal has none yet.

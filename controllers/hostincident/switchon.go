@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/power"
@@ -63,7 +62,7 @@ func (w *hostState) earlierFence() string {
 	return ""
 }
 
-// switchOn journals the command that switches the host on, and sends it in the background, as [Reconciler.isolate] does
+// switchOn journals the command that switches the host on, and sends it in the background, as [Reconciler.switchOff] does
 // with Off.
 func (r *Reconciler) switchOn(ctx context.Context, w *hostState, found verdict.Result, todo plan.Plan, step plan.Action) error {
 	owed, host, incident := w.incident.Status.PowerBack, w.snapshot.Host.Node, w.incident.Name
@@ -73,45 +72,41 @@ func (r *Reconciler) switchOn(ctx context.Context, w *hostState, found verdict.R
 		w.incident.Status.PowerBack = owed
 		return err
 	}
-	name := callKey(incident, switchOnID)
-	r.calls.begin(name)
-	return r.DeviceSessions.Go(ctx, host, func(ctx context.Context) {
-		state, words := v1alpha1.PowerBackUnclear, "the call was interrupted"
-		defer func() { r.calls.end(name, v1alpha1.AttemptState(state), words, r.Clock.Now()) }()
-		state, words = r.recheckAndSwitchOn(ctx, host, incident, step)
+	return r.send(ctx, host, callKey(incident, switchOnID), func(ctx context.Context) power.Result {
+		result := r.recheckAndSwitchOn(ctx, host, incident, step)
+		if !result.Called {
+			result.State = v1alpha1.AttemptState(v1alpha1.PowerBackOwed)
+		}
+		return result
 	})
 }
 
-// recheckAndSwitchOn reads the state again and commands the device if the plan still has the action. If the device was
-// not called, the state stays Owed.
-func (r *Reconciler) recheckAndSwitchOn(ctx context.Context, host, incident string, step plan.Action) (v1alpha1.PowerBackState, string) {
+// recheckAndSwitchOn reads the state again and commands the device if the plan still has the action.
+func (r *Reconciler) recheckAndSwitchOn(ctx context.Context, host, incident string, step plan.Action) power.Result {
 	fresh, err := r.checkStillPlanned(r.gatherExcept(ctx, host, live, switchOnID), incident, step)
 	if err != nil {
-		return v1alpha1.PowerBackOwed, withdrawnPrefix + err.Error()
+		return withdrawn(err)
 	}
-	i := slices.IndexFunc(fresh.devices, func(d power.Device) bool { return d.Method == step.Target && d.Err == nil })
-	if i < 0 {
-		return v1alpha1.PowerBackOwed, withdrawnPrefix + "the method is no longer configured"
+	d, usable := fresh.device(step.Target)
+	if !usable {
+		return withdrawn(errNoMethod)
 	}
-	d := fresh.devices[i]
-	wait, done := context.WithTimeout(ctx, power.SessionPause+d.Timeout) // for a reading that is under way and the pause after it
-	defer done()
-	end, err := r.DeviceSessions.Open(wait, d.Address())
-	if err != nil {
-		return v1alpha1.PowerBackOwed, withdrawnPrefix + "the device was busy for too long"
+	return r.Devices.SwitchOn(ctx, d)
+}
+
+// cleanUp has a method's driver remove what keeps the host off, and notes the result in the method's attempts.
+func (r *Reconciler) cleanUp(ctx context.Context, w *hostState, method string) {
+	result := withdrawn(errNoMethod)
+	if d, usable := w.device(method); usable {
+		result = r.Devices.CleanUp(ctx, d)
 	}
-	failed := false
-	defer func() { end(failed) }()
-	if r.IsLeader != nil && !r.IsLeader() {
-		return v1alpha1.PowerBackOwed, withdrawnPrefix + "this process does not lead any more"
+	for i := range w.incident.Status.Attempts {
+		if a := &w.incident.Status.Attempts[i]; w.attemptMethod(*a) == method {
+			if a.CleanedUp, a.CleanUpError = result.State == v1alpha1.AttemptAccepted, ""; !a.CleanedUp {
+				a.CleanUpError = result.Message
+			}
+		}
 	}
-	call, hangUp := context.WithTimeout(ctx, d.Timeout)
-	defer hangUp()
-	logf.FromContext(ctx).Info("Sending the command to switch the host on", "method", d.Method, "host", host)
-	receipt, err := d.Driver.Release(call, d.Target)
-	failed = err != nil
-	state, words := attemptResult(receipt, err)
-	return v1alpha1.PowerBackState(state), words
 }
 
 // reportSwitchOn sends an event when the device has answered.

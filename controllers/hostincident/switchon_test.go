@@ -79,8 +79,8 @@ func newReleasedHost(t *testing.T, change func(*releasedHost)) *releasedHost {
 			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "holdfast", Name: "bmc"}, Data: map[string][]byte{"username": []byte("u"), "password": []byte("p")}})).Build()
 	own := observation.NewClock(clock.RealClock{})
 	told := func(string) {}
-	r.Reconciler = &Reconciler{Client: api, Live: api, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own), PowerHistory: power.NewPowerHistory(own), DeviceSessions: power.NewDeviceSessions(own, told), Prober: observation.NewProber(own, told),
-		API: observation.NewAPIContact(own), Devices: &power.Devices{Secrets: api, Namespace: "holdfast", Drivers: fencing.Registry{"ipmi": r.bmcs.Driver()}, Cache: api}, Self: "manager", CallDeadline: time.Second}
+	r.Reconciler = &Reconciler{Client: api, Live: api, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own), Prober: observation.NewProber(own, told),
+		API: observation.NewAPIContact(own), Devices: &power.Devices{Secrets: api, Namespace: "holdfast", Drivers: power.DriversOf(fencing.Registry{"ipmi": r.bmcs.Driver()}), Cache: api, Clock: own}, Self: "manager", CallDeadline: time.Second}
 	return r
 }
 
@@ -169,13 +169,13 @@ func TestSwitchOnRechecksBeforeCommand(t *testing.T) {
 	for name, change := range map[string]func(*releasedHost){
 		"the device belongs to another machine": func(r *releasedHost) { r.bmc.SetIdentity("0badc0de-0000-4000-8000-00000badc0de") },
 		"a human switched the host on":          func(r *releasedHost) { r.bmc.SetPower(fencing.PowerOn) },
-		"this process is no longer the leader":  func(r *releasedHost) { r.IsLeader = func() bool { return false } },
+		"this process is no longer the leader":  func(r *releasedHost) { r.Devices.IsLeader = func() bool { return false } },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newReleasedHost(t, nil)
 			r.Live = changingReader{r.Live, func() bool { return r.stored().PowerBack.State == v1alpha1.PowerBackIntended }, func() { change(r) }}
 			r.reconcile()
-			if got := r.stored().PowerBack; r.countOn() != 0 || got.State != v1alpha1.PowerBackOwed || !strings.HasPrefix(got.Message, withdrawnPrefix) {
+			if got := r.stored().PowerBack; r.countOn() != 0 || got.State != v1alpha1.PowerBackOwed || !strings.HasPrefix(got.Message, power.Withdrawn) {
 				t.Errorf("the command was sent %d times; the journal has %+v", r.countOn(), got)
 			}
 		})
@@ -208,10 +208,7 @@ func TestPowerIsOwedIfTheHostHadIt(t *testing.T) {
 		notePowerWasOn(&h.Status, h.Status.Attempts[0])
 		var calls deviceCalls
 		key := callKey(h.Name, "off-1")
-		if calls.begin(key); c.foundOn {
-			calls.foundOn(key)
-		}
-		calls.end(key, v1alpha1.AttemptAccepted, "", time.Now())
+		calls.set(key, deviceCall{Result: power.Result{State: v1alpha1.AttemptAccepted, FoundOn: c.foundOn}, done: true})
 		if calls.addAnswers(h); (h.Status.PowerBack != nil) != c.owed || (h.Status.Attempts[0].PowerBefore == "On") != c.owed {
 			t.Errorf("%s: %+v after %+v", name, h.Status.PowerBack, h.Status.Attempts[0])
 		}

@@ -5,6 +5,7 @@ package inventory
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,20 +15,23 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Evict deletes a pod if the disruption budgets allow it. refused says that and why the API server does not. A pod
+// ErrNotEvicted means that the API server has refused an eviction.
+var ErrNotEvicted = errors.New("cannot be evicted")
+
+// Evict deletes a pod if the disruption budgets allow it. Its error wraps ErrNotEvicted if they do not. A pod
 // that is gone, or was replaced by another of the same name, counts as evicted. With dryRun nothing is deleted.
-func Evict(ctx context.Context, c client.Client, pod *corev1.Pod, dryRun bool) (refused, err error) {
+func Evict(ctx context.Context, c client.Client, pod *corev1.Pod, dryRun bool) error {
 	options := &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}}
 	if dryRun {
 		options.DryRun = []string{metav1.DryRunAll}
 	}
-	err = c.SubResource("eviction").Create(ctx, pod, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}, DeleteOptions: options})
+	err := c.SubResource("eviction").Create(ctx, pod, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}, DeleteOptions: options})
 	switch {
 	case apierrors.IsTooManyRequests(err), apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsInternalError(err):
-		return fmt.Errorf("pod %s/%s cannot be evicted: %w", pod.Namespace, pod.Name, err), nil // several budgets for one pod are an internal error
+		return fmt.Errorf("pod %s/%s %w: %w", pod.Namespace, pod.Name, ErrNotEvicted, err) // several budgets for one pod are an internal error
 	case apierrors.IsNotFound(err), apierrors.IsConflict(err):
-		return nil, nil
+		return nil
 	default:
-		return nil, err
+		return err
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/fencing"
 )
 
 // Names of the indexes of the manager's cache. With them, a reconcile of one host or app reads only the objects that
@@ -46,8 +45,6 @@ const (
 	// IndexAttachmentNode and IndexAttachmentVolume find VolumeAttachments by their Node, and by their PersistentVolume.
 	IndexAttachmentNode   = "spec.nodeName"
 	IndexAttachmentVolume = "spec.source.persistentVolumeName"
-	// IndexNodeMachine finds Nodes by their system UUID, whatever its byte order.
-	IndexNodeMachine = "machine"
 )
 
 // CacheIndex is one index of the manager's cache.
@@ -86,15 +83,12 @@ func Indexes() []CacheIndex {
 			}
 			return nil
 		}},
-		{&corev1.Node{}, IndexNodeMachine, func(o client.Object) []string {
-			return nonEmpty(fencing.MachineKey(o.(*corev1.Node).Status.NodeInfo.SystemUUID))
-		}},
 	}
 }
 
-// RegisterIndexes registers all Indexes.
-func RegisterIndexes(ctx context.Context, index client.FieldIndexer) error {
-	for _, i := range Indexes() {
+// RegisterIndexes registers all Indexes, and those of other packages.
+func RegisterIndexes(ctx context.Context, index client.FieldIndexer, more ...CacheIndex) error {
+	for _, i := range append(Indexes(), more...) {
 		if err := index.IndexField(ctx, i.Object, i.Name, i.Values); err != nil {
 			return fmt.Errorf("index %T by %s: %w", i.Object, i.Name, err)
 		}

@@ -41,6 +41,7 @@ var (
 	fenceBudgetAllowed = describe("fence_budget_allowed", "Hosts that the fence budget allows to be switched off in its window.")
 	heldPods           = describe("held_pods", "Pods of a guarded app that are held.", "namespace", "app")
 	heldPodsDown       = describe("held_pods_down", "Held pods that do not pass their probes.", "namespace", "app")
+	drillFailed        = describe("drill_failed", "1 if a drill of the FencingProfile has failed, and none has passed since.", "profile")
 	podsCannotEnd      = describe("pods_cannot_end", "Pods of a guarded app that have outlasted their grace period, or wait for a volume that another host does not unmount.", "namespace", "app")
 	fenceDeviceReady   = describe("fence_device_ready", "1 if a host could be fenced now, 0 if not.", "profile", "node")
 	hostObservable     = describe("host_observable", "1 if this replica could tell that a host hangs, 0 if not.", "node")

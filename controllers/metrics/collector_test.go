@@ -65,7 +65,7 @@ func cluster() []client.Object {
 			Findings: []v1alpha1.Finding{{Reason: v1alpha1.ReasonPodCannotEnd}},
 			Members:  []v1alpha1.Member{{Pod: "ledger-0", Held: "host-3-a-1"}, {Pod: "ledger-1", Healthy: "False"}, {Pod: "ledger-2", Held: "host-3-a-1", Healthy: "False"}}}},
 		&v1alpha1.GuardedStatefulApp{ObjectMeta: in("shop", "queue")},
-		&v1alpha1.FencingProfile{ObjectMeta: named("rack"), Status: v1alpha1.FencingProfileStatus{Readiness: []v1alpha1.HostReadiness{
+		&v1alpha1.FencingProfile{ObjectMeta: named("rack"), Status: v1alpha1.FencingProfileStatus{DrillFailedAt: at(time.Hour), Readiness: []v1alpha1.HostReadiness{
 			{NodeName: "host-1", Ready: "True"}, {NodeName: "host-2", Ready: "False"}, {NodeName: "host-9", Ready: "True"}}}},
 		&v1alpha1.FencingProfile{ObjectMeta: named("overlaps"), Status: v1alpha1.FencingProfileStatus{Readiness: []v1alpha1.HostReadiness{
 			{NodeName: "host-1", Ready: "False"}}}},

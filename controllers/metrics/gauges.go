@@ -63,6 +63,7 @@ func (o *objects) hosts(send sender, unreachable UnreachableHosts) {
 	sent := map[string]bool{}
 	for i := range o.profiles.Items {
 		profile := &o.profiles.Items[i]
+		send(drillFailed, boolValue(profile.Status.DrillFailedAt != nil), profile.Name)
 		for _, h := range profile.Status.Readiness {
 			send(fenceDeviceReady, boolValue(h.Ready == "True"), profile.Name, h.NodeName)
 			if sent[h.NodeName] { // two profiles may select a host

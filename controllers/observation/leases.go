@@ -4,6 +4,7 @@
 package observation
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -12,6 +13,8 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -253,6 +256,18 @@ func (l *Leases) Lease(host string, read, missing bool) evidence.Lease {
 	out := l.knownLease(host, l.clock.Instant())
 	out.Read, out.Missing = read, missing
 	return out
+}
+
+// ReadLive reads the host's lease from the API server, and returns what is then known of it. One that is missing is not
+// renewed.
+func (l *Leases) ReadLive(ctx context.Context, api client.Reader, host string) (evidence.Lease, error) {
+	var lease coordinationv1.Lease
+	asked := l.clock.Instant()
+	err := api.Get(ctx, client.ObjectKey{Namespace: corev1.NamespaceNodeLease, Name: host}, &lease)
+	if err == nil {
+		l.ObserveLease(&lease, asked, true)
+	}
+	return l.Lease(host, true, apierrors.IsNotFound(err)), client.IgnoreNotFound(err)
 }
 
 // knownLease returns what is known of the host's lease, as if it had just been read. The caller holds l.mu.

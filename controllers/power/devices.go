@@ -1,7 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package power finds the fence devices of hosts, and keeps the sessions with them and their readings.
+// Package power is the only part of the manager that reads and commands fence devices. It finds the devices of a host,
+// runs one session at a time with each, limits every call, checks identity and leadership before a command, and keeps
+// the readings. It decides nothing: the plans of incidents and drills do.
 package power
 
 import (
@@ -19,83 +21,98 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
-// Errors that occur when a device is looked up. Each is a reason of the condition FencingReady.
+// Errors of a device that is looked up. Each is a reason of the condition FencingReady.
 var (
-	ErrUnlisted        = errors.New("host is not listed")
-	ErrSecretMissing   = fencing.ErrSecretMissing
-	ErrSecretMalformed = fencing.ErrSecretMalformed
+	ErrUnlisted = errors.New("host is not listed")
+	ErrRefuted  = errors.New("a drill has shown that the device is not this host's")
 )
 
-// Devices finds the fence devices of hosts. Only the client Secrets can read credentials; it has an identity of its
-// own.
+// Drivers holds the fence drivers so that no other package can call them.
+type Drivers struct{ byName fencing.Registry }
+
+// DriversOf wraps a registry.
+func DriversOf(r fencing.Registry) Drivers { return Drivers{r} }
+
+// Devices are the fence devices of all hosts.
 type Devices struct {
 	// Secrets reads Secrets in Namespace as the fencer, which is the only identity with that right.
 	Secrets   client.Reader
 	Namespace string
-	Drivers   fencing.Registry
-	// Cache reads Nodes, by inventory.IndexNodeMachine, and FencingProfiles from the manager's cache.
+	Drivers   Drivers
+	// Cache reads Nodes, by MachineIndex, and FencingProfiles from the manager's cache.
 	Cache client.Reader
-	// Now is the clock. Without it, nothing that depends on Nodes is kept.
-	Now func() evidence.Instant
+	Clock *observation.Clock
+	// IsLeader is asked just before each command. Nil means that this process always leads.
+	IsLeader func() bool
+	// OnAnswer is called with the name of a host when its device has answered after the caller gave up waiting, or when
+	// a command in the background has ended.
+	OnAnswer func(host string)
 
-	mu    sync.Mutex
-	index *entryIndex
-	// answers has the devices' answers to incidents, by fingerprint.
-	answers map[string]DeviceAnswer
+	indexMu sync.Mutex
+	index   *entryIndex
+
+	mu sync.Mutex
+	// ctx is set by Start.
+	ctx     context.Context
+	running sync.WaitGroup
+	// lines has the sessions by the device's address, and records the readings by Device.key.
+	lines    map[string]*line
+	records  map[string]*record
+	prunedAt evidence.Instant
 }
 
-// Device is one way to isolate one host.
+// Device is one method of one host, in one boot.
 type Device struct {
-	Method  string
-	Level   int32
-	Driver  fencing.Driver
-	Target  fencing.Target
-	Timeout time.Duration
-	Settle  time.Duration
+	Method string
+	Level  int32
+	// Timeout limits one call, and Settle is how long an accepted Off command may take.
+	Timeout, Settle time.Duration
 	// SystemUUID is compared with the identity that the device reports. It is the Node's, or the pinned one.
 	SystemUUID string
-	Pinned     bool
-	// AddressOnly means that the device need not report the host's identity.
-	AddressOnly bool
-	// Verified means that a drill has shown that the device belongs to the host.
-	Verified bool
-	// Secret has the device's credentials, as namespace/name. It is empty if the device needs none.
-	Secret string
-	// SharedWith is the entry of another host with the same device, or empty.
-	SharedWith string
-	// BootID is the boot of the host for which the device was looked up.
-	BootID string
+	// Err is why this method cannot be used for this host. If it is set, only Method and Level are reliable.
+	Err error
+
+	driver fencing.Driver
+	target fencing.Target
+	bootID string
+	// generation is that of the profile.
+	generation int64
+	pinned     bool
+	// addressOnly means that the device need not report the host's identity.
+	addressOnly bool
+	// verified means that a drill has shown that the device belongs to the host.
+	verified bool
+	// wasOn means that the profile's status has a reading of On in this boot.
+	wasOn bool
+	// secret has the device's credentials, as namespace/name. It is empty if the device needs none.
+	secret string
+	// sharedWith is the entry of another host with the same device, or empty.
+	sharedWith string
 	// parts are the devices of a method that has several.
 	parts []Device
 	// others returns the other hosts that have an identity.
 	others func(identity string) ([]string, error)
-	// Err is why this method cannot be used for this host. If it is set, only Method and Level are reliable.
-	Err error
 }
 
-// Observe reads the device, within the timeout of its method.
-func (d Device) Observe(ctx context.Context) (fencing.Reading, error) {
-	call, done := context.WithTimeout(ctx, d.Timeout)
-	defer done()
-	reading, err := d.Driver.Observe(call, d.Target)
-	return reading, d.NameSecrets(err)
-}
+// Format implements fmt.Formatter. It hides the credentials, which fmt would print from an unexported field.
+func (d Device) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "%s at %s", d.Method, d.Address()) }
 
-// NameSecrets adds the Secrets to an error that says that credentials were refused.
-func (d Device) NameSecrets(err error) error {
+// nameSecrets adds the Secrets to an error that says that credentials were refused.
+func (d Device) nameSecrets(err error) error {
 	if !errors.Is(err, fencing.ErrDenied) {
 		return err
 	}
-	if d.Secret != "" {
-		return fmt.Errorf("%w (Secret %s)", err, d.Secret)
+	if d.secret != "" {
+		return fmt.Errorf("%w (Secret %s)", err, d.secret)
 	}
 	for _, p := range d.parts {
-		if p.Secret != "" {
-			err = fmt.Errorf("%w (%s uses Secret %s)", err, p.Address(), p.Secret)
+		if p.secret != "" {
+			err = fmt.Errorf("%w (%s uses Secret %s)", err, p.Address(), p.secret)
 		}
 	}
 	return err
@@ -104,23 +121,49 @@ func (d Device) NameSecrets(err error) error {
 // Address returns the device's address, port and plug, which identify it. It is empty if the method has none for the
 // host.
 func (d Device) Address() string {
-	return addressOf(d.Target.Address, d.Target.Port, d.Target.Options[fencing.OptionPlug])
+	return addressOf(d.target.Address, d.target.Port, d.target.Options[fencing.OptionPlug])
 }
 
-// ForHost returns the devices of a host in order of level, with credentials. A method that cannot be used is returned
-// with its error.
-func (d *Devices) ForHost(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, systemUUID string) []Device {
+// ForHost returns the devices of a host in order of level, with credentials. The host gives the boot and the machine that
+// they are for. A method that cannot be used is returned with its error.
+func (d *Devices) ForHost(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host) []Device {
+	return d.lookUp(ctx, profile, node, host, false)
+}
+
+// ForDrill is ForHost without the results of earlier drills: a device that reports no identity can be commanded. The
+// drill's plan commands only one that has turned off together with its host.
+func (d *Devices) ForDrill(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host) []Device {
+	return d.lookUp(ctx, profile, node, host, true)
+}
+
+// HostOf returns the boot and the machine that a Node shows.
+func HostOf(n *corev1.Node) evidence.Host {
+	return evidence.Host{Node: n.Name, BootID: n.Status.NodeInfo.BootID, SystemUUID: n.Status.NodeInfo.SystemUUID}
+}
+
+func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host, drill bool) []Device {
 	var out []Device
+	status := &profile.Status
 	for level, l := range profile.Spec.Levels {
 		for _, m := range l.Methods {
+			address := methodAddress(m, node)
+			verified := drill || IsVerified(profile, host, m.Name, address)
 			var parts []Device
-			verified := isVerified(profile, node, m, systemUUID)
-			for _, with := range DeviceMethods(m) {
-				parts = append(parts, d.checkedDevice(ctx, with, node, systemUUID, verified))
+			for _, with := range deviceMethods(m) {
+				parts = append(parts, d.checkedDevice(ctx, with, node, host.SystemUUID, verified))
 			}
-			dev := joinDevices(node, systemUUID, parts)
-			dev.Method, dev.Level, dev.BootID = m.Name, int32(level+1), node.Status.NodeInfo.BootID //nolint:gosec // at most 8 levels
+			dev := joinDevices(node, host.SystemUUID, parts)
+			dev.Method, dev.Level, dev.bootID, dev.generation = m.Name, int32(level+1), host.BootID, profile.Generation //nolint:gosec // at most 8 levels
 			dev.Timeout, dev.Settle = seconds(cmp.Or(m.TimeoutSeconds, 5)), seconds(cmp.Or(m.SettleSeconds, 20))
+			wasOn := func(h v1alpha1.HostReadiness) bool {
+				return h.NodeName == node.Name && h.Method == m.Name && h.Device == address && h.OnInBoot == host.BootID
+			}
+			dev.wasOn = host.BootID != "" && (slices.ContainsFunc(status.Readiness, wasOn) || slices.ContainsFunc(status.OtherMethods, wasOn))
+			for _, r := range status.Refuted {
+				if !drill && r.NodeName == node.Name && r.Method == m.Name && r.Device == address {
+					dev.Err = fmt.Errorf("%w (%s): correct the FencingProfile or the cables, and drill host %s", ErrRefuted, r.Message, node.Name)
+				}
+			}
 			if dev.Err != nil {
 				dev.Err = fmt.Errorf("method %s: %w", m.Name, dev.Err)
 			}
@@ -130,14 +173,10 @@ func (d *Devices) ForHost(ctx context.Context, profile *v1alpha1.FencingProfile,
 	return out
 }
 
-// isVerified reports whether a drill has shown that the method's present devices belong to the machine.
-func isVerified(profile *v1alpha1.FencingProfile, node *corev1.Node, m v1alpha1.FencingMethod, systemUUID string) bool {
-	if len(profile.Status.Verified) == 0 {
-		return false
-	}
-	now := methodAddress(m, node)
+// IsVerified reports whether a drill has shown that the method's device at this address belongs to the machine.
+func IsVerified(profile *v1alpha1.FencingProfile, host evidence.Host, method, address string) bool {
 	return slices.ContainsFunc(profile.Status.Verified, func(v v1alpha1.VerifiedDevice) bool {
-		return v.NodeName == node.Name && v.Method == m.Name && v.Device == now && v.SystemUUID == systemUUID
+		return v.NodeName == host.Node && v.Method == method && v.Device == address && v.SystemUUID == host.SystemUUID
 	})
 }
 
@@ -146,7 +185,7 @@ func joinDevices(node *corev1.Node, systemUUID string, parts []Device) Device {
 	if len(parts) == 1 {
 		return parts[0]
 	}
-	all := Device{SystemUUID: systemUUID, AddressOnly: true, parts: parts, Target: fencing.Target{Node: node.Name}}
+	all := Device{SystemUUID: systemUUID, addressOnly: true, parts: parts, target: fencing.Target{Node: node.Name}}
 	if len(parts) == 0 {
 		all.Err = fmt.Errorf("%w: it has no devices", fencing.ErrInvalidTarget)
 	}
@@ -154,21 +193,21 @@ func joinDevices(node *corev1.Node, systemUUID string, parts []Device) Device {
 	var addresses []string
 	for _, p := range parts {
 		all.Err = cmp.Or(all.Err, p.Err)
-		drivers, addresses = append(drivers, fencing.Part{Driver: p.Driver, Target: p.Target, Check: p.CheckIdentity}), append(addresses, p.Address())
+		drivers, addresses = append(drivers, fencing.Part{Driver: p.driver, Target: p.target, Check: p.checkIdentity}), append(addresses, p.Address())
 	}
-	all.Driver, all.Target.Address = fencing.Group(drivers), joinAddresses(addresses)
+	all.driver, all.target.Address = fencing.Group(drivers), joinAddresses(addresses)
 	return all
 }
 
 // checkedDevice returns one device of a host. Its error says why it cannot be used.
 func (d *Devices) checkedDevice(ctx context.Context, with v1alpha1.DeviceMethod, node *corev1.Node, systemUUID string, verified bool) Device {
 	dev, err := d.device(ctx, with, node)
-	dev.Verified = verified
-	if !dev.Pinned {
+	dev.verified = verified
+	if !dev.pinned {
 		dev.SystemUUID = systemUUID
 	}
-	if !dev.AddressOnly {
-		dev.Target.Identity = dev.SystemUUID
+	if !dev.addressOnly {
+		dev.target.Identity = dev.SystemUUID
 	}
 	if err == nil {
 		err = dev.checkAmbiguous()
@@ -178,49 +217,49 @@ func (d *Devices) checkedDevice(ctx context.Context, with v1alpha1.DeviceMethod,
 }
 
 func (d *Devices) device(ctx context.Context, with v1alpha1.DeviceMethod, node *corev1.Node) (Device, error) {
-	var dev Device
+	dev := Device{target: fencing.Target{Node: node.Name}}
 	if with.Driver == "" {
 		return dev, fmt.Errorf("%w: it names no driver", fencing.ErrInvalidTarget)
 	}
 	var err error
-	if dev.Driver, err = d.Drivers.Get(with.Driver); err != nil {
+	if dev.driver, err = d.Drivers.byName.Get(with.Driver); err != nil {
 		return dev, err
 	}
 	h, err := hostEntry(with, node)
 	if err != nil {
 		return dev, err
 	}
-	dev.SystemUUID, dev.Pinned, dev.AddressOnly = h.PinnedSystemUUID, h.PinnedSystemUUID != "", h.IdentityCheck == v1alpha1.IdentityCheckAddressOnly
+	dev.SystemUUID, dev.pinned, dev.addressOnly = h.PinnedSystemUUID, h.PinnedSystemUUID != "", h.IdentityCheck == v1alpha1.IdentityCheckAddressOnly
 	dev.others = func(identity string) ([]string, error) { return d.otherHostsWith(ctx, node.Name, identity) }
 	entries, err := d.entries(ctx)
 	if err != nil {
 		return dev, err
 	}
-	dev.Target = fencing.Target{Node: node.Name, Address: h.Address, Port: int(with.Port), Options: h.Options}
-	dev.SharedWith = entries.otherHostAt(with, h, node.Name)
+	dev.target = fencing.Target{Node: node.Name, Address: h.Address, Port: h.port, Options: h.Options}
+	dev.sharedWith = entries.otherHostAt(h, node.Name)
 	secret := cmp.Or(h.CredentialsSecretRef, with.CredentialsSecretRef)
 	if secret != nil {
-		dev.Secret = d.Namespace + "/" + secret.Name
+		dev.secret = d.Namespace + "/" + secret.Name
 	}
-	if dev.Driver.Describe().ReadsSecrets {
+	if dev.driver.Describe().ReadsSecrets {
 		if secret != nil {
-			dev.Target.Secret = secret.Name
+			dev.target.Secret = secret.Name
 		}
 		return dev, nil
 	}
-	dev.Target.Credentials, err = d.credentials(ctx, secret)
+	dev.target.Credentials, err = d.credentials(ctx, secret)
 	return dev, err
 }
 
 func (d *Devices) credentials(ctx context.Context, ref *v1alpha1.SecretReference) (fencing.Credentials, error) {
 	if ref == nil {
-		return fencing.Credentials{}, fmt.Errorf("%w: neither the host nor the method has a credentialsSecretRef", ErrSecretMissing)
+		return fencing.Credentials{}, fmt.Errorf("%w: neither the host nor the method has a credentialsSecretRef", fencing.ErrSecretMissing)
 	}
 	var s corev1.Secret
 	err := d.Secrets.Get(ctx, types.NamespacedName{Namespace: d.Namespace, Name: ref.Name}, &s)
 	switch {
 	case apierrors.IsNotFound(err):
-		return fencing.Credentials{}, fmt.Errorf("%w: create Secret %s/%s with the keys username and password", ErrSecretMissing, d.Namespace, ref.Name)
+		return fencing.Credentials{}, fmt.Errorf("%w: create Secret %s/%s with the keys username and password", fencing.ErrSecretMissing, d.Namespace, ref.Name)
 	case err != nil:
 		return fencing.Credentials{}, fmt.Errorf("read Secret %s/%s: %w", d.Namespace, ref.Name, err)
 	}

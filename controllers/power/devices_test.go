@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package power_test
+package power
 
 import (
 	"errors"
@@ -9,18 +9,20 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
-	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
@@ -31,7 +33,7 @@ func newClient(t *testing.T, objects ...client.Object) client.Client {
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	return inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...)).Build()
+	return clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).WithIndex(MachineIndex.Object, MachineIndex.Name, MachineIndex.Values).Build()
 }
 
 const password = "correct-horse-battery"
@@ -66,10 +68,10 @@ func nodeInRack(name string) *corev1.Node {
 // fakeDrivers returns a registry with the fake driver in place of IPMI.
 func fakeDrivers() fencing.Registry { return fencing.Registry{"ipmi": fake.NewWorld().Driver()} }
 
-func devices(t *testing.T, objects ...client.Object) *power.Devices {
+func devices(t *testing.T, objects ...client.Object) *Devices {
 	t.Helper()
 	c := newClient(t, objects...)
-	return &power.Devices{Secrets: c, Namespace: "holdfast-system", Drivers: fakeDrivers(), Cache: c}
+	return &Devices{Secrets: c, Namespace: "holdfast-system", Drivers: DriversOf(fakeDrivers()), Cache: c, Clock: observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))}
 }
 
 func TestProfileMustBeUniqueForNode(t *testing.T) {
@@ -97,11 +99,11 @@ func TestDevicesForHostCredentials(t *testing.T) {
 	}{
 		{"valid", "a", secret(good), nil, nil},
 		{"from a file", "a", secret(map[string]string{"username": "admin", "password": password + "\n"}), nil, nil},
-		{"only a newline", "a", secret(map[string]string{"username": "admin", "password": "\n"}), power.ErrSecretMalformed, []string{"holdfast-system/bmc", "password"}},
-		{"unlisted", "b", secret(good), power.ErrUnlisted, []string{"b", "power"}},
-		{"no secret", "a", nil, power.ErrSecretMissing, []string{"holdfast-system/bmc", "username", "password"}},
-		{"no username", "a", secret(map[string]string{"password": password}), power.ErrSecretMalformed, []string{"holdfast-system/bmc", "username"}},
-		{"empty password", "a", secret(map[string]string{"username": "root-of-all", "password": ""}), power.ErrSecretMalformed, []string{"holdfast-system/bmc", "password"}},
+		{"only a newline", "a", secret(map[string]string{"username": "admin", "password": "\n"}), fencing.ErrSecretMalformed, []string{"holdfast-system/bmc", "password"}},
+		{"unlisted", "b", secret(good), ErrUnlisted, []string{"b", "power"}},
+		{"no secret", "a", nil, fencing.ErrSecretMissing, []string{"holdfast-system/bmc", "username", "password"}},
+		{"no username", "a", secret(map[string]string{"password": password}), fencing.ErrSecretMalformed, []string{"holdfast-system/bmc", "username"}},
+		{"empty password", "a", secret(map[string]string{"username": "root-of-all", "password": ""}), fencing.ErrSecretMalformed, []string{"holdfast-system/bmc", "password"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -109,11 +111,11 @@ func TestDevicesForHostCredentials(t *testing.T) {
 			if test.secret != nil {
 				objects = append(objects, test.secret)
 			}
-			got := devices(t, objects...).ForHost(t.Context(), profile("one", ipmiMethod("a")), host(test.node), "node-uuid")
+			got := devices(t, objects...).ForHost(t.Context(), profile("one", ipmiMethod("a")), host(test.node), evidence.Host{SystemUUID: "node-uuid"})
 			if len(got) != 1 || got[0].Method != "power" || got[0].Level != 1 || !errors.Is(got[0].Err, test.want) {
 				t.Fatalf("got %+v", got)
 			}
-			words := fmt.Sprintf("%v %+v %#v", got[0].Err, got[0], got[0].Target)
+			words := fmt.Sprintf("%v %+v %#v", got[0].Err, got[0], got[0].target)
 			for _, s := range test.says {
 				if !strings.Contains(got[0].Err.Error(), s) {
 					t.Errorf("%q does not name %s", got[0].Err, s)
@@ -122,7 +124,7 @@ func TestDevicesForHostCredentials(t *testing.T) {
 			if strings.Contains(words, password) || strings.Contains(words, "root-of-all") {
 				t.Errorf("the content of the Secret is shown: %s", words)
 			}
-			if test.want == nil && (got[0].Target.Credentials.Password != password || got[0].SystemUUID != "node-uuid" || got[0].Target.Address != "bmc-a") {
+			if test.want == nil && (got[0].target.Credentials.Password != password || got[0].SystemUUID != "node-uuid" || got[0].target.Address != "bmc-a") {
 				t.Errorf("got %+v", got[0])
 			}
 		})
@@ -135,14 +137,14 @@ func TestDevicesForHostPrefersHostEntry(t *testing.T) {
 	m.Hosts[0].PinnedSystemUUID = "pinned"
 	own := secret(map[string]string{"username": "u", "password": "p"})
 	own.Name = "own"
-	got := devices(t, own).ForHost(t.Context(), profile("one", m), host("a"), "node-uuid")
-	if got[0].Err != nil || got[0].Target.Credentials.Username != "u" || got[0].SystemUUID != "pinned" {
+	got := devices(t, own).ForHost(t.Context(), profile("one", m), host("a"), evidence.Host{SystemUUID: "node-uuid"})
+	if got[0].Err != nil || got[0].target.Credentials.Username != "u" || got[0].SystemUUID != "pinned" {
 		t.Errorf("got %+v", got[0])
 	}
 	world := fake.NewWorld()
 	world.Add("bmc-a", "pinned", fencing.Credentials{Username: "u", Password: "new"})
-	got[0].Driver = world.Driver()
-	if _, err := got[0].Observe(t.Context()); !errors.Is(err, fencing.ErrDenied) || !strings.Contains(err.Error(), "(Secret holdfast-system/own)") {
+	got[0].driver = world.Driver()
+	if err := devices(t).ask(t.Context(), got[0], false).err; !errors.Is(err, fencing.ErrDenied) || !strings.Contains(err.Error(), "(Secret holdfast-system/own)") {
 		t.Errorf("a device with another password: %v; this does not name the Secret", err)
 	}
 }
@@ -156,13 +158,13 @@ func TestDeviceMethodOptionsOfHostWin(t *testing.T) {
 	p := profile("one", nil)
 	p.Spec.Levels[0].Methods[0].Device = &v1alpha1.DeviceMethod{Driver: "ipmi", Port: 624, Options: map[string]string{"a": "method", "b": "method"},
 		CredentialsSecretRef: &v1alpha1.SecretReference{Name: "bmc"}, Hosts: []v1alpha1.HostDevice{{NodeName: "a", Address: "bmc-a", Options: map[string]string{"b": "host"}}}}
-	got := devices(t, secret(map[string]string{"username": "u", "password": "p"})).ForHost(t.Context(), p, host("a"), "node-uuid")[0]
+	got := devices(t, secret(map[string]string{"username": "u", "password": "p"})).ForHost(t.Context(), p, host("a"), evidence.Host{SystemUUID: "node-uuid"})[0]
 	want := map[string]string{"a": "method", "b": "host"}
-	if got.Err != nil || !maps.Equal(got.Target.Options, want) || got.Address() != "bmc-a:624" || got.Target.Identity != "node-uuid" {
+	if got.Err != nil || !maps.Equal(got.target.Options, want) || got.Address() != "bmc-a:624" || got.target.Identity != "node-uuid" {
 		t.Errorf("got %+v, want the options %v", got, want)
 	}
 	p.Spec.Levels[0].Methods[0].Device.Driver = "telnet"
-	got = devices(t).ForHost(t.Context(), p, host("a"), "node-uuid")[0]
+	got = devices(t).ForHost(t.Context(), p, host("a"), evidence.Host{SystemUUID: "node-uuid"})[0]
 	if !errors.Is(got.Err, fencing.ErrUnsupported) || !strings.Contains(got.Err.Error(), "telnet") {
 		t.Errorf("a driver that does not exist: error %v", got.Err)
 	}
@@ -190,21 +192,21 @@ func TestHostTemplate(t *testing.T) {
 		"${status.phase}":                             "",
 	} {
 		m.HostTemplate = &v1alpha1.HostTemplate{Address: "pve-1", Options: map[string]string{"plug": plug}}
-		got := all.ForHost(t.Context(), p, node, "node-uuid")[0]
+		got := all.ForHost(t.Context(), p, node, evidence.Host{SystemUUID: "node-uuid"})[0]
 		if want == "" {
 			if !errors.Is(got.Err, fencing.ErrInvalidTarget) || !strings.Contains(got.Err.Error(), plug) {
 				t.Errorf("%s: error %v, want one that names it", plug, got.Err)
 			}
 			continue
 		}
-		if got.Err != nil || got.Address() != "pve-1:624/"+want || got.Target.Options["pve_node_auto"] != "1" {
-			t.Errorf("%s: device %q with %v (%v), want plug %s", plug, got.Address(), got.Target.Options, got.Err, want)
+		if got.Err != nil || got.Address() != "pve-1:624/"+want || got.target.Options["pve_node_auto"] != "1" {
+			t.Errorf("%s: device %q with %v (%v), want plug %s", plug, got.Address(), got.target.Options, got.Err, want)
 		}
-		if now := power.DeviceAddresses(p, node)["power"]; now != got.Address() {
+		if now := Addresses(p, node)["power"]; now != got.Address() {
 			t.Errorf("%s: the address is %s in one place and %s in the other", plug, now, got.Address())
 		}
 	}
-	if got := all.ForHost(t.Context(), p, old, "node-uuid")[0]; got.Err != nil || got.Address() != "pve-2:624/7" {
+	if got := all.ForHost(t.Context(), p, old, evidence.Host{SystemUUID: "node-uuid"})[0]; got.Err != nil || got.Address() != "pve-2:624/7" {
 		t.Errorf("a listed host: device %q (%v)", got.Address(), got.Err)
 	}
 }
@@ -217,20 +219,20 @@ func TestDevicesThatMustAllBeOff(t *testing.T) {
 	}
 	p.Spec.Levels[0].Methods[0].Devices = []v1alpha1.DeviceMethod{method("pdu-a"), method("pdu-b")}
 	all := devices(t, secret(map[string]string{"username": "u", "password": "p"}), p)
-	got := all.ForHost(t.Context(), p, host("a"), "node-uuid")
-	if len(got) != 1 || got[0].Err != nil || got[0].Address() != "pdu-a and pdu-b" || got[0].SystemUUID != "node-uuid" || power.DeviceAddresses(p, host("a"))["power"] != got[0].Address() {
+	got := all.ForHost(t.Context(), p, host("a"), evidence.Host{SystemUUID: "node-uuid"})
+	if len(got) != 1 || got[0].Err != nil || got[0].Address() != "pdu-a and pdu-b" || got[0].SystemUUID != "node-uuid" || Addresses(p, host("a"))["power"] != got[0].Address() {
 		t.Errorf("got %+v, want one device of both", got)
 	}
-	if err := got[0].NameSecrets(fencing.ErrDenied); !strings.Contains(err.Error(), "pdu-b uses Secret holdfast-system/bmc") {
+	if err := got[0].nameSecrets(fencing.ErrDenied); !strings.Contains(err.Error(), "pdu-b uses Secret holdfast-system/bmc") {
 		t.Errorf("%v: this does not name the Secrets", err)
 	}
-	before := got[0].Fingerprint()
+	before := got[0].fingerprint()
 	p.Spec.Levels[0].Methods[0].Devices[1].Hosts[0].Options = map[string]string{"plug": "4"}
-	if got := all.ForHost(t.Context(), p, host("a"), "node-uuid"); got[0].Fingerprint() == before {
+	if got := all.ForHost(t.Context(), p, host("a"), evidence.Host{SystemUUID: "node-uuid"}); got[0].fingerprint() == before {
 		t.Error("the fingerprint stays although a device has changed")
 	}
 	p.Spec.Levels[0].Methods[0].Devices[1].Hosts[0].NodeName = "b"
-	if got := all.ForHost(t.Context(), p, host("a"), "node-uuid"); !errors.Is(got[0].Err, power.ErrUnlisted) {
+	if got := all.ForHost(t.Context(), p, host("a"), evidence.Host{SystemUUID: "node-uuid"}); !errors.Is(got[0].Err, ErrUnlisted) {
 		t.Errorf("one of the devices does not list the host: error %v", got[0].Err)
 	}
 }
@@ -242,8 +244,8 @@ func TestHostTemplateSharedPlug(t *testing.T) {
 		HostTemplate: &v1alpha1.HostTemplate{Address: "pve-1", IdentityCheck: v1alpha1.IdentityCheckAddressOnly, Options: map[string]string{"plug": "${metadata.annotations['vm']}"}}}
 	a, b := host("a"), host("b")
 	a.Annotations, b.Annotations = map[string]string{"vm": "101"}, map[string]string{"vm": "101"}
-	got := devices(t, secret(map[string]string{"username": "u", "password": "p"}), p, a, b).ForHost(t.Context(), p, a, "node-uuid")[0]
-	if !errors.Is(got.Err, power.ErrAddressShared) || !strings.Contains(got.Err.Error(), "host b") {
+	got := devices(t, secret(map[string]string{"username": "u", "password": "p"}), p, a, b).ForHost(t.Context(), p, a, evidence.Host{SystemUUID: "node-uuid"})[0]
+	if !errors.Is(got.Err, ErrAddressShared) || !strings.Contains(got.Err.Error(), "host b") {
 		t.Errorf("error %v, want one that names host b", got.Err)
 	}
 }

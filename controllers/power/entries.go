@@ -4,7 +4,6 @@
 package power
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -48,15 +47,12 @@ func (d *Devices) entries(ctx context.Context) (*entryIndex, error) {
 	for i := range profiles.Items {
 		fmt.Fprintf(&of, "%s@%s ", profiles.Items[i].UID, profiles.Items[i].ResourceVersion)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.index != nil && d.index.versions == of.String() && (!d.index.templated || d.Now != nil && d.Now().Sub(d.index.builtAt) < templatedMaxAge) {
+	d.indexMu.Lock()
+	defer d.indexMu.Unlock()
+	if d.index != nil && d.index.versions == of.String() && (!d.index.templated || d.Clock.Instant().Sub(d.index.builtAt) < templatedMaxAge) {
 		return d.index, nil
 	}
-	index := &entryIndex{versions: of.String(), byAddress: map[string][]deviceEntry{}, byIdentity: map[string][]deviceEntry{}}
-	if d.Now != nil {
-		index.builtAt = d.Now()
-	}
+	index := &entryIndex{versions: of.String(), builtAt: d.Clock.Instant(), byAddress: map[string][]deviceEntry{}, byIdentity: map[string][]deviceEntry{}}
 	for i := range profiles.Items {
 		if err := index.add(ctx, d.Cache, &profiles.Items[i]); err != nil {
 			return nil, err
@@ -72,7 +68,7 @@ const templatedMaxAge = 5 * time.Second
 func (e *entryIndex) add(ctx context.Context, cache client.Reader, p *v1alpha1.FencingProfile) error {
 	for _, l := range p.Spec.Levels {
 		for _, m := range l.Methods {
-			for _, d := range DeviceMethods(m) {
+			for _, d := range deviceMethods(m) {
 				if err := e.addDevices(ctx, cache, p, d); err != nil {
 					return err
 				}
@@ -85,7 +81,9 @@ func (e *entryIndex) add(ctx context.Context, cache client.Reader, p *v1alpha1.F
 func (e *entryIndex) addDevices(ctx context.Context, cache client.Reader, p *v1alpha1.FencingProfile, m v1alpha1.DeviceMethod) error {
 	for _, h := range m.Hosts {
 		from := deviceEntry{h.NodeName, p.Name}
-		e.addDevice(m, h, from)
+		if h, err := completeEntry(m, h); err == nil {
+			e.addDevice(h, from)
+		}
 		if key := fencing.MachineKey(h.PinnedSystemUUID); key != "" {
 			e.byIdentity[key] = append(e.byIdentity[key], from)
 		}
@@ -114,20 +112,20 @@ func (e *entryIndex) addTemplated(ctx context.Context, cache client.Reader, p *v
 			continue
 		}
 		if h, err := hostEntry(m, n); err == nil {
-			e.addDevice(m, h, deviceEntry{n.Name, p.Name})
+			e.addDevice(h, deviceEntry{n.Name, p.Name})
 		}
 	}
 	return nil
 }
 
-func (e *entryIndex) addDevice(m v1alpha1.DeviceMethod, h v1alpha1.HostDevice, from deviceEntry) {
-	key := deviceKey(m, h)
+func (e *entryIndex) addDevice(h entry, from deviceEntry) {
+	key := deviceKey(h)
 	e.byAddress[key] = append(e.byAddress[key], from)
 }
 
 // otherHostAt returns the entry of a host other than node that has the device, or an empty string.
-func (e *entryIndex) otherHostAt(m v1alpha1.DeviceMethod, h v1alpha1.HostDevice, node string) string {
-	for _, other := range e.byAddress[deviceKey(m, h)] {
+func (e *entryIndex) otherHostAt(h entry, node string) string {
+	for _, other := range e.byAddress[deviceKey(h)] {
 		if other.node != node {
 			return other.String()
 		}
@@ -136,10 +134,10 @@ func (e *entryIndex) otherHostAt(m v1alpha1.DeviceMethod, h v1alpha1.HostDevice,
 }
 
 // deviceKey returns the same key for different spellings of an address.
-func deviceKey(m v1alpha1.DeviceMethod, h v1alpha1.HostDevice) string {
+func deviceKey(h entry) string {
 	address := strings.ToLower(strings.TrimSuffix(h.Address, "."))
 	if ip, err := netip.ParseAddr(address); err == nil {
 		address = ip.Unmap().String()
 	}
-	return addressOf(address, int(m.Port), cmp.Or(h.Options[fencing.OptionPlug], m.Options[fencing.OptionPlug]))
+	return addressOf(address, h.port, h.Options[fencing.OptionPlug])
 }

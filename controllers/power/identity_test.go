@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package power_test
+package power
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -43,7 +43,7 @@ func profileWithEntries(name string, change func(hosts map[string]*v1alpha1.Host
 }
 
 // deviceOf returns the device of host a in the first profile, in a cluster with these Nodes.
-func deviceOf(t *testing.T, systemUUID string, profiles []*v1alpha1.FencingProfile, nodes ...*corev1.Node) power.Device {
+func deviceOf(t *testing.T, systemUUID string, profiles []*v1alpha1.FencingProfile, nodes ...*corev1.Node) Device {
 	t.Helper()
 	objects := []client.Object{secret(map[string]string{"username": "u", "password": "p"})}
 	for _, p := range profiles {
@@ -52,7 +52,7 @@ func deviceOf(t *testing.T, systemUUID string, profiles []*v1alpha1.FencingProfi
 	for _, n := range nodes {
 		objects = append(objects, n)
 	}
-	got := devices(t, objects...).ForHost(t.Context(), profiles[0], host("a"), systemUUID)
+	got := devices(t, objects...).ForHost(t.Context(), profiles[0], host("a"), evidence.Host{SystemUUID: systemUUID})
 	if len(got) != 1 {
 		t.Fatalf("%d devices, want 1", len(got))
 	}
@@ -96,12 +96,12 @@ func TestDevicesForHostRefusesDuplicateIdentity(t *testing.T) {
 			[]string{"host b in FencingProfile r"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantError(t, deviceOf(t, uuidA, c.profiles, c.nodes...).Err, power.ErrIdentityShared, c.words...)
+			wantError(t, deviceOf(t, uuidA, c.profiles, c.nodes...).Err, ErrIdentityShared, c.words...)
 		})
 	}
 	pinned := profileWithEntries("r", pin("a", uuidA), "a")
-	if d := deviceOf(t, uuidA, []*v1alpha1.FencingProfile{pinned}, node("a", uuidA), node("b", uuidB)); d.Err != nil || d.CheckIdentity(uuidASwapped) != nil {
-		t.Errorf("a host with its own identity pinned is refused: %v, %v", d.Err, d.CheckIdentity(uuidASwapped))
+	if d := deviceOf(t, uuidA, []*v1alpha1.FencingProfile{pinned}, node("a", uuidA), node("b", uuidB)); d.Err != nil || d.checkIdentity(uuidASwapped) != nil {
+		t.Errorf("a host with its own identity pinned is refused: %v, %v", d.Err, d.checkIdentity(uuidASwapped))
 	}
 }
 
@@ -126,7 +126,7 @@ func TestCheckIdentityErrorNamesRemedy(t *testing.T) {
 			if d.Err != nil {
 				t.Fatal(d.Err)
 			}
-			wantError(t, d.CheckIdentity(c.says), fencing.ErrIdentity, c.words...)
+			wantError(t, d.checkIdentity(c.says), fencing.ErrIdentity, c.words...)
 		})
 	}
 }
@@ -140,11 +140,11 @@ func TestAddressOnlyRefusesOtherNodesDevice(t *testing.T) {
 	for name, identity := range map[string]string{
 		"no identity": "", "a vendor's default": vendorUUID, "its host's": uuidASwapped, "new at each start": "5d3c0f0a-9c3e-4a52-8a77-0f6f7f1f2b1c", "shared by two Nodes, so it identifies none": uuidC,
 	} {
-		if err := d.CheckIdentity(identity); err != nil {
+		if err := d.checkIdentity(identity); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	wantError(t, d.CheckIdentity(uuidB), fencing.ErrIdentity, "Node b", "correct the address of host a")
+	wantError(t, d.checkIdentity(uuidB), fencing.ErrIdentity, "Node b", "correct the address of host a")
 }
 
 func TestSharedDeviceNeedsIdentity(t *testing.T) {
@@ -152,9 +152,9 @@ func TestSharedDeviceNeedsIdentity(t *testing.T) {
 		return profileWithEntries("r", func(h hostEntries) { h["a"].Address, h["b"].Address, h["a"].IdentityCheck = "BMC-1", "bmc-1.", check }, "a", "b")
 	}
 	nodes := []*corev1.Node{node("a", uuidA), node("b", uuidB)}
-	wantError(t, deviceOf(t, uuidA, []*v1alpha1.FencingProfile{same(v1alpha1.IdentityCheckAddressOnly)}, nodes...).Err, power.ErrAddressShared, "BMC-1", "host a", "host b in FencingProfile r")
+	wantError(t, deviceOf(t, uuidA, []*v1alpha1.FencingProfile{same(v1alpha1.IdentityCheckAddressOnly)}, nodes...).Err, ErrAddressShared, "BMC-1", "host a", "host b in FencingProfile r")
 	d := deviceOf(t, uuidA, []*v1alpha1.FencingProfile{same("")}, nodes...)
-	if d.Err != nil || d.CheckIdentity(uuidA) != nil || !strings.Contains(d.SharedWith, "host b") {
-		t.Errorf("a wrong address in the entry of host b disables host a: %v, %v, shared with %q", d.Err, d.CheckIdentity(uuidA), d.SharedWith)
+	if d.Err != nil || d.checkIdentity(uuidA) != nil || !strings.Contains(d.sharedWith, "host b") {
+		t.Errorf("a wrong address in the entry of host b disables host a: %v, %v, shared with %q", d.Err, d.checkIdentity(uuidA), d.sharedWith)
 	}
 }

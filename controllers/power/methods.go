@@ -20,9 +20,9 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
-// DeviceMethods returns the devices of a method, which must all be off. The field ipmi is the older way to name those of
+// deviceMethods returns the devices of a method, which must all be off. The field ipmi is the older way to name those of
 // the driver ipmi.
-func DeviceMethods(m v1alpha1.FencingMethod) []v1alpha1.DeviceMethod {
+func deviceMethods(m v1alpha1.FencingMethod) []v1alpha1.DeviceMethod {
 	switch {
 	case m.Device != nil:
 		return []v1alpha1.DeviceMethod{*m.Device}
@@ -34,9 +34,9 @@ func DeviceMethods(m v1alpha1.FencingMethod) []v1alpha1.DeviceMethod {
 	}
 }
 
-// DeviceAddresses returns, by method, the addresses of the devices that the profile now has for the host. Without a
+// Addresses returns, by method, the addresses of the devices that the profile now has for the host. Without a
 // profile or Node it is empty.
-func DeviceAddresses(profile *v1alpha1.FencingProfile, node *corev1.Node) map[string]string {
+func Addresses(profile *v1alpha1.FencingProfile, node *corev1.Node) map[string]string {
 	out := map[string]string{}
 	if profile == nil || node == nil {
 		return out
@@ -54,12 +54,12 @@ func DeviceAddresses(profile *v1alpha1.FencingProfile, node *corev1.Node) map[st
 // methodAddress returns the address of the method's devices for the host, or an empty string if one is missing.
 func methodAddress(m v1alpha1.FencingMethod, node *corev1.Node) string {
 	var all []string
-	for _, d := range DeviceMethods(m) {
+	for _, d := range deviceMethods(m) {
 		h, err := hostEntry(d, node)
 		if err != nil {
 			return ""
 		}
-		all = append(all, addressOf(h.Address, int(d.Port), h.Options[fencing.OptionPlug]))
+		all = append(all, addressOf(h.Address, h.port, h.Options[fencing.OptionPlug]))
 	}
 	return joinAddresses(all)
 }
@@ -78,35 +78,49 @@ func addressOf(address string, port int, plug string) string {
 	return address + plug
 }
 
-// hostEntry returns the host's device, with all its options. The template of the method is for hosts that are not
-// listed.
-func hostEntry(m v1alpha1.DeviceMethod, node *corev1.Node) (v1alpha1.HostDevice, error) {
+// entry is a host's device with all its options, a clean address and its port.
+type entry struct {
+	v1alpha1.HostDevice
+	port int
+}
+
+// hostEntry returns the host's device. The template of the method is for hosts that are not listed.
+func hostEntry(m v1alpha1.DeviceMethod, node *corev1.Node) (entry, error) {
 	h := v1alpha1.HostDevice{NodeName: node.Name}
 	i := slices.IndexFunc(m.Hosts, func(h v1alpha1.HostDevice) bool { return h.NodeName == node.Name })
 	switch {
 	case i >= 0:
 		h = m.Hosts[i]
 	case m.HostTemplate == nil:
-		return h, fmt.Errorf("%w: add %s to its hosts", ErrUnlisted, node.Name)
+		return entry{}, fmt.Errorf("%w: add %s to its hosts", ErrUnlisted, node.Name)
 	default:
 		h.IdentityCheck, h.Options = m.HostTemplate.IdentityCheck, map[string]string{}
 		var err error
 		if h.Address, err = expand("address", m.HostTemplate.Address, node); err != nil {
-			return h, err
+			return entry{}, err
 		}
 		for name, value := range m.HostTemplate.Options {
 			if h.Options[name], err = expand("options."+name, value, node); err != nil {
-				return h, err
+				return entry{}, err
 			}
 		}
 	}
+	return completeEntry(m, h)
+}
+
+func completeEntry(m v1alpha1.DeviceMethod, h v1alpha1.HostDevice) (entry, error) {
 	options := maps.Clone(m.Options)
 	if options == nil {
 		options = map[string]string{}
 	}
 	maps.Copy(options, h.Options)
 	h.Options = options
-	return h, nil
+	address, port, err := cleanAddress(m.Driver, h.Address, int(m.Port))
+	if err != nil {
+		err = fmt.Errorf("%w: the address of host %s %w", fencing.ErrInvalidTarget, h.NodeName, err)
+	}
+	h.Address = address
+	return entry{h, port}, err
 }
 
 // expand replaces the fields of the Node in a value of a template.

@@ -18,7 +18,7 @@ import (
 type NameResolver struct {
 	Client client.Reader
 	Clock  *observation.Clock
-	// Resolve looks up a name and caches its addresses.
+	// Resolve looks up a name and caches its addresses, as drivers.Resolve does.
 	Resolve func(ctx context.Context, name string) error
 }
 
@@ -63,9 +63,11 @@ func (n *NameResolver) resolveAll(ctx context.Context) {
 func listedAddresses(p *v1alpha1.FencingProfile) (all []string) {
 	for _, l := range p.Spec.Levels {
 		for _, m := range l.Methods {
-			for _, d := range DeviceMethods(m) {
+			for _, d := range deviceMethods(m) {
 				for _, h := range d.Hosts {
-					all = append(all, h.Address)
+					if e, err := completeEntry(d, h); err == nil {
+						all = append(all, e.Address)
+					}
 				}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/admission"
@@ -40,7 +41,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) (settled bool, err er
 		logf.FromContext(ctx).Error(s.err, "Cannot apply the agents, retrying")
 	}
 	report.SetCondition(&s.config.Status.Conditions, c)
-	return settled, r.Direct.Status().Update(ctx, &s.config)
+	return settled, r.Direct.Status().Update(ctx, &s.config, client.FieldOwner("holdfast-witnesses"))
 }
 
 // readyReason returns reason and message of the condition.

@@ -80,6 +80,9 @@ type Attempt struct {
 	EffectDue Instant
 	// PowerBefore is the device's reading of this machine in this boot before the command.
 	PowerBefore PowerState
+	// CleanedUp is true once the driver has removed what keeps the host off. CleanUpError says why it could not.
+	CleanedUp    bool
+	CleanUpError string
 }
 
 // Unsettled reports whether the command may still take effect later.

@@ -34,10 +34,15 @@ const (
 	IdentityMatches
 	// IdentityDiffers: the device reports another system UUID, or cannot name a machine.
 	IdentityDiffers
+	// IdentityNeverOn: the profile or a drill vouches for a device that does not name its machine, but a part of it has not
+	// read On in this boot of the host. Its Off may be that of another machine, or of an unused outlet.
+	IdentityNeverOn
 )
 
 // String returns the name used in status.
-func (i Identity) String() string { return [...]string{"Unchecked", "Matches", "Differs"}[i] }
+func (i Identity) String() string {
+	return [...]string{"Unchecked", "Matches", "Differs", "Unchecked"}[i]
+}
 
 // Strength orders proofs, weakest first.
 type Strength uint8
@@ -69,8 +74,11 @@ type Power struct {
 	Strength      Strength
 	CoversHost    bool
 	CoversDrivers []string
-	State         PowerState
-	Identity      Identity
+	// KeepsOff is empty unless an Off command leaves something behind that keeps the host off. It then follows the words
+	// "To switch it on, ".
+	KeepsOff string
+	State    PowerState
+	Identity Identity
 	// At is when the reading began, and Took how long it took.
 	At   Instant
 	Took time.Duration
@@ -127,6 +135,11 @@ const MaxOffGap = 6 * time.Second
 
 // OffOrGone reports whether the host cannot run in this state.
 func (p PowerState) OffOrGone() bool { return p == PowerOff || p == PowerGone }
+
+// SaysOn reports whether the device may be this machine's and reads On.
+func (p Power) SaysOn() bool {
+	return p.State == PowerOn && (p.Identity == IdentityMatches || p.Identity == IdentityNeverOn)
+}
 
 // Proves returns the strength that the method's present state, or a fence by it, would prove.
 func (p Power) Proves() Strength {

@@ -36,13 +36,14 @@ const (
 	BlockNoSuccessor      = "NoSuccessor"
 	BlockHostNeedsRepair  = "HostNeedsRepair"
 	BlockHostStaysOff     = "HostStaysOff"
+	BlockCleanUpFails     = "CleanUpFails"
 )
 
 // BlockReasons lists the reasons.
 func BlockReasons() []string {
 	return []string{BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
 		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent,
-		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff}
+		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails}
 }
 
 func (m *planner) block(by, words string) { m.out.Blocked, m.out.BlockedBy = words, by }
@@ -101,6 +102,8 @@ func (m *planner) remedy() (by, words string) {
 		return BlockBlind, "the host's Node, its Lease or its pods cannot be read. Repair the manager's access to the API server: its log has the errors"
 	case r.By == "ModePaused" || r.By == "ModeShadow" || r.By == "OldPods":
 		return BlockModeNotEnforce, "an app on the host is Paused or in mode Shadow, so the incident cannot go on: set its spec.mode to Enforce. status.settings names the app"
+	case r.By == "NotCleanedUp":
+		return BlockCleanUpFails, r.Because + ". Repair the device"
 	case r.By == "EtcdQuorum":
 		return BlockEtcdQuorum, r.Because + ": repair the other hosts of the control plane, or repair this host"
 	case r.By == "StillAttached":

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -106,7 +107,8 @@ var beforeLivingFence = []check{
 // beforeOff refuses every Off command. The last two checks do not stop a proof that needs no device (see fence).
 var beforeOff = []check{
 	{name: "NothingToRelease", when: func(m *planner) (string, bool) {
-		return "no guarded writer is left on the host", len(m.seen.Unreleased()) == 0 && !m.found.ProofRefuted
+		// A host that was switched off gets its power back only after the proof.
+		return "no guarded writer is left on the host", len(m.seen.Unreleased()) == 0 && !m.found.ProofRefuted && !m.commandedAndOff()
 	}},
 	{name: "ModePaused", when: func(m *planner) (string, bool) { return "an app on the host is paused", m.policy.Paused }},
 	{name: "ActionHold", when: func(m *planner) (string, bool) {
@@ -170,6 +172,10 @@ var beforeReturn = []check{
 	{name: "UnsettledAttempt", when: func(m *planner) (string, bool) {
 		return m.describeUnsettled(), m.unsettled()
 	}, onRefusal: (*planner).blockedByAttempt},
+	{name: "NotCleanedUp", when: func(m *planner) (string, bool) {
+		method, failure := m.keepsHostOff()
+		return strings.TrimSuffix("method "+method+" still has the order to keep the host off: "+failure, ": "), method != ""
+	}, onRefusal: (*planner).cleanUp},
 	{name: "NotHeard", when: func(m *planner) (string, bool) {
 		return "the manager has not yet seen the kubelet renew its lease and report Ready", !m.kubeletHealthy()
 	}},

@@ -81,7 +81,7 @@ func (m *planner) stopReason(a evidence.Address) string {
 // boot, or a device reads On.
 func (m *planner) hostReturned() bool {
 	if slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool {
-		return p.CoversHost && p.State == evidence.PowerOn && p.Identity == evidence.IdentityMatches
+		return p.CoversHost && p.SaysOn()
 	}) {
 		return true
 	}

@@ -247,6 +247,8 @@ func (m *planner) whyUnusable(p evidence.Power) string {
 		return p.Method + " belongs to another machine"
 	case p.State == evidence.PowerUnread:
 		return p.Method + " cannot be read: " + p.UnreadReason
+	case p.Identity == evidence.IdentityNeverOn:
+		return p.Method + " does not name its machine, and it or one of its devices has never read On in this boot of the host, so it may be another machine's"
 	case p.Identity != evidence.IdentityMatches:
 		return p.Method + " does not say which machine it belongs to"
 	case p.State == evidence.PowerGone:

@@ -4,6 +4,7 @@
 package plan_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -38,10 +39,22 @@ func TestEveryRefusalIsNeeded(t *testing.T) {
 func actionsOf(story string) string {
 	var out strings.Builder
 	for _, line := range strings.Split(story, "\n") {
-		if strings.Contains(line, "held ") || strings.Contains(line, "blocked") || strings.Contains(line, "stalled") || strings.HasPrefix(line, "next ") || strings.Contains(line, " by ") {
+		if strings.Contains(line, "refused ") || strings.Contains(line, "blocked") || strings.Contains(line, "stalled") || strings.HasPrefix(line, "next ") || strings.Contains(line, " by ") {
 			continue
 		}
 		out.WriteString(line + "\n")
 	}
 	return out.String()
+}
+
+func TestEveryCheckOfADrillHasAStory(t *testing.T) {
+	stories, err := os.ReadFile("../../test/scenario/drills.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range plan.DrillChecks() {
+		if !strings.Contains(string(stories), "refused by "+name+":") {
+			t.Errorf("no story in test/scenario/drills.txt has a drill that is refused by %s", name)
+		}
+	}
 }

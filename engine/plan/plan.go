@@ -64,6 +64,8 @@ const (
 	MissRestorePoint
 	// RecordPowerOn journals that the host has its power back, so that it is not switched on again.
 	RecordPowerOn
+	// CleanUp has the driver of the method Target remove what its Off command has left behind to keep the host off.
+	CleanUp
 
 	// SwitchOff sends an Off command by the method Target.
 	SwitchOff
@@ -81,7 +83,7 @@ const (
 func (k Kind) String() string {
 	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
 		"Taint", "Detach", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
-		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn"}
+		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp", "Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn"}
 	if int(k) >= len(names) {
 		return names[0]
 	}

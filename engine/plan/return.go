@@ -63,6 +63,10 @@ func (m *planner) finishOldBoot() bool {
 	proved := m.seen.Journal.ProofRecorded
 	shut := proved && m.seen.Node.FencedTaint // the taint has kept the new boot from starting pods
 	if !shut && !m.unsettled() && m.policy.LeaseLate(m.seen.Lease) && !m.policy.Paused {
+		if method, _ := m.keepsHostOff(); method != "" {
+			m.cleanUp()
+			return true
+		}
 		// The new boot fails too. It gets a verdict and an incident of its own.
 		m.closeIncident("the boot has ended; the next one fails too, and gets an incident of its own")
 		return true

@@ -88,6 +88,10 @@ func (m *planner) switchOn() {
 		}
 		return
 	}
+	if method, _ := m.keepsHostOff(); method != "" && !m.powerOwed() && m.mayHavePower() {
+		m.cleanUp() // without Holdfast, whoever keeps the host off now would have switched it on
+		return
+	}
 	switch j := m.seen.Journal; {
 	case j.PowerBack.SeenOn && !m.anyReads(evidence.PowerOff, m.seen.Power):
 		return
@@ -101,6 +105,9 @@ func (m *planner) switchOn() {
 	next := m.out.Next
 	if !m.refused("SwitchOn", beforeSwitchOn) {
 		m.add(Action{Kind: SwitchOn, Target: m.method.Method, Because: "Holdfast switched the host off, and its pods are released"})
+	} else if method, _ := m.keepsHostOff(); method != "" && m.seen.Journal.PowerBack.Commands == 0 {
+		r := &m.out.Refusals[len(m.out.Refusals)-1]
+		r.Because += ". Method " + method + " keeps it off. To switch it on, " + m.keepsOffAdvice(method)
 	}
 	m.out.Next = min(m.out.Next, next)
 }

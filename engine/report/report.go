@@ -198,6 +198,7 @@ var blockedReasons = map[string]string{
 	plan.BlockModeNotEnforce:     v1alpha1.ReasonModeNotEnforce,
 	plan.BlockEtcdQuorum:         v1alpha1.ReasonEtcdQuorum,
 	plan.BlockStillAttached:      v1alpha1.ReasonStillAttached,
+	plan.BlockCleanUpFails:       v1alpha1.ReasonCleanUpFails,
 	plan.BlockNoSuccessor:        v1alpha1.ReasonNoSuccessor,
 	plan.BlockHostNeedsRepair:    v1alpha1.ReasonHostNeedsRepair,
 	plan.BlockHostStaysOff:       v1alpha1.ReasonHostStaysOff,

@@ -35,6 +35,7 @@ var doing = map[plan.Kind]string{
 	plan.TakeRestorePoint:        "taking a snapshot of %s",
 	plan.KeepRestorePoint:        "recording the snapshot of %s",
 	plan.MissRestorePoint:        "continuing without a snapshot of %s",
+	plan.CleanUp:                 "having the driver remove its order to keep the host off",
 	plan.RecordPowerOn:           "recording that the host has power again",
 	plan.SwitchOff:               "switching the host off by %s",
 	plan.TaintOutOfService:       "setting the out-of-service taint",

@@ -151,6 +151,9 @@ func (c *comparison) look() {
 		c.lastNews = w.now
 	}
 	c.last = r
+	if w.drill.isOpen() && w.canReconcileDrill() && w.maintenanceEnd <= w.now && w.now-max(w.drill.stepAt, c.lastEvent) > giveUpAfter {
+		c.breaks("the drill does not end")
+	}
 	if r.Plan.Blocked != "" && c.blockedSince == 0 {
 		c.blockedSince = w.now
 	}
@@ -203,8 +206,9 @@ func (c *comparison) lastsTooLong(what string, bad bool, limit time.Duration) bo
 }
 
 // checkApps is the law's first clause: what Kubernetes alone gets back without two writers also comes back with Holdfast.
+// A drill is a drain that somebody has asked for, so it ends the comparison.
 func (c *comparison) checkApps() {
-	comparable := len(c.helped) == 0 && len(c.alone.Violations) == 0 && c.with.hasDefaultSettings()
+	comparable := len(c.helped) == 0 && len(c.alone.Violations) == 0 && !c.with.drill.requested && c.with.hasDefaultSettings()
 	for _, app := range c.apps {
 		if c.lastsTooLong(app, comparable && c.alone.serves(app) && !c.with.serves(app), c.with.host.bootTime+allowance) {
 			c.breaks("%s serves with Kubernetes alone, and not with Holdfast", app)
@@ -232,7 +236,7 @@ func (w *Simulation) hasDefaultSettings() bool {
 // ended, or be blocked.
 func (c *comparison) isOver() bool {
 	w, since := c.with, c.with.now-c.lastEvent
-	if len(c.todo) == 0 && since > giveUpAfter+max(0, w.maintenanceEnd-c.lastEvent)+w.Policy.ConfirmAfter {
+	if len(c.todo) == 0 && !w.drill.isOpen() && min(since, w.now-w.drill.stepAt) > giveUpAfter+max(0, w.maintenanceEnd-c.lastEvent)+w.Policy.ConfirmAfter {
 		c.breaks("the incident neither ends nor asks for a person")
 	}
 	if len(c.todo) > 0 || len(w.scheduled) > 0 && since < giveUpAfter/2 {
@@ -243,7 +247,7 @@ func (c *comparison) isOver() bool {
 		pending = pending || c.excusedSince[what] < w.now || w.now-began <= w.host.bootTime+allowance+5*time.Second
 	}
 	switch quiet := w.now - max(c.lastEvent, w.stepSince); {
-	case pending:
+	case pending, w.drill.isOpen() && w.canReconcileDrill():
 	case !w.journal.Open():
 		return quiet >= monitorGrace+renewEvery || quiet >= 2*renewEvery && w.kubeletReports() && w.host.reachable
 	case c.last.Plan.Blocked != "":

@@ -64,6 +64,8 @@ func (w *Simulation) endReading(d *device) {
 		w.observer.offBoot[d.Method] = boot
 	}
 	switch {
+	case d.refuted:
+		p.State, p.UnreadReason = evidence.PowerUnread, "a drill has shown that the device is not this host's"
 	case p.State == evidence.PowerUnread:
 		p.UnreadReason = "no answer"
 	case p.Identity != evidence.IdentityMatches:
@@ -106,9 +108,9 @@ func (w *Simulation) callUnderway(method string) bool {
 	return false
 }
 
-// isolate journals an Off command and sends it. The device executes it when the call ends, even if the leader that sent
+// switchOff journals an Off command and sends it. The device executes it when the call ends, even if the leader that sent
 // it is gone. That is the worst case, since nobody can tell.
-func (w *Simulation) isolate(s plan.Action) {
+func (w *Simulation) switchOff(s plan.Action) {
 	d := w.device(s.Target)
 	id := fmt.Sprintf("off-%d", len(w.journal.Attempts)+1)
 	for _, a := range w.journal.Attempts {
@@ -131,7 +133,7 @@ func (w *Simulation) isolate(s plan.Action) {
 	} else {
 		w.observer.own[id] = true
 	}
-	if d.Identity != evidence.IdentityMatches {
+	if d.Identity != evidence.IdentityMatches || d.swapped {
 		w.Violations = append(w.Violations, w.clock()+": commanded a device that is not this machine's")
 	}
 	if d.duration == 0 {
@@ -169,7 +171,7 @@ func (w *Simulation) finishOff(d *device, id string) {
 	if a.PowerBefore != evidence.PowerOff && state != evidence.AttemptFailed {
 		w.commanded = append(w.commanded, command{w.host.name, w.now})
 	}
-	a.State = state
+	a.State, d.keepsOff = state, d.KeepsOff != "" && state != evidence.AttemptFailed
 	w.logf("%s answers the command: %s", d.Method, state)
 	w.observer.changed = true
 }
@@ -216,12 +218,31 @@ func (w *Simulation) switchOn(s plan.Action) {
 		w.restartObserver()
 		return
 	}
-	state := d.command(w, func() {
-		if !w.host.powered && !w.host.destroyed {
-			w.logf("the host's power comes back by command")
-			w.reboot()
-		}
-	})
+	state := d.command(w, w.restorePower)
+	d.keepsOff = d.keepsOff && state != evidence.AttemptAccepted
 	back.State = evidence.PowerBackState(state)
 	w.logf("%s answers the command to switch the host on: %s", d.Method, state)
+}
+
+// restorePower is the effect of an On command.
+func (w *Simulation) restorePower() {
+	if !w.host.powered && !w.host.destroyed {
+		w.logf("the host's power comes back by command")
+		w.reboot()
+	}
+}
+
+// cleanUp removes a driver's order to keep the host off. Whoever followed that order then switches the host on.
+func (w *Simulation) cleanUp(d *device) {
+	for i := range w.journal.Attempts {
+		if a := &w.journal.Attempts[i]; a.Method == d.Method {
+			if a.CleanedUp, a.CleanUpError = !d.cannotCleanUp, ""; d.cannotCleanUp {
+				a.CleanUpError = "no answer"
+			}
+		}
+	}
+	if d.keepsOff && !d.cannotCleanUp {
+		d.keepsOff = false
+		w.restorePower()
+	}
 }

@@ -153,7 +153,7 @@ func (w *Simulation) replace(r *replacement) bool {
 		return false
 	case !w.noSuccessors && r.NoOtherHost == "":
 		w.startElsewhere(r.pod)
-	case w.kubeletReports() && n.Ready == evidence.ReadyTrue && !n.FencedTaint && !n.OutOfService && !n.Missing:
+	case w.kubeletReports() && n.Ready == evidence.ReadyTrue && !n.FencedTaint && !n.OutOfService && !n.Missing && !w.drill.isOpen():
 		w.logf("%s starts on this host again", r.Name)
 		next := *r.pod
 		next.UID, next.boot, next.serves, next.Held, next.Terminating, next.Removed = r.UID+"+", "", false, false, false, false

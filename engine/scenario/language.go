@@ -170,6 +170,22 @@ var phrases = []phrase{
 	})},
 	{"device <method> belongs to another machine", onDevice(func(d *device) { d.Identity = evidence.IdentityDiffers })},
 	{"device <method> does not say whose it is", onDevice(func(d *device) { d.Identity = evidence.IdentityUnchecked })},
+	{"device <method> is a plug", onDevice(func(d *device) { d.isPlug = true })},
+	{"device <method> is swapped with another host's", onDevice(func(d *device) { d.isPlug, d.swapped = true, true })},
+	{"device <method> is cabled rightly", onDevice(func(d *device) { d.swapped = false })},
+	{"device <method> has never read On", onDevice(func(d *device) { d.isPlug, d.Identity = true, evidence.IdentityNeverOn })},
+	{"device <method> keeps hosts off", onDevice(func(d *device) { d.KeepsOff = "remove the driver's annotation" })},
+	{"device <method> cannot clean up", onDevice(func(d *device) { d.cannotCleanUp = true })},
+
+	// Drills.
+	{"drill is requested", noArgs((*Simulation).requestDrill)},
+	{"drill is scheduled", noArgs(func(w *Simulation) { w.drill.scheduled = true; w.requestDrill() })},
+	{"drill is withdrawn", noArgs(func(w *Simulation) { w.drill.withdrawn = true })},
+	{"host has no agent", noArgs(func(w *Simulation) { w.drill.noAgent = true })},
+	{"host has a pod without a controller", noArgs(func(w *Simulation) { w.drill.barePod = true })},
+	{"host hangs when it shuts down", noArgs(func(w *Simulation) { w.host.hangsInShutdown = true })},
+	{"another host is drilled", noArgs(func(w *Simulation) { w.drill.otherDrill = true })},
+	{"another profile selects the host", noArgs(func(w *Simulation) { w.drill.deselected = true })},
 
 	// The agents on other hosts.
 	{"witness <name> is cut from the host", onPeer(func(x *peer) { x.cut = true })},

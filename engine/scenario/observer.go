@@ -26,6 +26,7 @@ type observer struct {
 	others         observedValue
 	port           evidence.Port
 	apps           map[string]*appMemory
+	drill          drillMemory
 	power          map[string]evidence.Power
 	reading        map[string]*session // of devices that have not answered yet
 	offBoot        map[string]string   // the boot in which a device was read, for FirstOff

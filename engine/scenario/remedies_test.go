@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
 // exception is a state in which the second law does not hold. docs/limits.md gives the reason for each.
@@ -22,7 +23,8 @@ var exceptions = []exception{
 	{"NotEvicted", func(w, alone *Simulation) bool {
 		h := w.host
 		return slices.ContainsFunc(w.pods, func(p *pod) bool {
-			moved := slices.ContainsFunc(alone.successors, func(s evidence.Successor) bool { return s.App == p.App })
+			moved := slices.ContainsFunc(alone.successors, func(s evidence.Successor) bool { return s.App == p.App }) ||
+				slices.ContainsFunc(alone.pods, func(now *pod) bool { return now.App == p.App && now.UID != p.UID })
 			return moved && !h.switchedOff && (!w.kubeletReports() || h.runtimeDown || !h.reachable || h.noStorage || !p.serves)
 		})
 	}},
@@ -44,6 +46,10 @@ var exceptions = []exception{
 	}},
 	{"OffUnnoticed", func(w, _ *Simulation) bool { return w.host.switchedOff && w.host.offUnnoticed }},
 	{"DetachFails", func(w, _ *Simulation) bool { return w.stuckVolumes && len(w.replacements) > 0 && w.host.powered }},
+	{"DrillFails", func(w, _ *Simulation) bool {
+		unfit := func(d *device) bool { return !d.works() || d.swapped }
+		return w.drill.requested && (w.drill.Step == plan.DrillFailed || !w.canReconcileDrill() || slices.ContainsFunc(w.devices, unfit))
+	}},
 	{"ForeignFinalizer", func(w, _ *Simulation) bool {
 		return w.fenceHasBegun() && slices.ContainsFunc(w.pods, func(p *pod) bool { return p.Removed })
 	}},
@@ -166,6 +172,7 @@ func bootRepaired(w *Simulation) {
 func repairDevices(w *Simulation) {
 	for _, d := range w.devices {
 		d.onRead, d.onCommand, d.Identity = honest, nil, evidence.IdentityMatches
+		d.swapped, d.refuted, d.cannotCleanUp = false, false, false
 	}
 }
 

@@ -175,7 +175,7 @@ func randomSequences(*testing.T) (all []sequence) {
 }
 
 // randomSequence has default settings. Its first fault is one of the host, at any phase of its lease. Up to three others
-// come around it, and one sequence in ten has the first fault again later.
+// come around it, one sequence in twenty is in a drill, and one in ten has the first fault again later.
 func randomSequence(r *rand.Rand, name string) sequence {
 	oneOf := func(choices ...string) []string {
 		return slices.DeleteFunc(strings.Split(choices[r.IntN(len(choices))], "; "), func(s string) bool { return s == "" })
@@ -205,6 +205,9 @@ func randomSequence(r *rand.Rand, name string) sequence {
 			at = warmUp
 		}
 		s.add(at, lasts(), oneOf(others...)...)
+	}
+	if r.IntN(20) == 0 {
+		s.add(max(warmUp, begin-tick*time.Duration(r.IntN(200))), 0, "drill is requested")
 	}
 	if r.IntN(10) == 0 {
 		s.add(begin+8*time.Minute, lasts(), first...)

@@ -117,6 +117,9 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 	case plan.Untaint:
 		w.host.node.OutOfService, w.host.node.FencedTaint = w.host.node.ForeignOutOfService, false
 	case plan.Close:
+		if slices.ContainsFunc(w.devices, func(d *device) bool { return d.keepsOff }) {
+			w.Violations = append(w.Violations, w.clock()+": the incident is closed while a driver keeps the host off")
+		}
 		w.setStep(evidence.StepClosed)
 	case plan.ResetConnections:
 		w.resetConnections(s.Target)
@@ -128,6 +131,8 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 		w.finishSnapshot(s.Target, evidence.RestorePointTaken)
 	case plan.MissRestorePoint:
 		w.finishSnapshot(s.Target, evidence.RestorePointMissed)
+	case plan.CleanUp:
+		w.cleanUp(w.device(s.Target))
 	case plan.RecordPowerOn:
 		w.journal.PowerBack.SeenOn = true
 	default:
@@ -152,7 +157,7 @@ func (w *Simulation) openIncident() {
 func (w *Simulation) doIrreversible(s plan.Action) {
 	switch s.Kind {
 	case plan.SwitchOff:
-		w.isolate(s)
+		w.switchOff(s)
 	case plan.TaintOutOfService:
 		w.host.node.OutOfService = true
 		for _, p := range w.pods {

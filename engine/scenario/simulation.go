@@ -63,6 +63,7 @@ type Simulation struct {
 	// lastPeerWrite is when a peer last wrote its own Lease because the host did not answer.
 	lastPeerWrite time.Duration
 
+	drill        drill
 	journal      evidence.Journal
 	incidentHost evidence.Host // the host that the open incident names
 	incidents    int
@@ -138,6 +139,7 @@ type host struct {
 	apiConnectionHangs, beyondRepair     bool // the kubelet's connection to the API hangs; no restart brings the kubelet back
 	reachesAPI, reachable                bool
 	runtimeDown, shuttingDown            bool
+	hangsInShutdown                      bool
 	kubeletSilentOnShutdown              bool // the kubelet does not say that the host shuts down
 	notice                               shutdownNotice
 	node                                 evidence.Node // the object: Ready, taints, identity as the API shows them
@@ -190,10 +192,19 @@ type device struct {
 	// onCommand returns the device's answer to a command, and applies its effect if it has one.
 	// It is nil for a device that obeys.
 	onCommand func(w *Simulation, effect func()) evidence.AttemptState
+	// isPlug: the device does not name its machine. swapped: it is truly that of another host, which has this host's.
+	isPlug, swapped bool
+	// verified and refuted are results of drills.
+	verified, refuted bool
+	// keepsOff: the driver has left an order to keep the host off.
+	keepsOff, cannotCleanUp bool
 }
 
 // actualState returns the truth, which an honest device reports: of its host, or of the volumes that it cuts.
 func (d *device) actualState(w *Simulation) evidence.PowerState {
+	if d.swapped {
+		return evidence.PowerOn
+	}
 	if d.CoversHost && w.host.destroyed {
 		return evidence.PowerGone
 	}
@@ -369,6 +380,7 @@ func (w *Simulation) update() {
 	w.runWatchdog()
 	w.renewOtherLeases()
 	w.runKubernetes()
+	w.runDrill()
 }
 
 func (w *Simulation) kubeletReports() bool {

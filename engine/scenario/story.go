@@ -252,7 +252,7 @@ func (w *Simulation) violationLines() []string {
 func (w *Simulation) refusals(p plan.Plan) []string {
 	var lines []string
 	for _, x := range p.Refusals {
-		line := fmt.Sprintf("  held %s %s by %s", x.What, x.Target, x.By)
+		line := fmt.Sprintf("  refused %s %s by %s", x.What, x.Target, x.By)
 		if x.What != "Reschedule" && x.By != "Blind" && x.By != "Unknown" {
 			line += ": " + x.Because
 		}

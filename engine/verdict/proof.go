@@ -179,7 +179,7 @@ func (in *input) missingForStatement(from evidence.Instant, silenceConfirmed boo
 // whyNotOff names a trusted device of this machine that reads On, or has read On since the given instant.
 func (in *input) whyNotOff(from evidence.Instant) string {
 	for _, pw := range in.Power {
-		on := pw.State == evidence.PowerOn && pw.Identity == evidence.IdentityMatches
+		on := pw.SaysOn()
 		if (on || (pw.HasOn && pw.LastOn >= from)) && !in.Journal.Distrusts(pw.Method) {
 			return pw.Method + " reads On, or has since"
 		}
@@ -257,7 +257,7 @@ func (in *input) lifeAfterOff(pw evidence.Power, grace time.Duration) (rank evid
 // Off. It reads On, or cannot be read now and has read On since the other device first read Off.
 func (in *input) contradictingDevice(off evidence.Power) string {
 	for _, pw := range in.Power {
-		on := pw.State == evidence.PowerOn && pw.Identity == evidence.IdentityMatches
+		on := pw.SaysOn()
 		wasOn := !pw.State.OffOrGone() && pw.HasOn && pw.LastOn >= off.OffSince
 		if (on || wasOn) && sameCoverage(pw, off) && !in.Journal.Distrusts(pw.Method) {
 			return pw.Method

@@ -73,7 +73,7 @@ var importRules = []struct {
 	{"agent/rpc", []string{"agent/rpc"}},
 	{"agent/probe", []string{"agent/probe", "agent/rpc", "agent/wire"}},
 	{"agent", []string{"agent"}},
-	{"controllers", []string{"admission", "agent/authority$", "agent/keyring$", "agent/probe$", "agent/rpc$", "agent/wire$", "api", "controllers", "engine", "fencing$"}},
+	{"controllers", []string{"admission", "agent/authority$", "agent/keyring$", "agent/probe$", "agent/rpc$", "agent/wire$", "api", "controllers", "engine", "fencing"}},
 	{"cmd", []string{"admission", "agent", "api", "cmd", "controllers", "engine", "fencing"}},
 }
 
@@ -133,6 +133,19 @@ func TestImportsOfControllersCmdAndTest(t *testing.T) {
 				within(direct, module+"cmd") && !within(path, module+"cmd", module+"test") ||
 				within(direct, module+"test") && !within(path, module+"test", module+"hack") {
 				t.Errorf("%s imports %s", path, direct)
+			}
+		}
+	}
+}
+
+// TestImportsLeaveDevicesToPower: without the package fencing, no other part of the manager can name a driver or its
+// target. controllers/power keeps both in unexported fields.
+func TestImportsLeaveDevicesToPower(t *testing.T) {
+	for path, p := range list(t, "./cmd/manager") {
+		for _, direct := range p.Imports {
+			allowed := within(path, module+"fencing", module+"controllers/power/drivers") || path == module+"controllers/power" && direct == module+"fencing"
+			if within(direct, module+"fencing") && !allowed {
+				t.Errorf("%s imports %s; only controllers/power may read and command devices", path, direct)
 			}
 		}
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 )
 
 // cache lists each kind once per reconcile, and again after every write. It has the indexes of the manager's cache.
@@ -104,7 +105,7 @@ func splitIndexOptions(list client.ObjectList, opts []client.ListOption) (lets f
 		}
 	}
 	return func(o client.Object) bool {
-		for _, index := range inventory.Indexes() {
+		for _, index := range append(inventory.Indexes(), power.MachineIndex) {
 			value, asked := wanted[index.Name]
 			if asked && fmt.Sprintf("%TList", index.Object) == fmt.Sprintf("%T", list) && !slices.Contains(index.Values(o), value) {
 				return false

@@ -63,12 +63,12 @@ func (w *testCluster) startManager() *managerProcess {
 	clock := observation.NewClock(w.clock)
 	board := observation.NewProber(clock, func(string) {})
 	board.Dial = w.dial
-	devices := &power.Devices{Secrets: api, Namespace: w.name, Drivers: fencing.Registry{"ipmi": watchedDevice{Driver: w.bmcs.Driver(), manager: l}, agents.Name: agents.New(w.fenceAgent)}, Cache: l.cache}
+	devices := &power.Devices{Secrets: api, Namespace: w.name, Clock: clock,
+		Drivers: power.DriversOf(fencing.Registry{"ipmi": watchedDevice{Driver: w.bmcs.Driver(), manager: l}, agents.Name: agents.New(w.fenceAgent)}), Cache: l.cache} // never started: calls run synchronously, and a crash ends the reconcile
 	l.deletionGuard = &guardconfig.DeletionGuard{Direct: api, Clock: clock}
-	l.hostReconciler = &hostincident.Reconciler{LockRecords: l.deletionGuard.Lock, Client: l.cache, Live: api, Events: l, Clock: clock, Leases: observation.NewLeases(clock), Timers: observation.NewTimers(clock), PowerHistory: power.NewPowerHistory(clock),
-		DeviceSessions: power.NewDeviceSessions(clock, func(string) {}), // never started: calls run synchronously, and a crash ends the reconcile
-		Prober:         board, API: observation.NewAPIContact(clock), Devices: devices, Self: l.self, CallDeadline: callDeadline}
-	l.appReconciler = &guardedstatefulapp.Reconciler{Client: l.cache, Live: api, Clock: clock, Prober: board, Devices: devices, Self: l.self}
+	l.hostReconciler = &hostincident.Reconciler{LockRecords: l.deletionGuard.Lock, Client: l.cache, Live: api, Events: l, Clock: clock, Leases: observation.NewLeases(clock), Timers: observation.NewTimers(clock),
+		Prober: board, API: observation.NewAPIContact(clock), Devices: devices, Self: l.self, CallDeadline: callDeadline}
+	l.appReconciler = &guardedstatefulapp.Reconciler{Client: l.cache, Live: api, Clock: clock, Prober: board, Self: l.self}
 	board.Leases, board.Records = l.hostReconciler.Leases, observation.NewRecords(clock, l.hostReconciler.Leases, board)
 	board.Records.Load = func(context.Context) (string, error) { w.mu.Lock(); defer w.mu.Unlock(); return w.records, nil }
 	board.Records.Save = func(_ context.Context, text string) error { w.set(func() { w.records = text }); return nil }

@@ -296,7 +296,7 @@ func TestTwoProfilesOnOneHostFenceNothing(t *testing.T) {
 	w.must(w.admin.Create(t.Context(), shelf))
 	l := w.startManager()
 	for mine, rival := range map[string]string{"-rack": "-shelf", "-shelf": "-rack"} {
-		r := &fencingprofile.Reconciler{Client: l.appReconciler.Client, Clock: l.hostReconciler.Clock, Devices: l.hostReconciler.Devices, CallDeadline: callDeadline}
+		r := &fencingprofile.Reconciler{Client: l.appReconciler.Client, Live: l.hostReconciler.Live, Leases: l.hostReconciler.Leases, Clock: l.hostReconciler.Clock, Devices: l.hostReconciler.Devices, CallDeadline: callDeadline}
 		name := client.ObjectKey{Name: w.name + mine}
 		_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
 		w.must(err)

@@ -79,7 +79,7 @@ func TestOffRechecksFactsInCall(t *testing.T) {
 				}
 			})
 			l := w.startManager()
-			l.hostReconciler.IsLeader = func() bool { return leads }
+			l.hostReconciler.Devices.IsLeader = func() bool { return leads }
 			l.observeHealthy()
 			w.hangHost()
 			l.waitFor("the attempt has a result", func() bool { return lastAttempt(w).State == v1alpha1.AttemptFailed })

@@ -278,7 +278,7 @@ func (withoutAgents) Knows(string) bool { return false }
 // drillUntil reconciles the drill and advances the clock until the condition is true.
 func (l *managerProcess) drillUntil(what string, is func() bool) {
 	l.t.Helper()
-	r := &drill.Reconciler{Client: l.cache, Live: l.hostReconciler.Live, Devices: l.hostReconciler.Devices, Agents: withoutAgents{}, Clock: l.hostReconciler.Clock, Events: l}
+	r := &drill.Reconciler{Client: l.cache, Live: l.hostReconciler.Live, Devices: l.hostReconciler.Devices, Agents: withoutAgents{}, Leases: l.hostReconciler.Leases, Clock: l.hostReconciler.Clock, Events: l}
 	for range maxReconciles {
 		l.cache.invalidate()
 		_, err := r.Reconcile(l.ctx(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(l.profile())})

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
@@ -26,7 +28,7 @@ Holdfast drains the host, its own system shuts it down, and its devices are comm
 	}, planDrill)
 }
 
-func planDrill(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, host string) (*change, error) {
+func planDrill(command *cobra.Command, c *cluster.Cluster, s *cluster.State, host string) (*change, error) {
 	if err := s.RequireManager(cluster.PoliciesWithDrills, "drills"); err != nil {
 		return nil, err
 	}
@@ -37,6 +39,11 @@ func planDrill(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, host stri
 	if d := profile.Status.Drill; d != nil && d.FinishedAt == nil {
 		return nil, cluster.Problemf(cluster.CodeNotNeeded, "FencingProfile %s has a drill of host %s under way: wait until it has ended (%s)", profile.Name, d.NodeName, d.Message)
 	}
+	request := host + " " + s.Now.UTC().Format(time.RFC3339)
+	var node corev1.Node
+	if c.Get(command.Context(), client.ObjectKey{Name: host}, &node) == nil && node.Status.NodeInfo.BootID != "" { // Holdfast names the boot itself otherwise
+		request += " boot=" + node.Status.NodeInfo.BootID
+	}
 	return &change{
 		says: []string{
 			fmt.Sprintf("Host %s will be drained and shut down, and its fence devices in FencingProfile %s commanded off and on.", host, profile.Name),
@@ -44,7 +51,7 @@ func planDrill(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, host stri
 		},
 		answer: host, action: cluster.ActionDrill,
 		do: func(ctx context.Context) error {
-			return annotate(ctx, c, profile, v1alpha1.AnnotationDrill, host+" "+s.Now.UTC().Format(time.RFC3339))
+			return annotate(ctx, c, profile, v1alpha1.AnnotationDrill, request)
 		},
 		done: fmt.Sprintf("requested; kubectl guard explain node/%s shows how far it is", host),
 	}, nil

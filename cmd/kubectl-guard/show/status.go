@@ -223,11 +223,22 @@ func weaknesses(s *cluster.State) []Weakness {
 	}
 	for i := range s.Profiles {
 		add("FencingProfile "+s.Profiles[i].Name, s.Profiles[i].Status.Conditions, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable)
+		if st := &s.Profiles[i].Status; st.DrillFailedAt != nil {
+			out = append(out, Weakness{"FencingProfile " + s.Profiles[i].Name, "DrillFailed", describeFailedDrill(st)})
+		}
 	}
 	for i := range s.Apps {
 		add(nameOf(&s.Apps[i]), s.Apps[i].Status.Conditions, v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable)
 	}
 	return out
+}
+
+func describeFailedDrill(st *v1alpha1.FencingProfileStatus) string {
+	const remedy = "No drill is scheduled until one that you request has passed: kubectl guard drill NODE"
+	if d := st.Drill; d != nil && d.Step == v1alpha1.DrillFailed {
+		return "the drill of host " + d.NodeName + " has failed: " + d.Message + ". " + remedy
+	}
+	return "a drill has failed. " + remedy
 }
 
 // Print writes the status as text.

@@ -137,6 +137,13 @@ spec:
                       format: int32
                       minimum: 1
                       type: integer
+                    cleanUpError:
+                      type: string
+                    cleanedUp:
+                      description: |-
+                        CleanedUp is true once the driver has removed what its command has left behind to keep the host off, such as
+                        Metal3's annotation. CleanUpError says why it could not. Most drivers leave nothing.
+                      type: boolean
                     device:
                       description: Device is the address and port of the commanded
                         device. Only readings of this device can settle the attempt.

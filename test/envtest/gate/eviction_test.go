@@ -80,10 +80,8 @@ func (s *testNamespace) awaitBudget(name string, ready ...bool) *policyv1.PodDis
 // evict evicts a pod as repairs and drills do. It returns false if a disruption budget refuses that.
 func (s *testNamespace) evict(name string) bool {
 	s.t.Helper()
-	refused, err := inventory.Evict(s.t.Context(), cluster.Client, s.get(name), false)
-	s.must(err)
-	if !apierrors.IsTooManyRequests(refused) {
-		s.must(refused)
+	if err := inventory.Evict(s.t.Context(), cluster.Client, s.get(name), false); !apierrors.IsTooManyRequests(err) {
+		s.must(err)
 	}
 	return s.get(name).DeletionTimestamp != nil
 }

@@ -38,7 +38,6 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/test/envtest"
 )
@@ -96,8 +95,7 @@ func (s *testNamespace) startHoldfast() {
 	ctx, end := context.WithCancel(context.Background())
 	s.must(inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer()))
 	watch := observation.NewClock(clock.RealClock{})
-	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch, Prober: observation.NewProber(watch, func(string) {}),
-		Devices: &power.Devices{}, Self: "test"}
+	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch, Prober: observation.NewProber(watch, func(string) {}), Self: "test"}
 	s.must(apps.SetupWithManager(mgr, make(chan event.GenericEvent)))
 	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("holdfast"), Clock: watch}
 	s.must(gate.SetupWithManager(mgr))

@@ -1,17 +1,17 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package hostincident
+package liveread
 
 import (
 	"context"
 	"sync"
 )
 
-// sharedReads shares live reads between the reconciles of different hosts. A result goes to all who requested it before
+// Shared shares live reads between the reconciles of different hosts. A result goes to all who requested it before
 // the API server was asked. So it is as new as a read of their own, and each thing is read only once at a time. Nobody
-// may change a result.
-type sharedReads struct {
+// may change a result. The zero value is ready to use.
+type Shared struct {
 	mu    sync.Mutex
 	reads map[string]*sharedRead
 }
@@ -23,7 +23,7 @@ type sharedRead struct {
 }
 
 // request returns the result of a read that starts now, or after the one that is under way.
-func (s *sharedReads) request(ctx context.Context, what string, fresh func() any, do func(context.Context, any) error) *pendingRead {
+func (s *Shared) request(ctx context.Context, what string, fresh func() any, do func(context.Context, any) error) *pendingRead {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reads == nil {
@@ -47,9 +47,9 @@ func (s *sharedReads) request(ctx context.Context, what string, fresh func() any
 }
 
 // read repeats the read until no request is waiting.
-func (s *sharedReads) read(ctx context.Context, r *sharedRead, a *pendingRead, fresh func() any, do func(context.Context, any) error) {
+func (s *Shared) read(ctx context.Context, r *sharedRead, a *pendingRead, fresh func() any, do func(context.Context, any) error) {
 	for a != nil {
-		call, done := context.WithTimeout(ctx, readTimeout)
+		call, done := context.WithTimeout(ctx, Timeout)
 		a.object = fresh()
 		a.err = do(call, a.object)
 		done()

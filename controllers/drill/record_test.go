@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package fencingprofile
+package drill
 
 import (
 	"context"
@@ -20,7 +20,10 @@ import (
 
 func TestVerifiedDevicesOfDeletedNodes(t *testing.T) {
 	away := errors.New("the API server is away")
-	failGet := func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
+	failGet := func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+		if _, isNode := o.(*corev1.Node); !isNode {
+			return c.Get(ctx, key, o)
+		}
 		return away
 	}
 	failList := func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error { return away }
@@ -43,10 +46,11 @@ func TestVerifiedDevicesOfDeletedNodes(t *testing.T) {
 		"they stay if only the cache lacks the Node":        {object: node, cache: interceptor.Funcs{List: emptyList}, kept: true},
 		"they stay if the cache fails":                      {cache: interceptor.Funcs{List: failList}, kept: true, fails: true},
 		"they stay if the Node cannot be read":              {live: interceptor.Funcs{Get: failGet}, kept: true},
-		"they stay if incidents cannot be listed":           {live: interceptor.Funcs{List: failList}, kept: true},
+		"they stay if incidents cannot be listed":           {live: interceptor.Funcs{List: failList}, kept: true, fails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, _, _ := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(_, _ *v1alpha1.HostDevice) {})
+			r := newRack(t, [2]string{"pdu-a", "pdu-b"})
+			r.edit(func(p *v1alpha1.FencingProfile) { p.Annotations = nil })
 			api, p, key := r.Client.(client.WithWatch), &v1alpha1.FencingProfile{}, client.ObjectKey{Name: "rack"}
 			r.Client, r.Live = interceptor.NewClient(api, c.cache), interceptor.NewClient(api, c.live)
 			want := []v1alpha1.VerifiedDevice{{NodeName: "a", Method: "bmc"}, {NodeName: "c", Method: "bmc"}, {NodeName: "c", Method: "pdu"}}

@@ -1,0 +1,123 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package drill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+)
+
+// act carries out the action of a plan whose journal is written.
+func (r *Reconciler) act(ctx context.Context, s *state, todo plan.DrillPlan) error {
+	if d := s.profile.Status.Drill; d != nil && d.Step == v1alpha1.DrillDraining {
+		if err := r.cordon(ctx, s); err != nil {
+			return err
+		}
+	}
+	began, key, failure := r.Clock.Instant(), "", ""
+	switch todo.Action {
+	case "":
+		return nil
+	case plan.DrillEvict:
+		return r.evict(ctx, s)
+	case plan.DrillShutDown:
+		err := r.Agents.PowerOff(ctx, s.host.Node, wire.PowerOffRequest{BootID: s.host.BootID, Reason: "drill of FencingProfile " + s.profile.Name})
+		if errors.Is(err, wire.ErrNothingDone) { // after any other error it may be shutting down
+			failure = err.Error()
+		}
+	default:
+		m := todo.Methods[todo.Method]
+		key = methodKey(m.Host, m.Name)
+		if result := r.command(ctx, s, todo.Action, s.devices[key]); result.State != v1alpha1.AttemptAccepted && !result.Needless {
+			failure = "method " + m.Name + ": " + result.Message
+		}
+	}
+	s.calls[string(todo.Action)+key] = call{at: r.Clock.Instant(), took: r.Clock.Instant().Sub(began), failure: failure}
+	return nil
+}
+
+func (r *Reconciler) command(ctx context.Context, s *state, action plan.DrillAction, dev power.Device) power.Result {
+	if action == plan.DrillSwitchOn {
+		return r.Devices.SwitchOn(ctx, dev)
+	}
+	ctx, cancel := context.WithTimeout(ctx, power.SessionPause+dev.Timeout) // another leader waits for longer
+	defer cancel()
+	return r.Devices.SwitchOff(ctx, dev, power.OffOrder{Permit: func(ctx context.Context) error {
+		fresh := *s
+		if err := r.gatherHost(ctx, &fresh); err != nil {
+			return fmt.Errorf("%w: %w", power.ErrNotCommanded, err)
+		}
+		fresh.drill.Methods = s.drill.Methods
+		if again := plan.DecideDrill(fresh.drill); again.Action != action {
+			return fmt.Errorf("%w: the host has changed since the decision", power.ErrNotCommanded)
+		}
+		return nil
+	}})
+}
+
+func (r *Reconciler) evict(ctx context.Context, s *state) error {
+	for i := range s.pods {
+		if err := inventory.Evict(ctx, r.Client, &s.pods[i], false); err != nil && !errors.Is(err, inventory.ErrNotEvicted) {
+			return err
+		}
+	}
+	return nil
+}
+
+// cordon keeps new pods off the host, and notes on its Node who has done that and for which request.
+func (r *Reconciler) cordon(ctx context.Context, s *state) error {
+	before, d := s.node.DeepCopy(), s.profile.Status.Drill
+	if !s.node.Spec.Unschedulable || d.Cordoned {
+		s.node.Spec.Unschedulable = true
+		metav1.SetMetaDataAnnotation(&s.node.ObjectMeta, v1alpha1.AnnotationCordonedBy, s.profile.Name)
+	}
+	if !d.Scheduled {
+		metav1.SetMetaDataAnnotation(&s.node.ObjectMeta, v1alpha1.AnnotationDrillTaken, d.Request)
+	}
+	return r.patch(ctx, s.node, before)
+}
+
+// uncordon lets the hosts take pods again that a drill of the profile has cordoned, unless that drill is still open.
+func (r *Reconciler) uncordon(ctx context.Context, p *v1alpha1.FencingProfile) error {
+	var nodes corev1.NodeList
+	if err := r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
+		return err
+	}
+	d := cmp.Or(p.Status.Drill, &v1alpha1.Drill{})
+	for i := range nodes.Items {
+		before := &nodes.Items[i]
+		drilled := before.Name == d.NodeName
+		if drilled && isOpen(d) || before.Annotations[v1alpha1.AnnotationCordonedBy] != p.Name && (!drilled || !d.Cordoned) {
+			continue
+		}
+		// The cache may not show the cordon yet, so the patch does not depend on it.
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:null}},"spec":{"unschedulable":null}}`, v1alpha1.AnnotationCordonedBy)
+		if err := r.Client.Patch(ctx, before.DeepCopy(), client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// patch writes the difference between two versions of an object, if there is one and the object exists.
+func (r *Reconciler) patch(ctx context.Context, now, before client.Object) error {
+	if equality.Semantic.DeepEqual(now, before) {
+		return nil
+	}
+	return client.IgnoreNotFound(r.Client.Patch(ctx, now, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})))
+}

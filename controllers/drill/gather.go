@@ -1,0 +1,221 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package drill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+)
+
+// state is one profile with its drill.
+type state struct {
+	profile *v1alpha1.FencingProfile
+	// stored is the status as it was read. gone is true if the profile does not exist.
+	stored *v1alpha1.FencingProfileStatus
+	gone   bool
+	*memory
+
+	host  evidence.Host
+	drill plan.Drill
+	// pods have to leave the host.
+	pods []corev1.Pod
+}
+
+// memory is what this process knows of an open drill. With it, the host gets its power back also if its Node, the profile
+// or a Secret is deleted.
+type memory struct {
+	lastProfile *v1alpha1.FencingProfile
+	node        *corev1.Node
+	// devices has the usable ones, by methodKey.
+	devices map[string]power.Device
+	// calls has the last commands, by action and methodKey.
+	calls  map[string]call
+	timers *observation.Timers
+}
+
+type call struct {
+	at      evidence.Instant
+	took    time.Duration
+	failure string
+}
+
+func methodKey(host, method string) string { return host + "/" + method }
+
+func (r *Reconciler) newMemory() *memory {
+	return &memory{devices: map[string]power.Device{}, calls: map[string]call{}, timers: observation.NewTimers(r.Clock)}
+}
+
+// readProfile reads the profile live. One that is gone counts as being deleted, with the journal that this process remembers.
+func (r *Reconciler) readProfile(ctx context.Context, name string) (*state, error) {
+	s := &state{profile: &v1alpha1.FencingProfile{}, memory: cmp.Or(r.running[name], r.newMemory())}
+	err := r.Live.Get(ctx, client.ObjectKey{Name: name}, s.profile)
+	if client.IgnoreNotFound(err) != nil {
+		return nil, err
+	}
+	if last := s.lastProfile; err != nil || last != nil && last.UID != s.profile.UID {
+		s.profile, s.gone = cmp.Or(last, &v1alpha1.FencingProfile{}).DeepCopy(), true
+		s.profile.Name, s.profile.DeletionTimestamp = name, &metav1.Time{}
+	}
+	s.stored = s.profile.Status.DeepCopy()
+	return s, nil
+}
+
+// gather reads, past the cache, all that the plan of the profile's drill depends on.
+func (r *Reconciler) gather(ctx context.Context, s *state) error {
+	if err := r.gatherHost(ctx, s); err != nil || s.drill.NodeMissing && s.drill.Step == "" {
+		return err
+	}
+	if step := s.drill.Step; step != plan.DrillTesting && step != plan.DrillAwaitingReturn && !s.drill.NodeMissing {
+		if err := errors.Join(r.gatherCluster(ctx, s), r.gatherPods(ctx, s)); err != nil {
+			return err
+		}
+	}
+	return r.gatherMethods(ctx, s)
+}
+
+// gatherHost reads the Node and its lease.
+func (r *Reconciler) gatherHost(ctx context.Context, s *state) error {
+	d, node := s.profile.Status.Drill, &corev1.Node{}
+	err := r.Live.Get(ctx, client.ObjectKey{Name: d.NodeName}, node)
+	missing := apierrors.IsNotFound(err) || d.NodeName == ""
+	switch {
+	case err == nil:
+		s.node = node
+	case !missing:
+		return err
+	case s.node == nil:
+		s.node = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: d.NodeName}}
+	}
+	info := s.node.Status.NodeInfo
+	s.host = evidence.Host{Node: d.NodeName, BootID: cmp.Or(d.BootID, info.BootID), SystemUUID: cmp.Or(d.SystemUUID, info.SystemUUID)}
+	maintenance, _, _ := v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now()) // a wrong value is none
+	s.drill = plan.Drill{Host: d.NodeName, Step: plan.DrillStep(d.Step), StepFor: r.Clock.Since(d.StepAt.Time), StepSeenFor: s.timers.KnownFor(string(d.Step)),
+		Scheduled: d.Scheduled, Withdrawn: s.whyWithdrawn(), NodeMissing: missing, Ready: inventory.NodeReady(node), OtherBoot: !missing && info.BootID != s.host.BootID,
+		InMaintenance: maintenance > 0, HasAgent: r.Agents.Knows(d.NodeName), Shutdown: r.lastCall(s, plan.DrillShutDown, "")}
+	if missing && d.Step == "" {
+		return nil
+	}
+	lease, err := r.Leases.ReadLive(ctx, r.Live, s.host.Node)
+	s.drill.Renews, s.drill.SilentFor = lease.Moved && !lease.Missing, lease.Age
+	if lease.Missing {
+		s.drill.SilentFor = s.timers.KnownFor("no lease") // it has no age
+	}
+	return err
+}
+
+func (r *Reconciler) gatherCluster(ctx context.Context, s *state) error {
+	var (
+		incidents v1alpha1.HostIncidentList
+		profiles  v1alpha1.FencingProfileList
+		config    v1alpha1.GuardConfig // without one, the budget is zero
+		nodes     corev1.NodeList
+	)
+	if err := errors.Join(r.Live.List(ctx, &incidents), r.Live.List(ctx, &profiles), client.IgnoreNotFound(r.Live.Get(ctx, client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config))); err != nil {
+		return err
+	}
+	d := &s.drill
+	d.Selected = inventory.ProfileSelects(s.profile, s.node)
+	for i := range profiles.Items {
+		if other := &profiles.Items[i]; other.Name != s.profile.Name {
+			d.Selected = d.Selected && !inventory.ProfileSelects(other, s.node)
+			if isOpen(other.Status.Drill) {
+				d.OtherDrill = other.Status.Drill.NodeName
+			}
+		}
+	}
+	for i := range incidents.Items {
+		if h := &incidents.Items[i]; !h.Status.Step.Over() {
+			d.OpenIncident = h.Name
+		}
+	}
+	d.Budget = inventory.BudgetFor("", config.Spec.FenceBudget, incidents.Items, r.Clock.Now())
+	if !inventory.MayRunEtcd(s.node) {
+		return nil
+	}
+	err := r.Live.List(ctx, &nodes)
+	d.ControlPlane = inventory.ControlPlaneOf(s.node, nodes.Items, func(string) bool { return false }) // an open incident refuses the drill anyway
+	return err
+}
+
+// gatherPods finds the pods that have to leave the host, the modes of their apps, and whether they could be evicted.
+func (r *Reconciler) gatherPods(ctx context.Context, s *state) error {
+	var pods corev1.PodList
+	if err := r.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: s.host.Node}); err != nil {
+		return err
+	}
+	d := &s.drill
+	if len(s.node.Status.VolumesAttached)+len(s.node.Status.VolumesInUse) > 0 {
+		d.Left = "volumes are still attached to it"
+	}
+	if d.Step != "" && !s.node.Spec.Unschedulable {
+		d.Left = "it is not cordoned yet"
+	}
+	for _, pod := range slices.DeleteFunc(pods.Items, staysWhenDrained) {
+		d.Left = fmt.Sprintf("pod %s/%s is still there", pod.Namespace, pod.Name)
+		if err := r.gatherMode(ctx, d, &pod); err != nil {
+			return err
+		}
+		if pod.DeletionTimestamp != nil || d.Undrainable != "" {
+			continue
+		}
+		if metav1.GetControllerOf(&pod) == nil {
+			d.Undrainable = fmt.Sprintf("pod %s/%s has no controller and would not come back: move it yourself", pod.Namespace, pod.Name)
+		} else if err := inventory.Evict(ctx, r.Client, &pod, true); errors.Is(err, inventory.ErrNotEvicted) {
+			d.Undrainable = err.Error()
+		} else if err != nil {
+			return err
+		} else {
+			s.pods = append(s.pods, pod)
+		}
+	}
+	return nil
+}
+
+func (r *Reconciler) gatherMode(ctx context.Context, d *plan.Drill, pod *corev1.Pod) error {
+	var app v1alpha1.GuardedStatefulApp
+	key := client.ObjectKey{Namespace: pod.Namespace, Name: pod.Labels[v1alpha1.LabelApp]}
+	if key.Name == "" {
+		return nil
+	}
+	err := r.Live.Get(ctx, key, &app)
+	switch app.Spec.Mode {
+	case v1alpha1.ModePaused:
+		d.Paused = key.String()
+	case v1alpha1.ModeShadow:
+		d.Shadow = key.String()
+	}
+	return client.IgnoreNotFound(err)
+}
+
+// staysWhenDrained reports whether kubectl drain leaves the pod where it is.
+func staysWhenDrained(p corev1.Pod) bool {
+	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
+	owner := metav1.GetControllerOf(&p)
+	return static || owner != nil && owner.Kind == "DaemonSet" || placement.Finished(&p)
+}
+
+func (r *Reconciler) lastCall(s *state, action plan.DrillAction, key string) plan.DrillCall {
+	c, given := s.calls[string(action)+key]
+	if !given {
+		return plan.DrillCall{}
+	}
+	return plan.DrillCall{Given: true, Ago: r.Clock.Instant().Sub(c.at), Failure: c.failure}
+}

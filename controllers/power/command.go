@@ -1,0 +1,138 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package power
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/fencing"
+)
+
+// ErrNotCommanded means that a check right before the command has refused it, although the device was ready.
+var ErrNotCommanded = errors.New("nothing was commanded")
+
+// Withdrawn begins the message of a command that never reached its device.
+const Withdrawn = "withdrawn before the call: "
+
+// Result is how a command has ended.
+type Result struct {
+	// State is Accepted, Unclear or Failed, and Message says more.
+	State   v1alpha1.AttemptState
+	Message string
+	// Called is false if the driver was not called.
+	Called bool
+	// FoundOn is true if the device read On right before an Off command.
+	FoundOn bool
+	// Needless is true if the driver sends no Off command to a machine that reads Off, and does not believe that reading.
+	Needless bool
+	// OffAt is when a reading of Off began in the session of the command. It is zero if there was none.
+	OffAt evidence.Instant
+}
+
+// OffOrder has the conditions of an Off command.
+type OffOrder struct {
+	// Permit is asked in the device's session, after the checks of identity and leadership and right before the command,
+	// because a login may take a minute. Its error should wrap ErrNotCommanded.
+	Permit func(context.Context) error
+	// IfAlreadyOff is the result if the device reads Off and its driver therefore sends nothing. Nil accepts that.
+	IfAlreadyOff error
+}
+
+// SwitchOff commands a device off (invariants I4, I6). The caller has journalled the command, and ctx ends before another
+// leader may assume that the call has ended.
+func (d *Devices) SwitchOff(ctx context.Context, dev Device, o OffOrder) Result {
+	var receipt fencing.Receipt
+	var ended evidence.Instant
+	out, err := d.command(ctx, dev, "Commanding Off", func(call context.Context) (_ fencing.Receipt, err error) {
+		receipt, err = dev.driver.Isolate(call, dev.target, func(identity string) error {
+			if err := dev.checkIdentity(identity); err != nil {
+				return err
+			}
+			if !d.leads() {
+				return fmt.Errorf("%w: %w", ErrNotCommanded, errNotLeader)
+			}
+			return o.Permit(call)
+		})
+		ended = d.Clock.Instant()
+		if err == nil && receipt.AlreadyOff && o.IfAlreadyOff != nil {
+			return receipt, fmt.Errorf("%w: %w", ErrNotCommanded, o.IfAlreadyOff)
+		}
+		// A slow device proves the host's end without a second session. A reading of On only shows that the command needs time.
+		if err == nil && powerStates[receipt.After.Power].OffOrGone() {
+			d.store(dev, answer{Reading: receipt.After, at: ended - evidence.Instant(receipt.After.Took), took: receipt.After.Took, urgent: true})
+		}
+		return receipt, err
+	})
+	out.FoundOn, out.Needless = receipt.Before == fencing.PowerOn, errors.Is(err, fencing.ErrUnsupported)
+	if err == nil && powerStates[receipt.After.Power].OffOrGone() {
+		out.OffAt = ended - evidence.Instant(receipt.After.Took)
+	}
+	return out
+}
+
+// SwitchOn commands a device on. The caller has journalled the command.
+func (d *Devices) SwitchOn(ctx context.Context, dev Device) Result {
+	return d.commandAsLeader(ctx, dev, "Commanding On", func(call context.Context) (fencing.Receipt, error) { return dev.driver.Release(call, dev.target) })
+}
+
+// CleanUp removes what the driver's Off command has left behind to keep the host off.
+func (d *Devices) CleanUp(ctx context.Context, dev Device) Result {
+	return d.commandAsLeader(ctx, dev, "Cleaning up after an Off command", func(call context.Context) (_ fencing.Receipt, err error) {
+		if cleaner, leavesState := dev.driver.(fencing.Cleaner); leavesState {
+			err = cleaner.CleanUp(call, dev.target)
+		}
+		return fencing.Receipt{}, err
+	})
+}
+
+func (d *Devices) leads() bool { return d.IsLeader == nil || d.IsLeader() }
+
+// commandAsLeader runs a command whose driver asks for no permit.
+func (d *Devices) commandAsLeader(ctx context.Context, dev Device, what string, do func(context.Context) (fencing.Receipt, error)) Result {
+	ctx, cancel := context.WithTimeout(ctx, SessionPause+2*dev.Timeout) // a reading may be under way
+	defer cancel()
+	out, err := d.command(ctx, dev, what, func(call context.Context) (fencing.Receipt, error) {
+		if !d.leads() {
+			return fencing.Receipt{}, fmt.Errorf("%w: %w", ErrNotCommanded, errNotLeader)
+		}
+		return do(call)
+	})
+	if errors.Is(err, ErrNotCommanded) {
+		out.Called, out.Message = false, Withdrawn+errNotLeader.Error()
+	}
+	return out
+}
+
+// command calls the driver when the device is free, within the method's timeout.
+func (d *Devices) command(ctx context.Context, dev Device, what string, do func(context.Context) (fencing.Receipt, error)) (Result, error) {
+	if dev.Err != nil {
+		return Result{State: v1alpha1.AttemptFailed, Message: Withdrawn + dev.Err.Error()}, dev.Err
+	}
+	end, err := d.openSession(ctx, dev)
+	if err != nil {
+		return Result{State: v1alpha1.AttemptFailed, Message: Withdrawn + "the device was busy for too long"}, err
+	}
+	failed := true
+	defer func() { end(failed) }()
+	call, cancel := context.WithTimeout(ctx, dev.Timeout)
+	defer cancel()
+	logf.FromContext(ctx).Info(what, "method", dev.Method, "host", dev.target.Node, "boot", dev.bootID)
+	receipt, err := do(call)
+	failed = err != nil && !errors.Is(err, ErrNotCommanded)
+	switch {
+	case err == nil:
+		return Result{State: v1alpha1.AttemptAccepted, Called: true, Message: fmt.Sprintf("accepted in %s; %s", receipt.Took.Round(time.Millisecond), receipt.Detail)}, nil
+	case errors.Is(err, fencing.ErrUnclear):
+		return Result{State: v1alpha1.AttemptUnclear, Called: true, Message: err.Error()}, err
+	default:
+		return Result{State: v1alpha1.AttemptFailed, Called: true, Message: err.Error()}, err
+	}
+}

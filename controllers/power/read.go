@@ -1,0 +1,187 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package power
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/fencing"
+)
+
+// After a device has refused its credentials, it is left alone for these times, so that it does not lock the account.
+// A change of the Secret or the profile ends the wait.
+const (
+	deniedPause       = 15 * time.Minute
+	deniedPauseUrgent = 2 * time.Minute
+)
+
+// Query is an incident's request for a reading.
+type Query struct {
+	// MaxAge is the maximum age of the reading. Zero asks for one that starts now. Of a slow device, zero also accepts
+	// a fresh reading that started at NotBefore or later.
+	MaxAge    time.Duration
+	NotBefore evidence.Instant
+	// Wait is how long to wait for the reading.
+	Wait time.Duration
+}
+
+// Last returns the device's last reading without asking the device.
+func (d *Devices) Last(dev Device) evidence.Power {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := d.record(dev)
+	if last, has := r.lastAnswer(dev); has {
+		return r.evidence(dev, &last)
+	}
+	return r.evidence(dev, nil)
+}
+
+// Read returns a new reading of the device, or the last one while that may be used instead. It does not wait for a slow
+// device: OnAnswer is called when the reading is there.
+func (d *Devices) Read(ctx context.Context, dev Device, q Query) evidence.Power {
+	asked := d.Clock.Instant()
+	if dev.Err != nil {
+		out := d.Last(dev)
+		out.At = asked
+		return out
+	}
+	timer := d.Clock.NewTimer(q.Wait)
+	defer timer.Stop()
+	for {
+		reading, ends := d.tryRead(ctx, dev, q, asked)
+		if ends == nil {
+			return reading
+		}
+		select {
+		case <-ends:
+			continue
+		case <-timer.C():
+		case <-ctx.Done():
+		}
+		d.mu.Lock()
+		reading = d.fallbackReading(dev, q)
+		d.mu.Unlock()
+		return reading
+	}
+}
+
+// tryRead returns a reading that is new enough, or the last one if the device is too slow to wait for. Otherwise it
+// returns a channel that is closed when the open session ends.
+func (d *Devices) tryRead(ctx context.Context, dev Device, q Query, asked evidence.Instant) (evidence.Power, <-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now := d.Clock.Instant()
+	l, r := d.lineOf(dev)
+	if now < l.pausesUntil {
+		l.pausesUntil = now + evidence.Instant(lessonsLast)
+	}
+	last, has := r.lastAnswer(dev)
+	slow, reading := l.slow(now, q.Wait), r.evidence(dev, &last)
+	switch {
+	case has && last.urgent && (now.Sub(last.at) < q.MaxAge || last.at >= asked || slow && q.MaxAge == 0 && reading.Fresh(now) && last.at >= q.NotBefore),
+		has && last.denied(now, deniedPauseUrgent):
+		return reading, nil
+	case l.open != nil || l.waiting > 0 || l.pauseLeft(now) > 0:
+	case d.ctx == nil:
+		l.open = make(chan struct{})
+		d.mu.Unlock()
+		last = d.readAndEnd(ctx, l, dev)
+		d.mu.Lock()
+		return r.evidence(dev, &last), nil
+	case d.ctx.Err() == nil:
+		background := logf.IntoContext(d.ctx, logf.FromContext(ctx))
+		l.open = make(chan struct{})
+		d.running.Go(func() { d.readAndEnd(background, l, dev) })
+	}
+	if l.open != nil && !slow {
+		return evidence.Power{}, l.open
+	}
+	return d.fallbackReading(dev, q), nil
+}
+
+// denied reports whether the device has refused its credentials within the given time.
+func (a answer) denied(now evidence.Instant, within time.Duration) bool {
+	return errors.Is(a.err, fencing.ErrDenied) && now.Sub(a.at) < within
+}
+
+// fallbackReading returns the last reading, while no newer one could have been had, or else one that is unread. d.mu must
+// be held.
+func (d *Devices) fallbackReading(dev Device, q Query) evidence.Power {
+	now := d.Clock.Instant()
+	l, r := d.lineOf(dev)
+	l.callerGaveUp = l.callerGaveUp || l.open != nil
+	last, has := r.lastAnswer(dev)
+	reading := r.evidence(dev, &last)
+	if has = has && last.urgent; has && (reading.Fresh(now) || q.MaxAge > 0 && now.Sub(reading.Ended()) <= q.MaxAge+l.took+evidence.FreshFor) {
+		return reading
+	}
+	out := r.evidence(dev, nil)
+	out.At, out.UnreadReason, out.BeingRead = now, "it has not answered yet", l.open != nil && (!has || reading.State != evidence.PowerUnread)
+	return out
+}
+
+// readAndEnd reads the device in a session that is open, and ends the session.
+func (d *Devices) readAndEnd(ctx context.Context, l *line, dev Device) answer {
+	a := d.ask(ctx, dev, true)
+	d.endSession(l, dev.target.Node, a.at, a.err != nil)
+	return a
+}
+
+// ask reads the device and stores the answer. The caller has a session.
+func (d *Devices) ask(ctx context.Context, dev Device, urgent bool) (a answer) {
+	a = answer{at: d.Clock.Instant(), urgent: urgent}
+	defer func() {
+		if p := recover(); p != nil {
+			a.err = fmt.Errorf("the fence driver panicked: %v", p)
+		}
+		a.took = d.Clock.Instant().Sub(a.at)
+		d.store(dev, a)
+	}()
+	call, cancel := context.WithTimeout(ctx, dev.Timeout)
+	defer cancel()
+	if a.Reading, a.err = dev.driver.Observe(call, dev.target); errors.Is(a.err, fencing.ErrDenied) {
+		a.err = fmt.Errorf("%w. So that the account is not locked, the device is asked again only after some minutes, or when the Secret or the profile changes", dev.nameSecrets(a.err))
+	}
+	return a
+}
+
+// readOlderThan returns the last answer if it is young enough. Otherwise it waits for its turn, and reads the device.
+func (d *Devices) readOlderThan(ctx context.Context, dev Device, maxAge func(answer) time.Duration) (a answer, isNew bool) {
+	d.mu.Lock()
+	last, has := d.record(dev).lastAnswer(dev)
+	d.mu.Unlock()
+	if now := d.Clock.Instant(); has && (now.Sub(last.at) < maxAge(last) || last.denied(now, deniedPause)) {
+		return last, false
+	}
+	end, err := d.openSession(ctx, dev)
+	if err != nil {
+		return answer{err: err}, false
+	}
+	defer func() { end(a.err != nil) }()
+	return d.ask(ctx, dev, false), true
+}
+
+// ReadForDrill waits for a reading that is not older than maxAge.
+func (d *Devices) ReadForDrill(ctx context.Context, dev Device, maxAge time.Duration) plan.DrillReading {
+	if dev.Err != nil {
+		return plan.DrillReading{Problem: dev.Err.Error()}
+	}
+	a, _ := d.readOlderThan(ctx, dev, func(answer) time.Duration { return maxAge })
+	if a.err != nil {
+		return plan.DrillReading{Problem: a.err.Error(), Foreign: errors.Is(a.err, fencing.ErrIdentity)}
+	}
+	if err := dev.checkIdentity(a.Identity); err != nil {
+		return plan.DrillReading{Problem: err.Error(), Foreign: errors.Is(err, fencing.ErrIdentity)}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return plan.DrillReading{State: powerStates[a.Power], Problem: a.Detail, Partly: a.Partly, NamesHost: dev.namesHost(a.Identity), WasOn: d.record(dev).wasOn || dev.wasOn}
+}

@@ -1,0 +1,171 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package power
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/fencing"
+)
+
+const (
+	// RetryEvery is how soon a device is read again that has failed, or that reads Off under a host which seems to run.
+	RetryEvery = 10 * time.Second
+	// urgentMaxAge is how long an incident's reading replaces a check. An incident reads its devices at least every 30 s,
+	// and some devices stop answering when they are asked often.
+	urgentMaxAge = 45 * time.Second
+	// heavyEvery and heavyRetry replace the usual intervals for devices whose readings cost much.
+	heavyEvery = 10 * time.Minute
+	heavyRetry = time.Minute
+	// rightsEvery is how often a device is asked whether the account may command it.
+	rightsEvery = time.Hour
+)
+
+// Check is what the regular check of a device needs to know.
+type Check struct {
+	// Every is the interval between two readings of a device that is well.
+	Every time.Duration
+	// HostReady is true if the Node is Ready. RenewedAfter is an instant after which its kubelet has renewed its lease, or
+	// zero.
+	HostReady    bool
+	RenewedAfter evidence.Instant
+}
+
+// Readiness says whether a fence by the device would work. It reads the device if that is due. again is true if it should
+// be asked after RetryEvery.
+func (d *Devices) Readiness(ctx context.Context, dev Device, c Check) (h v1alpha1.HostReadiness, again bool) {
+	h = v1alpha1.HostReadiness{NodeName: dev.target.Node, Ready: "False", Method: dev.Method, Device: dev.Address(), Power: "Unreadable", Identity: "Unchecked"}
+	a := answer{err: dev.Err}
+	if dev.Err == nil {
+		a = d.readForCheck(ctx, dev, c)
+	}
+	d.mu.Lock()
+	r := d.record(dev)
+	r.contradicted = r.contradicted || a.err == nil && a.Power == fencing.PowerOff && r.offRunSince != 0 && r.offRunSince < c.RenewedAfter
+	known := *r
+	d.mu.Unlock()
+	if known.onInBoot(dev) {
+		h.OnInBoot = dev.bootID
+	}
+	if a.err == nil {
+		h.Power = a.Power.String()
+		if dev.checkIdentity(a.Identity) != nil {
+			h.Identity = "Differs"
+		} else if !dev.unverified(a.Identity) {
+			h.Identity = "Matches"
+		}
+	}
+	if h.Reason, h.Message = known.whyNotReady(dev, a); h.Reason != "" {
+		return h, true
+	}
+	h.Ready, h.Reason, h.Message = "True", v1alpha1.ReasonDeviceReady, dev.caveats(a.Identity)
+	h.LastGoodRead = &metav1.Time{Time: d.Clock.Now().Add(-d.Clock.Instant().Sub(a.at))}
+	return h, a.Power == fencing.PowerOff && c.HostReady
+}
+
+// readForCheck reads the device if that is due, and then asks for the account's rights if that is.
+func (d *Devices) readForCheck(ctx context.Context, dev Device, c Check) answer {
+	d.mu.Lock()
+	known := *d.record(dev)
+	d.mu.Unlock()
+	every, retry := c.Every, min(c.Every, RetryEvery)
+	if dev.driver.Describe().Heavy {
+		every, retry = max(every, heavyEvery), heavyRetry
+	}
+	a, isNew := d.readOlderThan(ctx, dev, func(last answer) time.Duration {
+		age := every
+		if last.err != nil || last.Partly || known.rightsErr != nil || last.Power != fencing.PowerOn && (c.HostReady || last.Power == fencing.PowerUnreadable) {
+			age = retry
+		}
+		if last.urgent {
+			return max(age, urgentMaxAge)
+		}
+		return age
+	})
+	if isNew && a.err == nil {
+		d.checkRights(ctx, dev)
+	}
+	return a
+}
+
+// checkRights asks the device whether the account may switch the host off. Errors of the question itself do not count,
+// because the device has just been read.
+func (d *Devices) checkRights(ctx context.Context, dev Device) {
+	d.mu.Lock()
+	r := d.record(dev)
+	due := r.rightsAt == 0 || r.rightsErr != nil || d.Clock.Instant().Sub(r.rightsAt) >= rightsEvery
+	d.mu.Unlock()
+	driver, can := dev.driver.(fencing.RightsChecker)
+	if !can || !due {
+		return
+	}
+	end, err := d.openSession(ctx, dev)
+	if err != nil {
+		return
+	}
+	defer end(false)
+	call, cancel := context.WithTimeout(ctx, dev.Timeout)
+	defer cancel()
+	if err = driver.CheckRights(call, dev.target); !errors.Is(err, fencing.ErrDenied) {
+		err = nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r.rightsAt, r.rightsErr = d.Clock.Instant()+1, dev.nameSecrets(err)
+}
+
+// whyNotReady returns reason and message for a device by which a fence would not work. They are empty if it would.
+func (r *record) whyNotReady(dev Device, a answer) (reason, message string) {
+	const correct = "correct its address or plug in the FencingProfile"
+	if a.err != nil {
+		message = a.err.Error()
+		if dev.sharedWith != "" && dev.Err == nil {
+			message += "; the device is also that of " + dev.sharedWith + ": correct the address of one"
+		}
+		return reasonOf(a.err), message
+	}
+	took := max(a.took, a.Took)
+	switch err := dev.checkIdentity(a.Identity); {
+	case err != nil:
+		return v1alpha1.ReasonIdentityMismatch, err.Error()
+	case a.Partly:
+		return v1alpha1.ReasonPartlyOn, a.Detail + ", in the order of the method: switch the power supply on, or correct the device that reads Off"
+	case a.Power != fencing.PowerOn && a.Power != fencing.PowerOff:
+		return v1alpha1.ReasonDeviceUnreadable, "the device answers " + a.Power.String() + ": " + a.Detail
+	case r.contradicted:
+		return v1alpha1.ReasonDeviceReadsOff, "the device at " + dev.Address() + " reads Off while the host runs, so it is another machine's or broken: " + correct
+	case r.identity(dev, a) == evidence.IdentityNeverOn:
+		return v1alpha1.ReasonDeviceReadsOff, "the device at " + dev.Address() + " reads Off, has not read On in this boot of the host and does not name its machine, so it may be another machine's: " + correct
+	case r.rightsErr != nil:
+		return reasonOf(r.rightsErr), r.rightsErr.Error()
+	case 2*took > dev.Timeout:
+		return v1alpha1.ReasonDeviceSlow, fmt.Sprintf("a reading took %s, and an Off command needs about twice as long: set timeoutSeconds of method %s to %d or more, and settleSeconds not lower",
+			took.Round(100*time.Millisecond), dev.Method, min(120, int(3*took.Seconds())+1))
+	default:
+		return "", ""
+	}
+}
+
+func reasonOf(err error) string {
+	for _, k := range []struct {
+		err    error
+		reason string
+	}{
+		{fencing.ErrSecretMissing, v1alpha1.ReasonSecretMissing}, {fencing.ErrSecretMalformed, v1alpha1.ReasonSecretMalformed},
+		{ErrUnlisted, v1alpha1.ReasonHostUnlisted}, {ErrRefuted, v1alpha1.ReasonDeviceRefuted}, {fencing.ErrIdentity, v1alpha1.ReasonIdentityMismatch},
+		{fencing.ErrDenied, v1alpha1.ReasonDeviceDenied}, {ErrIdentityShared, v1alpha1.ReasonIdentityShared}, {ErrAddressShared, v1alpha1.ReasonAddressShared},
+	} {
+		if errors.Is(err, k.err) {
+			return k.reason
+		}
+	}
+	return v1alpha1.ReasonDeviceUnreadable
+}

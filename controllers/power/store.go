@@ -1,0 +1,181 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package power
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/fencing"
+)
+
+const (
+	// forgetAfter is how long after their last use the readings of a device are forgotten. It is longer than the longest
+	// checkEverySeconds.
+	forgetAfter = 2 * time.Hour
+	// lessonsLast is how long a false Off counts against a device, and how long its need for a pause is remembered.
+	lessonsLast = 5 * time.Minute
+)
+
+// answer is the result of one reading.
+type answer struct {
+	fencing.Reading
+	err error
+	// at is when the reading began, and took how long the session needed for it.
+	at   evidence.Instant
+	took time.Duration
+	// urgent is true if an incident has asked.
+	urgent bool
+}
+
+// record has all that this process has read from the device of one method of one host, in one boot.
+type record struct {
+	used evidence.Instant
+	// last counts only while the device has this fingerprint.
+	last        answer
+	fingerprint string
+	// rightsAt is when the device last said whether its account may command it, and rightsErr what it said.
+	rightsAt  evidence.Instant
+	rightsErr error
+
+	// wasOn is true once every part of the device has read On. contradicted is true after it has read Off while the host
+	// ran, until it reads On again.
+	wasOn, contradicted bool
+	// offRunSince is when the device first read Off after its last On. It is zero if it has not.
+	offRunSince evidence.Instant
+	// history has the fields that cover all readings in this boot.
+	history evidence.Power
+}
+
+// key identifies the record of a device.
+func (d Device) key() string {
+	return d.target.Node + "/" + d.bootID + "/" + d.Method + "/" + d.Address()
+}
+
+// fingerprint returns a hash that changes with the profile, the credentials and what the identity is compared with. It does
+// not reveal the credentials.
+func (d Device) fingerprint() string {
+	t, parts := d.target, ""
+	for _, p := range d.parts {
+		parts += p.fingerprint() + strconv.FormatBool(p.verified)
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s %v %q %q %q %s", d.generation, d.SystemUUID, t.Options, t.Credentials.Username, t.Credentials.Password, t.Secret, parts))
+	return string(sum[:8])
+}
+
+// record returns the record of a device. d.mu must be held.
+func (d *Devices) record(dev Device) *record {
+	now := d.Clock.Instant()
+	if d.records == nil {
+		d.records, d.lines = map[string]*record{}, map[string]*line{}
+	}
+	if now.Sub(d.prunedAt) >= lessonsLast {
+		d.prunedAt = now
+		maps.DeleteFunc(d.records, func(_ string, r *record) bool { return now.Sub(r.used) > forgetAfter })
+		maps.DeleteFunc(d.lines, func(_ string, l *line) bool { return l.open == nil && l.waiting == 0 && now.Sub(l.ended) > forgetAfter })
+	}
+	r := d.records[dev.key()]
+	if r == nil {
+		r = &record{}
+		d.records[dev.key()] = r
+	}
+	r.used = now
+	return r
+}
+
+// lastAnswer returns the device's latest answer, if there is one that counts.
+func (r *record) lastAnswer(dev Device) (answer, bool) {
+	return r.last, r.fingerprint == dev.fingerprint()
+}
+
+// store keeps an answer.
+func (d *Devices) store(dev Device, a answer) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := d.record(dev)
+	if now := dev.fingerprint(); now != r.fingerprint {
+		r.fingerprint, r.rightsAt, r.rightsErr = now, 0, nil
+	}
+	r.last = a
+	switch {
+	case a.err != nil:
+		return
+	case a.Power == fencing.PowerOn && !a.Partly:
+		r.wasOn, r.contradicted, r.offRunSince = true, false, 0
+	case a.Power == fencing.PowerOff && r.offRunSince == 0:
+		r.offRunSince = a.at + evidence.Instant(a.took) + 1
+	}
+	if identity := r.identity(dev, a); identity == evidence.IdentityMatches || identity == evidence.IdentityNeverOn && a.Power == fencing.PowerOn {
+		r.addToHistory(powerStates[a.Power], a.at, a.at+evidence.Instant(a.took))
+	}
+}
+
+// powerStates has the drivers' power states that are readings.
+var powerStates = map[fencing.Power]evidence.PowerState{fencing.PowerOn: evidence.PowerOn, fencing.PowerOff: evidence.PowerOff, fencing.PowerGone: evidence.PowerGone}
+
+// addToHistory adds a reading. An unreadable device does not interrupt a period of Off.
+func (r *record) addToHistory(state evidence.PowerState, began, complete evidence.Instant) {
+	h := &r.history
+	switch {
+	case state == evidence.PowerUnread:
+		return
+	case state.OffOrGone():
+		if !h.HasOff || !h.LastState.OffOrGone() || began.Sub(h.LastOff) > evidence.MaxOffGap {
+			h.OffSince = complete
+		}
+		if !h.HasOff || began.Sub(h.LastOff) > lessonsLast {
+			h.FirstOff = complete // an earlier Off was of an earlier incident, and wrong
+		}
+		h.LastOff, h.HasOff = complete, true
+	default:
+		h.LastOn, h.HasOn = began, true
+	}
+	h.LastState = state
+}
+
+// onInBoot reports whether every part of the device has read On in this boot, and nothing has spoken against it since.
+func (r *record) onInBoot(dev Device) bool { return (r.wasOn || dev.wasOn) && !r.contradicted }
+
+// identity says whether an answer counts as the host's. A device that does not name the host may be any machine's, or an
+// unused outlet, unless each of its parts has read On in this boot.
+func (r *record) identity(dev Device, a answer) evidence.Identity {
+	switch err := dev.checkIdentity(a.Identity); {
+	case err != nil && a.Identity == "":
+		return evidence.IdentityUnchecked
+	case err != nil:
+		return evidence.IdentityDiffers
+	case !dev.namesHost(a.Identity) && !r.onInBoot(dev):
+		return evidence.IdentityNeverOn
+	default:
+		return evidence.IdentityMatches
+	}
+}
+
+// evidence returns an answer with the device's history and what a fence by it would prove. The answer may be nil.
+func (r *record) evidence(dev Device, a *answer) evidence.Power {
+	out := r.history
+	out.Method, out.Level = dev.Method, int(dev.Level)
+	if dev.Err != nil {
+		out.UnreadReason = dev.Err.Error()
+		return out
+	}
+	what := dev.driver.Describe()
+	out.CoversHost, out.CoversDrivers, out.KeepsOff = what.Coverage.Host, what.Coverage.Drivers, what.KeepsOff
+	if what.Strength == fencing.StrengthPowerOff {
+		out.Strength = evidence.StrengthPowerOff
+	}
+	switch {
+	case a == nil:
+	case a.err != nil:
+		out.At, out.Took, out.UnreadReason = a.at, a.took, a.err.Error()
+	default:
+		out.At, out.Took, out.UnreadReason = a.at, a.took, a.Detail
+		out.State, out.Identity = powerStates[a.Power], r.identity(dev, *a)
+	}
+	return out
+}
