@@ -114,10 +114,11 @@ func TestTargetsThatCannotBeUsed(t *testing.T) {
 		change  func(*fencing.Target)
 		address string
 	}{
-		"the default port": {func(*fencing.Target) {}, "192.0.2.1:623"},
-		"another port":     {func(t *fencing.Target) { t.Port = 6230 }, "192.0.2.1:6230"},
-		"IPv6":             {func(t *fencing.Target) { t.Address = "2001:db8::1" }, "[2001:db8::1]:623"},
-		"suite 17":         {func(t *fencing.Target) { t.Options = map[string]string{OptionCipherSuite: "17"} }, "192.0.2.1:623"},
+		"the default port":        {func(*fencing.Target) {}, "192.0.2.1:623"},
+		"another port":            {func(t *fencing.Target) { t.Port = 6230 }, "192.0.2.1:6230"},
+		"IPv6":                    {func(t *fencing.Target) { t.Address = "2001:db8::1" }, "[2001:db8::1]:623"},
+		"suite 17":                {func(t *fencing.Target) { t.Options = map[string]string{OptionCipherSuite: "17"} }, "192.0.2.1:623"},
+		"blanks around the suite": {func(t *fencing.Target) { t.Options = map[string]string{OptionCipherSuite: " 17\n"} }, "192.0.2.1:623"},
 	} {
 		target := good
 		c.change(&target)

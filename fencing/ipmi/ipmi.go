@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
@@ -187,7 +188,7 @@ func accessOf(t fencing.Target) (access, error) {
 		if option != OptionCipherSuite {
 			return invalid("option %q is not known: driver %s has %s", option, Name, OptionCipherSuite)
 		}
-		id = value
+		id = strings.TrimSpace(value)
 	}
 	address, port, err := t.Endpoint(DefaultPort)
 	if err != nil {

@@ -4,6 +4,7 @@
 package redfish
 
 import (
+	"crypto"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -21,6 +22,7 @@ import (
 func tlsConfig(options map[string]string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	for option, value := range options {
+		value = strings.TrimSpace(value)
 		switch option {
 		case OptionCertificateAuthority:
 			config.RootCAs = x509.NewCertPool()
@@ -28,9 +30,9 @@ func tlsConfig(options map[string]string) (*tls.Config, error) {
 				return nil, fmt.Errorf("%w: option %s has no certificate in PEM format", fencing.ErrInvalidTarget, option)
 			}
 		case OptionCertificateSHA256:
-			want := strings.ToLower(strings.ReplaceAll(value, ":", ""))
-			if digits, err := hex.DecodeString(want); err != nil || len(digits) != sha256.Size {
-				return nil, fmt.Errorf("%w: option %s is no SHA-256 fingerprint: 64 hexadecimal digits, with or without colons", fencing.ErrInvalidTarget, option)
+			want, err := parseFingerprint(value)
+			if err != nil {
+				return nil, err
 			}
 			config.InsecureSkipVerify = true //nolint:gosec // VerifyConnection compares the whole certificate
 			config.VerifyConnection = func(with tls.ConnectionState) error {
@@ -39,11 +41,40 @@ func tlsConfig(options map[string]string) (*tls.Config, error) {
 				}
 				return nil
 			}
+		case OptionRSAKeyExchange:
+			if value != "true" && value != "false" {
+				return nil, fmt.Errorf(`%w: option %s is %q: set "true" or "false"`, fencing.ErrInvalidTarget, option, value)
+			}
+			if value == "true" {
+				config.CipherSuites = []uint16{tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384}
+				for _, suite := range tls.CipherSuites() { // crypto/tls prefers these, whatever the order
+					config.CipherSuites = append(config.CipherSuites, suite.ID)
+				}
+			}
 		default:
-			return nil, fmt.Errorf("%w: option %q is not known: driver %s has %s and %s", fencing.ErrInvalidTarget, option, Name, OptionCertificateAuthority, OptionCertificateSHA256)
+			return nil, fmt.Errorf("%w: option %q is not known: driver %s has %s, %s and %s",
+				fencing.ErrInvalidTarget, option, Name, OptionCertificateAuthority, OptionCertificateSHA256, OptionRSAKeyExchange)
 		}
 	}
 	return config, nil
+}
+
+// parseFingerprint returns the lower-case digits of a SHA-256 fingerprint. It takes the whole output of openssl, which
+// has a label before the digits, and without -noout the certificate after them.
+func parseFingerprint(text string) (string, error) {
+	text, _, _ = strings.Cut(text, "-----BEGIN")
+	text = strings.ToLower(strings.Join(strings.Fields(strings.ReplaceAll(text, ":", "")), ""))
+	if _, digits, labelled := strings.Cut(text, "fingerprint="); labelled {
+		text = digits
+	}
+	fault := "does not have the 64 hexadecimal digits of a SHA-256 fingerprint"
+	switch sum, err := hex.DecodeString(text); {
+	case err == nil && len(sum) == sha256.Size:
+		return text, nil
+	case err == nil && len(sum) == crypto.SHA1.Size():
+		fault = "is a SHA-1 fingerprint"
+	}
+	return "", fmt.Errorf("%w: option %s %s: set what `openssl x509 -in CERTIFICATE -noout -fingerprint -sha256` prints", fencing.ErrInvalidTarget, OptionCertificateSHA256, fault)
 }
 
 // fingerprint returns the SHA-256 fingerprint of a certificate, in lower-case digits.
@@ -54,7 +85,7 @@ func fingerprint(c *x509.Certificate) string {
 
 var errCertificate = errors.New("the device has another certificate")
 
-// explain shortens an error of net/http, and says what to do about a certificate that is not trusted.
+// explain shortens an error of net/http, and says what to do about a handshake that has failed.
 func explain(err error) error {
 	if request, ok := errors.AsType[*url.Error](err); ok {
 		err = request.Err // the URL has the address, which the caller adds
@@ -62,6 +93,9 @@ func explain(err error) error {
 	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(refused.UnverifiedCertificates) > 0 {
 		return fmt.Errorf("the device's certificate is not trusted: set %s for its authority, or %s to %s if that is the device's: %w",
 			OptionCertificateAuthority, OptionCertificateSHA256, fingerprint(refused.UnverifiedCertificates[0]), refused.Err)
+	}
+	if strings.HasSuffix(err.Error(), "tls: handshake failure") { // the type of a peer's alert is not exported
+		return fmt.Errorf(`%w: the device shares no cipher suite with Holdfast: enable ECDHE on it, or set option %s to "true"`, err, OptionRSAKeyExchange)
 	}
 	return err
 }

@@ -25,6 +25,8 @@ const (
 	// OptionCertificateSHA256 is the option for the SHA-256 fingerprint of the device's own certificate. Such a
 	// certificate needs no authority, and no name.
 	OptionCertificateSHA256 = "certificateSHA256"
+	// OptionRSAKeyExchange is the option that, with "true", also permits cipher suites without forward secrecy.
+	OptionRSAKeyExchange = "rsaKeyExchange"
 )
 
 // Driver implements fencing.Driver. The zero value works.

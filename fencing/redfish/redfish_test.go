@@ -5,8 +5,11 @@ package redfish_test
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/tls"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -92,24 +95,59 @@ func TestRightsOfTheAccount(t *testing.T) {
 func TestCertificates(t *testing.T) {
 	b := redfishtest.New(t, machineA, 4*waitLimit)
 	authority := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: b.Server.Certificate().Raw}))
+	pairs := strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(b.Server.Certificate().Raw)), " ", ":")
 	for name, c := range map[string]struct {
 		options map[string]string
 		want    error
 		says    string
 	}{
-		"an authority that signed it":     {map[string]string{redfish.OptionCertificateAuthority: authority}, nil, ""},
-		"its fingerprint with colons":     {map[string]string{redfish.OptionCertificateSHA256: strings.ToUpper(b.Fingerprint()[:2] + ":" + b.Fingerprint()[2:])}, nil, ""},
-		"nothing is said about it":        {nil, fencing.ErrUnreachable, b.Fingerprint()},
-		"the fingerprint of another one":  {map[string]string{redfish.OptionCertificateSHA256: strings.Repeat("ab", 32)}, fencing.ErrUnreachable, b.Fingerprint()},
-		"a fingerprint that is too short": {map[string]string{redfish.OptionCertificateSHA256: "ab"}, fencing.ErrInvalidTarget, redfish.OptionCertificateSHA256},
-		"an authority that is no PEM":     {map[string]string{redfish.OptionCertificateAuthority: "x"}, fencing.ErrInvalidTarget, redfish.OptionCertificateAuthority},
-		"an option that does not exist":   {map[string]string{"cipherSuite": "3"}, fencing.ErrInvalidTarget, "cipherSuite"},
+		"an authority that signed it":        {map[string]string{redfish.OptionCertificateAuthority: authority}, nil, ""},
+		"its fingerprint with colons":        {map[string]string{redfish.OptionCertificateSHA256: strings.ToUpper(b.Fingerprint()[:2] + ":" + b.Fingerprint()[2:])}, nil, ""},
+		"nothing is said about it":           {nil, fencing.ErrUnreachable, b.Fingerprint()},
+		"the fingerprint of another one":     {map[string]string{redfish.OptionCertificateSHA256: strings.Repeat("ab", 32)}, fencing.ErrUnreachable, b.Fingerprint()},
+		"a fingerprint that is too short":    {map[string]string{redfish.OptionCertificateSHA256: "ab"}, fencing.ErrInvalidTarget, redfish.OptionCertificateSHA256},
+		"an authority that is no PEM":        {map[string]string{redfish.OptionCertificateAuthority: "x"}, fencing.ErrInvalidTarget, redfish.OptionCertificateAuthority},
+		"an authority with blanks around it": {map[string]string{redfish.OptionCertificateAuthority: "  " + authority + " "}, nil, ""},
+		"a fingerprint with blanks":          {map[string]string{redfish.OptionCertificateSHA256: " " + strings.ReplaceAll(pairs, ":", " ") + "\r\n"}, nil, ""},
+		"the output of OpenSSL 1":            {map[string]string{redfish.OptionCertificateSHA256: "SHA256 Fingerprint=" + pairs + "\n"}, nil, ""},
+		"the output of OpenSSL 3":            {map[string]string{redfish.OptionCertificateSHA256: "sha256 Fingerprint=" + pairs + "\n"}, nil, ""},
+		"the output without -noout":          {map[string]string{redfish.OptionCertificateSHA256: "sha256 Fingerprint=" + pairs + "\n" + authority}, nil, ""},
+		"the output without -sha256": {map[string]string{redfish.OptionCertificateSHA256: "SHA1 Fingerprint=" + pairs[:59] + "\n"}, fencing.ErrInvalidTarget,
+			"certificateSHA256 is a SHA-1 fingerprint: set what `openssl x509 -in CERTIFICATE -noout -fingerprint -sha256` prints"},
+		"an empty fingerprint":          {map[string]string{redfish.OptionCertificateSHA256: " "}, fencing.ErrInvalidTarget, "64 hexadecimal digits"},
+		"an option that does not exist": {map[string]string{"cipherSuite": "3"}, fencing.ErrInvalidTarget, "cipherSuite"},
 	} {
 		target := b.Target()
 		target.Options = c.options
 		_, err := redfish.New().Observe(within(t), target)
 		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: error %v, want %v with %q", name, err, c.want, c.says)
+		}
+	}
+}
+
+func TestRSAKeyExchange(t *testing.T) {
+	modern, old := redfishtest.New(t, machineA, 0), redfishtest.New(t, machineA, 0)
+	old.Server.TLS.MaxVersion, old.Server.TLS.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_RSA_WITH_AES_256_GCM_SHA384}
+	modern.Server.TLS.MaxVersion, modern.Server.TLS.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}
+	for name, c := range map[string]struct {
+		device *redfishtest.Machine
+		option string
+		want   error
+	}{
+		"it is off by default":        {old, "", fencing.ErrUnreachable},
+		"it is switched off":          {old, "false", fencing.ErrUnreachable},
+		"it is permitted":             {old, " true\n", nil},
+		"other devices go on working": {modern, "true", nil},
+		"the value is unknown":        {old, "yes", fencing.ErrInvalidTarget},
+	} {
+		target := c.device.Target()
+		if c.option != "" {
+			target.Options[redfish.OptionRSAKeyExchange] = c.option
+		}
+		_, err := redfish.New().Observe(within(t), target)
+		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), "option rsaKeyExchange") {
+			t.Errorf("%s: error %v, want %v that names the option", name, err, c.want)
 		}
 	}
 }
