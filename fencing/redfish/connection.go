@@ -5,6 +5,7 @@ package redfish
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,8 +29,14 @@ type connection struct {
 	client      http.Client
 	transport   *http.Transport
 
+	// memory is what earlier calls have learned, and this one changes.
+	memory
 	// token and session belong to a session. Without one, requests use HTTP's Basic authentication.
 	token, session string
+	// accepted is set once the device has served a resource.
+	accepted bool
+	// refusal is why the call could not authenticate. After it nothing more is asked.
+	refusal error
 }
 
 // newConnection checks the target. It sends nothing yet.
@@ -88,10 +95,43 @@ type answer struct {
 	status int
 	header http.Header
 	body   []byte
+	// path is that of the request, after a redirect.
+	path string
 }
 
-// send sends one request. An error means that there is no complete answer.
+// send sends a request, and follows one redirect on the same device. An error means that there is no complete answer.
 func (c *connection) send(ctx context.Context, method, path string, body any) (answer, error) {
+	a, err := c.exchange(ctx, method, path, body)
+	if next, follow := c.redirect(method, a); err == nil && follow {
+		return c.exchange(ctx, method, next, body)
+	}
+	return a, err
+}
+
+// redirect returns the path at which the request is to be repeated, if there is one. Other hosts and ports never get
+// the credentials. A command must reach the system whose identity was checked, and only once. So anything but a GET is
+// repeated only if its path gains or loses a trailing slash, and not after 302 or 303, which may mean that it was carried
+// out.
+func (c *connection) redirect(method string, a answer) (path string, follow bool) {
+	from, err := url.Parse("https://" + c.address + a.path)
+	if err != nil || a.header.Get("Location") == "" {
+		return "", false
+	}
+	to, err := from.Parse(a.header.Get("Location"))
+	if err != nil || to.Scheme != from.Scheme || !strings.EqualFold(to.Hostname(), from.Hostname()) || cmp.Or(to.Port(), "443") != from.Port() {
+		return "", false
+	}
+	switch path = to.RequestURI(); a.status {
+	case http.StatusMovedPermanently, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
+		return path, method == http.MethodGet || strings.TrimSuffix(path, "/") == strings.TrimSuffix(a.path, "/")
+	case http.StatusFound, http.StatusSeeOther:
+		return path, method == http.MethodGet
+	}
+	return "", false
+}
+
+// exchange sends one request.
+func (c *connection) exchange(ctx context.Context, method, path string, body any) (answer, error) {
 	var content io.Reader
 	if body != nil {
 		text, err := json.Marshal(body)
@@ -108,12 +148,13 @@ func (c *connection) send(ctx context.Context, method, path string, body any) (a
 		return answer{}, err
 	}
 	q.Header.Set("Accept", "application/json")
+	q.Header.Set("OData-Version", "4.0")
 	if body != nil {
 		q.Header.Set("Content-Type", "application/json")
 	}
 	if c.token != "" {
 		q.Header.Set("X-Auth-Token", c.token)
-	} else {
+	} else if !strings.HasPrefix(path, sessions) { // a login has the credentials in its body, and twice may count twice
 		q.SetBasicAuth(c.credentials.Username, c.credentials.Password)
 	}
 	response, err := c.client.Do(q)
@@ -122,47 +163,40 @@ func (c *connection) send(ctx context.Context, method, path string, body any) (a
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
-	return answer{status: response.StatusCode, header: response.Header, body: text}, err
+	return answer{status: response.StatusCode, header: response.Header, body: text, path: path}, err
 }
 
 // get reads a resource into out.
 func (c *connection) get(ctx context.Context, path string, out any) error {
-	a, err := c.send(ctx, http.MethodGet, path, nil)
-	if err == nil && a.status == http.StatusUnauthorized && c.token == "" {
-		if err = c.login(ctx); err == nil {
-			a, err = c.send(ctx, http.MethodGet, path, nil)
-		}
-	}
-	switch {
-	case errors.Is(err, fencing.ErrDenied):
-		return err
-	case err != nil:
-		return fmt.Errorf("%w: %w", fencing.ErrUnreachable, err)
-	case a.status == http.StatusUnauthorized || a.status == http.StatusForbidden:
-		return fmt.Errorf("%w: correct them: it answers %s", fencing.ErrDenied, c.reason(a))
-	case a.status != http.StatusOK:
-		return fmt.Errorf("%w: it answers %s to GET %s", fencing.ErrUnreachable, c.reason(a), path)
-	}
-	if err := json.Unmarshal(a.body, out); err != nil {
-		return fmt.Errorf("%w: the answer to GET %s is not Redfish: %w", fencing.ErrUnreachable, path, err)
-	}
-	return nil
+	_, err := c.locate(ctx, path, out)
+	return err
 }
 
-// login begins a session, for devices that refuse Basic authentication.
-func (c *connection) login(ctx context.Context) error {
-	a, err := c.send(ctx, http.MethodPost, "/redfish/v1/SessionService/Sessions",
-		map[string]string{"UserName": c.credentials.Username, "Password": c.credentials.Password})
-	if err != nil {
-		return err
+// locate reads a resource into out, and returns the path at which it was found.
+func (c *connection) locate(ctx context.Context, path string, out any) (string, error) {
+	a, err := c.getAuthenticated(ctx, path)
+	switch {
+	case errors.Is(err, fencing.ErrDenied):
+		return "", err
+	case err != nil:
+		return "", fmt.Errorf("%w: %w", fencing.ErrUnreachable, err)
+	case a.status == http.StatusForbidden:
+		return "", c.denied(a)
+	case a.status != http.StatusOK:
+		return "", fmt.Errorf("%w: it answers %s to GET %s%s", fencing.ErrUnreachable, c.reason(a), path, redirectAdvice(a))
 	}
-	token := a.header.Get("X-Auth-Token")
-	if a.status/100 != 2 || token == "" {
-		return fmt.Errorf("%w: correct them: it answers %s", fencing.ErrDenied, c.reason(a))
+	c.accepted = true
+	if err := json.Unmarshal(a.body, out); err != nil {
+		return "", fmt.Errorf("%w: the answer to GET %s is not Redfish: %w", fencing.ErrUnreachable, path, err)
 	}
-	c.token = token
-	if at, err := url.Parse(a.header.Get("Location")); err == nil {
-		c.session = at.Path // some devices send a whole URL
+	return a.path, nil
+}
+
+// redirectAdvice says where a redirect leads that was not followed.
+func redirectAdvice(a answer) string {
+	to, err := url.Parse(a.header.Get("Location"))
+	if err != nil || a.status/100 != 3 {
+		return ""
 	}
-	return nil
+	return fmt.Sprintf(", which leads to %.200q. Only one redirect is followed, and none to another host or port: set the address and port of the device itself", to.Host+to.Path)
 }

@@ -3,13 +3,14 @@
 
 // Package redfish switches hosts off and on through a management controller that speaks Redfish over HTTPS.
 //
-// Every call uses one connection of its own. A command is sent once: this package never repeats one, follows no
-// redirect and uses no proxy.
+// Every call uses one connection of its own, without a proxy. A command that the device may have carried out is never
+// repeated, and no redirect leads to another host or port.
 package redfish
 
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
@@ -29,16 +30,19 @@ const (
 	OptionRSAKeyExchange = "rsaKeyExchange"
 )
 
-// Driver implements fencing.Driver. The zero value works.
-type Driver struct{}
+// Driver implements fencing.Driver. The zero value works, but remembers nothing between calls.
+type Driver struct {
+	// memories has a memory for each memoryKey.
+	memories *sync.Map
+}
 
 var (
 	_ fencing.Driver        = Driver{}
 	_ fencing.RightsChecker = Driver{}
 )
 
-// New returns the driver.
-func New() Driver { return Driver{} }
+// New returns a driver that remembers the path of each host's system, and how its device authenticates.
+func New() Driver { return Driver{memories: new(sync.Map)} }
 
 // Describe implements fencing.Driver.
 func (Driver) Describe() fencing.Description {
@@ -46,10 +50,10 @@ func (Driver) Describe() fencing.Description {
 }
 
 // Observe implements fencing.Driver.
-func (Driver) Observe(ctx context.Context, t fencing.Target) (fencing.Reading, error) {
+func (d Driver) Observe(ctx context.Context, t fencing.Target) (fencing.Reading, error) {
 	began := time.Now()
 	reading := fencing.Reading{Power: fencing.PowerUnreadable}
-	err := within(ctx, t, func(c *connection) error {
+	err := d.within(ctx, t, func(c *connection) error {
 		s, err := c.findSystem(ctx, t.Identity)
 		if err != nil {
 			return err
@@ -62,23 +66,23 @@ func (Driver) Observe(ctx context.Context, t fencing.Target) (fencing.Reading, e
 }
 
 // Isolate implements fencing.Driver. The command is ForceOff, which asks no operating system.
-func (Driver) Isolate(ctx context.Context, t fencing.Target, permit func(identity string) error) (fencing.Receipt, error) {
-	return command(ctx, t, forceOff, permit)
+func (d Driver) Isolate(ctx context.Context, t fencing.Target, permit func(identity string) error) (fencing.Receipt, error) {
+	return d.command(ctx, t, forceOff, permit)
 }
 
 // Release implements fencing.Driver. The command is On.
-func (Driver) Release(ctx context.Context, t fencing.Target) (fencing.Receipt, error) {
-	return command(ctx, t, on, func(string) error { return nil })
+func (d Driver) Release(ctx context.Context, t fencing.Target) (fencing.Receipt, error) {
+	return d.command(ctx, t, on, func(string) error { return nil })
 }
 
 // maxReadAfter limits the reading after an Off command.
 const maxReadAfter = 2 * time.Second
 
 // command sends a power command, after permit has agreed to the identity that was read over the same connection.
-func command(ctx context.Context, t fencing.Target, kind resetType, permit func(identity string) error) (fencing.Receipt, error) {
+func (d Driver) command(ctx context.Context, t fencing.Target, kind resetType, permit func(identity string) error) (fencing.Receipt, error) {
 	began := time.Now()
 	receipt := fencing.Receipt{Before: fencing.PowerUnreadable}
-	err := within(ctx, t, func(c *connection) error {
+	err := d.within(ctx, t, func(c *connection) error {
 		s, err := c.findSystem(ctx, t.Identity)
 		if err != nil {
 			return err
@@ -103,12 +107,14 @@ func command(ctx context.Context, t fencing.Target, kind resetType, permit func(
 }
 
 // within calls do with a connection to the target, and closes it. Errors name the device.
-func within(ctx context.Context, t fencing.Target, do func(*connection) error) error {
+func (d Driver) within(ctx context.Context, t fencing.Target, do func(*connection) error) error {
 	c, err := newConnection(t)
 	if err != nil {
 		return err
 	}
 	defer c.close()
+	d.recall(c, t.Identity)
+	defer d.remember(c, t.Identity)
 	if err := do(c); err != nil {
 		return fmt.Errorf("%s: %w", c.address, err)
 	}

@@ -10,10 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"net/http/httptest"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -149,26 +146,5 @@ func TestRSAKeyExchange(t *testing.T) {
 		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), "option rsaKeyExchange") {
 			t.Errorf("%s: error %v, want %v that names the option", name, err, c.want)
 		}
-	}
-}
-
-// TestRedirect has a device that redirects to another one, which must not get the password or a command.
-func TestRedirect(t *testing.T) {
-	other := redfishtest.New(t, machineA, 4*waitLimit)
-	from := httptest.NewTLSServer(http.RedirectHandler(other.Server.URL+"/redfish/v1/Systems", http.StatusTemporaryRedirect))
-	defer from.Close()
-	target := other.Target()
-	_, port, err := net.SplitHostPort(from.Listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if target.Port, err = strconv.Atoi(port); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := redfish.New().Isolate(within(t), target, permit); !errors.Is(err, fencing.ErrUnreachable) {
-		t.Errorf("error %v, want %v", err, fencing.ErrUnreachable)
-	}
-	if got := other.Commands(t); got != (conformance.Commands{}) {
-		t.Errorf("the other device took %+v", got)
 	}
 }

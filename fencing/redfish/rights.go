@@ -19,10 +19,11 @@ const maxAccounts = 32
 const privilege = "ConfigureComponents"
 
 // CheckRights implements fencing.RightsChecker, on devices that let an account read its own role.
-func (Driver) CheckRights(ctx context.Context, t fencing.Target) error {
-	return within(ctx, t, func(c *connection) error {
+func (d Driver) CheckRights(ctx context.Context, t fencing.Target) error {
+	return d.within(ctx, t, func(c *connection) error {
 		r, known := c.readRole(ctx)
-		if !known || slices.Contains(r.AssignedPrivileges, privilege) || len(r.OemPrivileges) > 0 {
+		// A vendor's own privileges may permit a reset, but not in the standard role ReadOnly, where Lenovo lists one.
+		if !known || slices.Contains(r.AssignedPrivileges, privilege) || len(r.OemPrivileges) > 0 && r.ID != "ReadOnly" {
 			return nil
 		}
 		return fmt.Errorf("%w: the account may read the power, but not switch it: it has the role %s with the privileges %s. Give it the role Operator",

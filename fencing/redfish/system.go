@@ -4,6 +4,7 @@
 package redfish
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -48,6 +49,11 @@ func (s system) describe(address string) string {
 
 // findSystem returns the system of the host. Some devices have several, such as a board for GPUs.
 func (c *connection) findSystem(ctx context.Context, identity string) (system, error) {
+	if c.system != "" {
+		if s, err := c.readSystem(ctx, c.system); err == nil && fencing.SameMachine(s.UUID, identity) == nil {
+			return s, nil
+		}
+	}
 	var list struct {
 		Members []struct {
 			ID string `json:"@odata.id"`
@@ -57,12 +63,15 @@ func (c *connection) findSystem(ctx context.Context, identity string) (system, e
 		return system{}, err
 	}
 	var hosts []system
+	var unread error
 	for _, m := range list.Members {
 		s, err := c.readSystem(ctx, m.ID)
 		if err != nil {
-			return system{}, err
+			unread = cmp.Or(unread, err)
+			continue
 		}
-		if identity != "" && fencing.SameMachine(s.UUID, identity) == nil {
+		if fencing.SameMachine(s.UUID, identity) == nil {
+			c.system = s.ID
 			return s, nil
 		}
 		if s.Actions.Reset != nil || len(list.Members) == 1 {
@@ -70,6 +79,8 @@ func (c *connection) findSystem(ctx context.Context, identity string) (system, e
 		}
 	}
 	switch {
+	case unread != nil: // it may be the host's, and then another must not be taken for it
+		return system{}, unread
 	case len(hosts) == 1:
 		return hosts[0], nil // the caller checks its identity
 	case len(hosts) == 0:
@@ -85,8 +96,8 @@ func (c *connection) findSystem(ctx context.Context, identity string) (system, e
 
 func (c *connection) readSystem(ctx context.Context, path string) (system, error) {
 	s := system{}
-	err := c.get(ctx, path, &s)
-	s.ID = path
+	found, err := c.locate(ctx, path, &s)
+	s.ID = found
 	return s, err
 }
 
@@ -98,13 +109,22 @@ const (
 	on       resetType = "On"
 )
 
+// takes reports whether a command is to be sent. Some devices list only the types that would change the power. They get
+// the command all the same, because a reading of Off alone proves nothing (invariant I3). A device that is off and lists
+// other ways to switch off really lacks ForceOff.
+func (s system) takes(kind resetType) bool {
+	types := s.Actions.Reset.Types
+	onlyOn := !slices.ContainsFunc(types, func(t resetType) bool { return t != on && t != "ForceOn" })
+	return len(types) == 0 || slices.Contains(types, kind) || s.PowerState == wanted[kind] && (kind == on || onlyOn)
+}
+
 // reset sends a power command once, and returns the device's answer in words.
 func (c *connection) reset(ctx context.Context, s system, kind resetType) (string, error) {
 	action := s.Actions.Reset
 	if action == nil {
 		return "", fmt.Errorf("%w: %s has no action Reset", fencing.ErrUnsupported, s.ID)
 	}
-	if len(action.Types) > 0 && !slices.Contains(action.Types, kind) {
+	if !s.takes(kind) {
 		return "", fmt.Errorf("%w: %s offers the reset types %v, not %s", fencing.ErrUnsupported, s.ID, action.Types, kind)
 	}
 	a, sent, err := c.post(ctx, action.Target, map[string]resetType{"ResetType": kind})

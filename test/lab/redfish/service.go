@@ -8,6 +8,7 @@ package redfish
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -82,6 +83,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch fault {
 	case Dead:
+		_, _ = io.Copy(io.Discard, r.Body) // or the server does not notice that the client has left
 		<-r.Context().Done()
 		return
 	case Slow:
