@@ -33,12 +33,16 @@ func (k objectKey) String() string { return k.namespace + "/" + k.name }
 // annotation makes the operator keep a host off for as long as it is there.
 const annotation = "reboot.metal3.io/holdfast"
 
-// host reads a BareMetalHost.
+// host reads a BareMetalHost. In a cluster without it, the answer is Forbidden as long as no role is bound.
 func (a API) host(ctx context.Context, key objectKey) (h bareMetalHost, err error) {
-	return h, a.call(ctx, http.MethodGet, hostPath(key), nil, &h)
+	err = a.call(ctx, http.MethodGet, hostPath(key), nil, &h)
+	if errors.Is(err, errNotFound) || errors.Is(err, fencing.ErrDenied) {
+		err = fmt.Errorf("%w. If it is in another cluster, such as the management cluster of Cluster API, use the driver redfish or ipmi instead", err)
+	}
+	return h, err
 }
 
-// credentials reads the Secret of a BMC.
+// credentials reads the Secret of a BMC. It trims blanks, as the operator does.
 func (a API) credentials(ctx context.Context, key objectKey) (fencing.Credentials, error) {
 	var secret struct{ Data map[string][]byte }
 	err := a.call(ctx, http.MethodGet, "/api/v1"+pathOf("secrets", key), nil, &secret)
@@ -48,7 +52,8 @@ func (a API) credentials(ctx context.Context, key objectKey) (fencing.Credential
 	if err != nil {
 		return fencing.Credentials{}, err
 	}
-	return fencing.ParseCredentials(key.String(), secret.Data)
+	c, err := fencing.ParseCredentials(key.String(), secret.Data)
+	return fencing.Credentials{Username: strings.TrimSpace(c.Username), Password: strings.TrimSpace(c.Password)}, err
 }
 
 // keepOff sets the annotation, or only tries whether it may.

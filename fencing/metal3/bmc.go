@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"strconv"
 	"strings"
@@ -19,7 +20,10 @@ import (
 // bareMetalHost is the part of a BareMetalHost that fencing needs.
 type bareMetalHost struct {
 	Spec struct {
-		BMC             struct{ Address, CredentialsName string }
+		BMC struct {
+			Address, CredentialsName       string
+			DisableCertificateVerification bool
+		}
 		DisablePowerOff bool
 	}
 	Status struct{ Provisioning struct{ State string } }
@@ -62,8 +66,9 @@ func (d Driver) findBMC(ctx context.Context, t fencing.Target) (bmc, error) {
 	if err := h.checkStaysOff(); err != nil {
 		return bmc{}, err
 	}
-	found := bmc{host: key, target: fencing.Target{Node: t.Node, Identity: t.Identity, Options: t.Options}}
-	if found.driver, err = found.setAddress(h.Spec.BMC.Address); err != nil {
+	found := bmc{host: key, target: fencing.Target{Node: t.Node, Identity: t.Identity, Options: maps.Clone(t.Options)}}
+	d.redfish.TrustsAnyCertificate = h.Spec.BMC.DisableCertificateVerification
+	if found.driver, err = found.setAddress(h.Spec.BMC.Address, d.redfish); err != nil {
 		return bmc{}, fmt.Errorf("%w: spec.bmc.address %q: %w", fencing.ErrUnsupported, h.Spec.BMC.Address, err)
 	}
 	found.target.Credentials, err = d.api.credentials(ctx, objectKey{namespace: key.namespace, name: h.Spec.BMC.CredentialsName})
@@ -82,8 +87,9 @@ func (h bareMetalHost) checkStaysOff() error {
 }
 
 // setAddress sets the target's address and port from the URL of a BMC, and returns the driver for its scheme. Without a
-// scheme it is IPMI, as for the operator. The path is not used: the driver finds the system by its UUID.
-func (b *bmc) setAddress(address string) (fencing.Driver, error) {
+// scheme it is IPMI, as for the operator. The path is not used: the driver finds the system by its UUID. It drops
+// the options of the other driver, because one method may have hosts of both kinds.
+func (b *bmc) setAddress(address string, byRedfish redfish.Driver) (fencing.Driver, error) {
 	if !strings.Contains(address, "://") {
 		address = "ipmi://" + address
 	}
@@ -104,9 +110,13 @@ func (b *bmc) setAddress(address string) (fencing.Driver, error) {
 	case transport == "http":
 		return nil, errors.New("a BMC is only asked over HTTPS")
 	case kind == "ipmi":
+		delete(b.target.Options, redfish.OptionCertificateAuthority)
+		delete(b.target.Options, redfish.OptionCertificateSHA256)
+		delete(b.target.Options, redfish.OptionRSAKeyExchange)
 		return ipmi.New(), nil
 	case strings.Contains(kind, "redfish") || strings.HasSuffix(kind, "-virtualmedia"):
-		return redfish.New(), nil
+		delete(b.target.Options, ipmi.OptionCipherSuite)
+		return byRedfish, nil
 	}
 	return nil, errors.New("only BMCs with IPMI or Redfish are supported")
 }

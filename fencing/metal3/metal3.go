@@ -15,13 +15,17 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/fencing/redfish"
 )
 
 // Name is the driver's name.
 const Name = "metal3"
 
 // Driver implements fencing.Driver.
-type Driver struct{ api API }
+type Driver struct {
+	api     API
+	redfish redfish.Driver
+}
 
 var (
 	_ fencing.Driver        = Driver{}
@@ -30,7 +34,7 @@ var (
 )
 
 // New returns the driver. It reads BareMetalHosts and their Secrets through api.
-func New(api API) Driver { return Driver{api: api} }
+func New(api API) Driver { return Driver{api: api, redfish: redfish.New()} }
 
 // Describe implements fencing.Driver.
 func (Driver) Describe() fencing.Description {

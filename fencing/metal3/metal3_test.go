@@ -6,6 +6,10 @@ package metal3_test
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"net"
 	"net/http"
@@ -158,7 +162,7 @@ func TestAddressWithoutSchemeIsIPMI(t *testing.T) {
 	o, h := one(t)
 	h.address = board.LocalAddr().String()
 	target := o.target("node-1")
-	target.Options = nil
+	target.Options = map[string]string{"certificateAuthority": "x", "certificateSHA256": "x", "rsaKeyExchange": "true"} // for other hosts
 	ctx, hangUp := context.WithCancel(t.Context())
 	asked := make(chan []byte, 1)
 	go func() {
@@ -168,10 +172,60 @@ func TestAddressWithoutSchemeIsIPMI(t *testing.T) {
 		hangUp()
 	}()
 	if _, err := o.driver().Observe(ctx, target); !errors.Is(err, fencing.ErrUnreachable) {
-		t.Errorf("error %v, want %v", err, fencing.ErrUnreachable)
+		t.Fatalf("error %v, want %v", err, fencing.ErrUnreachable)
+	}
+	if len(target.Options) != 3 {
+		t.Errorf("the caller's options have become %v", target.Options)
 	}
 	if first := <-asked; !bytes.HasPrefix(first, []byte{6, 0, 0xff, 7}) { // RMCP, class IPMI
 		t.Errorf("the BMC was sent % x, want a message of IPMI", first)
+	}
+}
+
+func TestOptionsOfRedfishHost(t *testing.T) {
+	o, h := one(t)
+	own := h.machine.Fingerprint()
+	for name, c := range map[string]struct {
+		unverified bool
+		options    map[string]string
+		want       error
+	}{
+		"an option of ipmi is ignored":          {false, map[string]string{"certificateSHA256": own, "cipherSuite": "17"}, nil},
+		"an option of neither is refused":       {false, map[string]string{"certificateSHA256": own, "cipher": "17"}, fencing.ErrInvalidTarget},
+		"the BareMetalHost turns the check off": {true, nil, nil},
+		"other hosts are still checked":         {false, nil, fencing.ErrUnreachable},
+		"a fingerprint counts all the same":     {true, map[string]string{"certificateSHA256": strings.Repeat("ab", 32)}, fencing.ErrUnreachable},
+		"an authority counts all the same":      {true, map[string]string{"certificateAuthority": otherAuthority(t)}, fencing.ErrUnreachable},
+	} {
+		target := o.target("node-1")
+		h.unverified, target.Options = c.unverified, c.options
+		if _, err := o.driver().Observe(t.Context(), target); !errors.Is(err, c.want) {
+			t.Errorf("%s: error %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+// otherAuthority returns a certificate that has signed nothing.
+func otherAuthority(t *testing.T) string {
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
+func TestHostInAnotherCluster(t *testing.T) {
+	o, _ := one(t)
+	for _, forbidden := range []string{"", http.MethodGet} {
+		target := o.target("node-1")
+		o.forbidden, target.Address = forbidden, "metal3://workload/node-1/machine"
+		if _, err := o.driver().Observe(t.Context(), target); err == nil || !strings.Contains(err.Error(), "management cluster") {
+			t.Errorf("error %v, want one that names the management cluster", err)
+		}
 	}
 }
 

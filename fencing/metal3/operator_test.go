@@ -38,6 +38,7 @@ type managedHost struct {
 	address     string
 	state       string
 	alwaysOn    bool // spec.disablePowerOff
+	unverified  bool // spec.bmc.disableCertificateVerification
 	annotations map[string]any
 	// recordedOn is what Ironic last made of the power. It forces the machine to that.
 	recordedOn bool
@@ -75,8 +76,8 @@ func (o *operator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer(w, http.StatusForbidden, map[string]any{"message": "forbidden"})
 	case !known || path[2] != "metal3":
 		answer(w, http.StatusNotFound, map[string]any{"message": fmt.Sprintf("%s %q not found", path[3], path[4])})
-	case path[3] == "secrets":
-		answer(w, http.StatusOK, map[string]any{"data": map[string]any{"username": []byte(redfishtest.User), "password": []byte(redfishtest.Password + "\n")}})
+	case path[3] == "secrets": // the operator trims blanks
+		answer(w, http.StatusOK, map[string]any{"data": map[string]any{"username": []byte(" " + redfishtest.User), "password": []byte(redfishtest.Password + " \n")}})
 	default:
 		if r.Method == http.MethodPatch && r.URL.Query().Get("dryRun") == "" {
 			o.patchedAt = time.Now()
@@ -85,7 +86,7 @@ func (o *operator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		answer(w, http.StatusOK, map[string]any{
 			"metadata": map[string]any{"annotations": h.annotations},
-			"spec":     map[string]any{"online": true, "disablePowerOff": h.alwaysOn, "bmc": map[string]any{"address": h.address, "credentialsName": path[4]}},
+			"spec":     map[string]any{"online": true, "disablePowerOff": h.alwaysOn, "bmc": map[string]any{"address": h.address, "credentialsName": path[4], "disableCertificateVerification": h.unverified}},
 			"status":   map[string]any{"poweredOn": !h.machine.On(o.t), "provisioning": map[string]any{"state": h.state}},
 		})
 	}

@@ -40,7 +40,7 @@ type connection struct {
 }
 
 // newConnection checks the target. It sends nothing yet.
-func newConnection(t fencing.Target) (*connection, error) {
+func (d Driver) newConnection(t fencing.Target) (*connection, error) {
 	address, port, err := t.Endpoint(DefaultPort)
 	if err != nil {
 		return nil, err
@@ -51,6 +51,9 @@ func newConnection(t fencing.Target) (*connection, error) {
 	verify, err := tlsConfig(t.Options)
 	if err != nil {
 		return nil, err
+	}
+	if d.TrustsAnyCertificate && verify.RootCAs == nil {
+		verify.InsecureSkipVerify = true // a fingerprint is still compared
 	}
 	c := &connection{address: net.JoinHostPort(address, port), credentials: t.Credentials}
 	c.transport = &http.Transport{TLSClientConfig: verify, DialContext: dial, MaxConnsPerHost: 1, DisableCompression: true} // without Proxy there is none

@@ -32,6 +32,9 @@ const (
 
 // Driver implements fencing.Driver. The zero value works, but remembers nothing between calls.
 type Driver struct {
+	// TrustsAnyCertificate turns the check of a device's certificate off for targets that have no option about it.
+	TrustsAnyCertificate bool
+
 	// memories has a memory for each memoryKey.
 	memories *sync.Map
 }
@@ -108,7 +111,7 @@ func (d Driver) command(ctx context.Context, t fencing.Target, kind resetType, p
 
 // within calls do with a connection to the target, and closes it. Errors name the device.
 func (d Driver) within(ctx context.Context, t fencing.Target, do func(*connection) error) error {
-	c, err := newConnection(t)
+	c, err := d.newConnection(t)
 	if err != nil {
 		return err
 	}
