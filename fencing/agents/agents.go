@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
@@ -112,7 +113,7 @@ func (d Driver) Isolate(ctx context.Context, t fencing.Target, permit func(ident
 func (d Driver) off(ctx context.Context, c Call, trust trust) (fencing.Receipt, error) {
 	c.Action = ActionOff
 	receipt := fencing.Receipt{Before: fencing.PowerUnreadable}
-	sent, words, err := d.command(ctx, c)
+	sent, words, err := d.command(ctx, c, trust)
 	if err == nil && !sent {
 		if !trust.readsOffRightly() {
 			return receipt, fmt.Errorf("%w: %s says that the machine is off and sends nothing, but %s", fencing.ErrUnsupported, c.Agent, trust.lies)
@@ -121,7 +122,7 @@ func (d Driver) off(ctx context.Context, c Call, trust trust) (fencing.Receipt, 
 			return receipt, fmt.Errorf("%w: the machine reads off, and there was no time to read it again: raise timeoutSeconds", fencing.ErrUnreachable)
 		}
 		began := time.Now()
-		if sent, words, err = d.command(ctx, c); err == nil && !sent {
+		if sent, words, err = d.command(ctx, c, trust); err == nil && !sent {
 			receipt.AlreadyOff, receipt.Before, receipt.Detail = true, fencing.PowerOff, words
 			receipt.After = fencing.Reading{Power: fencing.PowerOff, Detail: words, Took: time.Since(began)}
 			return receipt, nil
@@ -143,10 +144,10 @@ func (d Driver) off(ctx context.Context, c Call, trust trust) (fencing.Receipt, 
 func (d Driver) Release(ctx context.Context, t fencing.Target) (fencing.Receipt, error) {
 	began := time.Now()
 	receipt := fencing.Receipt{Before: fencing.PowerUnreadable}
-	c, _, err := callFor(ctx, t)
+	c, trust, err := callFor(ctx, t)
 	if err == nil {
 		c.Action = ActionOn
-		_, receipt.Detail, err = d.command(ctx, c)
+		_, receipt.Detail, err = d.command(ctx, c, trust)
 	}
 	receipt.Took = time.Since(began)
 	return receipt, nameDevice(t, err)
@@ -172,7 +173,7 @@ func (d Driver) status(ctx context.Context, c Call) (fencing.Power, string, erro
 
 // command runs off or on. It reports whether the agent sent a command, which it does only if the machine has the other
 // state.
-func (d Driver) command(ctx context.Context, c Call) (sent bool, words string, err error) {
+func (d Driver) command(ctx context.Context, c Call, trust trust) (sent bool, words string, err error) {
 	state := map[string]string{ActionOff: "OFF", ActionOn: "ON"}[c.Action]
 	r, err := d.runner.Run(ctx, c)
 	switch {
@@ -184,6 +185,8 @@ func (d Driver) command(ctx context.Context, c Call) (sent bool, words string, e
 		return true, r.words(), nil
 	case r.Exit == 0 && r.says("Success: Already "+state):
 		return false, r.words(), nil
+	case trust.slow && r.Exit == 1 && strings.Contains(r.Errors, "Failed: Timed out waiting to power "+state):
+		return true, "the platform has taken the command", nil
 	default: // exit code 1 is every failure, also "sent, but still on"
 		return false, "", fmt.Errorf("%w: %s", fencing.ErrUnclear, r.failure(c))
 	}
@@ -209,6 +212,9 @@ func callFor(ctx context.Context, t fencing.Target) (Call, trust, error) {
 	}
 	if how.machine == byAddress && t.Address == "" {
 		return c, how, fmt.Errorf("%w: %s needs the device's address: set it for host %s", fencing.ErrInvalidTarget, c.Agent, t.Node)
+	}
+	if how.slow && c.Parameters["power_timeout"] == "" {
+		c.Parameters["power_timeout"] = "1" // the caller waits for the effect; an agent that is killed has proven nothing
 	}
 	if t.Address != "" {
 		c.Parameters["ip"] = t.Address

@@ -23,10 +23,16 @@ var refused = map[string]string{ //nolint:gosec // names, not credentials
 	"separator":      "one call is for one machine",
 	"runonfail":      "it runs a program",
 	"runonwarn":      "it runs a program",
+	"openrc":         "it is run as a shell script",
+
+	"network_fencing":   "a machine would read off while it runs with its network blocked",
+	"baremetalsolution": "the agent then makes up the power state",
+	"proxyhost":         "it fails with Google's current library, which uses the variable HTTPS_PROXY instead",
 }
 
 // ReasonAgainst returns why nobody may set the parameter, or an empty string.
 func ReasonAgainst(name string) string {
+	name = strings.ReplaceAll(name, "-", "_") // agents take both
 	if program := strings.HasSuffix(name, "_script") || strings.HasSuffix(name, "_path") && name != "api_path"; program {
 		return "it runs a program"
 	}
@@ -40,7 +46,7 @@ var passwords = []string{"password", "passwd", "secret_key", "session_token", "c
 func IsPassword(name string) bool { return slices.Contains(passwords, name) }
 
 // files has parameters that are paths.
-var files = []string{"identity_file", "key_file", "kubeconfig", "serviceaccount", "cacert", "openrc"}
+var files = []string{"identity_file", "key_file", "kubeconfig", "serviceaccount", "cacert"}
 
 // IsFile reports whether the parameter is a path. The Secret has the file's content under that key.
 func IsFile(name string) bool { return slices.Contains(files, name) }

@@ -23,29 +23,29 @@ const (
 type trust struct {
 	machine naming
 	// lies says when the agent reports Off for a machine that may run, or is empty. Such an agent is believed only if it
-	// read the machine on, commanded it off and then read it off, in one call.
+	// read the machine on and commanded it off, in one call, and the machine then reads off.
 	lies string
+	// slow means that the platform first waits for the guest to shut down, which can take longer than a call may. Such an
+	// agent must fail with other words if its command is refused than if it gives up waiting for the effect.
+	slow bool
 }
 
 func (t trust) readsOffRightly() bool { return t.lies == "" }
 
-// trusted has the agents whose source was read, at version 4.12 and later.
+// trusted has the agents whose source was read, in the version that the Dockerfile installs.
 var trusted = map[string]trust{
-	"fence_ipmilan": {machine: byAddress},
-	"fence_redfish": {machine: byAddress},
-
-	"fence_pve":       {machine: byPlug},
-	"fence_openstack": {machine: byPlug},
-	"fence_kubevirt":  {machine: byPlug},
-	"fence_aws":       {machine: byPlug},
+	"fence_ipmilan":   {machine: byAddress},
+	"fence_redfish":   {machine: byAddress},
 	"fence_gce":       {machine: byPlug},
-	"fence_azure_arm": {machine: byPlug},
+	"fence_openstack": {machine: byPlug},
 
-	"fence_virsh":       {machine: byPlug, lies: "it says so as well when virsh fails"},
-	"fence_xvm":         {machine: byPlug, lies: "it says so as well of a machine that it does not know"},
-	"fence_vmware_rest": {machine: byPlug, lies: "it says so as well of a suspended machine, which may run on"},
-	"fence_apc_snmp":    {machine: byPlug, lies: "it says so as well of every state of an outlet but on"},
-	"fence_ilo_ssh":     {machine: byAddress, lies: "it says so as well of every answer but enabled"},
+	"fence_aws":         {machine: byPlug, slow: true, lies: "it also reports a hibernated instance as off"},
+	"fence_kubevirt":    {machine: byPlug, slow: true, lies: "it also reports off after the VirtualMachineInstance was deleted by force, while the guest may run"},
+	"fence_pve":         {machine: byPlug, lies: "it also reports a hibernated machine as off"},
+	"fence_virsh":       {machine: byPlug, lies: "it also reports a saved or suspended machine as off, and every machine if virsh is missing"},
+	"fence_vmware_rest": {machine: byPlug, lies: "it also reports a suspended machine as off"},
+	"fence_apc_snmp":    {machine: byPlug, lies: "it reports every state of an outlet other than on as off"},
+	"fence_ilo_ssh":     {machine: byAddress, lies: "it reports every answer other than enabled as off"},
 }
 
 // sameProgram has other names of agents in the table.
@@ -55,7 +55,7 @@ var sameProgram = map[string]string{
 	"fence_ilo3_ssh": "fence_ilo_ssh", "fence_ilo4_ssh": "fence_ilo_ssh", "fence_ilo5_ssh": "fence_ilo_ssh",
 }
 
-// never has agents that do not cut power, with the reason.
+// never has agents that cannot prove that a host is off, with the reason.
 var never = map[string]string{
 	"fence_sbd":             "reads back a message on a shared disk, and not the power",
 	"fence_mpath":           "cuts disks, and the host runs on",
@@ -71,6 +71,13 @@ var never = map[string]string{
 	"fence_evacuate":        "informs OpenStack, and cuts nothing",
 	"fence_rcd_serial":      "can only restart a host",
 	"fence_dummy":           "writes a file, and cuts nothing",
+	"fence_virt":            "does not say whether it has switched a machine off, as fence_virsh does",
+	"fence_xvm":             "does not say whether it has switched a machine off, as fence_virsh does",
+}
+
+// leftOut has agents that cannot work in Holdfast's image, with the reason. In another image they are unlisted ones.
+var leftOut = map[string]string{
+	"fence_azure_arm": "it asks for a version of Azure's API that Debian's SDK does not have",
 }
 
 // Program returns the name under which the table of trust has the agent's program.
@@ -90,13 +97,17 @@ func trustIn(agent string, unlisted bool) (trust, error) {
 		return trust{}, fmt.Errorf("%w: options.%s is %q: fence agents have names like fence_ipmilan", fencing.ErrInvalidTarget, OptionAgent, agent)
 	}
 	if why, bad := never[agent]; bad {
-		return trust{}, fmt.Errorf("%w: %s %s: use another agent", fencing.ErrInvalidTarget, agent, why)
+		return trust{}, fmt.Errorf("%w: options.%s: %s %s: use another agent", fencing.ErrInvalidTarget, OptionAgent, agent, why)
 	}
 	if t, ok := trusted[Program(agent)]; ok {
 		return t, nil
 	}
 	if unlisted {
-		return trust{lies: "nobody has checked when else it does"}, nil
+		return trust{lies: "nobody has checked when else it reports off"}, nil
+	}
+	if why, missing := leftOut[agent]; missing {
+		return trust{}, fmt.Errorf("%w: options.%s: %s is not in the image of the fence agents, because %s: add a version that works to the image, and set options.%s to \"true\"",
+			fencing.ErrInvalidTarget, OptionAgent, agent, why, OptionTrustUnlisted)
 	}
 	return trust{}, fmt.Errorf("%w: nobody has checked what an answer of %s is worth: use another agent, or set options.%s to \"true\"", fencing.ErrInvalidTarget, agent, OptionTrustUnlisted)
 }

@@ -34,8 +34,9 @@ func target(agent string) fencing.Target {
 // is reliable are believed then.
 func TestAgentsThatReportOffWrongly(t *testing.T) {
 	for agent, believed := range map[string]bool{
-		"fence_ipmilan": true, "fence_redfish": true, "fence_pve": true, "fence_idrac": true,
-		"fence_virsh": false, "fence_xvm": false, "fence_apc_snmp": false, "fence_ilo5_ssh": false, "fence_vmware_rest": false,
+		"fence_ipmilan": true, "fence_redfish": true, "fence_gce": true, "fence_openstack": true, "fence_idrac": true,
+		"fence_pve": false, "fence_aws": false, "fence_kubevirt": false,
+		"fence_virsh": false, "fence_apc_snmp": false, "fence_ilo5_ssh": false, "fence_vmware_rest": false,
 	} {
 		r, err := agents.New(script{"off": alreadyOff, "status": off}).WithPause(0).Isolate(t.Context(), target(agent), permit)
 		if believed && (err != nil || !r.AlreadyOff) || !believed && !errors.Is(err, fencing.ErrUnsupported) {
@@ -70,6 +71,7 @@ func TestExitCodeAndWordsMustAgree(t *testing.T) {
 func TestAgentsThatAreRefused(t *testing.T) {
 	for agent, says := range map[string]string{
 		"": "options.agent", "ipmilan": "fence_ipmilan", "../fence_x": "fence_ipmilan", "fence_sbd": "shared disk", "fence_dummy": "cuts nothing", "fence_new": "trustUnlisted",
+		"fence_xvm": "fence_virsh", "fence_azure_arm": "Debian's SDK",
 	} {
 		if _, err := agents.New(script{"status": off}).Observe(t.Context(), target(agent)); !errors.Is(err, fencing.ErrInvalidTarget) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%q: error %v, want one with %q", agent, err, says)
@@ -90,6 +92,35 @@ func TestAgentsThatAreRefused(t *testing.T) {
 	}
 }
 
+// TestAgentGivesUpWaiting: fence_pve says the same words if its command was refused.
+func TestAgentGivesUpWaiting(t *testing.T) {
+	gaveUp := agents.Result{Exit: 1, Errors: "ERROR: Failed: Timed out waiting to power OFF\n"}
+	refused := agents.Result{Exit: 1, Errors: "ERROR: Failed: Unable to obtain correct plug status or plug is not available\n"}
+	for name, c := range map[string]struct {
+		agent string
+		says  agents.Result
+		want  error
+	}{
+		"AWS has taken the command":      {"fence_aws", gaveUp, nil},
+		"KubeVirt has taken the command": {"fence_kubevirt", gaveUp, nil},
+		"AWS has refused it":             {"fence_aws", refused, fencing.ErrUnclear},
+		"Proxmox may have refused it":    {"fence_pve", gaveUp, fencing.ErrUnclear},
+	} {
+		r, err := agents.New(script{"off": c.says, "status": on}).Isolate(t.Context(), target(c.agent), permit)
+		if !errors.Is(err, c.want) || r.After.Power == fencing.PowerOff {
+			t.Errorf("%s: receipt %+v (%v), want error %v and no reading of Off", name, r, err, c.want)
+		}
+	}
+}
+
+func TestParametersThatAreRefused(t *testing.T) {
+	for _, name := range []string{"network_fencing", "network-fencing", "baremetalsolution", "openrc", "proxyhost", "password-script"} {
+		if agents.ReasonAgainst(name) == "" {
+			t.Errorf("%s is allowed", name)
+		}
+	}
+}
+
 // restarting reads off once, and is on again when it is asked next.
 type restarting struct{ asked int }
 
@@ -104,7 +135,7 @@ func (r *restarting) Run(_ context.Context, c agents.Call) (agents.Result, error
 }
 
 func TestRestartingHostIsSwitchedOff(t *testing.T) {
-	r, err := agents.New(&restarting{}).WithPause(time.Millisecond).Isolate(t.Context(), target("fence_pve"), permit)
+	r, err := agents.New(&restarting{}).WithPause(time.Millisecond).Isolate(t.Context(), target("fence_ipmilan"), permit)
 	if err != nil || r.AlreadyOff || r.Before != fencing.PowerOn {
 		t.Errorf("receipt %+v (%v), want one that says that the host was on and got a command", r, err)
 	}

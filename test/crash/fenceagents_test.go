@@ -27,8 +27,8 @@ func (liar) Run(_ context.Context, c agents.Call) (agents.Result, error) {
 func TestLyingFenceAgentReleasesNothing(t *testing.T) {
 	t.Parallel()
 	for agent, when := range map[string]string{
-		"fence_virsh":       "virsh fails",
-		"fence_xvm":         "it does not know the machine",
+		"fence_virsh":       "virsh is missing",
+		"fence_pve":         "the machine is hibernated",
 		"fence_vmware_rest": "the machine is suspended",
 		"fence_apc_snmp":    "the outlet is neither on nor off",
 		"fence_ilo5_ssh":    "the device does not say enabled",
