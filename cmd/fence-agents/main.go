@@ -38,11 +38,15 @@ func serve(ctx context.Context, socket string, agents *runner.Runner) error {
 	if err := os.Remove(socket); err != nil && !errors.Is(err, os.ErrNotExist) { // left by an earlier start
 		return err
 	}
+	updateAuthorities()
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	server := &http.Server{Handler: agents, ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, call *http.Request) {
+		updateAuthorities() // the kubelet changes them while the container runs
+		agents.ServeHTTP(w, call)
+	})}
 	go func() {
 		<-ctx.Done()
 		_ = server.Close() // the agents are killed with their calls

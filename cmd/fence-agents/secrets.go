@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -25,6 +26,7 @@ func secretsOf(authority, namespace string) runner.Secrets {
 			Host:            "https://" + net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")),
 			TLSClientConfig: rest.TLSClientConfig{CAFile: authority},
 			BearerToken:     runner.Token(ctx),
+			Proxy:           http.ProxyURL(nil), // the container's proxy is for the agents
 		})
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", fencing.ErrUnreachable, err)

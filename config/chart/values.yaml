@@ -31,6 +31,14 @@ apiServers: []
 fenceAgents:
   # Adds the container that runs fence agents of Pacemaker, for hosts without IPMI and Redfish.
   enabled: false
+  # Variables of that container, as in a pod. Agents get those for proxies, and those that begin with AWS_, AZURE_ or GOOGLE_.
+  env: []
+  # Further volumes of the manager's pods, and where that container mounts them.
+  volumes: []
+  volumeMounts: []
+  # For workload identity: annotations of the ServiceAccount holdfast-manager, and further labels of the manager's pods.
+  serviceAccountAnnotations: {}
+  podLabels: {}
 
 witness:
   # Adds the namespace, the rights and the quota of the agents, which run only if the GuardConfig asks for them.

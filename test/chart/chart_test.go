@@ -199,6 +199,33 @@ func TestValuesChangeTheDeployment(t *testing.T) {
 	}
 }
 
+func TestValuesOfFenceAgents(t *testing.T) {
+	got := installed(t, values{"fenceAgents": values{
+		"enabled": true, "env": []any{values{"name": "HTTPS_PROXY", "value": "http://proxy:3128"}},
+		"volumes": []any{values{"name": "hosts", "configMap": values{"name": "hosts"}}}, "volumeMounts": []any{values{"name": "hosts", "mountPath": "/hosts"}},
+		"serviceAccountAnnotations": values{"eks.amazonaws.com/role-arn": "role"}, "podLabels": values{"identity": "yes", "app.kubernetes.io/name": "other"},
+	}})
+	const manager = "Deployment holdfast-system/holdfast-manager"
+	var deployment, want appsv1.Deployment
+	convert(t, got[manager], &deployment)
+	convert(t, kustomized(t, "fence-agents")[manager], &want)
+	pod := &want.Spec.Template
+	pod.Labels["identity"] = "yes" // and the labels that the Deployment selects by stay
+	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "hosts",
+		VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "hosts"}}}})
+	agents := &pod.Spec.Containers[slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == "fence-agents" })]
+	agents.Env = append(agents.Env, corev1.EnvVar{Name: "HTTPS_PROXY", Value: "http://proxy:3128"})
+	agents.VolumeMounts = append(agents.VolumeMounts, corev1.VolumeMount{Name: "hosts", MountPath: "/hosts"})
+	if !reflect.DeepEqual(deployment.Spec.Template, *pod) {
+		t.Errorf("the pod is\n%v\nwant\n%v", deployment.Spec.Template, *pod)
+	}
+	for key, object := range got {
+		if has := object.GetAnnotations()["eks.amazonaws.com/role-arn"] == "role"; has != (key == "ServiceAccount holdfast-system/holdfast-manager") {
+			t.Errorf("%s has the role: %v", key, has)
+		}
+	}
+}
+
 func convert(t *testing.T, object *unstructured.Unstructured, into any) {
 	t.Helper()
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, into); err != nil {

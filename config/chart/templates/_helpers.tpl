@@ -18,7 +18,13 @@
 {{- $_ := set $pod "nodeSelector" . }}
 {{- end }}
 {{- range $container := $pod.containers }}
-{{- if eq $container.name "manager" }}
+{{- if eq $container.name "fence-agents" }}
+{{- $given := $values.fenceAgents }}
+{{- $_ := set $container "env" (concat $container.env ($given.env | default list)) }}
+{{- $_ := set $container "volumeMounts" (concat $container.volumeMounts ($given.volumeMounts | default list)) }}
+{{- $_ := set $pod "volumes" (concat $pod.volumes ($given.volumes | default list)) }}
+{{- $_ := merge $.deployment.spec.template.metadata.labels ($given.podLabels | default dict) }}
+{{- else if eq $container.name "manager" }}
 {{- $_ := set $container "resources" $values.resources }}
 {{- if $values.verbose }}
 {{- $_ := set $container "args" (append $container.args "--verbose") }}

@@ -32,6 +32,9 @@ chart cannot differ from `kubectl apply`. Values change only what values.yaml li
 {{- else if eq $kind "Deployment" }}
 {{- include "holdfast.customize" (dict "deployment" $object "values" $.Values) }}
 {{- else if eq $kind "ServiceAccount" }}
+{{- if and $.Values.fenceAgents.enabled $.Values.fenceAgents.serviceAccountAnnotations (eq $object.metadata.name "holdfast-manager") }}
+{{- $_ := set $object.metadata "annotations" (merge ($object.metadata.annotations | default dict) $.Values.fenceAgents.serviceAccountAnnotations) }}
+{{- end }}
 {{- range $.Values.images.pullSecrets }}
 {{- $_ := set $object "imagePullSecrets" (append ($object.imagePullSecrets | default list) (dict "name" .)) }}
 {{- end }}

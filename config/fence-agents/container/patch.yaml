@@ -21,6 +21,7 @@ spec:
         - {name: fence-agents-files, mountPath: /tmp}
         # The API server's authority, and nothing else: this container gets no token of the manager's.
         - {name: authority, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+        - {name: fence-authorities, mountPath: /etc/fence-agents/authorities, readOnly: true}
         resources:
           requests: {cpu: 10m, memory: 64Mi}
           limits: {memory: 512Mi}
@@ -33,3 +34,6 @@ spec:
       - {name: fence-agents-files, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
       - name: authority
         configMap: {name: kube-root-ca.crt}
+      # Private certificate authorities of fence devices and proxies.
+      - name: fence-authorities
+        configMap: {name: holdfast-fence-authorities, optional: true}

@@ -29,10 +29,11 @@ func input(m metadata, action string, public, secret map[string]string, dir stri
 		all[name] = public[name]
 	}
 	for _, name := range slices.Sorted(maps.Keys(secret)) {
-		value := strings.TrimRight(secret[name], "\r\n") // files that people write end in a newline
+		value := secret[name]
 		if agents.IsFile(name) && m.knows(name) {
 			file := filepath.Join(dir, name)
-			if err := os.WriteFile(file, []byte(secret[name]), 0o600); err != nil {
+			text := strings.ReplaceAll(value, "\r\n", "\n") + "\n" // ssh takes no key with other line ends, or without the last one
+			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				return "", fmt.Errorf("%w: write %s from the Secret: %w", fencing.ErrUnreachable, name, err)
 			}
 			value = file
@@ -43,6 +44,9 @@ func input(m metadata, action string, public, secret map[string]string, dir stri
 		all[name] = value
 	}
 	all["action"] = action
+	if m.knows("skip_race_check") {
+		all["skip_race_check"] = "1" // without it, fence_aws sends no command unless it finds its own instance running
+	}
 	var lines strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if value, given := m.write(name, all[name]); given {

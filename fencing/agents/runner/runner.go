@@ -4,8 +4,8 @@
 // Package runner starts fence agents. It runs in a container of its own, beside the manager, and is the only part of
 // Holdfast that reads the Secrets of devices that agents command.
 //
-// An agent gets its parameters on standard input, never as arguments, and an environment that has nothing of the
-// container's. When a call ends, every process that the agent has started is killed.
+// An agent gets its parameters on standard input, never as arguments, and of the container's environment only what
+// sets a proxy or an identity in a cloud. When a call ends, every process that the agent has started is killed.
 package runner
 
 import (
@@ -14,8 +14,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 
@@ -84,8 +86,13 @@ func (r *Runner) prepare(ctx context.Context, c agents.Call, dir string) (lines 
 		return "", nil, err
 	}
 	if c.Secret != "" {
-		if secret, err = r.Secrets(ctx, c.Secret); err != nil {
+		stored, err := r.Secrets(ctx, c.Secret)
+		if err != nil {
 			return "", nil, err
+		}
+		secret = map[string]string{}
+		for key, value := range stored {
+			secret[key] = fencing.SecretText([]byte(value))
 		}
 	}
 	lines, err = input(m, c.Action, c.Parameters, secret, dir)
@@ -96,7 +103,7 @@ func (r *Runner) prepare(ctx context.Context, c agents.Call, dir string) (lines 
 func (r *Runner) start(ctx context.Context, agent string, args []string, input string, out, errs io.Writer) error {
 	command := exec.CommandContext(ctx, r.Dir+"/"+agent, args...)
 	mark := newMark()
-	command.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/tmp", "LANG=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1", "PYTHONWARNINGS=ignore", mark}
+	command.Env = append(environment(), mark)
 	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(input), out, errs
 	command.Dir = "/"
 	command.Cancel = func() error { return killMarked(mark) }
@@ -105,10 +112,10 @@ func (r *Runner) start(ctx context.Context, agent string, args []string, input s
 	return errors.Join(err, killMarked(mark))
 }
 
-// hide replaces the values of a Secret.
+// hide replaces the values of a Secret, and the credentials in the environment.
 func hide(text string, secret map[string]string) string {
-	for _, value := range secret {
-		if value = strings.TrimRight(value, "\r\n"); len(value) > 2 {
+	for _, value := range slices.AppendSeq(credentialsInEnvironment(), maps.Values(secret)) {
+		if len(value) > 2 {
 			text = strings.ReplaceAll(text, value, "[hidden]")
 		}
 	}

@@ -25,7 +25,7 @@ import (
 const described = `#!/bin/sh
 if [ "$1" = -o ]; then
 	echo '<resource-agent name="x"><parameters>'
-	for name in action ip ipport login username password plug passwd_script missing_as_off identity_file snmpget_path; do
+	for name in action ip ipport login username password plug passwd_script missing_as_off identity_file snmpget_path skip_race_check; do
 		echo "<parameter name=\"$name\"><content type=\"string\"/></parameter>"
 	done
 	echo '<parameter name="ssl"><content type="boolean"/></parameter></parameters></resource-agent>'
@@ -65,7 +65,7 @@ func TestInputOfAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"arguments: ", "action=off", "plug=7", "username=[hidden]", `password="[hidden]"`} {
+	for _, line := range []string{"arguments: ", "action=off", "plug=7", "skip_race_check=1", "username=[hidden]", `password="[hidden]"`} {
 		if !strings.Contains(got.Output, line+"\n") {
 			t.Errorf("the agent was not told %q:\n%s", line, got.Output)
 		}
@@ -73,6 +73,55 @@ func TestInputOfAgent(t *testing.T) {
 	for _, text := range []string{"ssl=", "TOKEN_OF_THE_CONTAINER", "KEY", "quoted"} {
 		if strings.Contains(got.Output, text) {
 			t.Errorf("the agent was told %q:\n%s", text, got.Output)
+		}
+	}
+}
+
+func TestEnvironmentOfAgent(t *testing.T) {
+	r := newRunner(t, map[string]string{"fence_x": described + "env"}, nil)
+	for name, c := range map[string]struct{ value, want string }{
+		"AWS_ROLE_ARN":                   {"arn:aws:iam::1:role/x", "arn:aws:iam::1:role/x"},
+		"AWS_WEB_IDENTITY_TOKEN_FILE":    {"/run/token", "/run/token"},
+		"AZURE_CLIENT_ID":                {"client", "client"},
+		"GOOGLE_APPLICATION_CREDENTIALS": {"/run/google", "/run/google"},
+		"no_proxy":                       {".example.com", ".example.com"},
+		"HTTP_PROXY":                     {"http://proxy:3128", "http://proxy:3128"},
+		"HTTPS_PROXY":                    {"http://me:geheim@proxy:3128", "http://me:[hidden]@proxy:3128"},
+		"AWS_SECRET_ACCESS_KEY":          {"geheim", "[hidden]"},
+		"AWS_SESSION_TOKEN":              {"geheim", "[hidden]"},
+		"PYTHONPATH":                     {"/tmp", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(name, c.value)
+			got, err := r.Run(within(t, time.Minute), agents.Call{Agent: "fence_x"})
+			_, value, _ := strings.Cut("\n"+got.Output, "\n"+name+"=")
+			if value, _, _ = strings.Cut(value, "\n"); err != nil || value != c.want {
+				t.Errorf("the agent prints %q (%v), want %q", value, err, c.want)
+			}
+		})
+	}
+}
+
+func TestSecretFromWindows(t *testing.T) {
+	wide := func(text string) (encoded string) {
+		for _, c := range []byte(text) {
+			encoded += string([]byte{c, 0})
+		}
+		return "\xff\xfe" + encoded
+	}
+	for name, save := range map[string]func(string) string{
+		"a clean file":       func(text string) string { return text },
+		"no last line end":   func(text string) string { return strings.TrimSuffix(text, "\n") },
+		"CRLF":               strings.NewReplacer("\n", "\r\n").Replace,
+		"UTF-8 with a mark":  func(text string) string { return "\ufeff" + text },
+		"UTF-16 with a mark": func(text string) string { return wide(strings.ReplaceAll(text, "\n", "\r\n")) },
+	} {
+		r := newRunner(t, map[string]string{"fence_x": described + `. /dev/stdin; { echo "$password"; cat "$identity_file"; } >"$0.got"; echo "$password"`},
+			map[string]string{"password": save("geheim\n"), "identity_file": save("BEGIN\nEND\n")})
+		result, err := r.Run(within(t, time.Minute), agents.Call{Agent: "fence_x", Secret: "device"})
+		got, _ := os.ReadFile(filepath.Join(r.Dir, "fence_x.got")) // missing after an error
+		if string(got) != "geheim\nBEGIN\nEND\n" || result.Output != "[hidden]\n" {
+			t.Errorf("%s: the agent got %q and printed %q (%v)", name, got, result.Output, err)
 		}
 	}
 }
