@@ -24,8 +24,8 @@ func TestExamplesOfManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocks := strings.Split(string(text), "```yaml\n")
-	if len(blocks) != 3 {
-		t.Fatalf("the page has %d blocks of YAML, want a profile and the other devices", len(blocks)-1)
+	if len(blocks) != 4 {
+		t.Fatalf("the page has %d blocks of YAML, want a profile, the other devices and values of the chart", len(blocks)-1)
 	}
 	profile, _, _ := strings.Cut(blocks[1], "```")
 	others, _, _ := strings.Cut(blocks[2], "```")
