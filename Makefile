@@ -146,6 +146,12 @@ test-install: deps components ## Install, upgrade and remove Holdfast by the man
 	@hack/debian-packages curl
 	@$(alone) go test -count 1 -timeout 2h -v $(TESTFLAGS) ./test/install
 
+.PHONY: test-fence-agents
+test-fence-agents: deps components ## Build the image of the fence agents as a directory, start each listed agent in it, and switch a lab host off over SSH (root; 8 minutes the first time).
+	@hack/debian-packages debootstrap
+	@go test -count 1 -timeout 30m -v -skip TestLab $(TESTFLAGS) ./test/fenceagents
+	@$(alone) go test -count 1 -v -run TestLab ./test/fenceagents
+
 .PHONY: e2e
 e2e: deps components ## Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
 	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e -args -full $(E2EFLAGS)

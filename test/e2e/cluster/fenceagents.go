@@ -13,7 +13,8 @@ import (
 // but not those of package fence-agents, which are the libraries of all clouds.
 var agentPackages = []string{"python3", "python3-pexpect", "python3-pycurl", "python3-requests", "ipmitool", "tini"}
 
-// fenceAgentImage returns the image that the Dockerfile builds, made of this machine's installed Debian packages instead.
+// fenceAgentImage returns an image with the agents for the lab's BMCs, made of this machine's installed Debian packages.
+// Package test/fenceagents tests the image that the Dockerfile builds.
 func (s *Cluster) fenceAgentImage(ctx context.Context, program string) (mkimage.Image, error) {
 	files, err := s.debianFiles(ctx, agentPackages, "fence-agents")
 	return mkimage.Image{Reference: "holdfast.dev/fence-agents:dev", Entrypoint: []string{"/usr/bin/tini", "--", "/fence-agents"}, User: "65532:65532",
