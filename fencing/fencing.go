@@ -140,15 +140,7 @@ type Reading struct {
 	Detail string
 	// Partly is set if the host is on by some of its devices only, where a method has several.
 	Partly bool
-	// Parts is the power of each part of a Group, in the order of the parts. Other drivers leave it empty.
-	Parts Powers
 }
-
-// Powers is a list of Power values, made by Powers([]Power{…}). It is a string so that readings can be compared with ==.
-type Powers string
-
-// List returns the values.
-func (p Powers) List() []Power { return []Power(p) }
 
 // Receipt is a device's answer to a command. It says that the command was taken, not that it worked.
 type Receipt struct {

@@ -79,7 +79,6 @@ func combine(readings []Reading) Reading {
 	count := map[Power]int{}
 	for _, r := range readings {
 		count[r.Power]++
-		out.Parts += Powers([]Power{r.Power})
 		words = append(words, r.Power.String())
 	}
 	out.Detail = "the devices read " + strings.Join(words, ", ")

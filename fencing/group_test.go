@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -82,9 +81,6 @@ func TestGroupIsOffOnlyIfEveryPartIs(t *testing.T) {
 		got, err := hostOf(&outlet{power: c.a}, &outlet{power: c.b}).Observe(t.Context(), fencing.Target{})
 		if err != nil || got.Power != c.want || got.Partly != c.partly {
 			t.Errorf("%s and %s: %s, partly %t (%v), want %s, partly %t", c.a, c.b, got.Power, got.Partly, err, c.want, c.partly)
-		}
-		if !slices.Equal(got.Parts.List(), []fencing.Power{c.a, c.b}) {
-			t.Errorf("%s and %s: the parts read %v", c.a, c.b, got.Parts.List())
 		}
 	}
 	for name, bad := range map[string]*outlet{"dead": {power: off, fails: fencing.ErrUnreachable}, "another machine's": {power: off, identity: "other"}} {

@@ -147,7 +147,7 @@ var profileEdits = []struct {
 			w.editProfile(func(m *v1alpha1.FencingMethod) { m.IPMI.Hosts[0].NodeName = w.nodeName("a") })
 		},
 		[]string{"method power", "to its hosts"}, []moment{commanded}},
-	{"the Secret is rotated, the device's password is not",
+	{"the Secret is deleted",
 		func(w *testCluster) { w.must(w.admin.Delete(w.ctx(), w.secret())) },
 		func(w *testCluster) { w.must(w.admin.Create(w.ctx(), w.secret())) },
 		[]string{"create Secret", "/bmc with the keys username and password"}, []moment{commanded, fenced, outOfService}},

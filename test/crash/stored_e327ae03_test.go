@@ -16,12 +16,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
-	"github.com/holdfast-dev/holdfast/controllers/drill"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -268,27 +265,6 @@ func (w *testCluster) storeSecondReleaseDrill(profile string) {
 	w.must(w.admin.Status().Update(w.ctx(), p))
 	w.must(w.admin.Patch(w.ctx(), w.node("a"), mergePatch(`{"spec":{"unschedulable":true}}`)))
 	w.advanceClock(d.StepAt.Sub(w.clock.Now()) + time.Second)
-}
-
-// withoutAgents is a cluster whose hosts a person has to shut down.
-type withoutAgents struct{ *agentclient.Agents }
-
-func (withoutAgents) Knows(string) bool { return false }
-
-// drillUntil reconciles the drill and advances the clock until the condition is true.
-func (l *managerProcess) drillUntil(what string, is func() bool) {
-	l.t.Helper()
-	r := &drill.Reconciler{Client: l.cache, Live: l.hostReconciler.Live, Devices: l.hostReconciler.Devices, Agents: withoutAgents{}, Leases: l.hostReconciler.Leases, Clock: l.hostReconciler.Clock, Events: l}
-	for range maxReconciles {
-		l.cache.invalidate()
-		_, err := r.Reconcile(l.ctx(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(l.profile())})
-		l.must(err)
-		if is() {
-			return
-		}
-		l.advanceClock(5 * time.Second)
-	}
-	l.t.Fatalf("condition not reached: %s\n%+v", what, l.profile().Status.Drill)
 }
 
 func TestStoredBySecondReleaseDrillGoesOn(t *testing.T) {

@@ -213,52 +213,72 @@ func powerLostBySecondLevel(t *testing.T) {
 	s.powerOnAndAwaitReturn()
 }
 
-// drills tests the devices of an idle host, first with those of two hosts swapped, and then those of the host with the
-// apps. Fence agents do not say which machine a device belongs to, so only the drill can find that.
+// drills tests the devices of the ledger's host, first with its plug and another host's swapped. Fence agents do not say
+// which machine a device belongs to, so only the drill can find that.
 func drills(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
 	s.extraWait = 3 * time.Minute // a drill waits until the kubelet is certainly silent
-	var idle []*lab.Host
-	for _, h := range s.Lab.Hosts() {
-		if h.Name() != s.host.Name() {
-			idle = append(idle, h)
-		}
-	}
-	drilled, other := idle[0], idle[1]
+	other := s.otherHost()
 	s.markFault()
 	s.setLevels(func(m v1alpha1.FencingMethod) []v1alpha1.FencingLevel {
 		levels := byFenceAgent(m, "fence_redfish", fenceRedfish)
-		swapHosts(levels[0].Methods[0].Device.Hosts, drilled.Name(), other.Name())
+		hosts := levels[0].Methods[0].Device.Hosts
+		for i := range hosts {
+			hosts[i].IdentityCheck = v1alpha1.IdentityCheckAddressOnly
+		}
+		swapHosts(hosts, s.host.Name(), other)
 		return levels
 	})
-	p := s.drill(drilled, "swapped", v1alpha1.DrillFailed)
-	if d := p.Status.Drill; !strings.Contains(d.Message, "host "+other.Name()+", which runs, reads Off") {
-		t.Errorf("the drill with swapped devices says: %s", d.Message)
-	}
-	s.must(drilled.PowerOn(s.ctx))
-	_, err := s.AwaitNode(s.waitContext(), drilled.Name(), "the host to be back", cluster.NodeReady)
-	s.must(err)
+	p := s.drill("swapped", v1alpha1.DrillFailed, func() {})
+	s.checkContains("the drill", p.Status.Drill.Message, "of host "+other+", which runs, has turned off")
+	s.awaitHostsReady()
+	s.checkLossSwitchesOffNobody()
 
 	s.must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
-		swapHosts(p.Levels[0].Methods[0].Device.Hosts, drilled.Name(), other.Name())
+		hosts := p.Levels[0].Methods[0].Device.Hosts
+		for i := range hosts {
+			hosts[i].IdentityCheck = ""
+		}
+		swapHosts(hosts, s.host.Name(), other)
 	}))
 	s.must(s.AwaitProfileChecked(s.waitContext()))
-	s.drill(drilled, "right", v1alpha1.DrillPassed)
-	_, err = s.AwaitProfile(s.waitContext(), "the drilled host alone to be ready", func(p *v1alpha1.FencingProfile) bool {
-		return !slices.ContainsFunc(p.Status.Readiness, func(h v1alpha1.HostReadiness) bool { return (h.Ready == "True") != (h.NodeName == drilled.Name()) })
+	s.drill("right", v1alpha1.DrillPassed, func() {})
+	_, err := s.AwaitProfile(s.waitContext(), "the drilled host alone to be ready", func(p *v1alpha1.FencingProfile) bool {
+		return !slices.ContainsFunc(p.Status.Readiness, func(h v1alpha1.HostReadiness) bool { return (h.Ready == "True") != (h.NodeName == s.host.Name()) })
 	})
 	s.must(err)
-	for _, h := range []*lab.Host{s.host, other} {
-		if n, err := s.PowerLosses(h.Name(), s.faultAt); err != nil || n != 0 {
-			t.Errorf("host %s lost its power %d times (%v) in a drill of another", h.Name(), n, err)
-		}
+	s.drill("the leader dies", v1alpha1.DrillPassed, func() {
+		_, err := s.AwaitProfile(s.waitContext(), "the test", func(p *v1alpha1.FencingProfile) bool { return p.Status.Drill.Step == v1alpha1.DrillTesting })
+		s.must(err)
+		s.killLeaderProcess()
+	})
+	if n, err := s.PowerLosses(other, s.faultAt); err != nil || n != 0 {
+		t.Errorf("host %s lost its power %d times (%v) in drills of another", other, n, err)
 	}
-
-	s.drill(s.host, "with apps", v1alpha1.DrillPassed)
-	s.awaitHostsReady()
+	_, err = s.AwaitNode(s.waitContext(), s.host.Name(), "the host to take pods", func(n *corev1.Node) bool { return cluster.NodeReady(n) && !n.Spec.Unschedulable })
+	s.must(err)
 	s.must(s.AwaitServed(s.waitContext()))
 	s.checkLedgers()
+}
+
+// checkLossSwitchesOffNobody lets the host hang with the ledger on it, after a drill has refuted its device.
+func (s *scenario) checkLossSwitchesOffNobody() {
+	s.Helper()
+	placed, err := s.MoveApps(s.waitContext(), s.host.Name(), s.App)
+	s.must(err)
+	s.pod, s.apps[0].pod = placed[0], placed[0]
+	s.boot, err = s.host.BootID()
+	s.must(err)
+	s.poll("the ledger's probe to pass there", func() (bool, error) {
+		g, err := s.AwaitGuard(s.ctx, "its status", func(*v1alpha1.GuardedStatefulApp) bool { return true })
+		return err == nil && g.Status.Healthy == "1/1" && g.Status.Members[0].Host == s.host.Name(), err
+	})
+	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.checkBlocked("a drill has shown that the device is not this host's")
+	s.checkNothingFenced()
+	s.must(s.host.EndHang(s.ctx))
+	s.awaitIncidentsClosed()
 }
 
 // swapHosts gives each of two hosts the device of the other.
@@ -274,11 +294,12 @@ func swapHosts(devices []v1alpha1.HostDevice, a, b string) {
 }
 
 // drill asks for a drill and waits for its end. Nobody else touches the host.
-func (s *scenario) drill(h *lab.Host, id string, end v1alpha1.DrillStep) *v1alpha1.FencingProfile {
+func (s *scenario) drill(id string, end v1alpha1.DrillStep, meanwhile func()) *v1alpha1.FencingProfile {
 	s.Helper()
-	request := h.Name() + " " + id
+	request := s.host.Name() + " " + id
 	_, err := s.Kubectl(s.ctx, "annotate", "--overwrite", "fencingprofile", "--all", v1alpha1.AnnotationDrill+"="+request)
 	s.must(err)
+	meanwhile()
 	p, err := s.AwaitProfile(s.waitContext(), "the end of drill "+id, func(p *v1alpha1.FencingProfile) bool {
 		d := p.Status.Drill
 		return d != nil && d.Request == request && d.FinishedAt != nil && !d.Cordoned
