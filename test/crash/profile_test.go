@@ -159,6 +159,7 @@ var profileEdits = []struct {
 		},
 		func(w *testCluster) {
 			w.bmc.SetCredentials(fencing.Credentials{Username: "admin", Password: "of-tomorrow"})
+			w.advanceClock(2 * time.Minute) // a device that has refused its credentials is left alone for so long
 		},
 		[]string{"refused the credentials", "bmc-a"}, []moment{commanded}},
 }
