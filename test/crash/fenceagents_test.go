@@ -45,7 +45,7 @@ func TestLyingFenceAgentReleasesNothing(t *testing.T) {
 			l := w.startManager()
 			l.observeHealthy()
 			w.hangHost()
-			l.waitFor("the agent was told to switch the host off", func() bool { return len(w.incident().Status.Attempts) > 0 })
+			l.waitFor("status says why the device is not believed", w.blockedBecause("has never read On"))
 			l.expectFor(time.Minute, "no proof and no release", func() bool { return isHeld(w.originalPod()) && w.incident().Status.Proof == nil })
 		})
 	}
