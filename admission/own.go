@@ -13,7 +13,7 @@ import (
 var openIncident = rule{
 	name:       "OpenIncident",
 	operations: on(remove),
-	allow: "variables.holdfast || (has(oldObject.status) && has(oldObject.status.step) && oldObject.status.step in [" +
+	allow: "variables.holdfast || (has(oldObject.spec.observeOnly) && oldObject.spec.observeOnly) || (has(oldObject.status) && has(oldObject.status.step) && oldObject.status.step in [" +
 		quote(string(v1alpha1.StepClosed)) + ", " + quote(string(v1alpha1.StepRetired)) + "])",
 	message: "'deleting ' + variables.subject + ' is refused: it is not closed, and what it holds would be held without a reason to read. " +
 		"It closes once its host is back or retired: kubectl get hi ' + variables.name",

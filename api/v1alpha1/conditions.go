@@ -66,6 +66,8 @@ const (
 	ReasonNotProbed          = "NotProbed"
 	ReasonHostsReady         = "HostsReady"
 	ReasonHostsUnready       = "HostsUnready"
+	ReasonNeighbour          = "PreventedByNeighbour"
+	ReasonModeObserve        = "ModeObserve"
 	ReasonNoProfile          = "NoProfile"
 	ReasonProfileConflicted  = "ProfileConflicted"
 	ReasonSourcesHeard       = "SourcesHeard"

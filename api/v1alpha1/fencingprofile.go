@@ -151,6 +151,28 @@ type FencingLevel struct {
 	Methods []FencingMethod `json:"methods"`
 }
 
+// Right says whether apps may do something.
+// +kubebuilder:validation:Enum=Allow;Deny
+type Right string
+
+// The values of Right.
+const (
+	RightAllow Right = "Allow"
+	RightDeny  Right = "Deny"
+)
+
+// AppRights says what apps may decide about the power of their host.
+type AppRights struct {
+	// PreventFence, if Allow, lets the most careful app on a host decide whether and when it is switched off. If Deny,
+	// the host is switched off as soon as one app in mode Enforce asks for that.
+	// +kubebuilder:default=Allow
+	PreventFence Right `json:"preventFence,omitempty"`
+	// FenceLivingHost, if Deny, ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps, so that only a host
+	// without any sign of life is switched off.
+	// +kubebuilder:default=Allow
+	FenceLivingHost Right `json:"fenceLivingHost,omitempty"`
+}
+
 // Floors are lower limits for the timings of all apps on these hosts.
 type Floors struct {
 	// +kubebuilder:default=5
@@ -194,6 +216,9 @@ type FencingProfileSpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	AwaitRebootSeconds int32 `json:"awaitRebootSeconds,omitempty"`
+	// Apps limits what the settings of one app can do to the others on its host.
+	// +kubebuilder:default={preventFence: Allow}
+	Apps AppRights `json:"apps,omitempty,omitzero"`
 	// CheckEverySeconds is how often each device is read while nothing is wrong.
 	// +kubebuilder:default=60
 	// +kubebuilder:validation:Minimum=5

@@ -8,14 +8,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Mode says which actions Holdfast takes for an app. Enforce fences hosts and moves pods. Shadow only reports what it
-// would do. Paused plans no action. Pods are held in every mode.
-// +kubebuilder:validation:Enum=Enforce;Shadow;Paused
+// Mode says which actions Holdfast takes for an app. Enforce fences hosts and moves pods. Observe changes nothing, and
+// records what Enforce would have done. Shadow holds the pods of a failed host, and does not move them. Paused holds them
+// until the mode is changed.
+// +kubebuilder:validation:Enum=Enforce;Observe;Shadow;Paused
 type Mode string
 
 const (
 	// ModeEnforce holds, fences and migrates.
 	ModeEnforce Mode = "Enforce"
+	// ModeObserve refuses nothing and changes nothing. It records what ModeEnforce would have done.
+	ModeObserve Mode = "Observe"
 	// ModeShadow holds pods, and only reports what it would have fenced and moved.
 	ModeShadow Mode = "Shadow"
 	// ModePaused holds pods, and plans no action.
@@ -257,7 +260,7 @@ type OnKubeletFailure struct {
 	// +kubebuilder:validation:Enum=Keep;Follow
 	Traffic string `json:"traffic,omitempty"`
 	// Repair, if set to RestartKubelet, allows the host's agent to restart a kubelet whose lease has expired. The agent
-	// must reach the container runtime and the API server. All apps on the host must have this setting. A kubelet is
+	// must reach the container runtime and the API server. One app on the host with this setting is enough. A kubelet is
 	// restarted at most once in ten minutes.
 	// +kubebuilder:default=None
 	// +kubebuilder:validation:Enum=None;RestartKubelet
@@ -442,6 +445,18 @@ type EvidenceRecord struct {
 	ObservedAt metav1.Time `json:"observedAt"`
 }
 
+// HeldTraffic says whether a held pod gets traffic from its Services.
+type HeldTraffic string
+
+const (
+	// TrafficReceives means that the pod is in its Services.
+	TrafficReceives HeldTraffic = "Receives"
+	// TrafficNone means that the pod is out of its Services, and is not known to serve.
+	TrafficNone HeldTraffic = "None"
+	// TrafficWithheld means that the pod is out of its Services although it serves.
+	TrafficWithheld HeldTraffic = "Withheld"
+)
+
 // Member is one pod of the app.
 type Member struct {
 	Pod    string `json:"pod"`
@@ -460,6 +475,11 @@ type Member struct {
 	Claims []string `json:"claims,omitempty"`
 	// Verdict of the pod's host.
 	Verdict string `json:"verdict,omitempty"`
+	// Traffic says of a held pod whether it is in its Services: Receives, None, or Withheld if it gets none although it
+	// answers its probes and was ready before.
+	Traffic HeldTraffic `json:"traffic,omitempty"`
+	// IfHostDies says what would become of the pod if its host died now.
+	IfHostDies *Forecast `json:"ifHostDies,omitempty"`
 }
 
 // AppRepair is one restart or move of a pod whose application stopped answering. It is journalled before the pod is
@@ -584,6 +604,8 @@ type GuardedStatefulAppStatus struct {
 	// +listType=map
 	// +listMapKey=pod
 	Members []Member `json:"members,omitempty"`
+	// IfHostDies is the worst of the members' forecasts. In mode Observe it says what would happen in mode Enforce.
+	IfHostDies *Forecast `json:"ifHostDies,omitempty"`
 	// Findings lists the problems that the condition PostureClean reports, each with its remedy.
 	// +listType=atomic
 	Findings []Finding `json:"findings,omitempty"`
@@ -621,6 +643,7 @@ type GuardedStatefulAppStatus struct {
 // +kubebuilder:printcolumn:name="Host",type=string,JSONPath=`.status.host`
 // +kubebuilder:printcolumn:name="Since",type=date,JSONPath=`.status.since`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+// +kubebuilder:printcolumn:name="If-Host-Dies",type=string,JSONPath=`.status.ifHostDies.outcome`
 // +kubebuilder:printcolumn:name="Proof",type=string,JSONPath=`.status.proof`,priority=1
 // +kubebuilder:printcolumn:name="Fencing",type=string,JSONPath=`.status.conditions[?(@.type=="FencingReady")].status`,priority=1
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.reason`,priority=1

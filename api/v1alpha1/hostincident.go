@@ -20,6 +20,9 @@ type HostIncidentSpec struct {
 	// Episode counts incidents of the same boot, from 1.
 	// +kubebuilder:validation:Minimum=1
 	Episode int32 `json:"episode"`
+	// ObserveOnly is true for the record of a failure that concerns apps in mode Observe. Such an incident holds nothing
+	// and has no effect. The host has an incident of its own for its other apps.
+	ObserveOnly bool `json:"observeOnly,omitempty"`
 }
 
 // IncidentStep is the current step of an incident.
@@ -212,7 +215,30 @@ type IncidentPod struct {
 	ReleasedAt *metav1.Time `json:"releasedAt,omitempty"`
 	// RecoveredAt is set once the pod's app serves elsewhere. From then on the incident does not concern that app.
 	RecoveredAt *metav1.Time `json:"recoveredAt,omitempty"`
+	// SavedSeconds is how long a pod in mode Observe did not serve, and would have served in mode Enforce.
+	SavedSeconds int32 `json:"savedSeconds,omitempty"`
 }
+
+// EnforceAction is something that Holdfast would have done in mode Enforce.
+type EnforceAction struct {
+	At metav1.Time `json:"at"`
+	// Action is Hold, KeepTraffic, StopTraffic, RestartKubelet, SwitchOff, Move or AskForHelp.
+	Action string `json:"action"`
+	// Target is a pod as "namespace/name", a fencing method, or the reason why help is needed.
+	Target  string `json:"target,omitempty"`
+	Because string `json:"because,omitempty"`
+}
+
+// Values of EnforceAction.Action.
+const (
+	WouldHold           = "Hold"
+	WouldKeepTraffic    = "KeepTraffic"
+	WouldStopTraffic    = "StopTraffic"
+	WouldRestartKubelet = "RestartKubelet"
+	WouldSwitchOff      = "SwitchOff"
+	WouldMove           = "Move"
+	WouldAskForHelp     = "AskForHelp"
+)
 
 // ConnectionReset tracks how the remaining hosts reset connections to one address of a released pod.
 type ConnectionReset struct {
@@ -344,6 +370,9 @@ type HostIncidentStatus struct {
 	// +listMapKey=namespace
 	// +listMapKey=claim
 	RestorePoints []IncidentRestorePoint `json:"restorePoints,omitempty"`
+	// InEnforce lists what Holdfast would have done in mode Enforce, and when. Only an incident with spec.observeOnly has it.
+	// +listType=atomic
+	InEnforce []EnforceAction `json:"inEnforce,omitempty"`
 	// Apps is the number of guarded apps on the host, as shown by kubectl get.
 	Apps int32 `json:"apps,omitempty"`
 	// Settings apply to the host. They are combined from its apps, its FencingProfile and the GuardConfig.
@@ -374,6 +403,7 @@ type HostIncidentStatus struct {
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Blocked",type=string,JSONPath=`.status.conditions[?(@.type=="Blocked")].reason`
 // +kubebuilder:printcolumn:name="Host-Back",type=string,JSONPath=`.status.conditions[?(@.type=="ReturnCleared")].status`
+// +kubebuilder:printcolumn:name="Observe-Only",type=boolean,JSONPath=`.spec.observeOnly`
 // +kubebuilder:printcolumn:name="Next",type=string,priority=1,JSONPath=`.status.next`
 type HostIncident struct {
 	metav1.TypeMeta   `json:",inline"`
@@ -382,6 +412,9 @@ type HostIncident struct {
 	Spec   HostIncidentSpec   `json:"spec"`
 	Status HostIncidentStatus `json:"status,omitempty,omitzero"`
 }
+
+// InForce reports whether the incident is open, and is not a mere record for apps in mode Observe.
+func (h *HostIncident) InForce() bool { return !h.Spec.ObserveOnly && !h.Status.Step.Over() }
 
 // HostIncidentList is a list of HostIncident.
 // +kubebuilder:object:root=true

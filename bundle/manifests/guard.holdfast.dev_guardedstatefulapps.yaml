@@ -48,6 +48,9 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.ifHostDies.outcome
+      name: If-Host-Dies
+      type: string
     - jsonPath: .status.proof
       name: Proof
       priority: 1
@@ -423,10 +426,12 @@ spec:
               mode:
                 default: Enforce
                 description: |-
-                  Mode says which actions Holdfast takes for an app. Enforce fences hosts and moves pods. Shadow only reports what it
-                  would do. Paused plans no action. Pods are held in every mode.
+                  Mode says which actions Holdfast takes for an app. Enforce fences hosts and moves pods. Observe changes nothing, and
+                  records what Enforce would have done. Shadow holds the pods of a failed host, and does not move them. Paused holds them
+                  until the mode is changed.
                 enum:
                 - Enforce
+                - Observe
                 - Shadow
                 - Paused
                 type: string
@@ -590,7 +595,7 @@ spec:
                     default: None
                     description: |-
                       Repair, if set to RestartKubelet, allows the host's agent to restart a kubelet whose lease has expired. The agent
-                      must reach the container runtime and the API server. All apps on the host must have this setting. A kubelet is
+                      must reach the container runtime and the API server. One app on the host with this setting is enough. A kubelet is
                       restarted at most once in ten minutes.
                     enum:
                     - None
@@ -918,6 +923,37 @@ spec:
                 type: string
               host:
                 type: string
+              ifHostDies:
+                description: IfHostDies is the worst of the members' forecasts. In
+                  mode Observe it says what would happen in mode Enforce.
+                properties:
+                  host:
+                    type: string
+                  message:
+                    type: string
+                  noOtherHost:
+                    description: NoOtherHost says why the pod can run on no other
+                      host. It is absent if it can.
+                    type: string
+                  outcome:
+                    description: Outcome is Moves, RestartsInPlace or StaysHeld.
+                    type: string
+                  reason:
+                    description: Reason is a word in CamelCase for what decides the
+                      outcome, for example NoFencingMethod.
+                    type: string
+                  withinSeconds:
+                    description: |-
+                      WithinSeconds is the longest time until the pod serves again, by the settings. It does not include the boot of a
+                      host. It is absent if the pod stays held.
+                    format: int32
+                    type: integer
+                required:
+                - host
+                - message
+                - outcome
+                - reason
+                type: object
               incident:
                 description: Incident is the open HostIncident of that host.
                 type: string
@@ -973,9 +1009,45 @@ spec:
                       type: string
                     host:
                       type: string
+                    ifHostDies:
+                      description: IfHostDies says what would become of the pod if
+                        its host died now.
+                      properties:
+                        host:
+                          type: string
+                        message:
+                          type: string
+                        noOtherHost:
+                          description: NoOtherHost says why the pod can run on no
+                            other host. It is absent if it can.
+                          type: string
+                        outcome:
+                          description: Outcome is Moves, RestartsInPlace or StaysHeld.
+                          type: string
+                        reason:
+                          description: Reason is a word in CamelCase for what decides
+                            the outcome, for example NoFencingMethod.
+                          type: string
+                        withinSeconds:
+                          description: |-
+                            WithinSeconds is the longest time until the pod serves again, by the settings. It does not include the boot of a
+                            host. It is absent if the pod stays held.
+                          format: int32
+                          type: integer
+                      required:
+                      - host
+                      - message
+                      - outcome
+                      - reason
+                      type: object
                     pod:
                       type: string
                     podUID:
+                      type: string
+                    traffic:
+                      description: |-
+                        Traffic says of a held pod whether it is in its Services: Receives, None, or Withheld if it gets none although it
+                        answers its probes and was ready before.
                       type: string
                     verdict:
                       description: Verdict of the pod's host.

@@ -142,7 +142,7 @@ func (r *Reconciler) gatherCluster(ctx context.Context, s *state) error {
 		}
 	}
 	for i := range incidents.Items {
-		if h := &incidents.Items[i]; !h.Status.Step.Over() {
+		if h := &incidents.Items[i]; h.InForce() {
 			d.OpenIncident = h.Name
 		}
 	}

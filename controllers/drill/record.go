@@ -194,7 +194,7 @@ func (r *Reconciler) forgetDeletedHosts(ctx context.Context, p *v1alpha1.Fencing
 		return fmt.Errorf("list incidents: %w", err)
 	}
 	for i := range incidents.Items {
-		if h := &incidents.Items[i]; !h.Status.Step.Over() {
+		if h := &incidents.Items[i]; h.InForce() {
 			gone.Delete(h.Spec.NodeName)
 		}
 	}

@@ -176,7 +176,7 @@ func (b *DeletionGuard) Sync(ctx context.Context) error {
 func (b *DeletionGuard) incidentOpen(ctx context.Context) (bool, error) {
 	var list v1alpha1.HostIncidentList
 	err := b.Direct.List(ctx, &list)
-	return slices.ContainsFunc(list.Items, func(h v1alpha1.HostIncident) bool { return !h.Status.Step.Over() }), err
+	return slices.ContainsFunc(list.Items, func(h v1alpha1.HostIncident) bool { return h.InForce() }), err
 }
 
 // setLocked sets label and condition on all objects, or removes them. The caller holds mu.

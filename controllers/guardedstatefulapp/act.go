@@ -152,7 +152,7 @@ func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error
 	}
 	for i := range incidents.Items {
 		h := &incidents.Items[i]
-		if h.Status.Step.Over() {
+		if !h.InForce() {
 			continue
 		}
 		if on[h.Spec.NodeName] {

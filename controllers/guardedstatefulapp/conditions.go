@@ -101,7 +101,7 @@ func (r *Reconciler) setProtected(s *state, set setter) {
 	}
 	effective := meta.FindStatusCondition(s.config.Status.Conditions, v1alpha1.ConditionPoliciesEffective)
 	switch {
-	case s.refused != nil && inventory.Accepted(&s.app):
+	case s.refused != nil && inventory.Guards(&s.app):
 		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the app is no longer accepted, but its pods are still held if their host fails: see condition Accepted")
 	case s.refused != nil:
 		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the app is not accepted: see condition Accepted")

@@ -91,7 +91,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	}
 	for i := range incidents.Items {
 		h := &incidents.Items[i]
-		if !h.Status.Step.Over() {
+		if h.InForce() {
 			s.incidents[h.Spec.NodeName] = h
 		}
 		s.restorePoints = append(s.restorePoints, restorePointsOf(&s.app, h)...)
@@ -129,7 +129,7 @@ func (r *Reconciler) appPods(s *state, incidents []v1alpha1.HostIncident) plan.A
 	}
 	for i := range incidents {
 		h := &incidents[i]
-		if !h.Status.Step.Over() && h.Status.Verdict == verdict.Blind.String() {
+		if h.InForce() && h.Status.Verdict == verdict.Blind.String() {
 			c.BlindIncident = h.Name
 		}
 		for _, p := range h.Status.Pods {

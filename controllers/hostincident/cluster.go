@@ -97,7 +97,7 @@ func (w *hostState) causedByFence(b evidence.Reboot) bool {
 // hasIncident reports whether a host has an open incident.
 func (w *hostState) hasIncident(host string) bool {
 	for i := range w.allIncidents {
-		if h := &w.allIncidents[i]; h.Spec.NodeName == host && !h.Status.Step.Over() {
+		if h := &w.allIncidents[i]; h.Spec.NodeName == host && h.InForce() {
 			return true
 		}
 	}
@@ -154,7 +154,7 @@ func (r *Reconciler) provenLost(ctx context.Context) map[string]bool {
 		return out // the hosts then count as late, which is the safe error
 	}
 	for i := range list.Items {
-		if h := &list.Items[i]; h.Status.Proof != nil && !h.Status.Step.Over() {
+		if h := &list.Items[i]; h.Status.Proof != nil && h.InForce() {
 			out[h.Spec.NodeName] = true
 		}
 	}

@@ -181,3 +181,6 @@ func gatherAttachments(w *hostState, attached []storagev1.VolumeAttachment, guar
 		}
 	}
 }
+
+// keepsHold reports whether a pod stays held when its incident ends.
+func (w *hostState) keepsHold(*corev1.Pod) bool { return false }

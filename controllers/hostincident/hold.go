@@ -133,7 +133,7 @@ func (r *Reconciler) removeStaleHeldEntry(ctx context.Context, namespace string,
 // outlive its incident. No later reconcile would remove an entry that the cache does not have yet.
 func (r *Reconciler) removeAllHolds(ctx context.Context, w *hostState) error {
 	for _, p := range w.pods {
-		if p.Labels[v1alpha1.LabelHold] == "" || p.Spec.NodeName != w.snapshot.Host.Node {
+		if p.Labels[v1alpha1.LabelHold] == "" || p.Spec.NodeName != w.snapshot.Host.Node || w.keepsHold(p) {
 			continue
 		}
 		if err := r.removeHold(ctx, w, p); err != nil {

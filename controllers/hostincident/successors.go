@@ -85,7 +85,7 @@ func (r *Reconciler) lostApp(ctx context.Context, key types.NamespacedName, from
 	known, there := concerned[key.String()]
 	if !there {
 		err := from.Get(ctx, key, &known.GuardedStatefulApp)
-		if err != nil || !inventory.Accepted(&known.GuardedStatefulApp) {
+		if err != nil || !inventory.Guards(&known.GuardedStatefulApp) {
 			return nil, client.IgnoreNotFound(err)
 		}
 	}

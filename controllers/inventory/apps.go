@@ -56,7 +56,7 @@ func Apps(ctx context.Context, c, specs client.Reader) ([]App, error) {
 	}
 	var out []App
 	for _, g := range list.Items {
-		if !Accepted(&g) {
+		if !Guards(&g) && !Observes(&g) {
 			continue
 		}
 		app, err := ResolveApp(ctx, c, g)
@@ -69,9 +69,17 @@ func Apps(ctx context.Context, c, specs client.Reader) ([]App, error) {
 	return out, nil
 }
 
-// Accepted reports whether an app is or was accepted, and therefore guards its volumes.
-func Accepted(g *v1alpha1.GuardedStatefulApp) bool {
-	return meta.IsStatusConditionTrue(g.Status.Conditions, v1alpha1.ConditionAccepted) || controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp)
+// Guards reports whether an app guards its volumes: it is or was accepted. An app in mode Observe guards nothing, once it
+// has taken back what it set in another mode. It has its finalizer until then.
+func Guards(g *v1alpha1.GuardedStatefulApp) bool {
+	return controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp) || g.Spec.Mode != v1alpha1.ModeObserve && accepted(g)
+}
+
+// Observes reports whether an app is only observed.
+func Observes(g *v1alpha1.GuardedStatefulApp) bool { return accepted(g) && !Guards(g) }
+
+func accepted(g *v1alpha1.GuardedStatefulApp) bool {
+	return meta.IsStatusConditionTrue(g.Status.Conditions, v1alpha1.ConditionAccepted)
 }
 
 // ResolveApp finds the workload, pods and claims of an app. If the workload does not exist, the app keeps the pods that

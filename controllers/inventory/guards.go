@@ -98,7 +98,7 @@ func (s *guardSearch) addGuard(ctx context.Context, claim, namespace, name strin
 		if client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("get GuardedStatefulApp %s: %w", key, err)
 		}
-		if err == nil && Accepted(&g) {
+		if err == nil && Guards(&g) {
 			app = &App{GuardedStatefulApp: g, Claims: map[string]bool{}}
 		}
 		s.apps[key] = app

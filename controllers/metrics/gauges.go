@@ -81,7 +81,7 @@ func (o *objects) incidents(send sender) {
 	open := map[v1alpha1.IncidentStep]int{}
 	for i := range o.hostIncidents.Items {
 		h := &o.hostIncidents.Items[i]
-		if h.Status.Step.Over() {
+		if !h.InForce() {
 			continue
 		}
 		step := h.Status.Step

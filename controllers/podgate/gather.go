@@ -209,7 +209,7 @@ func (r *Reconciler) gatherHosts(ctx context.Context, pods []*corev1.Pod) (place
 			host.Problem, host.Cordoned = "is cordoned", true
 		}
 		for i := range incidents.Items {
-			if h := &incidents.Items[i]; h.Spec.NodeName == name && !h.Status.Step.Over() {
+			if h := &incidents.Items[i]; h.Spec.NodeName == name && h.InForce() {
 				host.Problem, host.Cordoned = "has the open incident "+h.Name, false
 			}
 		}

@@ -58,7 +58,7 @@ func (r *Reconciler) gather(ctx context.Context, request *v1alpha1.HostRemediati
 		return s, err
 	}
 	for i := range incidents.Items {
-		if h := &incidents.Items[i]; h.Spec.NodeName == s.host && !h.Status.Step.Over() {
+		if h := &incidents.Items[i]; h.Spec.NodeName == s.host && h.InForce() {
 			s.incident = h
 		}
 	}

@@ -68,6 +68,31 @@ spec:
                 - PowerOn
                 - StayOff
                 type: string
+              apps:
+                default:
+                  preventFence: Allow
+                description: Apps limits what the settings of one app can do to the
+                  others on its host.
+                properties:
+                  fenceLivingHost:
+                    default: Allow
+                    description: |-
+                      FenceLivingHost, if Deny, ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps, so that only a host
+                      without any sign of life is switched off.
+                    enum:
+                    - Allow
+                    - Deny
+                    type: string
+                  preventFence:
+                    default: Allow
+                    description: |-
+                      PreventFence, if Allow, lets the most careful app on a host decide whether and when it is switched off. If Deny,
+                      the host is switched off as soon as one app in mode Enforce asks for that.
+                    enum:
+                    - Allow
+                    - Deny
+                    type: string
+                type: object
               awaitRebootSeconds:
                 default: 600
                 description: |-

@@ -46,6 +46,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="ReturnCleared")].status
       name: Host-Back
       type: string
+    - jsonPath: .spec.observeOnly
+      name: Observe-Only
+      type: boolean
     - jsonPath: .status.next
       name: Next
       priority: 1
@@ -93,6 +96,11 @@ spec:
               nodeUID:
                 maxLength: 64
                 type: string
+              observeOnly:
+                description: |-
+                  ObserveOnly is true for the record of a failure that concerns apps in mode Observe. Such an incident holds nothing
+                  and has no effect. The host has an incident of its own for its other apps.
+                type: boolean
               systemUUID:
                 maxLength: 64
                 type: string
@@ -308,6 +316,32 @@ spec:
                   type: object
                 type: array
                 x-kubernetes-list-type: atomic
+              inEnforce:
+                description: InEnforce lists what Holdfast would have done in mode
+                  Enforce, and when. Only an incident with spec.observeOnly has it.
+                items:
+                  description: EnforceAction is something that Holdfast would have
+                    done in mode Enforce.
+                  properties:
+                    action:
+                      description: Action is Hold, KeepTraffic, StopTraffic, RestartKubelet,
+                        SwitchOff, Move or AskForHelp.
+                      type: string
+                    at:
+                      format: date-time
+                      type: string
+                    because:
+                      type: string
+                    target:
+                      description: Target is a pod as "namespace/name", a fencing
+                        method, or the reason why help is needed.
+                      type: string
+                  required:
+                  - action
+                  - at
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               journalVersion:
                 description: JournalVersion is the version of the journal's format.
                 format: int32
@@ -370,6 +404,11 @@ spec:
                         after the proof.
                       format: date-time
                       type: string
+                    savedSeconds:
+                      description: SavedSeconds is how long a pod in mode Observe
+                        did not serve, and would have served in mode Enforce.
+                      format: int32
+                      type: integer
                     uid:
                       type: string
                   required:
