@@ -72,15 +72,20 @@ func (r *Reconciler) deleteOldIncidents(ctx context.Context, spec v1alpha1.Guard
 	counting := now.Add(-time.Duration(spec.FenceBudget.WindowSeconds) * time.Second)
 	slices.SortFunc(list.Items, func(a, b v1alpha1.HostIncident) int { return endedAt(&b).Compare(endedAt(&a)) })
 	var failed []error
-	newer := map[string]int32{} // by node
+	type series struct {
+		node        string
+		observeOnly bool
+	}
+	newer := map[series]int32{}
 	for i := range list.Items {
 		h := &list.Items[i]
 		if !h.Status.Step.Over() {
 			continue
 		}
-		newer[h.Spec.NodeName]++
+		its := series{h.Spec.NodeName, h.Spec.ObserveOnly}
+		newer[its]++
 		old := now.Sub(endedAt(h)) > time.Duration(keep.MaxAgeSeconds)*time.Second
-		if (newer[h.Spec.NodeName] <= keep.PerNode && !old) || countsForBudget(h, list.Items, counting) {
+		if (newer[its] <= keep.PerNode && !old) || countsForBudget(h, list.Items, counting) {
 			continue
 		}
 		exactly := client.Preconditions{UID: &h.UID, ResourceVersion: &h.ResourceVersion}

@@ -36,11 +36,13 @@ func (r *Reconciler) setConditions(ctx context.Context, s *state, acted error) {
 	r.setFencingReady(ctx, s, set)
 	r.setObservable(ctx, s, set)
 	r.setHeld(s, set)
-	setBlocked(s.currentIncident(), set)
+	setBlocked(s.currentIncident(), s.app.Namespace, set)
 	s.setPosture(set)
 	s.setConflicted(set)
 	if causes := s.whyNotReady(); len(causes) > 0 {
 		set(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNotAllWell, strings.Join(causes, ". "))
+	} else if s.onlyObserves() {
+		set(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonAllWell, "accepted and healthy; mode Observe protects nothing")
 	} else {
 		set(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonAllWell, "accepted, protected, healthy, and its hosts can be fenced")
 	}
@@ -51,12 +53,21 @@ func (s *state) whyNotReady() (causes []string) {
 	if h := s.currentIncident(); h != nil {
 		causes = append(causes, fmt.Sprintf("host %s has the open incident %s: %s", h.Spec.NodeName, h.Name, holdReason(h)))
 	}
-	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady} {
+	kinds := []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady}
+	if s.onlyObserves() {
+		kinds = []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionApplicationHealthy}
+	}
+	for _, kind := range kinds {
 		if c := meta.FindStatusCondition(s.app.Status.Conditions, kind); c.Status != metav1.ConditionTrue {
 			return append(causes, fmt.Sprintf("%s is %s: %s", kind, c.Status, c.Message))
 		}
 	}
 	return causes
+}
+
+// onlyObserves reports whether the app is in mode Observe, and has taken back what it set in another mode.
+func (s *state) onlyObserves() bool {
+	return s.app.Spec.Mode == v1alpha1.ModeObserve && !inventory.Guards(&s.app)
 }
 
 type setter func(kind string, status metav1.ConditionStatus, reason, message string)
@@ -105,6 +116,8 @@ func (r *Reconciler) setProtected(s *state, set setter) {
 		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the app is no longer accepted, but its pods are still held if their host fails: see condition Accepted")
 	case s.refused != nil:
 		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the app is not accepted: see condition Accepted")
+	case s.onlyObserves():
+		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, v1alpha1.ReasonModeObserve, "mode Observe refuses nothing: set spec.mode to Enforce to protect the volumes")
 	case effective == nil:
 		set(v1alpha1.ConditionProtected, metav1.ConditionUnknown, v1alpha1.ReasonPoliciesNotProven, "the admission policies have not been tested yet")
 	case effective.Status != metav1.ConditionTrue:
@@ -165,6 +178,11 @@ func (r *Reconciler) setFencingReady(ctx context.Context, s *state, set setter) 
 			reason, message = why, name+": "+words
 		}
 	}
+	for _, m := range s.app.Status.Members {
+		if f := m.IfHostDies; f != nil && f.Reason == v1alpha1.ReasonNeighbour && reason == v1alpha1.ReasonHostsReady {
+			reason, message = f.Reason, f.Host+": "+f.Message
+		}
+	}
 	if len(seen) == 0 {
 		set(v1alpha1.ConditionFencingReady, metav1.ConditionUnknown, v1alpha1.ReasonPending, "no pod of the app is scheduled yet")
 		return
@@ -213,18 +231,30 @@ func (r *Reconciler) setHeld(s *state, set setter) {
 			reason = h.Status.Verdict
 			message = fmt.Sprintf("%s held on %s by incident %s: %s. Next: %s", strings.Join(held, ", "), h.Spec.NodeName, h.Name, holdReason(h), h.Status.Next)
 		}
-		set(v1alpha1.ConditionHeld, metav1.ConditionTrue, reason, message)
+		if h == nil && s.app.Spec.Mode == v1alpha1.ModePaused {
+			reason, message = v1alpha1.ReasonModeNotEnforce, message+" since an incident that is over, because the app is Paused: change spec.mode to end the hold"
+		}
+		set(v1alpha1.ConditionHeld, metav1.ConditionTrue, reason, message+s.trafficAdvice())
 	}
 }
 
+// trafficAdvice returns the end of a message with the remedy for a held pod that answers and gets no traffic, or "".
+func (s *state) trafficAdvice() string {
+	i := slices.IndexFunc(s.app.Status.Members, func(m v1alpha1.Member) bool { return m.Traffic == v1alpha1.TrafficWithheld })
+	if own := inventory.SettingsOf(&s.app); i < 0 || own.Enforced() && own.KeepTraffic {
+		return ""
+	}
+	return ". Pod " + s.app.Status.Members[i].Pod + " answers, and gets no traffic: repair its kubelet, or set spec.mode to Enforce and spec.onKubeletFailure.traffic to Keep"
+}
+
 // setBlocked sets the conditions that say why the app's open incident waits. h is nil without one.
-func setBlocked(h *v1alpha1.HostIncident, set setter) {
+func setBlocked(h *v1alpha1.HostIncident, namespace string, set setter) {
 	var blocked *metav1.Condition
 	if h != nil {
 		blocked = meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
 	}
 	if blocked != nil && blocked.Reason == v1alpha1.ReasonAwaitingApproval {
-		set(v1alpha1.ConditionApprovalRequired, metav1.ConditionTrue, blocked.Reason, cmp.Or(appsAskingFor(h, "onHostLoss.approval"), blocked.Message))
+		set(v1alpha1.ConditionApprovalRequired, metav1.ConditionTrue, blocked.Reason, cmp.Or(appsAskingFor(h, "onHostLoss.approval", namespace), blocked.Message))
 	} else {
 		set(v1alpha1.ConditionApprovalRequired, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "no incident of the app waits for approval")
 	}
@@ -237,10 +267,10 @@ func setBlocked(h *v1alpha1.HostIncident, set setter) {
 
 // appsAskingFor returns a message that names the apps which require a setting on this host. It may be another app than
 // this one.
-func appsAskingFor(h *v1alpha1.HostIncident, setting string) string {
+func appsAskingFor(h *v1alpha1.HostIncident, setting, namespace string) string {
 	for _, d := range h.Status.Settings {
 		if d.Setting == setting {
-			return fmt.Sprintf("%s is %s for %s, required by %s", setting, d.Value, h.Spec.NodeName, strings.Join(d.By, ", "))
+			return fmt.Sprintf("%s is %s for %s, required by %s", setting, d.Value, h.Spec.NodeName, nameNeighbours(d.By, namespace))
 		}
 	}
 	return ""

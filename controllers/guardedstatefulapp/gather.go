@@ -48,6 +48,7 @@ type state struct {
 	unprotected string // what the policies cannot protect on this cluster
 	findings    []v1alpha1.Finding
 	budgets     disruptionBudgets
+	forecasts   map[types.UID]podForecast
 	// health has the probe results by pod UID.
 	health map[string]observation.Health
 	// appPods is the input of the decision on recycling connections.
@@ -91,7 +92,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	}
 	for i := range incidents.Items {
 		h := &incidents.Items[i]
-		if h.InForce() {
+		if !h.Status.Step.Over() && h.Spec.ObserveOnly == inventory.Observes(&s.app) {
 			s.incidents[h.Spec.NodeName] = h
 		}
 		s.restorePoints = append(s.restorePoints, restorePointsOf(&s.app, h)...)
@@ -110,6 +111,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 		return nil, err
 	}
 	s.noteKilledPods()
+	r.gatherForecasts(ctx, s, incidents.Items)
 	s.findings = r.findings(ctx, s)
 	s.appPods = r.appPods(s, incidents.Items)
 	return s, nil

@@ -47,7 +47,7 @@ func (r *Reconciler) findings(ctx context.Context, s *state) []v1alpha1.Finding 
 	if s.guarded.Workload == nil {
 		return nil
 	}
-	out := slices.Concat(r.stuckFindings(ctx, s), s.claimFindings(), s.gateFindings(), r.spreadFindings(ctx, s), s.budgetFindings(), r.recoveryFindings(ctx, s), r.stopFindings(ctx, s))
+	out := slices.Concat(r.stuckFindings(ctx, s), s.claimFindings(), s.gateFindings(), r.spreadFindings(ctx, s), s.budgetFindings(), s.recoveryFindings(), r.stopFindings(ctx, s))
 	probes := slices.Clone(s.app.Spec.Health.Probes)
 	for i := range s.guarded.Pods {
 		health, _ := r.Prober.Health(string(s.guarded.Pods[i].UID))

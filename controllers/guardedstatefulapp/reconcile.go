@@ -43,6 +43,7 @@ type Reconciler struct {
 	statuses   writtenStatuses
 	// kubeletPorts caches which kubelet ports answer.
 	kubeletPorts kubeletPorts
+	cluster      sharedCluster
 	// movesMu lets one app at a time begin a repair for a fault of a host.
 	movesMu sync.Mutex
 	// separateAccounts is true once the controller manager was seen to use a service account for each controller.

@@ -96,15 +96,43 @@ func (r *Reconciler) setMembers(s *state) {
 		if h := s.incidents[p.Spec.NodeName]; h != nil && h.Status.Verdict != "" {
 			m.Verdict = h.Status.Verdict
 		}
+		if f, known := s.forecasts[p.UID]; known {
+			m.IfHostDies = f.status(s.app.Namespace)
+		}
+		m.Traffic = heldTraffic(p, m)
 		members = append(members, m)
 	}
 	sort.Slice(members, func(i, j int) bool { return members[i].Pod < members[j].Pod })
-	s.app.Status.Members = members
-	want := len(members)
-	if s.guarded.Workload != nil {
-		want = max(want, s.guarded.Workload.Replicas)
+	s.app.Status.Members, s.app.Status.IfHostDies = members, worstForecast(members)
+	s.app.Status.Healthy = fmt.Sprintf("%d/%d", answering, max(len(members), s.wantedPods()))
+}
+
+// wantedPods returns how many pods the app should have. Of pods that a selector finds, their claims tell that.
+func (s *state) wantedPods() int {
+	w := s.guarded.Workload
+	if w == nil {
+		return 0
 	}
-	s.app.Status.Healthy = fmt.Sprintf("%d/%d", answering, want)
+	if each := len(inventory.ClaimsOf(&corev1.Pod{Spec: w.Template.Spec})); w.Kind == inventory.KindPods && each > 0 {
+		return max(1, len(s.guarded.Claims)/each)
+	}
+	return w.Replicas
+}
+
+// heldTraffic says whether a held pod gets traffic. Kubernetes leaves ContainersReady as the kubelet has last reported it.
+func heldTraffic(p *corev1.Pod, m v1alpha1.Member) v1alpha1.HeldTraffic {
+	switch {
+	case m.Held == "":
+		return ""
+	case p.DeletionTimestamp != nil:
+		return v1alpha1.TrafficNone
+	case inventory.PodConditionTrue(p, corev1.PodReady):
+		return v1alpha1.TrafficReceives
+	case m.Healthy == string(metav1.ConditionTrue) && inventory.PodConditionTrue(p, corev1.ContainersReady):
+		return v1alpha1.TrafficWithheld
+	default:
+		return v1alpha1.TrafficNone
+	}
 }
 
 // onlyKernelAnswers reports whether the pod's probes pass only because the kernel of its hung host accepts connections.
@@ -141,7 +169,7 @@ func (r *Reconciler) setVerdict(s *state) {
 	}
 	st.Since, st.Reason = nil, ""
 	for i, m := range st.Members {
-		if i == 0 || m.Verdict == verdict.AppDown.String() || m.Verdict == verdict.Unknown.String() && st.Verdict == verdict.Healthy.String() {
+		if i == 0 || m.Verdict == verdict.AppDown.String() || m.Verdict == verdict.Healthy.String() && st.Verdict == verdict.Unknown.String() { // a pod that starts beside it says nothing about a host
 			st.Verdict, st.Host = m.Verdict, m.Host
 		}
 	}

@@ -84,6 +84,9 @@ func (r *Reconciler) act(ctx context.Context, w *hostState, found verdict.Result
 	if !there {
 		return nil // already deleted
 	}
+	if step.Kind == plan.EvictPod {
+		return r.evictPod(ctx, w, p, step.Because)
+	}
 	if err := r.deletePod(ctx, w, p); err != nil {
 		return err
 	}

@@ -46,6 +46,7 @@ type hostState struct {
 	allIncidents       []v1alpha1.HostIncident // of all hosts, including closed ones
 	incidentsRead      bool                    // false if the journals are unknown
 	pods               map[string]*corev1.Pod  // writers on the host, by UID
+	observed           map[string]bool         // the UIDs of those whose app is in mode Observe; only an Observer has any
 	hasGuardedPod      bool                    // whether a pod of a guarded app is on the host
 	labelStale         bool                    // whether the Node's label could not be updated
 	apps               []inventory.App
@@ -92,7 +93,9 @@ func (r *Reconciler) gatherExcept(ctx context.Context, host string, how readMode
 	if how == live && w.incident != nil {
 		last.Go(func() { r.gatherAttestations(ctx, w) })
 		last.Go(func() { r.findDevices(ctx, w) })
-		last.Go(func() { r.gatherRestorePoints(ctx, w) })
+		if !r.observing {
+			last.Go(func() { r.gatherRestorePoints(ctx, w) })
+		}
 		last.Go(func() { r.gatherPlaces(ctx, w) })
 	}
 	last.Wait()
@@ -116,7 +119,7 @@ func (r *Reconciler) gatherIncident(ctx context.Context, w *hostState, from clie
 		w.allIncidents, w.incidentsRead = list.Items, true
 	}
 	for i := range list.Items {
-		if h := &list.Items[i]; h.Spec.NodeName == w.snapshot.Host.Node && !h.Status.Step.Over() {
+		if h := &list.Items[i]; h.Spec.NodeName == w.snapshot.Host.Node && h.Spec.ObserveOnly == r.observing && !h.Status.Step.Over() {
 			w.incident = h.DeepCopy() // this reconcile changes it, and others share the list
 			return
 		}
@@ -186,7 +189,7 @@ func (r *Reconciler) gatherPolicy(ctx context.Context, w *hostState, from client
 	r.gatherProfile(ctx, w, from)
 	w.policy = inventory.PolicyFor(w.apps, w.profile, config.Spec)
 	if w.snapshot.NoMethodReason != "" {
-		w.policy.MinimumProof = max(w.policy.MinimumProof, evidence.StrengthPowerOff) // one of them may not allow less
+		w.policy = w.policy.WithApps(w.policy.Apps, verdict.Limits{MinimumProof: evidence.StrengthPowerOff}) // one of them may not allow less
 	}
 	w.settings = inventory.DecidedSettings(w.apps, w.profile, config.Spec)
 	if window := config.Spec.FenceBudget.WindowSeconds; window > 0 {

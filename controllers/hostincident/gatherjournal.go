@@ -58,7 +58,7 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 	if j.Step == evidence.StepNone {
 		j.Step = evidence.StepSuspected
 	}
-	j.StepFor = r.phases.elapsed(w.incident, r.Clock)
+	j.StepFor, j.OpenFor = r.phases.elapsed(w.incident, r.Clock), r.Timers.KnownFor("incident/"+string(w.incident.UID))
 	if s.Proof != nil {
 		j.DevicelessProof = map[v1alpha1.ProofStrength]string{v1alpha1.ProofAttested: evidence.MethodAttestation, v1alpha1.ProofSelfFenced: evidence.MethodSelfFence}[s.Proof.Strength]
 		if evidence.IsStrongAttestation(s.Proof.Method) {

@@ -60,7 +60,7 @@ func (r *Reconciler) gatherPlaces(ctx context.Context, w *hostState) {
 	others := inventory.OtherHosts{Cache: r.Client, Live: r.Live, HasIncident: w.hasIncident}
 	for i := range w.snapshot.Writers {
 		writer := &w.snapshot.Writers[i]
-		if writer.Finished {
+		if writer.Finished || w.policy.Stays(writer.App) {
 			continue
 		}
 		writer.NoOtherHost = r.places.get(writer.UID, r.Clock.Instant(), func() (why string) {
@@ -72,7 +72,7 @@ func (r *Reconciler) gatherPlaces(ctx context.Context, w *hostState) {
 			}
 			return why
 		})
-		if writer.NoOtherHost == "" {
+		if writer.NoOtherHost == "" && !r.observing { // an Observer records for each pod whether it would move
 			return
 		}
 	}

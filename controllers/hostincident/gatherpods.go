@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -35,16 +36,20 @@ func (r *Reconciler) gatherGuarded(ctx context.Context, w *hostState, from clien
 	}
 	concerned := map[string]inventory.App{}
 	r.gatherWriters(ctx, w, pods.Items, guards, concerned)
+	if r.observing {
+		r.gatherObserved(ctx, w, pods.Items, concerned)
+	}
 	gatherAttachments(w, attached, guards, concerned)
 	r.gatherStuck(ctx, w, attached)
 	r.gatherSuccessors(ctx, w, from, concerned)
 	for _, key := range slices.Sorted(maps.Keys(concerned)) {
 		w.apps = append(w.apps, concerned[key])
 	}
+	r.gatherEvictions(w)
 }
 
 // gatherWriters finds the pods on the host that use a guarded volume, whatever their claim, namespace, owner or labels
-// (invariant I10). A pod that this incident holds counts even if no app guards it any more.
+// (invariant I10). A held pod counts even if no app guards it any more.
 func (r *Reconciler) gatherWriters(ctx context.Context, w *hostState, pods []corev1.Pod, guards inventory.GuardingApps, concerned map[string]inventory.App) {
 	for i := range pods {
 		p := &pods[i]
@@ -56,7 +61,7 @@ func (r *Reconciler) gatherWriters(ctx context.Context, w *hostState, pods []cor
 		switch {
 		case len(guarding) > 0:
 			r.addWriter(ctx, w, p, appOfWriter(guarding, p))
-		case w.incident != nil && p.Labels[v1alpha1.LabelHold] == w.incident.Name:
+		case p.Labels[v1alpha1.LabelHold] != "" && !admission.IsCanary(p):
 			r.addWriter(ctx, w, p, p.Namespace+"/"+p.Labels[v1alpha1.LabelApp])
 		}
 	}
@@ -85,6 +90,7 @@ func (r *Reconciler) addWriter(ctx context.Context, w *hostState, p *corev1.Pod,
 			!slices.Contains(p.Finalizers, v1alpha1.FinalizerHold),
 		Finished:  placement.TerminalPhase(p),
 		Addresses: ownAddresses(p),
+		Running:   slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }),
 	})
 	a, ok := r.Prober.App(uid)
 	if !ok {
@@ -182,5 +188,7 @@ func gatherAttachments(w *hostState, attached []storagev1.VolumeAttachment, guar
 	}
 }
 
-// keepsHold reports whether a pod stays held when its incident ends.
-func (w *hostState) keepsHold(*corev1.Pod) bool { return false }
+// keepsHold reports whether a pod stays held when its incident ends: its app is Paused, and its Node is still there.
+func (w *hostState) keepsHold(p *corev1.Pod) bool {
+	return w.node != nil && slices.ContainsFunc(w.snapshot.Writers, func(x evidence.Writer) bool { return x.UID == string(p.UID) && w.policy.Of(x.App).Paused })
+}

@@ -52,9 +52,9 @@ func (r *Reconciler) AwaitFirstHolds(ctx context.Context) { r.firstHolds.wait(ct
 // and the host would have two.
 func (w *hostState) firstHold(found verdict.Result) []plan.Action {
 	ofBoot := func(h v1alpha1.HostIncident) bool {
-		return h.Spec.NodeName == w.snapshot.Host.Node && h.Spec.BootID == w.snapshot.Host.BootID
+		return !h.Spec.ObserveOnly && h.Spec.NodeName == w.snapshot.Host.Node && h.Spec.BootID == w.snapshot.Host.BootID
 	}
-	if w.incident != nil || !w.incidentsRead || w.snapshot.Orphaned() || nodeShowsIncident(w.node) || slices.ContainsFunc(w.allIncidents, ofBoot) {
+	if w.incident != nil || !w.incidentsRead || w.policy.Orphaned(w.snapshot) || nodeShowsIncident(w.node) || slices.ContainsFunc(w.allIncidents, ofBoot) {
 		return nil
 	}
 	todo := slices.DeleteFunc(plan.Make(found, w.snapshot, w.budget).Actions, func(s plan.Action) bool { return s.Kind != plan.OpenIncident && s.Kind != plan.ArmHold })

@@ -39,13 +39,16 @@ func (r *Reconciler) openIncident(ctx context.Context, w *hostState) error {
 		episode = max(episode, episodeOf(name, w.snapshot.Host)+1)
 	}
 	for i := range w.allIncidents {
-		if h := &w.allIncidents[i]; h.Spec.NodeName == w.snapshot.Host.Node && h.Spec.BootID == w.snapshot.Host.BootID {
+		if h := &w.allIncidents[i]; h.Spec.NodeName == w.snapshot.Host.Node && h.Spec.BootID == w.snapshot.Host.BootID && h.Spec.ObserveOnly == r.observing {
 			episode = max(episode, h.Spec.Episode+1)
 		}
 	}
 	h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: incidentName(w.snapshot.Host, episode)},
 		Spec: v1alpha1.HostIncidentSpec{NodeName: w.snapshot.Host.Node, NodeUID: w.snapshot.Host.NodeUID, BootID: w.snapshot.Host.BootID,
-			SystemUUID: w.snapshot.Host.SystemUUID, Episode: episode}}
+			SystemUUID: w.snapshot.Host.SystemUUID, Episode: episode, ObserveOnly: r.observing}}
+	if r.observing {
+		h.Name = fmt.Sprintf("%so%d", incidentNamePrefix(w.snapshot.Host), episode)
+	}
 	if err := r.Client.Create(ctx, h); err != nil {
 		return err // AlreadyExists means that another process has the lock; the next reconcile reads its incident
 	}

@@ -62,6 +62,11 @@ type Reconciler struct {
 	// CallSeconds takes at most twice as long.
 	CallDeadline time.Duration
 
+	// observing is true for the copy that an Observer uses. observer is nil in that copy.
+	observing  bool
+	observer   *Observer
+	suspicions *suspicions
+
 	sharedReads   liveread.Shared
 	firstHolds    callsUnderway
 	clusterHosts  clusterHosts
@@ -89,6 +94,7 @@ type Reconciler struct {
 
 // Reconcile checks one host.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	r.observer.wake(ctx, req.Name) // the results of probes come to this queue
 	w := r.gather(ctx, req.Name, fromCache)
 	if err := r.labelNode(ctx, w); err != nil {
 		w.labelStale = true
@@ -122,8 +128,7 @@ func (r *Reconciler) waitHealthy(ctx context.Context, w *hostState, found verdic
 		// known when the application's threshold is reached, or when most agents have declared the host lost.
 		r.probeHost(ctx, w)
 	} else {
-		r.Prober.UnwatchPort(host)
-		r.Agents.Unsuspect(host)
+		r.endSuspicion(host)
 	}
 	if w.isGone() { // a new Node of this name starts without history
 		r.Leases.Forget(host)
@@ -138,13 +143,6 @@ func (r *Reconciler) waitHealthy(ctx context.Context, w *hostState, found verdic
 	}
 	r.watchedLeases.watch(host, lateIn+w.snapshot.Lease.Age)
 	return ctrl.Result{RequeueAfter: nextHealthy}
-}
-
-// probeHost probes the host's kubelet port, and first has its peers probe the host. If nothing answers this process,
-// and the peers do not answer either, this process is cut off. So the peers must have been asked before.
-func (r *Reconciler) probeHost(ctx context.Context, w *hostState) {
-	r.Agents.Suspect(ctx, w.snapshot.Host.Node)
-	r.Prober.WatchPort(w.kubelet)
 }
 
 // decide returns the verdict on the state. If it finds that this process is cut off, observingSince starts anew for
@@ -164,7 +162,7 @@ func (r *Reconciler) decide(w *hostState) verdict.Result {
 // needsAction reports whether anything must be done about the host: a failure of a host with guarded pods, an open
 // incident, or remains of a deleted incident.
 func (w *hostState) needsAction(found verdict.Result) bool {
-	if w.incident != nil || w.snapshot.Orphaned() || nodeShowsIncident(w.node) {
+	if w.incident != nil || w.policy.Orphaned(w.snapshot) || nodeShowsIncident(w.node) {
 		return true
 	}
 	return w.snapshot.Guarded() && found.Class != verdict.Healthy
@@ -180,7 +178,7 @@ func (w *hostState) isGone() bool {
 // nothingGuarded reports whether the host has nothing to hold, fence or release.
 func (w *hostState) nothingGuarded() bool {
 	n := w.snapshot.Node
-	return w.snapshot.Listed && n.Read && !n.Missing && !w.hasGuardedPod && !w.snapshot.Guarded() && w.incident == nil && !w.snapshot.Orphaned()
+	return w.snapshot.Listed && n.Read && !n.Missing && !w.hasGuardedPod && !w.snapshot.Guarded() && w.incident == nil && !w.policy.Orphaned(w.snapshot)
 }
 
 // hasFailedProbe reports whether the latest probe of an application on the host failed.

@@ -90,6 +90,7 @@ func (r *Reconciler) lostApp(ctx context.Context, key types.NamespacedName, from
 		}
 	}
 	app, err := inventory.ResolveApp(ctx, r.Client, known.GuardedStatefulApp)
+	app.SharesWith = known.SharesWith
 	return &app, err
 }
 

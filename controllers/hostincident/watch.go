@@ -38,7 +38,7 @@ const pingInterval = 1500 * time.Millisecond
 
 // SetupWithManager registers the controller. hosts delivers the names of hosts whose observations have changed.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.GenericEvent) error {
-	if err := r.watchLeases(mgr); err != nil {
+	if err := errors.Join(r.watchLeases(mgr), r.NewObserver().SetupWithManager(mgr)); err != nil {
 		return err
 	}
 	if err := mgr.Add(manager.RunnableFunc(r.ping)); err != nil {
@@ -50,6 +50,14 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 			return request(o.Spec.NodeName)
 		case *v1alpha1.HostAttestation:
 			return request(o.Spec.NodeName)
+		case *v1alpha1.GuardedStatefulApp:
+			var held []reconcile.Request // a hold may end with a change of the mode
+			for _, m := range o.Status.Members {
+				if m.Held != "" {
+					held = append(held, request(m.Host)...)
+				}
+			}
+			return held
 		case *corev1.Pod:
 			return request(o.Spec.NodeName)
 		case *storagev1.VolumeAttachment:
@@ -70,6 +78,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		For(&corev1.Node{}, builder.WithPredicates(nodeChanged())).
 		Watches(&v1alpha1.HostIncident{}, byNode, builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})).
 		Watches(&v1alpha1.HostAttestation{}, byNode).
+		Watches(&v1alpha1.GuardedStatefulApp{}, byNode, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Watches(&corev1.Pod{}, byNode, builder.WithPredicates(guarded)).
 		Watches(&storagev1.VolumeAttachment{}, byNode, builder.WithPredicates(ours)).
 		WatchesRawSource(source.Channel(hosts, &handler.EnqueueRequestForObject{})).
@@ -159,10 +168,15 @@ func (e leaderlessRunnable) Start(ctx context.Context) error { return e(ctx) }
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
 func (leaderlessRunnable) NeedLeaderElection() bool { return false }
 
-// ping calls the API server regularly, so that its silence is noticed even if nothing else is read.
-func (r *Reconciler) ping(ctx context.Context) error {
+// startObserving lets the silence of hosts count from now.
+func (r *Reconciler) startObserving() {
 	r.observingSince.Store(int64(r.Clock.Instant()))
 	r.connectedSince.Store(int64(r.Clock.Instant()))
+}
+
+// ping calls the API server regularly, so that its silence is noticed even if nothing else is read.
+func (r *Reconciler) ping(ctx context.Context) error {
+	r.startObserving()
 	tick := r.Clock.NewTicker(pingInterval)
 	defer tick.Stop()
 	for {

@@ -11,9 +11,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -24,8 +22,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // App is one accepted GuardedStatefulApp with the claims that it guards.
@@ -40,12 +36,14 @@ type App struct {
 	Pods []corev1.Pod
 	// ForeignPods has pods of other owners that use one of these claims or carry the app's label.
 	ForeignPods []corev1.Pod
+	// SharesWith has the keys of other apps that guard one of its volumes, and were found before it by [GuardingApps].
+	SharesWith []string
 }
 
 // Key returns "namespace/name".
 func (a App) Key() string { return a.Namespace + "/" + a.Name }
 
-// Apps returns every app that is or was accepted, with its workload and pods, sorted by key. An app stays guarded after
+// Apps returns every app that guards or is observed, with its workload and pods, sorted by key. An app stays guarded after
 // its acceptance until it is deleted, because a workload that was deleted or changed may still have pods that write.
 //
 // The apps are read from specs, so that a new restriction counts at once. Their pods and workloads are read from c.
@@ -80,6 +78,29 @@ func Observes(g *v1alpha1.GuardedStatefulApp) bool { return accepted(g) && !Guar
 
 func accepted(g *v1alpha1.GuardedStatefulApp) bool {
 	return meta.IsStatusConditionTrue(g.Status.Conditions, v1alpha1.ConditionAccepted)
+}
+
+// HostsOf returns the hosts on which an app has pods, by its status.
+func HostsOf(g *v1alpha1.GuardedStatefulApp) (hosts []string) {
+	for _, m := range g.Status.Members {
+		if m.Host != "" && !slices.Contains(hosts, m.Host) {
+			hosts = append(hosts, m.Host)
+		}
+	}
+	return hosts
+}
+
+// AppsOn returns the apps that pass the test and have a pod on a host, by their status. The caller must not change them.
+// The reader must have [Indexes].
+func AppsOn(ctx context.Context, c client.Reader, host string, test func(*v1alpha1.GuardedStatefulApp) bool) (out []App, err error) {
+	var list v1alpha1.GuardedStatefulAppList
+	err = c.List(ctx, &list, client.MatchingFields{IndexAppHost: host}, client.UnsafeDisableDeepCopy)
+	for i := range list.Items {
+		if test(&list.Items[i]) {
+			out = append(out, App{GuardedStatefulApp: list.Items[i]})
+		}
+	}
+	return out, err
 }
 
 // ResolveApp finds the workload, pods and claims of an app. If the workload does not exist, the app keeps the pods that
@@ -253,143 +274,6 @@ func claimsOf(spec *corev1.PodSpec) []string {
 	}
 	return out
 }
-
-// PolicyFor combines the policies of all apps on a host with its profile's minimums and the cluster's settings. The
-// most cautious value of each setting wins.
-func PolicyFor(apps []App, profile *v1alpha1.FencingProfile, config v1alpha1.GuardConfigSpec) verdict.Policy {
-	p := verdict.Policy{
-		StaleAfter:     time.Duration(config.LeaseStaleSeconds) * time.Second,
-		BlindPercent:   int(orDefault(config.Blindness.StaleHostsPercent, 50)),
-		BlindAPISilent: time.Duration(orDefault(config.Blindness.APISilentSeconds, 5)) * time.Second,
-		MinimumProof:   minimumProof(apps, profile),
-		AwaitLease:     config.Witness.AwaitKubeletLease,
-		KeepTraffic:    true,
-		RestartKubelet: len(apps) > 0,
-		FenceIfStuck:   len(apps) > 0,
-
-		ResetConnections: config.Witness.Resets(),
-	}
-	if profile != nil {
-		p.ConfirmAfter = seconds(profile.Spec.Floors.ConfirmAfterSeconds)
-		p.StayOff = profile.Spec.AfterRelease == v1alpha1.AfterReleaseStayOff
-		p.AwaitReboot = seconds(profile.Spec.AwaitRebootSeconds)
-	}
-	for _, a := range apps {
-		s := a.Spec
-		p.ConfirmAfter = max(p.ConfirmAfter, seconds(s.OnHostLoss.ConfirmAfterSeconds))
-		p.Shadow = p.Shadow || s.Mode == v1alpha1.ModeShadow
-		p.Paused = p.Paused || s.Mode == v1alpha1.ModePaused
-		p.ManualApproval = p.ManualApproval || s.OnHostLoss.Approval == "Manual"
-		p.KeepTraffic = p.KeepTraffic && s.OnKubeletFailure.Traffic != v1alpha1.TrafficFollow
-		p.RestartKubelet = p.RestartKubelet && s.OnKubeletFailure.Repair == v1alpha1.RepairRestartKubelet
-		p.FenceIfStuck = p.FenceIfStuck && s.OnApplicationFailure.WhenPodCannotEnd == v1alpha1.PodCannotEndFence
-		if s.OnHostLoss.Action == "Hold" {
-			p.OnLoss = verdict.Hold
-		}
-		if s.OnKubeletFailure.WhenNotServing != v1alpha1.NotServingFence {
-			p.OnNotServing = verdict.Hold
-		}
-		if s.OnIsolation.WhenNotServing != v1alpha1.NotServingFence {
-			p.OnIsolation = verdict.Hold
-		}
-	}
-	return p
-}
-
-// settings has the settings of a combined policy that apps can request, each with its value in the terms of the API.
-var settings = []struct {
-	name  string
-	value func(verdict.Policy) string
-}{
-	{"mode", func(p verdict.Policy) string {
-		return choose(p.Paused, string(v1alpha1.ModePaused), choose(p.Shadow, string(v1alpha1.ModeShadow), string(v1alpha1.ModeEnforce)))
-	}},
-	{"onHostLoss.action", func(p verdict.Policy) string { return choose(p.OnLoss == verdict.Hold, "Hold", "FenceAndMigrate") }},
-	{"onHostLoss.approval", func(p verdict.Policy) string { return choose(p.ManualApproval, "Manual", "Automatic") }},
-	{"onHostLoss.confirmAfterSeconds", func(p verdict.Policy) string { return strconv.Itoa(int(p.ConfirmAfter / time.Second)) }},
-	{"onHostLoss.minimumProof", func(p verdict.Policy) string { return p.MinimumProof.String() }},
-	{"onApplicationFailure.whenPodCannotEnd", func(p verdict.Policy) string {
-		return choose(p.FenceIfStuck, v1alpha1.PodCannotEndFence, v1alpha1.PodCannotEndWait)
-	}},
-	{"onKubeletFailure.repair", func(p verdict.Policy) string {
-		return choose(p.RestartKubelet, v1alpha1.RepairRestartKubelet, v1alpha1.RepairNone)
-	}},
-	{"onKubeletFailure.whenNotServing", func(p verdict.Policy) string { return choose(p.OnNotServing == verdict.Hold, "Hold", "Fence") }},
-	{"onKubeletFailure.traffic", func(p verdict.Policy) string {
-		return choose(p.KeepTraffic, v1alpha1.TrafficKeep, v1alpha1.TrafficFollow)
-	}},
-}
-
-func choose(yes bool, a, b string) string {
-	if yes {
-		return a
-	}
-	return b
-}
-
-// maxDecidedBy is the maximum number of names listed for one setting.
-const maxDecidedBy = 32
-
-// DecidedSettings returns the settings of the combined policy, each with the apps or the profile that requested its
-// value.
-func DecidedSettings(apps []App, profile *v1alpha1.FencingProfile, config v1alpha1.GuardConfigSpec) []v1alpha1.DecidedSetting {
-	if len(apps) == 0 {
-		return nil
-	}
-	joint := PolicyFor(apps, profile, config)
-	var out []v1alpha1.DecidedSetting
-	for _, s := range settings {
-		d := v1alpha1.DecidedSetting{Setting: s.name, Value: s.value(joint)}
-		for _, a := range apps {
-			if s.value(PolicyFor([]App{a}, nil, config)) == d.Value {
-				d.By = append(d.By, a.Key())
-			}
-		}
-		if len(d.By) == 0 && profile != nil {
-			d.By = []string{"FencingProfile " + profile.Name}
-		}
-		sort.Strings(d.By)
-		d.By = d.By[:min(len(d.By), maxDecidedBy)]
-		out = append(out, d)
-	}
-	return out
-}
-
-// minimumProof returns the strongest proof that an app on the host or the profile requires.
-func minimumProof(apps []App, profile *v1alpha1.FencingProfile) evidence.Strength {
-	if len(apps) == 0 {
-		return evidence.StrengthPowerOff
-	}
-	least := evidence.StrengthAttested
-	if profile != nil {
-		least = proofStrength(profile.Spec.MinimumProof)
-	}
-	for _, a := range apps {
-		least = max(least, proofStrength(a.Spec.OnHostLoss.MinimumProof))
-	}
-	return least
-}
-
-// proofStrength returns the strength for a MinimumProof. An unknown value means PowerOff.
-func proofStrength(m v1alpha1.MinimumProof) evidence.Strength {
-	switch m {
-	case v1alpha1.MinimumProofAttested:
-		return evidence.StrengthAttested
-	case v1alpha1.MinimumProofSelfFenced:
-		return evidence.StrengthSelfFenced
-	default:
-		return evidence.StrengthPowerOff
-	}
-}
-
-func orDefault(v, d int32) int32 {
-	if v == 0 {
-		return d
-	}
-	return v
-}
-
-func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }
 
 // PodIPs returns all addresses of a pod, each once.
 func PodIPs(p *corev1.Pod) []string {

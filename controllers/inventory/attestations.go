@@ -4,6 +4,7 @@
 package inventory
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -17,7 +18,7 @@ const clockSkew = time.Minute
 // process has watched it for its full duration, whichever is first: setting the clock back does not prolong it. An
 // attestation from the future, beyond clockSkew, counts as expired.
 func AttestationExpired(a *v1alpha1.HostAttestation, now time.Time, watched time.Duration) bool {
-	span := seconds(orDefault(a.Spec.ExpiresInSeconds, 3600))
+	span := seconds(cmp.Or(a.Spec.ExpiresInSeconds, 3600))
 	age := now.Sub(a.CreationTimestamp.Time)
 	return age >= span || age < -clockSkew || watched >= span
 }

@@ -116,9 +116,13 @@ func (s *guardSearch) addGuard(ctx context.Context, claim, namespace, name strin
 // add adds an app for a claim and for all claims of the same volume.
 func (g GuardingApps) add(claim string, app *App) {
 	for _, same := range g.claims.SameVolume(claim) {
-		if !slices.Contains(g.byClaim[same], app) {
-			g.byClaim[same] = append(g.byClaim[same], app)
+		if slices.Contains(g.byClaim[same], app) {
+			continue
 		}
+		for _, other := range g.byClaim[same] {
+			app.SharesWith = append(app.SharesWith, other.Key())
+		}
+		g.byClaim[same] = append(g.byClaim[same], app)
 	}
 }
 

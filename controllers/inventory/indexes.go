@@ -32,6 +32,8 @@ const (
 	IndexPodOwner = "owner"
 	// IndexPodApp finds pods by the app in their label.
 	IndexPodApp = "app"
+	// IndexAppHost finds GuardedStatefulApps by the hosts of the members in their status.
+	IndexAppHost = "host"
 	// IndexReplicaSetOwner finds ReplicaSets by the UID of their controller.
 	IndexReplicaSetOwner = "owner"
 	// IndexClaimVolume finds claims by the PersistentVolume that they are bound to.
@@ -71,6 +73,7 @@ func Indexes() []CacheIndex {
 		{&corev1.Pod{}, IndexPodClaim, pod(ClaimKeysOf)},
 		{&corev1.Pod{}, IndexPodOwner, controllerUID},
 		{&corev1.Pod{}, IndexPodApp, pod(func(p *corev1.Pod) []string { return nonEmpty(p.Labels[v1alpha1.LabelApp]) })},
+		{&v1alpha1.GuardedStatefulApp{}, IndexAppHost, func(o client.Object) []string { return HostsOf(o.(*v1alpha1.GuardedStatefulApp)) }},
 		{replicaSet, IndexReplicaSetOwner, controllerUID},
 		{&corev1.PersistentVolumeClaim{}, IndexClaimVolume, func(o client.Object) []string { return nonEmpty(o.(*corev1.PersistentVolumeClaim).Spec.VolumeName) }},
 		{&corev1.PersistentVolume{}, IndexVolumeStorage, volume(func(pv *corev1.PersistentVolume) []string { return nonEmpty(volumeKey(pv)) })},

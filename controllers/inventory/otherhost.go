@@ -4,11 +4,13 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -37,14 +39,43 @@ type OtherHosts struct {
 	Cache, Live client.Reader
 	// HasIncident reports whether a host has an open incident.
 	HasIncident func(host string) bool
+	// Nodes and Rooms spare a caller who asks about many pods the requests for each. Both may be nil.
+	Nodes []corev1.Node
+	Rooms *Rooms
+}
+
+// Rooms remembers what hosts have room for. The zero value is ready to use.
+type Rooms struct{ byHost sync.Map }
+
+// room is the resources of a host, and its pods.
+type room struct {
+	allocatable corev1.ResourceList
+	pods        []corev1.Pod
+}
+
+func (o OtherHosts) roomOf(ctx context.Context, host string) (room, error) {
+	rooms := cmp.Or(o.Rooms, &Rooms{})
+	if known, ok := rooms.byHost.Load(host); ok {
+		return known.(room), nil
+	}
+	var n corev1.Node
+	var pods corev1.PodList
+	if err := errors.Join(o.Live.Get(ctx, client.ObjectKey{Name: host}, &n), o.Live.List(ctx, &pods, client.MatchingFields{IndexPodNode: host})); err != nil {
+		return room{}, err
+	}
+	found := room{n.Status.Allocatable, pods.Items}
+	rooms.byHost.Store(host, found)
+	return found, nil
 }
 
 // WhyNone says why the successor of a pod could run on no other host than the pod's own. It returns "" if one fits. The
 // scheduler knows more rules, so a successor may still find no host. workload is nil if the pod has none.
 func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *Workload) (string, error) {
-	var nodes corev1.NodeList
-	if err := o.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
-		return "", err
+	nodes := corev1.NodeList{Items: o.Nodes}
+	if o.Nodes == nil {
+		if err := o.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
+			return "", err
+		}
 	}
 	volumes, err := VolumeAffinities(ctx, o.Cache, pod)
 	if err != nil {
@@ -120,6 +151,11 @@ func VolumeAffinities(ctx context.Context, c client.Reader, pod *corev1.Pod) ([]
 
 // WhyUnfit says why a host itself does not suit the pod.
 func WhyUnfit(n *corev1.Node, pod *corev1.Pod, volumes []*corev1.NodeSelector) string {
+	for _, v := range volumes { // first, because it is the reason that lasts
+		if selector, err := nodeaffinity.NewNodeSelector(v); err != nil || !selector.Match(n) {
+			return "cannot use its volume"
+		}
+	}
 	if !NodeReady(n) {
 		return "is not Ready"
 	}
@@ -133,11 +169,6 @@ func WhyUnfit(n *corev1.Node, pod *corev1.Pod, volumes []*corev1.NodeSelector) s
 	if fits, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(n); err != nil || !fits {
 		return "does not match the pod's nodeSelector or nodeAffinity"
 	}
-	for _, v := range volumes {
-		if selector, err := nodeaffinity.NewNodeSelector(v); err != nil || !selector.Match(n) {
-			return "cannot use its volume"
-		}
-	}
 	return ""
 }
 
@@ -147,15 +178,14 @@ func (o OtherHosts) unfitBeside(ctx context.Context, host string, pod *corev1.Po
 	if len(wants) == 0 && (pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil) {
 		return "", nil
 	}
-	var n corev1.Node
-	var pods corev1.PodList
-	if err := errors.Join(o.Live.Get(ctx, client.ObjectKey{Name: host}, &n), o.Live.List(ctx, &pods, client.MatchingFields{IndexPodNode: host})); err != nil {
+	has, err := o.roomOf(ctx, host)
+	if err != nil {
 		return "", err
 	}
 	preempts := ptr.Deref(pod.Spec.PreemptionPolicy, corev1.PreemptLowerPriority) == corev1.PreemptLowerPriority
-	free := n.Status.Allocatable.DeepCopy()
-	for i := range pods.Items {
-		p := &pods.Items[i]
+	free := has.allocatable.DeepCopy()
+	for i := range has.pods {
+		p := &has.pods[i]
 		if placement.TerminalPhase(p) || preempts && scheduling.PodPriority(p) < scheduling.PodPriority(pod) {
 			continue
 		}

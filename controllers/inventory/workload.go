@@ -124,6 +124,16 @@ func replicas(n *int32) int {
 	return int(*n)
 }
 
+// RunsByOperator reports whether a pod, or the workload that owns it, is controlled by a custom resource. w may be nil.
+func (w *Workload) RunsByOperator(p *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(p)
+	if owner == nil {
+		return false
+	}
+	group, _, _ := strings.Cut(owner.APIVersion, "/")
+	return strings.Contains(group, ".") || w != nil && w.Controlled && w.owns(p)
+}
+
 // owns reports whether the pod is one of the workload's own.
 func (w *Workload) owns(p *corev1.Pod) bool {
 	if w.selector != nil {

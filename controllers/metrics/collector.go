@@ -37,15 +37,17 @@ var (
 		"When the leader last wrote the status of the GuardConfig. 0 if none ever did.")
 	policiesProven = describe("policies_proven_timestamp_seconds",
 		"When the admission policies were last proven. 0 if they never were.")
-	fenceBudgetUsed    = describe("fence_budget_used", "Hosts that count against the fence budget now.")
-	fenceBudgetAllowed = describe("fence_budget_allowed", "Hosts that the fence budget allows to be switched off in its window.")
-	heldPods           = describe("held_pods", "Pods of a guarded app that are held.", "namespace", "app")
-	heldPodsDown       = describe("held_pods_down", "Held pods that do not pass their probes.", "namespace", "app")
-	drillFailed        = describe("drill_failed", "1 if a drill of the FencingProfile has failed, and none has passed since.", "profile")
-	podsCannotEnd      = describe("pods_cannot_end", "Pods of a guarded app that have outlasted their grace period, or wait for a volume that another host does not unmount.", "namespace", "app")
-	fenceDeviceReady   = describe("fence_device_ready", "1 if a host could be fenced now, 0 if not.", "profile", "node")
-	hostObservable     = describe("host_observable", "1 if this replica could tell that a host hangs, 0 if not.", "node")
-	hostVerdict        = describe("host_verdict",
+	fenceBudgetUsed        = describe("fence_budget_used", "Hosts that count against the fence budget now.")
+	fenceBudgetAllowed     = describe("fence_budget_allowed", "Hosts that the fence budget allows to be switched off in its window.")
+	heldPods               = describe("held_pods", "Pods of a guarded app that are held.", "namespace", "app")
+	heldPodsDown           = describe("held_pods_down", "Held pods that do not pass their probes.", "namespace", "app")
+	heldPodsWithoutTraffic = describe("held_pods_without_traffic", "Held pods that pass their probes and are out of their Services.", "namespace", "app")
+	ifHostDies             = describe("if_host_dies", "1 for what would become of an app if the worst of its hosts died now.", "namespace", "app", "mode", "outcome", "reason")
+	drillFailed            = describe("drill_failed", "1 if a drill of the FencingProfile has failed, and none has passed since.", "profile")
+	podsCannotEnd          = describe("pods_cannot_end", "Pods of a guarded app that have outlasted their grace period, or wait for a volume that another host does not unmount.", "namespace", "app")
+	fenceDeviceReady       = describe("fence_device_ready", "1 if a host could be fenced now, 0 if not.", "profile", "node")
+	hostObservable         = describe("host_observable", "1 if this replica could tell that a host hangs, 0 if not.", "node")
+	hostVerdict            = describe("host_verdict",
 		"1 for the present verdict on each host that has an open incident.", "node", "verdict", "incident")
 	openIncidents   = describe("open_incidents", "Open incidents by step.", "step")
 	incidentBlocked = describe("incident_blocked",

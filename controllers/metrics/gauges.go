@@ -33,18 +33,27 @@ func (o *objects) config(send sender, now time.Time) {
 func (o *objects) apps(send sender) {
 	for i := range o.guardedApps.Items {
 		app := &o.guardedApps.Items[i]
-		held, down := 0, 0
+		held, down, withheld := 0, 0, 0
 		for _, m := range app.Status.Members {
 			if m.Held == "" {
 				continue
 			}
 			held++
+			if m.Traffic == v1alpha1.TrafficWithheld {
+				withheld++
+			}
 			if m.Healthy == evidence.ServingNo.String() {
 				down++
 			}
 		}
 		send(heldPods, float64(held), app.Namespace, app.Name)
 		send(heldPodsDown, float64(down), app.Namespace, app.Name)
+		if withheld > 0 {
+			send(heldPodsWithoutTraffic, float64(withheld), app.Namespace, app.Name)
+		}
+		if f := app.Status.IfHostDies; f != nil {
+			send(ifHostDies, 1, app.Namespace, app.Name, string(app.Spec.Mode), string(f.Outcome), f.Reason)
+		}
 		stuck := 0
 		for _, f := range app.Status.Findings {
 			if f.Reason == v1alpha1.ReasonPodCannotEnd {

@@ -356,6 +356,12 @@ type Writer struct {
 	// NoOtherHost says why the pod's successor could run on no other host. It is empty if one could, or if that is not
 	// known.
 	NoOtherHost string
+	// OfOperator is true if the pod is run by an operator, which may fail over only once the pod is terminating.
+	OfOperator bool
+	// Running is true if the pod's last status shows a running container.
+	Running bool
+	// EvictionDue is true if Kubernetes would have evicted the pod by now, because its Node is not Ready.
+	EvictionDue bool
 }
 
 // Attachment is a VolumeAttachment of a guarded claim to the host.
@@ -405,27 +411,16 @@ func (s Snapshot) OtherMachine() bool {
 	return s.Node.Read && !s.Node.Missing && s.Node.SystemUUID != s.Host.SystemUUID && !s.Unreported()
 }
 
-// Orphaned reports whether a hold or a taint is left although no incident is open. The journal of its incident was then
-// deleted.
-func (s Snapshot) Orphaned() bool {
-	if s.Journal.Open() || !s.Listed {
-		return false
-	}
-	for _, w := range s.Writers {
-		if w.HeldBy != "" {
-			return true
-		}
-	}
-	return s.Node.FencedTaint
-}
-
 // Unreleased returns the writers whose pods have not finished. If there are none, it returns the volumes that ended
 // pods have left attached. Kubernetes detaches them from a silent host only after six minutes, or once the Node has the
 // out-of-service taint.
-func (s Snapshot) Unreleased() []Writer {
+func (s Snapshot) Unreleased() []Writer { return s.UnreleasedOf(func(string) bool { return true }) }
+
+// UnreleasedOf is Unreleased for the apps that count.
+func (s Snapshot) UnreleasedOf(counts func(app string) bool) []Writer {
 	var out []Writer
 	for _, w := range s.Writers {
-		if !w.Finished {
+		if !w.Finished && counts(w.App) {
 			out = append(out, w)
 		}
 	}
@@ -433,7 +428,7 @@ func (s Snapshot) Unreleased() []Writer {
 		return out
 	}
 	for _, a := range s.Attachments {
-		if a.App != "" {
+		if a.App != "" && counts(a.App) {
 			out = append(out, Writer{App: a.App, Name: a.Volume, Volumes: []Volume{{Claim: a.Volume, Driver: a.Driver}}, Removed: true})
 		}
 	}

@@ -35,7 +35,7 @@ func (m *planner) attemptOutcome(a evidence.Attempt) (as evidence.AttemptState, 
 		return evidence.AttemptSettled, reads
 	case a.State == evidence.AttemptAccepted && state == evidence.PowerOn && overdue:
 		return evidence.AttemptSuperseded, "the device accepted the command, but " + reads
-	case a.State == evidence.AttemptSettled && state == evidence.PowerOn && m.seen.SameBoot() && (len(m.seen.Unreleased()) > 0 || !m.seen.Listed):
+	case a.State == evidence.AttemptSettled && state == evidence.PowerOn && m.seen.SameBoot() && (len(m.policy.ToRelease(m.seen)) > 0 || !m.seen.Listed):
 		// Somebody switched the host on again, so a later Off would not be the effect of this command.
 		return evidence.AttemptSuperseded, "it was off, and " + reads + " again"
 	case a.Unsettled() && a.CallEnded && state.OffOrGone(), a.Unsettled() && a.CallEnded && overdue && state == evidence.PowerOn:

@@ -60,7 +60,7 @@ func (m *planner) askForHelp() {
 // makesProgress reports whether the plan ends the present step, or does something that will.
 func (m *planner) makesProgress() bool {
 	return slices.ContainsFunc(m.out.Actions, func(a Action) bool {
-		return a.Kind == Advance || a.Kind == Close || a.Kind == Taint || a.Kind.Irreversible() && a.Kind != SwitchOn
+		return a.Kind == Advance || a.Kind == Close || a.Kind == Taint || a.Kind.Irreversible() && a.Kind != SwitchOn && a.Kind != EvictPod
 	})
 }
 
@@ -90,7 +90,7 @@ func (m *planner) refusalOf(what ...string) (Refusal, bool) {
 }
 
 // endingRefusals end after a known time, or block the incident themselves.
-var endingRefusals = []string{"Maintenance", "ConfirmAfter", "OffNotSettled", "UnsettledAttempt", "RepairFirst", "RestorePoint"}
+var endingRefusals = []string{"Maintenance", "ConfirmAfter", "OffNotSettled", "UnsettledAttempt", "RepairFirst", "RestorePoint", "ProofNotAccepted"}
 
 // remedy returns the reason and the advice for an incident that makes no progress.
 func (m *planner) remedy() (by, words string) {
@@ -100,7 +100,7 @@ func (m *planner) remedy() (by, words string) {
 		return "", ""
 	case !m.seen.Node.Read || !m.seen.Lease.Read || !m.seen.Listed:
 		return BlockBlind, "the host's Node, its Lease or its pods cannot be read. Repair the manager's access to the API server: its log has the errors"
-	case r.By == "ModePaused" || r.By == "ModeShadow" || r.By == "OldPods":
+	case r.By == "ModePaused" || r.By == "ModeShadow":
 		return BlockModeNotEnforce, "an app on the host is Paused or in mode Shadow, so the incident cannot go on: set its spec.mode to Enforce. status.settings names the app"
 	case r.By == "NotCleanedUp":
 		return BlockCleanUpFails, r.Because + ". Repair the device"

@@ -97,6 +97,10 @@ var beforeStuckFence = []check{
 
 // beforeLivingFence refuses to fence a host that shows life.
 var beforeLivingFence = []check{
+	{name: "ConfirmAfter", when: func(m *planner) (string, bool) {
+		lasted, after := m.hostFaultFor(), m.policy.ConfirmAfter
+		return fmt.Sprintf("the host has had its fault for %s of %s", lasted.Round(100*time.Millisecond), after), lasted < after && !m.fenceUnderway()
+	}, onRefusal: func(m *planner) { m.out.Next = nextSuspect }},
 	{name: "EtcdQuorum", when: func(m *planner) (string, bool) {
 		c := m.seen.Cluster.ControlPlane
 		return fmt.Sprintf("only %d other of the %d hosts of the control plane are well, so etcd would lose its quorum without this one", c.OthersUp, c.Members),
@@ -110,12 +114,12 @@ var beforeOff = []check{
 		// A host that was switched off gets its power back only after the proof.
 		return "no guarded writer is left on the host", len(m.seen.Unreleased()) == 0 && !m.found.ProofRefuted && !m.commandedAndOff()
 	}},
-	{name: "ModePaused", when: func(m *planner) (string, bool) { return "an app on the host is paused", m.policy.Paused }},
-	{name: "ActionHold", when: func(m *planner) (string, bool) {
-		return "onHostLoss.action is Hold", m.policy.OnLoss != verdict.Act && !m.found.ProofRefuted
-	}, onRefusal: func(m *planner) {
-		m.block(BlockActionHold, "onHostLoss.action is Hold, so nothing is moved: bring the host back, or set FenceAndMigrate")
+	{name: "ModePaused", when: func(m *planner) (string, bool) {
+		return "an app on the host is paused", m.policy.Paused && !m.overrulesApps()
 	}},
+	{name: "ActionHold", when: func(m *planner) (string, bool) {
+		return "onHostLoss.action is Hold", m.policy.OnLoss != verdict.Act && !m.found.ProofRefuted && !m.overrulesApps()
+	}, onRefusal: (*planner).blockedByHold},
 	{name: "NodeIdentity", when: func(m *planner) (string, bool) {
 		if !m.seen.Node.Read {
 			return "the Node cannot be read", true
@@ -138,7 +142,9 @@ var beforeOffByMethod = []check{
 	{name: "OffNotSettled", when: func(m *planner) (string, bool) {
 		return m.method.Method + " was commanded off, and has to read Off for a moment longer", m.offPending(m.method)
 	}, onRefusal: func(m *planner) { m.out.Next = nextSuspect }},
-	{name: "ModeShadow", when: func(m *planner) (string, bool) { return "an app on the host is in mode Shadow", m.policy.Shadow }},
+	{name: "ModeShadow", when: func(m *planner) (string, bool) {
+		return "an app on the host is in mode Shadow", m.policy.Shadow && !m.overrulesApps()
+	}},
 	{name: "ApprovalManual", when: func(m *planner) (string, bool) {
 		return "onHostLoss.approval is Manual, and nobody has approved", m.policy.ManualApproval && m.changesState() && !m.seen.Journal.Approved && !m.found.ProofRefuted
 	}, onRefusal: func(m *planner) {
@@ -155,16 +161,35 @@ var beforeOffByMethod = []check{
 	}},
 }
 
-// beforeRelease refuses to release writers although there is proof.
+// byOwnSettings refuses to let the chosen writer go because of the settings of its own app.
+var byOwnSettings = []check{
+	{name: "ModePaused", when: func(m *planner) (string, bool) {
+		return "app " + m.writer.App + " is paused", m.policy.Of(m.writer.App).Paused
+	}},
+	{name: "ModeShadow", when: func(m *planner) (string, bool) {
+		return "app " + m.writer.App + " is in mode Shadow", m.policy.Of(m.writer.App).Shadow
+	}},
+	{name: "ActionHold", when: func(m *planner) (string, bool) {
+		return "onHostLoss.action of app " + m.writer.App + " is Hold", m.policy.Of(m.writer.App).OnLoss != verdict.Act
+	}, onRefusal: (*planner).blockedByHold},
+}
+
+// beforeRelease refuses to release the chosen writer although there is proof.
 var beforeRelease = []check{
-	{name: "ModePaused", when: func(m *planner) (string, bool) { return "an app on the host is paused", m.policy.Paused }},
-	{name: "ModeShadow", when: func(m *planner) (string, bool) { return "an app on the host is in mode Shadow", m.policy.Shadow }},
+	{name: "ProofNotAccepted", when: func(m *planner) (string, bool) {
+		own := m.policy.Of(m.writer.App)
+		return fmt.Sprintf("the proof is %s, and app %s asks for %s and %s of silence", m.found.Proof.Strength, m.writer.App, own.MinimumProof, own.ConfirmAfter), !m.found.Proof.Satisfies(own)
+	}},
 	{name: "ForeignFinalizer", when: func(m *planner) (string, bool) {
-		return "the remaining pods are kept only by finalizers that are not Holdfast's", m.seen.Node.OutOfService && len(m.removable()) == 0
+		return "the pod is kept only by finalizers that are not Holdfast's", m.seen.Node.OutOfService && m.writer.Removed
 	}, onRefusal: func(m *planner) {
 		m.block(BlockForeignFinalizer, "pods of the lost host are deleted but kept by finalizers that are not Holdfast's: find out who set them, and have them removed")
 	}},
 	{name: "RestorePoint", when: (*planner).awaitedSnapshot, onRefusal: (*planner).takeRestorePoints},
+}
+
+func (m *planner) blockedByHold() {
+	m.block(BlockActionHold, "onHostLoss.action is Hold, so pods stay on the host: bring the host back, or set FenceAndMigrate")
 }
 
 // beforeReturn refuses to close an incident (invariant I8).
@@ -191,16 +216,14 @@ var beforeReturn = []check{
 	{name: "StillAttached", when: func(m *planner) (string, bool) {
 		// Without the fenced taint, the new boot may have started the pods again. Their volumes are then attached
 		// rightly.
-		return m.describeAttached(), m.seen.Journal.ProofRecorded && m.seen.Node.FencedTaint && len(m.seen.Attachments) > 0
-	}},
-	{name: "ModePaused", when: func(m *planner) (string, bool) {
-		return "an app on the host is paused, so the holds stay", m.policy.Paused
+		left := m.attachmentsExcept(func(app string) bool { return m.policy.Of(app).Paused })
+		return describeAttached(left), m.seen.Journal.ProofRecorded && m.seen.Node.FencedTaint && len(left) > 0
 	}},
 }
 
 // beforeRecovering refuses to end the step Releasing.
 var beforeRecovering = []check{
-	{name: "StillAttached", when: func(m *planner) (string, bool) { return m.describeAttached(), len(m.seen.Attachments) > 0 }},
+	{name: "StillAttached", when: func(m *planner) (string, bool) { return describeAttached(m.toDetach()), len(m.toDetach()) > 0 }},
 }
 
 // beforeResolved refuses to end the step Recovering.
@@ -226,18 +249,28 @@ var checkGroups = []struct {
 	checks *[]check
 }{
 	{"Fence", &duringMaintenance}, {"Fence", &duringReboot},
-	{"Fence", &beforeFence}, {"Fence", &beforeSilentFence}, {"Fence", &repairGrace}, {"Fence", &beforeStuckFence}, {"Fence", &beforeLivingFence}, {"Fence", &beforeOff}, {"Fence", &beforeOffByMethod}, {"Release", &beforeRelease}, {"Return", &beforeReturn},
+	{"Fence", &beforeFence}, {"Fence", &beforeSilentFence}, {"Fence", &repairGrace}, {"Fence", &beforeStuckFence}, {"Fence", &beforeLivingFence}, {"Fence", &beforeOff}, {"Fence", &beforeOffByMethod}, {"Release", &byOwnSettings}, {"Release", &beforeRelease}, {"Return", &beforeReturn},
 	{"Recover", &beforeRecovering}, {"Resolve", &beforeResolved}, {"Repair", &beforeRepair}, {"SwitchOn", &beforeSwitchOn},
 }
 
 // refused runs the checks in order. It records the first one that refuses, and skips the others.
 func (m *planner) refused(what string, checks []check) bool {
+	return m.refusedFor(what, m.seen.Host.Node, checks)
+}
+
+// releaseRefused chooses a writer, and runs checks for it.
+func (m *planner) releaseRefused(w evidence.Writer, checks []check) bool {
+	m.writer = w
+	return m.refusedFor("Release", strings.TrimPrefix(w.Namespace+"/"+w.Name, "/"), checks)
+}
+
+func (m *planner) refusedFor(what, target string, checks []check) bool {
 	for _, b := range checks {
 		because, refuses := b.when(m)
 		if !refuses {
 			continue
 		}
-		m.refuse(what, m.seen.Host.Node, b.name, because)
+		m.refuse(what, target, b.name, because)
 		m.out.Next = nextHeld
 		if b.onRefusal != nil {
 			b.onRefusal(m)

@@ -22,7 +22,7 @@ const (
 // stopReasons return why connections to an address are not reset, or no longer. The first reason counts.
 var stopReasons = []func(m *planner, a evidence.Address) string{
 	func(m *planner, _ evidence.Address) string {
-		return reasonIf(!m.policy.ResetConnections || m.policy.Paused || m.policy.Shadow, "connection resets are disabled, or an app on the host is paused or in mode Shadow")
+		return reasonIf(!m.policy.ResetConnections || !m.policy.Any(verdict.Settings.Enforced), "connection resets are disabled, or no app of the incident is in mode Enforce")
 	},
 	func(m *planner, _ evidence.Address) string { return reasonIf(m.hostReturned(), "the host is back") },
 	func(m *planner, _ evidence.Address) string { return reasonIf(m.closesIncident(), "the incident ends") },

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -54,6 +55,23 @@ func (m *planner) fencedBecauseStuck() bool {
 	}
 	m.fence(m.seen.Stuck.What + " (onApplicationFailure.whenPodCannotEnd: Fence)")
 	return true
+}
+
+// hostFaultFor returns how long the fault of a living host has lasted at least. A kubelet may have failed just before its
+// next renewal was due.
+func (m *planner) hostFaultFor() time.Duration {
+	if m.found.Rule() == verdict.RulePodCannotEnd {
+		return m.seen.Stuck.For
+	}
+	return max(m.seen.Journal.OpenFor, m.seen.Lease.Age-verdict.RenewalDueAfter(m.seen.Lease))
+}
+
+// overrulesApps reports whether a fence goes on although an app is against it. A host that is off already costs that app
+// nothing. One that was declared lost and shows life may be the second writer of an app that has moved.
+func (m *planner) overrulesApps() bool {
+	off := m.found.LossStatedBy != "" || slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool { return p.Covers("") && slices.Contains(m.found.ReadsOff, p.Method) })
+	off = off && !slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool { return p.SaysOn() && !m.seen.Journal.Distrusts(p.Method) })
+	return m.policy.AnyMoves() && (m.found.ProofRefuted || off && len(m.policy.ToRelease(m.seen)) > 0)
 }
 
 // mayComeBack reports whether no fence is started because the host is down on purpose, or gets time to come back
@@ -107,7 +125,7 @@ func (m *planner) planSilent() {
 	if m.refused("Fence", beforeFence) {
 		return
 	}
-	confirmed := m.found.Rule() == "PowerReadsOff" || m.found.Attested || m.wasReadOff()
+	confirmed := m.found.Rule() == "PowerReadsOff" || m.found.LossStatedBy != "" || m.wasReadOff()
 	if !confirmed && m.refused("Fence", beforeSilentFence) {
 		m.out.Next = nextSuspect
 		if left := m.policy.ConfirmAfter - m.seen.SilentFor(); left > 0 {
@@ -136,7 +154,7 @@ func (m *planner) fence(because string) {
 		return
 	}
 	if m.refused("Fence", beforeOffByMethod) {
-		if m.policy.Shadow {
+		if m.lastRefusal().By == "ModeShadow" {
 			m.out.ShadowActions = append(m.out.ShadowActions, step)
 		}
 		return

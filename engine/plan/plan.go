@@ -9,6 +9,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -77,13 +78,15 @@ const (
 	RestartKubelet
 	// SwitchOn sends an On command by the method Target, after the host's pods were released.
 	SwitchOn
+	// EvictPod deletes the held pod Target (a UID) with its grace period. It becomes terminating, and stays held.
+	EvictPod
 )
 
 // String returns the name used in status and scenarios. SwitchOff is "Isolate" there, as in the events of that reason.
 func (k Kind) String() string {
 	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
 		"Taint", "Detach", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
-		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp", "Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn"}
+		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp", "Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn", "EvictPod"}
 	if int(k) >= len(names) {
 		return names[0]
 	}
@@ -187,6 +190,7 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	default:
 		panic(fmt.Sprintf("plan: verdict %s has no plan", found.Class))
 	}
+	m.evictForOperator()
 	m.planConnectionResets()
 	m.stalled()
 	m.askForHelp()
@@ -206,6 +210,8 @@ type planner struct {
 	budget Budget
 	// method is the method that was chosen for the next command.
 	method evidence.Power
+	// writer is the one whose release is being checked.
+	writer evidence.Writer
 	out    Plan
 }
 
@@ -214,6 +220,8 @@ func (m *planner) add(s Action) { m.out.Actions = append(m.out.Actions, s) }
 func (m *planner) refuse(what, target, by, because string) {
 	m.out.Refusals = append(m.out.Refusals, Refusal{What: what, Target: target, By: by, Because: because})
 }
+
+func (m *planner) lastRefusal() Refusal { return m.out.Refusals[len(m.out.Refusals)-1] }
 
 func (m *planner) because() string {
 	return m.found.Class.String() + ": " + m.found.Findings[0].Because
@@ -248,7 +256,7 @@ func (m *planner) openHold() bool {
 
 // hold keeps the pods on the host.
 func (m *planner) hold() {
-	m.out.Next = nextHeld
+	m.out.Next = cmp.Or(m.out.Next, nextHeld)
 	if m.openHold() && !m.fenceUnderway() {
 		m.advance(evidence.StepHolding, m.because())
 	}

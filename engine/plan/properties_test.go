@@ -135,8 +135,8 @@ func near(t *rapid.T, s, base situation) situation {
 
 // fenceable is a host that has been silent for a minute while other hosts reported. Its device reads On.
 func fenceable() situation {
-	s := situation{budget: plan.Budget{Max: 2}, policy: verdict.Policy{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, BlindPercent: 50,
-		BlindAPISilent: 5 * time.Second, KeepTraffic: true, AwaitReboot: 10 * time.Minute}}
+	s := situation{budget: plan.Budget{Max: 2}, policy: verdict.Policy{BlindPercent: 50, BlindAPISilent: 5 * time.Second, AwaitReboot: 10 * time.Minute,
+		Settings: verdict.Settings{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, KeepTraffic: true}}}
 	s.seen = evidence.Snapshot{At: now, Listed: true, Host: evidence.Host{Node: "n", NodeUID: "u1", BootID: "b1", SystemUUID: "m1"},
 		Node:  evidence.Node{Read: true, At: now, UID: "u1", BootID: "b1", SystemUUID: "m1", Ready: evidence.ReadyUnknown},
 		Lease: evidence.Lease{Read: true, At: now, Duration: 40 * time.Second, Age: time.Minute, Moved: true, NotBefore: ago(61 * time.Second)},
@@ -261,10 +261,8 @@ func anyUnrelated(t *rapid.T) situation {
 }
 
 func anyPolicy(t *rapid.T) verdict.Policy {
-	p := verdict.Policy{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, BlindPercent: 50, BlindAPISilent: 5 * time.Second,
-		Shadow: oneIn(t, 8, "shadow"), Paused: oneIn(t, 8, "paused"), ManualApproval: oneIn(t, 4, "manual"), KeepTraffic: true,
-		RestartKubelet: oneIn(t, 2, "restart"), AwaitLease: oneIn(t, 4, "await lease"), StayOff: oneIn(t, 3, "stay off"),
-		AwaitReboot: rapid.SampledFrom([]time.Duration{10 * time.Minute, 10 * time.Second, 0}).Draw(t, "await reboot")}
+	p := verdict.Policy{BlindPercent: 50, BlindAPISilent: 5 * time.Second, AwaitLease: oneIn(t, 4, "await lease"), StayOff: oneIn(t, 3, "stay off"), AwaitReboot: rapid.SampledFrom([]time.Duration{10 * time.Minute, 10 * time.Second, 0}).Draw(t, "await reboot"),
+		Settings: verdict.Settings{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, Shadow: oneIn(t, 8, "shadow"), Paused: oneIn(t, 8, "paused"), ManualApproval: oneIn(t, 4, "manual"), KeepTraffic: true, RestartKubelet: oneIn(t, 2, "restart")}}
 	if oneIn(t, 4, "minimum proof") {
 		p.MinimumProof = rapid.SampledFrom([]evidence.Strength{evidence.StrengthAttested, evidence.StrengthSelfFenced}).Draw(t, "weaker proof")
 	}
@@ -696,10 +694,11 @@ func TestI4RightHost(t *testing.T) {
 func TestI5BudgetAndModes(t *testing.T) {
 	checkProperty(t, func(t *rapid.T, s situation) {
 		found, p := s.decide()
-		if s.policy.Shadow && hasAction(p, plan.SwitchOff, plan.Taint, plan.TaintOutOfService, plan.DeletePod, plan.KeepServing, plan.StopServing) {
+		replaces := hasAction(p, plan.DeletePod) && s.seen.SameBoot() // the pods of a boot that is over are replaced
+		if s.policy.Shadow && (replaces || hasAction(p, plan.SwitchOff, plan.Taint, plan.TaintOutOfService, plan.KeepServing, plan.StopServing)) {
 			t.Fatalf("acted in mode Shadow: %v", p.Actions)
 		}
-		if s.policy.Paused && hasAction(p, plan.SwitchOff, plan.Taint, plan.TaintOutOfService, plan.DeletePod, plan.KeepServing, plan.StopServing, plan.Untaint, plan.DisarmHold, plan.Close) {
+		if s.policy.Paused && hasAction(p, plan.SwitchOff, plan.Taint, plan.TaintOutOfService, plan.DeletePod, plan.KeepServing, plan.StopServing, plan.DisarmHold, plan.EvictPod) {
 			t.Fatalf("acted in mode Paused: %v", p.Actions)
 		}
 		for _, step := range p.Actions {

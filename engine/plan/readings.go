@@ -41,7 +41,7 @@ func MaxReadingAge(seen evidence.Snapshot, policy verdict.Policy, budget Budget)
 	if found.Class == verdict.Hung && slices.ContainsFunc(seen.Power, func(p evidence.Power) bool { return p.LastState.OffOrGone() }) {
 		return maxAgeSuspected // all answers may be refusals, which a run of Off outweighs
 	}
-	switch lost := found.Class == verdict.Lost && (len(seen.Unreleased()) > 0 || renewsSinceProof(seen, policy)); {
+	switch lost := found.Class == verdict.Lost && (len(policy.ToRelease(seen)) > 0 || renewsSinceProof(seen, policy)); {
 	case seen.InMaintenance() && !lost && !slices.ContainsFunc(seen.Journal.Attempts, evidence.Attempt.Unsettled):
 		return maxAgeHeld
 	case lost, found.Class == verdict.Silent, found.Class == verdict.Blind, found.Class == verdict.Unknown, slices.ContainsFunc(seen.Journal.Attempts, evidence.Attempt.Unsettled):

@@ -68,7 +68,7 @@ func (m *planner) sinceSilentWithoutPlace() (string, time.Duration) {
 	if m.found.Class != verdict.Silent || m.found.LossStatedBy != "" {
 		return "", 0
 	}
-	writers := m.seen.Unreleased()
+	writers := m.policy.ToRelease(m.seen)
 	if len(writers) == 0 || slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
 		return "", 0
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // planLost releases pods, with one irreversible action per round, and only on proof that was read in this snapshot.
@@ -18,56 +19,72 @@ func (m *planner) planLost() {
 		return
 	}
 	because := "proof by " + m.found.Proof.Methods()
-	if !m.seen.Journal.ProofRecorded {
+	writers, j := m.policy.ToRelease(m.seen), m.seen.Journal
+	// An app that did not accept the word of a human or a watchdog is released by a later proof.
+	stronger := j.DevicelessProof != "" && j.DevicelessProof != m.found.Proof.Methods() && len(writers) > 0
+	if !j.ProofRecorded || stronger {
 		m.add(Action{Kind: RecordProof, Target: m.found.Proof.Methods(), Because: m.because()})
 	}
-	if m.seen.Node.OutOfService && m.seen.Journal.ProofRecorded { // the proof is journalled first
+	if m.seen.Node.OutOfService && j.ProofRecorded { // the proof is journalled first
 		m.detach(because)
 	}
-	if len(m.seen.Unreleased()) == 0 && !m.lacksOutOfService() {
+	if len(writers) == 0 && !m.lacksOutOfService() {
 		m.planAfterRelease()
 		return
 	}
 	m.advance(evidence.StepReleasing, because)
-	if m.refused("Release", beforeRelease) {
+	free := slices.DeleteFunc(slices.Clone(writers), func(w evidence.Writer) bool {
+		return m.releaseRefused(w, byOwnSettings) || m.releaseRefused(w, beforeRelease)
+	})
+	if len(free) == 0 && len(writers) > 0 {
 		return
 	}
-	m.finishRestorePoints()
+	m.out.Next = nextRelease
+	m.finishRestorePoints(evidence.Writer{})
 	if !m.seen.Node.OutOfService {
 		m.add(Action{Kind: TaintOutOfService, Because: because})
 		return
 	}
-	for _, w := range m.removable() {
-		m.add(Action{Kind: DeletePod, Target: w.UID, Because: because})
-		return
-	}
+	m.add(Action{Kind: DeletePod, Target: free[0].UID, Because: because})
 }
 
-// detach ends the attachments of guarded volumes to the lost host.
+// detach ends the attachments to the lost host of the apps that may be released now.
 func (m *planner) detach(because string) {
 	for _, a := range m.seen.Attachments {
-		if !a.Ending {
+		own := m.policy.Of(a.App)
+		waits := slices.ContainsFunc(m.seen.Unreleased(), func(w evidence.Writer) bool {
+			return w.App == a.App && (!own.Moves() || !m.found.Proof.Satisfies(own) || slices.ContainsFunc(m.restorePointsOf(w), evidence.RestorePoint.Awaited))
+		})
+		if !a.Ending && !waits {
 			m.add(Action{Kind: Detach, Target: a.Name, Because: because})
 		}
 	}
 }
 
-// removable returns the unreleased writers whose pods can still be deleted.
-func (m *planner) removable() []evidence.Writer {
-	var out []evidence.Writer
-	for _, w := range m.seen.Unreleased() {
-		if !w.Removed {
-			out = append(out, w)
-		}
+// toDetach returns the attachments that have to end before the applications that move can recover.
+func (m *planner) toDetach() []evidence.Attachment { return m.attachmentsExcept(m.policy.Stays) }
+
+// attachmentsExcept leaves out the volumes that are not being detached, of the apps that pass the test and still have a pod
+// on the host.
+func (m *planner) attachmentsExcept(test func(app string) bool) []evidence.Attachment {
+	return slices.DeleteFunc(slices.Clone(m.seen.Attachments), func(a evidence.Attachment) bool {
+		return !a.Ending && test(a.App) && slices.ContainsFunc(m.seen.Writers, func(w evidence.Writer) bool { return w.App == a.App && !w.Removed })
+	})
+}
+
+// someStay refuses the release of every writer that stays while others have moved, and reports whether there is one.
+func (m *planner) someStay() (some bool) {
+	for _, w := range m.seen.UnreleasedOf(m.policy.Stays) {
+		some = m.releaseRefused(w, byOwnSettings) || some
 	}
-	return out
+	return some
 }
 
 // lacksOutOfService reports whether a host that is off, and has nothing to release, has not got the out-of-service taint
 // in this incident. Pods that nobody guards need it to leave the host.
 func (m *planner) lacksOutOfService() bool {
 	step := m.seen.Journal.Step
-	return !m.seen.Node.OutOfService && step != evidence.StepRecovering && step != evidence.StepResolved && !m.mayStillRun() && !m.policy.Paused && !m.policy.Shadow
+	return !m.seen.Node.OutOfService && step != evidence.StepRecovering && step != evidence.StepResolved && !m.mayStillRun() && m.policy.Any(verdict.Settings.Enforced)
 }
 
 // planAfterRelease follows the recovery, and gives the host its power back.
@@ -93,19 +110,19 @@ func (m *planner) endOutOfService() {
 	case !m.seen.Node.OwnOutOfService() || !m.seen.Journal.Open():
 	case m.found.ProofRefuted:
 		m.add(Action{Kind: RemoveOutOfServiceTaint, Because: m.because()})
-	case m.mayStillRun() && m.seen.Listed && len(m.seen.Unreleased()) == 0 && len(m.seen.Attachments) == 0:
+	case m.mayStillRun() && m.seen.Listed && len(m.policy.ToRelease(m.seen)) == 0 && len(m.toDetach()) == 0:
 		m.add(Action{Kind: RemoveOutOfServiceTaint, Because: "no guarded volume is attached any more, and the host may still run"})
 	}
 }
 
 // describeAttached says which volumes are still attached to the lost boot, with a driver's error if there is one.
-func (m *planner) describeAttached() string {
-	for _, a := range m.seen.Attachments {
+func describeAttached(attached []evidence.Attachment) string {
+	for _, a := range attached {
 		if a.DetachError != "" {
 			return fmt.Sprintf("driver %s cannot detach volume %s (VolumeAttachment %s): %s", a.Driver, a.Volume, a.Name, a.DetachError)
 		}
 	}
-	return fmt.Sprintf("%d volumes are still attached", len(m.seen.Attachments))
+	return fmt.Sprintf("%d volumes are still attached", len(attached))
 }
 
 // followRecovery waits until the volumes are detached, and then for the successors.
@@ -117,7 +134,7 @@ func (m *planner) followRecovery() {
 	switch step := m.seen.Journal.Step; {
 	case step == evidence.StepRecovering:
 		m.out.Next = nextSuspect
-		if !m.refused("Resolve", beforeResolved) {
+		if !m.someStay() && !m.refused("Resolve", beforeResolved) {
 			m.advance(evidence.StepResolved, "every application serves elsewhere")
 		}
 	case step == evidence.StepResolved && m.seen.Node.Read && m.seen.Node.Missing:
@@ -127,7 +144,7 @@ func (m *planner) followRecovery() {
 	case step == evidence.StepResolved:
 		m.out.Next = nextReturn
 	default:
-		m.advance(evidence.StepRecovering, "every writer is released and detached")
+		m.advance(evidence.StepRecovering, "every writer that is to move is released and detached")
 	}
 }
 

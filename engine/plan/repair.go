@@ -21,7 +21,9 @@ const (
 
 // beforeRepair refuses to restart a kubelet.
 var beforeRepair = []check{
-	{name: "ModePaused", when: func(m *planner) (string, bool) { return "an app on the host is paused", m.policy.Paused }},
+	{name: "ModePaused", when: func(m *planner) (string, bool) {
+		return "the apps that allow it are paused", !m.restartAllowedBy(func(s verdict.Settings) bool { return !s.Paused })
+	}},
 	{name: "Maintenance", when: func(m *planner) (string, bool) {
 		return "people work on the host, and may have stopped its kubelet", m.seen.InMaintenance()
 	}},
@@ -40,7 +42,9 @@ var beforeRepair = []check{
 		r := m.seen.Repairs
 		return fmt.Sprintf("the kubelet of %s was restarted %s ago", r.OtherHost, r.OtherHostAgo.Round(time.Second)), r.OtherHost != "" && r.OtherHostAgo < restartGrace
 	}},
-	{name: "ModeShadow", when: func(m *planner) (string, bool) { return "an app on the host is in mode Shadow", m.policy.Shadow }},
+	{name: "ModeShadow", when: func(m *planner) (string, bool) {
+		return "the apps that allow it are in mode Shadow", !m.restartAllowedBy(verdict.Settings.Enforced)
+	}},
 }
 
 // repairGrace refuses to fence a living host while a restart of its kubelet is due, or may still help.
@@ -51,7 +55,7 @@ var repairGrace = []check{
 			return fmt.Sprintf("the kubelet was restarted %s ago, and gets %s to come back", r.Ago.Round(time.Second), restartGrace), true
 		}
 		because, cures := m.restartHelps()
-		return because, cures && !m.restartedRecently() && !m.policy.Paused && !m.policy.Shadow && !m.fenceUnderway()
+		return because, cures && !m.restartedRecently() && m.restartAllowedBy(verdict.Settings.Enforced) && !m.fenceUnderway()
 	}},
 }
 
@@ -59,7 +63,7 @@ var repairGrace = []check{
 // for this boot, that the API can be reached and the runtime answers. Without them no kubelet can work.
 func (m *planner) restartHelps() (because string, cures bool) {
 	report, ok := m.seen.CurrentReport()
-	if !m.policy.RestartKubelet || m.found.Class != verdict.KubeletDown || !ok || report.API != evidence.HealthAlive || report.Runtime != evidence.HealthAlive {
+	if !m.restartAllowedBy(func(verdict.Settings) bool { return true }) || m.found.Class != verdict.KubeletDown || !ok || report.API != evidence.HealthAlive || report.Runtime != evidence.HealthAlive {
 		return "", false
 	}
 	lease := m.seen.Lease.Age.Round(100 * time.Millisecond)
@@ -73,11 +77,17 @@ func (m *planner) restartHelps() (because string, cures bool) {
 	}
 }
 
+// restartAllowedBy reports whether an app that passes the test allows a restart. One is enough, because the containers of the
+// others run on.
+func (m *planner) restartAllowedBy(test func(verdict.Settings) bool) bool {
+	return m.policy.Any(func(s verdict.Settings) bool { return s.RestartKubelet && test(s) })
+}
+
 func (m *planner) restartedRecently() bool {
 	return m.seen.Repairs.Tried && m.seen.Repairs.Ago < RepairWindow
 }
 
-// repair restarts the kubelet of a host whose pods are held, if that would help and all apps on it allow it
+// repair restarts the kubelet of a host whose pods are held, if that would help and an app on it allows it
 // (onKubeletFailure.repair).
 func (m *planner) repair() {
 	because, cures := m.restartHelps()
@@ -86,7 +96,7 @@ func (m *planner) repair() {
 	}
 	step := Action{Kind: RestartKubelet, Because: because}
 	if m.refused("Repair", beforeRepair) {
-		if m.policy.Shadow && m.out.Refusals[len(m.out.Refusals)-1].By == "ModeShadow" {
+		if m.lastRefusal().By == "ModeShadow" {
 			m.out.ShadowActions = append(m.out.ShadowActions, step)
 		}
 		return

@@ -4,6 +4,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
@@ -11,7 +13,7 @@ import (
 func (m *planner) planHealthy() {
 	m.out.Next = nextHealthy
 	if !m.seen.Journal.Open() {
-		if m.seen.Orphaned() {
+		if m.policy.Orphaned(m.seen) {
 			m.out.Next = nextHeld
 			m.add(Action{Kind: OpenIncident, Because: "a hold or taint is left without its incident: a new incident removes it"})
 		}
@@ -49,9 +51,10 @@ func (m *planner) kubeletReports() bool {
 	return n.Read && !n.Missing && n.Ready == evidence.ReadyTrue && m.seen.Lease.Read && !m.policy.LeaseLate(m.seen.Lease)
 }
 
+// disarmHolds ends the holds, except those of Paused apps. They outlast the incident, until the app is resumed.
 func (m *planner) disarmHolds() {
 	for _, w := range m.seen.Writers {
-		if w.Held || w.HeldBy != "" {
+		if (w.Held || w.HeldBy != "") && !m.policy.Of(w.App).Paused {
 			m.add(Action{Kind: DisarmHold, Target: w.UID, Because: m.because()})
 		}
 	}
@@ -62,7 +65,7 @@ func (m *planner) disarmHolds() {
 func (m *planner) finishOldBoot() bool {
 	proved := m.seen.Journal.ProofRecorded
 	shut := proved && m.seen.Node.FencedTaint // the taint has kept the new boot from starting pods
-	if !shut && !m.unsettled() && m.policy.LeaseLate(m.seen.Lease) && !m.policy.Paused {
+	if !shut && !m.unsettled() && m.policy.LeaseLate(m.seen.Lease) {
 		if method, _ := m.keepsHostOff(); method != "" {
 			m.cleanUp()
 			return true
@@ -76,21 +79,17 @@ func (m *planner) finishOldBoot() bool {
 	case !proved || m.unsettled():
 	case len(old) == 0 && !m.kubeletHealthy():
 		m.planAfterRelease()
-	case len(old) > 0 && shut && !m.policy.Paused && !m.policy.Shadow:
+	case len(old) > 0 && shut:
 		m.out.Next = nextRelease
-		m.finishRestorePoints()
+		m.advance(evidence.StepReleasing, m.because())
+		m.finishRestorePoints(old[0])
 		m.add(Action{Kind: DeletePod, Target: old[0].UID, Because: "its boot has ended, and was proven off before"})
 	}
 	return false
 }
 
-// oldWriters returns the pods that the old boot ran: those that its incident holds.
+// oldWriters returns the pods that the old boot ran, and that are replaced now: those that its incident holds, unless their
+// app is Paused.
 func (m *planner) oldWriters() []evidence.Writer {
-	var out []evidence.Writer
-	for _, w := range m.removable() {
-		if w.Held {
-			out = append(out, w)
-		}
-	}
-	return out
+	return slices.DeleteFunc(m.seen.Unreleased(), func(w evidence.Writer) bool { return w.Removed || !w.Held || m.policy.Of(w.App).Paused })
 }

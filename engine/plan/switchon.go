@@ -47,10 +47,10 @@ var beforeSwitchOn = []check{
 		return "the host stays off while it is in maintenance", m.seen.InMaintenance()
 	}},
 	{name: "ModePaused", when: func(m *planner) (string, bool) {
-		return "the host stays off while an app that was on it is in mode Paused. Set its spec.mode to Enforce, or switch the host on by hand", m.policy.Paused
+		return "the host stays off while an app that was on it is in mode Paused. Set its spec.mode to Enforce, or switch the host on by hand", m.policy.Paused && !m.policy.AnyMoves()
 	}},
 	{name: "ModeShadow", when: func(m *planner) (string, bool) {
-		return "the host stays off while an app that was on it is in mode Shadow. Set its spec.mode to Enforce, or switch the host on by hand", m.policy.Shadow
+		return "the host stays off while an app that was on it is in mode Shadow. Set its spec.mode to Enforce, or switch the host on by hand", m.policy.Shadow && !m.policy.AnyMoves()
 	}},
 	{name: "NodeIdentity", when: func(m *planner) (string, bool) {
 		return "the host stays off: its Node cannot be read, or is not that of the machine which was switched off. Switch it on by hand", !m.seen.SameMachine()
@@ -59,7 +59,7 @@ var beforeSwitchOn = []check{
 		return "the host stays off: somebody took Holdfast's taint off its Node, so that it could start its old pods. Switch it on by hand", !m.seen.Node.FencedTaint
 	}},
 	{name: "Detaching", when: func(m *planner) (string, bool) {
-		return fmt.Sprintf("the host is switched on when its volumes are detached, or after %s", detachWithin), len(m.seen.Attachments) > 0 && m.seen.Journal.StepFor < detachWithin
+		return fmt.Sprintf("the host is switched on when its volumes are detached, or after %s", detachWithin), len(m.toDetach()) > 0 && m.seen.Journal.StepFor < detachWithin
 	}, onRefusal: func(m *planner) { m.out.Next = nextFencing }},
 	{name: "ResettingConnections", when: func(m *planner) (string, bool) {
 		return "the host is switched on when the connections to its old pods are reset", slices.ContainsFunc(m.seen.Addresses, func(a evidence.Address) bool {

@@ -18,7 +18,7 @@ type StepTimeout struct {
 }
 
 // StepTimeouts lists all steps that are not an end. The timeout of Suspected starts after ConfirmAfter,
-// and that of Releasing after the longest wait for a restore point.
+// and that of Releasing after the longest wait for a restore point or for the silence that an app asks for.
 func StepTimeouts() []StepTimeout {
 	return []StepTimeout{
 		{evidence.StepSuspected, time.Minute},
@@ -39,7 +39,7 @@ func (m *planner) stalled() {
 		return
 	}
 	bound := StepTimeouts()[i].Timeout
-	if j.Step == evidence.StepSuspected {
+	if j.Step == evidence.StepSuspected || j.Step == evidence.StepReleasing && j.DevicelessProof != "" {
 		bound += m.policy.ConfirmAfter
 	}
 	if j.Step == evidence.StepReleasing {

@@ -11,12 +11,11 @@ import (
 // planTraffic puts back the endpoints of applications that serve while no kubelet can report it, and removes those of
 // applications that are lost.
 func (m *planner) planTraffic() {
-	if m.policy.Paused {
-		return
-	}
 	for _, a := range m.seen.Apps {
 		step := Action{Target: a.PodUID}
 		switch {
+		case m.policy.Of(a.App).Paused:
+			continue
 		case m.keepsEndpoint(a) && m.appServes(a) && !a.EndpointReady:
 			step.Kind, step.Because = KeepServing, a.Pod+" answers its probes"
 		case a.EndpointReady && (m.found.Class == verdict.Lost || m.stopsTraffic() && m.appFails(a) || m.onlyKernelAccepts(a)):
@@ -24,7 +23,7 @@ func (m *planner) planTraffic() {
 		default:
 			continue
 		}
-		if m.policy.Shadow {
+		if m.policy.Of(a.App).Shadow {
 			m.out.ShadowActions = append(m.out.ShadowActions, step)
 			continue
 		}
@@ -35,7 +34,7 @@ func (m *planner) planTraffic() {
 // keepsEndpoint reports whether the endpoint of an application that serves is put back: either no kubelet can report
 // that the pod is ready, or the kubelet is back and has not reported it yet.
 func (m *planner) keepsEndpoint(a evidence.App) bool {
-	if !m.policy.KeepTraffic {
+	if !m.policy.Of(a.App).KeepTraffic {
 		return false
 	}
 	switch m.found.Class {

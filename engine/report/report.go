@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -37,8 +38,11 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	}
 	status.Evidence = Evidence(seen, wall)
 	status.Doing, status.Next = describeAction(todo), Next(found, todo)
-	if found.Class == verdict.Hung && status.Next == EndsWhen(verdict.Hung) {
-		status.Next = describeHung(seen, found.Policy)
+	if found.Class == verdict.Hung {
+		status.Next = strings.Replace(status.Next, EndsWhen(verdict.Hung), describeHung(seen, found.Policy), 1)
+	}
+	if advice := EndsWhen(verdict.KubeletDown); seen.PortRank() == evidence.RankUserspace {
+		status.Next = strings.Replace(status.Next, advice, KubeletCutOff, 1)
 	}
 	if slices.ContainsFunc(todo.Refusals, func(r plan.Refusal) bool { return r.By == plan.ShutdownAnnounced }) {
 		status.Next = describeReboot(seen, found.Policy, wall)
@@ -56,6 +60,9 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	status.ProofSummary = proofSummary(status, found)
 	conditions(status, found, todo, wall(seen.At))
 }
+
+// KubeletCutOff is status.next if a kubelet that does not report answers on its port.
+const KubeletCutOff = "the kubelet runs and does not reach the API server: check the network between them and the kubelet's certificate, or restart the kubelet"
 
 // MayServe is part of status.next if a host seems to hang only because a probe may be wrong.
 const MayServe = "it may be serving"

@@ -41,6 +41,7 @@ var doing = map[plan.Kind]string{
 	plan.TaintOutOfService:       "setting the out-of-service taint",
 	plan.DeletePod:               "deleting a pod of the lost host",
 	plan.RestartKubelet:          "restarting the kubelet",
+	plan.EvictPod:                "evicting a held pod, so that its operator fails over",
 	plan.SwitchOn:                "switching the host on by %s",
 }
 
@@ -90,7 +91,7 @@ func Next(found verdict.Result, todo plan.Plan) string {
 			return fmt.Sprintf("%s: %s (%s)%s", notYet[r.What], r.Because, r.By, describeShadow(todo))
 		}
 	}
-	return cmp.Or(power, EndsWhen(found.Class))
+	return cmp.Or(power, EndsWhen(found.Class)+describeShadow(todo))
 }
 
 // describeShadow says what mode Enforce would do now.

@@ -35,9 +35,9 @@ func TestNextOfHungHost(t *testing.T) {
 		app    evidence.App
 		policy verdict.Policy
 	}{
-		"because whenNotServing is Hold": {answered, verdict.Policy{OnNotServing: verdict.Hold}},
-		"has served for 15s":             {answered, verdict.Policy{OnNotServing: verdict.Act, ConfirmAfter: 15 * time.Second}},
-		"probes of shop/db-0 have never": {evidence.App{Pod: "shop/db-0", Asked: 1}, verdict.Policy{OnNotServing: verdict.Hold}},
+		"because whenNotServing is Hold": {answered, verdict.Policy{Settings: verdict.Settings{OnNotServing: verdict.Hold}}},
+		"has served for 15s":             {answered, verdict.Policy{Settings: verdict.Settings{OnNotServing: verdict.Act, ConfirmAfter: 15 * time.Second}}},
+		"probes of shop/db-0 have never": {evidence.App{Pod: "shop/db-0", Asked: 1}, verdict.Policy{Settings: verdict.Settings{OnNotServing: verdict.Hold}}},
 	} {
 		status := v1alpha1.HostIncidentStatus{}
 		UpdateStatus(&status, evidence.Snapshot{Apps: []evidence.App{c.app}}, verdict.Result{Class: verdict.Hung, Policy: c.policy}, plan.Plan{}, func(evidence.Instant) time.Time { return time.Time{} })

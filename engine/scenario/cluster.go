@@ -100,7 +100,7 @@ func (w *Simulation) renewOtherLeases() {
 	}
 	c.othersAt = w.now
 	c.ownCount++
-	if len(c.absent) == 0 || len(c.absent) < c.hosts-2 {
+	if len(c.absent) < c.hosts-2 {
 		c.othersCount++
 	}
 }
@@ -111,19 +111,7 @@ func (w *Simulation) clusterNow(lease evidence.Lease) evidence.Cluster {
 	c := evidence.Cluster{APISilent: w.now - e.apiAnswered, ObservedFor: w.now - e.began, ConnectedFor: w.now - e.connected,
 		OtherHostSeen: e.others.changed, OtherHostNotBefore: evidence.Instant(e.others.notBefore), OwnHostNotBefore: evidence.Instant(e.ownHost.notBefore),
 		Reboots: truth.reboots, ObserverRebooted: e.rebooted, ObserverAge: w.now - e.started}
-	isLate := func(age time.Duration) bool {
-		return w.Policy.LeaseLate(evidence.Lease{Read: true, Duration: leaseDuration, Age: age})
-	}
-	var late []evidence.LateHost
-	for _, a := range truth.absent {
-		if isLate(w.now - max(a.lastRenewal, e.leads)) {
-			late = append(late, evidence.LateHost{Earlier: w.host.lastRenewal - a.lastRenewal, Explained: a.onPurpose})
-		}
-	}
-	if isLate(w.now - max(e.others.firstSeen, e.ownHost.firstSeen)) {
-		late = append(late, make([]evidence.LateHost, truth.hosts-1-len(late))...)
-	}
-	c.CountLate(truth.hosts, late, w.Policy.LeaseLate(lease))
+	c.CountLate(truth.hosts, w.lateHosts(), w.Policy.LeaseLate(lease))
 	if truth.stale > 0 {
 		c.StaleHosts = truth.stale
 	}
@@ -131,6 +119,23 @@ func (w *Simulation) clusterNow(lease evidence.Lease) evidence.Cluster {
 		c.ControlPlane = evidence.ControlPlane{Members: n, OthersUp: max(0, n-1-len(truth.absent))}
 	}
 	return c
+}
+
+// lateHosts returns the other hosts whose leases the observer sees late.
+func (w *Simulation) lateHosts() (late []evidence.LateHost) {
+	e := &w.observer
+	isLate := func(age time.Duration) bool {
+		return w.Policy.LeaseLate(evidence.Lease{Read: true, Duration: leaseDuration, Age: age})
+	}
+	for _, a := range w.cluster.absent {
+		if isLate(w.now - max(a.lastRenewal, e.leads)) {
+			late = append(late, evidence.LateHost{Earlier: w.host.lastRenewal - a.lastRenewal, Explained: a.onPurpose})
+		}
+	}
+	if isLate(w.now - max(e.others.firstSeen, e.ownHost.firstSeen)) {
+		late = append(late, make([]evidence.LateHost, w.cluster.hosts-1-len(late))...)
+	}
+	return late
 }
 
 // budgetNow returns the fence budget for the host.

@@ -32,7 +32,7 @@ func (w *Simulation) readDevices(acting bool) {
 		}
 		return
 	case w.journal.Open() && len(w.devices) > 0:
-		age = plan.MaxReadingAge(w.Snapshot(), w.Policy, w.budgetNow())
+		age = plan.MaxReadingAge(w.Snapshot(), w.policy(), w.budgetNow())
 	}
 	for _, d := range w.devices {
 		w.endReading(d)
@@ -201,7 +201,7 @@ func (w *Simulation) switchOn(s plan.Action) {
 		{"although it was not switched off", back.State == evidence.PowerBackNone},
 		{"although it has had its power back", back.SeenOn},
 		{"without the taint", !w.host.node.FencedTaint},
-		{"while its pods are not released", slices.ContainsFunc(w.pods, func(p *pod) bool { return !p.Finished })},
+		{"while its pods are not released", slices.ContainsFunc(w.pods, func(p *pod) bool { return !p.Finished && !w.policy().Stays(p.App) })},
 		{"by a device that is not this machine's", d.Identity != evidence.IdentityMatches},
 		{"although another boot has begun", w.host.node.BootID != w.incidentHost.BootID},
 		{"although afterRelease is StayOff", w.Policy.StayOff},

@@ -95,8 +95,8 @@ func (w *Simulation) drillState() plan.Drill {
 	say(&s.Left, len(w.attached) > 0, "volumes are still attached to it")
 	for _, p := range w.allPods() {
 		s.Left = "pod " + p.Name + " is still there"
-		say(&s.Paused, w.Policy.Paused && !p.unguarded, p.App)
-		say(&s.Shadow, w.Policy.Shadow && !p.unguarded, p.App)
+		say(&s.Paused, w.settingsOf(p.App).Paused && !p.unguarded, p.App)
+		say(&s.Shadow, w.settingsOf(p.App).Shadow && !p.unguarded, p.App)
 	}
 	if memory.firstOnAt > 0 {
 		s.SwitchedOnFor = w.now - memory.firstOnAt
@@ -151,7 +151,7 @@ func (w *Simulation) actInDrill() {
 	key, call := string(d.Action), drillCall{at: w.now}
 	switch d.Action {
 	case plan.DrillEvict:
-		never("on a pod whose app is Paused or in mode Shadow", len(w.pods) > 0 && (w.Policy.Paused || w.Policy.Shadow))
+		never("on a pod whose app is Paused or in mode Shadow", slices.ContainsFunc(w.pods, func(p *pod) bool { return !w.settingsOf(p.App).Enforced() }))
 		for _, p := range w.allPods() {
 			w.deleteGracefully(p)
 		}

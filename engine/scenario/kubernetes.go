@@ -78,6 +78,10 @@ func (w *Simulation) deleteGracefully(p *pod) {
 	if !p.Terminating {
 		p.Terminating, p.deletedAt = true, w.now
 		p.setReady(false)
+		if p.OfOperator {
+			w.logf("the operator of %s fails over to another instance", p.Name)
+			w.successors = append(w.successors, evidence.Successor{App: p.App, Pod: p.Name + "-standby", Host: "another", Serving: evidence.ServingYes})
+		}
 	}
 }
 
@@ -119,7 +123,7 @@ func (w *Simulation) collectPods() {
 func (w *Simulation) deletePod(p *pod) {
 	w.checkCannotWrite(p, "its object was removed")
 	if p.finalizer {
-		p.Terminating, p.Removed, p.Held = true, true, false
+		p.Terminating, p.Removed, p.HeldBy = true, true, ""
 		return
 	}
 	w.pods = slices.DeleteFunc(w.pods, func(x *pod) bool { return x == p })
@@ -156,7 +160,7 @@ func (w *Simulation) replace(r *replacement) bool {
 	case w.kubeletReports() && n.Ready == evidence.ReadyTrue && !n.FencedTaint && !n.OutOfService && !n.Missing && !w.drill.isOpen():
 		w.logf("%s starts on this host again", r.Name)
 		next := *r.pod
-		next.UID, next.boot, next.serves, next.Held, next.Terminating, next.Removed = r.UID+"+", "", false, false, false, false
+		next.UID, next.boot, next.serves, next.HeldBy, next.Terminating, next.Removed = r.UID+"+", "", false, "", false, false
 		next.setReady(false)
 		w.placePod(&next)
 	default:

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // phrase is one kind of sentence in a scenario. A word in angle brackets matches any word; do gets these in order.
@@ -29,7 +28,7 @@ var phrases = []phrase{
 	{"app <pod> on drivers <driver> and <driver>", func(w *Simulation, a []string) error { w.AddPod(a[0], a[1], a[2]); return nil }},
 	{"unguarded app <pod>", func(w *Simulation, a []string) error {
 		w.placePod(&pod{unguarded: true, serves: true, ready: true, boot: w.host.boot,
-			Writer: evidence.Writer{App: "shop/" + a[0], Name: a[0], UID: "uid-" + a[0], Volumes: []evidence.Volume{{Claim: "data-" + a[0], Driver: "csi.unguarded.org"}}}})
+			Writer: evidence.Writer{App: AppOf(a[0]), Name: a[0], UID: "uid-" + a[0], Volumes: []evidence.Volume{{Claim: "data-" + a[0], Driver: "csi.unguarded.org"}}}})
 		return nil
 	}},
 	{"device <method>", func(w *Simulation, a []string) error { w.AddDevice(a[0]); return nil }},
@@ -39,7 +38,13 @@ var phrases = []phrase{
 		return nil
 	}},
 	{"<n> witnesses watch", withNumber((*Simulation).AddPeers)},
-	{"policy <setting>", setPolicy},
+	{"policy <setting>", func(w *Simulation, a []string) error { return w.setPolicy(a[0]) }},
+	{"app <pod> has <setting>", func(w *Simulation, a []string) error {
+		s := w.settingsOf(AppOf(a[0]))
+		err := setSetting(&s, a[1])
+		w.AppSettings[AppOf(a[0])] = s
+		return err
+	}},
 	{"cluster of <n> hosts", withNumber(func(w *Simulation, n int) { w.cluster.hosts = n })},
 	{"host is one of <n> of the control plane", withNumber(func(w *Simulation, n int) { w.cluster.controlPlane = n })},
 	{"host needs <span> to boot", withSpan(func(w *Simulation, d time.Duration) { w.host.bootTime = d })},
@@ -107,6 +112,8 @@ var phrases = []phrase{
 	{"app <pod> stops serving", onPod(func(_ *Simulation, p *pod) { p.serves = false })},
 	{"app <pod> serves", onPod(func(_ *Simulation, p *pod) { p.serves = true })},
 	{"app <pod> can run on no other host", onPod(func(_ *Simulation, p *pod) { p.NoOtherHost = "its volume is local" })},
+	{"app <pod> is run by an operator", onPod(func(_ *Simulation, p *pod) { p.OfOperator = true })}, // it fails over when the pod is terminating
+	{"app <pod> was last reported without a running container", onPod(func(_ *Simulation, p *pod) { p.Running = false })},
 	{"app <pod> is deleted", onPod((*Simulation).deleteGracefully)},
 	{"app <pod> is not probed", onPod(func(_ *Simulation, p *pod) { p.probed = false })},
 	{"app <pod> shares its address", onPod(func(_ *Simulation, p *pod) { p.sharesAddress, p.user = true, "shop/another" })},
@@ -342,62 +349,6 @@ func parseNumber(word string, to *int) error {
 		return fmt.Errorf("%q is not a number", word)
 	}
 	*to = n
-	return nil
-}
-
-func setPolicy(w *Simulation, a []string) error {
-	key, value, _ := strings.Cut(a[0], "=")
-	p := &w.Policy
-	switch a[0] {
-	case "onHostLoss=Hold":
-		p.OnLoss = verdict.Hold
-	case "whenNotServing=Fence":
-		p.OnNotServing = verdict.Act
-	case "whenPodCannotEnd=Fence":
-		p.FenceIfStuck = true
-	case "onIsolation=Fence":
-		p.OnIsolation = verdict.Act
-	case "minimumProof=Attested":
-		p.MinimumProof = evidence.StrengthAttested
-	case "minimumProof=SelfFenced":
-		p.MinimumProof = evidence.StrengthSelfFenced
-	case "onHostLoss=FenceAndMigrate":
-		p.OnLoss = verdict.Act
-	case "staleHostsPercent=100":
-		p.BlindPercent = 100
-	case "approval=Manual":
-		p.ManualApproval = true
-	case "traffic=None":
-		p.KeepTraffic = false
-	case "lease=Awaited":
-		p.AwaitLease = true
-	case "repair=RestartKubelet":
-		p.RestartKubelet = true
-	case "afterRelease=StayOff":
-		p.StayOff = true
-	case "afterRelease=PowerOn":
-		p.StayOff = false
-	case "resetConnections=false":
-		p.ResetConnections = false
-	case "mode=Enforce":
-		p.Shadow, p.Paused = false, false
-	case "mode=Shadow":
-		p.Shadow = true
-	case "mode=Paused":
-		p.Paused = true
-	default:
-		d, err := time.ParseDuration(value)
-		switch {
-		case err == nil && key == "confirmAfter":
-			p.ConfirmAfter = d
-		case err == nil && key == "awaitReboot":
-			p.AwaitReboot = d
-		case err == nil && key == "staleAfter":
-			p.StaleAfter = d
-		default:
-			return fmt.Errorf("no policy %q", a[0])
-		}
-	}
 	return nil
 }
 

@@ -293,7 +293,9 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 			s.Apps = append(s.Apps, w.appNow(p, m))
 		}
 		if s.Listed {
-			s.Writers = append(s.Writers, p.Writer)
+			writer := p.Writer
+			writer.Held, writer.EvictionDue = p.HeldBy != "" && p.HeldBy == w.journal.Name, w.now-w.cluster.tolerantSince >= evictAfter
+			s.Writers = append(s.Writers, writer)
 		}
 	}
 	if s.Listed {
@@ -354,7 +356,7 @@ func (w *Simulation) journalNow() evidence.Journal {
 	j.Attempts = slices.Clone(j.Attempts)
 	j.Pods = len(j.ExpectedPods)
 	if j.Open() {
-		j.StepFor = w.now - w.stepSince
+		j.StepFor, j.OpenFor = w.now-w.stepSince, w.now-max(w.openedAt, w.observer.leads)
 	}
 	j.ProvenSince = evidence.Instant(w.observer.proven)
 	if j.PowerBack.Commands > 0 {
@@ -383,7 +385,7 @@ func (w *Simulation) journalNow() evidence.Journal {
 // Decide gives the verdict on the present snapshot.
 func (w *Simulation) Decide() (verdict.Result, evidence.Snapshot) {
 	s := w.Snapshot()
-	found := verdict.Decide(s, w.Policy)
+	found := verdict.Decide(s, w.policy())
 	if found.Blind() {
 		w.observer.began = w.now
 	}

@@ -360,7 +360,7 @@ func TestEveryIncidentEnds(t *testing.T) {
 				h.fail(fmt.Sprintf("the returned host is not admitted: step %s, %s", h.currentStep(), h.explain()))
 			}
 			for _, p := range h.pods {
-				if p.Held {
+				if p.HeldBy != "" {
 					h.fail(p.Name + " is still held")
 				}
 			}

@@ -84,8 +84,10 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 		w.openIncident()
 	case plan.Advance:
 		w.setStep(evidence.IncidentStep(s.Target))
-	case plan.ArmHold, plan.DisarmHold:
-		w.pod(s.Target).Held = s.Kind == plan.ArmHold
+	case plan.ArmHold:
+		w.pod(s.Target).HeldBy = w.journal.Name
+	case plan.DisarmHold:
+		w.pod(s.Target).HeldBy = ""
 	case plan.KeepServing, plan.StopServing:
 		w.pod(s.Target).setReady(s.Kind == plan.KeepServing)
 	case plan.CloseAttempt:
@@ -142,6 +144,7 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 
 func (w *Simulation) openIncident() {
 	w.incidents++
+	w.openedAt = w.now
 	w.incidentHost = w.currentHost()
 	w.journal = evidence.Journal{Name: fmt.Sprintf("%s-%d", w.host.name, w.incidents)}
 	w.snapshots = map[string]*snapshot{}
@@ -164,7 +167,16 @@ func (w *Simulation) doIrreversible(s plan.Action) {
 			w.checkCannotWrite(p, "its volumes were taken away")
 		}
 	case plan.DeletePod:
-		w.deletePod(w.pod(s.Target))
+		p := w.pod(s.Target)
+		if own := w.settingsOf(p.App); own.Paused || !own.Moves() && w.host.node.BootID == w.incidentHost.BootID {
+			w.Violations = append(w.Violations, w.clock()+": pod "+p.Name+" is moved although its app does not want that")
+		}
+		w.deletePod(p)
+	case plan.EvictPod:
+		p := w.pod(s.Target)
+		if w.deleteGracefully(p); !p.Running {
+			w.checkCannotWrite(p, "it is terminating without a running container, so Kubernetes detaches its volumes")
+		}
 	case plan.RestartKubelet:
 		w.restartKubelet()
 	case plan.SwitchOn:

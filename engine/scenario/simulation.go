@@ -41,7 +41,10 @@ type Simulation struct {
 	scheduled []event
 	// executed are the sentences so far, for a second run with the same faults.
 	executed []timedSentence
-	Policy   verdict.Policy
+	// Policy has the settings of all apps, except those in AppSettings. Limits are those of the profile.
+	Policy      verdict.Policy
+	AppSettings map[string]verdict.Settings
+	Limits      verdict.Limits
 	// Budget is the fence budget at the start. commanded has the Off commands since then that count for it.
 	Budget    plan.Budget
 	commanded []command
@@ -113,6 +116,8 @@ type Simulation struct {
 	lastVerdict    string
 	// stepSince is when the incident reached its step.
 	stepSince time.Duration
+	// openedAt is when the incident was opened.
+	openedAt time.Duration
 }
 
 // VerdictChange is a verdict and the next one.
@@ -227,13 +232,36 @@ type repair struct {
 }
 
 // defaultPolicy has the defaults of the API.
-var defaultPolicy = verdict.Policy{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, BlindPercent: 50, BlindAPISilent: 5 * time.Second,
-	OnLoss: verdict.Act, OnNotServing: verdict.Hold, OnIsolation: verdict.Hold, KeepTraffic: true, AwaitReboot: 10 * time.Minute}
+var defaultPolicy = verdict.Policy{BlindPercent: 50, BlindAPISilent: 5 * time.Second, AwaitReboot: 10 * time.Minute,
+	Settings: verdict.Settings{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, OnLoss: verdict.Act, OnNotServing: verdict.Hold, OnIsolation: verdict.Hold, KeepTraffic: true}}
+
+// policy returns the policy for the apps that have a pod on the host, or have lost one in the incident.
+func (w *Simulation) policy() verdict.Policy {
+	if len(w.AppSettings) == 0 && w.Limits == (verdict.Limits{}) {
+		return w.Policy
+	}
+	apps := map[string]verdict.Settings{}
+	for _, app := range w.journal.ExpectedPods {
+		apps[app] = w.settingsOf(app)
+	}
+	for _, p := range slices.Concat(w.pods, w.endedPods) {
+		apps[p.App] = w.settingsOf(p.App)
+	}
+	return w.Policy.WithApps(apps, w.Limits)
+}
+
+func (w *Simulation) settingsOf(app string) verdict.Settings {
+	if s, own := w.AppSettings[app]; own {
+		return s
+	}
+	return w.Policy.Settings
+}
 
 // NewSimulation returns a healthy host and a new observer.
 func NewSimulation(name, boot string) *Simulation {
 	w := &Simulation{
 		Policy:         defaultPolicy,
+		AppSettings:    map[string]verdict.Settings{},
 		firstBoot:      boot,
 		Budget:         plan.Budget{Max: 2},
 		host:           host{name: name, uid: "node-uid-1", machine: "machine-1", boot: boot, bootTime: usualBoot},
@@ -273,9 +301,15 @@ func (w *Simulation) AddPod(name string, drivers ...string) {
 	}
 	w.placePod(&pod{serves: true, probed: true, containersReady: true, ready: true, wasReady: true,
 		boot: w.host.boot,
-		Writer: evidence.Writer{App: "shop/" + name, Namespace: "shop", Name: name, UID: uid, Volumes: volumes,
+		Writer: evidence.Writer{App: AppOf(name), Namespace: "shop", Name: name, UID: uid, Volumes: volumes, Running: true,
 			Addresses: []string{fmt.Sprintf("10.1.0.%d", len(w.pods)+1)}}})
 }
+
+// AppOf returns the name of a simulated pod's app. Each pod has an app of its own.
+func AppOf(pod string) string { return "shop/" + pod }
+
+// Confine says why a pod can run on no other host, or that it can.
+func (w *Simulation) Confine(pod, why string) { w.pod("uid-" + pod).NoOtherHost = why }
 
 // placePod puts a pod on the host, and attaches its volumes.
 func (w *Simulation) placePod(p *pod) {

@@ -13,7 +13,8 @@ import (
 // input is a snapshot with the values that several rules need, computed once.
 type input struct {
 	evidence.Snapshot
-	policy Policy
+	// policy has the lowest MinimumProof of the writers to release. statements has their lowest ConfirmAfter too.
+	policy, statements Policy
 
 	leaseLate          bool
 	portRank           evidence.Rank // what the port's latest answer shows
@@ -38,6 +39,8 @@ type input struct {
 
 func newInput(s evidence.Snapshot, p Policy) input {
 	in := input{Snapshot: s, policy: p, leaseLate: p.LeaseLate(s.Lease), portRank: s.PortRank(), silentSources: s.SilentSources(), missingForProof: noDevice, peersReportDead: s.PeersReportDead()}
+	in.statements = p.forRelease(s)
+	in.policy.MinimumProof = in.statements.MinimumProof
 	in.heardByPeer, _ = s.HeardByPeer()
 	in.peerRank, in.peerSign = s.PeerLife()
 	for _, a := range s.Apps {

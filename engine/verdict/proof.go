@@ -74,7 +74,7 @@ func (in *input) proveByWatchdog() {
 		in.missingForProof = "self-fence: the Node does not carry the fenced taint yet"
 		return
 	}
-	in.proof = Proof{Fresh: true, Strength: evidence.StrengthSelfFenced, Parts: []Part{{Method: evidence.MethodSelfFence, Attempt: evidence.MethodSelfFence, Strength: evidence.StrengthSelfFenced}}}
+	in.proof = Proof{Fresh: true, Silence: in.SilentFor(), Strength: evidence.StrengthSelfFenced, Parts: []Part{{Method: evidence.MethodSelfFence, Attempt: evidence.MethodSelfFence, Strength: evidence.StrengthSelfFenced}}}
 }
 
 // missingForWatchdogProof says why an announced reset is no proof. It is empty if only the taint may be missing.
@@ -93,7 +93,7 @@ func (in *input) missingForWatchdogProof(l evidence.AgentLease) string {
 	case l.UnchangedFor() < l.ResetCertainAfter():
 		return fmt.Sprintf("the agent's Lease has not changed for %s; the watchdog has certainly reset the host after %s", formatDuration(l.UnchangedFor()), formatDuration(l.ResetCertainAfter()))
 	}
-	return in.missingForStatement(l.NotAfter+evidence.Instant(l.ResetCertainAfter()), in.policy.SilenceConfirmed(in.Snapshot))
+	return in.missingForStatement(l.NotAfter+evidence.Instant(l.ResetCertainAfter()), in.statements.SilenceConfirmed(in.Snapshot))
 }
 
 // watchdogFailed reports whether this boot has shown a sign of life after its watchdog should have reset it. A sign of
@@ -116,8 +116,9 @@ func (in *input) proveByAttestation() {
 		if missing == "" {
 			missing = in.missingForAttestation(a, strength)
 		}
+		silence := in.statements.confirmedSilenceForHuman(in.Snapshot, a.FirstSeen)
 		if missing == "" {
-			missing = in.missingForStatement(a.FirstSeen, in.policy.silenceConfirmedForHuman(in.Snapshot, a.FirstSeen))
+			missing = in.missingForStatement(a.FirstSeen, silence > 0)
 		}
 		if missing != "" {
 			in.missingForProof = "attestation " + a.Name + ": " + missing
@@ -128,7 +129,7 @@ func (in *input) proveByAttestation() {
 			in.missingForProof = "attestation " + a.Name + ": the Node does not carry the fenced taint yet"
 			continue
 		}
-		in.proof = Proof{Fresh: true, Strength: strength, Parts: []Part{{Method: attestationMethod(strength), Attempt: a.Name, Strength: strength}}}
+		in.proof = Proof{Fresh: true, Silence: silence, Strength: strength, Parts: []Part{{Method: attestationMethod(strength), Attempt: a.Name, Strength: strength}}}
 		return
 	}
 }
@@ -144,7 +145,7 @@ func (in *input) missingForAttestation(a evidence.Attestation, proves evidence.S
 	case a.Expired:
 		return "it has expired"
 	case in.policy.MinimumProof > proves:
-		return fmt.Sprintf("minimumProof is %s: set Attested in every app on the host, and in its FencingProfile", in.policy.MinimumProof)
+		return fmt.Sprintf("minimumProof is %s: set Attested in the apps that are to move, and in the FencingProfile of the host", in.policy.MinimumProof)
 	case a.At < in.Node.At:
 		return "it was read before the Node"
 	}
@@ -298,7 +299,7 @@ func (in *input) missingForOffProof(pw evidence.Power) string {
 		return pw.Method + " was read before the taint was seen"
 	case commanded && pw.At < attempt.StateSince:
 		return pw.Method + " was read before it was known to have taken the Off command"
-	case len(in.Unreleased()) > 0 && !pw.Fresh(in.At): // where nothing is left to release, nothing rests on it
+	case in.releaseFollows() && !pw.Fresh(in.At):
 		return pw.Method + " was read too long ago"
 	case !in.leaseLate && !in.portUnansweredSince(pw.OffSince):
 		return "port 10250 has not failed to answer yet since " + pw.Method + " reads Off"
@@ -315,6 +316,13 @@ func (in *input) missingForOffProof(pw evidence.Power) string {
 	default:
 		return pw.WhyTooWeak(in.policy.MinimumProof)
 	}
+}
+
+// releaseFollows reports whether a proof may still release something: a writer, or by the out-of-service taint the pods that
+// nobody guards.
+func (in *input) releaseFollows() bool {
+	step := in.Journal.Step
+	return len(in.policy.ToRelease(in.Snapshot)) > 0 || !in.Node.OutOfService && step != evidence.StepRecovering && step != evidence.StepResolved
 }
 
 // awaitsOffEffect reports whether an accepted Off command may not have taken effect yet.

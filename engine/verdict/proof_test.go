@@ -21,7 +21,8 @@ func provenOff() (evidence.Snapshot, verdict.Policy) {
 	s.Writers[0].Volumes = []evidence.Volume{{Claim: "data-db-0", Driver: "csi.example.org"}}
 	s.Journal = evidence.Journal{Name: "i", Step: evidence.StepFencing,
 		Attempts: []evidence.Attempt{{ID: "off-1", Method: "ipmi", State: evidence.AttemptSettled}}}
-	return s, verdict.Policy{ConfirmAfter: 15 * time.Second, BlindPercent: 50, BlindAPISilent: 5 * time.Second, MinimumProof: evidence.StrengthPowerOff}
+	return s, verdict.Policy{BlindPercent: 50, BlindAPISilent: 5 * time.Second,
+		Settings: verdict.Settings{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff}}
 }
 
 // TestHostIsLostOnlyByWholeProof removes one part of a full proof at a time. The host is then not lost, and

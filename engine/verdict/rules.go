@@ -199,13 +199,13 @@ func attestedDead(in input) (string, bool) {
 
 // lossIsComplete reports whether proof was established and nothing is left to release.
 func (in input) lossIsComplete() bool {
-	return in.Journal.Open() && in.Journal.ProofRecorded && in.Listed && len(in.Unreleased()) == 0
+	return in.Journal.Open() && in.Journal.ProofRecorded && in.Listed && len(in.policy.ToRelease(in.Snapshot)) == 0
 }
 
 // otherMachine fires while another machine runs under the Node's name. The boot ID of that machine says nothing about
 // the first one. An attestation can say that the first one is gone.
 func otherMachine(in input) (string, bool) {
-	if !in.Journal.Open() || !in.OtherMachine() || in.lossIsComplete() || in.replacedBy != "" {
+	if !in.Journal.Open() || !in.OtherMachine() || in.lossIsComplete() && len(in.Unreleased()) == 0 || in.replacedBy != "" {
 		return "", false
 	}
 	return fmt.Sprintf("the Node now names machine %s; machine %s may still run", in.Node.SystemUUID, in.Host.SystemUUID), true
@@ -227,7 +227,7 @@ func lossStands(in input) (string, bool) {
 	if !in.lossIsComplete() || !in.Node.Read || len(in.outdatedOff) > 0 {
 		return "", false
 	}
-	return "proof was established, every writer is released, and this boot has shown no sign of life since", true
+	return "proof was established, every writer that is to move is released, and this boot has shown no sign of life since", true
 }
 
 func observerDeaf(in input) (string, bool) {

@@ -36,8 +36,8 @@ func TestTruthTable(t *testing.T) {
 					allowed = strings.Split(row[5], "|")
 				}
 			}
-			found := verdict.Decide(snapshotOf(c[0], c[1], c[2], c[3], c[4]), verdict.Policy{ConfirmAfter: 15 * time.Second, BlindPercent: 50,
-				BlindAPISilent: 5 * time.Second, MinimumProof: evidence.StrengthPowerOff})
+			found := verdict.Decide(snapshotOf(c[0], c[1], c[2], c[3], c[4]), verdict.Policy{BlindPercent: 50, BlindAPISilent: 5 * time.Second,
+				Settings: verdict.Settings{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff}})
 			if !slices.Contains(allowed, found.Class.String()) {
 				t.Errorf("got %s by %s (%s); the table allows %v", found.Class, found.Rule(), found.Findings[0].Because, allowed)
 			}

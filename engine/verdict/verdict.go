@@ -44,60 +44,6 @@ func (c Class) String() string {
 	return names[c]
 }
 
-// Reaction orders the choices of several apps on one host. The highest, which is the most careful, applies.
-type Reaction uint8
-
-const (
-	// Act: do what the app allows without a human.
-	Act Reaction = iota
-	// Hold: wait and alert.
-	Hold
-)
-
-// Policy combines the settings of the apps on the host, their profile and the cluster's GuardConfig.
-type Policy struct {
-	// StaleAfter replaces the lease's own duration when lateness is measured. Zero keeps that duration.
-	StaleAfter time.Duration
-	// ConfirmAfter is how long every source must be silent before a host whose power reads On counts as lost.
-	ConfirmAfter time.Duration
-	// MinimumProof is the weakest proof that allows writers to be released.
-	MinimumProof evidence.Strength
-	// AwaitLease makes a proof wait for the kubelet's lease even if the host's own agent would have reported earlier
-	// ([evidence.Snapshot.AgentLeaseOverdue]).
-	AwaitLease bool
-	// BlindPercent is the percentage of hosts with a late lease from which the observer doubts its own view. It takes
-	// at least two hosts.
-	BlindPercent int
-	// BlindAPISilent is how long the API may not answer before the observer doubts its own view.
-	BlindAPISilent time.Duration
-
-	// Shadow: plan and report, but change nothing except holds. Paused: hold pods and plan nothing.
-	Shadow bool
-	Paused bool
-	// OnLoss Act allows a lost host to be fenced and its pods to be moved.
-	OnLoss Reaction
-	// OnNotServing Act allows a host to be fenced that lives without its kubelet or container runtime, if no
-	// application on it serves.
-	OnNotServing Reaction
-	// OnIsolation Act allows an isolated host to be fenced that still lives, if no application on it answers.
-	OnIsolation Reaction
-	// FenceIfStuck allows a living host to be fenced on which a pod cannot end.
-	FenceIfStuck bool
-	// ManualApproval requires a human's approval before an Off command that changes the power state.
-	ManualApproval bool
-	// KeepTraffic restores endpoints while the application passes its probes and the kubelet cannot report that.
-	KeepTraffic bool
-	// RestartKubelet allows the kubelet of a living host to be restarted where that can help.
-	RestartKubelet bool
-	// ResetConnections makes the other hosts reset connections to the pods of a lost host.
-	ResetConnections bool
-	// StayOff leaves a host off after Holdfast has switched it off.
-	StayOff bool
-	// AwaitReboot is how long a host gets to come back by itself: after it announced its shutdown, after a common
-	// outage, or if its pods can run nowhere else.
-	AwaitReboot time.Duration
-}
-
 // Finding is the result of one rule that fired.
 type Finding struct {
 	Rule    string
@@ -165,6 +111,14 @@ type Proof struct {
 	OnlyVolumes bool
 	// Fresh is true when the proof comes from this snapshot. Only a fresh proof allows a release (invariant I6).
 	Fresh bool
+	// Silence is how long the host has been silent, if the proof is the statement of a human or a watchdog. It is zero for
+	// that of a device.
+	Silence time.Duration
+}
+
+// Satisfies reports whether an app with these settings accepts the proof.
+func (p Proof) Satisfies(s Settings) bool {
+	return p.Strength >= s.MinimumProof && (p.Silence == 0 || p.Silence >= s.ConfirmAfter)
 }
 
 // Part is what one method contributes to a proof.
@@ -240,16 +194,25 @@ func (p Policy) SilenceConfirmed(s evidence.Snapshot) bool {
 	return s.SilentFor() >= p.ConfirmAfter && p.LeaseLate(s.Lease) && p.HasContrast(s) && s.PeerQuorum() && !heard
 }
 
-// silenceConfirmedForHuman is SilenceConfirmed for a host that a human has declared dead at the given instant. The
+// confirmedSilence returns how long the host has been silent if that is confirmed, and zero otherwise.
+func (p Policy) confirmedSilence(s evidence.Snapshot) time.Duration {
+	if !p.SilenceConfirmed(s) {
+		return 0
+	}
+	return s.SilentFor()
+}
+
+// confirmedSilenceForHuman is confirmedSilence for a host that a human has declared dead at the given instant. The
 // human has looked at the host, so many late hosts are no reason for doubt while any other host, the observer's own
 // included, has written to the API since.
-func (p Policy) silenceConfirmedForHuman(s evidence.Snapshot, stated evidence.Instant) bool {
-	if p.SilenceConfirmed(s) {
-		return true
-	}
+func (p Policy) confirmedSilenceForHuman(s evidence.Snapshot, stated evidence.Instant) time.Duration {
+	silence := p.confirmedSilence(s)
 	c := &s.Cluster
 	c.ObservedFor, c.OtherHostSeen, c.OtherHostNotBefore = c.ConnectedFor, true, max(c.OtherHostNotBefore, c.OwnHostNotBefore)
-	return c.OtherHostNotBefore > stated && p.SilenceConfirmed(s)
+	if c.OtherHostNotBefore > stated {
+		return max(silence, p.confirmedSilence(s))
+	}
+	return silence
 }
 
 // HasContrast reports whether another host was heard at a time when this host, if healthy, would also have been heard
@@ -261,7 +224,7 @@ func (p Policy) HasContrast(s evidence.Snapshot) bool {
 // Decide returns the verdict. It evaluates every rule, and the first that fires gives the class.
 func Decide(s evidence.Snapshot, p Policy) Result {
 	in := newInput(s, p)
-	found := Result{Policy: p, LossStatedBy: in.proofWithoutDevice, Attested: in.attested, MachineRemoved: in.machineRemoved, MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
+	found := Result{Policy: in.policy, LossStatedBy: in.proofWithoutDevice, Attested: in.attested, MachineRemoved: in.machineRemoved, MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
 	if !in.proof.Fresh {
 		found.MissingForProof = in.missingForProof
 	}

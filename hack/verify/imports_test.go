@@ -64,6 +64,7 @@ var importRules = []struct {
 	{"engine/verdict", []string{"engine/evidence", "engine/verdict"}},
 	{"engine/plan", []string{"engine/evidence", "engine/verdict", "engine/plan"}},
 	{"engine/placement", []string{"engine/placement", "api"}},
+	{"engine/forecast", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/forecast", "api"}},
 	{"engine/report", []string{"engine", "api"}},
 	{"engine/scenario", []string{"engine", "api"}},
 	{"fencing", []string{"fencing"}},

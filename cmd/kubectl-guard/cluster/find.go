@@ -46,11 +46,12 @@ func (s *State) notFound(name, kind string) error {
 
 // Incident returns the incident of a name, or nil.
 func (s *State) Incident(name string) *v1alpha1.HostIncident {
-	i := slices.IndexFunc(s.Incidents, func(h v1alpha1.HostIncident) bool { return h.Name == name })
-	if i < 0 {
-		return nil
+	for _, list := range [][]v1alpha1.HostIncident{s.Incidents, s.Observed} {
+		if i := slices.IndexFunc(list, func(h v1alpha1.HostIncident) bool { return h.Name == name }); i >= 0 {
+			return &list[i]
+		}
 	}
-	return &s.Incidents[i]
+	return nil
 }
 
 // app returns the app of a name, or nil. An error says that several have it.
@@ -138,9 +139,4 @@ func began(h *v1alpha1.HostIncident) time.Time {
 		return h.Status.Phases[0].StartedAt.Time
 	}
 	return h.CreationTimestamp.Time
-}
-
-// HasVolumeOnOneHost reports whether an app has a volume that only one host can use.
-func HasVolumeOnOneHost(app *v1alpha1.GuardedStatefulApp) bool {
-	return slices.ContainsFunc(app.Status.Findings, func(f v1alpha1.Finding) bool { return f.Reason == v1alpha1.ReasonVolumeOnOneHost })
 }

@@ -19,6 +19,9 @@ func (s *State) FindIncident(name string) (*v1alpha1.HostIncident, error) {
 	if err != nil {
 		return nil, err
 	}
+	if h := subject.Incident; h != nil && h.Spec.ObserveOnly {
+		return nil, Problemf(CodeNotNeeded, "incident %s only observes, and nothing was done in it: kubectl guard explain %[1]s shows what mode Enforce would have done", h.Name)
+	}
 	if subject.Incident != nil {
 		return subject.Incident, nil
 	}

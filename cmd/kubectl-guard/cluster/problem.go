@@ -23,6 +23,7 @@ const (
 	CodeNotConfirmed
 	CodeUnreachable
 	CodeNotNeeded
+	CodeCheckFailed
 )
 
 // Problem is an error that says in one sentence what to do, with the exit code for it.

@@ -20,10 +20,11 @@ import (
 
 // State is everything that Holdfast and people wrote down, at one moment.
 type State struct {
-	Now       time.Time
-	Apps      []v1alpha1.GuardedStatefulApp
-	Incidents []v1alpha1.HostIncident
-	Profiles  []v1alpha1.FencingProfile
+	Now  time.Time
+	Apps []v1alpha1.GuardedStatefulApp
+	// Observed are the incidents of apps in mode Observe, and Incidents all others.
+	Incidents, Observed []v1alpha1.HostIncident
+	Profiles            []v1alpha1.FencingProfile
 	// Config is nil if it does not exist or could not be read.
 	Config *v1alpha1.GuardConfig
 	// NoLeader is true if the managers' Lease shows that none of them leads.
@@ -69,7 +70,14 @@ func (c *Cluster) Read(ctx context.Context) (*State, error) {
 			return nil, Explain("list "+kind.name, err)
 		}
 	}
-	s.Incidents, s.Profiles = incidents.Items, profiles.Items
+	s.Profiles = profiles.Items
+	for _, h := range incidents.Items {
+		if h.Spec.ObserveOnly {
+			s.Observed = append(s.Observed, h)
+		} else {
+			s.Incidents = append(s.Incidents, h)
+		}
+	}
 	if len(configs.Items) > 0 {
 		s.Config = &configs.Items[0]
 	}

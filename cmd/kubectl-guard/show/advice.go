@@ -36,6 +36,9 @@ const (
 // ifMayServe takes the place of the advice for a host that hangs, if a wrong probe may be the reason for that verdict.
 var ifMayServe = []string{"correct the probes named above, and leave HOST on until then: the application may be serving", "restart the kubelet on HOST"}
 
+// ifCutOff takes the place of the advice for a kubelet that is down, if it answers on its port.
+var ifCutOff = []string{"repair the network from HOST to the API server, and look at the kubelet's log for an expired certificate", "if both are well, restart the kubelet on HOST"}
+
 // ifInMaintenance takes the place of all advice by verdict, because somebody may be working on the host.
 var ifInMaintenance = []string{"leave HOST alone: it is in maintenance. Its pods, or their replacements on other hosts, wait until it is back",
 	"if it will not come back, end the maintenance: kubectl annotate node HOST " + v1alpha1.AnnotationMaintenance + "-"}
@@ -82,12 +85,15 @@ var byReason = map[string][]string{
 
 // Advice says how a person can help with an incident.
 func Advice(h *v1alpha1.HostIncident) []string {
-	if h.Status.Step.Over() {
+	if !h.InForce() {
 		return nil
 	}
 	advice := byVerdict[h.Status.Verdict]
 	if strings.Contains(h.Status.Next, report.MayServe) {
 		advice = ifMayServe
+	}
+	if strings.Contains(h.Status.Next, report.KubeletCutOff) {
+		advice = ifCutOff
 	}
 	if h.Status.Proof == nil && slices.ContainsFunc(h.Status.Evidence, func(e v1alpha1.EvidenceRecord) bool { return e.Source == report.SourceMaintenance }) {
 		advice = ifInMaintenance
@@ -107,7 +113,7 @@ func Advice(h *v1alpha1.HostIncident) []string {
 	}
 	for _, s := range h.Status.Settings {
 		if s.Setting == "mode" && s.Value != string(v1alpha1.ModeEnforce) {
-			out = append(out, "nothing is switched off or moved while "+strings.Join(s.By, ", ")+" has mode "+s.Value+": set Enforce if it shall be")
+			out = append(out, strings.Join(s.By, ", ")+" has mode "+s.Value+", so its pods are not moved, and the host is not switched off while it has power: set Enforce to allow that")
 		}
 	}
 	return out

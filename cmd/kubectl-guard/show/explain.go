@@ -37,13 +37,17 @@ type Incident struct {
 	Help     []string                  `json:"help"`
 	Evidence []v1alpha1.EvidenceRecord `json:"evidence"`
 	Settings []v1alpha1.DecidedSetting `json:"settings"`
+	// InEnforce is what mode Enforce would have done, if the apps are only observed.
+	InEnforce []v1alpha1.EnforceAction `json:"inEnforce,omitempty"`
 }
 
 // AppState is what an app's own status says.
 type AppState struct {
 	App      `json:",inline"`
-	Problems []Weakness                `json:"problems"`
-	Findings []v1alpha1.Finding        `json:"findings"`
+	Problems []Weakness         `json:"problems"`
+	Findings []v1alpha1.Finding `json:"findings"`
+	// Forecast says what would happen if the worst of its hosts died now.
+	Forecast string                    `json:"forecast,omitempty"`
 	Evidence []v1alpha1.EvidenceRecord `json:"evidence"`
 }
 
@@ -64,6 +68,9 @@ func Explain(s *cluster.State, of cluster.Subject) Explanation {
 		out.Incidents = append(out.Incidents, explainIncident(s, of.Incident))
 	case of.App != nil:
 		out.App = explainApp(s, of.App)
+		if h := s.Incident(of.App.Status.Incident); h != nil && h.Spec.ObserveOnly {
+			out.Incidents = append(out.Incidents, explainIncident(s, h))
+		}
 		for _, t := range troubles(s) {
 			if slices.ContainsFunc(of.App.Status.Members, func(m v1alpha1.Member) bool { return m.Held == t.Incident }) || of.App.Status.Incident == t.Incident {
 				out.Incidents = append(out.Incidents, explainTrouble(s, t))
@@ -100,12 +107,13 @@ func explainTrouble(s *cluster.State, t Trouble) Incident {
 }
 
 func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
-	out := Incident{Trouble: *describeTrouble(s, h), Step: string(h.Status.Step), Doing: h.Status.Doing, Help: Advice(h), Evidence: h.Status.Evidence, Settings: h.Status.Settings}
+	out := Incident{Trouble: *describeTrouble(s, h), Step: string(h.Status.Step), Doing: h.Status.Doing, Help: Advice(h), Evidence: h.Status.Evidence, Settings: h.Status.Settings,
+		InEnforce: h.Status.InEnforce}
 	if len(h.Status.Findings) > 0 {
 		out.Rule, out.Others = h.Status.Findings[0].Rule, h.Status.Findings[1:]
 	}
 	for _, p := range h.Status.Pods {
-		if p.ReleasedAt == nil && !h.Status.Step.Over() {
+		if p.ReleasedAt == nil && h.InForce() {
 			out.Held = append(out.Held, p.Namespace+"/"+p.Name)
 		}
 	}
@@ -114,6 +122,9 @@ func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
 
 func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
 	out := &AppState{App: describeApp(s, app), Problems: []Weakness{}, Findings: app.Status.Findings, Evidence: app.Status.Evidence}
+	if f := app.Status.IfHostDies; f != nil {
+		out.Forecast = f.Host + ": " + describeForecast(s, app, f)
+	}
 	goodIfTrue := []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable}
 	goodIfFalse := []string{v1alpha1.ConditionReconciling} // Stalled and Conflicted repeat the message of Accepted
 	for _, c := range app.Status.Conditions {
@@ -169,6 +180,7 @@ func (i Incident) print(p *Page, s *cluster.State) {
 	if len(i.Held) > 0 {
 		p.Line("  Do not delete the pods by force, nor the Node: two pods could then write to one volume.")
 	}
+	printInEnforce(p, i.InEnforce)
 	printEvidence(p, s, i.Evidence)
 	i.printReasons(p)
 }
@@ -210,7 +222,7 @@ func printEvidence(p *Page, s *cluster.State, evidence []v1alpha1.EvidenceRecord
 
 func (a AppState) print(p *Page, s *cluster.State, alone bool) {
 	p.Title("App " + a.Name)
-	p.pairs([][2]string{{"verdict", cmp.Or(a.Verdict, "none")}, {"healthy", a.Healthy}, {"held", plural(a.Held, "pod")}, {"mode", a.Mode}, {"old", a.Old}})
+	p.pairs([][2]string{{"verdict", cmp.Or(a.Verdict, "none")}, {"healthy", a.Healthy}, {"held", plural(a.Held, "pod")}, {"mode", a.Mode}, {"if it died", a.Forecast}, {"old", a.Old}})
 	for _, problem := range a.Problems {
 		p.Line("  - %s: %s: %s", problem.Object, problem.Reason, problem.Message)
 	}

@@ -4,8 +4,8 @@
 package show
 
 import (
-	"fmt"
-	"slices"
+	"cmp"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,161 +13,93 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 )
 
-// lossRules are tried in turn. The first that says something tells what would happen if a host died.
-var lossRules = []func(*cluster.State, string, []*v1alpha1.GuardedStatefulApp) string{
-	withoutManager, withIncident, withoutApps, inMaintenance, bySettings, withoutOtherHost, byBudget, byDevice, byPerson, byObservation,
-}
-
-// IfLost says what would happen if a host died now. It goes by the status, as the manager wrote it.
+// IfLost says what would happen if a host died now. It repeats the manager's forecasts from the status of the apps.
 func IfLost(s *cluster.State, host string) string {
-	apps := s.AppsOn(host)
-	for _, rule := range lossRules {
-		if says := rule(s, host, apps); says != "" {
-			return says
-		}
-	}
-	wait := int32(0)
-	for _, app := range apps {
-		wait = max(wait, app.Spec.OnHostLoss.ConfirmAfterSeconds)
-	}
-	for _, p := range s.ProfilesOf(host) {
-		wait = max(wait, p.Spec.Floors.ConfirmAfterSeconds)
-	}
-	return fmt.Sprintf("it is switched off after %d s of silence, and its pods start elsewhere%s", wait, boundToHost(apps))
-}
-
-// first returns the name of the first app for which asks is true, or nothing.
-func first(apps []*v1alpha1.GuardedStatefulApp, asks func(*v1alpha1.GuardedStatefulApp) bool) string {
-	if i := slices.IndexFunc(apps, asks); i >= 0 {
-		return nameOf(apps[i])
-	}
-	return ""
-}
-
-func withoutManager(s *cluster.State, _ string, _ []*v1alpha1.GuardedStatefulApp) string {
-	if s.Old() == "" {
-		return ""
-	}
-	return "nothing moves until a manager runs"
-}
-
-// withIncident answers if the host may be dead already.
-func withIncident(s *cluster.State, host string, _ []*v1alpha1.GuardedStatefulApp) string {
 	h := OpenIncident(s, host)
 	switch {
-	case h == nil:
-		return ""
-	case meta.IsStatusConditionTrue(h.Status.Conditions, v1alpha1.ConditionBlocked):
+	case s.Old() != "":
+		return "nothing moves until a manager runs"
+	case h != nil && meta.IsStatusConditionTrue(h.Status.Conditions, v1alpha1.ConditionBlocked):
 		return "its pods stay held until you help: see incident " + h.Name
-	case h.Status.Step != v1alpha1.StepHolding:
+	case h != nil && h.Status.Step != v1alpha1.StepHolding:
 		return "it may be dead already: see incident " + h.Name
 	}
-	return ""
-}
-
-func withoutApps(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulApp) string {
-	if len(apps) > 0 {
-		return ""
-	}
-	return "nothing moves, as no guarded pod is known on it"
-}
-
-func inMaintenance(s *cluster.State, host string, _ []*v1alpha1.GuardedStatefulApp) string {
-	left, ends, err := v1alpha1.ParseMaintenance(s.Maintenance[host], s.Now)
-	if err != nil || ends && left < 0 {
-		return ""
-	}
-	return "its pods are held, as it is in maintenance (" + s.Maintenance[host] + ")"
-}
-
-func bySettings(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulApp) string {
-	for _, mode := range []v1alpha1.Mode{v1alpha1.ModePaused, v1alpha1.ModeShadow} {
-		if by := first(apps, func(a *v1alpha1.GuardedStatefulApp) bool { return a.Spec.Mode == mode }); by != "" {
-			return fmt.Sprintf("its pods are held and do not move, as %s has mode %s", by, mode)
+	var messages []string
+	pods := map[string][]string{}
+	for _, app := range s.AppsOn(host) {
+		for _, m := range app.Status.Members {
+			if m.Host != host {
+				continue
+			}
+			message := describeForecast(s, app, m.IfHostDies)
+			if pods[message] == nil {
+				messages = append(messages, message)
+			}
+			pods[message] = append(pods[message], app.Namespace+"/"+m.Pod)
 		}
 	}
-	if by := first(apps, func(a *v1alpha1.GuardedStatefulApp) bool { return a.Spec.OnHostLoss.Action == "Hold" }); by != "" {
-		return fmt.Sprintf("its pods are held and do not move, as %s has onHostLoss.action Hold", by)
+	for i, message := range messages {
+		messages[i] = strings.Join(pods[message], ", ") + ": " + message
 	}
-	return ""
+	return cmp.Or(strings.Join(messages, ". "), "nothing moves, as no guarded pod is known on it")
 }
 
-// withoutOtherHost answers if every app has a volume on this host alone.
-func withoutOtherHost(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulApp) string {
-	if first(apps, func(a *v1alpha1.GuardedStatefulApp) bool { return !cluster.HasVolumeOnOneHost(a) }) != "" {
-		return ""
+// describeForecast returns the message of a forecast, with the names of the neighbours that the caller may see.
+func describeForecast(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) string {
+	if f == nil {
+		return "the manager has made no forecast"
 	}
-	return "its pods wait for it, as their volumes are on this host alone; if it hangs for awaitRebootSeconds, a fence device switches it off and on"
-}
-
-// unlessHung is said where only a command that switches the host off is in question. A host without power needs none.
-const unlessHung = "its pods start elsewhere if its power is gone; if it hangs "
-
-func byBudget(s *cluster.State, host string, _ []*v1alpha1.GuardedStatefulApp) string {
-	if s.Config == nil || !s.MayRead("HostIncidents") {
-		return ""
-	}
-	if b := inventory.BudgetFor(host, s.Config.Spec.FenceBudget, s.Incidents, s.Now); !b.Left() {
-		return fmt.Sprintf("%sthey are held, as the fence budget is spent (%d of %d)", unlessHung, b.Used, b.Max)
-	}
-	return ""
-}
-
-// byDevice answers if no fence device can switch the host off.
-func byDevice(s *cluster.State, host string, apps []*v1alpha1.GuardedStatefulApp) string {
-	if !s.MayRead("FencingProfiles") {
-		if by := first(apps, func(a *v1alpha1.GuardedStatefulApp) bool {
-			return !meta.IsStatusConditionTrue(a.Status.Conditions, v1alpha1.ConditionFencingReady)
-		}); by != "" {
-			return "its pods may be held, as FencingReady of " + by + " is not True"
+	message := f.Message
+	if names := vetoingNeighbours(s, app, f); len(names) > 0 {
+		if i := strings.LastIndex(message, " ("); i >= 0 { // the manager's own list comes last
+			message = message[:i]
 		}
-		return ""
+		message += " (" + strings.Join(names, ", ") + ")"
 	}
-	why, profiles := "no FencingProfile has it", s.ProfilesOf(host)
-	for _, p := range profiles {
-		r := cluster.ReadinessOf(p, host)
-		if r.Ready == string(metav1.ConditionTrue) {
-			return ""
+	if app.Spec.Mode == v1alpha1.ModeObserve {
+		return "only observed; in mode Enforce, " + message
+	}
+	return message
+}
+
+// vetoingNeighbours returns the other apps that keep the host of a forecast from being switched off.
+func vetoingNeighbours(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) (names []string) {
+	if f.Reason != v1alpha1.ReasonNeighbour {
+		return nil
+	}
+	for _, other := range s.AppsOn(f.Host) {
+		own := inventory.SettingsOf(other)
+		if veto, _ := forecast.Veto(own); other != app && other.Spec.Mode != v1alpha1.ModeObserve && (veto != "" || own.ManualApproval) {
+			names = append(names, nameOf(other))
 		}
-		why = fmt.Sprintf("its fence device is not ready (%s)", r.Reason)
 	}
-	if hasWatchdog(s, apps, profiles) {
-		return "its pods are held until its watchdog has reset it, or somebody proves that it is off, as " + why
-	}
-	return "its pods are held until somebody proves that it is off, as " + why
+	return names
 }
 
-// hasWatchdog reports whether the reset by a watchdog would count as proof.
-func hasWatchdog(s *cluster.State, apps []*v1alpha1.GuardedStatefulApp, profiles []*v1alpha1.FencingProfile) bool {
-	return s.Config != nil && s.Config.Spec.Witness.Watchdog != nil &&
-		first(apps, func(a *v1alpha1.GuardedStatefulApp) bool {
-			return a.Spec.OnHostLoss.MinimumProof == v1alpha1.MinimumProofPowerOff
-		}) == "" &&
-		!slices.ContainsFunc(profiles, func(p *v1alpha1.FencingProfile) bool { return p.Spec.MinimumProof == v1alpha1.MinimumProofPowerOff })
-}
-
-func byPerson(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulApp) string {
-	if by := first(apps, func(a *v1alpha1.GuardedStatefulApp) bool { return a.Spec.OnHostLoss.Approval == "Manual" }); by != "" {
-		return fmt.Sprintf("%sthey are held until you approve the Off command, as %s has onHostLoss.approval Manual", unlessHung, by)
+// Check returns why the cluster is not safe: no manager works, or an app in mode Enforce would not come back after the death
+// of a host. It returns nothing otherwise.
+func Check(s *cluster.State) (problems []string) {
+	if old := s.Old(); old != "" {
+		return []string{old}
 	}
-	return ""
-}
-
-func byObservation(_ *cluster.State, _ string, apps []*v1alpha1.GuardedStatefulApp) string {
-	if by := first(apps, func(a *v1alpha1.GuardedStatefulApp) bool {
-		return meta.IsStatusConditionFalse(a.Status.Conditions, v1alpha1.ConditionObservable)
-	}); by != "" {
-		return fmt.Sprintf("%sthey may be held, as %s is not Observable%s", unlessHung, by, boundToHost(apps))
+	if s.Config == nil {
+		return []string{"you may not list GuardConfigs, so it is not known whether a manager works: ask an administrator for the ClusterRole holdfast-view in the whole cluster"}
 	}
-	return ""
-}
-
-// boundToHost names an app that cannot start elsewhere.
-func boundToHost(apps []*v1alpha1.GuardedStatefulApp) string {
-	if by := first(apps, cluster.HasVolumeOnOneHost); by != "" {
-		return ", except those of " + by + ", which has a volume on one host"
+	for i := range s.Apps {
+		app := &s.Apps[i]
+		protected, f := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionProtected), app.Status.IfHostDies
+		switch {
+		case cmp.Or(app.Spec.Mode, v1alpha1.ModeEnforce) != v1alpha1.ModeEnforce:
+		case protected == nil || app.Status.ObservedGeneration < app.Generation:
+			problems = append(problems, nameOf(app)+": the manager has not checked it yet")
+		case protected.Status != metav1.ConditionTrue:
+			problems = append(problems, nameOf(app)+" is not protected: "+protected.Message)
+		case f == nil && len(inventory.HostsOf(app)) > 0, f != nil && f.Outcome == v1alpha1.OutcomeStaysHeld:
+			problems = append(problems, nameOf(app)+": "+describeForecast(s, app, f))
+		}
 	}
-	return ""
+	return problems
 }

@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
@@ -25,6 +26,8 @@ type Status struct {
 	Apps     []App      `json:"apps"`
 	Hosts    []Host     `json:"hosts"`
 	Weak     []Weakness `json:"weaknesses"`
+	// Observed are the failures of hosts with apps in mode Observe.
+	Observed []Observation `json:"observed"`
 }
 
 // Trouble is a host with an open incident, or with held pods.
@@ -35,8 +38,10 @@ type Trouble struct {
 	Since    *metav1.Time `json:"since,omitempty"`
 	// Held are the held pods, as namespace/name.
 	Held []string `json:"held"`
-	Why  string   `json:"why"`
-	Next string   `json:"next"`
+	// WithoutTraffic are those of them that answer, and are out of their Services.
+	WithoutTraffic []string `json:"withoutTraffic,omitempty"`
+	Why            string   `json:"why"`
+	Next           string   `json:"next"`
 	// Blocked is the reason if a person has to help.
 	Blocked string `json:"blocked,omitempty"`
 	// Old is the age of all this if no manager updates it.
@@ -51,6 +56,8 @@ type App struct {
 	Protected string `json:"protected"`
 	Held      int    `json:"heldPods"`
 	Verdict   string `json:"verdict"`
+	// IfHostDies is the outcome of its forecast.
+	IfHostDies v1alpha1.Outcome `json:"ifHostDies,omitempty"`
 	// Old is the age of this if no manager updates it.
 	Old string `json:"old,omitempty"`
 }
@@ -73,7 +80,7 @@ type Weakness struct {
 
 // NewStatus describes a state.
 func NewStatus(s *cluster.State) Status {
-	out := Status{Warnings: warnings(s), Troubles: troubles(s), Apps: []App{}, Hosts: []Host{}, Weak: weaknesses(s)}
+	out := Status{Warnings: warnings(s), Troubles: troubles(s), Apps: []App{}, Hosts: []Host{}, Weak: weaknesses(s), Observed: observations(s)}
 	for i := range s.Apps {
 		out.Apps = append(out.Apps, describeApp(s, &s.Apps[i]))
 	}
@@ -107,7 +114,8 @@ func describeApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) App {
 	if c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionProtected); c != nil {
 		protected = string(c.Status)
 	}
-	return App{Name: nameOf(app), Mode: string(app.Spec.Mode), Healthy: app.Status.Healthy, Protected: protected, Held: held, Verdict: app.Status.Verdict, Old: s.OldApp()}
+	return App{Name: nameOf(app), Mode: string(app.Spec.Mode), Healthy: app.Status.Healthy, Protected: protected, Held: held, Verdict: app.Status.Verdict, Old: s.OldApp(),
+		IfHostDies: ptr.Deref(app.Status.IfHostDies, v1alpha1.Forecast{}).Outcome}
 }
 
 func nameOf(app *v1alpha1.GuardedStatefulApp) string { return app.Namespace + "/" + app.Name }
@@ -131,7 +139,9 @@ func describeHost(s *cluster.State, name string) Host {
 		for _, m := range s.Apps[i].Status.Members {
 			if m.Host == name {
 				h.Pods++
-				h.Verdict = cmp.Or(m.Verdict, h.Verdict)
+				if m.Verdict != "Unknown" && h.Verdict != "AppDown" { // a pod that starts says nothing about its host
+					h.Verdict = cmp.Or(m.Verdict, h.Verdict)
+				}
 			}
 		}
 	}
@@ -170,6 +180,9 @@ func troubles(s *cluster.State) []Trouble {
 				found[m.Held] = troubleOfApp(s, app, m)
 			}
 			found[m.Held].Held = append(found[m.Held].Held, app.Namespace+"/"+m.Pod)
+			if m.Traffic == v1alpha1.TrafficWithheld {
+				found[m.Held].WithoutTraffic = append(found[m.Held].WithoutTraffic, app.Namespace+"/"+m.Pod)
+			}
 		}
 	}
 	out := []Trouble{}
@@ -210,7 +223,7 @@ func weaknesses(s *cluster.State) []Weakness {
 	out := []Weakness{}
 	add := func(object string, conditions []metav1.Condition, kinds ...string) {
 		for _, kind := range kinds {
-			if c := meta.FindStatusCondition(conditions, kind); c != nil && c.Status == metav1.ConditionFalse {
+			if c := meta.FindStatusCondition(conditions, kind); c != nil && c.Status == metav1.ConditionFalse && c.Reason != v1alpha1.ReasonModeObserve {
 				out = append(out, Weakness{object, c.Reason, c.Message})
 				if kind == v1alpha1.ConditionAccepted {
 					return // the others follow from it
@@ -259,6 +272,7 @@ func (st Status) Print(p *Page, s *cluster.State) {
 		t.print(p, s)
 	}
 	st.printTables(p)
+	printObservations(p, s, st.Observed)
 }
 
 func (t Trouble) print(p *Page, s *cluster.State) {
@@ -275,6 +289,9 @@ func (t Trouble) print(p *Page, s *cluster.State) {
 	} else {
 		p.Line("  %s", strings.TrimSpace(head))
 	}
+	for _, pod := range t.WithoutTraffic {
+		p.Warn("    " + pod + " answers and gets no traffic: repair the kubelet, or give its app mode Enforce and onKubeletFailure.traffic Keep")
+	}
 	for _, row := range [][2]string{{"held", strings.Join(t.Held, ", ")}, {"why", t.Why}, {"next", t.Next}, {"more", "kubectl guard explain " + t.Incident}} {
 		if row[1] != "" {
 			p.Line("    %-5s %s", row[0], row[1])
@@ -286,9 +303,9 @@ func (st Status) printTables(p *Page) {
 	p.Title("Apps")
 	var rows [][]string
 	for _, a := range st.Apps {
-		rows = append(rows, []string{a.Name, a.Mode, a.Healthy, a.Protected, fmt.Sprint(a.Held), a.Verdict, a.Old})
+		rows = append(rows, []string{a.Name, a.Mode, a.Healthy, a.Protected, fmt.Sprint(a.Held), a.Verdict, string(a.IfHostDies), a.Old})
 	}
-	p.Table([]string{"NAME", "MODE", "HEALTHY", "PROTECTED", "HELD", "VERDICT", "OLD"}, rows)
+	p.Table([]string{"NAME", "MODE", "HEALTHY", "PROTECTED", "HELD", "VERDICT", "IF A HOST DIES", "OLD"}, rows)
 	if len(rows) == 0 {
 		p.Line("  there is no GuardedStatefulApp, so nothing is guarded")
 		return

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
@@ -69,6 +71,7 @@ func Run(s *cluster.State, host string, fault Fault) (*Result, error) {
 		return out, nil
 	}
 	w.Advance(warmUp)
+	before := w.Forecast()
 	if err := w.Execute(fault.sentences...); err != nil {
 		return nil, err
 	}
@@ -76,14 +79,42 @@ func Run(s *cluster.State, host string, fault Fault) (*Result, error) {
 	t.tell(0, fault.Means)
 	w.Watch(longest, t.hear)
 	out.Outcome = t.outcome()
+	if death, dies := deaths[fault.Name]; dies && t.servedAfter == 0 {
+		out.Outcome = describeForecast(before, death)
+	}
 	return out, nil
 }
 
+// deaths are the faults for which the engine makes forecasts.
+var deaths = map[string]forecast.Death{"power": forecast.PowerLoss, "hang": forecast.Hang}
+
+// describeForecast says what becomes of each pod.
+func describeForecast(h forecast.Host, death forecast.Death) string {
+	var parts []string
+	for _, p := range h.Pods {
+		r := h.After(death, p)
+		if r.Outcome == v1alpha1.OutcomeMoves {
+			r.Message = "the pod serves on another host" // the events have the time
+		}
+		var names []string
+		for _, other := range h.Pods {
+			if slices.Contains(r.Neighbours, other.App) {
+				names = append(names, other.Name)
+			}
+		}
+		if len(names) > 0 {
+			r.Message += " (that of " + strings.Join(names, ", ") + ")"
+		}
+		parts = append(parts, p.Name+": "+r.Message)
+	}
+	return strings.Join(parts, ". ")
+}
+
 func notes(s *cluster.State, host string) []string {
-	out := []string{"assumed: the rest of the cluster is healthy, its kubelets have default settings, and a pod starts within 4 s"}
+	out := []string{"assumed: hosts without an incident are healthy, kubelets have default settings, and a pod starts within 4 s"}
 	for _, app := range s.AppsOn(host) {
-		if cluster.HasVolumeOnOneHost(app) {
-			out = append(out, fmt.Sprintf("%s/%s has a volume on one host, so its pods cannot start elsewhere", app.Namespace, app.Name))
+		if app.Spec.Mode == v1alpha1.ModeObserve {
+			out = append(out, fmt.Sprintf("%s/%s is in mode Observe: this is what would happen in mode Enforce", app.Namespace, app.Name))
 		}
 	}
 	return out

@@ -10,18 +10,21 @@ import (
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // askedAgents is how many agents on other hosts are asked about a host, at most.
 const askedAgents = 5
 
 // world returns a simulation of a host with its guarded pods and its fence device, as the status of a cluster has them.
-// The rest of the cluster is healthy, and kubelets have default settings.
+// Apps in mode Observe count as if they were in mode Enforce. Kubelets have default settings.
 func world(s *cluster.State, host string) (*scenario.Simulation, error) {
 	w := scenario.NewSimulation(host, "1")
 	err := errors.Join(addSettings(w, s, host), addPods(w, s, host), addDevice(w, s, host))
@@ -42,10 +45,21 @@ func addSettings(w *scenario.Simulation, s *cluster.State, host string) error {
 	if profiles := s.ProfilesOf(host); len(profiles) == 1 {
 		profile = profiles[0]
 	}
-	w.Policy = inventory.PolicyFor(apps, profile, config)
-	w.Policy.RestartKubelet = w.Policy.RestartKubelet && config.Witness.Enabled && config.Witness.KubeletUnit != ""
-	others := max(s.Nodes, 3) - 1
+	w.Policy, w.Limits = inventory.PolicyFor(apps, profile, config), inventory.LimitsOf(profile)
+	for _, app := range apps {
+		own := w.Policy.Of(app.Key())
+		own.RestartKubelet = own.RestartKubelet && config.Witness.Enabled && config.Witness.KubeletUnit != ""
+		for _, m := range app.Status.Members {
+			w.AppSettings[scenario.AppOf(app.Namespace+"/"+m.Pod)] = own
+		}
+	}
+	others := cmp.Or(s.Nodes, 3) - 1
 	sentences := []string{fmt.Sprintf("cluster of %d hosts", others+1)}
+	for i := range s.Incidents {
+		if h := &s.Incidents[i]; h.InForce() && h.Status.Verdict != verdict.Healthy.String() {
+			sentences = append(sentences, "1 other hosts are off on purpose")
+		}
+	}
 	if config.Witness.Enabled {
 		w.AddPeers(min(others, askedAgents))
 		w.Policy.ResetConnections = config.Witness.Resets()
@@ -68,8 +82,13 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 			}
 			name := app.Namespace + "/" + m.Pod
 			w.AddPod(name, "any")
-			if cluster.HasVolumeOnOneHost(app) {
-				sentences = append(sentences, "app "+name+" can run on no other host")
+			f := ptr.Deref(m.IfHostDies, v1alpha1.Forecast{})
+			w.Confine(name, f.NoOtherHost)
+			if f.Reason == plan.BlockNotObservable {
+				sentences = append(sentences, "firewall drops port 10250", "app "+name+" lets no probe in")
+			}
+			if p := app.Spec.OnHostLoss.RestorePoint; p != nil {
+				sentences = append(sentences, fmt.Sprintf("app %s wants a restore point within %ds", name, p.WithinSeconds))
 			}
 			switch m.Healthy {
 			case string(metav1.ConditionFalse):

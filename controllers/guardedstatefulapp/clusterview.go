@@ -1,0 +1,81 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
+)
+
+// sharedCluster has what the forecasts of all apps need to know about all hosts. Reading it for each app would cost apps
+// times hosts.
+type sharedCluster struct {
+	mu   sync.Mutex
+	last clusterView
+}
+
+// clusterView must not be changed.
+type clusterView struct {
+	at    evidence.Instant
+	nodes []corev1.Node
+	// overdue has the leases that have missed a renewal, by host.
+	overdue map[string]overdueLease
+	// rooms is dropped after roomsMaxAge, because it takes requests to the API server.
+	rooms   *inventory.Rooms
+	roomsAt evidence.Instant
+}
+
+type overdueLease struct {
+	evidence.Lease
+	onPurpose bool
+}
+
+// A view is used for this long in a cluster of 50 hosts, and for longer in steps of 50 hosts.
+const (
+	viewMaxAge  = 500 * time.Millisecond
+	roomsMaxAge = time.Minute
+)
+
+func (c *sharedCluster) view(ctx context.Context, r *Reconciler) clusterView {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v, now := &c.last, r.Clock.Instant()
+	if v.rooms == nil || now.Sub(v.roomsAt) >= roomsMaxAge {
+		v.rooms, v.roomsAt = &inventory.Rooms{}, now
+	}
+	var nodes corev1.NodeList
+	if now.Sub(v.at) < time.Duration(len(v.nodes)/50)*viewMaxAge || r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy) != nil {
+		return *v
+	}
+	slices.SortFunc(nodes.Items, func(a, b corev1.Node) int { return strings.Compare(a.Name, b.Name) })
+	v.at, v.nodes, v.overdue = now, nodes.Items, map[string]overdueLease{}
+	for i := range v.nodes {
+		n := &v.nodes[i]
+		if l := r.Prober.Leases.Lease(n.Name, true, false); l.Age > verdict.RenewalDueAfter(l) {
+			v.overdue[n.Name] = overdueLease{l, n.Spec.Unschedulable || n.Annotations[v1alpha1.AnnotationMaintenance] != ""}
+		}
+	}
+	return *v
+}
+
+// lateBeside returns the other hosts whose leases are late.
+func (v clusterView) lateBeside(host string, p verdict.Policy) (late []evidence.LateHost) {
+	for name, l := range v.overdue {
+		if name != host && p.LeaseLate(l.Lease) {
+			late = append(late, evidence.LateHost{Earlier: l.Age, Explained: l.onPurpose})
+		}
+	}
+	return late
+}

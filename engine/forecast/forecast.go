@@ -1,0 +1,232 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+// Package forecast answers what would become of a pod if its host died now. It has no rules of its own about fencing: it
+// makes up the snapshot that the manager would have after the death, and asks packages verdict and plan.
+//
+// TestForecastComesTrue in engine/scenario compares the answers with what then happens.
+package forecast
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
+)
+
+// Host is the present state of a host and its cluster.
+type Host struct {
+	Name   string
+	Policy verdict.Policy
+	Budget plan.Budget
+	// Pods are the guarded pods on the host.
+	Pods []Pod
+	// Methods are its fencing methods in order. NoMethodReason says why it has none although a profile exists.
+	Methods        []Method
+	NoMethodReason string
+	// Nodes counts all hosts of the cluster, and Late are the others whose leases are late.
+	Nodes int
+	Late  []evidence.LateHost
+	// Unobservable is true if only its lease shows that the host lives.
+	Unobservable bool
+	// ResetWithin is what the host's agent announces for its watchdog. It is zero without one.
+	ResetWithin time.Duration
+	Maintenance evidence.Maintenance
+}
+
+// Pod is a guarded pod.
+type Pod struct {
+	// App is "namespace/name", and Name is unique on the host.
+	App, Name string
+	// NoOtherHost says why the pod can run on no other host. Orphan is true if nobody would create it again.
+	NoOtherHost string
+	Orphan      bool
+	// SnapshotWithin and StartsWithin are how long its restore point and its start may take.
+	SnapshotWithin, StartsWithin time.Duration
+}
+
+// Method is a fencing method.
+type Method struct {
+	Name string
+	// Problem says why it cannot be used. It is empty if it can.
+	Problem string
+	// Timeout limits a call, and Settle is how long the effect of a command may take.
+	Timeout, Settle time.Duration
+}
+
+// Death is a way in which a host dies.
+type Death uint8
+
+const (
+	// Hang leaves the power on, so that the host has to be switched off.
+	Hang Death = iota
+	// PowerLoss leaves nothing to switch off.
+	PowerLoss
+)
+
+// Reasons of forecasts, beside the names of the plan's checks and its reasons for a blocked incident.
+const (
+	ReasonFenced     = "Fenced"
+	ReasonSelfFenced = "SelfFenced"
+)
+
+// Result is the forecast for one pod.
+type Result struct {
+	Outcome v1alpha1.Outcome
+	Reason  string
+	// Message says it in a sentence about "the pod" and "the host". It names no other app.
+	Message string
+	// Neighbours are the other apps whose settings keep the pod from moving.
+	Neighbours []string
+	// Terms add up to the longest time until the pod serves again. There are none if that has no bound.
+	Terms []Term
+}
+
+// Term is a part of a time, with the setting that it comes from.
+type Term struct {
+	Setting string
+	Takes   time.Duration
+}
+
+// Within returns the sum of the terms.
+func (r Result) Within() (sum time.Duration) {
+	for _, t := range r.Terms {
+		sum += t.Takes
+	}
+	return sum
+}
+
+// Rank orders outcomes, the best first.
+func Rank(o v1alpha1.Outcome) int {
+	return slices.Index([]v1alpha1.Outcome{v1alpha1.OutcomeMoves, v1alpha1.OutcomeRestartsInPlace, v1alpha1.OutcomeStaysHeld}, o)
+}
+
+// Worst returns the worse of the forecasts for the two ways to die. Its message covers both.
+func (h Host) Worst(p Pod) Result {
+	worst, lost := h.After(Hang, p), h.After(PowerLoss, p)
+	if lost.Outcome == worst.Outcome {
+		return worst
+	}
+	message := "if the host hangs, " + worst.Message + "; if it loses power, " + lost.Message
+	if Rank(lost.Outcome) > Rank(worst.Outcome) {
+		worst = lost
+	}
+	worst.Message = message
+	return worst
+}
+
+// After returns the forecast for one way to die.
+func (h Host) After(death Death, p Pod) Result {
+	seen := h.afterDeath(death)
+	todo := plan.Make(verdict.Decide(seen, h.Policy), seen, h.Budget)
+	own, proof := h.Policy.Of(p.App), todo.LastAction().Kind
+	switch veto, setting := Veto(own); {
+	case veto != "" && !own.Paused && death == Hang && proof == plan.SwitchOff && !h.Policy.StayOff:
+		return Result{Outcome: v1alpha1.OutcomeRestartsInPlace, Reason: veto, Message: "the pod is replaced when the host has been switched off and on for another app, because its app has " + setting}
+	case veto != "":
+		return held(veto, "its app has "+setting)
+	case proof != plan.SwitchOff && proof != plan.Taint:
+		return h.refused(todo, p)
+	case proof == plan.Taint && own.MinimumProof > evidence.StrengthSelfFenced:
+		return held(plan.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the host's watchdog")
+	case p.Orphan:
+		return Result{Outcome: v1alpha1.OutcomeStaysHeld, Reason: plan.BlockNoSuccessor, Message: "the pod is deleted and not created again, because it has no controller"}
+	}
+	r := Result{Outcome: v1alpha1.OutcomeMoves, Reason: ReasonFenced, Terms: h.terms(death, p, seen, proof == plan.Taint)}
+	if proof == plan.Taint {
+		r.Reason = ReasonSelfFenced
+	}
+	if p.NoOtherHost == "" {
+		r.Message = fmt.Sprintf("the pod serves on another host within %s", r.Within())
+		return r
+	}
+	r.Outcome, r.Reason = v1alpha1.OutcomeRestartsInPlace, plan.NoOtherHost
+	r.Message = "the pod can run on no other host (" + p.NoOtherHost + "), so it starts again when the host has booted"
+	switch {
+	case death == PowerLoss:
+		r.Terms = nil
+	case proof == plan.SwitchOff && h.Policy.StayOff:
+		return held(plan.BlockHostStaysOff, "it can run on no other host ("+p.NoOtherHost+"), and afterRelease of the FencingProfile is StayOff")
+	default:
+		r.Message += fmt.Sprintf("; that takes at most %s and one boot", r.Within())
+	}
+	return r
+}
+
+func held(reason, because string) Result {
+	return Result{Outcome: v1alpha1.OutcomeStaysHeld, Reason: reason, Message: "the pod stays held, because " + because}
+}
+
+// Veto returns the reason and the setting by which an app keeps its own pods from moving, and its host from being switched
+// off. Both are empty if it has none.
+func Veto(s verdict.Settings) (reason, setting string) {
+	switch {
+	case s.Paused:
+		return "ModePaused", "mode Paused"
+	case s.Shadow:
+		return "ModeShadow", "mode Shadow"
+	case s.OnLoss != verdict.Act:
+		return plan.BlockActionHold, "onHostLoss.action Hold"
+	default:
+		return "", ""
+	}
+}
+
+// refused explains a plan that does not fence.
+func (h Host) refused(todo plan.Plan, p Pod) Result {
+	var last plan.Refusal
+	if n := len(todo.Refusals); n > 0 {
+		last = todo.Refusals[n-1]
+	}
+	switch reason := cmp.Or(todo.BlockedBy, last.By); {
+	case reason == plan.BlockAwaitingApproval && h.Policy.Of(p.App).ManualApproval:
+		return held(reason, "a person has to approve the Off command: its app has onHostLoss.approval Manual")
+	case slices.Contains([]string{"ModePaused", "ModeShadow", plan.BlockActionHold, plan.BlockAwaitingApproval}, reason):
+		return h.prevented(reason)
+	case reason == "Maintenance":
+		return held(reason, "the host is in maintenance")
+	case reason == "NoContrast":
+		return held(reason, "there is no third host that reports, so the manager cannot tell the host's silence from its own")
+	case reason == plan.BlockNotObservable:
+		return held(reason, "only its lease shows the manager that the host lives: see the condition Observable")
+	case reason == plan.BlockNoMethod:
+		return held(reason, h.whyNoMethod())
+	default:
+		return held(reason, last.Because)
+	}
+}
+
+// prevented finds the apps that have the setting for which a fence is refused.
+func (h Host) prevented(reason string) Result {
+	var by []string
+	setting := "onHostLoss.approval Manual"
+	for app, s := range h.Policy.Apps {
+		switch vetoes, has := Veto(s); {
+		case s.Abstains:
+		case vetoes == reason:
+			by, setting = append(by, app), has
+		case reason == plan.BlockAwaitingApproval && s.ManualApproval:
+			by = append(by, app)
+		}
+	}
+	r := held(v1alpha1.ReasonNeighbour, "another app on the host has "+setting)
+	r.Neighbours = slices.Sorted(slices.Values(by))
+	return r
+}
+
+func (h Host) whyNoMethod() string {
+	var problems []string
+	for _, m := range h.Methods {
+		problems = append(problems, m.Name+": "+m.Problem)
+	}
+	if len(problems) == 0 {
+		return cmp.Or(h.NoMethodReason, "no FencingProfile selects the host")
+	}
+	return "no fence device of the host is ready (" + strings.Join(problems, "; ") + ")"
+}

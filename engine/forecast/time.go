@@ -1,0 +1,52 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package forecast
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+// terms adds up the silence before a fence, every usable method in case only the last one works, the snapshots, and the
+// start of the application.
+func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, byWatchdog bool) []Term {
+	l := evidence.Lease{Read: true, Duration: leaseDuration}
+	// Another host has to renew its lease after the contrast, and does so once in a quarter of the lease's duration.
+	byLeases := max(h.Policy.LeaseLateIn(l), h.Policy.Contrast(l)+leaseDuration/4).Truncate(time.Second) + 2*time.Second
+	waits := []Term{{"the wait for the hosts' leases", byLeases}}
+	if death == Hang && !byWatchdog {
+		waits = append(waits, Term{"the host's confirmAfterSeconds", h.Policy.ConfirmAfter})
+	}
+	if !byWatchdog && !slices.ContainsFunc(h.Policy.ToRelease(seen), func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
+		waits = append(waits, Term{"awaitRebootSeconds", h.Policy.AwaitReboot})
+	}
+	if byWatchdog {
+		waits = append(waits, Term{"onHostLoss.confirmAfterSeconds", h.Policy.Of(p.App).ConfirmAfter}, Term{"the reset by the watchdog", seen.AgentLease.ResetCertainAfter().Round(time.Second) + time.Second})
+	}
+	terms := []Term{slices.MaxFunc(waits, func(a, b Term) int { return cmp.Compare(a.Takes, b.Takes) })}
+	// A device that is ready needs at most half its timeout for a call. It is read before and after the command and the
+	// taint. It takes more calls to switch the host on again.
+	calls := time.Duration(6)
+	if p.NoOtherHost != "" {
+		calls += 3
+	}
+	for _, m := range h.Methods {
+		if m.Problem == "" {
+			terms = append(terms, Term{"the calls to method " + m.Name + " and its settleSeconds", calls*m.Timeout/2 + m.Settle})
+		}
+	}
+	snapshots := p.SnapshotWithin
+	for _, other := range h.Pods {
+		if p.NoOtherHost != "" { // the host is switched on when all pods are released
+			snapshots = max(snapshots, other.SnapshotWithin)
+		}
+	}
+	if snapshots > 0 {
+		terms = append(terms, Term{"onHostLoss.restorePoint.withinSeconds", snapshots})
+	}
+	return append(terms, Term{"health.startupSeconds", p.StartsWithin})
+}

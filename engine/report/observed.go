@@ -1,0 +1,129 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package report
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
+)
+
+const (
+	// maxInEnforce bounds the list of what mode Enforce would have done.
+	maxInEnforce = 64
+	// assumedMove is the time that is assumed from an Off command until a pod serves on another host.
+	assumedMove = 30 * time.Second
+)
+
+// UpdateObserved is UpdateStatus for an incident of apps in mode Observe. todo is the plan for mode Enforce, and was not
+// carried out. Only the pods in status.pods count.
+func UpdateObserved(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, found verdict.Result, todo plan.Plan, wall WallClock) {
+	for _, a := range inEnforce(status.Pods, seen, found, todo) {
+		known := slices.ContainsFunc(status.InEnforce, func(b v1alpha1.EnforceAction) bool { return a.Action == b.Action && a.Target == b.Target })
+		// After a move, the cluster would no longer be the one that is observed.
+		if a.At = (metav1.Time{Time: wall(seen.At)}); !known && len(status.InEnforce) < maxInEnforce && !movedBefore(status, a.At.Time) {
+			status.InEnforce = append(status.InEnforce, a)
+		}
+	}
+	UpdateStatus(status, seen, found, plan.Plan{}, wall)
+	if status.Step.Over() {
+		return
+	}
+	status.Next = "nothing is done, because the apps are in mode Observe"
+	if done := DescribeInEnforce(status.InEnforce); done != "" {
+		status.Next += "; in mode Enforce, Holdfast would have " + done
+	}
+}
+
+// inEnforce returns what a plan means for the observed pods.
+func inEnforce(pods []v1alpha1.IncidentPod, seen evidence.Snapshot, found verdict.Result, todo plan.Plan) (out []v1alpha1.EnforceAction) {
+	add := func(action, target, because string) {
+		out = append(out, v1alpha1.EnforceAction{Action: action, Target: target, Because: because})
+	}
+	for _, a := range todo.Actions {
+		switch {
+		case a.Kind == plan.RestartKubelet:
+			add(v1alpha1.WouldRestartKubelet, "", a.Because)
+		case a.Kind == plan.SwitchOff && !slices.Contains(found.ReadsOff, a.Target):
+			add(v1alpha1.WouldSwitchOff, a.Target, a.Because)
+		}
+		for _, w := range seen.Unreleased() {
+			name := w.Namespace + "/" + w.Name
+			switch {
+			case !slices.ContainsFunc(pods, func(p v1alpha1.IncidentPod) bool { return p.UID == w.UID }):
+			case a.Kind == plan.ArmHold && a.Target == w.UID:
+				add(v1alpha1.WouldHold, name, a.Because)
+			case a.Kind == plan.KeepServing && a.Target == w.UID:
+				add(v1alpha1.WouldKeepTraffic, name, a.Because)
+			case a.Kind == plan.StopServing && a.Target == w.UID:
+				add(v1alpha1.WouldStopTraffic, name, a.Because)
+			case (a.Kind == plan.SwitchOff || a.Kind == plan.Taint) && found.Policy.Of(w.App).Moves() && w.NoOtherHost == "":
+				add(v1alpha1.WouldMove, name, a.Because)
+			}
+		}
+	}
+	if todo.Blocked != "" {
+		add(v1alpha1.WouldAskForHelp, todo.BlockedBy, todo.Blocked)
+	}
+	return out
+}
+
+func movedBefore(status *v1alpha1.HostIncidentStatus, at time.Time) bool {
+	return slices.ContainsFunc(status.InEnforce, func(a v1alpha1.EnforceAction) bool {
+		return (a.Action == v1alpha1.WouldMove || a.Action == v1alpha1.WouldSwitchOff) && a.At.Time.Before(at)
+	})
+}
+
+// AddSaved adds the elapsed time to the savings of every observed pod that does not serve now, and would in mode Enforce.
+func AddSaved(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, todo plan.Plan, elapsed time.Duration, now time.Time) {
+	for i := range status.Pods {
+		p := &status.Pods[i]
+		there := slices.ContainsFunc(seen.Unreleased(), func(w evidence.Writer) bool { return w.UID == p.UID })
+		serves := slices.ContainsFunc(seen.Apps, func(a evidence.App) bool {
+			return a.PodUID == p.UID && a.EndpointReady && a.Serving != evidence.ServingNo
+		})
+		kept := slices.ContainsFunc(todo.Actions, func(a plan.Action) bool { return a.Kind == plan.KeepServing && a.Target == p.UID })
+		moved := slices.ContainsFunc(status.InEnforce, func(a v1alpha1.EnforceAction) bool {
+			return a.Action == v1alpha1.WouldMove && a.Target == p.Namespace+"/"+p.Name && now.Sub(a.At.Time) >= assumedMove
+		})
+		if there && !serves && (kept || moved) {
+			p.SavedSeconds += int32(elapsed.Round(time.Second) / time.Second) //nolint:gosec // a few seconds
+		}
+	}
+}
+
+// wouldHave completes "Holdfast would have". "%s" stands for the targets.
+var wouldHave = map[string]string{
+	v1alpha1.WouldHold:           "held %s",
+	v1alpha1.WouldKeepTraffic:    "kept %s in traffic",
+	v1alpha1.WouldStopTraffic:    "taken %s out of traffic",
+	v1alpha1.WouldRestartKubelet: "restarted the kubelet",
+	v1alpha1.WouldSwitchOff:      "switched the host off by %s",
+	v1alpha1.WouldMove:           "moved %s",
+	v1alpha1.WouldAskForHelp:     "asked for help (%s)",
+}
+
+// DescribeInEnforce completes "Holdfast would have" with all actions of a list.
+func DescribeInEnforce(actions []v1alpha1.EnforceAction) string {
+	var words []string
+	targets := map[string][]string{}
+	for _, a := range actions {
+		if targets[a.Action] == nil {
+			words = append(words, a.Action)
+		}
+		targets[a.Action] = append(targets[a.Action], a.Target)
+	}
+	for i, action := range words {
+		words[i] = strings.Replace(cmp.Or(wouldHave[action], action+" %s"), "%s", strings.Join(targets[action], " and "), 1)
+	}
+	return strings.Join(words, ", ")
+}
