@@ -43,6 +43,23 @@ spec:
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and do not serve.
         description: They neither serve nor move to another host. {{ $value }} are down.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpoddown
+    - alert: HoldfastHeldPodWithoutTraffic
+      expr: max by (namespace, app) (holdfast_held_pods_without_traffic) > 0
+      for: 1m
+      labels: {severity: critical}
+      annotations:
+        summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and get no traffic although they answer.
+        description: Repair the kubelet of their host, or give the app mode Enforce and onKubeletFailure.traffic Keep.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpodwithouttraffic
+    - alert: HoldfastAppWouldStayDown
+      # Maintenance, action Hold and a manual approval are somebody's choice.
+      expr: max by (namespace, app, reason) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"}) > 0
+      for: 30m
+      labels: {severity: warning}
+      annotations:
+        summary: App {{ $labels.namespace }}/{{ $labels.app }} would not come back if its host died ({{ $labels.reason }}).
+        description: The field status.ifHostDies of the app says why.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappwouldstaydown
     - alert: HoldfastIncidentBlocked
       # HoldfastHostNeedsRepair has the reasons for which no application need be down.
       expr: max by (incident, node, reason) (holdfast_incident_blocked{reason!~"HostNeedsRepair|HostStaysOff"}) > 0

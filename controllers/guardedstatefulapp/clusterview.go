@@ -63,6 +63,9 @@ func (c *sharedCluster) view(ctx context.Context, r *Reconciler) clusterView {
 	v.at, v.nodes, v.overdue = now, nodes.Items, map[string]overdueLease{}
 	for i := range v.nodes {
 		n := &v.nodes[i]
+		if r.Prober.Leases == nil {
+			break
+		}
 		if l := r.Prober.Leases.Lease(n.Name, true, false); l.Age > verdict.RenewalDueAfter(l) {
 			v.overdue[n.Name] = overdueLease{l, n.Spec.Unschedulable || n.Annotations[v1alpha1.AnnotationMaintenance] != ""}
 		}

@@ -100,7 +100,7 @@ func (r *Reconciler) hostNow(ctx context.Context, s *state, name string, inciden
 	host.Policy, host.Methods = inventory.PolicyFor(append(apps, s.guarded), profile, s.config.Spec), methodsOf(profile, &node)
 	host.Maintenance.Left, _, err = v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now())
 	host.Maintenance.Set = err == nil
-	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !s.config.Spec.Witness.Enabled {
+	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !s.config.Spec.Witness.Enabled || r.Prober.Leases == nil {
 		host.Unobservable = len(unreachable) > 0 && !answers
 	} else if l := r.Prober.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == node.Status.NodeInfo.BootID {
 		host.ResetWithin = l.ResetWithin
@@ -154,18 +154,15 @@ func problemOf(profile *v1alpha1.FencingProfile, host, method string) string {
 
 // status returns the forecast for the app's status. It names only neighbours of the app's own namespace.
 func (f podForecast) status(namespace string) *v1alpha1.Forecast {
-	out := &v1alpha1.Forecast{Outcome: f.Outcome, Host: f.host, Reason: f.Reason, Message: f.Message, NoOtherHost: f.noOtherHost, WithinSeconds: inSeconds(f.Within())}
-	if len(f.Neighbours) > 0 {
-		out.Message += " (" + nameNeighbours(f.Neighbours, namespace) + ")"
-	}
-	return out
+	return &v1alpha1.Forecast{Outcome: f.Outcome, Host: f.host, Reason: f.Reason, NoOtherHost: f.noOtherHost, WithinSeconds: inSeconds(f.Within()),
+		Message: forecast.NameNeighbours(f.Message, nameNeighbours(f.Neighbours, namespace))}
 }
 
 // nameNeighbours lists apps for the status of an app in a namespace. Those of other namespaces are not named.
 func nameNeighbours(apps []string, namespace string) string {
 	names := slices.DeleteFunc(slices.Clone(apps), func(app string) bool { return strings.Contains(app, "/") && !strings.HasPrefix(app, namespace+"/") })
 	if len(names) < len(apps) {
-		names = append(names, "an app of another namespace, which kubectl guard status names to those who may see it")
+		names = append(names, "an app of another namespace")
 	}
 	return strings.Join(names, ", ")
 }

@@ -59,6 +59,7 @@ type testCluster struct {
 	profile *v1alpha1.FencingProfile
 	// leaseStaleSeconds is a setting of the GuardConfig.
 	leaseStaleSeconds int32
+	budget            v1alpha1.FenceBudget
 	// accounts are the service accounts in kube-system.
 	accounts []string
 	// effective is the status of the GuardConfig's condition PoliciesEffective; empty if there is no GuardConfig.
@@ -185,7 +186,7 @@ func (s *testCluster) newClient(t *testing.T) client.WithWatch {
 		objects = append(objects, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: name}})
 	}
 	if s.effective != "" {
-		objects = append(objects, &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}, Spec: v1alpha1.GuardConfigSpec{LeaseStaleSeconds: s.leaseStaleSeconds}, Status: v1alpha1.GuardConfigStatus{
+		objects = append(objects, &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}, Spec: v1alpha1.GuardConfigSpec{LeaseStaleSeconds: s.leaseStaleSeconds, FenceBudget: s.budget}, Status: v1alpha1.GuardConfigStatus{
 			Conditions: []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: s.effective, Message: "what the canary found"}}}})
 	}
 	return inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithRESTMapper(mapper).WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}).WithObjects(objects...)).Build()

@@ -73,6 +73,7 @@ func TestGatherMatchesSimulation(t *testing.T) {
 var sameSnapshot = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmpopts.IgnoreFields(evidence.Cluster{}, "OwnHostNotBefore"), // this manager runs on no Node
+	cmpopts.IgnoreFields(evidence.Writer{}, "Running"),           // this test's pod has no statuses of containers
 	cmp.Comparer(func(a, b time.Duration) bool { return (a - b).Abs() <= 2*time.Second }),
 	cmp.Comparer(func(a, b evidence.Instant) bool { return a.Sub(b).Abs() <= 2*time.Second }),
 }

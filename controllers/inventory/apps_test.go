@@ -48,6 +48,7 @@ func newApp(change func(*v1alpha1.GuardedStatefulAppSpec)) inventory.App {
 
 func TestPolicyForTakesStrictestApp(t *testing.T) {
 	bold := newApp(nil)
+	bold.Name = "bold"
 	tests := []struct {
 		name   string
 		change func(*v1alpha1.GuardedStatefulAppSpec)
@@ -79,6 +80,29 @@ func TestPolicyForTakesStrictestApp(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAppsThatShareAVolumeShareTheirSettings(t *testing.T) {
+	apps := []inventory.App{newApp(nil), newApp(nil), newApp(func(s *v1alpha1.GuardedStatefulAppSpec) { s.Mode = v1alpha1.ModeShadow })}
+	apps[0].Name, apps[1].Name, apps[2].Name, apps[2].SharesWith = "alone", "shares", "careful", []string{"/shares"}
+	if p := inventory.PolicyFor(apps, nil, v1alpha1.GuardConfigSpec{}); !p.Of("/alone").Moves() || p.Of("/shares").Moves() {
+		t.Errorf("%+v", p.Apps)
+	}
+}
+
+// TestAppOnItsWayOutIsInNobodysWay: it keeps its own pods where they are, and lets their holds end with the incident.
+func TestAppOnItsWayOutIsInNobodysWay(t *testing.T) {
+	for _, mode := range []v1alpha1.Mode{v1alpha1.ModeObserve, v1alpha1.ModePaused} {
+		leaving := newApp(func(s *v1alpha1.GuardedStatefulAppSpec) { s.Mode = mode })
+		leaving.Name, leaving.Finalizers = "leaving", []string{v1alpha1.FinalizerApp}
+		if mode == v1alpha1.ModePaused {
+			leaving.DeletionTimestamp = &metav1.Time{}
+		}
+		p := inventory.PolicyFor([]inventory.App{newApp(nil), leaving}, nil, v1alpha1.GuardConfigSpec{})
+		if own := p.Of("/leaving"); !p.Moves() || own.Moves() || own.Paused {
+			t.Errorf("%s: host %+v, app %+v", mode, p.Settings, own)
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ package forecast
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -202,6 +203,18 @@ func (h Host) refused(todo plan.Plan, p Pod) Result {
 	}
 }
 
+const anotherApp = "another app on the host"
+
+var namedApps = regexp.MustCompile(anotherApp + `( \([^)]*\))?`)
+
+// NameNeighbours puts names into a message about another app, in place of those that it has.
+func NameNeighbours(message, names string) string {
+	if names == "" {
+		return message
+	}
+	return namedApps.ReplaceAllLiteralString(message, anotherApp+" ("+names+")")
+}
+
 // prevented finds the apps that have the setting for which a fence is refused.
 func (h Host) prevented(reason string) Result {
 	var by []string
@@ -215,7 +228,7 @@ func (h Host) prevented(reason string) Result {
 			by = append(by, app)
 		}
 	}
-	r := held(v1alpha1.ReasonNeighbour, "another app on the host has "+setting)
+	r := held(v1alpha1.ReasonNeighbour, anotherApp+" has "+setting)
 	r.Neighbours = slices.Sorted(slices.Values(by))
 	return r
 }

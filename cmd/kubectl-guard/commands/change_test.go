@@ -120,7 +120,7 @@ func TestMaintenance(t *testing.T) {
 	if got := value(); got != "30m" {
 		t.Errorf("announced %q", got)
 	}
-	b.expect(0, "status", "as it is in maintenance (30m)")
+	b.expect(0, "simulate node-3 --fault hang", "the host is in maintenance")
 	b.expect(0, "maintenance node-3 --yes --end", "ended")
 	if got := value(); got != "" {
 		t.Errorf("still announced: %q", got)

@@ -36,7 +36,7 @@ func TestEveryBlockReasonHasAdvice(t *testing.T) {
 func TestAdviceNamesModeThatForbidsMoving(t *testing.T) {
 	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Verdict: "Silent", Settings: []v1alpha1.DecidedSetting{{Setting: "mode", Value: "Shadow", By: []string{"shop/a"}}}}}
 	advice := Advice(h)
-	if want := "nothing is switched off or moved while shop/a has mode Shadow: set Enforce if it shall be"; advice[len(advice)-1] != want {
+	if want := "shop/a has mode Shadow, so its pods are not moved, and the host is not switched off while it has power: set Enforce to allow that"; advice[len(advice)-1] != want {
 		t.Errorf("got %q, want %q at the end", advice, want)
 	}
 }

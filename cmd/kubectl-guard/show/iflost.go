@@ -52,13 +52,7 @@ func describeForecast(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1a
 	if f == nil {
 		return "the manager has made no forecast"
 	}
-	message := f.Message
-	if names := vetoingNeighbours(s, app, f); len(names) > 0 {
-		if i := strings.LastIndex(message, " ("); i >= 0 { // the manager's own list comes last
-			message = message[:i]
-		}
-		message += " (" + strings.Join(names, ", ") + ")"
-	}
+	message := forecast.NameNeighbours(f.Message, strings.Join(vetoingNeighbours(s, app, f), ", "))
 	if app.Spec.Mode == v1alpha1.ModeObserve {
 		return "only observed; in mode Enforce, " + message
 	}

@@ -4,71 +4,80 @@
 package show
 
 import (
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
-	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/simulate"
 )
 
-func TestIfLost(t *testing.T) {
-	for want, change := range map[string]func(s *cluster.State, app *v1alpha1.GuardedStatefulApp){
-		"switched off after 15 s of silence, and its pods start elsewhere": func(*cluster.State, *v1alpha1.GuardedStatefulApp) {},
-		"nothing moves until a manager runs":                               func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Now = s.Now.Add(time.Hour) },
-		"in maintenance (30m)":                                             func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "30m" },
-		"has mode Shadow":                                                  func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Spec.Mode = v1alpha1.ModeShadow },
-		"onHostLoss.action Hold":                                           func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Spec.OnHostLoss.Action = "Hold" },
-		"until you approve":                                                func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Spec.OnHostLoss.Approval = "Manual" },
-		"the fence budget is spent (0 of 0)":                               func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Config.Spec.FenceBudget.Count = 0 },
-		"no FencingProfile has it":                                         func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Profiles = nil },
-		"not ready (DeviceDenied)": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
-			s.Profiles[0].Status.Readiness[0] = v1alpha1.HostReadiness{NodeName: recorded.Host, Ready: "False", Reason: v1alpha1.ReasonDeviceDenied}
-		},
-		"after 90 s of silence": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
-			s.Profiles[0].Spec.Floors.ConfirmAfterSeconds = 90
-		},
-		"until its watchdog has reset it": func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			s.Profiles = nil
-			s.Config.Spec.Witness.Watchdog = &v1alpha1.WitnessWatchdog{}
-			app.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofSelfFenced
-		},
-		"if it hangs they may be held": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			app.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionObservable, Status: metav1.ConditionFalse}}
-		},
-		"its pods wait for it, as their volumes are on this host alone": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonVolumeOnOneHost}}
-		},
-	} {
-		s := recorded.HealthyState(t)
-		change(s, &s.Apps[0])
-		got := IfLost(s, recorded.Host)
-		if !strings.Contains(got, want) {
-			t.Errorf("got %q, want %q", got, want)
-		}
-		if s.Old() == "" { // the simulation is of a manager that runs
-			checkAgainstEngine(t, s, got)
-		}
+// withNeighbour returns a state in which an app of another namespace keeps the recorded one from moving.
+func withNeighbour(t *testing.T) *cluster.State {
+	s := recorded.HealthyState(t)
+	*s.Apps[0].Status.IfHostDies = v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Host: recorded.Host, Reason: v1alpha1.ReasonNeighbour,
+		Message: "the pod stays held, because another app on the host (an app of another namespace) has mode Shadow"}
+	other := v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "trial"}, Spec: v1alpha1.GuardedStatefulAppSpec{Mode: v1alpha1.ModeShadow}}
+	other.Status.Members = []v1alpha1.Member{{Pod: "trial-0", Host: recorded.Host, IfHostDies: &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Message: "its own words"}}}
+	s.Apps = append(s.Apps, other)
+	return s
+}
+
+func TestIfLostRepeatsEveryForecastAndNamesNeighbours(t *testing.T) {
+	s := withNeighbour(t)
+	want := "shop/orders-db-0: the pod stays held, because another app on the host (team/trial) has mode Shadow. team/trial-0: its own words"
+	if got := IfLost(s, recorded.Host); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	s.Apps = s.Apps[:1] // the caller may not see the neighbour
+	if got := IfLost(s, recorded.Host); !strings.Contains(got, "(an app of another namespace)") {
+		t.Error(got)
 	}
 }
 
-// checkAgainstEngine checks that the engine moves the pods of a host if IfLost says so.
-func checkAgainstEngine(t *testing.T, s *cluster.State, says string) {
-	t.Helper()
-	moves := strings.Contains(says, "start elsewhere")
-	for fault, want := range map[string]bool{"power": moves, "hang": moves && !strings.Contains(says, "if it hangs")} {
-		i := slices.IndexFunc(simulate.Faults, func(f simulate.Fault) bool { return f.Name == fault })
-		result, err := simulate.Run(s, recorded.Host, simulate.Faults[i])
-		if err != nil {
-			t.Fatal(err)
+func TestCheck(t *testing.T) {
+	for want, change := range map[string]func(*cluster.State, *v1alpha1.GuardedStatefulApp){
+		"shop/orders-db: the pod stays held": func(*cluster.State, *v1alpha1.GuardedStatefulApp) {},
+		"has made no forecast":               func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Status.IfHostDies = nil },
+		"has not checked it yet":             func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Generation++ },
+		"is not protected": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			app.Status.Conditions[1].Status = metav1.ConditionFalse
+		},
+		"no manager leads": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.NoLeader = true },
+		"may not list GuardConfigs": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
+			s.Config, s.Unread = nil, []cluster.Unread{{Kind: "GuardConfigs"}}
+		},
+	} {
+		s := withNeighbour(t)
+		change(s, &s.Apps[0])
+		if got := Check(s); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
-		if uncertain := fault == "hang" && strings.Contains(says, "may be held"); !uncertain && strings.Contains(result.Outcome, "serve elsewhere") != want {
-			t.Errorf("%s: IfLost says %q, and by the engine %q", fault, says, result.Outcome)
+	}
+	s := withNeighbour(t)
+	s.Apps[0].Status.IfHostDies.Outcome = v1alpha1.OutcomeRestartsInPlace
+	if got := Check(s); len(got) > 0 {
+		t.Errorf("an app that comes back, beside one that is not in Enforce: %q", got)
+	}
+}
+
+func TestStatusSumsUpObservedFailures(t *testing.T) {
+	s := recorded.HealthyState(t)
+	for host, action := range map[string]string{"node-3": v1alpha1.WouldSwitchOff, "node-4": v1alpha1.WouldKeepTraffic} {
+		s.Observed = append(s.Observed, v1alpha1.HostIncident{Spec: v1alpha1.HostIncidentSpec{NodeName: host, ObserveOnly: true},
+			Status: v1alpha1.HostIncidentStatus{Pods: []v1alpha1.IncidentPod{{SavedSeconds: 100}}, InEnforce: []v1alpha1.EnforceAction{{Action: action, Target: "it"}}}})
+	}
+	var page Page
+	var out strings.Builder
+	NewStatus(s).Print(&page, s)
+	if _, err := page.WriteTo(&out); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"Nothing is held", "kept it in traffic", "would have saved pods 3m20s without service, and switched off node-3."} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing in\n%s", want, &out)
 		}
 	}
 }

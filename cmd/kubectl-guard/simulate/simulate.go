@@ -102,10 +102,7 @@ func describeForecast(h forecast.Host, death forecast.Death) string {
 				names = append(names, other.Name)
 			}
 		}
-		if len(names) > 0 {
-			r.Message += " (that of " + strings.Join(names, ", ") + ")"
-		}
-		parts = append(parts, p.Name+": "+r.Message)
+		parts = append(parts, p.Name+": "+forecast.NameNeighbours(r.Message, strings.Join(names, ", ")))
 	}
 	return strings.Join(parts, ". ")
 }

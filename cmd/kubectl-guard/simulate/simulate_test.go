@@ -49,15 +49,17 @@ func TestFaults(t *testing.T) {
 			app.Spec.OnKubeletFailure.Repair = v1alpha1.RepairRestartKubelet
 			s.Config.Spec.Witness = v1alpha1.Witness{Enabled: true, KubeletUnit: "kubelet.service"}
 		}, []string{"would stay on node-3 and go on, and nothing would be switched off", "restarts the kubelet"}, off},
-		{"power", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Profiles = nil }, []string{"would be held on node-3", "needs you"}, off},
+		{"power", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Profiles = nil }, []string{"the pod stays held", "needs you"}, off},
 		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
 			s.Profiles[0].Status.Readiness[0].Ready = "False"
 		},
-			[]string{"would be held on node-3"}, "proven"},
+			[]string{"the pod stays held"}, "proven"},
 		{"hang", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Status.Members[0].Healthy = "Unknown" }, []string{"would serve elsewhere"}, "needs you"},
-		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "3h" }, []string{"would be held on node-3"}, off},
-		{"power", localVolume, []string{"shop/orders-db has a volume on one host", "needs you", "Switch it on by hand"}, "would serve"},
-		{"hang", localVolume, []string{"would start again on node-3 after", off, "switches the host on again"}, "needs you"},
+		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "3h" }, []string{"the pod stays held"}, off},
+		{"power", neighbourInShadow, []string{"shop/orders-db-0: the pod serves on another host. team/orders-db-0: the pod stays held"}, "team/orders-db-0 is released"},
+		{"hang", neighbourInShadow, []string{"another app on the host (team/orders-db-0) has mode Shadow"}, off},
+		{"power", localVolume, []string{"can run on no other host (node-4 cannot use its volume)", "needs you", "Switch it on by hand"}, "would serve"},
+		{"hang", localVolume, []string{"starts again when the host has booted", off, "switches the host on again"}, "needs you"},
 	} {
 		s := recorded.HealthyState(t)
 		if c.change != nil {
@@ -76,7 +78,13 @@ func TestFaults(t *testing.T) {
 }
 
 func localVolume(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-	app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonVolumeOnOneHost}}
+	app.Status.Members[0].IfHostDies.NoOtherHost = "node-4 cannot use its volume"
+}
+
+func neighbourInShadow(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+	other := app.DeepCopy()
+	other.Namespace, other.Spec.Mode = "team", v1alpha1.ModeShadow
+	s.Apps = append(s.Apps, *other)
 }
 
 func TestHostWithoutGuardedPods(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -83,6 +84,9 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 			name := app.Namespace + "/" + m.Pod
 			w.AddPod(name, "any")
 			f := ptr.Deref(m.IfHostDies, v1alpha1.Forecast{})
+			if m.IfHostDies == nil && slices.ContainsFunc(app.Status.Findings, func(f v1alpha1.Finding) bool { return f.Reason == v1alpha1.ReasonVolumeOnOneHost }) {
+				f.NoOtherHost = "its volume is on one host" // an older manager makes no forecasts
+			}
 			w.Confine(name, f.NoOtherHost)
 			if f.Reason == plan.BlockNotObservable {
 				sentences = append(sentences, "firewall drops port 10250", "app "+name+" lets no probe in")

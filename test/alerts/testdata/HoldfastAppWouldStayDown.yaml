@@ -1,0 +1,25 @@
+rule_files: [rules.yaml]
+evaluation_interval: 1m
+tests:
+- name: fires
+  interval: 1m
+  input_series:
+  - {series: 'holdfast_if_host_dies{namespace="shop",app="ledger",mode="Enforce",outcome="StaysHeld",reason="PreventedByNeighbour"}', values: '1x40'}
+  alert_rule_test:
+  - eval_time: 35m
+    alertname: HoldfastAppWouldStayDown
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: shop, app: ledger, reason: PreventedByNeighbour}
+      exp_annotations:
+        summary: App shop/ledger would not come back if its host died (PreventedByNeighbour).
+        description: The field status.ifHostDies of the app says why.
+- name: is silent otherwise
+  interval: 1m
+  input_series:
+  - {series: 'holdfast_if_host_dies{namespace="shop",app="a",mode="Enforce",outcome="Moves",reason="Fenced"}', values: '1x40'}
+  - {series: 'holdfast_if_host_dies{namespace="shop",app="b",mode="Observe",outcome="StaysHeld",reason="NoFencingMethod"}', values: '1x40'}
+  - {series: 'holdfast_if_host_dies{namespace="shop",app="c",mode="Enforce",outcome="StaysHeld",reason="Maintenance"}', values: '1x40'}
+  alert_rule_test:
+  - eval_time: 35m
+    alertname: HoldfastAppWouldStayDown
+    exp_alerts: []
