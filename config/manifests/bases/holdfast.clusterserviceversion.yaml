@@ -97,7 +97,7 @@ spec:
         description: Selects the guarded pods if no workload is named. It cannot be changed.
       - path: mode
         displayName: Mode
-        description: Enforce acts, Shadow only reports what it would do, Paused plans no action. Pods are held in every mode.
+        description: Enforce acts. Observe changes nothing, and records what Enforce would have done. Shadow and Paused hold pods, and move none.
         x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:select:Enforce']
       - path: health
         displayName: Health
