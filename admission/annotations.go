@@ -86,6 +86,9 @@ func MustWait(annotation, podName string, claimNames []string) bool {
 	return false
 }
 
+// IsCanary reports whether this is the entry of the canary's claim, which no app accounts for.
+func (c Claim) IsCanary() bool { return c == Claim{App: canaryApp, Name: canaryClaim} }
+
 // Covers reports whether the entry covers the claim.
 func (c Claim) Covers(name string) bool {
 	_, ok := c.covers(name)
@@ -111,6 +114,9 @@ func (c Claim) expects(podName, digits string) bool {
 
 // Hold is one entry of the annotation guard.holdfast.dev/held: a held pod and its HostIncident.
 type Hold struct{ Pod, Incident string }
+
+// IsCanary reports whether this is the entry of the held canary. It stays between two proofs, without its pod.
+func (h Hold) IsCanary() bool { return h == Hold{Pod: canaryHeld, Incident: canaryIncident} }
 
 // FormatHeld formats the annotation guard.holdfast.dev/held.
 func FormatHeld(holds []Hold) string {

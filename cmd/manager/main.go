@@ -46,6 +46,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/fencingprofile"
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
+	"github.com/holdfast-dev/holdfast/controllers/heldlist"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/maintenance"
@@ -318,6 +319,9 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 		Self: self, OwnHost: o.host, CallDeadline: callDeadline, Resetter: agentclient.NewResetter(agents, changed)}
 	hosts.Resetter.AddressUser = hosts.AddressUser
 	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), mgr.Add(hosts.Resetter), mgr.Add(devices), mgr.Add(queue)); err != nil {
+		return err
+	}
+	if err := (&heldlist.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader()}).SetupWithManager(mgr); err != nil {
 		return err
 	}
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Prober: prober, Self: self,

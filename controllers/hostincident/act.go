@@ -87,9 +87,8 @@ func (r *Reconciler) act(ctx context.Context, w *hostState, found verdict.Result
 	if err := r.deletePod(ctx, w, p); err != nil {
 		return err
 	}
-	// The resets come first: the successor may start while clients still use old connections.
-	failed := r.resetReleasedPod(ctx, w, found, step.Target)
-	return errors.Join(failed, r.removeHeldEntries(ctx, p, w.incident.Name, p.Labels[v1alpha1.LabelHold]))
+	// The resets do not wait for the next reconcile: the successor may start while clients still use old connections.
+	return r.resetReleasedPod(ctx, w, found, step.Target)
 }
 
 // targetName returns the target of an action, and the name of a pod in place of its UID.
@@ -153,7 +152,7 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 	case plan.ArmHold:
 		return r.addHold(ctx, w, s.Target)
 	case plan.DisarmHold:
-		return r.removeHold(ctx, w, w.pods[s.Target])
+		return r.removeHold(ctx, w.pods[s.Target])
 	case plan.KeepServing:
 		return r.patchPodReady(ctx, w.pods[s.Target], corev1.ConditionTrue, "HoldfastKeepsServing", s.Because)
 	case plan.StopServing:
@@ -212,7 +211,6 @@ func (r *Reconciler) deleteAttachment(ctx context.Context, name string) {
 }
 
 // deletePod deletes a pod after proof, by UID and resource version and with grace 0, and removes the hold's finalizer.
-// The pod's name stays on the list of its namespace.
 func (r *Reconciler) deletePod(ctx context.Context, w *hostState, p *corev1.Pod) error {
 	zero := int64(0)
 	err := r.Client.Delete(ctx, p, &client.DeleteOptions{GracePeriodSeconds: &zero, Preconditions: &metav1.Preconditions{UID: &p.UID, ResourceVersion: &p.ResourceVersion}})

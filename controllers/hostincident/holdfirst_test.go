@@ -19,7 +19,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 )
+
+// newIdleReconciler returns a Reconciler that has no devices and runs no probes.
+func newIdleReconciler(cached client.Client, live client.Reader, source *clocktesting.FakeClock) *Reconciler {
+	own := observation.NewClock(source)
+	return &Reconciler{Client: cached, Live: live, Clock: own, Leases: observation.NewLeases(own), Timers: observation.NewTimers(own),
+		Prober: observation.NewProber(own, func(string) {}), API: observation.NewAPIContact(own), Devices: &power.Devices{}}
+}
 
 // noLists is a live reader that refuses lists. With leaseProxied, a proxy that does not know the path answers for Leases.
 type noLists struct {

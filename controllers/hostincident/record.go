@@ -30,14 +30,14 @@ func (r *Reconciler) record(ctx context.Context, w *hostState, found verdict.Res
 		r.calls.addAnswers(w.incident) // a fast device may have answered already
 		r.reportAnswers(w)
 	}
-	swept := r.cleanUpHolds(ctx, w)
+	r.noteReleasedPods(w)
 	_, err := r.writeJournal(ctx, w, found, todo, equalStatus)
 	told := r.updateNodeCondition(ctx, w, found)
 	result := r.requeueAfter(w, todo)
 	if acted == nil && todo.LastAction().Kind.Irreversible() && !r.calls.running(w.incident) {
 		result.RequeueAfter = time.Millisecond // the next action depends on the result
 	}
-	switch all := errors.Join(acted, swept, err, told); {
+	switch all := errors.Join(acted, err, told); {
 	case all == nil:
 	case errors.Is(all, errPlanChanged), apierrors.IsConflict(all), apierrors.IsAlreadyExists(all):
 		logf.FromContext(ctx).Info("The state changed meanwhile, reconciling again", "because", all.Error())

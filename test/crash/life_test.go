@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
+	"github.com/holdfast-dev/holdfast/controllers/heldlist"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/power"
@@ -44,6 +45,7 @@ type managerProcess struct {
 	self           string
 	hostReconciler *hostincident.Reconciler
 	appReconciler  *guardedstatefulapp.Reconciler
+	listReconciler *heldlist.Reconciler
 	deletionGuard  *guardconfig.DeletionGuard
 	cache          *cache
 	stop           func()
@@ -69,6 +71,7 @@ func (w *testCluster) startManager() *managerProcess {
 	l.hostReconciler = &hostincident.Reconciler{LockRecords: l.deletionGuard.Lock, Client: l.cache, Live: api, Events: l, Clock: clock, Leases: observation.NewLeases(clock), Timers: observation.NewTimers(clock),
 		Prober: board, API: observation.NewAPIContact(clock), Devices: devices, Self: l.self, CallDeadline: callDeadline}
 	l.appReconciler = &guardedstatefulapp.Reconciler{Client: l.cache, Live: api, Clock: clock, Prober: board, Self: l.self}
+	l.listReconciler = &heldlist.Reconciler{Client: l.cache, Live: api}
 	board.Leases, board.Records = l.hostReconciler.Leases, observation.NewRecords(clock, l.hostReconciler.Leases, board)
 	board.Records.Load = func(context.Context) (string, error) { w.mu.Lock(); defer w.mu.Unlock(); return w.records, nil }
 	board.Records.Save = func(_ context.Context, text string) error { w.set(func() { w.records = text }); return nil }
@@ -283,7 +286,7 @@ func (l *managerProcess) hooks() interceptor.Funcs {
 	}
 }
 
-// reconcileHost reconciles host a once. It reports whether the process survived.
+// reconcileHost reconciles host a once, and then the list of held pods in the first namespace. It reports whether the process survived.
 func (l *managerProcess) reconcileHost() (next time.Duration, survived bool) {
 	defer func() {
 		switch r := recover(); r.(type) {
@@ -300,6 +303,9 @@ func (l *managerProcess) reconcileHost() (next time.Duration, survived bool) {
 	result, err := l.hostReconciler.Reconcile(l.ctx(), request)
 	if err != nil {
 		l.addTrace("error: " + err.Error())
+	}
+	if _, err := l.listReconciler.Reconcile(l.ctx(), ctrl.Request{NamespacedName: client.ObjectKey{Name: l.name}}); err != nil {
+		l.addTrace("held pods not listed: " + err.Error())
 	}
 	return result.RequeueAfter, true
 }

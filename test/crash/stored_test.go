@@ -74,7 +74,7 @@ func (w *testCluster) holdPod() {
 	w.t.Helper()
 	name := w.incident().Name
 	w.must(w.admin.Patch(w.ctx(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.name}},
-		mergePatch(fmt.Sprintf(`{"metadata":{"annotations":{%q:"web-0=other,bare,db-0=%s"}}}`, v1alpha1.AnnotationHeld, name))))
+		mergePatch(fmt.Sprintf(`{"metadata":{"annotations":{%q:"db-0=%s"}}}`, v1alpha1.AnnotationHeld, name))))
 	w.must(w.admin.Patch(w.ctx(), w.originalPod(),
 		mergePatch(fmt.Sprintf(`{"metadata":{"labels":{%q:%q},"finalizers":[%q]}}`, v1alpha1.LabelHold, name, v1alpha1.FinalizerHold))))
 }

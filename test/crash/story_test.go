@@ -122,12 +122,12 @@ func TestPowerLossIsFencedAndReleased(t *testing.T) {
 	l.observeHealthy()
 	w.cutPower()
 	l.waitFor("the pod is held", func() bool { return isHeld(w.originalPod()) })
-	if h := w.incident(); w.originalPod().Labels[v1alpha1.LabelHold] != h.Name || w.heldList() != "web-0=other,bare=,db-0="+h.Name {
+	if h := w.incident(); w.originalPod().Labels[v1alpha1.LabelHold] != h.Name || w.heldList() != "db-0="+h.Name {
 		t.Errorf("held by %s as %s, listed as %q", h.Name, w.originalPod().Labels[v1alpha1.LabelHold], w.heldList())
 	}
 	l.waitFor("the pod is released", func() bool { return w.originalPod() == nil })
 	l.waitFor("every volume is detached", stepIs(w, v1alpha1.StepRecovering))
-	w.expectOrder("create HostIncident", "patch Namespace", "patch Pod", "update status of HostIncident done", "Observe", "patch Node", "Off", "Off done", "Observe",
+	w.expectOrder("create HostIncident", "patch Pod", "update status of HostIncident done", "Observe", "patch Node", "Off", "Off done", "Observe",
 		"patch Node", "delete VolumeAttachment", "Observe", "delete Pod", "delete Pod done", "patch Pod", "patch Node")
 	w.checkReleased(t)
 	if w.offsWhileOn != 0 || w.countTrace("Off done") != 1 {
@@ -167,8 +167,8 @@ func (w *testCluster) checkReleased(t *testing.T) {
 	if len(h.Status.Pods) != 1 || h.Status.Pods[0].ReleasedAt == nil {
 		t.Errorf("pods %+v", h.Status.Pods)
 	}
-	if got := w.heldList(); got != "web-0=other,bare=" && got != "web-0=other,bare" {
-		t.Errorf("the list of held pods is %q: want the entries of others kept and this pod's removed", got)
+	if got := w.heldList(); got != "" {
+		t.Errorf("the list of held pods is %q after the release", got)
 	}
 	n := w.node("a")
 	if _, fenced := findTaint(n, v1alpha1.TaintFenced); !fenced {
@@ -256,7 +256,7 @@ func TestKubeletFailureMovesNothing(t *testing.T) {
 	w.updateNodeStatus(func(s *corev1.NodeStatus) { s.Conditions[0].Status, s.Conditions[0].Reason = corev1.ConditionTrue, "" })
 	w.set(func() { w.kubeletRuns["a"] = true })
 	l.waitFor("the incident is closed", stepIs(w, v1alpha1.StepClosed))
-	if p := w.originalPod(); p == nil || isHeld(p) || len(p.Finalizers) != 0 || w.heldList() != "web-0=other,bare=" {
+	if p := w.originalPod(); p == nil || isHeld(p) || len(p.Finalizers) != 0 || w.heldList() != "" {
 		t.Errorf("the pod is still held: %+v, listed %q", p, w.heldList())
 	}
 }

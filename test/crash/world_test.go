@@ -152,8 +152,7 @@ func newTestCluster(t *testing.T, change ...func(*v1alpha1.GuardedStatefulApp)) 
 		bmcs: fake.NewWorld(), kubeletRuns: map[string]bool{"a": true, "b": true}, kernelRuns: true, appServes: true, budget: 2,
 		config: &v1alpha1.GuardConfigSpec{}, deletionLocked: map[string]bool{}}
 	w.bmc = w.bmcs.Add("bmc-a", machine, fencing.Credentials{Username: "admin", Password: w.password()})
-	w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.name, Annotations: map[string]string{
-		v1alpha1.AnnotationHeld: "web-0=other,bare", v1alpha1.AnnotationClaims: "other=claim"}}})
+	w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.name, Annotations: map[string]string{v1alpha1.AnnotationClaims: "other=claim"}}})
 	w.createHosts()
 	w.createFirstApp(change...)
 	t.Cleanup(func() {

@@ -259,15 +259,15 @@ func (s *scenario) checkSameContainers() {
 	s.checkNotListedAsHeld()
 }
 
-// checkNotListedAsHeld checks that the namespace's list of held pods has none of this scenario.
+// checkNotListedAsHeld waits until the namespace's list of held pods has none of this scenario.
 func (s *scenario) checkNotListedAsHeld() {
 	s.Helper()
-	var ns corev1.Namespace
-	s.must(s.Client.Get(s.ctx, types.NamespacedName{Name: cluster.Namespace}, &ns))
 	for _, p := range s.apps {
-		if held := ns.Annotations[v1alpha1.AnnotationHeld]; strings.Contains(held, p.pod.Name) {
-			s.Errorf("the namespace still lists %q as held", held)
-		}
+		s.must(await.Until(s.waitContext(), p.pod.Name+" to leave the list of held pods", func() (bool, error) {
+			var ns corev1.Namespace
+			err := s.Client.Get(s.ctx, types.NamespacedName{Name: cluster.Namespace}, &ns)
+			return !strings.Contains(ns.Annotations[v1alpha1.AnnotationHeld], p.pod.Name), err
+		}))
 	}
 }
 

@@ -1,0 +1,105 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+// Package heldlist derives a Namespace's annotation guard.holdfast.dev/held from the hold labels of its pods. The policy
+// for evictions reads that list, because an eviction does not show the labels of its pod.
+package heldlist
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	"github.com/holdfast-dev/holdfast/admission"
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+)
+
+// Reconciler writes the list of held pods. A request is the name of a Namespace.
+type Reconciler struct {
+	// Client reads from the cache and writes; Live reads from the API server.
+	Client client.Client
+	Live   client.Reader
+}
+
+// workers is how many Namespaces are written at the same time. The loss of many hosts concerns many at once.
+const workers = 16
+
+// SetupWithManager registers the controller.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	ofPod := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, p client.Object) []ctrl.Request {
+		return []ctrl.Request{{NamespacedName: client.ObjectKey{Name: p.GetNamespace()}}}
+	})
+	list := func(ns client.Object) string { return ns.GetAnnotations()[v1alpha1.AnnotationHeld] }
+	hold := func(p client.Object) string { return p.GetLabels()[v1alpha1.LabelHold] }
+	return ctrl.NewControllerManagedBy(mgr).Named("heldlist").
+		For(&corev1.Namespace{}, builder.WithPredicates(changes(list))).
+		Watches(&corev1.Pod{}, ofPod, builder.WithPredicates(changes(hold))).
+		WithOptions(controller.Options{MaxConcurrentReconciles: workers}).
+		Complete(r)
+}
+
+// changes selects the events by which a value appears, changes or goes. The update of an object that the cache then drops
+// arrives as a deletion without the value, so every deletion counts.
+func changes(value func(client.Object) string) predicate.Predicate {
+	return predicate.Funcs{
+		CreateFunc: func(e event.CreateEvent) bool { return value(e.Object) != "" },
+		UpdateFunc: func(e event.UpdateEvent) bool { return value(e.ObjectOld) != value(e.ObjectNew) },
+	}
+}
+
+// Reconcile implements reconcile.Reconciler. The cache is enough to add an entry. Only a live read removes one, because
+// the cache of a new leader may lack the last holds of its predecessor.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	var ns corev1.Namespace
+	if err := r.Client.Get(ctx, req.NamespacedName, &ns); err != nil {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	listed := admission.ParseHeld(ns.Annotations[v1alpha1.AnnotationHeld])
+	held, err := holds(ctx, r.Client, ns.Name, listed)
+	var result ctrl.Result
+	if err == nil && slices.ContainsFunc(listed, func(h admission.Hold) bool { return !slices.Contains(held, h) }) {
+		held, err = holds(ctx, r.Live, ns.Name, listed)
+		result.RequeueAfter = time.Second // a hold that only this read has found may end without an event
+	}
+	if err != nil {
+		return ctrl.Result{}, err
+	}
+	if admission.FormatHeld(held) == ns.Annotations[v1alpha1.AnnotationHeld] {
+		return result, nil
+	}
+	base := ns.DeepCopy()
+	admission.SetList(&ns, v1alpha1.AnnotationHeld, admission.FormatHeld(held))
+	err = r.Client.Patch(ctx, &ns, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{}))
+	if apierrors.IsConflict(err) {
+		return ctrl.Result{RequeueAfter: 20 * time.Millisecond}, nil
+	}
+	return ctrl.Result{}, client.IgnoreNotFound(err)
+}
+
+// holds returns the entries of the held pods of a namespace, sorted, with the canary's if that is listed.
+func holds(ctx context.Context, from client.Reader, namespace string, listed []admission.Hold) ([]admission.Hold, error) {
+	var pods corev1.PodList
+	if err := from.List(ctx, &pods, client.InNamespace(namespace), client.HasLabels{v1alpha1.LabelHold}, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, fmt.Errorf("list the held pods of namespace %s: %w", namespace, err)
+	}
+	out := slices.DeleteFunc(slices.Clone(listed), func(h admission.Hold) bool { return !h.IsCanary() })
+	for i := range pods.Items {
+		out = append(out, admission.Hold{Pod: pods.Items[i].Name, Incident: pods.Items[i].Labels[v1alpha1.LabelHold]})
+	}
+	slices.SortFunc(out, func(a, b admission.Hold) int {
+		return cmp.Or(cmp.Compare(a.Pod, b.Pod), cmp.Compare(a.Incident, b.Incident))
+	})
+	return slices.Compact(out), nil
+}
