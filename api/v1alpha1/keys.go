@@ -51,6 +51,9 @@ const (
 	// AnnotationAsked marks a waiting pod while the manager decides whether to admit it. Once the manager's cache shows
 	// the annotation, it also shows every pod that was created earlier.
 	AnnotationAsked = "guard.holdfast.dev/asked"
+	// AnnotationConstraints on an admitted pod says what Holdfast has added to its rules for hosts, as "on=hostname" and
+	// "not-on=node" separated by a comma. It stays until the pod is scheduled.
+	AnnotationConstraints = "guard.holdfast.dev/constraints"
 	// AnnotationOverride on a pod or another protected object lifts refusals, such as a hold; the value is the reason.
 	// The caller needs the verb override on guardedstatefulapps. See docs/spec/admission.md.
 	AnnotationOverride = "guard.holdfast.dev/override"

@@ -24,6 +24,8 @@ const (
 	IndexPodNode = "spec.nodeName"
 	// IndexPodGated finds pods with Holdfast's scheduling gate, under "true".
 	IndexPodGated = "gated"
+	// IndexPodConstrained finds replaceable pods to which Holdfast may have added constraints, under "true".
+	IndexPodConstrained = "constrained"
 	// IndexPodIP finds pods by each of their addresses.
 	IndexPodIP = "status.podIP"
 	// IndexPodClaim finds pods by each claim that they use, as "namespace/claim".
@@ -32,6 +34,8 @@ const (
 	IndexPodOwner = "owner"
 	// IndexPodApp finds pods by the app in their label.
 	IndexPodApp = "app"
+	// IndexAppHost finds GuardedStatefulApps by the hosts of the members in their status.
+	IndexAppHost = "host"
 	// IndexReplicaSetOwner finds ReplicaSets by the UID of their controller.
 	IndexReplicaSetOwner = "owner"
 	// IndexClaimVolume finds claims by the PersistentVolume that they are bound to.
@@ -67,10 +71,12 @@ func Indexes() []CacheIndex {
 	return []CacheIndex{
 		{&corev1.Pod{}, IndexPodNode, pod(func(p *corev1.Pod) []string { return nonEmpty(p.Spec.NodeName) })},
 		{&corev1.Pod{}, IndexPodGated, pod(func(p *corev1.Pod) []string { return nonEmpty(map[bool]string{true: "true"}[placement.Gated(p)]) })},
+		{&corev1.Pod{}, IndexPodConstrained, pod(constrained)},
 		{&corev1.Pod{}, IndexPodIP, pod(PodIPs)},
 		{&corev1.Pod{}, IndexPodClaim, pod(ClaimKeysOf)},
 		{&corev1.Pod{}, IndexPodOwner, controllerUID},
 		{&corev1.Pod{}, IndexPodApp, pod(func(p *corev1.Pod) []string { return nonEmpty(p.Labels[v1alpha1.LabelApp]) })},
+		{&v1alpha1.GuardedStatefulApp{}, IndexAppHost, func(o client.Object) []string { return MemberHosts(o.(*v1alpha1.GuardedStatefulApp)) }},
 		{replicaSet, IndexReplicaSetOwner, controllerUID},
 		{&corev1.PersistentVolumeClaim{}, IndexClaimVolume, func(o client.Object) []string { return nonEmpty(o.(*corev1.PersistentVolumeClaim).Spec.VolumeName) }},
 		{&corev1.PersistentVolume{}, IndexVolumeStorage, volume(func(pv *corev1.PersistentVolume) []string { return nonEmpty(volumeKey(pv)) })},
@@ -101,6 +107,22 @@ func controllerUID(o client.Object) []string {
 		return []string{string(owner.UID)}
 	}
 	return nil
+}
+
+// MemberHosts returns the hosts of the members in an app's status.
+func MemberHosts(g *v1alpha1.GuardedStatefulApp) (hosts []string) {
+	for _, m := range g.Status.Members {
+		hosts = append(hosts, nonEmpty(m.Host)...)
+	}
+	return hosts
+}
+
+func constrained(p *corev1.Pod) []string {
+	none := placement.Constraints{}
+	if !placement.Replaceable(p) || placement.RecordedConstraints(p) == none && placement.UnrecordedConstraints(p, &corev1.PodSpec{}) == none {
+		return nil
+	}
+	return []string{"true"}
 }
 
 func guardedDriver(pv *corev1.PersistentVolume) []string {

@@ -23,28 +23,33 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // state is what one reconcile has read about the waiting pods of a namespace.
 type state struct {
+	readAt       evidence.Instant // before anything was read
 	namespace    corev1.Namespace
 	original     *corev1.Namespace // the Namespace as it was read
-	volumeUsers  []*corev1.Pod     // pods of any namespace that use a volume of a waiting pod
+	volumeUsers  []*corev1.Pod     // pods of any namespace that use a volume of a waiting or constrained pod
 	claims       *inventory.ClaimIndex
 	guardingApps inventory.GuardingApps
 	hosts        placement.Hosts
 	// waiting has the pods with the gate, in the order in which they are decided on.
 	waiting []*gatedPod
+	// constrained has the admitted pods that are not scheduled yet, and to which Holdfast has added constraints.
+	constrained []*gatedPod
 }
 
-// gatedPod is a pod with the gate, and the decision on it.
+// gatedPod is a pod that has or had the gate, and the decision on it.
 type gatedPod struct {
 	pod *corev1.Pod
 	// claims has the pod's guarded claims, without those that many hosts may use.
 	claims     []string
 	ofWorkload bool
 	app        *inventory.App // nil if no app guards its volumes any more
+	ruledOut   string         // the host that its predecessor is moved from
 	decision   placement.Decision
 	// newlyAdmitted is whether this reconcile has recorded the admission. delayLeft is how long the record must still
 	// stand before the gate is removed.
@@ -53,10 +58,14 @@ type gatedPod struct {
 	gateRemoved   bool
 }
 
-// nothingWaits reports whether, by the cache, the namespace has neither waiting pods nor recorded admissions.
+// nothingWaits reports whether, by the cache, the namespace has no waiting or constrained pods and no recorded
+// admissions.
 func (r *Reconciler) nothingWaits(ctx context.Context, namespace string) (bool, error) {
-	gated, err := r.listGated(ctx, namespace)
+	gated, err := r.listPods(ctx, namespace, inventory.IndexPodGated)
 	if err != nil || len(gated) > 0 {
+		return false, err
+	}
+	if constrained, err := r.listPods(ctx, namespace, inventory.IndexPodConstrained); err != nil || len(constrained) > 0 {
 		return false, err
 	}
 	var ns corev1.Namespace
@@ -64,10 +73,10 @@ func (r *Reconciler) nothingWaits(ctx context.Context, namespace string) (bool, 
 	return ns.Annotations[v1alpha1.AnnotationAdmitted] == "", client.IgnoreNotFound(err)
 }
 
-// listGated returns the waiting pods of a namespace, from the cache.
-func (r *Reconciler) listGated(ctx context.Context, namespace string) ([]corev1.Pod, error) {
+// listPods returns the pods of a namespace that an index of the cache has under "true".
+func (r *Reconciler) listPods(ctx context.Context, namespace, index string) ([]corev1.Pod, error) {
 	var list corev1.PodList
-	err := r.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingFields{inventory.IndexPodGated: "true"})
+	err := r.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingFields{index: "true"})
 	return slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return admission.IsCanary(&p) }), err
 }
 
@@ -89,22 +98,32 @@ func (s *state) admitsAny() bool {
 // readState reads the Namespace before the pods, so that a decision on these pods is recorded under the Namespace's
 // lock.
 func (r *Reconciler) readState(ctx context.Context, namespace string, complete bool) (*state, error) {
-	s := &state{}
+	s := &state{readAt: r.Clock.Instant()}
 	if err := r.Live.Get(ctx, types.NamespacedName{Name: namespace}, &s.namespace); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
 	s.original = s.namespace.DeepCopy()
-	gated, err := r.listGated(ctx, namespace)
+	gated, err := r.listPods(ctx, namespace, inventory.IndexPodGated)
 	if err == nil && complete && len(gated) > 0 {
 		if err = r.waitForCache(ctx, &gated[0]); err == nil {
-			gated, err = r.listGated(ctx, namespace)
+			gated, err = r.listPods(ctx, namespace, inventory.IndexPodGated)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := r.gatherApps(ctx, s, gated); err != nil {
+	constrained, err := r.listPods(ctx, namespace, inventory.IndexPodConstrained)
+	if err != nil {
 		return nil, err
+	}
+	if err := r.gatherApps(ctx, s, slices.Concat(gated, constrained)); err != nil {
+		return nil, err
+	}
+	var placed []*corev1.Pod
+	for i := range constrained {
+		if p := &constrained[i]; s.addedTo(p) != (placement.Constraints{}) {
+			s.constrained, placed = append(s.constrained, s.newGatedPod(p)), append(placed, p)
+		}
 	}
 	for i := range gated {
 		if gated[i].DeletionTimestamp == nil {
@@ -117,7 +136,7 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, complete b
 	if err := r.gatherVolumeUsers(ctx, s); err != nil {
 		return nil, err
 	}
-	s.hosts, err = r.gatherHosts(ctx, s.volumeUsers)
+	s.hosts, err = r.gatherHosts(ctx, append(placed, s.volumeUsers...))
 	return s, err
 }
 
@@ -172,10 +191,10 @@ func priority(w *gatedPod) int {
 	return 1
 }
 
-// gatherVolumeUsers finds the pods that use a volume of a waiting pod, by any claim.
+// gatherVolumeUsers finds the pods that use a volume of a waiting or constrained pod, by any claim.
 func (r *Reconciler) gatherVolumeUsers(ctx context.Context, s *state) (err error) {
 	var claims []string
-	for _, w := range s.waiting {
+	for _, w := range slices.Concat(s.waiting, s.constrained) {
 		for _, claim := range w.claims {
 			claims = append(claims, s.claims.SameVolume(w.pod.Namespace+"/"+claim)...)
 		}
@@ -259,13 +278,13 @@ func nodeProblem(n *corev1.Node) string {
 // out if its app has several replicas, because these are meant to run at the same time. An app with one replica has one
 // writer, whatever the volume allows.
 func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
-	w := &gatedPod{pod: p}
+	w := &gatedPod{pod: p, ruledOut: s.movedFrom(p)}
 	listed := s.namespace.Annotations[v1alpha1.AnnotationClaims]
 	for _, claim := range inventory.ClaimsOf(p) {
 		apps := s.guardingApps.OfClaim(p.Namespace + "/" + claim)
 		for _, app := range apps {
 			w.app = app
-			w.ofWorkload = w.ofWorkload || slices.ContainsFunc(app.Pods, func(q corev1.Pod) bool { return q.UID == p.UID })
+			w.ofWorkload = w.ofWorkload || isOwnPod(app, p)
 		}
 		several := len(apps) > 0 && !slices.ContainsFunc(apps, func(a *inventory.App) bool { return a.Workload == nil || a.Workload.Replicas < 2 })
 		if (len(apps) > 0 || admission.AppOf(listed, []string{claim}) != "") && !(several && s.claims.ManyHosts(p.Namespace+"/"+claim)) {
@@ -277,7 +296,7 @@ func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 
 // waitingPod returns the input for the decision on a waiting pod.
 func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
-	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload}
+	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut}
 	admitted := placement.ParseAdmissions(s.namespace.Annotations[v1alpha1.AnnotationAdmitted])
 	for _, p := range s.volumeUsers {
 		claim, shares := s.sharedClaim(w, p)

@@ -97,6 +97,34 @@ func (s *testNamespace) annotation(key string) string {
 	return ns.Annotations[key]
 }
 
+// listClaims writes the list of guarded claims, as the controller of the apps does.
+func (s *testNamespace) listClaims(list string) {
+	s.t.Helper()
+	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
+	s.change(ns, func() { ns.Annotations[v1alpha1.AnnotationClaims] = list })
+}
+
+// change updates the current version of an object, and its status if it is a pod or a Node.
+func (s *testNamespace) change(o client.Object, do func()) {
+	s.t.Helper()
+	if err := s.api.Get(s.t.Context(), client.ObjectKeyFromObject(o), o); err != nil {
+		s.t.Fatal(err)
+	}
+	do()
+	status := o.DeepCopyObject().(client.Object)
+	err := s.api.Update(s.t.Context(), o)
+	status.SetResourceVersion(o.GetResourceVersion())
+	if err := errors.Join(err, client.IgnoreNotFound(s.api.Status().Update(s.t.Context(), status))); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// Lists of the StatefulSet's claims: while db-0 may start without waiting, and while it may not.
+const (
+	openList   = "app=data-db-*@db-*"
+	closedList = openList + ",app=data-db-0"
+)
+
 // expectWaiting fails unless the pod has the gate and its condition contains the words.
 func (s *testNamespace) expectWaiting(name, words string) {
 	s.t.Helper()
@@ -175,7 +203,7 @@ func newStatefulSetNamespace(t *testing.T) (*testNamespace, *appsv1.StatefulSet)
 	t.Helper()
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db", UID: "set"}, Spec: appsv1.StatefulSetSpec{
 		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}}}}}
-	return newTestNamespace(t, "app=data-db-*@db-*", guardedApp("StatefulSet"), set, claim("shop", "data-db-0", "pv-1"), volume("pv-1"), runningOn("node-1", podOnClaim("db-0", "data-db-0", set))), set
+	return newTestNamespace(t, openList, guardedApp("StatefulSet"), set, claim("shop", "data-db-0", "pv-1"), volume("pv-1"), runningOn("node-1", podOnClaim("db-0", "data-db-0", set))), set
 }
 
 func claim(namespace, name, volume string, modes ...corev1.PersistentVolumeAccessMode) *corev1.PersistentVolumeClaim {
@@ -306,39 +334,24 @@ func TestGateConditionSurvivesConflicts(t *testing.T) {
 	s.expectWaiting("db-5c-z", "on no host yet")
 }
 
-func TestGateIgnoresPodBoundToFailedHost(t *testing.T) {
-	s := newDeploymentNamespace(t, runningOn("node-1", podOnClaim("db-5c-x", "data", replicaSet)), withGate(podOnClaim("db-5c-y", "data", replicaSet)))
-	r := s.newReconciler(interceptor.Funcs{})
-	s.reconcile(r)
-	s.expectAdmitted("db-5c-y", "node-1")
-	s.create(&v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "node-1-ab-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "node-1"}})
-	s.reconcile(r)
-	s.expectAdmitted("db-5c-y", "node-1") // no pod waits for it
-	if err := s.api.Delete(t.Context(), s.pod("db-5c-x")); err != nil {
-		t.Fatal(err)
-	}
-	s.create(withGate(podOnClaim("db-5c-z", "data", replicaSet)))
-	s.reconcile(r)
-	s.expectWaiting("db-5c-z", "shop/db-5c-y on claim data: its host node-1 has the open incident")
-	s.reconcile(r)
-	s.expectAdmitted("db-5c-z", "")
-}
-
 func TestGateDelaysOtherWorkload(t *testing.T) {
 	s, _ := newStatefulSetNamespace(t)
 	s.create(withGate(podOnClaim("backup", "data-db-0", nil)))
 	r := s.newReconciler(interceptor.Funcs{})
 	s.reconcile(r)
+	s.clock.Step(time.Minute)
+	s.reconcile(r)
 	s.expectWaiting("backup", "when every API server knows")
-	if got := s.annotation(v1alpha1.AnnotationClaims); got != "app=data-db-*@db-*,app=data-db-0" {
-		t.Errorf("claims %q: db-0 could start without waiting", got)
+	if claims, admitted := s.annotation(v1alpha1.AnnotationClaims), s.annotation(v1alpha1.AnnotationAdmitted); claims != openList || admitted != "data-db-0=uid-backup" {
+		t.Errorf("claims %q, admitted %q: the gate writes only the admission", claims, admitted)
 	}
+	s.listClaims(closedList)
+	s.reconcile(r)
 	s.clock.Step(2 * time.Second)
 	s.reconcile(r)
 	s.expectWaiting("backup", "when every API server knows")
-	next := s.newReconciler(interceptor.Funcs{}) // a new leader does not know how long the admission has been recorded
+	next := s.newReconciler(interceptor.Funcs{}) // a new leader does not know how long the claim has been listed so
 	s.reconcile(next)
-	s.expectWaiting("backup", "when every API server knows")
 	s.clock.Step(2 * time.Second)
 	s.reconcile(next)
 	s.expectWaiting("backup", "when every API server knows")
@@ -348,20 +361,36 @@ func TestGateDelaysOtherWorkload(t *testing.T) {
 
 func TestGateRestartsDelayWhenClaimListChanges(t *testing.T) {
 	s, _ := newStatefulSetNamespace(t)
+	s.listClaims(closedList)
 	s.create(withGate(podOnClaim("backup", "data-db-0", nil)))
 	r := s.newReconciler(interceptor.Funcs{})
 	s.reconcile(r)
-	ns := &corev1.Namespace{}
-	if err := s.api.Get(t.Context(), types.NamespacedName{Name: "shop"}, ns); err != nil {
-		t.Fatal(err)
-	}
-	ns.Annotations[v1alpha1.AnnotationClaims] = "app=data-db-*@db-*"
-	if err := s.api.Update(t.Context(), ns); err != nil {
-		t.Fatal(err)
-	}
+	s.listClaims(openList)
 	s.clock.Step(time.Minute)
 	s.reconcile(r)
+	s.listClaims(closedList)
+	s.reconcile(r)
 	s.expectWaiting("backup", "when every API server knows")
+}
+
+// TestGateDecidesAfterDelay: the delay ends while a reconcile reads, which may miss a pod that started just before the end.
+func TestGateDecidesAfterDelay(t *testing.T) {
+	s, _ := newStatefulSetNamespace(t)
+	s.listClaims(closedList)
+	s.create(withGate(podOnClaim("backup", "data-db-0", nil)))
+	r := s.newReconciler(interceptor.Funcs{})
+	s.reconcile(r)
+	reads := 0
+	r.Live = interceptor.NewClient(s.api, interceptor.Funcs{List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+		if reads++; reads == 2 { // of the incidents, after the last read of the pods
+			s.clock.Step(time.Minute)
+		}
+		return c.List(ctx, list, opts...)
+	}})
+	s.reconcile(r)
+	s.expectWaiting("backup", "when every API server knows")
+	s.reconcile(r)
+	s.expectAdmitted("backup", "node-1")
 }
 
 func TestGateWithdrawsAdmissionWhenOtherPodTerminates(t *testing.T) {

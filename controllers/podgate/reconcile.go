@@ -3,7 +3,8 @@
 
 // Package podgate manages the scheduling gate of waiting pods. A pod that uses a guarded claim, and is not the expected
 // pod of that claim, starts only when no pod on another host can still write to its volumes. Package
-// engine/placement decides that, and this package removes the gate.
+// engine/placement decides that, and this package removes the gate. It also replaces admitted pods that a constraint
+// from that decision keeps from being scheduled.
 package podgate
 
 import (
@@ -32,9 +33,9 @@ type Reconciler struct {
 
 	// mu allows one decision at a time, for all namespaces, because pods of several namespaces may share a volume.
 	mu sync.Mutex
-	// admittedSince is since when this process has seen an admission recorded in the Namespace, by the pod's namespace
-	// and UID.
-	admittedSince map[types.NamespacedName]evidence.Instant
+	// closedSince is since when this process has seen a pod's admission in the Namespace, and its claims listed without
+	// an expected pod. Keys are the pod's namespace and UID.
+	closedSince map[types.NamespacedName]evidence.Instant
 	// lastMessages has the last message about each pod.
 	lastMessages map[types.NamespacedName]string
 }
@@ -44,29 +45,40 @@ const (
 	// Until an API server knows the change, it could still start the expected pod. API servers learn of changes within
 	// a second; see docs/spec/admission.md.
 	admissionDelay = 3 * time.Second
-	// requeueInterval is how often waiting pods are checked when nothing changes.
+	// requeueInterval is how often waiting and constrained pods are checked when nothing changes.
 	requeueInterval = 5 * time.Second
+	// requeueSoon is the delay after a change that the cache does not show yet.
+	requeueSoon = 50 * time.Millisecond
 )
 
-// Reconcile checks all waiting pods of one namespace.
+// Reconcile checks all waiting and constrained pods of one namespace.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if idle, err := r.nothingWaits(ctx, req.Name); idle || err != nil {
-		return ctrl.Result{}, err
-	}
-	s, err := r.gather(ctx, req.Name)
-	if err == nil && s == nil {
-		return ctrl.Result{}, nil
-	}
-	if err == nil {
-		err = r.act(ctx, s)
-	}
+	result, err := r.reconcile(ctx, req.Name)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		logf.FromContext(ctx).V(1).Info("The state changed meanwhile, reconciling again", "because", err.Error())
-		return ctrl.Result{RequeueAfter: 50 * time.Millisecond}, nil
+		return ctrl.Result{RequeueAfter: requeueSoon}, nil
+	}
+	return result, err
+}
+
+func (r *Reconciler) reconcile(ctx context.Context, namespace string) (ctrl.Result, error) {
+	if idle, err := r.nothingWaits(ctx, namespace); idle || err != nil {
+		return ctrl.Result{}, err
+	}
+	s, err := r.gather(ctx, namespace)
+	if s == nil || err != nil {
+		return ctrl.Result{}, err
+	}
+	deleted, err := r.replaceObsolete(ctx, s)
+	if deleted || apierrors.IsNotFound(err) { // no pod is to join one that is gone
+		return ctrl.Result{RequeueAfter: requeueSoon}, nil
 	}
 	if err != nil {
+		logf.FromContext(ctx).Error(err, "Cannot replace a pod, retrying")
+	}
+	if err := r.act(ctx, s); err != nil {
 		return ctrl.Result{}, err
 	}
 	return r.record(ctx, s)

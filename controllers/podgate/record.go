@@ -29,6 +29,9 @@ func (r *Reconciler) record(ctx context.Context, s *state) (ctrl.Result, error) 
 		}
 	}
 	next := time.Duration(0)
+	if len(s.constrained) > 0 {
+		next = requeueInterval
+	}
 	for _, w := range s.waiting {
 		words := w.message()
 		if r.lastMessages[w.key()] == words || r.report(ctx, w, words) {
@@ -49,9 +52,9 @@ func (r *Reconciler) record(ctx context.Context, s *state) (ctrl.Result, error) 
 func (w *gatedPod) message() string {
 	switch {
 	case w.gateRemoved && w.decision.Host != "":
-		return "admitted on host " + w.decision.Host + ", where its volumes are in use"
+		return "admitted on host " + w.decision.Host + ", beside the pods that use its volumes"
 	case w.gateRemoved:
-		return "admitted: no other pod uses its volumes"
+		return "admitted: no other pod is in its way"
 	case w.delayLeft > 0:
 		return "admitted; starts when every API server knows that its claims are in use"
 	default:
@@ -71,16 +74,20 @@ func (r *Reconciler) report(ctx context.Context, w *gatedPod, words string) bool
 		logf.FromContext(ctx).V(1).Info("Cannot set the pod's condition", "pod", w.pod.Name, "error", err.Error())
 		return false
 	}
-	if r.Events == nil {
-		return true
-	}
-	if w.app == nil {
-		r.Events.Eventf(w.pod, nil, corev1.EventTypeNormal, reason, reason, "%s", words)
-		return true
-	}
-	r.Events.Eventf(w.pod, &w.app.GuardedStatefulApp, corev1.EventTypeNormal, reason, reason, "%s", words)
-	r.Events.Eventf(&w.app.GuardedStatefulApp, w.pod, corev1.EventTypeNormal, reason, reason, "pod %s: %s", w.pod.Name, words)
+	r.event(w, reason, words)
 	return true
+}
+
+// event sends an event about the pod, and one about its app.
+func (r *Reconciler) event(w *gatedPod, reason, words string) {
+	switch {
+	case r.Events == nil:
+	case w.app == nil:
+		r.Events.Eventf(w.pod, nil, corev1.EventTypeNormal, reason, reason, "%s", words)
+	default:
+		r.Events.Eventf(w.pod, &w.app.GuardedStatefulApp, corev1.EventTypeNormal, reason, reason, "%s", words)
+		r.Events.Eventf(&w.app.GuardedStatefulApp, w.pod, corev1.EventTypeNormal, reason, reason, "pod %s: %s", w.pod.Name, words)
+	}
 }
 
 // setCondition sets a condition of the pod. Others write pods too, the scheduler within milliseconds after the gate is

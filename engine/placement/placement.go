@@ -23,6 +23,8 @@ type WaitingPod struct {
 	// OfWorkload is true for a pod of the guarded workload. It starts before pods of other workloads.
 	OfWorkload bool
 	OtherUsers []VolumeUser
+	// RuledOut is the Node that the pod may not run on, because its predecessor is moved from there. It may be empty.
+	RuledOut string
 }
 
 // VolumeUser is another pod that names a volume of the waiting pod.
@@ -61,7 +63,7 @@ type Decision struct {
 
 // Decide says whether the waiting pod may start (invariant I10). Another pod that names one of its volumes is in the
 // way unless it has finished or waits at the gate itself. If all others run on one healthy host, the waiting pod may
-// start on that host.
+// start on that host, unless it is ruled out.
 func (n WaitingPod) Decide(hosts Hosts) Decision {
 	others := slices.Clone(n.OtherUsers)
 	slices.SortFunc(others, func(a, b VolumeUser) int { return strings.Compare(a.name(), b.name()) })
@@ -71,6 +73,8 @@ func (n WaitingPod) Decide(hosts Hosts) Decision {
 		switch {
 		case waits != "":
 			return Decision{WaitReason: fmt.Sprintf("for pod %s on claim %s: %s", o.name(), o.Claim, waits)}
+		case host != "" && host == n.RuledOut:
+			return Decision{WaitReason: fmt.Sprintf("for pod %s on claim %s: it is on host %s, which the app is moved away from", o.name(), o.Claim, host)}
 		case host != "" && joins != "" && host != joins:
 			return Decision{WaitReason: fmt.Sprintf("for pod %s on claim %s: it is on host %s, and another pod that uses the same volumes is on host %s", o.name(), o.Claim, host, joins)}
 		case host != "":

@@ -66,6 +66,9 @@ func TestWaitingPodDecide(t *testing.T) {
 	target := func(uid types.UID, labels map[string]string) func(*placement.WaitingPod) {
 		return func(n *placement.WaitingPod) { ofMachine(n.Pod, uid); n.Pod.Labels = labels }
 	}
+	ruledOut := func(node string) func(*placement.WaitingPod) {
+		return func(n *placement.WaitingPod) { n.RuledOut = node }
+	}
 	migration := map[string]string{"kubevirt.io/migrationJobUID": "m-1"}
 	wants := func(host string) func(*placement.WaitingPod) {
 		return func(n *placement.WaitingPod) { n.Pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host} }
@@ -110,6 +113,8 @@ func TestWaitingPodDecide(t *testing.T) {
 			target("vm-1", migration), false, "", "incident"},
 		{"another machine migrates", []placement.VolumeUser{volumeUser(source, on("drained"))}, target("vm-2", migration), false, "", "is cordoned"},
 		{"the machine restarts and does not migrate", []placement.VolumeUser{volumeUser(source, on("drained"))}, target("vm-1", map[string]string{}), false, "", "is cordoned"},
+		{"another runs on the host that is ruled out", []placement.VolumeUser{volumeUser()}, ruledOut("node-1"), false, "", "moved away from"},
+		{"another runs on a host that is not ruled out", []placement.VolumeUser{volumeUser()}, ruledOut("node-2"), true, "one", ""},
 		{"its nodeSelector names another host than it must share", []placement.VolumeUser{volumeUser()}, wants("two"), false, "", "nodeSelector names host two"},
 	}
 	for _, test := range tests {

@@ -1,0 +1,69 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package podgate
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/admission"
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+// trackAdmissions notes since when the Namespace has had each admission together with entries without an expected pod for
+// its claims. The controller of the apps adds these entries, and keeps them while the admission is recorded.
+func (r *Reconciler) trackAdmissions(s *state) {
+	known := r.closedSince
+	r.closedSince = map[types.NamespacedName]evidence.Instant{}
+	maps.Copy(r.closedSince, known)
+	maps.DeleteFunc(r.closedSince, func(key types.NamespacedName, _ evidence.Instant) bool { return key.Namespace == s.namespace.Name })
+	for _, w := range s.waiting {
+		if !w.decision.Admitted || slices.ContainsFunc(w.claims, s.openToExpectedPod) {
+			continue
+		}
+		since, ok := known[w.key()]
+		if !ok || w.newlyAdmitted {
+			since = r.Clock.Instant()
+		}
+		r.closedSince[w.key()] = since
+	}
+}
+
+// openToExpectedPod reports whether an app of the namespace guards a claim, and has not listed it without an expected pod.
+// A pod may then start on the claim without waiting.
+func (s *state) openToExpectedPod(claim string) bool {
+	guarded := slices.ContainsFunc(s.guardingApps.OfClaim(s.namespace.Name+"/"+claim), func(a *inventory.App) bool {
+		return a.Namespace == s.namespace.Name && a.Claims[claim]
+	})
+	for _, e := range admission.ParseClaims(s.namespace.Annotations[v1alpha1.AnnotationClaims]) {
+		if e.Covers(claim) && e.ExpectedPod == "" {
+			return false
+		}
+		guarded = guarded || e.Covers(claim)
+	}
+	return guarded
+}
+
+// delayLeft returns how long until every API server knows that no pod starts on these claims without waiting. It is 0
+// if the claims never had an expected pod. It counts up to the time before the pods were read, so that the decision has
+// every pod that started during the delay.
+func (r *Reconciler) delayLeft(s *state, w *gatedPod) time.Duration {
+	hasExpectedPod := func(claim string) bool {
+		apps := s.guardingApps.OfClaim(w.pod.Namespace + "/" + claim)
+		return len(apps) == 0 || slices.ContainsFunc(apps, func(a *inventory.App) bool { return a.Workload.StartsByName() })
+	}
+	if !slices.ContainsFunc(w.claims, hasExpectedPod) {
+		return 0
+	}
+	since, closed := r.closedSince[w.key()]
+	if !closed {
+		return admissionDelay
+	}
+	return max(0, admissionDelay-max(0, s.readAt.Sub(since)))
+}

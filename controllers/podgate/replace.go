@@ -1,0 +1,78 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package podgate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+)
+
+// reasonReplaced is the reason of the event about a pod that is deleted for an obsolete constraint.
+const reasonReplaced = "ConstraintObsolete"
+
+// replaceObsolete deletes the pods with a constraint that no longer holds, and reports whether it has deleted one. They
+// have never run. Their owners create new ones, which wait like all others.
+func (r *Reconciler) replaceObsolete(ctx context.Context, s *state) (deleted bool, err error) {
+	for _, c := range s.constrained {
+		why := s.constrainedPod(c).WhyObsolete(s.hosts)
+		if why == "" {
+			continue
+		}
+		unscheduled := client.Preconditions{UID: &c.pod.UID, ResourceVersion: &c.pod.ResourceVersion}
+		if failed := r.Client.Delete(ctx, c.pod, unscheduled); failed != nil {
+			err = errors.Join(err, fmt.Errorf("delete pod %s/%s, because %s: %w", c.pod.Namespace, c.pod.Name, why, failed))
+			continue
+		}
+		deleted = true
+		logf.FromContext(ctx).Info("Deleted a pod that was not scheduled", "pod", c.pod.Name, "because", why)
+		r.event(c, reasonReplaced, "deleted, so that its owner replaces it: "+why)
+	}
+	return deleted, err
+}
+
+// constrainedPod returns the input for the decision on a pod with constraints.
+func (s *state) constrainedPod(c *gatedPod) placement.ConstrainedPod {
+	out := placement.ConstrainedPod{Pod: c.pod, Added: s.addedTo(c.pod), MovedFrom: s.movedFrom(c.pod)}
+	for _, p := range s.volumeUsers {
+		stranded := placement.Replaceable(p) && placement.Unschedulable(p) && s.addedTo(p).Host != ""
+		if _, shares := s.sharedClaim(c, p); shares && p.UID != c.pod.UID && !stranded {
+			out.OtherUsers = append(out.OtherUsers, p)
+		}
+	}
+	return out
+}
+
+// addedTo returns the constraints that Holdfast has added to a pod. Without a record, a host counts as ruled out by
+// Holdfast only if an app has moved a pod from there.
+func (s *state) addedTo(p *corev1.Pod) placement.Constraints {
+	if recorded := placement.RecordedConstraints(p); recorded != (placement.Constraints{}) {
+		return recorded
+	}
+	template := &corev1.PodSpec{}
+	var repairs []v1alpha1.AppRepair
+	for _, app := range s.guardingApps.OfPod(p) {
+		repairs = append(repairs, app.Status.Repairs...)
+		if w := app.Workload; w != nil && w.Kind != inventory.KindPods && isOwnPod(app, p) {
+			template = &w.Template.Spec
+		}
+	}
+	added := placement.UnrecordedConstraints(p, template)
+	if !slices.ContainsFunc(repairs, func(j v1alpha1.AppRepair) bool {
+		return j.Action == string(plan.MigratePod) && j.Host == added.RuledOut
+	}) {
+		added.RuledOut = ""
+	}
+	return added
+}
