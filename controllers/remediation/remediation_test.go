@@ -4,6 +4,8 @@
 package remediation
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +20,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
@@ -174,4 +177,27 @@ func TestIncidentLooksAtRequestsOfItsHost(t *testing.T) {
 			t.Errorf("an incident of %s: requests %v, want %d", host, got, want)
 		}
 	}
+}
+
+func TestLabelGoesAfterForcedDeletion(t *testing.T) {
+	h := newHostTest(t, labelled(v1alpha1.LabelCarries))
+	h.reconcile()
+	sweep := func() {
+		t.Helper()
+		if _, err := h.sweepNode(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Name: "node-1"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h.Client = interceptor.NewClient(h.Client.(client.WithWatch), interceptor.Funcs{
+		List: func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error { return nil }})
+	sweep()
+	h.expectLabel("true") // only the cache lacks the HostRemediation
+
+	r, err := h.request()
+	r.Finalizers = nil
+	if err := errors.Join(err, h.Client.Update(t.Context(), &r), h.Client.Delete(t.Context(), &r)); err != nil {
+		t.Fatal(err)
+	}
+	sweep()
+	h.expectLabel("")
 }

@@ -6,16 +6,25 @@ package remediation
 import (
 	"context"
 
+	corev1 "k8s.io/api/core/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
-// SetupWithManager registers the controller.
+// SetupWithManager registers the controller of HostRemediations, and one for the Nodes that it has excluded.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	err := ctrl.NewControllerManagedBy(mgr).Named("exclusion").
+		For(&corev1.Node{}, builder.WithPredicates(predicate.NewPredicateFuncs(isExcluded))).
+		Complete(reconcile.Func(r.sweepNode))
+	if err != nil {
+		return err
+	}
 	return ctrl.NewControllerManagedBy(mgr).Named("remediation").
 		For(&v1alpha1.HostRemediation{}).
 		Watches(&v1alpha1.HostIncident{}, handler.EnqueueRequestsFromMapFunc(r.requestsFor)).
