@@ -562,13 +562,15 @@ type RestorePoint struct {
 	Claim string `json:"claim"`
 	// VolumeSnapshot is the name of the snapshot.
 	VolumeSnapshot string `json:"volumeSnapshot"`
-	// Incident is the HostIncident in which it was taken.
+	// Incident is the HostIncident in which it was taken. It is empty if no record of that is left.
 	Incident string `json:"incident"`
 	// At is when the storage cut the snapshot.
 	At metav1.Time `json:"at"`
 	// Missed, if set, says why the snapshot is not a restore point. It came too late, and may have writes of the next
 	// pod. The field at is then the time of the request.
 	Missed string `json:"missed,omitempty"`
+	// ReadyToUse is true once a volume can be restored from the snapshot. Only then does it replace an older one.
+	ReadyToUse bool `json:"readyToUse,omitempty"`
 }
 
 // Finding is something that would make a failure worse.
@@ -619,7 +621,7 @@ type GuardedStatefulAppStatus struct {
 	// Connections is the state of recycling. It is present while spec.connections.recycle is set.
 	Connections *ConnectionsStatus `json:"connections,omitempty"`
 	// RestorePoints lists the kept snapshots, the newest of each claim first. A claim has at most
-	// onHostLoss.restorePoint.keep of them, plus one that was missed.
+	// onHostLoss.restorePoint.keep that are ready to use, plus newer ones that are not, or were missed.
 	// +listType=atomic
 	RestorePoints []RestorePoint `json:"restorePoints,omitempty"`
 	// ObservedBy names the leader that wrote this status. LastObserved is when the status last changed. The GuardConfig

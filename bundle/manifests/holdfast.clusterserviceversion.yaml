@@ -836,6 +836,7 @@ spec:
           - volumesnapshots
           verbs:
           - get
+          - list
           - create
           - delete
         - apiGroups:

@@ -56,6 +56,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/controllers/power/drivers"
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
+	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/controllers/witness"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
 )
@@ -327,6 +328,9 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Prober: prober, Self: self,
 		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds}
 	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler)); err != nil {
+		return err
+	}
+	if err := (sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader()}).SetupWithManager(mgr); err != nil {
 		return err
 	}
 	if err := (&maintenance.Reconciler{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("holdfast"), Clock: steady}).SetupWithManager(mgr); err != nil {

@@ -86,7 +86,7 @@ rules:
   verbs: [list, watch, create, patch, delete]
 - apiGroups: [snapshot.storage.k8s.io]
   resources: [volumesnapshots]
-  verbs: [get, create, delete]
+  verbs: [get, list, create, delete]
 - apiGroups: [storage.k8s.io]
   resources: [volumeattachments]
   verbs: [get, list, watch, patch, delete]

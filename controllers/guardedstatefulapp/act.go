@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -25,40 +26,54 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
-// act labels the objects that the admission policies protect, and updates the probes. A failure of one label does not
-// prevent the others.
+// act labels the objects that the admission policies protect, and updates the probes. An app that is deleted or in mode
+// Observe takes its labels back instead.
 func (r *Reconciler) act(ctx context.Context, s *state) error {
-	if s.app.DeletionTimestamp != nil {
+	switch {
+	case s.app.DeletionTimestamp != nil:
 		r.Recycler.Stop(key(&s.app), "the app is being deleted")
 		err := r.release(ctx, s)
-		if !s.gone {
+		if s.gone = !hasFinalizer(&s.app); s.gone {
+			r.Prober.SetTargets(key(&s.app), nil)
+		} else {
 			r.setProbeTargets(ctx, s) // probed until its hold ends, also by a new leader
 		}
 		return err
-	}
-	if s.refused != nil && !controllerutil.ContainsFinalizer(&s.app, v1alpha1.FinalizerApp) {
-		s.guarded.Pods, s.otherPods = nil, nil // never accepted: no pod is changed
+	case s.refused != nil && !hasFinalizer(&s.app):
+		s.guarded.Pods, s.otherPods = nil, nil // it guards nothing, so no pod is changed
 		r.setProbeTargets(ctx, s)
-		return nil
-	}
-	if s.refused != nil {
+		return errors.Join(r.unlist(ctx, client.ObjectKeyFromObject(&s.app)), r.deleteBudget(ctx, s))
+	case s.app.Spec.Mode == v1alpha1.ModeObserve:
+		r.setProbeTargets(ctx, s)
+		// In this mode, recycle only ends an open round, and no snapshot is deleted.
+		return errors.Join(r.deleteBudget(ctx, s), r.release(ctx, s), r.listRestorePoints(ctx, s), r.recycle(ctx, s))
+	case s.refused != nil:
 		// An app that was accepted once stays guarded: its labels stay, and new pods on its claims are labelled.
 		r.Recycler.Stop(key(&s.app), "the app is not accepted")
 		r.setProbeTargets(ctx, s)
-		return errors.Join(r.markPods(ctx, s), r.markAttachments(ctx, s), r.markVolumes(ctx, s, true), r.manageBudget(ctx, s))
+		return errors.Join(r.guard(ctx, s), r.manageBudget(ctx, s))
 	}
 	if controllerutil.AddFinalizer(&s.app, v1alpha1.FinalizerApp) {
 		if err := r.Client.Update(ctx, &s.app); err != nil {
 			return err
 		}
 	}
-	err := errors.Join(r.updateClaimList(ctx, s, true), r.markPods(ctx, s), r.markAttachments(ctx, s), r.markVolumes(ctx, s, true), r.manageBudget(ctx, s))
+	err := errors.Join(r.guard(ctx, s), r.manageBudget(ctx, s))
 	r.setProbeTargets(ctx, s)
 	others := errors.Join(r.listRestorePoints(ctx, s), r.recycle(ctx, s))
 	if err != nil { // a move relies on the list of claims
 		return errors.Join(err, others)
 	}
 	return errors.Join(others, r.repair(ctx, s))
+}
+
+func hasFinalizer(g *v1alpha1.GuardedStatefulApp) bool {
+	return controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp)
+}
+
+// guard lists the app's claims and labels its objects. A failure of one does not prevent the others.
+func (r *Reconciler) guard(ctx context.Context, s *state) error {
+	return errors.Join(r.updateClaimList(ctx, s), r.markPods(ctx, s), r.markAttachments(ctx, s), r.markVolumes(ctx, s))
 }
 
 // recycle starts and ends rounds of recycling. A round is written to the status before any agent is asked, so that the
@@ -90,81 +105,6 @@ func (r *Reconciler) recycle(ctx context.Context, s *state) error {
 	r.Recycler.Begin(key(&s.app), order)
 	r.normalEvent(s, reasonRecycling, s.recycling.String())
 	return nil
-}
-
-// release removes labels and finalizer of a deleted app, once no incident concerns it.
-func (r *Reconciler) release(ctx context.Context, s *state) error {
-	if !controllerutil.ContainsFinalizer(&s.app, v1alpha1.FinalizerApp) {
-		s.gone = true
-		return nil
-	}
-	if concerned, err := r.hasOpenIncident(ctx, s); concerned || err != nil {
-		return err // the end of the incident triggers the next reconcile
-	}
-	if err := r.updateClaimList(ctx, s, false); err != nil {
-		return err
-	}
-	for _, p := range s.allPods() {
-		if p.Labels[v1alpha1.LabelApp] != s.app.Name {
-			continue
-		}
-		base := p.DeepCopy()
-		delete(p.Labels, v1alpha1.LabelApp)
-		delete(p.Labels, v1alpha1.LabelTraffic)
-		if err := r.Client.Patch(ctx, p, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); client.IgnoreNotFound(err) != nil {
-			return err
-		}
-	}
-	if err := r.markVolumes(ctx, s, false); err != nil {
-		return err
-	}
-	r.Prober.SetTargets(key(&s.app), nil)
-	base := s.app.DeepCopy()
-	controllerutil.RemoveFinalizer(&s.app, v1alpha1.FinalizerApp)
-	s.gone = true
-	return client.IgnoreNotFound(r.Client.Patch(ctx, &s.app, client.MergeFrom(base)))
-}
-
-// hasOpenIncident reports whether a pod of the app is held or on the host of an open incident. It reads from the API
-// server, because the cache may not show a new hold yet.
-func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error) {
-	var pods corev1.PodList
-	if err := r.Live.List(ctx, &pods, client.HasLabels{v1alpha1.LabelApp}); err != nil {
-		return false, err
-	}
-	var incidents v1alpha1.HostIncidentList
-	if err := r.Live.List(ctx, &incidents); err != nil {
-		return false, err
-	}
-	on := map[string]bool{}
-	mine := map[types.UID]bool{}
-	for _, p := range s.allPods() {
-		mine[p.UID] = true
-	}
-	for _, p := range pods.Items {
-		if !mine[p.UID] && (p.Namespace != s.app.Namespace || p.Labels[v1alpha1.LabelApp] != s.app.Name) {
-			continue
-		}
-		if p.Labels[v1alpha1.LabelHold] != "" {
-			return true, nil
-		}
-		on[p.Spec.NodeName] = true
-	}
-	for i := range incidents.Items {
-		h := &incidents.Items[i]
-		if !h.InForce() {
-			continue
-		}
-		if on[h.Spec.NodeName] {
-			return true, nil
-		}
-		for _, p := range h.Status.Pods {
-			if p.Namespace == s.app.Namespace && p.App == s.app.Name && p.ReleasedAt == nil {
-				return true, nil
-			}
-		}
-	}
-	return false, nil
 }
 
 // allPods returns the app's own pods and other pods on its volumes.
@@ -205,7 +145,7 @@ func (r *Reconciler) markPods(ctx context.Context, s *state) error {
 }
 
 // markTraffic labels pods whose endpoint must stay while their host does not answer and no manager leads. It removes
-// the label if spec.onKubeletFailure.traffic is Follow, and in modes Shadow and Paused. Pods of another app are left
+// the label if spec.onKubeletFailure.traffic is Follow, and in every mode but Enforce. Pods of another app are left
 // alone.
 func (s *state) markTraffic(p *corev1.Pod) {
 	if p.Namespace != s.app.Namespace || p.Labels[v1alpha1.LabelApp] != s.app.Name {
@@ -252,62 +192,33 @@ func (r *Reconciler) markAttachments(ctx context.Context, s *state) error {
 	return errors.Join(failed...)
 }
 
-// markVolumes labels the app's PersistentVolumes and their CSIDrivers, or removes the labels when the app is deleted. A
-// driver keeps its label while another labelled volume uses it. Another app on the same volume adds the label again.
-func (r *Reconciler) markVolumes(ctx context.Context, s *state, guarded bool) error {
+// markVolumes labels the app's PersistentVolumes, and the CSIDrivers of those that have the label.
+func (r *Reconciler) markVolumes(ctx context.Context, s *state) error {
 	var failed []error
-	drivers, ours := map[string]bool{}, s.volumes()
-	for _, name := range ours {
+	drivers := map[string]bool{}
+	for _, name := range s.volumes() {
 		var pv corev1.PersistentVolume
-		if err := r.Client.Get(ctx, types.NamespacedName{Name: name}, &pv); err != nil {
-			failed = append(failed, client.IgnoreNotFound(err))
-			continue
-		}
-		failed = append(failed, r.markStorage(ctx, &pv, guarded))
-		if pv.Spec.CSI != nil {
+		err := r.markStorage(ctx, name, &pv)
+		if err == nil && pv.Spec.CSI != nil {
 			drivers[pv.Spec.CSI.Driver] = true
 		}
+		failed = append(failed, err)
 	}
 	for name := range drivers {
-		failed = append(failed, r.markDriver(ctx, name, ours, guarded))
+		failed = append(failed, r.markStorage(ctx, name, &storagev1.CSIDriver{}))
 	}
 	return errors.Join(failed...)
 }
 
-// markDriver labels the CSIDriver of guarded volumes, or removes the label. The cache may still show old labels on
-// ours, the volumes that were just changed.
-func (r *Reconciler) markDriver(ctx context.Context, name string, ours []string, guarded bool) error {
-	var driver storagev1.CSIDriver
-	if err := r.Client.Get(ctx, types.NamespacedName{Name: name}, &driver); err != nil {
+// markStorage reads a PersistentVolume or a CSIDriver into o, and labels it if it exists.
+func (r *Reconciler) markStorage(ctx context.Context, name string, o client.Object) error {
+	if err := r.Client.Get(ctx, types.NamespacedName{Name: name}, o); err != nil || o.GetLabels()[v1alpha1.LabelGuardedVolume] != "" {
 		return client.IgnoreNotFound(err)
 	}
-	if !guarded {
-		var marked corev1.PersistentVolumeList
-		if err := r.Client.List(ctx, &marked, client.MatchingFields{inventory.IndexVolumeDriver: name}, client.UnsafeDisableDeepCopy); err != nil {
-			return err
-		}
-		guarded = slices.ContainsFunc(marked.Items, func(pv corev1.PersistentVolume) bool { return !slices.Contains(ours, pv.Name) })
-	}
-	return r.markStorage(ctx, &driver, guarded)
-}
-
-// markStorage labels a PersistentVolume or a CSIDriver, or removes the label.
-func (r *Reconciler) markStorage(ctx context.Context, o client.Object, guarded bool) error {
-	if (o.GetLabels()[v1alpha1.LabelGuardedVolume] != "") == guarded {
-		return nil
-	}
 	base := o.DeepCopyObject().(client.Object)
-	labels := maps.Clone(o.GetLabels())
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	labels[v1alpha1.LabelGuardedVolume] = "guarded"
-	if !guarded {
-		delete(labels, v1alpha1.LabelGuardedVolume)
-	}
-	o.SetLabels(labels)
+	o.SetLabels(labels.Merge(o.GetLabels(), labels.Set{v1alpha1.LabelGuardedVolume: "guarded"}))
 	if err := r.Client.Patch(ctx, o, client.MergeFrom(base)); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("label %s as storage of a guarded app: %w", o.GetName(), err)
+		return fmt.Errorf("label %s as storage of a guarded app: %w", name, err)
 	}
 	return nil
 }

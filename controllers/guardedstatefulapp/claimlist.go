@@ -6,7 +6,9 @@ package guardedstatefulapp
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -80,23 +82,68 @@ func cacheLags(cached, written string, at, now evidence.Instant) bool {
 	return err == nil && order > 0 && now.Sub(at) <= maxCacheLag
 }
 
-// updateClaimList updates the app's entries in the Namespace's list of guarded claims. The admission policies use it to
-// label and gate new pods, even while no Holdfast process runs.
-func (r *Reconciler) updateClaimList(ctx context.Context, s *state, guarded bool) error {
-	written := r.namespaces.lock(s.app.Namespace)
+// updateClaimList updates the app's entries in the Namespace's lists of guarded and of shared claims. The admission
+// policies use them to label and gate new pods, even while no Holdfast process runs.
+func (r *Reconciler) updateClaimList(ctx context.Context, s *state) error {
+	return r.setEntries(ctx, client.ObjectKeyFromObject(&s.app), func(ns *corev1.Namespace) (claims, shared []admission.Claim, err error) {
+		listed := entriesOf(ns.Annotations[v1alpha1.AnnotationClaims], s.app.Name)
+		// A pod may have been admitted since the app's pods were read, and its admission may have left the Namespace.
+		var closed []string
+		for _, e := range listed {
+			if e.ExpectedPod == "" {
+				closed = append(closed, ns.Name+"/"+e.Name)
+			}
+		}
+		users, err := inventory.PodsUsing(ctx, r.Client, closed)
+		claims = s.claimEntries(listed)
+		return append(claims, s.takenClaims(ns, claims, append(users, s.allPods()...))...), s.sharedClaims(), err
+	})
+}
+
+// removeEntries removes an app from the lists of its Namespace.
+func (r *Reconciler) removeEntries(ctx context.Context, app types.NamespacedName) error {
+	return client.IgnoreNotFound(r.setEntries(ctx, app, func(*corev1.Namespace) (_, _ []admission.Claim, _ error) { return nil, nil, nil }))
+}
+
+// unlist removes the entries of an app that is gone or has no finalizer, once the API server confirms that. If the app
+// went by force, they stay until none of its pods is held: without them, its waiting pods would start.
+func (r *Reconciler) unlist(ctx context.Context, app types.NamespacedName) error {
+	var ns corev1.Namespace
+	if err := r.Client.Get(ctx, types.NamespacedName{Name: app.Namespace}, &ns, client.UnsafeDisableDeepCopy); err != nil || !slices.Contains(listedApps(&ns), app.Name) {
+		return client.IgnoreNotFound(err)
+	}
+	var now v1alpha1.GuardedStatefulApp
+	if err := r.Live.Get(ctx, app, &now); client.IgnoreNotFound(err) != nil || hasFinalizer(&now) {
+		return err
+	}
+	var held corev1.PodList
+	err := r.Live.List(ctx, &held, client.InNamespace(app.Namespace), client.MatchingLabels{v1alpha1.LabelApp: app.Name}, client.HasLabels{v1alpha1.LabelHold})
+	if err != nil || len(held.Items) > 0 {
+		return err // the end of the hold triggers the next reconcile
+	}
+	return r.removeEntries(ctx, app)
+}
+
+// setEntries replaces the entries of an app in both lists of its Namespace.
+func (r *Reconciler) setEntries(ctx context.Context, app types.NamespacedName, entries func(*corev1.Namespace) (claims, shared []admission.Claim, err error)) error {
+	written := r.namespaces.lock(app.Namespace)
 	defer written.Unlock()
 	ns := &corev1.Namespace{}
-	if err := r.Client.Get(ctx, types.NamespacedName{Name: s.app.Namespace}, ns); err != nil {
+	if err := r.Client.Get(ctx, types.NamespacedName{Name: app.Namespace}, ns); err != nil {
 		return err
 	}
 	ns = written.newest(ns, r.Clock.Instant())
-	want, shared := admission.FormatClaims(s.claimList(ns, guarded)), admission.FormatClaims(s.sharedClaims(ns, guarded))
-	if want == ns.Annotations[v1alpha1.AnnotationClaims] && shared == ns.Annotations[v1alpha1.AnnotationShared] {
-		return nil
+	claims, shared, err := entries(ns)
+	if err != nil {
+		return err
 	}
 	base := ns.DeepCopy()
-	admission.SetList(ns, v1alpha1.AnnotationClaims, want)
-	admission.SetList(ns, v1alpha1.AnnotationShared, shared)
+	for list, ours := range map[string][]admission.Claim{v1alpha1.AnnotationClaims: claims, v1alpha1.AnnotationShared: shared} {
+		admission.SetList(ns, list, admission.FormatClaims(withOthers(ns.Annotations[list], app.Name, ours)))
+	}
+	if maps.Equal(base.Annotations, ns.Annotations) {
+		return nil
+	}
 	if err := r.Client.Patch(ctx, ns, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); err != nil {
 		return err
 	}
@@ -104,33 +151,10 @@ func (r *Reconciler) updateClaimList(ctx context.Context, s *state, guarded bool
 	return nil
 }
 
-// claimList returns the Namespace's list with this app's entries updated, or without them if it is not guarded.
-func (s *state) claimList(ns *corev1.Namespace, guarded bool) []admission.Claim {
-	var ours []admission.Claim
-	if guarded {
-		ours = append(s.guarded.ClaimEntries(), s.takenClaims(ns)...)
-	}
-	return s.withOthers(ns.Annotations[v1alpha1.AnnotationClaims], ours)
-}
-
-// sharedClaims returns the Namespace's list of claims that several pods use at the same time, with this app's entries
-// updated. Clusters with MutatingAdmissionPolicy do not need it: there, package podgate lets such pods start.
-func (s *state) sharedClaims(ns *corev1.Namespace, guarded bool) []admission.Claim {
-	var ours []admission.Claim
-	if w := s.guarded.Workload; guarded && !s.capable.MutatingPolicies && w != nil && w.Replicas > 1 {
-		for claim := range s.guarded.Claims {
-			if s.claims.ManyHosts(ns.Name + "/" + claim) {
-				ours = append(ours, admission.Claim{App: s.app.Name, Name: claim})
-			}
-		}
-	}
-	return s.withOthers(ns.Annotations[v1alpha1.AnnotationShared], ours)
-}
-
-// withOthers returns this app's entries and those of others in a list. The order is fixed. Otherwise two apps would
+// withOthers returns an app's entries and those of others in a list. The order is fixed. Otherwise two apps would
 // rewrite the Namespace forever.
-func (s *state) withOthers(list string, ours []admission.Claim) []admission.Claim {
-	claims := slices.DeleteFunc(admission.ParseClaims(list), func(c admission.Claim) bool { return c.App == s.app.Name })
+func withOthers(list, app string, ours []admission.Claim) []admission.Claim {
+	claims := slices.DeleteFunc(admission.ParseClaims(list), func(c admission.Claim) bool { return c.App == app && !c.IsCanary() })
 	claims = append(claims, ours...)
 	slices.SortFunc(claims, func(a, b admission.Claim) int {
 		return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ExpectedPod, b.ExpectedPod))
@@ -138,17 +162,62 @@ func (s *state) withOthers(list string, ours []admission.Claim) []admission.Clai
 	return slices.Compact(claims)
 }
 
-// takenClaims returns entries without an expected pod, for claims that another pod uses or is admitted to use. While
-// such an entry exists, the expected pod waits at the gate too.
-func (s *state) takenClaims(ns *corev1.Namespace) []admission.Claim {
-	entries := admission.FormatClaims(s.guarded.ClaimEntries())
+func entriesOf(list, app string) []admission.Claim {
+	return slices.DeleteFunc(admission.ParseClaims(list), func(c admission.Claim) bool { return c.App != app })
+}
+
+// listedApps returns the names of the apps in both lists of a Namespace, without the canary.
+func listedApps(ns client.Object) (names []string) {
+	for _, list := range []string{v1alpha1.AnnotationClaims, v1alpha1.AnnotationShared} {
+		for _, e := range admission.ParseClaims(ns.GetAnnotations()[list]) {
+			if !e.IsCanary() {
+				names = append(names, e.App)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// claimEntries returns the entries of the app's claims. While its workload is missing, the listed ones with an expected pod
+// stay, so that the pods of a StatefulSet that is created again need not wait.
+func (s *state) claimEntries(listed []admission.Claim) []admission.Claim {
+	if s.guarded.Workload != nil {
+		return s.guarded.ClaimEntries()
+	}
+	kept := slices.DeleteFunc(slices.Clone(listed), func(e admission.Claim) bool { return e.ExpectedPod == "" })
+	return append(kept, slices.DeleteFunc(s.guarded.ClaimEntries(), func(e admission.Claim) bool { return covers(kept, e.Name) })...)
+}
+
+func covers(entries []admission.Claim, claim string) bool {
+	return slices.ContainsFunc(entries, func(e admission.Claim) bool { return e.Covers(claim) })
+}
+
+// sharedClaims returns the entries of the claims that several pods of the app use at the same time. Clusters with
+// MutatingAdmissionPolicy do not need them: there, package podgate lets such pods start.
+func (s *state) sharedClaims() (out []admission.Claim) {
+	if w := s.guarded.Workload; s.capable.MutatingPolicies || w == nil || w.Replicas < 2 {
+		return nil
+	}
+	for claim := range s.guarded.Claims {
+		if s.claims.ManyHosts(s.app.Namespace + "/" + claim) {
+			out = append(out, admission.Claim{App: s.app.Name, Name: claim})
+		}
+	}
+	return out
+}
+
+// takenClaims returns entries without an expected pod, for claims that another of these pods uses, or that a pod is
+// admitted to use. While such an entry exists, the expected pod waits at the gate too. Package podgate waits for it.
+func (s *state) takenClaims(ns *corev1.Namespace, entries []admission.Claim, pods []*corev1.Pod) (out []admission.Claim) {
+	list := admission.FormatClaims(entries)
 	taken := map[string]bool{} // keys are "namespace/claim"
-	for _, p := range s.allPods() {
+	for _, p := range pods {
 		if placement.Finished(p) || placement.Gated(p) {
 			continue
 		}
 		for _, claim := range inventory.ClaimsOf(p) {
-			if p.Namespace != ns.Name || !s.guarded.Claims[claim] || admission.MustWait(entries, p.Name, []string{claim}) {
+			if p.Namespace != ns.Name || !covers(entries, claim) || admission.MustWait(list, p.Name, []string{claim}) {
 				taken[p.Namespace+"/"+claim] = true
 			}
 		}
@@ -161,11 +230,11 @@ func (s *state) takenClaims(ns *corev1.Namespace) []admission.Claim {
 			taken[ns.Name+"/"+claim] = true // at the gate, the old host is ruled out for the new pod
 		}
 	}
-	var out []admission.Claim
-	for claim := range s.guarded.Claims {
-		same := s.claims.SameVolume(ns.Name + "/" + claim)
-		if slices.ContainsFunc(same, func(name string) bool { return taken[name] }) {
-			out = append(out, admission.Claim{App: s.app.Name, Name: claim})
+	for used := range taken {
+		for _, same := range s.claims.SameVolume(used) {
+			if claim, here := strings.CutPrefix(same, ns.Name+"/"); here && covers(entries, claim) {
+				out = append(out, admission.Claim{App: s.app.Name, Name: claim})
+			}
 		}
 	}
 	return out

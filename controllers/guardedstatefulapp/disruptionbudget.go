@@ -58,10 +58,7 @@ func (r *Reconciler) manageBudget(ctx context.Context, s *state) error {
 	case asked && w == nil:
 		return nil // it may come back
 	case !asked || len(s.budgets.others) > 0:
-		if is == nil {
-			return nil
-		}
-		return client.IgnoreNotFound(r.Client.Delete(ctx, is.DeepCopy(), client.Preconditions{UID: &is.UID}))
+		return r.deleteBudget(ctx, s)
 	case is == nil:
 		return r.createBudget(ctx, s)
 	}
@@ -71,6 +68,15 @@ func (r *Reconciler) manageBudget(ctx context.Context, s *state) error {
 		return nil
 	}
 	return client.IgnoreNotFound(r.Client.Patch(ctx, want, client.MergeFrom(is)))
+}
+
+// deleteBudget deletes Holdfast's own budget for the app, if there is one.
+func (r *Reconciler) deleteBudget(ctx context.Context, s *state) error {
+	is := s.budgets.managed
+	if is == nil {
+		return nil
+	}
+	return client.IgnoreNotFound(r.Client.Delete(ctx, is.DeepCopy(), client.Preconditions{UID: &is.UID}))
 }
 
 // managedBudget lets ready pods be evicted one at a time, and unready ones always. By default, Kubernetes refuses to

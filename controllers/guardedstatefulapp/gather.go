@@ -59,7 +59,7 @@ type state struct {
 	// mayBeMoved is true while a pod fails that is moved if something speaks against its host.
 	mayBeMoved bool
 	// restorePoints are those in the journals of all incidents.
-	restorePoints []v1alpha1.RestorePoint
+	restorePoints []journalledPoint
 	// statusChanged is true if the status has a change that is not written yet.
 	statusChanged bool
 }
@@ -283,7 +283,8 @@ func workloadName(w *inventory.Workload) string {
 	return w.Kind + " " + w.Name
 }
 
-// takenBy returns the name of an older app that guards the same workload or one of its pods, or "".
+// takenBy returns the name of an app that has the same workload or one of its pods and comes first, or "". An app in mode
+// Observe comes after those in other modes. Otherwise the older one comes first.
 func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
 	g := &s.app
 	var list v1alpha1.GuardedStatefulAppList
@@ -292,7 +293,8 @@ func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
 	}
 	for _, o := range list.Items {
 		older := o.CreationTimestamp.Before(&g.CreationTimestamp) || (o.CreationTimestamp.Equal(&g.CreationTimestamp) && o.Name < g.Name)
-		if o.UID == g.UID || !older {
+		observes, weObserve := o.Spec.Mode == v1alpha1.ModeObserve, g.Spec.Mode == v1alpha1.ModeObserve
+		if first := weObserve && !observes || weObserve == observes && older; o.UID == g.UID || !first {
 			continue
 		}
 		if o.Spec.WorkloadRef != nil && g.Spec.WorkloadRef != nil {

@@ -56,6 +56,9 @@ func (r *Reconciler) addOtherMoves(ctx context.Context, from client.Reader, to *
 	}
 	for i := range apps.Items {
 		other := &apps.Items[i]
+		if other.Spec.Mode == v1alpha1.ModeObserve {
+			continue // a move that it began in another mode would never end
+		}
 		for _, move := range other.Status.Repairs {
 			if key(other) == which.app || move.Host != which.host || move.HostFault == "" || move.EndedAt != nil && move.EndedAt.Time.Before(which.since) {
 				continue

@@ -71,6 +71,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	seen, err := r.gather(ctx, req)
 	if seen == nil || err != nil {
 		r.statuses.Delete(req.String())
+		if err == nil {
+			err = r.unlist(ctx, req.NamespacedName)
+		}
 		return ctrl.Result{}, err
 	}
 	acted := r.act(ctx, seen)

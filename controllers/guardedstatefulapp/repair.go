@@ -93,7 +93,7 @@ func (r *Reconciler) beginRepair(ctx context.Context, s *state, pod *corev1.Pod,
 	if kind != plan.MigratePod {
 		return nil
 	}
-	return r.updateClaimList(ctx, s, true)
+	return r.updateClaimList(ctx, s)
 }
 
 // evict evicts the pod of the open repair.

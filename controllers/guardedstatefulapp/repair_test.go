@@ -175,16 +175,41 @@ func messageOf(s *v1alpha1.GuardedStatefulAppStatus, condition string) string {
 	return ""
 }
 
+// restartedBefore journals a restart half an hour ago, so that the next repair is a move. Another host is ready for it.
+func restartedBefore(s *testCluster) {
+	ago := metav1.NewTime(time.Now().Add(-30 * time.Minute))
+	s.app.Status.Repairs = []v1alpha1.AppRepair{{Number: 1, Action: "Restart", State: "Verified", Pod: "db-0", PodUID: "older", Host: "node-1", By: "manager", BeganAt: ago, EndedAt: &ago}}
+	for _, h := range s.hosts {
+		h.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+	}
+}
+
+func TestMoveWaitsForBackup(t *testing.T) {
+	t.Parallel()
+	backup := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "backup", UID: "backup"}, Spec: podSpec()}
+	backup.Spec.NodeName = "node-1"
+	c := newSilenceTest(t, "Migrate", func(s *testCluster) {
+		restartedBefore(s)
+		s.morePods = append(s.morePods, backup)
+	})
+	c.await("the app to be healthy", healthy)
+	c.hung.Store(true)
+	c.await("the backup to be named, or a move", func(s *v1alpha1.GuardedStatefulAppStatus) bool {
+		return len(s.Repairs) > 1 || strings.Contains(messageOf(s, v1alpha1.ConditionApplicationHealthy), "pod shop/backup uses its volume on node-1")
+	})
+	if len(c.app.Status.Repairs) > 1 {
+		t.Fatalf("journal %+v", c.app.Status.Repairs)
+	}
+	must(t, c.Delete(t.Context(), backup))
+	if j := c.awaitRepair("Intended"); j.Action != "Migrate" {
+		t.Errorf("%+v", j)
+	}
+}
+
 // TestHungAppMoves: the pod was restarted half an hour ago, and hangs again.
 func TestHungAppMoves(t *testing.T) {
 	t.Parallel()
-	c := newSilenceTest(t, "Migrate", func(s *testCluster) {
-		ago := metav1.NewTime(time.Now().Add(-30 * time.Minute))
-		s.app.Status.Repairs = []v1alpha1.AppRepair{{Number: 1, Action: "Restart", State: "Verified", Pod: "db-0", PodUID: "older", Host: "node-1", By: "manager", BeganAt: ago, EndedAt: &ago}}
-		for _, h := range s.hosts {
-			h.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
-		}
-	})
+	c := newSilenceTest(t, "Migrate", restartedBefore)
 	c.await("the app to be healthy", healthy)
 	c.hung.Store(true)
 	if j := c.awaitRepair("Intended"); j.Action != "Migrate" || j.Host != "node-1" {
@@ -235,19 +260,24 @@ func TestHungAppWithReadyPod(t *testing.T) {
 	c.awaitRepair("Evicted")
 }
 
-// TestHungAppLeftAlone: an app that asks for nothing, or whose pod can run nowhere else, keeps its pod.
+// TestHungAppLeftAlone: an app that asks for nothing, or is only observed, keeps its pod.
 func TestHungAppLeftAlone(t *testing.T) {
 	t.Parallel()
-	c := newSilenceTest(t, "None", func(*testCluster) {})
-	c.await("the app to be healthy", healthy)
-	c.hung.Store(true)
-	c.await("the failure to be reported", func(s *v1alpha1.GuardedStatefulAppStatus) bool { return s.Verdict == "AppDown" })
-	c.await("the app to be silent for longer than afterSeconds", func(*v1alpha1.GuardedStatefulAppStatus) bool {
-		h, _ := c.prober.Health("db-0")
-		return h.Silence.PassedBefore && c.clock.Instant().Sub(h.Silence.Since) > 2*time.Second
-	})
-	if n := c.evictions.Load(); n != 0 || len(c.app.Status.Repairs) != 0 {
-		t.Errorf("%d evictions, journal %+v", n, c.app.Status.Repairs)
+	for action, mode := range map[string]v1alpha1.Mode{"None": v1alpha1.ModeEnforce, "Restart": v1alpha1.ModeObserve} {
+		t.Run(string(mode), func(t *testing.T) {
+			t.Parallel()
+			c := newSilenceTest(t, action, func(s *testCluster) { s.app.Spec.Mode = mode })
+			c.await("the app to be healthy", healthy)
+			c.hung.Store(true)
+			c.await("the failure to be reported", func(s *v1alpha1.GuardedStatefulAppStatus) bool { return s.Verdict == "AppDown" })
+			c.await("the app to be silent for longer than afterSeconds", func(*v1alpha1.GuardedStatefulAppStatus) bool {
+				h, _ := c.prober.Health("db-0")
+				return h.Silence.PassedBefore && c.clock.Instant().Sub(h.Silence.Since) > 2*time.Second
+			})
+			if n := c.evictions.Load(); n != 0 || len(c.app.Status.Repairs) != 0 {
+				t.Errorf("%d evictions, journal %+v", n, c.app.Status.Repairs)
+			}
+		})
 	}
 }
 

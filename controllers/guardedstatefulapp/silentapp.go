@@ -195,9 +195,31 @@ func (r *Reconciler) checkReplacement(ctx context.Context, s *state, pod *corev1
 		a.NoOtherHost = needsMutatingPolicies
 		return nil
 	}
+	if other := s.otherUser(pod); other != nil {
+		a.NoOtherHost = fmt.Sprintf("pod %s/%s uses its volume on %s, and has to finish first", other.Namespace, other.Name, pod.Spec.NodeName)
+		return nil
+	}
 	others := inventory.OtherHosts{Cache: r.Client, Live: r.Live, HasIncident: func(host string) bool { return s.incidents[host] != nil }}
 	a.NoOtherHost, err = others.WhyNone(ctx, pod, s.guarded.Workload)
 	return err
+}
+
+// otherUser returns a pod that uses a volume of the given one on its host or may be about to, or nil. The successor of a
+// moved pod would wait for it. Replicas that share a claim for many hosts do not wait for each other.
+func (s *state) otherUser(pod *corev1.Pod) *corev1.Pod {
+	var claims []string
+	for _, claim := range inventory.ClaimKeysOf(pod) {
+		if s.guarded.Workload.Replicas < 2 || !s.claims.ManyHosts(claim) {
+			claims = append(claims, s.claims.SameVolume(claim)...)
+		}
+	}
+	for _, p := range s.allPods() {
+		here := p.Spec.NodeName == pod.Spec.NodeName || p.Spec.NodeName == "" && !placement.Gated(p)
+		if p.UID != pod.UID && here && !placement.Finished(p) && slices.ContainsFunc(inventory.ClaimKeysOf(p), func(claim string) bool { return slices.Contains(claims, claim) }) {
+			return p
+		}
+	}
+	return nil
 }
 
 // needsMutatingPolicies says why pods are not moved on older clusters.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,6 +16,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -29,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // SetupWithManager registers the controller. hosts carries Nodes on which the result of an application's probes
@@ -39,23 +42,31 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 	all := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request { return r.allApps(ctx, "") })
 	only := handler.EnqueueRequestsFromMapFunc(r.appsFor)
 	created := predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }, DeleteFunc: func(event.DeleteEvent) bool { return false }}
+	// Package sweep may remove a label just when an app begins to guard its object.
+	unlabelled := predicate.Funcs{CreateFunc: func(event.CreateEvent) bool { return false }, DeleteFunc: created.DeleteFunc, UpdateFunc: func(e event.UpdateEvent) bool {
+		return e.ObjectOld.GetLabels()[v1alpha1.LabelGuardedVolume] != "" && e.ObjectNew.GetLabels()[v1alpha1.LabelGuardedVolume] == ""
+	}}
 	return ctrl.NewControllerManagedBy(mgr).Named("guardedstatefulapp").
 		For(&v1alpha1.GuardedStatefulApp{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.GuardedStatefulApp{}, r.enqueueNeighbours()).
 		Watches(&appsv1.StatefulSet{}, only).
 		Watches(&appsv1.Deployment{}, only).
 		WatchesMetadata(&appsv1.ReplicaSet{}, only, builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})).
-		Watches(&corev1.Namespace{}, handler.Funcs{UpdateFunc: r.claimListChanged}).
+		Watches(&corev1.Namespace{}, handler.Funcs{CreateFunc: enqueueListed, UpdateFunc: claimListChanged}).
 		Watches(&corev1.Pod{}, r.enqueueOnce(), builder.WithPredicates(predicate.NewPredicateFuncs(mayBeGuarded))).
 		Watches(&v1alpha1.HostIncident{}, r.enqueueOnce()).
 		Watches(&v1alpha1.FencingProfile{}, all).
 		Watches(&v1alpha1.GuardConfig{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return configChanged(e.ObjectOld, e.ObjectNew) }})).
 		// Not for changes of status, which follow every change of a pod.
 		Watches(&policyv1.PodDisruptionBudget{}, only, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&storagev1.VolumeAttachment{}, only, builder.WithPredicates(created)).
+		Watches(&storagev1.VolumeAttachment{}, only, builder.WithPredicates(predicate.Or(created, unlabelled))).
+		Watches(&corev1.PersistentVolume{}, only, builder.WithPredicates(unlabelled)).
 		WatchesRawSource(source.Channel(hosts, only)).
 		WithOptions(controller.Options{MaxConcurrentReconciles: 16}).
 		Complete(r)
 }
+
+type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // incidentDelay is how long an app waits after a change of an incident or of a held pod. Both change several times in
 // the first second.
@@ -63,7 +74,6 @@ const incidentDelay = time.Second
 
 // enqueueOnce enqueues the apps that an incident or a pod concerns, once for several changes during an incident.
 func (r *Reconciler) enqueueOnce() handler.EventHandler {
-	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 	enqueue := func(ctx context.Context, o client.Object, q queue) {
 		delay := incidentDelay
 		if p, isPod := o.(*corev1.Pod); isPod && p.Labels[v1alpha1.LabelHold] == "" {
@@ -80,6 +90,41 @@ func (r *Reconciler) enqueueOnce() handler.EventHandler {
 				enqueue(ctx, e.ObjectOld, q)
 			}
 			enqueue(ctx, e.ObjectNew, q)
+		},
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { enqueue(ctx, e.Object, q) },
+	}
+}
+
+// enqueueNeighbours enqueues the other apps that depend on one that is created, changed or deleted: those with pods on its
+// hosts, whose forecast may change, and those that may have the same workload. The hosts of a new app are known from its
+// first status.
+func (r *Reconciler) enqueueNeighbours() handler.EventHandler {
+	enqueue := func(ctx context.Context, o client.Object, q queue) {
+		g := o.(*v1alpha1.GuardedStatefulApp)
+		others := r.selectApps(ctx, g.Namespace, func(other *v1alpha1.GuardedStatefulApp) bool {
+			return other.Spec.WorkloadRef == nil || g.Spec.WorkloadRef == nil || *other.Spec.WorkloadRef == *g.Spec.WorkloadRef
+		})
+		for _, host := range inventory.MemberHosts(g) {
+			others = append(others, r.appsWithMemberOn(ctx, host)...)
+		}
+		for _, app := range others {
+			if app.NamespacedName != client.ObjectKeyFromObject(g) {
+				q.AddAfter(app, incidentDelay)
+			}
+		}
+	}
+	return handler.Funcs{
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) {
+			if !e.IsInInitialList {
+				enqueue(ctx, e.Object, q)
+			}
+		},
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
+			was, is := e.ObjectOld.(*v1alpha1.GuardedStatefulApp), e.ObjectNew.(*v1alpha1.GuardedStatefulApp)
+			first := was.Status.ObservedGeneration == 0 && is.Status.ObservedGeneration != 0
+			if was.Generation != is.Generation || first || inventory.Guards(was) != inventory.Guards(is) {
+				enqueue(ctx, is, q)
+			}
 		},
 		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { enqueue(ctx, e.Object, q) },
 	}
@@ -112,10 +157,13 @@ func (r *Reconciler) appsFor(ctx context.Context, o client.Object) []reconcile.R
 		}
 		return nil
 	case *corev1.Pod:
-		if o.Labels[v1alpha1.LabelApp] == "" {
-			return r.allApps(ctx, o.Namespace) // not labelled yet: it may belong to any app
+		guarding := r.appsGuarding(ctx, []corev1.Pod{*o})
+		if app := o.Labels[v1alpha1.LabelApp]; app != "" {
+			return append(guarding, request(o.Namespace, app)) // which may be gone, and still listed
 		}
-		return r.appsGuarding(ctx, []corev1.Pod{*o})
+		return append(guarding, r.possibleOwners(ctx, o)...)
+	case *corev1.PersistentVolume:
+		return r.appsGuarding(ctx, nil, o.Name)
 	case *policyv1.PodDisruptionBudget:
 		return r.allApps(ctx, o.Namespace) // it may cover the pods of any
 	case *storagev1.VolumeAttachment:
@@ -141,7 +189,28 @@ func (r *Reconciler) appsOnNode(ctx context.Context, host string) []reconcile.Re
 	if err := r.Client.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: host}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil
 	}
-	return r.appsGuarding(ctx, slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return !mayBeGuarded(&p) }))
+	return append(r.appsGuarding(ctx, slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return !mayBeGuarded(&p) })), r.appsWithMemberOn(ctx, host)...)
+}
+
+// appsWithMemberOn returns the apps whose status has a pod on a Node, including those that guard nothing.
+func (r *Reconciler) appsWithMemberOn(ctx context.Context, host string) (out []reconcile.Request) {
+	var list v1alpha1.GuardedStatefulAppList
+	if err := r.Client.List(ctx, &list, client.MatchingFields{inventory.IndexAppHost: host}, client.UnsafeDisableDeepCopy); err != nil {
+		return nil
+	}
+	for i := range list.Items {
+		out = append(out, request(list.Items[i].Namespace, list.Items[i].Name))
+	}
+	return out
+}
+
+// possibleOwners returns the apps whose workload may own a pod. The name of a ReplicaSet begins with that of its Deployment.
+func (r *Reconciler) possibleOwners(ctx context.Context, p *corev1.Pod) []reconcile.Request {
+	owner := metav1.GetControllerOfNoCopy(p)
+	return r.selectApps(ctx, p.Namespace, func(g *v1alpha1.GuardedStatefulApp) bool {
+		ref := g.Spec.WorkloadRef
+		return ref == nil || owner != nil && (owner.Name == ref.Name || strings.HasPrefix(owner.Name, ref.Name+"-"))
+	})
 }
 
 // appsGuarding returns the apps that guard volumes of these pods, or these PersistentVolumes.
@@ -183,21 +252,35 @@ func (r *Reconciler) selectApps(ctx context.Context, namespace string, which fun
 	return out
 }
 
-// claimListChanged enqueues the apps whose entries in the annotations of their Namespace changed.
-func (r *Reconciler) claimListChanged(ctx context.Context, e event.UpdateEvent, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) {
+// enqueueListed enqueues every app that the lists of a Namespace name, whether or not it exists.
+func enqueueListed(_ context.Context, e event.CreateEvent, q queue) {
+	for _, app := range listedApps(e.Object) {
+		q.Add(request(e.Object.GetName(), app))
+	}
+}
+
+// claimListChanged enqueues the apps whose entries in the lists of their Namespace changed, or cover a claim whose
+// admission did.
+func claimListChanged(_ context.Context, e event.UpdateEvent, q queue) {
 	before, after := e.ObjectOld.GetAnnotations(), e.ObjectNew.GetAnnotations()
-	claims, admitted := v1alpha1.AnnotationClaims, v1alpha1.AnnotationAdmitted
-	if before[claims] == after[claims] && before[admitted] == after[admitted] {
-		return
+	enqueue := func(app string) { q.Add(request(e.ObjectNew.GetName(), app)) }
+	for _, list := range []string{v1alpha1.AnnotationClaims, v1alpha1.AnnotationShared} {
+		for entry := range changed(admission.ParseClaims(before[list]), admission.ParseClaims(after[list])) {
+			enqueue(entry.App)
+		}
 	}
-	entries := func(list, app string) []admission.Claim {
-		return slices.DeleteFunc(admission.ParseClaims(list), func(c admission.Claim) bool { return c.App != app })
+	for a := range changed(placement.ParseAdmissions(before[v1alpha1.AnnotationAdmitted]), placement.ParseAdmissions(after[v1alpha1.AnnotationAdmitted])) {
+		for _, entry := range admission.ParseClaims(after[v1alpha1.AnnotationClaims]) {
+			if entry.Covers(a.Claim) {
+				enqueue(entry.App)
+			}
+		}
 	}
-	for _, changed := range r.selectApps(ctx, e.ObjectNew.GetName(), func(g *v1alpha1.GuardedStatefulApp) bool {
-		return before[admitted] != after[admitted] || !slices.Equal(entries(before[claims], g.Name), entries(after[claims], g.Name))
-	}) {
-		queue.Add(changed)
-	}
+}
+
+// changed returns the entries that only one of two lists has.
+func changed[T comparable](before, after []T) sets.Set[T] {
+	return sets.New(before...).SymmetricDifference(sets.New(after...))
 }
 
 func request(namespace, name string) reconcile.Request {

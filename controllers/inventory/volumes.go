@@ -206,6 +206,20 @@ func (c *ClaimIndex) PersistentVolumes(claim string) []string {
 	return nil
 }
 
+// ClaimsOn returns the claims of all PersistentVolumes for the same volume as the given one.
+func (c *ClaimIndex) ClaimsOn(pv string) []string { return c.claimsOfVolume[c.volumeOfPV[pv]] }
+
+// Aliases returns the names of all PersistentVolumes for the same volume as the given one, which need not exist any more.
+func Aliases(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) ([]string, error) {
+	var same corev1.PersistentVolumeList
+	err := c.List(ctx, &same, client.MatchingFields{IndexVolumeStorage: volumeKey(pv)}, client.UnsafeDisableDeepCopy)
+	var names []string
+	for i := range same.Items {
+		names = append(names, same.Items[i].Name)
+	}
+	return names, err
+}
+
 // ClaimKeysOf returns the claims that a pod uses, as "namespace/claim".
 func ClaimKeysOf(p *corev1.Pod) []string {
 	var out []string

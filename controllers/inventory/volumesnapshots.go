@@ -20,6 +20,14 @@ func VolumeSnapshot(namespace, name string) *unstructured.Unstructured {
 	return s
 }
 
+// VolumeSnapshots returns an empty list of VolumeSnapshots.
+func VolumeSnapshots() *unstructured.UnstructuredList {
+	list := &unstructured.UnstructuredList{}
+	list.SetAPIVersion("snapshot.storage.k8s.io/v1")
+	list.SetKind("VolumeSnapshotList")
+	return list
+}
+
 // SnapshotsUnsupported reports whether an error means that the cluster has no VolumeSnapshots.
 func SnapshotsUnsupported(err error) bool {
 	return meta.IsNoMatchError(err) || apierrors.IsMethodNotSupported(err)

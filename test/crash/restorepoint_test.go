@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	crenvtest "sigs.k8s.io/controller-runtime/pkg/envtest"
@@ -62,8 +61,7 @@ func newSnapshotCluster(t *testing.T) (*testCluster, *managerProcess) {
 
 func (w *testCluster) volumeSnapshots() []unstructured.Unstructured {
 	w.t.Helper()
-	list := &unstructured.UnstructuredList{}
-	list.SetGroupVersionKind(inventory.VolumeSnapshot("", "").GroupVersionKind())
+	list := inventory.VolumeSnapshots()
 	w.must(w.admin.List(w.ctx(), list, client.InNamespace(w.name)))
 	return list.Items
 }
@@ -74,6 +72,7 @@ func (w *testCluster) createSnapshot(name string, labels map[string]string) {
 	s.SetLabels(labels)
 	s.Object["spec"] = map[string]any{"source": map[string]any{"persistentVolumeClaimName": "data-db-0"}}
 	w.must(w.admin.Create(w.ctx(), s))
+	w.must(w.admin.Status().Patch(w.ctx(), s, mergePatch(`{"status":{"creationTime":"2025-01-01T00:00:00Z","readyToUse":true}}`)))
 }
 
 // TestRestorePoint crashes the manager just after it has created the snapshot. The next one continues with that
@@ -108,10 +107,11 @@ func TestRestorePoint(t *testing.T) {
 	w.must(w.admin.Status().Patch(w.ctx(), s, mergePatch(`{"status":{"creationTime":"2026-01-02T03:05:00Z","readyToUse":false}}`)))
 	l.waitFor("the pod is released", stepIs(w, v1alpha1.StepRecovering))
 
-	old := metav1.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
-	g := w.app()
-	g.Status.RestorePoints = []v1alpha1.RestorePoint{{Claim: "data-db-0", VolumeSnapshot: "older", Incident: "i", At: old}, {Claim: "data-db-0", VolumeSnapshot: "of-a-human", Incident: "i", At: old}}
-	w.must(w.admin.Status().Update(w.ctx(), g))
+	l.reconcileApps()
+	if n := len(w.volumeSnapshots()); n != 3 {
+		t.Errorf("%d snapshots are left before the new one is ready to use, want 3", n)
+	}
+	w.must(w.admin.Status().Patch(w.ctx(), s, mergePatch(`{"status":{"readyToUse":true}}`)))
 	l.reconcileApps()
 	listed := w.app().Status.RestorePoints
 	if len(listed) != 1 || listed[0].VolumeSnapshot != s.GetName() || listed[0].Missed != "" || listed[0].At.UTC().Format(time.TimeOnly) != "03:05:00" || listed[0].Incident != w.incident().Name {

@@ -25,6 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/rest"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -291,7 +292,7 @@ func (w *testCluster) startPod(set *appsv1.StatefulSet, letter, ip string) *core
 func (w *testCluster) isOwn(o client.Object) bool {
 	name := o.GetName()
 	switch o.(type) {
-	case *corev1.Pod, *v1alpha1.GuardedStatefulApp, *appsv1.StatefulSet, *appsv1.Deployment, *metav1.PartialObjectMetadata, *corev1.PersistentVolumeClaim:
+	case *corev1.Pod, *v1alpha1.GuardedStatefulApp, *appsv1.StatefulSet, *appsv1.Deployment, *metav1.PartialObjectMetadata, *corev1.PersistentVolumeClaim, *unstructured.Unstructured:
 		name = o.GetNamespace()
 	}
 	return name == w.name || strings.HasPrefix(name, w.name+"-")

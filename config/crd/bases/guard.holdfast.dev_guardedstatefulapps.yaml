@@ -1152,7 +1152,7 @@ spec:
               restorePoints:
                 description: |-
                   RestorePoints lists the kept snapshots, the newest of each claim first. A claim has at most
-                  onHostLoss.restorePoint.keep of them, plus one that was missed.
+                  onHostLoss.restorePoint.keep that are ready to use, plus newer ones that are not, or were missed.
                 items:
                   description: RestorePoint is a VolumeSnapshot that was taken after
                     the loss of a host, before the next pod could write.
@@ -1165,12 +1165,17 @@ spec:
                       type: string
                     incident:
                       description: Incident is the HostIncident in which it was taken.
+                        It is empty if no record of that is left.
                       type: string
                     missed:
                       description: |-
                         Missed, if set, says why the snapshot is not a restore point. It came too late, and may have writes of the next
                         pod. The field at is then the time of the request.
                       type: string
+                    readyToUse:
+                      description: ReadyToUse is true once a volume can be restored
+                        from the snapshot. Only then does it replace an older one.
+                      type: boolean
                     volumeSnapshot:
                       description: VolumeSnapshot is the name of the snapshot.
                       type: string

@@ -1,0 +1,91 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"context"
+	"errors"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/sweep"
+)
+
+// release removes the keys of an app that is deleted or in mode Observe, and then its finalizer. It goes on guarding as
+// long as an incident concerns it.
+func (r *Reconciler) release(ctx context.Context, s *state) error {
+	name := client.ObjectKeyFromObject(&s.app)
+	if !hasFinalizer(&s.app) {
+		return r.unlist(ctx, name)
+	}
+	if concerned, err := r.hasOpenIncident(ctx, s); concerned || err != nil {
+		return errors.Join(err, r.guard(ctx, s)) // the end of the incident or of the hold triggers the next reconcile
+	}
+	var now v1alpha1.GuardedStatefulApp
+	if err := r.Live.Get(ctx, name, &now); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	if now.ResourceVersion != s.app.ResourceVersion { // it may be in another mode again
+		return apierrors.NewConflict(v1alpha1.GroupVersion.WithResource("guardedstatefulapps").GroupResource(), name.Name, errors.New("the cache does not show its last change yet"))
+	}
+	if err := r.removeEntries(ctx, name); err != nil {
+		return err
+	}
+	if err := (sweep.Sweeper{Client: r.Client, Live: r.Live}).TakeBack(ctx, &s.app, s.allPods(), s.volumes()); err != nil {
+		return err
+	}
+	controllerutil.RemoveFinalizer(&now, v1alpha1.FinalizerApp)
+	if err := r.Client.Patch(ctx, &now, client.MergeFromWithOptions(&s.app, client.MergeFromWithOptimisticLock{})); client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	s.app = now
+	return nil
+}
+
+// hasOpenIncident reports whether a pod of the app is held or on the host of an open incident. It reads from the API
+// server, because the cache may not show a new hold yet.
+func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error) {
+	var pods corev1.PodList
+	if err := r.Live.List(ctx, &pods, client.HasLabels{v1alpha1.LabelApp}); err != nil {
+		return false, err
+	}
+	var incidents v1alpha1.HostIncidentList
+	if err := r.Live.List(ctx, &incidents); err != nil {
+		return false, err
+	}
+	on := map[string]bool{}
+	mine := map[types.UID]bool{}
+	for _, p := range s.allPods() {
+		mine[p.UID] = true
+	}
+	for _, p := range pods.Items {
+		if !mine[p.UID] && (p.Namespace != s.app.Namespace || p.Labels[v1alpha1.LabelApp] != s.app.Name) {
+			continue
+		}
+		if p.Labels[v1alpha1.LabelHold] != "" {
+			return true, nil
+		}
+		on[p.Spec.NodeName] = true
+	}
+	for i := range incidents.Items {
+		h := &incidents.Items[i]
+		if !h.InForce() {
+			continue
+		}
+		if on[h.Spec.NodeName] {
+			return true, nil
+		}
+		for _, p := range h.Status.Pods {
+			if p.Namespace == s.app.Namespace && p.App == s.app.Name && p.ReleasedAt == nil {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
