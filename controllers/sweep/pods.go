@@ -16,30 +16,32 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
+// appLabels are the values of a pod's labels for its app and its traffic. They are empty if it has none.
+type appLabels struct{ app, traffic string }
+
+func appLabelsOf(p *corev1.Pod) appLabels {
+	return appLabels{p.Labels[v1alpha1.LabelApp], p.Labels[v1alpha1.LabelTraffic]}
+}
+
 // sweepPod removes the annotations of the gate that have done their job, and the labels of an app that no longer guards
 // the pod.
 func (s Sweeper) sweepPod(ctx context.Context, p *corev1.Pod) (outcome, error) {
 	if admission.IsCanary(p) {
 		return settled, nil
 	}
-	app, result, err := s.appOf(ctx, p)
+	want, result, err := s.accountedLabels(ctx, p)
 	spent := spentAnnotations(p)
-	_, traffic := p.Labels[v1alpha1.LabelTraffic]
-	relabel := app != p.Labels[v1alpha1.LabelApp] || app == "" && traffic
-	if err != nil || !relabel && len(spent) == 0 {
+	if err != nil || want == appLabelsOf(p) && len(spent) == 0 {
 		return result, err
 	}
 	return result, s.patch(ctx, p, func() {
 		for _, key := range spent {
 			delete(p.Annotations, key)
 		}
-		if !relabel {
-			return
-		}
-		delete(p.Labels, v1alpha1.LabelTraffic) // the next app has its own setting
-		delete(p.Labels, v1alpha1.LabelApp)
-		if app != "" {
-			p.Labels[v1alpha1.LabelApp] = app
+		for key, value := range map[string]string{v1alpha1.LabelApp: want.app, v1alpha1.LabelTraffic: want.traffic} {
+			if delete(p.Labels, key); value != "" {
+				p.Labels[key] = value
+			}
 		}
 	})
 }
@@ -55,44 +57,53 @@ func spentAnnotations(pod *corev1.Pod) (keys []string) {
 	return keys
 }
 
-// appOf returns the app that the label of a pod has to name: the same if it still accounts for the label or the pod is
-// held, another that guards one of the pod's volumes, or none.
-func (s Sweeper) appOf(ctx context.Context, p *corev1.Pod) (string, outcome, error) {
-	named := client.ObjectKey{Namespace: p.Namespace, Name: p.Labels[v1alpha1.LabelApp]}
-	if named.Name == "" || p.Labels[v1alpha1.LabelHold] != "" {
-		return named.Name, settled, nil
+// accountedLabels returns the labels that a pod may have. It keeps both while it is held, or its namespace has a guarding
+// app of that name. Otherwise it has only the label of an app that guards one of its volumes.
+func (s Sweeper) accountedLabels(ctx context.Context, p *corev1.Pod) (appLabels, outcome, error) {
+	has := appLabelsOf(p)
+	named := client.ObjectKey{Namespace: p.Namespace, Name: has.app}
+	if p.Labels[v1alpha1.LabelHold] != "" {
+		return has, settled, nil
+	}
+	if has.app == "" {
+		return appLabels{}, settled, nil
 	}
 	if guards, err := s.appGuards(ctx, s.Client, named); guards || err != nil {
-		return named.Name, settled, err
+		return has, settled, err
 	}
+	claims, err := s.claimsOnVolumesOf(ctx, p)
+	if err != nil {
+		return has, settled, err
+	}
+	if apps, err := s.listedApps(ctx, s.Client, claims); has.traffic == "" && slices.Contains(apps, has.app) || err != nil {
+		return has, pending, err
+	}
+	if guards, err := s.appGuards(ctx, s.Live, named); guards || err != nil {
+		return has, pending, err
+	}
+	app, err := s.appOfVolumes(ctx, p, claims)
+	return appLabels{app: app}, pending, err
+}
+
+// claimsOnVolumesOf returns the claims of a pod, and all others that the cache has for their volumes.
+func (s Sweeper) claimsOnVolumesOf(ctx context.Context, p *corev1.Pod) (claims []string, err error) {
 	index, err := inventory.ReadClaimIndex(ctx, s.Client, inventory.ClaimKeysOf(p))
 	if err != nil {
-		return named.Name, settled, err
+		return nil, err
 	}
-	var claims []string
 	for _, claim := range inventory.ClaimKeysOf(p) {
 		claims = append(claims, index.SameVolume(claim)...)
 	}
-	if apps, err := s.listedApps(ctx, s.Client, claims); slices.Contains(apps, named.Name) || err != nil {
-		return named.Name, pending, err
-	}
-	app, err := s.liveAppOf(ctx, p, claims)
-	if app == "" {
-		return app, settled, err
-	}
-	return app, pending, err
+	return claims, nil
 }
 
-// liveAppOf is appOf by the API server. The claims are all that the cache knows for the pod's volumes. It may lack some, so
-// a pod keeps its label as long as one of its PersistentVolumes does.
-func (s Sweeper) liveAppOf(ctx context.Context, p *corev1.Pod, claims []string) (string, error) {
-	named := client.ObjectKey{Namespace: p.Namespace, Name: p.Labels[v1alpha1.LabelApp]}
-	if guards, err := s.appGuards(ctx, s.Live, named); guards || err != nil {
-		return named.Name, err
-	}
+// appOfVolumes returns an app that guards one of the claims by the API server, preferably that in the pod's label, or "".
+// The cache may lack claims on the same volume, so a pod keeps its app as long as one of its PersistentVolumes has the label.
+func (s Sweeper) appOfVolumes(ctx context.Context, p *corev1.Pod, claims []string) (string, error) {
+	named := p.Labels[v1alpha1.LabelApp]
 	apps, err := s.liveApps(ctx, claims)
-	if slices.Contains(apps, named.Name) || err != nil {
-		return named.Name, err
+	if slices.Contains(apps, named) || err != nil {
+		return named, err
 	}
 	if len(apps) > 0 {
 		return apps[0], nil
@@ -100,10 +111,10 @@ func (s Sweeper) liveAppOf(ctx context.Context, p *corev1.Pod, claims []string) 
 	for _, name := range inventory.ClaimsOf(p) {
 		var claim corev1.PersistentVolumeClaim
 		if err := s.Live.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: name}, &claim); client.IgnoreNotFound(err) != nil {
-			return named.Name, err
+			return named, err
 		}
 		if labelled, err := volumeLabelled(ctx, s.Live, claim.Spec.VolumeName); labelled || err != nil {
-			return named.Name, err
+			return named, err
 		}
 	}
 	return "", nil

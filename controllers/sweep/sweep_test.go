@@ -108,7 +108,7 @@ func TestSweep(t *testing.T) {
 	}{
 		"the app is gone":                     {},
 		"the cache lacks the app":             {live: func(c *testCluster) { c.addApp("db") }, left: storage + " db Keep"},
-		"the cache lacks the list":            {live: func(c *testCluster) { c.list("db=data") }, left: storage + " db Keep"},
+		"the cache lacks the list":            {live: func(c *testCluster) { c.list("db=data") }, left: storage + " db"},
 		"the app could not write its list":    {both: func(c *testCluster) { c.addApp("db") }, left: storage + " db Keep"},
 		"another app guards the claim":        {both: func(c *testCluster) { c.addApp("next") }, left: storage + " next"},
 		"the host has an incident":            {both: (*testCluster).addIncident, left: "attachment"},
@@ -129,7 +129,7 @@ func TestSweep(t *testing.T) {
 		"an app in another namespace guards the storage": {both: func(c *testCluster) {
 			c.more = append(c.more, claim("lab", "copy", "alias"), volume("alias", "lab", "copy"),
 				&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "lab", Annotations: map[string]string{v1alpha1.AnnotationClaims: "db=copy"}}})
-		}, left: storage + " db Keep"},
+		}, left: storage + " db"},
 		"a waiting pod needs its annotation": {both: func(c *testCluster) {
 			c.pod.Annotations, c.pod.Spec.SchedulingGates = map[string]string{v1alpha1.AnnotationAsked: "asked"}, []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
 		}, left: "asked"},

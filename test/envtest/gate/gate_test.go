@@ -38,6 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
+	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/test/envtest"
 )
@@ -97,6 +98,7 @@ func (s *testNamespace) startHoldfast() {
 	watch := observation.NewClock(clock.RealClock{})
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch, Prober: observation.NewProber(watch, func(string) {}), Self: "test"}
 	s.must(apps.SetupWithManager(mgr, make(chan event.GenericEvent)))
+	s.must(sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader()}.SetupWithManager(mgr))
 	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("holdfast"), Clock: watch}
 	s.must(gate.SetupWithManager(mgr))
 	direct, err := client.New(config, client.Options{Scheme: envtest.Scheme()})
@@ -383,4 +385,32 @@ func TestGateWithStatefulSetPod(t *testing.T) {
 	}
 	s.finishPod("backup")
 	s.awaitClaimList("app=data-db-*@db-*")
+}
+
+// TestBoundPodIsReplacedAndKeysAreTakenBack: the policies and the manager's rights allow both.
+func TestBoundPodIsReplacedAndKeysAreTakenBack(t *testing.T) {
+	s := newTestNamespace(t)
+	set := s.createDeployment()
+	s.create(s.pod("backup", nil, "data"))
+	s.awaitAdmitted("backup")
+	s.schedule("backup", s.node("one"))
+	bound := s.pod("db-5c-a", set, "data")
+	s.create(bound)
+	s.awaitAdmitted(bound.Name)
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: s.node("one")}}
+	s.change(node, func() { node.Spec.Unschedulable = true })
+	s.await("the pod that is bound to the cordoned host to be deleted", func(ctx context.Context) (bool, error) {
+		err := cluster.Client.Get(ctx, client.ObjectKeyFromObject(bound), bound)
+		return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
+	})
+
+	s.create(s.pod("db-5c-b", set, "data"))
+	s.awaitWaiting("db-5c-b", "is cordoned")
+	app := s.app("")
+	s.change(app, func() { app.Spec.Mode = v1alpha1.ModeObserve })
+	s.awaitClaimList("")
+	s.awaitAdmitted("db-5c-b")
+	s.await("the pods to lose their labels", func(context.Context) (bool, error) {
+		return len(s.get("backup").Labels) == 0 && len(s.get("db-5c-b").Labels) == len(labels), nil
+	})
 }

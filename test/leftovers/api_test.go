@@ -1,0 +1,210 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package leftovers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/types"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	clienttesting "k8s.io/client-go/testing"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+)
+
+// apiServer is an API server in memory. Its watches lose no change, and may be late.
+type apiServer struct {
+	client.WithWatch
+	store client.WithWatch
+
+	// mu puts writes and the lists of informers into one order.
+	mu      sync.Mutex
+	uids    int
+	watches map[schema.GroupVersionKind][]*lateWatch
+}
+
+func newAPIServer() *apiServer {
+	scheme, kinds := runtime.NewScheme(), meta.NewDefaultRESTMapper(nil)
+	utilruntime.Must(errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
+	for kind := range scheme.AllKnownTypes() {
+		kinds.Add(kind, scopeOf(kind.Kind))
+	}
+	a := &apiServer{watches: map[schema.GroupVersionKind][]*lateWatch{}}
+	a.store = fake.NewClientBuilder().WithScheme(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
+		WithObjectTracker(clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder())).
+		WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}, &v1alpha1.HostIncident{}, &v1alpha1.FencingProfile{}, &v1alpha1.HostRemediation{}).
+		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).Build()
+	a.WithWatch = interceptor.NewClient(a.store, aroundWrites(a.write))
+	return a
+}
+
+func scopeOf(kind string) meta.RESTScope {
+	switch kind {
+	case "Node", "Namespace", "PersistentVolume", "VolumeAttachment", "CSIDriver", "HostIncident", "HostAttestation", "FencingProfile", "GuardConfig":
+		return meta.RESTScopeRoot
+	}
+	return meta.RESTScopeNamespace
+}
+
+// aroundWrites returns hooks that pass every write to one function.
+func aroundWrites(around func(ctx context.Context, o client.Object, do func() error) error) interceptor.Funcs {
+	return interceptor.Funcs{
+		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+			return around(ctx, o, func() error { return c.Create(ctx, o, opts...) })
+		},
+		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
+			return around(ctx, o, func() error { return c.Update(ctx, o, opts...) })
+		},
+		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
+			return around(ctx, o, func() error { return c.Patch(ctx, o, p, opts...) })
+		},
+		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
+			return around(ctx, o, func() error { return c.Delete(ctx, o, opts...) })
+		},
+		SubResourceUpdate: func(ctx context.Context, c client.Client, sub string, o client.Object, opts ...client.SubResourceUpdateOption) error {
+			return around(ctx, o, func() error { return c.SubResource(sub).Update(ctx, o, opts...) })
+		},
+		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
+			return around(ctx, o, func() error { return c.SubResource(sub).Patch(ctx, o, p, opts...) })
+		},
+	}
+}
+
+// write gives a new object its identity, carries a write out, and tells the watches.
+func (a *apiServer) write(ctx context.Context, o client.Object, do func() error) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	kind, err := apiutil.GVKForObject(o, a.Scheme())
+	if err != nil {
+		return err
+	}
+	key := client.ObjectKeyFromObject(o)
+	before := a.read(ctx, kind, key)
+	if before == nil && o.GetResourceVersion() == "" {
+		a.uids++
+		o.SetUID(types.UID(fmt.Sprint("uid", a.uids)))
+		o.SetGeneration(1)
+		o.SetCreationTimestamp(metav1.Now())
+	}
+	if err := do(); err != nil {
+		return err
+	}
+	change := watch.Event{Type: watch.Modified, Object: a.read(ctx, kind, key)}
+	switch {
+	case change.Object == nil:
+		change = watch.Event{Type: watch.Deleted, Object: before}
+	case before == nil:
+		change.Type = watch.Added
+	}
+	for _, w := range a.watches[kind] {
+		w.send(change)
+	}
+	return nil
+}
+
+// read returns an object, or nil.
+func (a *apiServer) read(ctx context.Context, kind schema.GroupVersionKind, key client.ObjectKey) runtime.Object {
+	o, err := a.Scheme().New(kind)
+	if err != nil || a.store.Get(ctx, key, o.(client.Object)) != nil {
+		return nil
+	}
+	return o
+}
+
+// listWatch is the source of an informer for the kind of the example. It learns of each change after the lag.
+func (a *apiServer) listWatch(example runtime.Object, lag time.Duration) toolscache.ListerWatcher {
+	kind, err := apiutil.GVKForObject(example, a.Scheme())
+	utilruntime.Must(err)
+	_, onlyMetadata := example.(*metav1.PartialObjectMetadata)
+	var opened *lateWatch
+	return listThenWatch{&toolscache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+			list, err := a.Scheme().New(kind.GroupVersion().WithKind(kind.Kind + "List"))
+			if err != nil {
+				return nil, err
+			}
+			if onlyMetadata {
+				list = &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: kind.GroupVersion().String(), Kind: kind.Kind + "List"}}
+			}
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			opened = &lateWatch{lag: lag, onlyMetadata: onlyMetadata, kind: kind, ended: ctx.Done(), due: make(chan dueEvent, 1000)}
+			a.watches[kind] = append(a.watches[kind], opened)
+			return list, a.store.List(ctx, list.(client.ObjectList))
+		},
+		WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) { return opened.start(), nil },
+	}}
+}
+
+// listThenWatch tells informers not to ask a watch for the objects that exist.
+type listThenWatch struct{ *toolscache.ListWatch }
+
+func (listThenWatch) IsWatchListSemanticsUnSupported() bool { return true }
+
+// lateWatch delivers changes in their order, each after a lag.
+type lateWatch struct {
+	kind         schema.GroupVersionKind
+	onlyMetadata bool
+	lag          time.Duration
+	ended        <-chan struct{}
+	due          chan dueEvent
+}
+
+type dueEvent struct {
+	watch.Event
+	at time.Time
+}
+
+func (w *lateWatch) send(change watch.Event) {
+	select {
+	case <-w.ended:
+		return
+	default:
+	}
+	change.Object = change.Object.DeepCopyObject()
+	if w.onlyMetadata {
+		change.Object = meta.AsPartialObjectMetadata(change.Object.(client.Object))
+		change.Object.GetObjectKind().SetGroupVersionKind(w.kind)
+	}
+	w.due <- dueEvent{change, time.Now().Add(w.lag)}
+}
+
+func (w *lateWatch) start() watch.Interface {
+	out := make(chan watch.Event)
+	go func() {
+		for {
+			select {
+			case <-w.ended:
+				return
+			case next := <-w.due:
+				select {
+				case <-w.ended:
+				case <-time.After(time.Until(next.at)):
+				}
+				select {
+				case <-w.ended:
+				case out <- next.Event:
+				}
+			}
+		}
+	}()
+	return watch.NewProxyWatcher(out)
+}

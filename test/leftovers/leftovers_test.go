@@ -1,0 +1,83 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+// Package leftovers checks that Holdfast takes back what it has written. It runs the real controllers, with their watches
+// and caches, on an API server in memory and in simulated time.
+package leftovers
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-logr/logr"
+	ctrl "sigs.k8s.io/controller-runtime"
+)
+
+var (
+	sequences = flag.Int("sequences", 6, "how many random sequences TestNothingIsLeft plays")
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first sequence; the others count up from it")
+)
+
+// steps is the length of a sequence.
+const steps = 50
+
+func TestMain(m *testing.M) {
+	ctrl.SetLogger(logr.Discard())
+	os.Exit(m.Run())
+}
+
+// TestNothingIsLeft plays random changes of a cluster while managers die. Once the controllers have settled, every key of
+// Holdfast is accounted for, and everything that an app guards has its key. The seed fixes the changes, but not the order
+// in which the controllers' goroutines run.
+func TestNothingIsLeft(t *testing.T) {
+	for i := range uint64(*sequences) {
+		seed := *firstSeed + i
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { play(newWorld(t, rand.New(rand.NewPCG(seed, 0)))) })
+		})
+	}
+}
+
+func play(w *world) {
+	defer w.stopManager()
+	w.startManager()
+	for range len(namespaces) * len(workloads) {
+		w.createApp()
+	}
+	for range steps {
+		w.step()
+	}
+	w.settle()
+	w.check("while kubelets are down", (*census).checkHeldLists)
+	w.note("all kubelets return")
+	clear(w.kubeletDown)
+	w.settle()
+	w.check("after the sequence", (*census).checkAll)
+	w.deleteAllApps()
+	w.settle()
+	w.check("without apps", (*census).checkAll)
+}
+
+// settle gives a manager that does not die the time for all its regular looks, which are up to a minute apart.
+func (w *world) settle() {
+	if !w.manager.spare() {
+		w.stopManager()
+		w.startManager()
+	}
+	w.run(150 * time.Second)
+}
+
+func (w *world) check(when string, check func(*census)) {
+	w.t.Helper()
+	c := takeCensus(w)
+	if check(c); len(c.faults) > 0 {
+		w.t.Fatalf("%s:\n  %s\nafter these steps:\n  %s", when, strings.Join(c.faults, "\n  "), strings.Join(w.story, "\n  "))
+	}
+}

@@ -1,0 +1,143 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package leftovers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+	"net/http"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/clock"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/controller-runtime/pkg/config"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
+
+	"github.com/holdfast-dev/holdfast/controllers/agentclient"
+	"github.com/holdfast-dev/holdfast/controllers/drill"
+	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
+	"github.com/holdfast-dev/holdfast/controllers/heldlist"
+	"github.com/holdfast-dev/holdfast/controllers/hostincident"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/podgate"
+	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/controllers/remediation"
+	"github.com/holdfast-dev/holdfast/controllers/sweep"
+)
+
+// managerProcess is one process of the manager, with its own caches and memory.
+type managerProcess struct {
+	cancel context.CancelFunc
+	ended  chan error
+
+	mu sync.Mutex
+	// writesLeft is how many more writes the process gets out before it dies.
+	writesLeft int
+}
+
+var errDead = errors.New("the process has died")
+
+func (m *managerProcess) write(_ context.Context, _ client.Object, do func() error) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.writesLeft == 0 {
+		return errDead
+	}
+	if m.writesLeft--; m.writesLeft == 0 {
+		m.cancel()
+	}
+	return do()
+}
+
+// dieAfter lets the process die right after a number of further writes, unless it is dead.
+func (m *managerProcess) dieAfter(writes int) (alive bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.writesLeft > 0 {
+		m.writesLeft = writes
+		return true
+	}
+	return false
+}
+
+// spare keeps the process from dying, and reports whether it still lives.
+func (m *managerProcess) spare() bool { return m.dieAfter(math.MaxInt) }
+
+func (w *world) stopManager() {
+	if m := w.manager; m != nil {
+		m.dieAfter(0)
+		m.cancel()
+		w.must(<-m.ended)
+		w.manager = nil
+	}
+}
+
+// noNetwork is the transport of the manager's own clients, which no controller uses here.
+type noNetwork struct{}
+
+func (noNetwork) RoundTrip(*http.Request) (*http.Response, error) {
+	return nil, errors.New("there is no network")
+}
+
+// startManager starts a process whose cache lags by a different time for each kind.
+func (w *world) startManager() {
+	ctx, cancel := context.WithCancel(w.t.Context())
+	m := &managerProcess{cancel: cancel, ended: make(chan error, 1), writesLeft: math.MaxInt}
+	api, salt := interceptor.NewClient(w.api, aroundWrites(m.write)), w.random.Uint32()
+	mgr, err := ctrl.NewManager(&rest.Config{Host: "api.invalid", Transport: noNetwork{}}, ctrl.Options{
+		Scheme: api.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)},
+		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return api.RESTMapper(), nil },
+		Cache: cache.Options{NewInformer: func(_ toolscache.ListerWatcher, example runtime.Object, _ time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+			lags := []time.Duration{0, 0, 30 * time.Millisecond, 400 * time.Millisecond, 1500 * time.Millisecond}
+			lag := lags[crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %T", salt, example))%uint32(len(lags))]
+			return toolscache.NewSharedIndexInformer(w.api.listWatch(example, lag), example, 0, indexers)
+		}},
+		NewClient: func(_ *rest.Config, options client.Options) (client.Client, error) {
+			return interceptor.NewClient(api, interceptor.Funcs{
+				Get: func(ctx context.Context, _ client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+					return options.Cache.Reader.Get(ctx, key, o, opts...)
+				},
+				List: func(ctx context.Context, _ client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+					return options.Cache.Reader.List(ctx, list, opts...)
+				}}), nil
+		}})
+	w.must(err)
+	w.must(inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer(), power.MachineIndex))
+	w.must(setUpControllers(mgr, api))
+	go func() { m.ended <- mgr.Start(ctx) }()
+	w.manager = m
+	w.pause(time.Second) // until its caches are filled
+}
+
+// setUpControllers registers the controllers that write keys. The prober is not started, and there are no agents.
+func setUpControllers(mgr ctrl.Manager, live client.Reader) error {
+	cached, steady := mgr.GetClient(), observation.NewClock(clock.RealClock{})
+	prober, leases := observation.NewProber(steady, func(string) {}), observation.NewLeases(steady)
+	devices := &power.Devices{Cache: cached, Secrets: live, Clock: steady}
+	hosts := &hostincident.Reconciler{Client: cached, Live: live, Clock: steady, Leases: leases, Timers: observation.NewTimers(steady), Prober: prober,
+		API: observation.NewAPIContact(steady), Devices: devices, Self: "manager", CallDeadline: time.Second}
+	return errors.Join(
+		hosts.SetupWithManager(mgr, make(chan event.GenericEvent)),
+		(&heldlist.Reconciler{Client: cached, Live: live}).SetupWithManager(mgr),
+		(&guardedstatefulapp.Reconciler{Client: cached, Live: live, Clock: steady, Prober: prober, Self: "manager"}).SetupWithManager(mgr, make(chan event.GenericEvent)),
+		sweep.Sweeper{Client: cached, Live: live}.SetupWithManager(mgr),
+		(&podgate.Reconciler{Client: cached, Live: live, Clock: steady}).SetupWithManager(mgr),
+		(&remediation.Reconciler{Client: cached, Live: live, Clock: steady}).SetupWithManager(mgr),
+		(&drill.Reconciler{Client: cached, Live: live, Devices: devices, Agents: agentclient.NewAgents(steady, func(string) {}), Clock: steady, Leases: leases,
+			Events: &events.FakeRecorder{}}).SetupWithManager(mgr))
+}
