@@ -79,6 +79,9 @@ func aroundWrites(around func(ctx context.Context, o client.Object, do func() er
 		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
 			return around(ctx, o, func() error { return c.Delete(ctx, o, opts...) })
 		},
+		SubResourceCreate: func(ctx context.Context, c client.Client, sub string, o, body client.Object, opts ...client.SubResourceCreateOption) error {
+			return around(ctx, o, func() error { return c.SubResource(sub).Create(ctx, o, body, opts...) })
+		},
 		SubResourceUpdate: func(ctx context.Context, c client.Client, sub string, o client.Object, opts ...client.SubResourceUpdateOption) error {
 			return around(ctx, o, func() error { return c.SubResource(sub).Update(ctx, o, opts...) })
 		},
