@@ -357,8 +357,8 @@ spec:
           changed.
         displayName: Pod selector
         path: podSelector
-      - description: Enforce acts, Shadow only reports what it would do, Paused plans
-          no action. Pods are held in every mode.
+      - description: Enforce acts. Observe changes nothing, and records what Enforce
+          would have done. Shadow and Paused hold pods, and move none.
         displayName: Mode
         path: mode
         x-descriptors:
@@ -836,6 +836,7 @@ spec:
           - volumesnapshots
           verbs:
           - get
+          - list
           - create
           - delete
         - apiGroups:

@@ -46,6 +46,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/fencingprofile"
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
+	"github.com/holdfast-dev/holdfast/controllers/heldlist"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/maintenance"
@@ -55,6 +56,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/controllers/power/drivers"
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
+	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/controllers/witness"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
 )
@@ -320,9 +322,15 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), mgr.Add(hosts.Resetter), mgr.Add(devices), mgr.Add(queue)); err != nil {
 		return err
 	}
+	if err := (&heldlist.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader()}).SetupWithManager(mgr); err != nil {
+		return err
+	}
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Prober: prober, Self: self,
 		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds}
 	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler)); err != nil {
+		return err
+	}
+	if err := (sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader()}).SetupWithManager(mgr); err != nil {
 		return err
 	}
 	if err := (&maintenance.Reconciler{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("holdfast"), Clock: steady}).SetupWithManager(mgr); err != nil {

@@ -154,7 +154,7 @@ func problemOf(profile *v1alpha1.FencingProfile, host, method string) string {
 
 // status returns the forecast for the app's status. It names only neighbours of the app's own namespace.
 func (f podForecast) status(namespace string) *v1alpha1.Forecast {
-	return &v1alpha1.Forecast{Outcome: f.Outcome, Host: f.host, Reason: f.Reason, NoOtherHost: f.noOtherHost, WithinSeconds: inSeconds(f.Within()),
+	return &v1alpha1.Forecast{Outcome: v1alpha1.Outcome(f.Outcome), Host: f.host, Reason: f.Reason, NoOtherHost: f.noOtherHost, WithinSeconds: inSeconds(f.Within()),
 		Message: forecast.NameNeighbours(f.Message, nameNeighbours(f.Neighbours, namespace))}
 }
 

@@ -24,6 +24,8 @@ const (
 	IndexPodNode = "spec.nodeName"
 	// IndexPodGated finds pods with Holdfast's scheduling gate, under "true".
 	IndexPodGated = "gated"
+	// IndexPodConstrained finds replaceable pods to which Holdfast may have added constraints, under "true".
+	IndexPodConstrained = "constrained"
 	// IndexPodIP finds pods by each of their addresses.
 	IndexPodIP = "status.podIP"
 	// IndexPodClaim finds pods by each claim that they use, as "namespace/claim".
@@ -69,6 +71,7 @@ func Indexes() []CacheIndex {
 	return []CacheIndex{
 		{&corev1.Pod{}, IndexPodNode, pod(func(p *corev1.Pod) []string { return nonEmpty(p.Spec.NodeName) })},
 		{&corev1.Pod{}, IndexPodGated, pod(func(p *corev1.Pod) []string { return nonEmpty(map[bool]string{true: "true"}[placement.Gated(p)]) })},
+		{&corev1.Pod{}, IndexPodConstrained, pod(constrained)},
 		{&corev1.Pod{}, IndexPodIP, pod(PodIPs)},
 		{&corev1.Pod{}, IndexPodClaim, pod(ClaimKeysOf)},
 		{&corev1.Pod{}, IndexPodOwner, controllerUID},
@@ -104,6 +107,14 @@ func controllerUID(o client.Object) []string {
 		return []string{string(owner.UID)}
 	}
 	return nil
+}
+
+func constrained(p *corev1.Pod) []string {
+	none := placement.Constraints{}
+	if !placement.Replaceable(p) || placement.RecordedConstraints(p) == none && placement.UnrecordedConstraints(p, &corev1.PodSpec{}) == none {
+		return nil
+	}
+	return []string{"true"}
 }
 
 func guardedDriver(pv *corev1.PersistentVolume) []string {

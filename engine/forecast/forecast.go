@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -75,11 +74,22 @@ const (
 const (
 	ReasonFenced     = "Fenced"
 	ReasonSelfFenced = "SelfFenced"
+	ReasonNeighbour  = "PreventedByNeighbour"
+)
+
+// Outcome is what becomes of a pod. The API has the same values, and describes them.
+type Outcome string
+
+// The outcomes, the best first.
+const (
+	Moves           Outcome = "Moves"
+	RestartsInPlace Outcome = "RestartsInPlace"
+	StaysHeld       Outcome = "StaysHeld"
 )
 
 // Result is the forecast for one pod.
 type Result struct {
-	Outcome v1alpha1.Outcome
+	Outcome Outcome
 	Reason  string
 	// Message says it in a sentence about "the pod" and "the host". It names no other app.
 	Message string
@@ -104,8 +114,8 @@ func (r Result) Within() (sum time.Duration) {
 }
 
 // Rank orders outcomes, the best first.
-func Rank(o v1alpha1.Outcome) int {
-	return slices.Index([]v1alpha1.Outcome{v1alpha1.OutcomeMoves, v1alpha1.OutcomeRestartsInPlace, v1alpha1.OutcomeStaysHeld}, o)
+func Rank[O ~string](o O) int {
+	return slices.Index([]Outcome{Moves, RestartsInPlace, StaysHeld}, Outcome(o))
 }
 
 // Worst returns the worse of the forecasts for the two ways to die. Its message covers both.
@@ -129,7 +139,7 @@ func (h Host) After(death Death, p Pod) Result {
 	own, proof := h.Policy.Of(p.App), todo.LastAction().Kind
 	switch veto, setting := Veto(own); {
 	case veto != "" && !own.Paused && death == Hang && proof == plan.SwitchOff && !h.Policy.StayOff:
-		return Result{Outcome: v1alpha1.OutcomeRestartsInPlace, Reason: veto, Message: "the pod is replaced when the host has been switched off and on for another app, because its app has " + setting}
+		return Result{Outcome: RestartsInPlace, Reason: veto, Message: "the pod is replaced when the host has been switched off and on for another app, because its app has " + setting}
 	case veto != "":
 		return held(veto, "its app has "+setting)
 	case proof != plan.SwitchOff && proof != plan.Taint:
@@ -137,9 +147,9 @@ func (h Host) After(death Death, p Pod) Result {
 	case proof == plan.Taint && own.MinimumProof > evidence.StrengthSelfFenced:
 		return held(plan.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the host's watchdog")
 	case p.Orphan:
-		return Result{Outcome: v1alpha1.OutcomeStaysHeld, Reason: plan.BlockNoSuccessor, Message: "the pod is deleted and not created again, because it has no controller"}
+		return Result{Outcome: StaysHeld, Reason: plan.BlockNoSuccessor, Message: "the pod is deleted and not created again, because it has no controller"}
 	}
-	r := Result{Outcome: v1alpha1.OutcomeMoves, Reason: ReasonFenced, Terms: h.terms(death, p, seen, proof == plan.Taint)}
+	r := Result{Outcome: Moves, Reason: ReasonFenced, Terms: h.terms(death, p, seen, proof == plan.Taint)}
 	if proof == plan.Taint {
 		r.Reason = ReasonSelfFenced
 	}
@@ -147,7 +157,7 @@ func (h Host) After(death Death, p Pod) Result {
 		r.Message = fmt.Sprintf("the pod serves on another host within %s", r.Within())
 		return r
 	}
-	r.Outcome, r.Reason = v1alpha1.OutcomeRestartsInPlace, plan.NoOtherHost
+	r.Outcome, r.Reason = RestartsInPlace, plan.NoOtherHost
 	r.Message = "the pod can run on no other host (" + p.NoOtherHost + "), so it starts again when the host has booted"
 	switch {
 	case death == PowerLoss:
@@ -161,7 +171,7 @@ func (h Host) After(death Death, p Pod) Result {
 }
 
 func held(reason, because string) Result {
-	return Result{Outcome: v1alpha1.OutcomeStaysHeld, Reason: reason, Message: "the pod stays held, because " + because}
+	return Result{Outcome: StaysHeld, Reason: reason, Message: "the pod stays held, because " + because}
 }
 
 // Veto returns the reason and the setting by which an app keeps its own pods from moving, and its host from being switched
@@ -228,7 +238,7 @@ func (h Host) prevented(reason string) Result {
 			by = append(by, app)
 		}
 	}
-	r := held(v1alpha1.ReasonNeighbour, anotherApp+" has "+setting)
+	r := held(ReasonNeighbour, anotherApp+" has "+setting)
 	r.Neighbours = slices.Sorted(slices.Values(by))
 	return r
 }

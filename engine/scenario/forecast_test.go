@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/plan"
@@ -61,7 +60,7 @@ func TestForecastComesTrue(t *testing.T) {
 			return
 		}
 	}
-	for _, reason := range []string{"Fenced", "SelfFenced", "NoOtherHost", "ModePaused", "ModeShadow", "ActionHold", "AwaitingApproval", v1alpha1.ReasonNeighbour, "Maintenance",
+	for _, reason := range []string{"Fenced", "SelfFenced", "NoOtherHost", "ModePaused", "ModeShadow", "ActionHold", "AwaitingApproval", forecast.ReasonNeighbour, "Maintenance",
 		"NoContrast", "NotObservable", "NoFencingMethod", "BudgetSpent", "HostStaysOff"} {
 		if !reasons[reason] {
 			t.Errorf("no cluster has a forecast with the reason %s", reason)
@@ -131,9 +130,9 @@ func cameTrue(w *Simulation, app string, said forecast.Result, moved, back time.
 	rebooted := w.host.boot != w.firstBoot
 	byItself := rebooted && w.host.watchdog.exists() // then a pod may be back sooner than Holdfast could have moved it
 	switch within := said.Within(); {
-	case said.Outcome == v1alpha1.OutcomeMoves:
+	case said.Outcome == forecast.Moves:
 		return back > 0 && back <= within && (moved > 0 || byItself)
-	case said.Outcome == v1alpha1.OutcomeStaysHeld:
+	case said.Outcome == forecast.StaysHeld:
 		return back == 0 || moved == 0 && rebooted && w.settingsOf(app).Paused || byItself
 	case said.Reason != plan.NoOtherHost:
 		return back > 0 && rebooted

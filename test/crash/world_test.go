@@ -25,6 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/rest"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -152,8 +153,7 @@ func newTestCluster(t *testing.T, change ...func(*v1alpha1.GuardedStatefulApp)) 
 		bmcs: fake.NewWorld(), kubeletRuns: map[string]bool{"a": true, "b": true}, kernelRuns: true, appServes: true, budget: 2,
 		config: &v1alpha1.GuardConfigSpec{}, deletionLocked: map[string]bool{}}
 	w.bmc = w.bmcs.Add("bmc-a", machine, fencing.Credentials{Username: "admin", Password: w.password()})
-	w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.name, Annotations: map[string]string{
-		v1alpha1.AnnotationHeld: "web-0=other,bare", v1alpha1.AnnotationClaims: "other=claim"}}})
+	w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.name, Annotations: map[string]string{v1alpha1.AnnotationClaims: "other=claim"}}})
 	w.createHosts()
 	w.createFirstApp(change...)
 	t.Cleanup(func() {
@@ -292,7 +292,7 @@ func (w *testCluster) startPod(set *appsv1.StatefulSet, letter, ip string) *core
 func (w *testCluster) isOwn(o client.Object) bool {
 	name := o.GetName()
 	switch o.(type) {
-	case *corev1.Pod, *v1alpha1.GuardedStatefulApp, *appsv1.StatefulSet, *appsv1.Deployment, *metav1.PartialObjectMetadata, *corev1.PersistentVolumeClaim:
+	case *corev1.Pod, *v1alpha1.GuardedStatefulApp, *appsv1.StatefulSet, *appsv1.Deployment, *metav1.PartialObjectMetadata, *corev1.PersistentVolumeClaim, *unstructured.Unstructured:
 		name = o.GetNamespace()
 	}
 	return name == w.name || strings.HasPrefix(name, w.name+"-")

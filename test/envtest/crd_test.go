@@ -218,7 +218,7 @@ var refusals = []struct {
 	},
 	{
 		"an unknown mode", validApp, []string{`spec.mode="Off"`},
-		`spec.mode: Unsupported value: "Off": supported values: "Enforce", "Shadow", "Paused"`,
+		`spec.mode: Unsupported value: "Off": supported values: "Enforce", "Observe", "Shadow", "Paused"`,
 	},
 	{
 		"a workload of an unsupported kind", validApp, []string{"spec.workloadRef.kind=DaemonSet"},

@@ -181,9 +181,9 @@ func TestStatusSubresource(t *testing.T) {
 
 // columns are the contract of `kubectl get`. Names in lower case appear with -o wide only.
 var columns = map[string]string{
-	"guardedstatefulapps": "Name Workload Mode Protected Healthy Held Verdict Host Since Age proof fencing reason",
+	"guardedstatefulapps": "Name Workload Mode Protected Healthy Held Verdict Host Since Age If-Host-Dies proof fencing reason",
 	"fencingprofiles":     "Name Hosts Ready Unready Last-Drill Age",
-	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked Host-Back next",
+	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked Host-Back Observe-Only next",
 	"hostattestations":    "Name Node Boot Expires-In Age reason",
 	"guardconfigs":        "Name Policies Proven Leader Age Observed Budget-Used",
 	"hostremediations":    "Name Processing Succeeded Reason Age",

@@ -17,12 +17,12 @@ func TestSpecListsExitCodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for code := range CodeNotNeeded + 1 {
+	for code := range CodeCheckFailed + 1 {
 		if !strings.Contains(string(page), fmt.Sprintf("\n| %d | ", code)) {
 			t.Errorf("the page has no exit code %d", code)
 		}
 	}
-	if rows := regexp.MustCompile(`\n\| \d+ \| `).FindAllString(string(page), -1); len(rows) != CodeNotNeeded+1 {
-		t.Errorf("the page has %d exit codes, want %d", len(rows), CodeNotNeeded+1)
+	if rows := regexp.MustCompile(`\n\| \d+ \| `).FindAllString(string(page), -1); len(rows) != CodeCheckFailed+1 {
+		t.Errorf("the page has %d exit codes, want %d", len(rows), CodeCheckFailed+1)
 	}
 }

@@ -93,7 +93,7 @@ func describeForecast(h forecast.Host, death forecast.Death) string {
 	var parts []string
 	for _, p := range h.Pods {
 		r := h.After(death, p)
-		if r.Outcome == v1alpha1.OutcomeMoves {
+		if r.Outcome == forecast.Moves {
 			r.Message = "the pod serves on another host" // the events have the time
 		}
 		var names []string
