@@ -44,6 +44,8 @@ type Image struct {
 	// Reference is the full name with its tag, such as "docker.io/holdfast.dev/manager:dev".
 	Reference  string
 	Entrypoint []string
+	// Env has entries such as "PATH=/bin", and may be nil.
+	Env []string
 	// User is "UID:GID"; empty is root.
 	User string
 	// Labels may be nil.
@@ -136,6 +138,7 @@ func writeFile(name string, write func(io.Writer) error) error {
 func (i Image) config(layerDigest string) ([]byte, error) {
 	type process struct {
 		Entrypoint []string          `json:"Entrypoint,omitempty"`
+		Env        []string          `json:"Env,omitempty"`
 		User       string            `json:"User,omitempty"`
 		WorkingDir string            `json:"WorkingDir"`
 		Labels     map[string]string `json:"Labels,omitempty"`
@@ -144,7 +147,7 @@ func (i Image) config(layerDigest string) ([]byte, error) {
 		"architecture": cmp.Or(i.Architecture, runtime.GOARCH),
 		"os":           "linux",
 		"created":      time.Unix(0, 0).UTC().Format(time.RFC3339),
-		"config":       process{Entrypoint: i.Entrypoint, User: i.User, WorkingDir: "/", Labels: i.Labels},
+		"config":       process{Entrypoint: i.Entrypoint, Env: i.Env, User: i.User, WorkingDir: "/", Labels: i.Labels},
 		"rootfs":       map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + layerDigest}},
 	})
 }

@@ -29,7 +29,7 @@ func sample(t *testing.T) Image {
 		}
 	}
 	return Image{
-		Reference: "docker.io/holdfast.dev/x:dev", Entrypoint: []string{"/manager"}, User: "65532:65532",
+		Reference: "docker.io/holdfast.dev/x:dev", Entrypoint: []string{"/manager"}, Env: []string{"PATH=/bin"}, User: "65532:65532",
 		Labels: map[string]string{"k": "v"}, Architecture: "amd64",
 		Files: []File{
 			{Source: filepath.Join(dir, "tree"), Target: "/usr/share/x"},
@@ -109,6 +109,7 @@ func TestWriteContent(t *testing.T) {
 		Architecture, OS string
 		Config           struct {
 			Entrypoint []string
+			Env        []string
 			User       string
 			Labels     map[string]string
 		}
@@ -121,6 +122,7 @@ func TestWriteContent(t *testing.T) {
 	}
 	if config.OS != "linux" || config.Architecture != "amd64" || config.Config.User != "65532:65532" ||
 		!reflect.DeepEqual(config.Config.Entrypoint, []string{"/manager"}) || config.Config.Labels["k"] != "v" ||
+		!reflect.DeepEqual(config.Config.Env, []string{"PATH=/bin"}) ||
 		!reflect.DeepEqual(config.Rootfs.DiffIDs, []string{"sha256:" + digest(layer)}) {
 		t.Errorf("config %+v", config)
 	}
