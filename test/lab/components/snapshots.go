@@ -5,9 +5,7 @@ package components
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
@@ -30,20 +28,13 @@ func SnapshotSpecs() []pinned.Spec {
 // SnapshotDefinitions returns the files with the CustomResourceDefinitions of VolumeSnapshots, from the module that
 // their controllers are built with.
 func SnapshotDefinitions(ctx context.Context, root string) ([]string, error) {
-	cmd := exec.CommandContext(ctx, "go", "mod", "download", "-json", snapshotsModule+"/client/v8")
-	cmd.Dir = filepath.Join(root, snapshotsDir)
-	cmd.Env = append(cmd.Environ(), "GOWORK=off")
-	text, err := cmd.Output()
+	dir, err := moduleDir(ctx, root, snapshotsDir, snapshotsModule+"/client/v8")
 	if err != nil {
-		return nil, fmt.Errorf("%s in %s: %w\n%s", cmd, cmd.Dir, err, text)
+		return nil, err
 	}
-	var module struct{ Dir string }
-	if err := json.Unmarshal(text, &module); err != nil {
-		return nil, fmt.Errorf("%s: %w", cmd, err)
-	}
-	files, err := filepath.Glob(filepath.Join(module.Dir, "config/crd/snapshot.storage.k8s.io_*.yaml"))
+	files, err := filepath.Glob(filepath.Join(dir, "config/crd/snapshot.storage.k8s.io_*.yaml"))
 	if err == nil && len(files) == 0 {
-		err = fmt.Errorf("%s has no definitions of VolumeSnapshots", module.Dir)
+		err = fmt.Errorf("%s has no definitions of VolumeSnapshots", dir)
 	}
 	return files, err
 }
