@@ -72,6 +72,7 @@ func (l *Lab) clients() []pki.Subject {
 		{File: "kube-scheduler", User: "system:kube-scheduler"},
 		{File: "kube-proxy", User: "system:kube-proxy"},
 		{File: "csi-attacher", User: attacherUser},
+		{File: "provisioner", User: "lab:provisioner", Groups: []string{"system:masters"}},
 		{File: "snapshotter", User: "lab:snapshotter", Groups: []string{"system:masters"}},
 	}
 	for _, h := range l.Hosts() {

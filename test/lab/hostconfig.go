@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/unit"
 	"github.com/holdfast-dev/holdfast/hack/mkimage"
+	"github.com/holdfast-dev/holdfast/test/lab/clusterdns"
 	"github.com/holdfast-dev/holdfast/test/lab/hostinit"
 )
 
@@ -40,7 +41,7 @@ func (h *Host) configure() error {
 	if err := h.configureKubelet(nil); err != nil {
 		return err
 	}
-	proxy, err := json.MarshalIndent(h.proxyConfig(), "", "  ")
+	proxy, err := json.MarshalIndent(h.lab.proxyConfig(h.entry.Name, h.Address()), "", "  ")
 	if err != nil {
 		return err
 	}
@@ -154,6 +155,9 @@ func (h *Host) kubeletConfig() map[string]any {
 		"shutdownGracePeriod":             "10s",
 		"shutdownGracePeriodCriticalPods": "2s",
 	}
+	if h.lab.AddOns() {
+		config["clusterDNS"], config["clusterDomain"] = []string{clientAddress}, clusterdns.Domain
+	}
 	if h.lab.state.Timings == FastTimings {
 		// The lease is renewed after a quarter of its duration: every 2.5 s.
 		config["nodeLeaseDurationSeconds"] = 10
@@ -171,13 +175,13 @@ func (h *Host) kubeletListens() string {
 	return h.Address()
 }
 
-func (h *Host) proxyConfig() map[string]any {
+func (l *Lab) proxyConfig(node, address string) map[string]any {
 	return map[string]any{
 		"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
-		"mode": "nftables", "hostnameOverride": h.entry.Name, "bindAddress": h.Address(),
-		"clientConnection":   map[string]any{"kubeconfig": h.lab.path("pki", "kube-proxy.kubeconfig")},
+		"mode": "nftables", "hostnameOverride": node, "bindAddress": address,
+		"clientConnection":   map[string]any{"kubeconfig": l.path("pki", "kube-proxy.kubeconfig")},
 		"clusterCIDR":        podRange,
-		"healthzBindAddress": h.Address() + ":10256",
+		"healthzBindAddress": address + ":10256",
 		"metricsBindAddress": "127.0.0.1:10249",
 		// Zero keeps the kernel's settings.
 		"conntrack": map[string]any{

@@ -55,7 +55,7 @@ func (l *Lab) endpoints() []endpoint {
 	return append([]endpoint{
 		control, bmcs,
 		{name: arrayNS, addresses: []string{arrayAddress}},
-		{name: clientNS, addresses: []string{clientAddress}},
+		{name: clientNS, addresses: []string{clientAddress}, services: l.AddOns()},
 	}, hosts...)
 }
 

@@ -61,6 +61,9 @@ type Options struct {
 	Site Site
 	// Snapshots adds VolumeSnapshots, with their real controllers. The first time, these are built.
 	Snapshots bool
+	// AddOns adds what charts and operators expect of a cluster: DNS, and a volume for each claim of the array's classes.
+	// The client's namespace then reaches Services. The first time, the provisioner is built.
+	AddOns bool
 	// Progress gets a line for each step. Default: no output.
 	Progress io.Writer
 	// Root is the checkout. Default: the one that contains the working directory or the executable.

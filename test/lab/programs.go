@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
 	"github.com/holdfast-dev/holdfast/test/lab/hostinit"
 )
@@ -24,17 +25,19 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	paths, err := components.Ensure(ctx, o.Root, release, o.Progress)
+	specs := release.Specs()
+	if o.Snapshots {
+		specs = append(specs, components.SnapshotSpecs()...)
+	}
+	if o.AddOns {
+		specs = append(specs, components.ProvisionerSpec())
+	}
+	paths, err := pinned.Ensure(ctx, o.Root, specs, o.Progress)
 	if err != nil {
 		return err
 	}
 	if err := l.linkPrograms(paths); err != nil {
 		return err
-	}
-	if o.Snapshots {
-		if err := l.installSnapshotters(ctx, o); err != nil {
-			return err
-		}
 	}
 	if err := buildStatic(ctx, o.Root, l.program("pause"), "./test/lab/cmd/pause"); err != nil {
 		return err

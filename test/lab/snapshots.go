@@ -9,18 +9,8 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
 )
-
-// installSnapshotters builds the controllers of VolumeSnapshots, and links them like the other components.
-func (l *Lab) installSnapshotters(ctx context.Context, o Options) error {
-	paths, err := pinned.Ensure(ctx, o.Root, components.SnapshotSpecs(), o.Progress)
-	if err != nil {
-		return err
-	}
-	return l.linkPrograms(paths)
-}
 
 // startSnapshots installs the definitions of VolumeSnapshots with a default class for each driver, and starts their
 // controllers.

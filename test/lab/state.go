@@ -41,6 +41,7 @@ type description struct {
 	APIServers []apiServer `json:"apiServers"`
 	Hosts      []hostEntry `json:"hosts"`
 	Storage    bool        `json:"storage"`
+	AddOns     bool        `json:"addOns"`
 }
 
 // apiServer has the Address of an API server inside the lab. On the machine it is 127.0.0.1:Port.

@@ -94,6 +94,7 @@ func (l *Lab) describe(o Options) error {
 	}
 	l.state = description{
 		Name: o.Name, Phase: phaseStarting, Kubernetes: o.Kubernetes, Timings: o.Timings, Site: o.Site, Root: o.Root, KernelBoot: boot, Storage: true,
+		AddOns: o.AddOns,
 	}
 	for n := 1; n <= o.APIServers; n++ {
 		l.state.APIServers = append(l.state.APIServers, apiServer{Address: apiAddress(n)})
@@ -144,6 +145,11 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 	}
 	if err := l.step("nodes are Ready", func() error { return l.awaitNodes(ctx) }); err != nil {
 		return err
+	}
+	if o.AddOns {
+		if err := l.step("add-ons", func() error { return l.startAddOns(ctx) }); err != nil {
+			return err
+		}
 	}
 	l.state.Phase = phaseUp
 	return l.save()

@@ -6,20 +6,9 @@
 // conflict.
 package components
 
-import (
-	"context"
-	"io"
-
-	"github.com/holdfast-dev/holdfast/hack/pinned"
-)
+import "github.com/holdfast-dev/holdfast/hack/pinned"
 
 const containerdVersion = "v2.4.2"
-
-// Ensure returns the path of every component by name, and builds those that the cache does not have; see
-// [pinned.Ensure]. The first call takes about a quarter of an hour on two cores.
-func Ensure(ctx context.Context, root string, r Release, progress io.Writer) (map[string]string, error) {
-	return pinned.Ensure(ctx, root, r.Specs(), progress)
-}
 
 // Specs returns the components with the default release of Kubernetes.
 func Specs() []pinned.Spec { return DefaultRelease().Specs() }

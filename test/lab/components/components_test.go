@@ -17,6 +17,17 @@ func TestLinkedVersionsMatchGoMod(t *testing.T) {
 	}
 }
 
+func TestVersionsOfOptionalComponentsMatchGoMod(t *testing.T) {
+	checkLinkedVersions(t, append(SnapshotSpecs(), ProvisionerSpec()))
+	found, err := pinned.Lookup(t.Context(), "../../..", []pinned.Spec{CloudNativePGSpec()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if pin := found[0].Version; pin != "v"+CloudNativePGVersion {
+		t.Errorf("CloudNativePGVersion is %s, but the module is pinned at %s", CloudNativePGVersion, pin)
+	}
+}
+
 func checkLinkedVersions(t *testing.T, specs []pinned.Spec) {
 	t.Helper()
 	found, err := pinned.Lookup(t.Context(), "../../..", specs)
@@ -60,6 +71,7 @@ func TestSidecarsShareKubernetesModules(t *testing.T) {
 	shared := versions(t, "kubernetes", "k8s.io/kubernetes/cmd/kube-apiserver", "k8s.io/kubernetes/cmd/kube-controller-manager")
 	for dir, packages := range map[string][]string{
 		"csi-attacher":    {"github.com/kubernetes-csi/external-attacher/v4/cmd/csi-attacher"},
+		"csi-provisioner": {ProvisionerSpec().Package},
 		"csi-snapshotter": {snapshotsModule + "/v8/cmd/csi-snapshotter", snapshotsModule + "/v8/cmd/snapshot-controller"},
 	} {
 		common := 0

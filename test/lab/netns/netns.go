@@ -104,7 +104,7 @@ func Enter(path string) error {
 type DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Dialer returns a function that dials from inside the network namespace. The address has to be an IP address and a
-// port, because the lab has no DNS. The connection can be used in every namespace.
+// port, because only pods look up names. The connection can be used in every namespace.
 func Dialer(path string) DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		host, _, err := net.SplitHostPort(address)
@@ -112,7 +112,7 @@ func Dialer(path string) DialFunc {
 			return nil, err
 		}
 		if net.ParseIP(host) == nil {
-			return nil, fmt.Errorf("dial %s: name an IP address, the lab has no DNS", address)
+			return nil, fmt.Errorf("dial %s: name an IP address, only pods look up names", address)
 		}
 		var conn net.Conn
 		err = Do(path, func() error {

@@ -26,6 +26,7 @@ func init() {
 	register(newBMCControl)
 	register(newBMCRedfish)
 	register(newBMCRelay)
+	register(newDNS)
 }
 
 func newSpawn() *cobra.Command {
@@ -154,6 +155,22 @@ func newBMCRedfish() *cobra.Command {
 				return err
 			}
 			return l.ServeRedfish(cmd.Context())
+		},
+	}
+}
+
+func newDNS() *cobra.Command {
+	return &cobra.Command{
+		Use:    "dns --lab NAME",
+		Short:  "Be the cluster's name server",
+		Hidden: true,
+		Args:   cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			l, err := openLab(cmd)
+			if err != nil {
+				return err
+			}
+			return l.ServeDNS(cmd.Context())
 		},
 	}
 }

@@ -55,6 +55,7 @@ after 20 s instead of 300 s.`,
 	cmd.Flags().StringVar((*string)(&o.Timings), "timings", string(lab.DefaultTimings), "how soon Kubernetes notices a lost host: default or fast")
 	cmd.Flags().StringVar((*string)(&o.Site), "site", string(lab.PlainSite), "how the cluster is set up: plain, or hardened as many are (docs/contributing/lab.md)")
 	cmd.Flags().BoolVar(&o.Snapshots, "snapshots", false, "add VolumeSnapshots and their controllers, which the first time takes minutes")
+	cmd.Flags().BoolVar(&o.AddOns, "add-ons", false, "add cluster DNS, volumes on demand, and Services for the client's namespace")
 	return cmd
 }
 

@@ -46,8 +46,30 @@ func newImageLoad() *cobra.Command {
 
 func newVolume() *cobra.Command {
 	volume := &cobra.Command{Use: "volume", Short: "Make volumes"}
-	volume.AddCommand(newVolumeCreate())
+	volume.AddCommand(newVolumeCreate(), newVolumeLocal())
 	return volume
+}
+
+func newVolumeLocal() *cobra.Command {
+	var namespace string
+	cmd := &cobra.Command{
+		Use:   "local HOST CLAIM",
+		Short: "Make a volume on a host's disk, reserved for a claim of the class local",
+		Args:  cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			h, err := openHost(cmd, args)
+			if err != nil {
+				return err
+			}
+			if err := h.CreateLocalVolume(cmd.Context(), namespace, args[1]); err != nil {
+				return err
+			}
+			claim := namespace + "/" + args[1]
+			return printResult(cmd, map[string]string{"host": h.Name(), "claim": claim}, h.Name()+" has a volume for the claim "+claim)
+		},
+	}
+	cmd.Flags().StringVar(&namespace, "namespace", "default", "namespace of the claim")
+	return cmd
 }
 
 func newVolumeCreate() *cobra.Command {
