@@ -103,14 +103,16 @@ func (s *Cluster) loadImages(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if loaded, err := os.ReadFile(filepath.Join(s.Lab.StateDir(), "images", name)); err == nil && bytes.Equal(loaded, fresh) {
+		loaded, err := os.ReadFile(filepath.Join(s.Lab.StateDir(), "images", name))
+		replaces := err == nil
+		if replaces && bytes.Equal(loaded, fresh) {
 			continue
 		}
 		if err := s.Lab.LoadImage(ctx, tar); err != nil {
 			return err
 		}
-		s.managerImageChanged = s.managerImageChanged || name == "manager.tar"
-		s.agentImageChanged = s.agentImageChanged || name == "witness.tar"
+		s.managerImageChanged = s.managerImageChanged || replaces && name == "manager.tar"
+		s.agentImageChanged = s.agentImageChanged || replaces && name == "witness.tar"
 	}
 	return nil
 }

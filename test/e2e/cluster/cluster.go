@@ -56,6 +56,8 @@ type Options struct {
 	Site lab.Site
 	// WithoutHoldfast installs no operator, no policies and no GuardedStatefulApp.
 	WithoutHoldfast bool
+	// WithoutLedger starts no ledger. The Cluster then has no App.
+	WithoutLedger bool
 	// DeadBMC stops every BMC after everything else runs.
 	DeadBMC bool
 	// Agents runs an agent on every host.
@@ -111,6 +113,7 @@ func SetUp(ctx context.Context, o Options) (*Cluster, error) {
 		{"installing Holdfast", s.installHoldfast},
 		{"placing the witness agents", s.startAgents},
 		{"starting the ledger", s.startLedger},
+		{"adding the BMCs", s.addBMCs},
 		{"guarding the ledger", s.guardLedger},
 		{"starting the ledger's client", func(ctx context.Context) error { return s.startClient(ctx) }},
 		{"stopping the BMCs", s.stopBMCs},
@@ -142,8 +145,12 @@ func (o Options) complete() Options {
 // stepEnabled reports whether the options include a step.
 func (s *Cluster) stepEnabled(step string) bool {
 	switch step {
-	case "installing Holdfast", "guarding the ledger":
+	case "installing Holdfast", "adding the BMCs":
 		return !s.options.WithoutHoldfast
+	case "starting the ledger", "starting the ledger's client":
+		return !s.options.WithoutLedger
+	case "guarding the ledger":
+		return !s.options.WithoutHoldfast && !s.options.WithoutLedger
 	case "placing the witness agents":
 		return s.options.Agents && !s.options.WithoutHoldfast
 	case "stopping the BMCs":

@@ -96,7 +96,7 @@ func (s *Cluster) loadDatabases(ctx context.Context) error {
 		return nil
 	}
 	packages := []string{"dash", "coreutils", "util-linux", "sed", "grep", "postgresql-15", "postgresql-client-15", "mariadb-server-core", "mariadb-client-core", "redis-tools"}
-	files, err := s.debianFiles(ctx, packages)
+	files, err := s.DebianFiles(ctx, packages)
 	if err != nil {
 		return err
 	}

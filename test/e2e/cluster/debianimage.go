@@ -15,9 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/hack/mkimage"
 )
 
-// debianFiles installs Debian packages, and returns their files and those of their dependencies, for an image. Of the
+// DebianFiles installs Debian packages, and returns their files and those of their dependencies, for an image. Of the
 // packages in alone the dependencies are left out.
-func (s *Cluster) debianFiles(ctx context.Context, packages []string, alone ...string) ([]mkimage.File, error) {
+func (s *Cluster) DebianFiles(ctx context.Context, packages []string, alone ...string) ([]mkimage.File, error) {
 	install := exec.CommandContext(ctx, filepath.Join(s.Lab.Root(), "hack", "debian-packages"), slices.Concat(packages, alone)...)
 	if text, err := install.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("install the packages of an image: %w\n%s", err, text)

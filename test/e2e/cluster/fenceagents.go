@@ -16,7 +16,7 @@ var agentPackages = []string{"python3", "python3-pexpect", "python3-pycurl", "py
 // fenceAgentImage returns an image with the agents for the lab's BMCs, made of this machine's installed Debian packages.
 // Package test/fenceagents tests the image that the Dockerfile builds.
 func (s *Cluster) fenceAgentImage(ctx context.Context, program string) (mkimage.Image, error) {
-	files, err := s.debianFiles(ctx, agentPackages, "fence-agents")
+	files, err := s.DebianFiles(ctx, agentPackages, "fence-agents")
 	return mkimage.Image{Reference: "holdfast.dev/fence-agents:dev", Entrypoint: []string{"/usr/bin/tini", "--", "/fence-agents"}, User: "65532:65532",
 		Files: append(files, mkimage.File{Source: program, Target: "/fence-agents", Mode: 0o755})}, err
 }

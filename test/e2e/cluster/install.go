@@ -101,8 +101,8 @@ func (s *Cluster) startLedger(ctx context.Context) error {
 	return err
 }
 
-// guardLedger creates the FencingProfile with the lab's BMCs, and the ledger's GuardedStatefulApp.
-func (s *Cluster) guardLedger(ctx context.Context) error {
+// addBMCs creates the FencingProfile with the lab's BMCs.
+func (s *Cluster) addBMCs(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for _, h := range s.Lab.Hosts() {
@@ -116,9 +116,13 @@ func (s *Cluster) guardLedger(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.kubectl(ctx, profile, "apply", "--server-side", "--force-conflicts", "-f", "-"); err != nil {
-		return err
-	}
+	return s.Apply(ctx, profile)
+}
+
+// guardLedger creates the ledger's GuardedStatefulApp.
+func (s *Cluster) guardLedger(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
 	if s.reused {
 		if err := s.removeOtherApps(ctx); err != nil {
 			return err
@@ -150,6 +154,12 @@ func (s *Cluster) profile() ([]byte, error) {
 		Metadata        metav1.ObjectMeta           `json:"metadata"`
 		Spec            v1alpha1.FencingProfileSpec `json:"spec"`
 	}{p.TypeMeta, p.ObjectMeta, p.Spec}) // without status, which Holdfast writes
+}
+
+// Apply creates or changes the objects of a manifest.
+func (s *Cluster) Apply(ctx context.Context, manifest []byte) error {
+	_, err := s.kubectl(ctx, manifest, "apply", "--server-side", "--force-conflicts", "-f", "-")
+	return err
 }
 
 // Kubectl runs kubectl as the administrator and returns its output, including errors.
