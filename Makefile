@@ -152,6 +152,10 @@ test-fence-agents: deps components ## Build the image of the fence agents as a d
 	@go test -count 1 -timeout 30m -v -skip TestLab $(TESTFLAGS) ./test/fenceagents
 	@$(alone) go test -count 1 -v -run TestLab ./test/fenceagents
 
+.PHONY: test-neighbours
+test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 15 minutes).
+	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/neighbours
+
 .PHONY: e2e
 e2e: deps components ## Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
 	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e -args -full $(E2EFLAGS)
