@@ -40,8 +40,9 @@ func (r *Reconciler) release(ctx context.Context, s *state) error {
 	if err := (sweep.Sweeper{Client: r.Client, Live: r.Live}).TakeBack(ctx, &s.app, s.allPods(), s.volumes()); err != nil {
 		return err
 	}
+	base := now.DeepCopy()
 	controllerutil.RemoveFinalizer(&now, v1alpha1.FinalizerApp)
-	if err := r.Client.Patch(ctx, &now, client.MergeFromWithOptions(&s.app, client.MergeFromWithOptimisticLock{})); client.IgnoreNotFound(err) != nil {
+	if err := r.Client.Patch(ctx, &now, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); client.IgnoreNotFound(err) != nil {
 		return err
 	}
 	s.app = now
