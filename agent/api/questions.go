@@ -60,7 +60,7 @@ func check(q wire.Question) error {
 	for _, f := range []struct {
 		field, text string
 		most        int
-	}{{"name", q.Name, nameBytes}, {"agent", q.Agent, nameBytes}, {"grpc", text(q.GRPC), nameBytes}, {"http", text(q.HTTP), pathBytes}, {"send", q.Send, pathBytes}, {"expect", q.Expect, pathBytes}} {
+	}{{"name", q.Name, nameBytes}, {"agent", q.Agent, nameBytes}, {"grpc", text(q.GRPC), nameBytes}, {"http", text(q.HTTP), pathBytes}, {"headers", q.Headers, wire.MaxHeaderBytes}, {"send", q.Send, pathBytes}, {"expect", q.Expect, pathBytes}} {
 		if len(f.text) > f.most {
 			return fmt.Errorf("%s: it has %d bytes; the limit is %d", f.field, len(f.text), f.most)
 		}

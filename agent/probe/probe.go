@@ -6,17 +6,21 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 
+	"golang.org/x/net/http/httpguts"
 	"google.golang.org/grpc/codes"
 	health "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -156,6 +160,16 @@ func newHTTPRequest(q wire.Question) (*http.Request, error) {
 		return nil, fmt.Errorf("http: %q is not a valid URL path: %w", path, err)
 	}
 	request.Header.Set("User-Agent", "holdfast-probe")
+	given := http.Header{}
+	for line := range strings.Lines(q.Headers) {
+		name, value, found := strings.Cut(strings.TrimSuffix(line, "\n"), ":")
+		if !found || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
+			return nil, errors.New(`headers: each line must have the form "Name: value"`)
+		}
+		given.Add(name, strings.TrimSpace(value))
+	}
+	maps.Copy(request.Header, given)
+	request.Host = cmp.Or(given.Get("Host"), request.Host) // the connection is open already, so this names no other server
 	return request, nil
 }
 

@@ -159,6 +159,8 @@ type Question struct {
 	HTTP *string `json:"http,omitempty"`
 	GRPC *string `json:"grpc,omitempty"`
 	TLS  bool    `json:"tls,omitempty"`
+	// Headers are sent with HTTP, one "Name: value" on each line.
+	Headers string `json:"headers,omitempty"`
 	// Database is asked in its own protocol whether it serves, without a login.
 	Database Database `json:"database,omitempty"`
 	// Send is sent, and Expect has to be in the answer. Without Expect any answer will do. In both a backslash begins an
@@ -166,6 +168,9 @@ type Question struct {
 	Send   string `json:"send,omitempty"`
 	Expect string `json:"expect,omitempty"`
 }
+
+// MaxHeaderBytes bounds the Headers of a Question.
+const MaxHeaderBytes = 2600
 
 // Database is a protocol of databases.
 type Database string

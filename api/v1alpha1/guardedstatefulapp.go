@@ -25,11 +25,16 @@ const (
 	ModePaused Mode = "Paused"
 )
 
-// WorkloadReference names the guarded workload in the namespace of the GuardedStatefulApp.
+// WorkloadReference names the guarded workload in the namespace of the GuardedStatefulApp: a StatefulSet, a Deployment, or
+// the custom resource of an operator. The pods of a custom resource are those with claims that it owns, directly or not.
+// +kubebuilder:validation:XValidation:rule="has(self.apiVersion) && self.apiVersion.contains('.') || !(self.kind.lowerAscii() in ['daemonset', 'replicaset', 'job', 'cronjob', 'pod', 'sts', 'deploy'])",message="kind must be StatefulSet, Deployment or the kind of an operator's resource: select other pods with podSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.apiVersion) || self.apiVersion.contains('.') || self.apiVersion == 'apps/v1' && self.kind.lowerAscii() in ['statefulset', 'deployment']",message="apiVersion must be apps/v1 for a StatefulSet or a Deployment, or else that of the operator's resource: correct it, or leave it out"
 type WorkloadReference struct {
-	// +kubebuilder:validation:Enum=apps/v1
-	APIVersion string `json:"apiVersion"`
-	// +kubebuilder:validation:Enum=StatefulSet;Deployment
+	// APIVersion may be left out. Only its group is compared.
+	// +kubebuilder:validation:MaxLength=317
+	APIVersion string `json:"apiVersion,omitempty"`
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
 	Kind string `json:"kind"`
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
@@ -65,6 +70,20 @@ type HTTPProbe struct {
 	// +kubebuilder:default=HTTP
 	// +kubebuilder:validation:Enum=HTTP;HTTPS
 	Scheme string `json:"scheme,omitempty"`
+	// HTTPHeaders are sent with the request, as by a probe of the kubelet.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=8
+	HTTPHeaders *[]HTTPHeader `json:"httpHeaders,omitempty"` // a pointer, so that HTTPProbe stays comparable
+}
+
+// HTTPHeader is a header of a request.
+type HTTPHeader struct {
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[-A-Za-z0-9]+$`
+	Name string `json:"name"`
+	// +kubebuilder:validation:MaxLength=256
+	// +kubebuilder:validation:Pattern=`^[^\x00-\x1f\x7f]*$`
+	Value string `json:"value"`
 }
 
 // GRPCProbe succeeds when grpc.health.v1.Health/Check answers SERVING.
@@ -178,11 +197,11 @@ type Health struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	StartupSeconds int32 `json:"startupSeconds,omitempty"`
+	// Probes may be left out. Holdfast then derives one from each pod, and shows it in status.members[].derivedProbe.
 	// +listType=map
 	// +listMapKey=name
-	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=8
-	Probes []Probe `json:"probes"`
+	Probes []Probe `json:"probes,omitempty"`
 	// Readiness applies to a pod that its kubelet reports as ready, but that does not answer Holdfast. With Use, the
 	// pod is not restarted. Set Ignore if the readiness probe says nothing about the application.
 	// +kubebuilder:default=Use
@@ -411,16 +430,25 @@ type Objectives struct {
 // +kubebuilder:validation:XValidation:rule="has(self.workloadRef) != has(self.podSelector)",message="set exactly one of workloadRef and podSelector"
 // +kubebuilder:validation:XValidation:rule="has(self.workloadRef) == has(oldSelf.workloadRef) && (!has(self.workloadRef) || self.workloadRef == oldSelf.workloadRef)",message="workloadRef is immutable: delete this GuardedStatefulApp and create another"
 // +kubebuilder:validation:XValidation:rule="has(self.podSelector) == has(oldSelf.podSelector) && (!has(self.podSelector) || self.podSelector == oldSelf.podSelector)",message="podSelector is immutable: delete this GuardedStatefulApp and create another"
-// +kubebuilder:validation:XValidation:rule="self.health.probes.all(p, self.onHostLoss.confirmAfterSeconds >= 2 * p.periodSeconds)",message="onHostLoss.confirmAfterSeconds must be at least twice every health.probes[].periodSeconds: raise confirmAfterSeconds or lower periodSeconds"
+// +kubebuilder:validation:XValidation:rule="!has(self.health.probes) || self.health.probes.all(p, self.onHostLoss.confirmAfterSeconds >= 2 * p.periodSeconds)",message="onHostLoss.confirmAfterSeconds must be at least twice every health.probes[].periodSeconds: raise confirmAfterSeconds or lower periodSeconds"
 // +kubebuilder:validation:XValidation:rule="!has(self.objectives) || !has(self.objectives.recoverWithinSeconds) || self.objectives.recoverWithinSeconds > self.onHostLoss.confirmAfterSeconds",message="objectives.recoverWithinSeconds must be longer than onHostLoss.confirmAfterSeconds: raise recoverWithinSeconds or lower confirmAfterSeconds"
 // +kubebuilder:validation:XValidation:rule="!has(self.objectives) || !has(self.objectives.recoverWithinSeconds) || self.objectives.recoverWithinSeconds >= self.health.startupSeconds",message="objectives.recoverWithinSeconds must not be shorter than health.startupSeconds: raise recoverWithinSeconds or lower startupSeconds"
-// +kubebuilder:validation:XValidation:rule="!has(self.objectives) || !has(self.objectives.disruptionBudget) || self.objectives.disruptionBudget != 'Managed' || has(self.workloadRef)",message="objectives.disruptionBudget Managed needs workloadRef: create a PodDisruptionBudget yourself for pods of podSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.objectives) || !has(self.objectives.disruptionBudget) || self.objectives.disruptionBudget != 'Managed' || has(self.workloadRef) && self.workloadRef.kind.lowerAscii() in ['statefulset', 'deployment'] && (!has(self.workloadRef.apiVersion) || self.workloadRef.apiVersion == 'apps/v1')",message="objectives.disruptionBudget Managed needs workloadRef: create a PodDisruptionBudget yourself for pods of podSelector or of an operator's resource"
 type GuardedStatefulAppSpec struct {
-	WorkloadRef *WorkloadReference    `json:"workloadRef,omitempty"`
+	WorkloadRef *WorkloadReference `json:"workloadRef,omitempty"`
+	// PodSelector selects the pods by their labels, instead of workloadRef. Pods without claims are left out.
 	PodSelector *metav1.LabelSelector `json:"podSelector,omitempty"`
+	// ExcludeClaims names claims of the workload that are not guarded, such as a share that other workloads write to. A
+	// name that ends in * stands for all names that begin like it.
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=253
+	// +kubebuilder:validation:items:Pattern=`^[a-z0-9][-a-z0-9.]*\*?$`
+	ExcludeClaims []string `json:"excludeClaims,omitempty"`
 	// +kubebuilder:default=Enforce
-	Mode   Mode   `json:"mode,omitempty"`
-	Health Health `json:"health"`
+	Mode Mode `json:"mode,omitempty"`
+	// +kubebuilder:default={readiness: Use}
+	Health Health `json:"health,omitempty,omitzero"`
 	// +kubebuilder:default={action: None}
 	OnApplicationFailure OnApplicationFailure `json:"onApplicationFailure,omitempty,omitzero"`
 	// +kubebuilder:default={traffic: Keep}
@@ -455,6 +483,8 @@ const (
 	TrafficNone HeldTraffic = "None"
 	// TrafficWithheld means that the pod is out of its Services although it serves.
 	TrafficWithheld HeldTraffic = "Withheld"
+	// TrafficDeposed means that the pod is out of its Services because another pod has taken its role.
+	TrafficDeposed HeldTraffic = "Deposed"
 )
 
 // Member is one pod of the app.
@@ -466,6 +496,8 @@ type Member struct {
 	Healthy string `json:"healthy"`
 	// Answer is the worst of the probes' latest answers, with the server's own code, for example "Recovering 57P03".
 	Answer string `json:"answer,omitempty"`
+	// DerivedProbe describes the probe that Holdfast has derived from the pod, if the app has none of its own.
+	DerivedProbe string `json:"derivedProbe,omitempty"`
 	// AnsweredStart is the last start of a container after which the application has answered.
 	AnsweredStart *metav1.Time `json:"answeredStart,omitempty"`
 	// Held is the name of the HostIncident that holds the pod. It is empty if the pod is not held.
@@ -475,8 +507,8 @@ type Member struct {
 	Claims []string `json:"claims,omitempty"`
 	// Verdict of the pod's host.
 	Verdict string `json:"verdict,omitempty"`
-	// Traffic says of a held pod whether it is in its Services: Receives, None, or Withheld if it gets none although it
-	// answers its probes and was ready before.
+	// Traffic says of a held pod whether it is in its Services: Receives, None, Deposed if another pod has taken its
+	// role, or Withheld if it gets none although it answers its probes and was ready before.
 	Traffic HeldTraffic `json:"traffic,omitempty"`
 	// IfHostDies says what would become of the pod if its host died now.
 	IfHostDies *Forecast `json:"ifHostDies,omitempty"`
@@ -582,6 +614,13 @@ type Finding struct {
 	Fix string `json:"fix,omitempty"`
 }
 
+// Owner is a custom resource that owns pods.
+type Owner struct {
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Name       string `json:"name"`
+}
+
 // GuardedStatefulAppStatus says what is held, why, since when and on what evidence.
 type GuardedStatefulAppStatus struct {
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
@@ -590,6 +629,9 @@ type GuardedStatefulAppStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 	// Workload is the guarded workload as "kind/name", as shown by kubectl get.
 	Workload string `json:"workload,omitempty"`
+	// Owners are the custom resources through which the resource of workloadRef owns pods.
+	// +listType=atomic
+	Owners []Owner `json:"owners,omitempty"`
 	// Healthy counts the pods that pass their probes, as "passing/total".
 	Healthy string `json:"healthy,omitempty"`
 	// Verdict, Host, Since, Reason and Proof are those of the member that needs most attention.
@@ -635,6 +677,7 @@ type GuardedStatefulAppStatus struct {
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 63",message="metadata.name must not be longer than 63 characters: guarded pods carry it as a label"
+// +kubebuilder:validation:XValidation:rule="!has(oldSelf.status) || !has(oldSelf.status.incident) || !has(self.spec.excludeClaims) || has(oldSelf.spec.excludeClaims) && self.spec.excludeClaims.all(c, c in oldSelf.spec.excludeClaims)",message="spec.excludeClaims cannot grow during an incident, because a held pod may still write to the claim: wait until the incident is over"
 // +kubebuilder:resource:shortName=gsa,categories=holdfast
 // +kubebuilder:printcolumn:name="Workload",type=string,JSONPath=`.status.workload`
 // +kubebuilder:printcolumn:name="Mode",type=string,JSONPath=`.spec.mode`

@@ -814,6 +814,24 @@ spec:
           - list
           - watch
         - apiGroups:
+          - core.strimzi.io
+          resources:
+          - strimzipodsets
+          verbs:
+          - get
+        - apiGroups:
+          - kafka.strimzi.io
+          resources:
+          - kafkanodepools
+          verbs:
+          - get
+        - apiGroups:
+          - kubevirt.io
+          resources:
+          - virtualmachineinstances
+          verbs:
+          - get
+        - apiGroups:
           - ""
           resources:
           - services

@@ -354,6 +354,9 @@ func checkQuestion(q wire.Question) error {
 	if q.Port < 1 || q.Port > 65535 {
 		return errors.New(strconv.Itoa(int(q.Port)) + " is not a TCP port")
 	}
+	if len(q.Headers) > wire.MaxHeaderBytes {
+		return errors.New("its HTTP headers are longer than an agent accepts")
+	}
 	return probe.Check(q)
 }
 

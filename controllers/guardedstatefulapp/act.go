@@ -145,13 +145,13 @@ func (r *Reconciler) markPods(ctx context.Context, s *state) error {
 }
 
 // markTraffic labels pods whose endpoint must stay while their host does not answer and no manager leads. It removes
-// the label if spec.onKubeletFailure.traffic is Follow, and in every mode but Enforce. Pods of another app are left
-// alone.
+// the label if spec.onKubeletFailure.traffic is Follow, in every mode but Enforce, and from a pod with a role, as
+// nobody would notice that another pod takes it. Pods of another app are left alone.
 func (s *state) markTraffic(p *corev1.Pod) {
 	if p.Namespace != s.app.Namespace || p.Labels[v1alpha1.LabelApp] != s.app.Name {
 		return
 	}
-	if m := s.app.Spec.Mode; s.app.Spec.OnKubeletFailure.Traffic != v1alpha1.TrafficFollow && (m == v1alpha1.ModeEnforce || m == "") {
+	if m := s.app.Spec.Mode; s.app.Spec.OnKubeletFailure.Traffic != v1alpha1.TrafficFollow && (m == v1alpha1.ModeEnforce || m == "") && s.facts[p.UID].role.Label == "" {
 		metav1.SetMetaDataLabel(&p.ObjectMeta, v1alpha1.LabelTraffic, v1alpha1.TrafficKeep)
 	} else {
 		delete(p.Labels, v1alpha1.LabelTraffic)

@@ -19,7 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -49,6 +48,12 @@ type state struct {
 	findings    []v1alpha1.Finding
 	budgets     disruptionBudgets
 	forecasts   map[types.UID]podForecast
+	// owners are the custom resources through which an operator's resource owns pods. otherOwners describes those in the
+	// namespace that own pods with claims, and are not the app's.
+	owners []v1alpha1.Owner
+	otherOwners []string
+	// facts has what follows from each of the app's pods and its Services.
+	facts map[types.UID]podFacts
 	// health has the probe results by pod UID.
 	health map[string]observation.Health
 	// appPods is the input of the decision on recycling connections.
@@ -73,14 +78,22 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 		}
 		return nil, client.IgnoreNotFound(err)
 	}
-	var err error
-	if s.guarded, err = inventory.ResolveApp(ctx, r.Client, s.app); err != nil {
+	err := r.gatherOwners(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	withOwners := s.app
+	withOwners.Status.Owners = s.owners
+	if s.guarded, err = inventory.ResolveApp(ctx, r.Client, withOwners); err != nil {
 		return nil, err
 	}
 	if s.claims, err = inventory.ReadClaimIndex(ctx, r.Client, s.guarded.ClaimKeys()); err != nil {
 		return nil, err
 	}
 	if s.otherPods, err = r.findOtherPods(ctx, s); err != nil {
+		return nil, err
+	}
+	if s.capable, err = admission.Discover(r.Client.RESTMapper()); err != nil {
 		return nil, err
 	}
 	if s.refused, err = r.preflight(ctx, s); err != nil {
@@ -101,20 +114,35 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	if client.IgnoreNotFound(err) != nil {
 		return nil, err
 	}
-	if s.capable, err = admission.Discover(r.Client.RESTMapper()); err != nil {
-		return nil, err
-	}
 	if s.unprotected, err = r.unprotected(ctx); err != nil {
 		return nil, err
 	}
 	if s.budgets, err = r.readBudgets(ctx, s); err != nil {
 		return nil, err
 	}
+	r.gatherPodFacts(ctx, s)
 	s.noteKilledPods()
 	r.gatherForecasts(ctx, s, incidents.Items)
 	s.findings = r.findings(ctx, s)
 	s.appPods = r.appPods(s, incidents.Items)
 	return s, nil
+}
+
+type podFacts struct {
+	probes []v1alpha1.Probe
+	// derived describes the probe, if it is not one of the app's own.
+	derived string
+	role    inventory.Role
+}
+
+func (r *Reconciler) gatherPodFacts(ctx context.Context, s *state) {
+	s.facts = make(map[types.UID]podFacts, len(s.guarded.Pods))
+	for i := range s.guarded.Pods {
+		p, f := &s.guarded.Pods[i], podFacts{}
+		f.probes, f.derived = probesOf(ctx, r.Client, &s.guarded, p)
+		f.role, _ = inventory.RoleOf(ctx, r.Client, p) // the next reconcile tries again
+		s.facts[p.UID] = f
+	}
 }
 
 // appPods gathers the input of the decision on recycling connections. Incidents include those that are over.
@@ -244,136 +272,6 @@ func (r *Reconciler) findOtherPods(ctx context.Context, s *state) ([]*corev1.Pod
 	}
 	pods, err := inventory.PodsUsing(ctx, r.Client, aliases)
 	return append(out, slices.DeleteFunc(pods, func(p *corev1.Pod) bool { return known[p.UID] })...), err
-}
-
-// preflight refuses apps that cannot be guarded.
-func (r *Reconciler) preflight(ctx context.Context, s *state) (*refusal, error) {
-	g, w := &s.app, s.guarded.Workload
-	if w == nil {
-		ref := g.Spec.WorkloadRef
-		return &refusal{v1alpha1.ReasonWorkloadMissing, fmt.Sprintf("there is no %s %s/%s: create it, or delete this GuardedStatefulApp and create one with the right spec.workloadRef.name", ref.Kind, g.Namespace, ref.Name)}, nil
-	}
-	taken, err := r.takenBy(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	if taken != "" {
-		return &refusal{v1alpha1.ReasonWorkloadTaken, fmt.Sprintf("%s is guarded by GuardedStatefulApp %s already: delete one of the two", workloadName(w), taken)}, nil
-	}
-	if w.Kind == inventory.KindPods && len(s.guarded.Pods) == 0 {
-		if controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp) {
-			return nil, nil // accepted before: its pods are being replaced
-		}
-		return &refusal{v1alpha1.ReasonWorkloadMissing, "spec.podSelector selects no pod with a PersistentVolumeClaim: start the workload, or correct the selector"}, nil
-	}
-	for _, why := range []string{templateProblem(w), s.rolloutProblem(), unknownPorts(g, w.Template.Spec)} {
-		if why != "" {
-			return &refusal{v1alpha1.ReasonPreflightFailed, why}, nil
-		}
-	}
-	if len(s.guarded.ClaimEntries()) == 0 {
-		return &refusal{v1alpha1.ReasonNoVolumes, workloadName(w) + " uses no PersistentVolumeClaim: there is nothing to guard"}, nil
-	}
-	return nil, nil
-}
-
-// workloadName names the workload in messages.
-func workloadName(w *inventory.Workload) string {
-	if w.Kind == inventory.KindPods {
-		return "a pod of spec.podSelector"
-	}
-	return w.Kind + " " + w.Name
-}
-
-// takenBy returns the name of an app that has the same workload or one of its pods and comes first, or "". An app in mode
-// Observe comes after those in other modes. Otherwise the older one comes first.
-func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
-	g := &s.app
-	var list v1alpha1.GuardedStatefulAppList
-	if err := r.Client.List(ctx, &list, client.InNamespace(g.Namespace), client.UnsafeDisableDeepCopy); err != nil {
-		return "", err
-	}
-	for _, o := range list.Items {
-		older := o.CreationTimestamp.Before(&g.CreationTimestamp) || (o.CreationTimestamp.Equal(&g.CreationTimestamp) && o.Name < g.Name)
-		observes, weObserve := o.Spec.Mode == v1alpha1.ModeObserve, g.Spec.Mode == v1alpha1.ModeObserve
-		if first := weObserve && !observes || weObserve == observes && older; o.UID == g.UID || !first {
-			continue
-		}
-		if o.Spec.WorkloadRef != nil && g.Spec.WorkloadRef != nil {
-			if *o.Spec.WorkloadRef == *g.Spec.WorkloadRef {
-				return o.Name, nil
-			}
-			continue
-		}
-		other, err := inventory.ResolveApp(ctx, r.Client, o)
-		if err != nil {
-			return "", err
-		}
-		for _, p := range other.Pods {
-			if slices.ContainsFunc(s.guarded.Pods, func(ours corev1.Pod) bool { return ours.UID == p.UID }) {
-				return o.Name, nil
-			}
-		}
-	}
-	return "", nil
-}
-
-// templateProblem returns a message if the pod template would let a pod bypass the guard.
-func templateProblem(w *inventory.Workload) string {
-	pod := w.Template.Spec
-	if grace := pod.TerminationGracePeriodSeconds; grace != nil && *grace == 0 {
-		return "terminationGracePeriodSeconds is 0 in the pod template: every delete would remove a pod while it may still write; set at least 1"
-	}
-	for _, t := range pod.Tolerations {
-		if t.Key == "" && t.Operator == corev1.TolerationOpExists {
-			return "the pod template tolerates every taint (operator: Exists without key): Kubernetes would not remove its pods from a fenced host; name the keys"
-		}
-	}
-	for _, v := range pod.Volumes {
-		if v.Ephemeral != nil {
-			return fmt.Sprintf("volume %s is a generic ephemeral volume, which is deleted with its pod: use volumeClaimTemplates or a PersistentVolumeClaim", v.Name)
-		}
-	}
-	return ""
-}
-
-// rolloutProblem returns a message if a rollout of a Deployment could not complete.
-func (s *state) rolloutProblem() string {
-	w := s.guarded.Workload
-	if !w.RollingUpdate {
-		return ""
-	}
-	for _, c := range w.ClaimEntries(s.app.Name) {
-		if !s.claims.ManyHosts(s.app.Namespace + "/" + c.Name) {
-			return fmt.Sprintf("Deployment %s starts new pods before old ones have stopped (strategy RollingUpdate), and both would wait for claim %s, which is for one host: "+
-				"set spec.strategy.type to Recreate, and remove spec.strategy.rollingUpdate", w.Name, c.Name)
-		}
-	}
-	return ""
-}
-
-func unknownPorts(g *v1alpha1.GuardedStatefulApp, pod corev1.PodSpec) string {
-	for _, p := range g.Spec.Health.Probes {
-		if name := unknownPort(p, pod); name != "" {
-			return fmt.Sprintf("spec.health.probes[%s] names port %q, which no container has: correct the name, or use the number", p.Name, name)
-		}
-	}
-	if recycle := g.Spec.Connections.Recycle; recycle != nil {
-		for i, p := range recycle.Ports {
-			if _, ok := ports(pod)[p.StrVal]; p.StrVal != "" && !ok {
-				return fmt.Sprintf("spec.connections.recycle.ports[%d] names port %q, which no container has: correct the name, or use the number", i, p.StrVal)
-			}
-		}
-	}
-	return ""
-}
-
-func unknownPort(p v1alpha1.Probe, pod corev1.PodSpec) string {
-	name := p.TargetPort().StrVal
-	if _, ok := ports(pod)[name]; ok {
-		return ""
-	}
-	return name
 }
 
 // controllerAccounts are service accounts that exist if kube-controller-manager runs with

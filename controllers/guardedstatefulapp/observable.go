@@ -125,7 +125,7 @@ func (s *state) neverPassedProbes() (reason, message string) {
 		return "", ""
 	}
 	return v1alpha1.ReasonProbesUnheard, "these probes have never passed, so their failures are ignored: " + words +
-		"; correct port or path, or allow the manager in the NetworkPolicy. Until then a pod leaves its Services if its kubelet fails"
+		"; correct port or path in spec.health.probes, or allow the manager in the NetworkPolicy. Until then a pod leaves its Services if its kubelet fails"
 }
 
 // probeFailures describes the chosen failures of the app's probes. Pods that are held are left out unless

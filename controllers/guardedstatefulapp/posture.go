@@ -47,7 +47,7 @@ func (r *Reconciler) findings(ctx context.Context, s *state) []v1alpha1.Finding 
 	if s.guarded.Workload == nil {
 		return nil
 	}
-	out := slices.Concat(r.stuckFindings(ctx, s), s.claimFindings(), s.gateFindings(), r.spreadFindings(ctx, s), s.budgetFindings(), s.recoveryFindings(), r.stopFindings(ctx, s))
+	out := slices.Concat(r.stuckFindings(ctx, s), s.claimFindings(), s.gateFindings(), r.spreadFindings(ctx, s), s.budgetFindings(), s.recoveryFindings(), s.specFindings(), r.stopFindings(ctx, s))
 	probes := slices.Clone(s.app.Spec.Health.Probes)
 	for i := range s.guarded.Pods {
 		health, _ := r.Prober.Health(string(s.guarded.Pods[i].UID))
@@ -131,7 +131,7 @@ func (s *state) spread(topologyKey string) string {
 func (s *state) claimFindings() (out []v1alpha1.Finding) {
 	w := s.guarded.Workload
 	for _, c := range w.ClaimEntries(s.app.Name) {
-		if w.Replicas > 1 && !strings.HasSuffix(c.Name, "*") && !s.claims.ManyHosts(s.app.Namespace+"/"+c.Name) {
+		if w.Replicas > 1 && !inventory.Excludes(&s.app, c.Name) && !strings.HasSuffix(c.Name, "*") && !s.claims.ManyHosts(s.app.Namespace+"/"+c.Name) {
 			out = append(out, finding(v1alpha1.ReasonReplicasShareClaim, "",
 				"%d replicas share claim %s, which is for one host: they can only run on one host, one after the other", w.Replicas, c.Name))
 		}

@@ -302,21 +302,26 @@ var refused = map[string]struct {
 	"no PersistentVolumeClaim": {func(s *testCluster) {
 		s.template().Spec.Volumes, s.pod.Spec.Volumes = nil, nil
 	}, v1alpha1.ReasonNoVolumes, []string{"StatefulSet db uses no PersistentVolumeClaim"}},
-	"strategy RollingUpdate on a claim for one host": {func(s *testCluster) {
+	"strategy RollingUpdate on a claim for one host before Kubernetes 1.36": {func(s *testCluster) {
+		s.noMutatingPolicies = true
 		s.useDeployment(1, appsv1.RollingUpdateDeploymentStrategyType)
-	}, v1alpha1.ReasonPreflightFailed, []string{"Deployment db", "RollingUpdate", "claim data", "spec.strategy.type to Recreate"}},
-	"default strategy on a claim for one host": {func(s *testCluster) {
+	}, v1alpha1.ReasonPreflightFailed, []string{"Deployment db", "RollingUpdate", "claim data", `"rollingUpdate":null`, "spec.strategy.type to Recreate at its source"}},
+	"default strategy on a claim for one host before Kubernetes 1.36": {func(s *testCluster) {
+		s.noMutatingPolicies = true
 		s.useDeployment(1, "")
 	}, v1alpha1.ReasonPreflightFailed, []string{"spec.strategy.type to Recreate"}},
-	"strategy RollingUpdate on a claim for one pod": {func(s *testCluster) {
+	"strategy RollingUpdate on a claim for one pod before Kubernetes 1.36": {func(s *testCluster) {
+		s.noMutatingPolicies = true
 		s.useDeployment(2, appsv1.RollingUpdateDeploymentStrategyType)
 		s.claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{rwop}
 	}, v1alpha1.ReasonPreflightFailed, []string{"claim data"}},
-	"strategy RollingUpdate on a claim with ReadWriteMany and another mode": {func(s *testCluster) {
+	"strategy RollingUpdate on a claim with ReadWriteMany and another mode before Kubernetes 1.36": {func(s *testCluster) {
+		s.noMutatingPolicies = true
 		s.useDeployment(2, appsv1.RollingUpdateDeploymentStrategyType)
 		s.claim.Spec.AccessModes = append(s.claim.Spec.AccessModes, rwx)
 	}, v1alpha1.ReasonPreflightFailed, []string{"claim data"}},
-	"strategy RollingUpdate on a missing claim": {func(s *testCluster) {
+	"strategy RollingUpdate on a missing claim before Kubernetes 1.36": {func(s *testCluster) {
+		s.noMutatingPolicies = true
 		s.useDeployment(2, appsv1.RollingUpdateDeploymentStrategyType)
 		s.claim.Name = "else"
 	}, v1alpha1.ReasonPreflightFailed, []string{"claim data"}},
@@ -344,6 +349,10 @@ var accepted = map[string]func(*testCluster){
 	"strategy RollingUpdate on a claim for many hosts": func(s *testCluster) {
 		s.useDeployment(2, appsv1.RollingUpdateDeploymentStrategyType)
 		s.claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{rwx, corev1.ReadOnlyMany}
+	},
+	"strategy RollingUpdate on a claim for one host": func(s *testCluster) { s.useDeployment(1, appsv1.RollingUpdateDeploymentStrategyType) },
+	"a kind as people type it": func(s *testCluster) {
+		s.app.Spec.WorkloadRef = &v1alpha1.WorkloadReference{Kind: "statefulset", Name: "db"}
 	},
 	"a younger app on the same workload":         func(s *testCluster) { s.others = append(s.others, newApp("younger", 3, "StatefulSet")) },
 	"an older app on a workload of another kind": func(s *testCluster) { s.others = append(s.others, newApp("older", 1, "Deployment")) },

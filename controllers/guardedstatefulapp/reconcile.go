@@ -44,6 +44,7 @@ type Reconciler struct {
 	// kubeletPorts caches which kubelet ports answer.
 	kubeletPorts kubeletPorts
 	cluster      sharedCluster
+	owners       ownerChains
 	// movesMu lets one app at a time begin a repair for a fault of a host.
 	movesMu sync.Mutex
 	// separateAccounts is true once the controller manager was seen to use a service account for each controller.

@@ -30,7 +30,7 @@ func (r *Reconciler) record(ctx context.Context, s *state, acted error) error {
 	before := s.app.Status.DeepCopy()
 	st := &s.app.Status
 	st.ObservedGeneration = s.app.Generation
-	st.Workload = "pods"
+	st.Workload, st.Owners = "pods", s.owners
 	if ref := s.app.Spec.WorkloadRef; ref != nil {
 		st.Workload = strings.ToLower(ref.Kind) + "/" + ref.Name
 	}
@@ -73,10 +73,13 @@ func (r *Reconciler) setMembers(s *state) {
 			continue // Deployments leave finished pods behind
 		}
 		m := v1alpha1.Member{Pod: p.Name, PodUID: string(p.UID), Host: p.Spec.NodeName, Healthy: "Unknown", Held: p.Labels[v1alpha1.LabelHold],
-			Claims: inventory.ClaimsOf(p), Verdict: verdict.Healthy.String()}
+			Claims: inventory.ClaimsOf(p), Verdict: verdict.Healthy.String(), DerivedProbe: s.facts[p.UID].derived}
 		if a, ok := s.health[string(p.UID)]; ok {
 			if s.onlyKernelAnswers(p) {
 				a.Serving, a.Answer = evidence.ServingNo, wire.ServerAnswer{State: wire.ServerSilent}
+			}
+			if a.Unproven && m.Held == "" && inventory.PodConditionTrue(p, corev1.PodReady) {
+				a.Serving = evidence.ServingYes // a wrong guess of ours must not keep the app from being Ready
 			}
 			m.Healthy, m.Answer = a.Serving.String(), a.Answer.Summary()
 			if a.Serving == evidence.ServingYes {
@@ -99,7 +102,7 @@ func (r *Reconciler) setMembers(s *state) {
 		if f, known := s.forecasts[p.UID]; known {
 			m.IfHostDies = f.status(s.app.Namespace)
 		}
-		m.Traffic = heldTraffic(p, m)
+		m.Traffic = heldTraffic(p, m, s.facts[p.UID].role)
 		members = append(members, m)
 	}
 	sort.Slice(members, func(i, j int) bool { return members[i].Pod < members[j].Pod })
@@ -120,7 +123,7 @@ func (s *state) wantedPods() int {
 }
 
 // heldTraffic says whether a held pod gets traffic. Kubernetes leaves ContainersReady as the kubelet has last reported it.
-func heldTraffic(p *corev1.Pod, m v1alpha1.Member) v1alpha1.HeldTraffic {
+func heldTraffic(p *corev1.Pod, m v1alpha1.Member, role inventory.Role) v1alpha1.HeldTraffic {
 	switch {
 	case m.Held == "":
 		return ""
@@ -128,6 +131,8 @@ func heldTraffic(p *corev1.Pod, m v1alpha1.Member) v1alpha1.HeldTraffic {
 		return v1alpha1.TrafficNone
 	case inventory.PodConditionTrue(p, corev1.PodReady):
 		return v1alpha1.TrafficReceives
+	case role.TakenBy != "":
+		return v1alpha1.TrafficDeposed
 	case m.Healthy == string(metav1.ConditionTrue) && inventory.PodConditionTrue(p, corev1.ContainersReady):
 		return v1alpha1.TrafficWithheld
 	default:
@@ -139,7 +144,7 @@ func heldTraffic(p *corev1.Pod, m v1alpha1.Member) v1alpha1.HeldTraffic {
 func (s *state) onlyKernelAnswers(p *corev1.Pod) bool {
 	h := s.incidents[p.Spec.NodeName]
 	return h != nil && h.Status.Verdict == verdict.Hung.String() && s.health[string(p.UID)].Serving == evidence.ServingYes &&
-		onlyConnect(s.app.Spec.Health.Probes)
+		onlyConnect(s.facts[p.UID].probes)
 }
 
 // judgePod returns the verdict on a pod whose host has no incident. failed means that an earlier leader found a failure.

@@ -81,8 +81,10 @@ func (r *Reconciler) silentApp(ctx context.Context, s *state) (plan.SilentApp, e
 // recover at the same moment, and are not probed at the same moment.
 func (s *state) catchUpTime() time.Duration {
 	var period int32
-	for _, p := range s.app.Spec.Health.Probes {
-		period = max(period, p.PeriodSeconds)
+	for _, f := range s.facts {
+		for _, p := range f.probes {
+			period = max(period, p.PeriodSeconds, p.TimeoutSeconds)
+		}
 	}
 	return seconds(s.app.Spec.OnApplicationFailure.AfterSeconds + period)
 }

@@ -46,8 +46,10 @@ func targets(ctx context.Context, from client.Reader, app *inventory.App, clock 
 		if p.Status.PodIP == "" || p.Spec.NodeName == "" || placement.TerminalPhase(p) {
 			continue
 		}
-		out = append(out, observation.Target{App: app.Key(), Pod: p.Namespace + "/" + p.Name, UID: string(p.UID), Host: p.Spec.NodeName,
-			IP: p.Status.PodIP, IPs: inventory.PodIPs(p), Ports: ports(p.Spec), Health: withoutIntercepted(p, app.Spec.Health), Uptime: uptime(p, clock),
+		health, derived := app.Spec.Health, ""
+		health.Probes, derived = probesOf(ctx, from, app, p)
+		out = append(out, observation.Target{Derived: derived != "", App: app.Key(), Pod: p.Namespace + "/" + p.Name, UID: string(p.UID), Host: p.Spec.NodeName,
+			IP: p.Status.PodIP, IPs: inventory.PodIPs(p), Ports: ports(p.Spec), Health: withoutIntercepted(p, health), Uptime: uptime(p, clock),
 			Drivers: inventory.DriversOf(ctx, from, p)})
 	}
 	return out

@@ -102,9 +102,7 @@ func (r *Reconciler) enqueueOnce() handler.EventHandler {
 func (r *Reconciler) enqueueNeighbours() handler.EventHandler {
 	enqueue := func(ctx context.Context, o client.Object, q queue) {
 		g := o.(*v1alpha1.GuardedStatefulApp)
-		others := r.selectApps(ctx, g.Namespace, func(other *v1alpha1.GuardedStatefulApp) bool {
-			return other.Spec.WorkloadRef == nil || g.Spec.WorkloadRef == nil || *other.Spec.WorkloadRef == *g.Spec.WorkloadRef
-		})
+		others := r.selectApps(ctx, g.Namespace, func(other *v1alpha1.GuardedStatefulApp) bool { return inventory.MayOverlap(other, g) })
 		for _, host := range inventory.HostsOf(g) {
 			others = append(others, r.appsWithMemberOn(ctx, host)...)
 		}
@@ -215,7 +213,7 @@ func (r *Reconciler) possibleOwners(ctx context.Context, p *corev1.Pod) []reconc
 	owner := metav1.GetControllerOfNoCopy(p)
 	return r.selectApps(ctx, p.Namespace, func(g *v1alpha1.GuardedStatefulApp) bool {
 		ref := g.Spec.WorkloadRef
-		return ref == nil || owner != nil && (owner.Name == ref.Name || strings.HasPrefix(owner.Name, ref.Name+"-"))
+		return inventory.BuiltInKind(ref) == inventory.KindPods || owner != nil && (owner.Name == ref.Name || strings.HasPrefix(owner.Name, ref.Name+"-"))
 	})
 }
 
@@ -232,11 +230,11 @@ func (r *Reconciler) appsGuarding(ctx context.Context, pods []corev1.Pod, persis
 	return out
 }
 
-// appsOfWorkload returns the apps that reference a workload, and all apps that select pods by label.
+// appsOfWorkload returns the apps that reference a workload, and all apps of a selector or an operator's resource.
 func (r *Reconciler) appsOfWorkload(ctx context.Context, namespace, kind, name string) []reconcile.Request {
 	return r.selectApps(ctx, namespace, func(g *v1alpha1.GuardedStatefulApp) bool {
-		ref := g.Spec.WorkloadRef
-		return ref == nil || ref.Kind == kind && ref.Name == name
+		is := inventory.BuiltInKind(g.Spec.WorkloadRef)
+		return is == inventory.KindPods || is == kind && g.Spec.WorkloadRef.Name == name
 	})
 }
 

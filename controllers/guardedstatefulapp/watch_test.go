@@ -34,7 +34,7 @@ func (q *recordingQueue) AddAfter(app reconcile.Request, _ time.Duration) {
 func TestNeighboursAreEnqueued(t *testing.T) {
 	app := func(namespace, name, workload, host string) *v1alpha1.GuardedStatefulApp {
 		return &v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Generation: 1},
-			Spec:   v1alpha1.GuardedStatefulAppSpec{WorkloadRef: &v1alpha1.WorkloadReference{Name: workload}},
+			Spec:   v1alpha1.GuardedStatefulAppSpec{WorkloadRef: &v1alpha1.WorkloadReference{Kind: "StatefulSet", Name: workload}},
 			Status: v1alpha1.GuardedStatefulAppStatus{ObservedGeneration: 1, Members: []v1alpha1.Member{{Host: host}}}}
 	}
 	scheme := runtime.NewScheme()

@@ -100,6 +100,8 @@ func (r *Reconciler) addWriter(ctx context.Context, w *hostState, p *corev1.Pod,
 	a.EndpointReady = inventory.PodConditionTrue(p, corev1.PodReady)
 	a.EndpointShouldBeReady = !a.EndpointReady && shouldBeReady(p)
 	a.WasReady = wasReady(p)
+	role, err := inventory.RoleOf(ctx, r.Client, p)
+	a.Role, a.RoleTakenBy, a.WasReady = role.Label, role.TakenBy, a.WasReady && err == nil // in doubt, Kubernetes decides
 	w.snapshot.Apps = append(w.snapshot.Apps, a)
 }
 

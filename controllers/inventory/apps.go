@@ -6,6 +6,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -16,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -121,11 +123,15 @@ func ResolveApp(ctx context.Context, c client.Reader, g v1alpha1.GuardedStateful
 		}
 		app.Pods = append(app.Pods, p)
 		for _, claim := range ClaimsOf(&p) {
-			app.Claims[claim] = true
+			if !Excludes(&g, claim) {
+				app.Claims[claim] = true
+			}
 		}
 	}
 	if app.Workload != nil && app.Workload.Kind == KindPods && len(app.Pods) > 0 {
-		youngest := slices.MaxFunc(app.Pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+		youngest := slices.MaxFunc(app.Pods, func(a, b corev1.Pod) int {
+			return cmp.Or(cmp.Compare(lasts(&a), lasts(&b)), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
+		})
 		app.Workload.Template = corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: youngest.Labels}, Spec: youngest.Spec}
 	}
 	if err := app.addClaims(ctx, c); err != nil {
@@ -142,6 +148,31 @@ func ResolveApp(ctx context.Context, c client.Reader, g v1alpha1.GuardedStateful
 	return app, nil
 }
 
+// lasts is 0 for the pod of a Job, which says little about the other pods of its app, and 1 for these.
+func lasts(p *corev1.Pod) int {
+	if owner := metav1.GetControllerOfNoCopy(p); owner != nil && owner.Kind == "Job" {
+		return 0
+	}
+	return 1
+}
+
+// Excludes reports whether an app's spec.excludeClaims names a claim, or an entry for the claims of a StatefulSet's
+// template.
+func Excludes(g *v1alpha1.GuardedStatefulApp, claim string) bool {
+	return slices.ContainsFunc(g.Spec.ExcludeClaims, func(name string) bool {
+		prefix, wild := strings.CutSuffix(name, "*")
+		return name == claim || wild && strings.HasPrefix(claim, prefix)
+	})
+}
+
+// workloadEntries returns the entries of the claims that the app's workload names, but for those that the app excludes.
+func (a App) workloadEntries() []admission.Claim {
+	if a.Workload == nil {
+		return nil
+	}
+	return slices.DeleteFunc(a.Workload.ClaimEntries(a.Name), func(e admission.Claim) bool { return Excludes(&a.GuardedStatefulApp, e.Name) })
+}
+
 // podQueries returns the queries that find the pods which may be the app's own.
 func (a App) podQueries() []client.ListOption {
 	out := []client.ListOption{client.MatchingFields{IndexPodApp: a.Name}}
@@ -149,6 +180,8 @@ func (a App) podQueries() []client.ListOption {
 	case w == nil:
 	case w.selector != nil:
 		out = append(out, client.MatchingLabelsSelector{Selector: w.selector})
+	case w.owners != nil:
+		out = append(out, client.MatchingLabelsSelector{Selector: labels.Everything()})
 	default:
 		out = append(out, client.MatchingFields{IndexPodOwner: string(w.uid)})
 		for uid := range w.replicaSets {
@@ -181,10 +214,11 @@ func findPods(ctx context.Context, c client.Reader, known []corev1.Pod, namespac
 	return out, nil
 }
 
-// owns reports whether the pod is one of the app's own, including pods that the workload has orphaned.
+// owns reports whether the pod is one of the app's own, including pods that the workload has orphaned. A pod without
+// claims never is.
 func (a App) owns(p *corev1.Pod) bool {
-	if a.Workload != nil && a.Workload.owns(p) {
-		return true
+	if w := a.Workload; w != nil && w.owns(p) {
+		return slices.ContainsFunc(ClaimsOf(p), func(claim string) bool { return w.Kind != KindPods || !Excludes(&a.GuardedStatefulApp, claim) })
 	}
 	left := metav1.GetControllerOf(p) == nil || a.Workload == nil
 	return left && p.Labels[v1alpha1.LabelApp] == a.Name && looksOwnedBy(a.Spec.WorkloadRef, p.Name)
@@ -197,12 +231,9 @@ func (a App) addClaims(ctx context.Context, c client.Reader) error {
 	if err := c.Get(ctx, types.NamespacedName{Name: a.Namespace}, &ns, client.UnsafeDisableDeepCopy); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("get namespace of %s: %w", a.Key(), err)
 	}
-	var entries []admission.Claim
-	if a.Workload != nil {
-		entries = a.Workload.ClaimEntries(a.Name)
-	}
+	entries := a.workloadEntries()
 	for _, e := range admission.ParseClaims(ns.Annotations[v1alpha1.AnnotationClaims]) {
-		if e.App == a.Name {
+		if e.App == a.Name && !Excludes(&a.GuardedStatefulApp, e.Name) {
 			entries = append(entries, e)
 		}
 	}
@@ -223,10 +254,7 @@ func (a App) addClaims(ctx context.Context, c client.Reader) error {
 // ClaimEntries returns the app's entries for the namespace's list of guarded claims: the claims that its workload
 // names, and every other claim that it guards. The admission policies use the list while no Holdfast process runs.
 func (a App) ClaimEntries() []admission.Claim {
-	var out []admission.Claim
-	if a.Workload != nil {
-		out = a.Workload.ClaimEntries(a.Name)
-	}
+	out := a.workloadEntries()
 	for _, claim := range slices.Sorted(maps.Keys(a.Claims)) {
 		if !slices.ContainsFunc(out, func(e admission.Claim) bool { return e.Covers(claim) }) {
 			out = append(out, admission.Claim{App: a.Name, Name: claim})
@@ -243,7 +271,7 @@ func (a App) ClaimKeys() []string {
 	}
 	if a.Workload != nil {
 		for _, claim := range claimsOf(&a.Workload.Template.Spec) {
-			if !a.Claims[claim] {
+			if !a.Claims[claim] && !Excludes(&a.GuardedStatefulApp, claim) {
 				out = append(out, a.Namespace+"/"+claim)
 			}
 		}

@@ -46,7 +46,7 @@ func FindGuardingApps(ctx context.Context, c, specs client.Reader, pods []corev1
 	for i := range pods {
 		p := &pods[i]
 		for _, claim := range ClaimKeysOf(p) {
-			if err := s.addGuard(ctx, claim, p.Namespace, p.Labels[v1alpha1.LabelApp]); err != nil {
+			if err := s.addGuard(ctx, claim, p.Namespace, p.Labels[v1alpha1.LabelApp], false); err != nil {
 				return s.found, err
 			}
 		}
@@ -76,7 +76,7 @@ func (s *guardSearch) addListed(ctx context.Context, claim string) error {
 	}
 	for _, e := range list {
 		if e.Covers(name) {
-			if err := s.addGuard(ctx, claim, namespace, e.App); err != nil {
+			if err := s.addGuard(ctx, claim, namespace, e.App, true); err != nil {
 				return err
 			}
 		}
@@ -85,8 +85,8 @@ func (s *guardSearch) addListed(ctx context.Context, claim string) error {
 }
 
 // addGuard adds an app that guards a claim, and thereby every claim of the same volume. An app that does not exist or
-// was never accepted guards nothing.
-func (s *guardSearch) addGuard(ctx context.Context, claim, namespace, name string) error {
+// was never accepted guards nothing. A claim that the app excludes is guarded as long as it is listed.
+func (s *guardSearch) addGuard(ctx context.Context, claim, namespace, name string, listed bool) error {
 	if name == "" {
 		return nil
 	}
@@ -103,10 +103,11 @@ func (s *guardSearch) addGuard(ctx context.Context, claim, namespace, name strin
 		}
 		s.apps[key] = app
 	}
-	if app == nil {
+	claimed, claimName, _ := strings.Cut(claim, "/")
+	if app == nil || !listed && Excludes(&app.GuardedStatefulApp, claimName) {
 		return nil
 	}
-	if claimed, claimName, _ := strings.Cut(claim, "/"); claimed == namespace {
+	if claimed == namespace {
 		app.Claims[claimName] = true
 	}
 	s.found.add(claim, app)

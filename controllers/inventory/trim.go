@@ -34,7 +34,7 @@ func TrimForCache(o client.Object) {
 		o.Labels, o.Annotations = nil, nil
 	case *corev1.Service:
 		o.Labels, o.Annotations = nil, nil
-		o.Spec, o.Status = corev1.ServiceSpec{Selector: o.Spec.Selector, ClusterIP: o.Spec.ClusterIP}, corev1.ServiceStatus{}
+		o.Spec, o.Status = corev1.ServiceSpec{Selector: o.Spec.Selector, ClusterIP: o.Spec.ClusterIP, Ports: o.Spec.Ports}, corev1.ServiceStatus{}
 	case *policyv1.PodDisruptionBudget:
 		o.Labels, o.Annotations = nil, nil
 		o.Status = policyv1.PodDisruptionBudgetStatus{ObservedGeneration: o.Status.ObservedGeneration, DesiredHealthy: o.Status.DesiredHealthy, ExpectedPods: o.Status.ExpectedPods}
@@ -48,9 +48,19 @@ func TrimForCache(o client.Object) {
 }
 
 // trimUnguardedPod keeps, of a pod that uses a claim but is not marked as guarded, what shows whether it is guarded and
-// whether other pods must wait for it.
+// whether other pods must wait for it, and what a probe is derived from in mode Observe.
 func trimUnguardedPod(p *corev1.Pod) {
+	whole := p.Spec.Containers
 	trimPodSpec(&p.Spec)
+	for i, c := range whole {
+		left := &p.Spec.Containers[i]
+		left.LivenessProbe, left.StartupProbe, left.VolumeDevices = c.LivenessProbe, c.StartupProbe, c.VolumeDevices
+		for _, m := range c.VolumeMounts {
+			if slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name }) {
+				left.VolumeMounts = append(left.VolumeMounts, m)
+			}
+		}
+	}
 	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses} {
 		for i, c := range list {
 			list[i] = corev1.ContainerStatus{Name: c.Name, State: c.State}

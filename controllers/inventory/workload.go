@@ -6,6 +6,7 @@ package inventory
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
@@ -25,7 +28,7 @@ import (
 const (
 	KindStatefulSet = "StatefulSet"
 	KindDeployment  = "Deployment"
-	// KindPods stands for the owner of the pods that spec.podSelector finds.
+	// KindPods stands for the owner of the pods that spec.podSelector finds, and for an operator's resource.
 	KindPods = "Pods"
 )
 
@@ -43,6 +46,8 @@ type Workload struct {
 	OrderedReady bool
 	// RollingUpdate is true for a Deployment that starts new pods before it stops old ones.
 	RollingUpdate bool
+	// KeepsOldPods is true if such a Deployment stops no old pod before a new one is ready: its maxUnavailable is 0.
+	KeepsOldPods bool
 	// Terminating is true while it is being deleted.
 	Terminating bool
 	// Controlled is true if another object controls it, such as that of an operator, which would undo changes.
@@ -53,6 +58,25 @@ type Workload struct {
 	uid         types.UID
 	replicaSets map[types.UID]bool // ReplicaSets of a Deployment
 	selector    labels.Selector
+	// owners are an operator's resource and the custom resources below it. parts are the workloads that they own.
+	owners []v1alpha1.Owner
+	parts  []*Workload
+}
+
+// BuiltInKind returns KindStatefulSet or KindDeployment if a reference names one, and KindPods otherwise. ref may be nil.
+func BuiltInKind(ref *v1alpha1.WorkloadReference) string {
+	for _, kind := range []string{KindStatefulSet, KindDeployment} {
+		if ref != nil && !isCustom(ref.APIVersion) && strings.EqualFold(ref.Kind, kind) {
+			return kind
+		}
+	}
+	return KindPods
+}
+
+// MayOverlap reports whether two apps of a namespace may have a pod in common.
+func MayOverlap(a, b *v1alpha1.GuardedStatefulApp) bool {
+	x, y := BuiltInKind(a.Spec.WorkloadRef), BuiltInKind(b.Spec.WorkloadRef)
+	return x == KindPods || y == KindPods || x == y && a.Spec.WorkloadRef.Name == b.Spec.WorkloadRef.Name
 }
 
 // WorkloadOf returns the workload that an app names, or nil if it does not exist.
@@ -68,10 +92,13 @@ func WorkloadOf(ctx context.Context, c client.Reader, g *v1alpha1.GuardedStatefu
 	name := types.NamespacedName{Namespace: g.Namespace, Name: ref.Name}
 	var w *Workload
 	var err error
-	if ref.Kind == KindDeployment {
+	switch BuiltInKind(ref) {
+	case KindDeployment:
 		w, err = deployment(ctx, c, name)
-	} else {
+	case KindStatefulSet:
 		w, err = statefulSet(ctx, c, name)
+	default:
+		return operated(ctx, c, g)
 	}
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -106,6 +133,11 @@ func deployment(ctx context.Context, c client.Reader, name types.NamespacedName)
 	w := &Workload{Kind: KindDeployment, Name: d.Name, Template: d.Spec.Template, Replicas: replicas(d.Spec.Replicas), Terminating: d.DeletionTimestamp != nil,
 		Controlled: metav1.GetControllerOfNoCopy(&d) != nil, Selector: d.Spec.Selector,
 		RollingUpdate: d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType, uid: d.UID, replicaSets: map[types.UID]bool{}}
+	if update := d.Spec.Strategy.RollingUpdate; w.RollingUpdate {
+		unavailable := intstr.ValueOrDefault(ptr.Deref(update, appsv1.RollingUpdateDeployment{}).MaxUnavailable, intstr.FromString("25%"))
+		n, _ := intstr.GetScaledValueFromIntOrPercent(unavailable, w.Replicas, false) // the API server has validated it
+		w.KeepsOldPods = n == 0 && (update == nil || update.MaxSurge == nil || update.MaxSurge.String() != "0" && update.MaxSurge.String() != "0%")
+	}
 	sets := &metav1.PartialObjectMetadataList{}
 	sets.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("ReplicaSetList"))
 	if err := c.List(ctx, sets, client.InNamespace(name.Namespace), client.MatchingFields{IndexReplicaSetOwner: string(d.UID)}, client.UnsafeDisableDeepCopy); err != nil {
@@ -130,8 +162,7 @@ func (w *Workload) RunsByOperator(p *corev1.Pod) bool {
 	if owner == nil {
 		return false
 	}
-	group, _, _ := strings.Cut(owner.APIVersion, "/")
-	return strings.Contains(group, ".") || w != nil && w.Controlled && w.owns(p)
+	return isCustom(owner.APIVersion) || w != nil && w.Controlled && w.owns(p)
 }
 
 // owns reports whether the pod is one of the workload's own.
@@ -139,17 +170,20 @@ func (w *Workload) owns(p *corev1.Pod) bool {
 	if w.selector != nil {
 		return w.selector.Matches(labels.Set(p.Labels))
 	}
+	if w.owners != nil {
+		return w.isOwnerOf(p) || slices.ContainsFunc(w.parts, func(part *Workload) bool { return part.owns(p) })
+	}
 	owner := metav1.GetControllerOf(p)
 	return owner != nil && (owner.UID == w.uid || w.replicaSets[owner.UID])
 }
 
 // looksOwnedBy reports whether a pod's name fits a workload that was deleted or has orphaned its pods.
 func looksOwnedBy(ref *v1alpha1.WorkloadReference, name string) bool {
-	if ref == nil {
+	if BuiltInKind(ref) == KindPods {
 		return false
 	}
 	rest, ok := strings.CutPrefix(name, ref.Name+"-")
-	if ref.Kind == KindDeployment {
+	if BuiltInKind(ref) == KindDeployment {
 		return ok && rest != ""
 	}
 	_, err := strconv.Atoi(rest)
@@ -161,6 +195,12 @@ func looksOwnedBy(ref *v1alpha1.WorkloadReference, name string) bool {
 // ordinals of a StatefulSet.
 func (w *Workload) ClaimEntries(app string) []admission.Claim {
 	var out []admission.Claim
+	for _, part := range w.parts {
+		out = append(out, part.ClaimEntries(app)...)
+	}
+	if len(out) > 0 {
+		return out
+	}
 	for _, t := range w.ClaimTemplates {
 		out = append(out, admission.Claim{App: app, Name: admission.OrdinalClaims(t, w.Name), ExpectedPod: admission.OrdinalPods(w.Name)})
 	}
@@ -175,4 +215,6 @@ func (w *Workload) ClaimEntries(app string) []admission.Claim {
 }
 
 // StartsByName reports whether the admission policies may start pods of the workload without waiting, by their names.
-func (w *Workload) StartsByName() bool { return w == nil || w.Kind == KindStatefulSet }
+func (w *Workload) StartsByName() bool {
+	return w == nil || w.Kind == KindStatefulSet || slices.ContainsFunc(w.parts, (*Workload).StartsByName)
+}

@@ -32,6 +32,8 @@ type Target struct {
 	IPs    []string
 	Ports  map[string]int32
 	Health v1alpha1.Health
+	// Derived is true if the probes are Holdfast's guess.
+	Derived bool
 	// Uptime is how long the pod's containers had been running when the target was made.
 	Uptime time.Duration
 	// Drivers are the CSI drivers of the pod's volumes. Like Uptime, they may change without a new start of the probes.
@@ -251,15 +253,20 @@ func (b *Prober) startProbes(p *podProbes) {
 
 func (b *Prober) probeLoop(ctx context.Context, p *podProbes, probe v1alpha1.Probe) {
 	for !b.isLeader() {
-		b.probeOnce(ctx, p, probe)
-		if !b.pause(ctx, b.Elected, jitter(max(standbyEvery, seconds(probe.PeriodSeconds)))) {
+		every := max(standbyEvery, seconds(probe.PeriodSeconds))
+		if unfit := b.probeOnce(ctx, p, probe); unfit {
+			every = unfitEvery
+		}
+		if !b.pause(ctx, b.Elected, jitter(every)) {
 			return
 		}
 	}
 	tick := b.clock.NewTicker(seconds(max(1, probe.PeriodSeconds)))
 	defer tick.Stop()
 	for {
-		b.probeOnce(ctx, p, probe)
+		if unfit := b.probeOnce(ctx, p, probe); unfit && !b.pause(ctx, nil, unfitEvery) {
+			return
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -284,22 +291,42 @@ func (b *Prober) pause(ctx context.Context, earlier <-chan struct{}, d time.Dura
 // jitter keeps replicas and hosts from probing at the same time.
 func jitter(d time.Duration) time.Duration { return wait.Jitter(d, 0.25) }
 
-func (b *Prober) probeOnce(ctx context.Context, p *podProbes, probe v1alpha1.Probe) {
+// probeOnce reports whether the pod's probes are unfit afterwards.
+func (b *Prober) probeOnce(ctx context.Context, p *podProbes, probe v1alpha1.Probe) (unfit bool) {
 	call, done := context.WithTimeout(ctx, seconds(max(1, probe.TimeoutSeconds)))
 	defer done()
 	sent := b.clock.Instant()
 	got := askAll(call, b.Dial, probe, p.target)
 	if ctx.Err() != nil {
-		return
+		return false
 	}
 	b.mu.Lock()
 	before, wellBefore, stateBefore := serving(p, b.clock.Instant()), p.noneFailing(), p.worst().said.State
 	p.observe(probe, got, sent)
 	after, wellAfter, stateAfter := serving(p, b.clock.Instant()), p.noneFailing(), p.worst().said.State
+	unfit = p.unfit(b.clock.Instant())
 	b.mu.Unlock()
 	if before != after || wellBefore != wellAfter || stateBefore != stateAfter {
 		b.onChange(p.target.Host)
 	}
+	return unfit
+}
+
+// A derived probe that has never passed after this many attempts is tried only at this interval, as a server may log each.
+const (
+	unfitAfter = 15
+	unfitEvery = time.Minute
+)
+
+// unfit reports whether the pod's probes are derived and do not fit the application. The pod then counts as one without
+// probes, whose last answers are too old to show anything.
+func (p *podProbes) unfit(now evidence.Instant) bool {
+	for _, t := range p.tally {
+		if t.everPassed || t.streak > -unfitAfter {
+			return false
+		}
+	}
+	return p.target.Derived && !p.starting(now)
 }
 
 // observe takes the result of one probe.
@@ -405,6 +432,9 @@ func (b *Prober) App(uid string) (a evidence.App, ok bool) {
 		return evidence.App{}, false
 	}
 	now := b.clock.Instant()
+	if p.unfit(now) {
+		return evidence.App{App: p.target.App, Pod: p.target.Pod, PodUID: uid, TCPOnly: true, FailingFor: now.Sub(p.since)}, true
+	}
 	a = evidence.App{App: p.target.App, Pod: p.target.Pod, PodUID: uid, TCPOnly: onlyTCP(p.target.Health), Serving: servingOfPassed(p, now), Asked: len(p.target.Health.Probes),
 		HasAnswer: p.hasAnswer, LastAnswer: p.lastAnswer, HasUnexpectedAnswer: p.hasKernel, LastUnexpectedAnswer: p.lastKernel, HasRefusal: p.hasRefusal, LastRefusal: p.lastRefusal,
 		Passed: p.passed, Replied: p.replied}
@@ -460,6 +490,8 @@ type Health struct {
 	NeverPassed []ProbeFailure
 	// Starting is true while a pod that has never answered still has time to start.
 	Starting bool
+	// Unproven is true while the probes are derived, and none has passed. There may be none.
+	Unproven bool
 	// Failing holds the probes that passed before and fail now.
 	Failing []ProbeFailure
 }
@@ -485,12 +517,14 @@ func (b *Prober) Health(uid string) (h Health, ok bool) {
 		h.FailsFor = max(b.clock.Instant().Sub(p.failure.since), 1)
 	}
 	fails := false
+	h.Unproven = p.target.Derived
 	for _, probe := range p.target.Health.Probes {
 		t := p.tally[probe.Name]
 		if t == nil {
 			continue
 		}
-		fails = fails || t.serving == evidence.ServingNo && (t.everPassed || errors.Is(t.err, errUnhealthy))
+		h.Unproven = h.Unproven && !t.everPassed
+		fails = fails || t.serving == evidence.ServingNo && (t.everPassed || errors.Is(t.err, errUnhealthy) && !p.target.Derived)
 		if t.err == nil {
 			continue
 		}

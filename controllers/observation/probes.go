@@ -7,9 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/agent/probe"
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -40,7 +42,13 @@ func ask(ctx context.Context, dial Dial, p v1alpha1.Probe, t Target) result {
 	if err != nil {
 		return result{err: err}
 	}
-	answer, err := probe.Ask(ctx, dial, question)
+	// A derived probe may wait longer than its period for an answer. A kernel accepts at once, however slow the application.
+	promptly := func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, done := context.WithTimeout(ctx, seconds(max(1, p.PeriodSeconds)))
+		defer done()
+		return dial(ctx, network, address)
+	}
+	answer, err := probe.Ask(ctx, promptly, question)
 	return result{answer.ServerAnswer, errorOf(answer.Outcome, err)}
 }
 
@@ -98,6 +106,9 @@ func QuestionOf(p v1alpha1.Probe, t Target) (wire.Question, error) {
 	switch {
 	case p.HTTPGet != nil:
 		q.HTTP, q.TLS = &p.HTTPGet.Path, p.HTTPGet.Scheme == "HTTPS"
+		for _, h := range ptr.Deref(p.HTTPGet.HTTPHeaders, nil) {
+			q.Headers += h.Name + ": " + h.Value + "\n"
+		}
 	case p.GRPC != nil:
 		q.GRPC = &p.GRPC.Service
 	case p.TCPSocket != nil:

@@ -321,6 +321,9 @@ type App struct {
 	// EndpointShouldBeReady is true while Ready is not True although everything that a kubelet derives it from is. The
 	// node lifecycle controller then reset it, and the kubelet's status manager corrects it in its next round (10 s).
 	EndpointShouldBeReady bool
+	// Role is the label by which a Service selects this pod alone, such as that of a primary. RoleTakenBy names another
+	// pod that has it too.
+	Role, RoleTakenBy string
 }
 
 // Volume is one guarded claim of a writer.

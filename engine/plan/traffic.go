@@ -16,9 +16,11 @@ func (m *planner) planTraffic() {
 		switch {
 		case m.policy.Of(a.App).Paused:
 			continue
+		case a.RoleTakenBy != "" && a.EndpointReady && m.leaseLate() && m.found.Class != verdict.Healthy:
+			step.Kind, step.Because = StopServing, a.RoleTakenBy+" has taken the role "+a.Role+" of "+a.Pod
 		case m.keepsEndpoint(a) && m.appServes(a) && !a.EndpointReady:
 			step.Kind, step.Because = KeepServing, a.Pod+" answers its probes"
-		case a.EndpointReady && (m.found.Class == verdict.Lost || m.stopsTraffic() && m.appFails(a) || m.onlyKernelAccepts(a)):
+		case a.EndpointReady && (m.found.Class == verdict.Lost || m.stopsTraffic() && m.appFails(a) || m.onlyKernelAccepts(a) || m.roleUnheard(a)):
 			step.Kind, step.Because = StopServing, m.because()
 		default:
 			continue
@@ -32,9 +34,10 @@ func (m *planner) planTraffic() {
 }
 
 // keepsEndpoint reports whether the endpoint of an application that serves is put back: either no kubelet can report
-// that the pod is ready, or the kubelet is back and has not reported it yet.
+// that the pod is ready, or the kubelet is back and has not reported it yet. A deposed primary answers too, so a pod
+// whose role is taken stays out.
 func (m *planner) keepsEndpoint(a evidence.App) bool {
-	if !m.policy.Of(a.App).KeepTraffic {
+	if !m.policy.Of(a.App).KeepTraffic || a.RoleTakenBy != "" {
 		return false
 	}
 	switch m.found.Class {
@@ -48,10 +51,11 @@ func (m *planner) keepsEndpoint(a evidence.App) bool {
 }
 
 // appServes reports whether an application answers the manager. On a host whose kubelet does not report, an answer to a
-// peer counts too.
+// peer counts too, but not for a pod with a role: its operator fails over only while the pod is not Ready, and may not
+// reach it either.
 func (m *planner) appServes(a evidence.App) bool {
 	_, there := m.seen.AppAnswersPeer(a.PodUID)
-	return m.seen.AppServes(a) || a.Exclusive && !a.TCPOnly && there && m.found.Class != verdict.Healthy
+	return m.seen.AppServes(a) || a.Exclusive && !a.TCPOnly && there && a.Role == "" && m.found.Class != verdict.Healthy
 }
 
 // appFails reports whether an application that answered before now answers neither the manager nor the peers. For the
@@ -66,6 +70,12 @@ func (m *planner) appFails(a evidence.App) bool {
 // even if the pod shares its address: no answer to a probe is relied on here.
 func (m *planner) onlyKernelAccepts(a evidence.App) bool {
 	return m.found.Class == verdict.Hung && a.TCPOnly && a.Serving == evidence.ServingYes && m.seen.Node.Ready == evidence.ReadyUnknown
+}
+
+// roleUnheard reports whether a pod with a role fails the manager's probes, at a time when Kubernetes would have removed
+// its endpoint.
+func (m *planner) roleUnheard(a evidence.App) bool {
+	return a.Role != "" && m.found.Class != verdict.Healthy && m.found.Class != verdict.Blind && m.seen.AppFails(a, m.leaseLate()) && m.seen.Node.Ready == evidence.ReadyUnknown
 }
 
 func (m *planner) leaseLate() bool { return m.policy.LeaseLate(m.seen.Lease) }

@@ -224,6 +224,8 @@ func SetCondition(list *[]metav1.Condition, c metav1.Condition) {
 	if c.Message == "" {
 		c.Message = c.Reason
 	}
+	const maxMessage = 32768 // the API server refuses the whole status for a longer one
+	c.Message = strings.ToValidUTF8(c.Message[:min(len(c.Message), maxMessage)], "")
 	for i := range *list {
 		old := &(*list)[i]
 		if old.Type != c.Type {

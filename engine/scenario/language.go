@@ -113,6 +113,8 @@ var phrases = []phrase{
 	{"app <pod> serves", onPod(func(_ *Simulation, p *pod) { p.serves = true })},
 	{"app <pod> can run on no other host", onPod(func(_ *Simulation, p *pod) { p.NoOtherHost = "its volume is local" })},
 	{"app <pod> is run by an operator", onPod(func(_ *Simulation, p *pod) { p.OfOperator = true })}, // it fails over when the pod is terminating
+	{"app <pod> is the primary", onPod(func(_ *Simulation, p *pod) { p.role, p.roleTakenBy = "role=primary", "" })},
+	{"app <pod> is deposed", onPod(func(_ *Simulation, p *pod) { p.roleTakenBy = "its replica" })}, // it still answers, and has its label
 	{"app <pod> was last reported without a running container", onPod(func(_ *Simulation, p *pod) { p.Running = false })},
 	{"app <pod> is deleted", onPod((*Simulation).deleteGracefully)},
 	{"app <pod> is not probed", onPod(func(_ *Simulation, p *pod) { p.probed = false })},

@@ -337,7 +337,7 @@ func (w *Simulation) appNow(p *pod, m *appMemory) evidence.App {
 	a := evidence.App{App: p.App, Pod: p.Name, PodUID: p.UID, Exclusive: !p.sharesAddress, HostNetwork: len(p.Addresses) == 0, TCPOnly: p.tcpOnly, Serving: m.serving, Asked: 1, Refused: m.refused,
 		HasAnswer: m.hasAnswer, LastAnswer: evidence.Instant(m.lastAnswer), HasRefusal: m.hasRefusal, LastRefusal: evidence.Instant(m.lastRefusal),
 		UnexpectedAnswer: m.onlyAccepted, HasUnexpectedAnswer: m.lastOnlyAccepted > 0, LastUnexpectedAnswer: evidence.Instant(m.lastOnlyAccepted),
-		Passed: m.passed, Replied: m.replied, EndpointReady: p.ready, WasReady: p.wasReady,
+		Passed: m.passed, Replied: m.replied, EndpointReady: p.ready, WasReady: p.wasReady, Role: p.role, RoleTakenBy: p.roleTakenBy,
 		EndpointShouldBeReady: p.containersReady && !p.ready && !p.Terminating}
 	switch {
 	case m.answered:

@@ -176,6 +176,8 @@ type pod struct {
 	// wasReady is the kubelet's last report. isFollower: the member serves, but is not Ready on purpose.
 	wasReady, isFollower bool
 	finalizer            bool // of another controller
+	// role is the label by which a Service selects it alone, and roleTakenBy another pod that has that too.
+	role, roleTakenBy string
 	// user is another pod that has its address.
 	user string
 	// restorePointWithin is how long its release may wait for snapshots. Zero means that its app wants none.

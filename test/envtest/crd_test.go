@@ -5,6 +5,7 @@ package envtest_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -222,11 +224,20 @@ var refusals = []struct {
 	},
 	{
 		"a workload of an unsupported kind", validApp, []string{"spec.workloadRef.kind=DaemonSet"},
-		`spec.workloadRef.kind: Unsupported value: "DaemonSet": supported values: "StatefulSet", "Deployment"`,
+		"kind must be StatefulSet, Deployment or the kind of an operator's resource: select other pods with podSelector",
 	},
 	{
-		"an app without probes", validApp, []string{"spec.health.probes=[]"},
-		"spec.health.probes in body should have at least 1 items",
+		"a StatefulSet of the wrong group", validApp, []string{"spec.workloadRef.apiVersion=v1"},
+		"apiVersion must be apps/v1 for a StatefulSet or a Deployment",
+	},
+	{
+		"a managed disruption budget for an operator's pods", validApp,
+		[]string{"spec.workloadRef={kind: Cluster, name: db}", "spec.objectives.disruptionBudget=Managed"},
+		"or of an operator's resource",
+	},
+	{
+		"a header with a line break", validApp, []string{`spec.health.probes=[{name: a, httpGet: {port: 1, httpHeaders: [{name: Host, value: "a\nb"}]}}]`},
+		"spec.health.probes[0].httpGet.httpHeaders[0].value",
 	},
 	{
 		"two probes with the same name", validApp,
@@ -429,6 +440,35 @@ func TestInvalidObjectsAreRefused(t *testing.T) {
 				t.Errorf("create returns %v\nwant a refusal with %q", err, test.says)
 			}
 		})
+	}
+}
+
+func TestAnAppNeedsOnlyItsWorkload(t *testing.T) {
+	for _, ref := range []string{"{kind: StatefulSet, name: db}", "{apiVersion: postgresql.cnpg.io/v1, kind: Cluster, name: db}", "{kind: Cluster, name: db}"} {
+		app := object(t, validApp, "-spec.health", "spec.workloadRef="+ref)
+		if err := cluster.Client.Create(t.Context(), app, client.DryRunAll); err != nil {
+			t.Errorf("%s: %v", ref, err)
+		}
+		if n, _, _ := unstructured.NestedInt64(app.Object, "spec", "health", "startupSeconds"); n != 120 {
+			t.Errorf("%s: health.startupSeconds is %d, want its default", ref, n)
+		}
+	}
+}
+
+func TestNoClaimIsExcludedDuringAnIncident(t *testing.T) {
+	app := object(t, validApp, "metadata.name=excluding", "spec.excludeClaims=[share, cache]")
+	patch := func(text string) client.Patch { return client.RawPatch(types.MergePatchType, []byte(text)) }
+	err := errors.Join(cluster.Client.Create(t.Context(), app), cluster.Client.Status().Patch(t.Context(), app, patch(`{"status":{"incident":"host-1"}}`)),
+		cluster.Client.Patch(t.Context(), app, patch(`{"spec":{"excludeClaims":["share"]}}`)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	more := patch(`{"spec":{"excludeClaims":["share","data"]}}`)
+	if err := cluster.Client.Patch(t.Context(), app, more); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "cannot grow during an incident") {
+		t.Errorf("excluding another claim returns %v", err)
+	}
+	if err := errors.Join(cluster.Client.Status().Patch(t.Context(), app, patch(`{"status":{"incident":null}}`)), cluster.Client.Patch(t.Context(), app, more), cluster.Client.Delete(t.Context(), app)); err != nil {
+		t.Errorf("after the incident: %v", err)
 	}
 }
 

@@ -152,11 +152,26 @@ spec:
                     - ports
                     type: object
                 type: object
+              excludeClaims:
+                description: |-
+                  ExcludeClaims names claims of the workload that are not guarded, such as a share that other workloads write to. A
+                  name that ends in * stands for all names that begin like it.
+                items:
+                  maxLength: 253
+                  pattern: ^[a-z0-9][-a-z0-9.]*\*?$
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: set
               health:
+                default:
+                  readiness: Use
                 description: Health says how Holdfast checks that the application
                   serves.
                 properties:
                   probes:
+                    description: Probes may be left out. Holdfast then derives one
+                      from each pod, and shows it in status.members[].derivedProbe.
                     items:
                       description: Probe checks the application directly. It connects
                         only to the pod's own address.
@@ -207,6 +222,27 @@ spec:
                           description: HTTPProbe succeeds on a status from 200 to
                             399.
                           properties:
+                            httpHeaders:
+                              description: HTTPHeaders are sent with the request,
+                                as by a probe of the kubelet.
+                              items:
+                                description: HTTPHeader is a header of a request.
+                                properties:
+                                  name:
+                                    maxLength: 63
+                                    pattern: ^[-A-Za-z0-9]+$
+                                    type: string
+                                  value:
+                                    maxLength: 256
+                                    pattern: ^[^\x00-\x1f\x7f]*$
+                                    type: string
+                                required:
+                                - name
+                                - value
+                                type: object
+                              maxItems: 8
+                              type: array
+                              x-kubernetes-list-type: atomic
                             path:
                               default: /
                               maxLength: 1024
@@ -396,7 +432,6 @@ spec:
                           lower timeoutSeconds or raise periodSeconds'
                         rule: self.timeoutSeconds <= self.periodSeconds
                     maxItems: 8
-                    minItems: 1
                     type: array
                     x-kubernetes-list-map-keys:
                     - name
@@ -418,8 +453,6 @@ spec:
                     maximum: 86400
                     minimum: 1
                     type: integer
-                required:
-                - probes
                 type: object
               mode:
                 default: Enforce
@@ -618,10 +651,8 @@ spec:
                     type: string
                 type: object
               podSelector:
-                description: |-
-                  A label selector is a label query over a set of resources. The result of matchLabels and
-                  matchExpressions are ANDed. An empty label selector matches all objects. A null
-                  label selector matches no objects.
+                description: PodSelector selects the pods by their labels, instead
+                  of workloadRef. Pods without claims are left out.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -667,29 +698,38 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               workloadRef:
-                description: WorkloadReference names the guarded workload in the namespace
-                  of the GuardedStatefulApp.
+                description: |-
+                  WorkloadReference names the guarded workload in the namespace of the GuardedStatefulApp: a StatefulSet, a Deployment, or
+                  the custom resource of an operator. The pods of a custom resource are those with claims that it owns, directly or not.
                 properties:
                   apiVersion:
-                    enum:
-                    - apps/v1
+                    description: APIVersion may be left out. Only its group is compared.
+                    maxLength: 317
                     type: string
                   kind:
-                    enum:
-                    - StatefulSet
-                    - Deployment
+                    maxLength: 63
+                    minLength: 1
                     type: string
                   name:
                     maxLength: 253
                     minLength: 1
                     type: string
                 required:
-                - apiVersion
                 - kind
                 - name
                 type: object
-            required:
-            - health
+                x-kubernetes-validations:
+                - message: 'kind must be StatefulSet, Deployment or the kind of an
+                    operator''s resource: select other pods with podSelector'
+                  rule: has(self.apiVersion) && self.apiVersion.contains('.') || !(self.kind.lowerAscii()
+                    in ['daemonset', 'replicaset', 'job', 'cronjob', 'pod', 'sts',
+                    'deploy'])
+                - message: 'apiVersion must be apps/v1 for a StatefulSet or a Deployment,
+                    or else that of the operator''s resource: correct it, or leave
+                    it out'
+                  rule: '!has(self.apiVersion) || self.apiVersion.contains(''.'')
+                    || self.apiVersion == ''apps/v1'' && self.kind.lowerAscii() in
+                    [''statefulset'', ''deployment'']'
             type: object
             x-kubernetes-validations:
             - message: set exactly one of workloadRef and podSelector
@@ -705,8 +745,8 @@ spec:
             - message: 'onHostLoss.confirmAfterSeconds must be at least twice every
                 health.probes[].periodSeconds: raise confirmAfterSeconds or lower
                 periodSeconds'
-              rule: self.health.probes.all(p, self.onHostLoss.confirmAfterSeconds
-                >= 2 * p.periodSeconds)
+              rule: '!has(self.health.probes) || self.health.probes.all(p, self.onHostLoss.confirmAfterSeconds
+                >= 2 * p.periodSeconds)'
             - message: 'objectives.recoverWithinSeconds must be longer than onHostLoss.confirmAfterSeconds:
                 raise recoverWithinSeconds or lower confirmAfterSeconds'
               rule: '!has(self.objectives) || !has(self.objectives.recoverWithinSeconds)
@@ -716,9 +756,13 @@ spec:
               rule: '!has(self.objectives) || !has(self.objectives.recoverWithinSeconds)
                 || self.objectives.recoverWithinSeconds >= self.health.startupSeconds'
             - message: 'objectives.disruptionBudget Managed needs workloadRef: create
-                a PodDisruptionBudget yourself for pods of podSelector'
+                a PodDisruptionBudget yourself for pods of podSelector or of an operator''s
+                resource'
               rule: '!has(self.objectives) || !has(self.objectives.disruptionBudget)
-                || self.objectives.disruptionBudget != ''Managed'' || has(self.workloadRef)'
+                || self.objectives.disruptionBudget != ''Managed'' || has(self.workloadRef)
+                && self.workloadRef.kind.lowerAscii() in [''statefulset'', ''deployment'']
+                && (!has(self.workloadRef.apiVersion) || self.workloadRef.apiVersion
+                == ''apps/v1'')'
           status:
             description: GuardedStatefulAppStatus says what is held, why, since when
               and on what evidence.
@@ -998,6 +1042,10 @@ spec:
                         type: string
                       type: array
                       x-kubernetes-list-type: set
+                    derivedProbe:
+                      description: DerivedProbe describes the probe that Holdfast
+                        has derived from the pod, if the app has none of its own.
+                      type: string
                     healthy:
                       description: Healthy is True, False or Unknown.
                       type: string
@@ -1044,8 +1092,8 @@ spec:
                       type: string
                     traffic:
                       description: |-
-                        Traffic says of a held pod whether it is in its Services: Receives, None, or Withheld if it gets none although it
-                        answers its probes and was ready before.
+                        Traffic says of a held pod whether it is in its Services: Receives, None, Deposed if another pod has taken its
+                        role, or Withheld if it gets none although it answers its probes and was ready before.
                       type: string
                     verdict:
                       description: Verdict of the pod's host.
@@ -1067,6 +1115,25 @@ spec:
               observedGeneration:
                 format: int64
                 type: integer
+              owners:
+                description: Owners are the custom resources through which the resource
+                  of workloadRef owns pods.
+                items:
+                  description: Owner is a custom resource that owns pods.
+                  properties:
+                    apiVersion:
+                      type: string
+                    kind:
+                      type: string
+                    name:
+                      type: string
+                  required:
+                  - apiVersion
+                  - kind
+                  - name
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               proof:
                 type: string
               reason:
@@ -1206,6 +1273,11 @@ spec:
         - message: 'metadata.name must not be longer than 63 characters: guarded pods
             carry it as a label'
           rule: self.metadata.name.size() <= 63
+        - message: 'spec.excludeClaims cannot grow during an incident, because a held
+            pod may still write to the claim: wait until the incident is over'
+          rule: '!has(oldSelf.status) || !has(oldSelf.status.incident) || !has(self.spec.excludeClaims)
+            || has(oldSelf.spec.excludeClaims) && self.spec.excludeClaims.all(c, c
+            in oldSelf.spec.excludeClaims)'
     served: true
     storage: true
     subresources:

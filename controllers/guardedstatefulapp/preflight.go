@@ -1,0 +1,176 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+)
+
+// preflight refuses apps that cannot be guarded.
+func (r *Reconciler) preflight(ctx context.Context, s *state) (*refusal, error) {
+	g, w := &s.app, s.guarded.Workload
+	if w == nil {
+		ref := g.Spec.WorkloadRef
+		return &refusal{v1alpha1.ReasonWorkloadMissing, fmt.Sprintf("there is no %s %s/%s: create it, or delete this GuardedStatefulApp and create one with the right spec.workloadRef.name", ref.Kind, g.Namespace, ref.Name)}, nil
+	}
+	taken, err := r.takenBy(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if taken != "" {
+		return &refusal{v1alpha1.ReasonWorkloadTaken, fmt.Sprintf("%s is guarded by GuardedStatefulApp %s already: delete one of the two", s.workloadName(), taken)}, nil
+	}
+	if w.Kind == inventory.KindPods && len(s.guarded.Pods) == 0 {
+		if controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp) {
+			return nil, nil // accepted before: its pods are being replaced
+		}
+		return &refusal{v1alpha1.ReasonWorkloadMissing, s.noPodMessage()}, nil
+	}
+	for _, why := range []string{templateProblem(w), s.rolloutProblem(), s.unknownPorts()} {
+		if why != "" {
+			return &refusal{v1alpha1.ReasonPreflightFailed, why}, nil
+		}
+	}
+	if len(s.guarded.ClaimEntries()) == 0 {
+		return &refusal{v1alpha1.ReasonNoVolumes, s.workloadName() + " uses no PersistentVolumeClaim, or only those of spec.excludeClaims: there is nothing to guard"}, nil
+	}
+	return nil, nil
+}
+
+// noPodMessage says that a selector or an operator's resource has no pod, and which resources have one.
+func (s *state) noPodMessage() string {
+	if s.app.Spec.WorkloadRef == nil {
+		return "spec.podSelector selects no pod with a PersistentVolumeClaim: start the workload, or correct the selector"
+	}
+	message := s.workloadName() + " owns no pod with a PersistentVolumeClaim: start the workload, or delete this GuardedStatefulApp and create one with the right spec.workloadRef"
+	if n := len(s.otherOwners); n > 0 {
+		message += ". Such pods belong to " + strings.Join(s.otherOwners[:min(n, 5)], ", ")
+	}
+	return message
+}
+
+// workloadName names the workload in messages.
+func (s *state) workloadName() string {
+	if ref := s.app.Spec.WorkloadRef; ref != nil {
+		return ref.Kind + " " + ref.Name
+	}
+	return "a pod of spec.podSelector"
+}
+
+// takenBy returns the name of an app that has the same workload or one of its pods and comes first, or "". An app in mode
+// Observe comes after those in other modes. Otherwise the older one comes first.
+func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
+	g := &s.app
+	var list v1alpha1.GuardedStatefulAppList
+	if err := r.Client.List(ctx, &list, client.InNamespace(g.Namespace), client.UnsafeDisableDeepCopy); err != nil {
+		return "", err
+	}
+	for _, o := range list.Items {
+		older := o.CreationTimestamp.Before(&g.CreationTimestamp) || (o.CreationTimestamp.Equal(&g.CreationTimestamp) && o.Name < g.Name)
+		observes, weObserve := o.Spec.Mode == v1alpha1.ModeObserve, g.Spec.Mode == v1alpha1.ModeObserve
+		if first := weObserve && !observes || weObserve == observes && older; o.UID == g.UID || !first {
+			continue
+		}
+		if !inventory.MayOverlap(&o, g) {
+			continue
+		}
+		if inventory.BuiltInKind(o.Spec.WorkloadRef) != inventory.KindPods && inventory.BuiltInKind(g.Spec.WorkloadRef) != inventory.KindPods {
+			return o.Name, nil
+		}
+		other, err := inventory.ResolveApp(ctx, r.Client, o)
+		if err != nil {
+			return "", err
+		}
+		for _, p := range other.Pods {
+			if slices.ContainsFunc(s.guarded.Pods, func(ours corev1.Pod) bool { return ours.UID == p.UID }) {
+				return o.Name, nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// templateProblem returns a message if the pod template would let a pod bypass the guard.
+func templateProblem(w *inventory.Workload) string {
+	pod := w.Template.Spec
+	if grace := pod.TerminationGracePeriodSeconds; grace != nil && *grace == 0 {
+		return "terminationGracePeriodSeconds is 0 in the pod template: every delete would remove a pod while it may still write; set at least 1"
+	}
+	for _, t := range pod.Tolerations {
+		if t.Key == "" && t.Operator == corev1.TolerationOpExists {
+			return "the pod template tolerates every taint (operator: Exists without key): Kubernetes would not remove its pods from a fenced host; name the keys"
+		}
+	}
+	for _, v := range pod.Volumes {
+		if v.Ephemeral != nil {
+			return fmt.Sprintf("volume %s is a generic ephemeral volume, which is deleted with its pod: use volumeClaimTemplates or a PersistentVolumeClaim", v.Name)
+		}
+	}
+	return ""
+}
+
+// rolloutClaim returns a claim for which the new pods of a Deployment's rollout wait while the old ones run, or "".
+func (s *state) rolloutClaim() string {
+	if s.guarded.Workload.RollingUpdate {
+		for _, c := range s.guarded.ClaimEntries() {
+			if s.guarded.Workload.Replicas < 2 && s.capable.MutatingPolicies || !s.claims.ManyHosts(s.app.Namespace+"/"+c.Name) {
+				return c.Name
+			}
+		}
+	}
+	return ""
+}
+
+// rolloutProblem returns a message if the new pod of a rollout would be refused, because the cluster cannot make it wait.
+func (s *state) rolloutProblem() string {
+	claim, name := s.rolloutClaim(), s.guarded.Workload.Name
+	if claim == "" || s.capable.MutatingPolicies {
+		return ""
+	}
+	recreate := patchCommand(s.app.Namespace, "deployment", name, "merge", map[string]any{"spec": map[string]any{"strategy": map[string]any{"type": "Recreate", "rollingUpdate": nil}}})
+	return fmt.Sprintf("Deployment %s starts new pods before old ones have stopped (strategy RollingUpdate), and before Kubernetes 1.36 they cannot wait for claim %s, which is for one host: "+
+		"first run %s, and then set spec.strategy.type to Recreate at its source too, such as the values of its chart", name, claim, recreate)
+}
+
+// unknownPorts returns a message if the spec names a port that no pod has.
+func (s *state) unknownPorts() string {
+	known := ports(s.guarded.Workload.Template.Spec)
+	if s.guarded.Workload.Kind == inventory.KindPods {
+		for i := range s.guarded.Pods {
+			maps.Copy(known, ports(s.guarded.Pods[i].Spec))
+		}
+	}
+	for _, p := range s.app.Spec.Health.Probes {
+		if name := p.TargetPort().StrVal; name != "" && known[name] == 0 {
+			return fmt.Sprintf("spec.health.probes[%s] names port %q, which no container has: correct the name, or use the number", p.Name, name)
+		}
+	}
+	if recycle := s.app.Spec.Connections.Recycle; recycle != nil {
+		for i, p := range recycle.Ports {
+			if p.StrVal != "" && known[p.StrVal] == 0 {
+				return fmt.Sprintf("spec.connections.recycle.ports[%d] names port %q, which no container has: correct the name, or use the number", i, p.StrVal)
+			}
+		}
+	}
+	return ""
+}
+
+func unknownPort(p v1alpha1.Probe, pod corev1.PodSpec) string {
+	name := p.TargetPort().StrVal
+	if _, ok := ports(pod)[name]; ok {
+		return ""
+	}
+	return name
+}

@@ -1,0 +1,77 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+)
+
+// specFindings returns what follows from guarding the workload as the app's spec says, and may not be wanted.
+func (s *state) specFindings() []v1alpha1.Finding {
+	return slices.Concat(s.rolloutFindings(), s.sharedClaimFindings(), s.exclusionFindings(), s.derivedProbeFindings())
+}
+
+func (s *state) rolloutFindings() []v1alpha1.Finding {
+	claim, w := s.rolloutClaim(), s.guarded.Workload
+	if claim == "" || !w.KeepsOldPods || !s.capable.MutatingPolicies {
+		return nil
+	}
+	return []v1alpha1.Finding{finding(v1alpha1.ReasonRolloutWaits, "",
+		"a rollout of Deployment %s does not end by itself under guard: its new pod waits until the old one has left claim %s, and the old one stops only when the new one is ready. "+
+			"Set spec.strategy.rollingUpdate.maxUnavailable to 100%% at the Deployment's source, such as the values of its chart", w.Name, claim)}
+}
+
+// sharedClaimFindings returns the claims for many hosts that other workloads write to. Their pods and the app's wait for
+// each other.
+func (s *state) sharedClaimFindings() (out []v1alpha1.Finding) {
+	for _, p := range s.otherPods {
+		for _, v := range p.Spec.Volumes {
+			c := v.PersistentVolumeClaim
+			if c == nil || p.Namespace != s.app.Namespace || lastsNoLonger(p) || !s.guarded.Claims[c.ClaimName] || !s.claims.ManyHosts(p.Namespace+"/"+c.ClaimName) || !writesTo(p, v) {
+				continue
+			}
+			fix := s.patchApp(map[string]any{"excludeClaims": append(slices.Clone(s.app.Spec.ExcludeClaims), c.ClaimName)})
+			out = append(out, finding(v1alpha1.ReasonClaimShared, fix,
+				"other workloads write to claim %s too, and under guard all its writers must run on one host: add it to spec.excludeClaims if several may write at once", c.ClaimName))
+		}
+	}
+	return out
+}
+
+func lastsNoLonger(p *corev1.Pod) bool { return p.DeletionTimestamp != nil || placement.Finished(p) }
+
+func writesTo(p *corev1.Pod, v corev1.Volume) bool {
+	return !v.PersistentVolumeClaim.ReadOnly && slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool {
+		return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name && !m.ReadOnly })
+	})
+}
+
+// exclusionFindings returns the claims that are guarded although the app excludes them.
+func (s *state) exclusionFindings() (out []v1alpha1.Finding) {
+	for _, claim := range slices.Sorted(maps.Keys(s.guarded.Claims)) {
+		if inventory.Excludes(&s.app, claim) {
+			out = append(out, finding(v1alpha1.ReasonClaimNotExcluded, "",
+				"claim %s stays guarded, because the claims of a StatefulSet's template can only be left out together: write %s* in spec.excludeClaims", claim, strings.TrimRight(claim, "0123456789")))
+		}
+	}
+	return out
+}
+
+func (s *state) derivedProbeFindings() (out []v1alpha1.Finding) {
+	for _, f := range s.facts {
+		if f.derived != "" && len(f.probes) > 0 && onlyConnect(f.probes) {
+			out = append(out, finding(v1alpha1.ReasonProbeOnlyConnects, "",
+				"Holdfast could derive only a connection to port %d as the probe, which the kernel accepts for an application that hangs too: name a better one in spec.health.probes", f.probes[0].TCPSocket.Port.IntVal))
+		}
+	}
+	return out
+}
