@@ -235,14 +235,7 @@ func TestKubeletFailureMovesNothing(t *testing.T) {
 	w.stopKubelet()
 	l.waitFor("the pod is held", func() bool { return isHeld(w.originalPod()) })
 	l.waitFor("the verdict is KubeletDown", func() bool { return w.incident().Status.Verdict == "KubeletDown" })
-	// The node lifecycle controller sets this condition, and the endpoint controller follows it.
-	w.updateNodeStatus(func(s *corev1.NodeStatus) {
-		s.Conditions[0].Status, s.Conditions[0].Reason = corev1.ConditionUnknown, "NodeStatusUnknown"
-	})
-	p := w.originalPod()
-	base := p.DeepCopy()
-	p.Status.Conditions[0].Status = corev1.ConditionFalse
-	w.must(w.admin.Status().Patch(t.Context(), p, client.MergeFrom(base)))
+	w.markNotReady()
 	l.waitFor("the endpoint is kept", func() bool { return isReady(w.originalPod()) })
 	l.expectFor(20*time.Second, "held on its host, and still an endpoint", func() bool {
 		return isHeld(w.originalPod()) && isReady(w.originalPod()) && w.incident().Status.Proof == nil

@@ -292,7 +292,7 @@ func (w *testCluster) startPod(set *appsv1.StatefulSet, letter, ip string) *core
 func (w *testCluster) isOwn(o client.Object) bool {
 	name := o.GetName()
 	switch o.(type) {
-	case *corev1.Pod, *v1alpha1.GuardedStatefulApp, *appsv1.StatefulSet, *appsv1.Deployment, *metav1.PartialObjectMetadata, *corev1.PersistentVolumeClaim, *unstructured.Unstructured:
+	case *corev1.Pod, *v1alpha1.GuardedStatefulApp, *appsv1.StatefulSet, *appsv1.Deployment, *metav1.PartialObjectMetadata, *corev1.PersistentVolumeClaim, *corev1.Service, *unstructured.Unstructured:
 		name = o.GetNamespace()
 	}
 	return name == w.name || strings.HasPrefix(name, w.name+"-")
