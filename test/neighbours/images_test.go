@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/hack/mkimage"
 	"github.com/holdfast-dev/holdfast/hack/pinned"
@@ -54,6 +56,10 @@ func describePostgres(ctx context.Context, c *cluster.Cluster) (mkimage.Image, e
 		"dash", "coreutils", "postgresql-15", "postgresql-client-15", "python3", "python3-click", "python3-dateutil",
 		"python3-pkg-resources", "python3-prettytable", "python3-psutil", "python3-psycopg2", "python3-urllib3", "python3-yaml",
 	}, "patroni")
+	// Every host unpacks the image, so it leaves out what only the compilers of queries and of locales need.
+	files = slices.DeleteFunc(files, func(f mkimage.File) bool {
+		return slices.ContainsFunc([]string{"/bitcode/", "/libz3.", "/i18n/"}, func(part string) bool { return strings.Contains(f.Target, part) })
+	})
 	return mkimage.Image{
 		Reference: postgresImage, User: "26:26", Env: []string{"PATH=/usr/lib/postgresql/15/bin:/usr/bin:/bin"},
 		Files: append(files, mkimage.File{Source: "testdata/passwd", Target: "/etc/passwd", Mode: 0o644}),

@@ -110,8 +110,14 @@ func (w *writer) finish(fault time.Time, primary server) result {
 	s.t.Helper()
 	end := time.Now()
 	w.stop()
-	rows, err := primary.query(s.t.Context(), "select n from "+w.table+" where not pg_is_in_recovery()")
-	s.must(err)
+	var rows []string
+	s.await("the rows of "+w.table, func(ctx context.Context) (bool, error) {
+		var err error
+		if rows, err = primary.query(ctx, "select n from "+w.table+" where not pg_is_in_recovery()"); err != nil {
+			s.t.Log(err)
+		}
+		return err == nil, nil
+	})
 	r := result{attempts: w.attempts.since(fault), acknowledged: w.attempts.count(attempt.acknowledged), load: loadAverage()}
 	r.gap = w.attempts.longestGap(fault, end)
 	if r.lost = w.attempts.missingFrom(rows); len(r.lost) > 0 {
