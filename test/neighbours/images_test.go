@@ -58,7 +58,7 @@ func describePostgres(ctx context.Context, c *cluster.Cluster) (mkimage.Image, e
 	}, "patroni")
 	// Every host unpacks the image, so it leaves out what only the compilers of queries and of locales need.
 	files = slices.DeleteFunc(files, func(f mkimage.File) bool {
-		return slices.ContainsFunc([]string{"/bitcode/", "/libz3.", "/i18n/"}, func(part string) bool { return strings.Contains(f.Target, part) })
+		return slices.ContainsFunc([]string{"/bitcode/", "/llvmjit", "/libz3.", "/i18n/"}, func(part string) bool { return strings.Contains(f.Target, part) })
 	})
 	return mkimage.Image{
 		Reference: postgresImage, User: "26:26", Env: []string{"PATH=/usr/lib/postgresql/15/bin:/usr/bin:/bin"},
