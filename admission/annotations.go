@@ -18,6 +18,10 @@ import (
 // ExpectedPod, every pod on the claim must wait at the gate.
 type Claim struct{ App, Name, ExpectedPod string }
 
+// Readers stands in the place of the expected pod in an entry of the annotation guard.holdfast.dev/shared. The claim is
+// then shared only with pods that mount it read-only.
+const Readers = "readers"
+
 // OrdinalClaims returns the name that covers all claims of a StatefulSet's claim template, including those of future
 // ordinals.
 func OrdinalClaims(template, statefulSet string) string { return template + "-" + statefulSet + "-*" }

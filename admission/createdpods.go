@@ -62,6 +62,19 @@ func contestedVariables() []variable {
 	}
 }
 
+// sharedWithReaders is true if pods that only read the claim c are in nobody's way.
+const sharedWithReaders = "variables.shared.exists(e, e.endsWith('=' + c + '@" + Readers + "'))"
+
+// mountedReadOnly is true if the other pod, params, cannot write to its volume v.
+var mountedReadOnly = func() string {
+	mounts := func(list, that string) string {
+		return fmt.Sprintf("(has(params.spec.%[1]s) && params.spec.%[1]s.exists(k, has(k.volumeMounts) && k.volumeMounts.exists(m, m.name == v.name%[2]s)))", list, that)
+	}
+	const writable = " && !(has(m.readOnly) && m.readOnly)"
+	return "(has(v.persistentVolumeClaim.readOnly) && v.persistentVolumeClaim.readOnly || (" + mounts("containers", "") + " || " + mounts("initContainers", "") + ")" +
+		" && !" + mounts("containers", writable) + " && !" + mounts("initContainers", writable) + " && !" + mounts("ephemeralContainers", writable) + ")"
+}()
+
 // usedClaims returns the policy for new pods on claims that another pod still uses. It reads the guarded pods of the
 // namespace.
 func usedClaims(id Identity, stamp string) policy {
@@ -78,7 +91,7 @@ func usedClaims(id Identity, stamp string) policy {
 				" && (variables.holder != '' || has(params.metadata.deletionTimestamp))" +
 				" && !(has(params.status) && has(params.status.phase) && params.status.phase in " + terminalPhases + ")"},
 			variable{"common", "has(params.spec.volumes) ? variables.contested.filter(c, params.spec.volumes.exists(v, has(v.persistentVolumeClaim)" +
-				" && v.persistentVolumeClaim.claimName == c)) : []"}),
+				" && v.persistentVolumeClaim.claimName == c && !(" + sharedWithReaders + " && " + mountedReadOnly + "))) : []"}),
 		rules:     []rule{claimStillUsed},
 		paramKind: &admissionv1.ParamKind{APIVersion: "v1", Kind: "Pod"},
 		params: &admissionv1.ParamRef{ParameterNotFoundAction: &allow, Selector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{

@@ -29,6 +29,8 @@ type firstPod struct {
 	scenario
 	shared string // annotation of the namespace
 	claim  string // another claim than data-db-0
+	// mounts has the value of readOnly for each container that mounts the claim.
+	mounts []bool
 }
 
 // create creates the namespace and the pod.
@@ -47,6 +49,10 @@ func (f firstPod) create(t *testing.T, on server) scenario {
 	}
 	pod := podOn(s.namespace, []string{claim}, nil, nil)
 	pod.Name = podName
+	for i, readOnly := range f.mounts {
+		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{Name: fmt.Sprintf("c%d", i), Image: "db",
+			VolumeMounts: []corev1.VolumeMount{{Name: "v0", MountPath: "/data", ReadOnly: readOnly}}})
+	}
 	if !f.unscheduled {
 		pod.Spec.NodeName = hostName
 	}
@@ -114,6 +120,9 @@ var otherPodAttempts = map[string]struct {
 	"the pod is only expected on one claim":    {firstPod{scenario: scenario{held: true}}, statefulSets, expected("db-1", "data-db-1", "data-db-0"), true, nil},
 	"the claim is shared":                      {firstPod{scenario: scenario{held: true}, claim: "files", shared: "web=files"}, alice, onClaim("files"), false, nil},
 	"another claim is shared":                  {firstPod{scenario: scenario{held: true}, claim: "files", shared: "web=others,db=files"}, alice, onClaim("files"), true, nil},
+	"the first pod reads a shared claim":       {firstPod{scenario: scenario{held: true}, claim: "files", shared: "web=files@readers", mounts: []bool{true}}, alice, onClaim("files"), false, nil},
+	"the first pod reads and writes it":        {firstPod{scenario: scenario{held: true}, claim: "files", shared: "web=files@readers", mounts: []bool{true, false}}, alice, onClaim("files"), true, nil},
+	"the first pod reads a claim for one host": {firstPod{scenario: scenario{held: true}, claim: "files", mounts: []bool{true}}, alice, onClaim("files"), true, nil},
 	"the creator overrides":                    {firstPod{scenario: scenario{held: true}}, overrider, overriding, false, nil},
 	"500 entries and ten claims stay within the cost limit": {firstPod{scenario: scenario{held: true, claims: strings.Repeat("other=some-other-claim-of-a-set-*@some-other-*,", 500)}},
 		alice, onClaim(tenClaims()...), true, []string{"claim data-db-0"}},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -183,25 +184,73 @@ func listedApps(ns client.Object) (names []string) {
 // stay, so that the pods of a StatefulSet that is created again need not wait.
 func (s *state) claimEntries(listed []admission.Claim) []admission.Claim {
 	if s.guarded.Workload != nil {
-		return s.guarded.ClaimEntries()
+		return s.withExpectedPods(s.guarded.ClaimEntries(), listed)
 	}
 	kept := slices.DeleteFunc(slices.Clone(listed), func(e admission.Claim) bool { return e.ExpectedPod == "" })
 	return append(kept, slices.DeleteFunc(s.guarded.ClaimEntries(), func(e admission.Claim) bool { return covers(kept, e.Name) })...)
+}
+
+// withExpectedPods adds expected pods to the entries of a workload whose spec does not tell the names of its pods, as with
+// an operator. The expected pod of a claim is the last one that used it alone, and whose successor will have its name.
+//
+// Any one name is safe. The API server has one pod of a name at a time, and a guarded pod goes only when it has stopped.
+// While a pod of another name uses the claim or is admitted to it, [state.takenClaims] makes the expected pod wait too.
+// An entry never loses its expected pod, so package podgate can tell from the list whether an API server may know of one.
+func (s *state) withExpectedPods(entries, listed []admission.Claim) []admission.Claim {
+	if kind := s.guarded.Workload.Kind; kind == inventory.KindStatefulSet || kind == inventory.KindDeployment {
+		return entries
+	}
+	for i := range entries {
+		e := &entries[i]
+		if at := slices.IndexFunc(listed, func(l admission.Claim) bool { return l.Name == e.Name && l.ExpectedPod != "" }); at >= 0 {
+			e.ExpectedPod = listed[at].ExpectedPod
+		}
+		users := slices.DeleteFunc(s.allPods(), func(p *corev1.Pod) bool {
+			return p.Namespace != s.app.Namespace || !slices.Contains(s.claimsTakenBy(p), e.Name)
+		})
+		if len(users) == 1 && !slices.Contains(s.otherPods, users[0]) && keepsName(users[0]) {
+			e.ExpectedPod = users[0].Name
+		}
+	}
+	return entries
+}
+
+// keepsName reports whether a pod's controller is likely to give its successor the same name. ReplicaSets, Jobs and the
+// like have the API server generate names. A StatefulSet sets generateName too, but does not use it.
+func keepsName(p *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(p)
+	return owner != nil && (p.GenerateName == "" || owner.Kind == inventory.KindStatefulSet)
+}
+
+// claimsTakenBy returns the claims on which a pod is in the way of others.
+func (s *state) claimsTakenBy(p *corev1.Pod) []string {
+	if placement.Finished(p) || placement.Gated(p) {
+		return nil
+	}
+	return s.claims.WrittenBy(p)
 }
 
 func covers(entries []admission.Claim, claim string) bool {
 	return slices.ContainsFunc(entries, func(e admission.Claim) bool { return e.Covers(claim) })
 }
 
-// sharedClaims returns the entries of the claims that several pods of the app use at the same time. Clusters with
-// MutatingAdmissionPolicy do not need them: there, package podgate lets such pods start.
+// sharedClaims returns the entries of the claims that several pods of the app use at the same time, and of those that
+// other pods only read. Clusters with MutatingAdmissionPolicy do not need them: there, package podgate lets such pods
+// start.
 func (s *state) sharedClaims() (out []admission.Claim) {
-	if w := s.guarded.Workload; s.capable.MutatingPolicies || w == nil || w.Replicas < 2 {
+	w := s.guarded.Workload
+	if s.capable.MutatingPolicies || w == nil {
 		return nil
 	}
 	for claim := range s.guarded.Claims {
-		if s.claims.ManyHosts(s.app.Namespace + "/" + claim) {
+		reads := func(p *corev1.Pod) bool {
+			return p.Namespace == s.app.Namespace && slices.Contains(inventory.ClaimsOf(p), claim) && !slices.Contains(s.claims.WrittenBy(p), claim)
+		}
+		switch {
+		case w.Replicas >= 2 && s.claims.ManyHosts(s.app.Namespace+"/"+claim):
 			out = append(out, admission.Claim{App: s.app.Name, Name: claim})
+		case slices.ContainsFunc(s.allPods(), reads):
+			out = append(out, admission.Claim{App: s.app.Name, Name: claim, ExpectedPod: admission.Readers})
 		}
 	}
 	return out
@@ -213,10 +262,7 @@ func (s *state) takenClaims(ns *corev1.Namespace, entries []admission.Claim, pod
 	list := admission.FormatClaims(entries)
 	taken := map[string]bool{} // keys are "namespace/claim"
 	for _, p := range pods {
-		if placement.Finished(p) || placement.Gated(p) {
-			continue
-		}
-		for _, claim := range inventory.ClaimsOf(p) {
+		for _, claim := range s.claimsTakenBy(p) {
 			if p.Namespace != ns.Name || !covers(entries, claim) || admission.MustWait(list, p.Name, []string{claim}) {
 				taken[p.Namespace+"/"+claim] = true
 			}

@@ -56,7 +56,10 @@ func (s *state) openToExpectedPod(claim string) bool {
 func (r *Reconciler) delayLeft(s *state, w *gatedPod) time.Duration {
 	hasExpectedPod := func(claim string) bool {
 		apps := s.guardingApps.OfClaim(w.pod.Namespace + "/" + claim)
-		return len(apps) == 0 || slices.ContainsFunc(apps, func(a *inventory.App) bool { return a.Workload.StartsByName() })
+		listed := slices.ContainsFunc(admission.ParseClaims(s.namespace.Annotations[v1alpha1.AnnotationClaims]), func(e admission.Claim) bool {
+			return e.Covers(claim) && e.ExpectedPod != ""
+		})
+		return listed || len(apps) == 0 || slices.ContainsFunc(apps, func(a *inventory.App) bool { return a.Workload.StartsByName() })
 	}
 	if !slices.ContainsFunc(w.claims, hasExpectedPod) {
 		return 0

@@ -45,7 +45,7 @@ type state struct {
 // gatedPod is a pod that has or had the gate, and the decision on it.
 type gatedPod struct {
 	pod *corev1.Pod
-	// claims has the pod's guarded claims, without those that many hosts may use.
+	// claims has the pod's guarded claims, without those that it shares with pods on other hosts.
 	claims     []string
 	ofWorkload bool
 	app        *inventory.App // nil if no app guards its volumes any more
@@ -275,11 +275,12 @@ func nodeProblem(n *corev1.Node) string {
 }
 
 // newGatedPod finds the guarded claims and the app of a pod with the gate. A claim that many hosts may mount is left
-// out if its app has several replicas, because these are meant to run at the same time. An app with one replica has one
-// writer, whatever the volume allows.
+// out if the pod only reads it, or if its app has several replicas, because these are meant to run at the same time. An
+// app with one replica has one writer, whatever the volume allows.
 func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 	w := &gatedPod{pod: p, ruledOut: s.movedFrom(p)}
 	listed := s.namespace.Annotations[v1alpha1.AnnotationClaims]
+	written := s.claims.WrittenBy(p)
 	for _, claim := range inventory.ClaimsOf(p) {
 		apps := s.guardingApps.OfClaim(p.Namespace + "/" + claim)
 		for _, app := range apps {
@@ -287,7 +288,7 @@ func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 			w.ofWorkload = w.ofWorkload || isOwnPod(app, p)
 		}
 		several := len(apps) > 0 && !slices.ContainsFunc(apps, func(a *inventory.App) bool { return a.Workload == nil || a.Workload.Replicas < 2 })
-		if (len(apps) > 0 || admission.AppOf(listed, []string{claim}) != "") && !(several && s.claims.ManyHosts(p.Namespace+"/"+claim)) {
+		if slices.Contains(written, claim) && (len(apps) > 0 || admission.AppOf(listed, []string{claim}) != "") && !(several && s.claims.ManyHosts(p.Namespace+"/"+claim)) {
 			w.claims = append(w.claims, claim)
 		}
 	}
@@ -303,22 +304,25 @@ func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
 		if !shares || p.UID == w.pod.UID {
 			continue
 		}
-		own := slices.ContainsFunc(s.waiting, func(o *gatedPod) bool { return o.pod.UID == p.UID && o.ofWorkload })
-		out.OtherUsers = append(out.OtherUsers, placement.VolumeUser{Pod: p, OfWorkload: own, Claim: claim, OnePod: s.claims.OnePod(w.pod.Namespace + "/" + claim),
+		own := slices.ContainsFunc(s.waiting, func(o *gatedPod) bool { return o.pod.UID == p.UID && o.ofWorkload }) ||
+			!placement.Gated(p) && slices.ContainsFunc(s.guardingApps.OfPod(p), func(a *inventory.App) bool { return isOwnPod(a, p) })
+		out.OtherUsers = append(out.OtherUsers, placement.VolumeUser{Pod: p, OfWorkload: own, Claim: claim,
+			OnePod: s.claims.OnePod(w.pod.Namespace + "/" + claim), ManyHosts: s.claims.ManyHosts(w.pod.Namespace + "/" + claim),
 			Admitted: slices.ContainsFunc(admitted, func(a placement.Admission) bool { return a.Pod == p.UID })})
 	}
 	return out
 }
 
-// sharedClaim returns a claim of the waiting pod whose volume the other pod uses too.
-func (s *state) sharedClaim(w *gatedPod, other *corev1.Pod) (string, bool) {
-	names := inventory.ClaimKeysOf(other)
+// sharedClaim returns a claim of the waiting pod to whose volume the other pod may write too. It prefers one for a single
+// host, for which the rules are stricter.
+func (s *state) sharedClaim(w *gatedPod, other *corev1.Pod) (shared string, found bool) {
+	written := s.claims.WrittenBy(other)
 	for _, claim := range w.claims {
-		for _, same := range s.claims.SameVolume(w.pod.Namespace + "/" + claim) {
-			if slices.Contains(names, same) {
-				return claim, true
-			}
+		same := s.claims.SameVolume(w.pod.Namespace + "/" + claim)
+		writes := slices.ContainsFunc(written, func(theirs string) bool { return slices.Contains(same, other.Namespace+"/"+theirs) })
+		if writes && (!found || s.claims.ManyHosts(w.pod.Namespace+"/"+shared)) {
+			shared, found = claim, true
 		}
 	}
-	return "", false
+	return shared, found
 }

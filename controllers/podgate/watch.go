@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // SetupWithManager registers the controller.
@@ -29,7 +30,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	})
 	claims := predicate.NewPredicateFuncs(func(o client.Object) bool {
 		p, ok := o.(*corev1.Pod)
-		return ok && len(inventory.ClaimsOf(p)) > 0
+		return ok && (len(inventory.ClaimsOf(p)) > 0 || placement.Gated(p))
 	})
 	return ctrl.NewControllerManagedBy(mgr).Named("pod").
 		For(&corev1.Namespace{}, builder.WithPredicates(predicate.AnnotationChangedPredicate{})).

@@ -27,14 +27,14 @@ type WaitingPod struct {
 	RuledOut string
 }
 
-// VolumeUser is another pod that names a volume of the waiting pod.
+// VolumeUser is another pod that may write to a volume of the waiting pod.
 type VolumeUser struct {
 	Pod        *corev1.Pod
 	OfWorkload bool
 	// Claim is a shared claim, by its name in the waiting pod's namespace.
 	Claim string
-	// OnePod is true if only one pod may mount the claim.
-	OnePod bool
+	// OnePod is true if only one pod may mount the claim, and ManyHosts if pods on several hosts may.
+	OnePod, ManyHosts bool
 	// Admitted is true once the pod's admission is decided and recorded.
 	Admitted bool
 }
@@ -63,7 +63,8 @@ type Decision struct {
 
 // Decide says whether the waiting pod may start (invariant I10). Another pod that names one of its volumes is in the
 // way unless it has finished or waits at the gate itself. If all others run on one healthy host, the waiting pod may
-// start on that host, unless it is ruled out.
+// start on that host, unless it is ruled out. The pods of two revisions of a guarded Deployment never share a claim for
+// one host: the application expects to have it alone.
 func (n WaitingPod) Decide(hosts Hosts) Decision {
 	others := slices.Clone(n.OtherUsers)
 	slices.SortFunc(others, func(a, b VolumeUser) int { return strings.Compare(a.name(), b.name()) })
@@ -100,6 +101,9 @@ func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts) (host, waits string) {
 		return "", "it is terminating and its object is still there"
 	case o.OnePod:
 		return "", "the claim is for one pod at a time (ReadWriteOncePod)"
+	case (n.OfWorkload || o.OfWorkload) && !o.ManyHosts && otherRevision(o.Pod, n.Pod):
+		return "", "it belongs to another revision of the same Deployment, and a rollout must not run both. If it is the older one, delete it. " +
+			"With the strategy Recreate, rollouts do that themselves"
 	}
 	host = hosts.NodeOf(o.Pod)
 	if host == "" {
@@ -115,6 +119,15 @@ func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts) (host, waits string) {
 		return "", fmt.Sprintf("its host %s is unknown or has no label %s", host, corev1.LabelHostname)
 	}
 	return host, ""
+}
+
+// otherRevision reports whether two pods belong to different ReplicaSets of one Deployment, whose names differ only in the
+// hash after the last dash.
+func otherRevision(a, b *corev1.Pod) bool {
+	x, y := metav1.GetControllerOfNoCopy(a), metav1.GetControllerOfNoCopy(b)
+	deployment := func(set string) string { return set[:strings.LastIndex(set, "-")+1] }
+	return x != nil && y != nil && x.Kind == "ReplicaSet" && y.Kind == "ReplicaSet" && x.UID != y.UID &&
+		a.Namespace == b.Namespace && deployment(x.Name) == deployment(y.Name)
 }
 
 // migrationLabel is on the pod that KubeVirt creates as the target of a live migration.

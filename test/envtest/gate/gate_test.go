@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,6 +55,8 @@ const timeout = time.Minute
 type testNamespace struct {
 	t    *testing.T
 	name string
+	// stopHoldfast stops its controllers, and waits for that.
+	stopHoldfast func()
 }
 
 // testNamespaces counts the namespaces, so that repeated runs of a test use different names.
@@ -107,12 +110,13 @@ func (s *testNamespace) startHoldfast() {
 	s.must(err)
 	over := make(chan error, 1)
 	go func() { over <- mgr.Start(ctx) }()
-	s.t.Cleanup(func() {
+	s.stopHoldfast = sync.OnceFunc(func() {
 		end()
 		if err := <-over; err != nil {
 			s.t.Errorf("Holdfast ended: %v", err)
 		}
 	})
+	s.t.Cleanup(s.stopHoldfast)
 }
 
 func (s *testNamespace) must(err error) {
