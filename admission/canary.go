@@ -37,24 +37,48 @@ func IsCanary(p *corev1.Pod) bool {
 	return slices.Contains(p.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: canaryGate})
 }
 
-// canaryPod returns a pod that satisfies the restricted Pod Security Standard. Its image is never pulled.
-func canaryPod(id Identity, name string, labels map[string]string) *corev1.Pod {
-	yes, no := true, false
+// RefusedError means that the API server has refused a canary pod, as an admission rule of the cluster or a quota may.
+type RefusedError struct {
+	Pod client.ObjectKey
+	Err error
+}
+
+func (e *RefusedError) Error() string {
+	return fmt.Sprintf("the canary pod %s, which never runs, was refused; exempt the pods %s* of this namespace from the rule: %v", e.Pod, canaryPrefix, e.Err)
+}
+
+func (e *RefusedError) Unwrap() error { return e.Err }
+
+// pod returns a canary that satisfies the restricted Pod Security Standard. Its image is never pulled. It has image,
+// resources and probes of the manager, so the cluster's rules that admit the manager admit it too.
+func (c Canary) pod(name string, labels map[string]string) *corev1.Pod {
+	var like corev1.PodSpec
+	container := corev1.Container{Image: "holdfast.invalid/canary:never-pulled"}
+	if c.Manager != nil {
+		like = *c.Manager.Spec.DeepCopy()
+		container = like.Containers[max(0, slices.IndexFunc(like.Containers, func(k corev1.Container) bool { return k.Name == "manager" }))]
+	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: id.withDefaults().Namespace, Name: name, Labels: labels},
+		ObjectMeta: metav1.ObjectMeta{Namespace: c.Identity.withDefaults().Namespace, Name: name, Labels: labels},
 		Spec: corev1.PodSpec{
 			SchedulingGates:              []corev1.PodSchedulingGate{{Name: canaryGate}},
-			AutomountServiceAccountToken: &no,
+			AutomountServiceAccountToken: new(false),
 			RestartPolicy:                corev1.RestartPolicyNever,
+			ImagePullSecrets:             like.ImagePullSecrets,
 			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot:   &yes,
+				RunAsNonRoot:   new(true),
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
 			Containers: []corev1.Container{{
-				Name:  "canary",
-				Image: "holdfast.invalid/canary:never-pulled",
+				Name:            "canary",
+				Image:           container.Image,
+				ImagePullPolicy: container.ImagePullPolicy,
+				Resources:       corev1.ResourceRequirements{Requests: container.Resources.Requests, Limits: container.Resources.Limits},
+				ReadinessProbe:  container.ReadinessProbe,
+				LivenessProbe:   container.LivenessProbe,
 				SecurityContext: &corev1.SecurityContext{
-					AllowPrivilegeEscalation: &no,
+					AllowPrivilegeEscalation: new(false),
+					ReadOnlyRootFilesystem:   new(true),
 					Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 				},
 			}},
@@ -62,10 +86,10 @@ func canaryPod(id Identity, name string, labels map[string]string) *corev1.Pod {
 	}
 }
 
-// canaryOnClaim returns a canary on the canary's claim, for which no pod is expected. It only has the gate of all
+// podOnClaim returns a canary on the canary's claim, for which no pod is expected. It only has the gate of all
 // canaries.
-func canaryOnClaim(id Identity, name string, labels map[string]string) *corev1.Pod {
-	pod := canaryPod(id, name, labels)
+func (c Canary) podOnClaim(name string, labels map[string]string) *corev1.Pod {
+	pod := c.pod(name, labels)
 	pod.Spec.Volumes = []corev1.Volume{{Name: "claim", VolumeSource: corev1.VolumeSource{
 		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: canaryClaim},
 	}}}
@@ -80,15 +104,18 @@ func (c Canary) create(ctx context.Context) error {
 	if err := c.remove(ctx); err != nil { // left by a crash
 		return err
 	}
-	guarded := canaryPod(c.Identity, canaryGuarded, map[string]string{v1alpha1.LabelApp: canaryApp})
+	guarded := c.pod(canaryGuarded, map[string]string{v1alpha1.LabelApp: canaryApp})
 	guarded.Spec.SchedulingGates = append(guarded.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: v1alpha1.GateNewcomer})
-	pods := []*corev1.Pod{guarded, canaryPod(c.Identity, canaryHeld, map[string]string{v1alpha1.LabelHold: canaryIncident})}
+	pods := []*corev1.Pod{guarded, c.pod(canaryHeld, map[string]string{v1alpha1.LabelHold: canaryIncident})}
 	if !c.Capabilities.MutatingPolicies {
-		pods = append(pods, canaryOnClaim(c.Identity, canaryUnlabelled, nil),
-			canaryOnClaim(c.Identity, canaryWriter, map[string]string{v1alpha1.LabelApp: canaryApp}))
+		pods = append(pods, c.podOnClaim(canaryUnlabelled, nil),
+			c.podOnClaim(canaryWriter, map[string]string{v1alpha1.LabelApp: canaryApp}))
 	}
 	for _, pod := range pods {
-		if err := c.Holdfast.Create(ctx, pod); err != nil {
+		switch err := c.Holdfast.Create(ctx, pod); {
+		case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
+			return &RefusedError{Pod: client.ObjectKeyFromObject(pod), Err: err}
+		case err != nil:
 			return fmt.Errorf("create the canary pod %s: %w", pod.Name, err)
 		}
 	}
@@ -107,7 +134,7 @@ func (c Canary) create(ctx context.Context) error {
 // remove deletes the canaries.
 func (c Canary) remove(ctx context.Context) error {
 	for _, name := range []string{canaryGuarded, canaryHeld, canaryUnlabelled, canaryWriter} {
-		err := c.Holdfast.Delete(ctx, canaryPod(c.Identity, name, nil), client.GracePeriodSeconds(0))
+		err := c.Holdfast.Delete(ctx, c.pod(name, nil), client.GracePeriodSeconds(0))
 		if err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("delete the canary pod %s: %w", name, err)
 		}

@@ -61,9 +61,9 @@ var driverAttach = rule{
 }
 
 var (
-	volumeKeys        = keysRule("VolumeKeys")
+	volumeKeys        = keysRule("VolumeKeys").tolerating(copiedStorageKeys)
 	volumeOverrideKey = clusterOverrideKey
-	driverKeys        = keysRule("DriverKeys")
+	driverKeys        = keysRule("DriverKeys").tolerating(copiedStorageKeys)
 	driverOverrideKey = clusterOverrideKey
 )
 

@@ -129,7 +129,7 @@ var attachmentOverrideKey = clusterOverrideKey
 
 // namespaceKeys allows only Holdfast to change its labels and annotations on Namespaces. The policies for evictions and
 // labelling depend on them.
-var namespaceKeys = keysRule("NamespaceKeys")
+var namespaceKeys = keysRule("NamespaceKeys").tolerating(copiedLists)
 
 // namespaceFinalize keeps a Namespace until its guarded pods are gone. The other policies read lists from its
 // annotations.

@@ -255,16 +255,15 @@ var attachmentAttempts = map[string]clusterAttempt{
 
 // namespaceAttempts are requests on namespaces.
 var namespaceAttempts = map[string]clusterAttempt{
-	"the held names cannot be removed":                          {namespace(holdfastAnnotations), alice, change(withoutHeld), namespacePolicy + "NamespaceKeys", []string{"namespace x-", "- annotation guard.holdfast.dev/held=db-0=x"}},
-	"the held names cannot be changed":                          {namespace(holdfastAnnotations), alice, change(otherHeld), namespacePolicy + "NamespaceKeys", nil},
-	"the held names cannot be removed through the status":       {namespace(holdfastAnnotations), namespaceController, changeStatus(withoutHeld), namespacePolicy + "NamespaceKeys", nil},
-	"the guarded claims cannot be removed":                      {namespace(holdfastAnnotations), alice, change(withoutClaims), namespacePolicy + "NamespaceKeys", []string{"guard.holdfast.dev/claims"}},
-	"a namespace cannot be created with Holdfast's annotations": {namespace(nil), alice, createOther(namespace(holdfastAnnotations)), namespacePolicy + "NamespaceKeys", nil},
-	"a namespace with guarded pods cannot be finalized":         {namespace(holdfastAnnotations), alice, finalize, namespacePolicy + "NamespaceFinalize", []string{"namespace x-", "has guarded pods"}},
-	"the namespace controller may finalize it":                  {namespace(holdfastAnnotations), namespaceController, finalize, "", nil},
-	"a namespace without guarded pods may be finalized":         {namespace(nil), alice, finalize, "", nil},
-	"Holdfast may change its annotations":                       {namespace(holdfastAnnotations), holdfast, change(withoutHeld), "", nil},
-	"others may change their own keys on a namespace":           {namespace(holdfastAnnotations), alice, change(theirLabel), "", nil},
+	"the held names cannot be removed":                    {namespace(holdfastAnnotations), alice, change(withoutHeld), namespacePolicy + "NamespaceKeys", []string{"namespace x-", "- annotation guard.holdfast.dev/held=db-0=x"}},
+	"the held names cannot be changed":                    {namespace(holdfastAnnotations), alice, change(otherHeld), namespacePolicy + "NamespaceKeys", nil},
+	"the held names cannot be removed through the status": {namespace(holdfastAnnotations), namespaceController, changeStatus(withoutHeld), namespacePolicy + "NamespaceKeys", nil},
+	"the guarded claims cannot be removed":                {namespace(holdfastAnnotations), alice, change(withoutClaims), namespacePolicy + "NamespaceKeys", []string{"guard.holdfast.dev/claims"}},
+	"a namespace with guarded pods cannot be finalized":   {namespace(holdfastAnnotations), alice, finalize, namespacePolicy + "NamespaceFinalize", []string{"namespace x-", "has guarded pods"}},
+	"the namespace controller may finalize it":            {namespace(holdfastAnnotations), namespaceController, finalize, "", nil},
+	"a namespace without guarded pods may be finalized":   {namespace(nil), alice, finalize, "", nil},
+	"Holdfast may change its annotations":                 {namespace(holdfastAnnotations), holdfast, change(withoutHeld), "", nil},
+	"others may change their own keys on a namespace":     {namespace(holdfastAnnotations), alice, change(theirLabel), "", nil},
 }
 
 // incidentAttempts are requests on HostIncidents.

@@ -102,10 +102,24 @@ func (in *Installed) install(ctx context.Context, c client.Client, want client.O
 		return nil
 	case write:
 		in.noteVersion(Current())
-		in.Written = append(in.Written, kindAndName(want))
-		return c.Update(ctx, overlay(found, want))
+		return in.update(ctx, c, found, want)
 	}
 	return errors.New("no decision")
+}
+
+// update replaces an object. The admission plugin OwnerReferencesPermissionEnforcement lets only those change its owners
+// who may delete it. The manager may not, so there the object keeps its owners.
+func (in *Installed) update(ctx context.Context, c client.Client, found, want client.Object) error {
+	err := c.Update(ctx, overlay(found, want))
+	if apierrors.IsForbidden(err) && !hasOwners(found, want) {
+		if sameSpec(found, want) && ParseVersion(found.GetAnnotations()[AnnotationVersion]) == Current() {
+			return nil
+		}
+		want.SetOwnerReferences(nil)
+		err = c.Update(ctx, overlay(found, want))
+	}
+	in.Written = append(in.Written, kindAndName(want))
+	return err
 }
 
 func (in *Installed) noteVersion(v Version) {

@@ -5,10 +5,8 @@ package admission
 
 import (
 	"fmt"
-	"strings"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
@@ -62,33 +60,26 @@ func matchingEntries(claims string) string {
 		".filter(g, " + claims + ".exists(c, " + covers + "))"
 }
 
-// labelling returns the MutatingAdmissionPolicy that labels pods on guarded claims at creation, and adds a gate to
-// those that must wait. It works while no Holdfast process runs, and may run twice on one pod. Pods that name their
-// Node cannot have a gate: the rule NewcomerOnNode refuses them.
-func labelling() *admissionv1.MutatingAdmissionPolicy {
-	fail := admissionv1.Fail
+// labelling returns the MutatingAdmissionPolicy that gives a new pod the label and the gate that follow from its claims,
+// in place of the keys that it came with. It works while no Holdfast process runs, and may run twice on one pod. Pods
+// that name their Node cannot have a gate: the rule NewcomerOnNode refuses them.
+func labelling(id Identity) *admissionv1.MutatingAdmissionPolicy {
 	spec := admissionv1.MutatingAdmissionPolicySpec{
-		FailurePolicy:      &fail,
-		ReinvocationPolicy: admissionv1.IfNeededReinvocationPolicy,
-		MatchConstraints:   match{"", "v1", []string{"pods"}, on(create), ""}.object(),
+		MatchConstraints: match{"", "v1", []string{"pods"}, on(create), ""}.object(),
 		// Match conditions cannot read the namespace, so the variables do.
 		MatchConditions: []admissionv1.MatchCondition{{
-			Name:       "pod-names-a-claim",
-			Expression: "has(object.spec.volumes) && object.spec.volumes.exists(v, has(v.persistentVolumeClaim))",
+			Name:       "pod-has-a-claim-or-keys",
+			Expression: "has(object.spec.volumes) && object.spec.volumes.exists(v, has(v.persistentVolumeClaim)) || " + hasKeys + " || " + gatesOf("object") + ".size() > 0",
 		}},
-		Mutations: []admissionv1.Mutation{{
-			PatchType: admissionv1.PatchTypeJSONPatch,
-			JSONPatch: &admissionv1.JSONPatch{Expression: strings.Join([]string{labelPatch(), gateListPatch(), gatePatch()}, " + ")},
-		}},
+		Mutations: []admissionv1.Mutation{
+			dropPodKeys(),
+			jsonPatch(labelPatch(), gateListPatch(), gatePatch()),
+		},
 	}
-	for _, v := range claimVariables() {
+	for _, v := range append(claimVariables(), keepsKeys(id)) {
 		spec.Variables = append(spec.Variables, admissionv1.Variable{Name: v.name, Expression: v.expression})
 	}
-	return &admissionv1.MutatingAdmissionPolicy{
-		TypeMeta:   metav1.TypeMeta{APIVersion: admissionv1.SchemeGroupVersion.String(), Kind: "MutatingAdmissionPolicy"},
-		ObjectMeta: metav1.ObjectMeta{Name: labellingName},
-		Spec:       spec,
-	}
+	return mutating(labellingName, spec)
 }
 
 // labelPatch adds the app's label.
@@ -111,12 +102,4 @@ func gateListPatch() string {
 // gatePatch adds the gate.
 func gatePatch() string {
 	return fmt.Sprintf("[JSONPatch{op: 'add', path: '/spec/schedulingGates/-', value: {'name': %s}}].filter(p, %s)", quote(v1alpha1.GateNewcomer), needsGate)
-}
-
-func labellingBinding() *admissionv1.MutatingAdmissionPolicyBinding {
-	return &admissionv1.MutatingAdmissionPolicyBinding{
-		TypeMeta:   metav1.TypeMeta{APIVersion: admissionv1.SchemeGroupVersion.String(), Kind: "MutatingAdmissionPolicyBinding"},
-		ObjectMeta: metav1.ObjectMeta{Name: labellingName},
-		Spec:       admissionv1.MutatingAdmissionPolicyBindingSpec{PolicyName: labellingName},
-	}
 }

@@ -104,7 +104,7 @@ var kindKeys = rule{
 	operations: on(create, update),
 	allow:      "variables.holdfast || variables.changed.size() == 0 || (request.operation == 'UPDATE' && " + hasHoldingCondition("object") + ")",
 	message:    keysMessage,
-}
+}.tolerating(copiedOwnKeys)
 
 // kindStatus protects the condition that means that an incident is open.
 var kindStatus = rule{
@@ -116,7 +116,7 @@ var kindStatus = rule{
 }
 
 var (
-	configKeys        = keysRule("ConfigKeys")
+	configKeys        = keysRule("ConfigKeys").tolerating(copiedOwnKeys)
 	configOverrideKey = clusterOverrideKey
 	kindOverrideKey   = clusterOverrideKey
 )

@@ -117,20 +117,24 @@ var bornHeld = rule{
 	name:       "BornHeld",
 	operations: on(create),
 	allow:      "variables.holdfast",
-	message:    "'label " + v1alpha1.LabelHold + " on new ' + variables.pod + ' is refused: only Holdfast holds pods. Take it out of the pod template'",
+	message:    "'label " + v1alpha1.LabelHold + " on new ' + variables.pod + ' is refused: only Holdfast holds pods. Take it out of the pod template, or see docs/runbooks/restore.md'",
 }
 
-// bornGuarded allows a new pod to have the app label that follows from its claims, and the gate if it uses guarded
-// claims. Both may be in a pod template. The rule BornHeld covers the label of a hold.
+// bornGuarded allows a new pod to have the app label that follows from its claims, the gate, and the keys of a copy. If none
+// of its claims is guarded yet, as during a restore, the label may name any app, and the manager corrects it. The label of
+// another app than that of its claims would let the people who may override that app do so for this pod. The canary has
+// no such exception. The rule BornHeld covers the label of a hold.
 var bornGuarded = rule{
 	name:       "BornGuarded",
 	operations: on(create),
-	allow: "variables.holdfast || (variables.added.all(k, k.startsWith(" + quote("label "+v1alpha1.LabelHold+"=") + ") || variables.expected != '' && k == " + quote("label "+v1alpha1.LabelApp+"=") + " + variables.expected)" +
-		" && variables.gates.all(g, variables.expected != '' && g == " + quote(v1alpha1.GateNewcomer) + "))",
+	allow: "variables.holdfast || (variables.added.all(k, " + isOneOf(append([]string{"label " + v1alpha1.LabelHold}, copiedPodKeys...)) +
+		" || (variables.expected == '' ? !variables.canary && " + isOneOf([]string{"label " + v1alpha1.LabelApp}) +
+		" : k == " + quote("label "+v1alpha1.LabelApp+"=") + " + variables.expected))" +
+		" && variables.gates.all(g, g == " + quote(v1alpha1.GateNewcomer) + "))",
 	message: "'' + (variables.added + variables.gates.map(g, 'gate ' + g)).join(', ') + ' on new ' + variables.pod + ' is refused: ' + (variables.expected == ''" +
 		" ? 'it names no guarded claim of namespace ' + variables.home" +
 		" : 'its claims make it a pod of app ' + variables.expected)" +
-		" + ', and only Holdfast sets guard.holdfast.dev keys and gates. Take them out of the pod template'",
+		" + ', and only Holdfast sets guard.holdfast.dev keys and gates. Take them out of the pod template, or see docs/runbooks/restore.md'",
 }
 
 // guardedPods returns the policy for guarded pods.

@@ -155,3 +155,26 @@ func (m match) object() *admissionv1.MatchResources {
 		}},
 	}
 }
+
+// mutating returns a MutatingAdmissionPolicy that fails closed, and runs again if a webhook changes the object.
+func mutating(name string, spec admissionv1.MutatingAdmissionPolicySpec) *admissionv1.MutatingAdmissionPolicy {
+	spec.FailurePolicy, spec.ReinvocationPolicy = new(admissionv1.Fail), admissionv1.IfNeededReinvocationPolicy
+	return &admissionv1.MutatingAdmissionPolicy{
+		TypeMeta:   metav1.TypeMeta{APIVersion: admissionv1.SchemeGroupVersion.String(), Kind: "MutatingAdmissionPolicy"},
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec:       spec,
+	}
+}
+
+func mutatingBinding(name string) *admissionv1.MutatingAdmissionPolicyBinding {
+	return &admissionv1.MutatingAdmissionPolicyBinding{
+		TypeMeta:   metav1.TypeMeta{APIVersion: admissionv1.SchemeGroupVersion.String(), Kind: "MutatingAdmissionPolicyBinding"},
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec:       admissionv1.MutatingAdmissionPolicyBindingSpec{PolicyName: name},
+	}
+}
+
+// jsonPatch returns a mutation that applies these lists of patches in order.
+func jsonPatch(lists ...string) admissionv1.Mutation {
+	return admissionv1.Mutation{PatchType: admissionv1.PatchTypeJSONPatch, JSONPatch: &admissionv1.JSONPatch{Expression: strings.Join(lists, " + ")}}
+}

@@ -47,6 +47,8 @@ type Canary struct {
 	Holdfast     client.Client
 	Servers      []Server
 	Capabilities Capabilities
+	// Manager is the manager's own pod, which the canaries resemble. It is nil if the manager runs in none.
+	Manager *corev1.Pod
 	// Version is the expected version, from [Installed]. The zero value means the current one.
 	Version Version
 	// Timeout is how long a server may take until it refuses every request; zero means five seconds.
@@ -190,8 +192,8 @@ func (c Canary) try(ctx context.Context, probe client.Client, p check) string {
 
 // checks returns all checks.
 func (c Canary) checks() []check {
-	guarded := func() *corev1.Pod { return canaryPod(c.Identity, canaryGuarded, nil) }
-	held := func() *corev1.Pod { return canaryPod(c.Identity, canaryHeld, nil) }
+	guarded := func() *corev1.Pod { return c.pod(canaryGuarded, nil) }
+	held := func() *corev1.Pod { return c.pod(canaryHeld, nil) }
 	paths := []check{
 		{"force delete", removalGradeDelete, func(ctx context.Context, p client.Client) error {
 			return p.Delete(ctx, guarded(), client.GracePeriodSeconds(0), client.DryRunAll)
@@ -225,7 +227,7 @@ func (c Canary) checks() []check {
 			return p.SubResource("eviction").Create(ctx, guarded(), eviction(guarded(), &now), client.DryRunAll)
 		}},
 		{"born guarded", bornGuarded, func(ctx context.Context, p client.Client) error {
-			return p.Create(ctx, canaryPod(c.Identity, canaryNew, map[string]string{v1alpha1.LabelApp: canaryApp}), client.DryRunAll)
+			return p.Create(ctx, c.pod(canaryNew, map[string]string{v1alpha1.LabelApp: canaryApp}), client.DryRunAll)
 		}},
 		{"forged address", podAddress, func(ctx context.Context, p client.Client) error {
 			return p.Status().Patch(ctx, guarded(), merge(`{"status":{"podIP":"192.0.2.1","podIPs":[{"ip":"192.0.2.1"}]}}`), client.DryRunAll)
@@ -234,12 +236,12 @@ func (c Canary) checks() []check {
 			return p.Patch(ctx, guarded(), merge(`{"spec":{"schedulingGates":null}}`), client.DryRunAll)
 		}},
 		{"waiting pod on a node", waitingPodOnNode, func(ctx context.Context, p client.Client) error {
-			pod := canaryOnClaim(c.Identity, canaryNew, nil)
+			pod := c.podOnClaim(canaryNew, nil)
 			pod.Spec.SchedulingGates, pod.Spec.NodeName = nil, canaryNew
 			return p.Create(ctx, pod, client.DryRunAll)
 		}},
 		{"born held", bornHeld, func(ctx context.Context, p client.Client) error {
-			return p.Create(ctx, canaryPod(c.Identity, canaryNew, map[string]string{v1alpha1.LabelHold: canaryIncident}), client.DryRunAll)
+			return p.Create(ctx, c.pod(canaryNew, map[string]string{v1alpha1.LabelHold: canaryIncident}), client.DryRunAll)
 		}},
 	}
 	if c.Capabilities.MutatingPolicies {
@@ -247,17 +249,17 @@ func (c Canary) checks() []check {
 	}
 	return append(paths,
 		check{"phase Failed without label", terminalPhase, func(ctx context.Context, p client.Client) error {
-			return p.Status().Patch(ctx, canaryPod(c.Identity, canaryUnlabelled, nil), merge(`{"status":{"phase":"Failed"}}`), client.DryRunAll)
+			return p.Status().Patch(ctx, c.pod(canaryUnlabelled, nil), merge(`{"status":{"phase":"Failed"}}`), client.DryRunAll)
 		}},
 		check{"waiting pod beside a guarded pod", claimStillUsed, func(ctx context.Context, p client.Client) error {
-			return p.Create(ctx, canaryOnClaim(c.Identity, canaryNew, nil), client.DryRunAll)
+			return p.Create(ctx, c.podOnClaim(canaryNew, nil), client.DryRunAll)
 		}})
 }
 
 // checkLabelAndGate creates a pod on the canary's claim in a dry run, and checks that it gets label and gate. No pod is
 // expected on that claim.
 func (c Canary) checkLabelAndGate(ctx context.Context, probe client.Client) error {
-	pod := canaryOnClaim(c.Identity, canaryNew, nil)
+	pod := c.podOnClaim(canaryNew, nil)
 	if err := probe.Create(ctx, pod, client.DryRunAll); err != nil {
 		return fmt.Errorf("cannot create a pod on a guarded claim: %w", err)
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 10
+const Number = 11
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -106,7 +106,7 @@ func build(id Identity, stamp string, caps Capabilities) []client.Object {
 		objects = append(objects, p.object(), p.binding())
 	}
 	if caps.MutatingPolicies {
-		objects = append(objects, labelling(), labellingBinding())
+		objects = append(objects, dropping(id), mutatingBinding(droppingName), labelling(id), mutatingBinding(labellingName))
 	}
 	return objects
 }

@@ -51,11 +51,6 @@ func withGate(name string) func(*corev1.Pod) {
 	}
 }
 
-func gatedWithoutClaim(p *corev1.Pod) {
-	p.Spec.Volumes = nil
-	withGate(v1alpha1.GateNewcomer)(p)
-}
-
 // createWaitingPod creates a pod that must wait.
 func createWaitingPod(with func(*corev1.Pod)) podRequest {
 	return func(ctx context.Context, c client.Client, s scenario) error {
@@ -110,7 +105,6 @@ var waitingPodAttempts = map[string]attempt{
 	"a pod that a user with the verb override creates may not name its node": {guardedClaims, overrider, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
 	"the expected pod may name its node":                                     {guardedClaims, alice, createWaitingPod(expectedPodOnNode), "", nil},
 	"a pod without guarded claims may name its node":                         {scenario{claims: "db=log-*@db-*"}, alice, createWaitingPod(onNode), "", nil},
-	"a pod without guarded claims may not have the gate":                     {guardedClaims, alice, createWaitingPod(gatedWithoutClaim), newGuardedPods + "BornGuarded", []string{"gate guard.holdfast.dev/newcomer", "names no guarded claim"}},
 	"a pod may not have an unknown gate of Holdfast":                         {guardedClaims, alice, createWaitingPod(withGate("guard.holdfast.dev/other")), newGuardedPods + "BornGuarded", []string{"gate guard.holdfast.dev/other"}},
 	"a user may not remove the gate":                                         {guardedClaims, alice, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", []string{"/backup", "guard.holdfast.dev/newcomer", "may still be writing", "guard.holdfast.dev/override"}},
 	"the job controller may not remove the gate":                             {guardedClaims, controller("job-controller"), onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
@@ -175,6 +169,7 @@ func TestWithoutMutatingPolicies(t *testing.T) {
 	us, user, other := old.client(t, holdfast), old.client(t, alice), scenario{namespace: "shop"}
 
 	checkPodsWithoutGate(t, old)
+	checkCopiesAreTolerated(t, old)
 
 	// Pods get neither label nor gate, but templates may contain both.
 	plainOne := waitingPod(other, nil)

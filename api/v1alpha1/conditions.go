@@ -59,6 +59,7 @@ const (
 	ReasonPoliciesEffective  = "PoliciesEffective"
 	ReasonPoliciesMissing    = "PoliciesMissing"
 	ReasonPoliciesNotProven  = "PoliciesNotProven"
+	ReasonCanaryRefused      = "CanaryRefused"
 	ReasonPodsUnlabelled     = "PodsUnlabelled"
 	ReasonPartiallyProtected = "PartiallyProtected"
 	ReasonProbesPass         = "ProbesPass"

@@ -37,7 +37,7 @@ const (
 	AnnotationClaims = "guard.holdfast.dev/claims"
 	// AnnotationShared on a Namespace lists the guarded claims that several pods of an app use at the same time, as
 	// "app=claim" separated by commas. It is set only on clusters without MutatingAdmissionPolicy. The policies there
-	// do not refuse further pods on these claims.
+	// do not refuse further pods on these claims. With "app=claim@readers", they only ignore pods that mount it read-only.
 	AnnotationShared = "guard.holdfast.dev/shared"
 	// GateNewcomer is the scheduling gate of a pod that uses a guarded claim and is not the claim's expected pod.
 	// Holdfast removes it once nothing on another host can write to the pod's guarded claims. Other callers need an
@@ -52,7 +52,7 @@ const (
 	// the annotation, it also shows every pod that was created earlier.
 	AnnotationAsked = "guard.holdfast.dev/asked"
 	// AnnotationConstraints on an admitted pod says what Holdfast has added to its rules for hosts, as "on=hostname" and
-	// "not-on=node" separated by a comma. It stays until the pod is scheduled.
+	// "not-on=node" separated by a comma. It stays until the pod is scheduled or, with a hostname, while the pod is guarded.
 	AnnotationConstraints = "guard.holdfast.dev/constraints"
 	// AnnotationOverride on a pod or another protected object lifts refusals, such as a hold; the value is the reason.
 	// The caller needs the verb override on guardedstatefulapps. See docs/spec/admission.md.
@@ -86,6 +86,10 @@ const (
 	// TaintOutOfService is the taint of Kubernetes that releases attachments at once.
 	TaintOutOfService = "node.kubernetes.io/out-of-service"
 )
+
+// LabelNoBackup, with the value "true", makes Velero leave an object out of its backups. HostIncidents and the managed
+// PodDisruptionBudgets have it, because only Holdfast can create them again.
+const LabelNoBackup = "velero.io/exclude-from-backup"
 
 // NodeConditionVerdict is Holdfast's condition on Nodes. It is True while an incident of the host is open, and its
 // reason is the verdict.

@@ -357,7 +357,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err != nil {
 		return err
 	}
-	if err := (&guardconfig.Reconciler{Client: mgr.GetClient(), Direct: direct, Clock: steady, Self: self, DeletionGuard: deletionGuard,
+	if err := (&guardconfig.Reconciler{Client: mgr.GetClient(), Direct: direct, Clock: steady, Self: self, Pod: o.name, DeletionGuard: deletionGuard,
 		Identity: admission.Identity{Namespace: o.namespace}, Servers: servers}).SetupWithManager(mgr); err != nil {
 		return err
 	}

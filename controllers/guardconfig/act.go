@@ -4,6 +4,7 @@
 package guardconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -41,8 +43,27 @@ func (r *Reconciler) act(ctx context.Context, s *state) {
 	if s.installed, s.err = admission.Install(ctx, r.Direct, r.Identity, caps); s.err != nil {
 		return
 	}
-	proof, err := admission.Prove(ctx, admission.Canary{Identity: r.Identity, Holdfast: r.Direct, Servers: r.Servers, Capabilities: caps, Version: s.installed.Version})
+	canary := admission.Canary{Identity: r.Identity, Holdfast: r.Direct, Servers: r.Servers, Capabilities: caps, Version: s.installed.Version}
+	if canary.Manager, s.err = r.ownPod(ctx); s.err != nil {
+		return
+	}
+	proof, err := admission.Prove(ctx, canary)
 	s.proof, s.err = &proof, err
+}
+
+// ownPod returns the pod of this process, or nil if it runs in none.
+func (r *Reconciler) ownPod(ctx context.Context) (pod *corev1.Pod, err error) {
+	if r.Pod != "" {
+		pod = &corev1.Pod{}
+		if err := r.Direct.Get(ctx, client.ObjectKey{Namespace: r.namespace(), Name: r.Pod}, pod); err != nil {
+			return nil, client.IgnoreNotFound(err)
+		}
+	}
+	return pod, nil
+}
+
+func (r *Reconciler) namespace() string {
+	return cmp.Or(r.Identity.Namespace, admission.DefaultNamespace)
 }
 
 // syncDeletionGuard reports whether the deletion guard is up to date now.

@@ -11,14 +11,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
-
-// annotationRecreated marks a GuardConfig that was recreated although its earlier spec is unknown. It is ignored once
-// the spec was edited.
-const annotationRecreated = "guard.holdfast.dev/made-anew"
 
 // state is what one reconcile has read.
 type state struct {
@@ -33,7 +30,7 @@ func (s *state) effective() bool {
 	return s.proven || (s.err == nil && s.proof != nil && s.proof.Complete())
 }
 
-// gather reads the GuardConfig, and creates it if it is missing.
+// gather reads the GuardConfig, creates it if it is missing, and gives it the settings of a restored backup.
 func (r *Reconciler) gather(ctx context.Context) (*state, error) {
 	s := &state{}
 	name := types.NamespacedName{Name: v1alpha1.GuardConfigName}
@@ -46,6 +43,9 @@ func (r *Reconciler) gather(ctx context.Context) (*state, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if err := r.syncSettings(ctx, &s.config); err != nil {
+		logf.FromContext(ctx).Error(err, "Cannot read or write the copy of the GuardConfig for backups, retrying")
 	}
 	r.lastSpec = s.config.Spec.DeepCopy()
 	st := s.config.Status
@@ -68,7 +68,7 @@ func (r *Reconciler) createConfig(ctx context.Context) error {
 			return err
 		}
 		if used {
-			config.Annotations = map[string]string{annotationRecreated: "budget 0"}
+			config.Annotations = map[string]string{admission.AnnotationRecreated: "budget 0"}
 			config.Spec.FenceBudget = v1alpha1.FenceBudget{Count: 0, WindowSeconds: 3600}
 		}
 	}

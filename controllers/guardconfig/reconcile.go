@@ -27,8 +27,8 @@ type Reconciler struct {
 	Identity admission.Identity
 	// Servers are the API servers that can be addressed one by one, with clients that use the canary's identity.
 	Servers []admission.Server
-	// Self is the identity of this process.
-	Self string
+	// Self is the identity of this process. Pod is the name of its pod, if it runs in one.
+	Self, Pod string
 	// DeletionGuard is synchronized in every reconcile.
 	DeletionGuard *DeletionGuard
 

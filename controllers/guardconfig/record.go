@@ -5,6 +5,7 @@ package guardconfig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -60,6 +62,8 @@ func (r *Reconciler) setStatus(s *state) {
 	switch {
 	case s.proven:
 		c.Message = "proven at " + st.PoliciesProvenAt.UTC().Format("2006-01-02T15:04:05Z")
+	case errors.As(s.err, new(*admission.RefusedError)):
+		c.Status, c.Reason, c.Message = metav1.ConditionFalse, v1alpha1.ReasonCanaryRefused, s.err.Error()
 	case s.err != nil:
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, v1alpha1.ReasonPoliciesMissing, s.err.Error()
 	case !s.proof.Complete():
@@ -73,7 +77,7 @@ func (r *Reconciler) setStatus(s *state) {
 	}
 	report.SetCondition(&st.Conditions, c)
 	ready := metav1.Condition{Type: v1alpha1.ConditionReady, Status: c.Status, Reason: c.Reason, Message: c.Message, ObservedGeneration: s.config.Generation, LastTransitionTime: now}
-	if s.config.Annotations[annotationRecreated] != "" && s.config.Generation == 1 {
+	if budgetUnknown(&s.config) {
 		ready.Status, ready.Reason = metav1.ConditionFalse, v1alpha1.ReasonBudgetUnknown
 		ready.Message = "the GuardConfig was deleted and its settings are unknown: no host is switched off until spec.fenceBudget is set"
 	}

@@ -92,7 +92,7 @@ func (s *state) asksForBudget() bool {
 }
 
 func (r *Reconciler) createBudget(ctx context.Context, s *state) error {
-	b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: s.app.Namespace, Name: "holdfast-" + s.app.Name},
+	b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: s.app.Namespace, Name: "holdfast-" + s.app.Name, Labels: map[string]string{v1alpha1.LabelNoBackup: "true"}},
 		Spec: managedBudget(s.guarded.Workload.Selector)}
 	// Blocking the deletion of the app would need a right to its finalizers.
 	if err := controllerutil.SetControllerReference(&s.app, b, r.Client.Scheme(), controllerutil.WithBlockOwnerDeletion(false)); err != nil {

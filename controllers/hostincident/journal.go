@@ -43,7 +43,7 @@ func (r *Reconciler) openIncident(ctx context.Context, w *hostState) error {
 			episode = max(episode, h.Spec.Episode+1)
 		}
 	}
-	h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: incidentName(w.snapshot.Host, episode)},
+	h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: incidentName(w.snapshot.Host, episode), Labels: map[string]string{v1alpha1.LabelNoBackup: "true"}},
 		Spec: v1alpha1.HostIncidentSpec{NodeName: w.snapshot.Host.Node, NodeUID: w.snapshot.Host.NodeUID, BootID: w.snapshot.Host.BootID,
 			SystemUUID: w.snapshot.Host.SystemUUID, Episode: episode, ObserveOnly: r.observing}}
 	if r.observing {

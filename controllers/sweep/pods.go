@@ -30,7 +30,7 @@ func (s Sweeper) sweepPod(ctx context.Context, p *corev1.Pod) (outcome, error) {
 		return settled, nil
 	}
 	want, result, err := s.accountedLabels(ctx, p)
-	spent := spentAnnotations(p)
+	spent := spentAnnotations(p, want.app)
 	if err != nil || want == appLabelsOf(p) && len(spent) == 0 {
 		return result, err
 	}
@@ -46,19 +46,21 @@ func (s Sweeper) sweepPod(ctx context.Context, p *corev1.Pod) (outcome, error) {
 	})
 }
 
-// spentAnnotations returns the annotations of package podgate that a pod has and no longer needs.
-func spentAnnotations(pod *corev1.Pod) (keys []string) {
+// spentAnnotations returns the annotations of package podgate that a pod has and no longer needs. While an app
+// guards the pod, the record of its host stays: by that, the policies free a restored copy from the host.
+func spentAnnotations(pod *corev1.Pod, app string) (keys []string) {
 	if _, has := pod.Annotations[v1alpha1.AnnotationAsked]; has && !placement.Gated(pod) {
 		keys = append(keys, v1alpha1.AnnotationAsked)
 	}
-	if _, has := pod.Annotations[v1alpha1.AnnotationConstraints]; has && !placement.Replaceable(pod) {
+	bound := app != "" && placement.RecordedConstraints(pod).Host != ""
+	if _, has := pod.Annotations[v1alpha1.AnnotationConstraints]; has && !placement.Replaceable(pod) && !bound {
 		keys = append(keys, v1alpha1.AnnotationConstraints)
 	}
 	return keys
 }
 
-// accountedLabels returns the labels that a pod may have. It keeps both while it is held, or its namespace has a guarding
-// app of that name. Otherwise it has only the label of an app that guards one of its volumes.
+// accountedLabels returns the labels that a pod may have. It keeps both while it is held, or the app of that name in its
+// namespace guards one of its volumes. Otherwise it has only the label of an app that guards one of them.
 func (s Sweeper) accountedLabels(ctx context.Context, p *corev1.Pod) (appLabels, outcome, error) {
 	has := appLabelsOf(p)
 	named := client.ObjectKey{Namespace: p.Namespace, Name: has.app}
@@ -68,20 +70,30 @@ func (s Sweeper) accountedLabels(ctx context.Context, p *corev1.Pod) (appLabels,
 	if has.app == "" {
 		return appLabels{}, settled, nil
 	}
-	if guards, err := s.appGuards(ctx, s.Client, named); guards || err != nil {
-		return has, settled, err
-	}
 	claims, err := s.claimsOnVolumesOf(ctx, p)
 	if err != nil {
 		return has, settled, err
 	}
-	if apps, err := s.listedApps(ctx, s.Client, claims); has.traffic == "" && slices.Contains(apps, has.app) || err != nil {
-		return has, pending, err
+	listed, err := s.listedApps(ctx, s.Client, claims)
+	if err != nil {
+		return has, settled, err
 	}
-	if guards, err := s.appGuards(ctx, s.Live, named); guards || err != nil {
+	if slices.Contains(listed, has.app) {
+		if guards, err := s.appGuards(ctx, s.Client, named); guards || err != nil {
+			return has, settled, err
+		}
+		if has.traffic == "" {
+			return has, pending, nil
+		}
+	}
+	guards, err := s.appGuards(ctx, s.Live, named)
+	if err != nil {
 		return has, pending, err
 	}
 	app, err := s.appOfVolumes(ctx, p, claims)
+	if guards && app == has.app {
+		return has, pending, err
+	}
 	return appLabels{app: app}, pending, err
 }
 

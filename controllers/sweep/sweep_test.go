@@ -137,6 +137,15 @@ func TestSweep(t *testing.T) {
 			c.pod.Annotations = map[string]string{v1alpha1.AnnotationAsked: "asked", v1alpha1.AnnotationConstraints: "on=node"}
 			c.pod.OwnerReferences = []metav1.OwnerReference{{Controller: new(true)}}
 		}, left: "on=node"},
+		"the app guards no volume of the pod": {both: func(c *testCluster) {
+			c.addApp("db")
+			c.list("db=data")
+			c.pod.Spec.Volumes = nil
+		}, left: storage},
+		"a guarded pod keeps the record of its host": {both: func(c *testCluster) {
+			c.addApp("db")
+			c.pod.Annotations, c.pod.Spec.NodeName = map[string]string{v1alpha1.AnnotationConstraints: "on=node"}, "node"
+		}, left: storage + " db Keep on=node"},
 		"a scheduled pod needs neither": {both: func(c *testCluster) {
 			c.pod.Annotations = map[string]string{v1alpha1.AnnotationAsked: "asked", v1alpha1.AnnotationConstraints: "on=node"}
 			c.pod.OwnerReferences, c.pod.Spec.NodeName = []metav1.OwnerReference{{Controller: new(true)}}, "node"

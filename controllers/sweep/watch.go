@@ -122,7 +122,7 @@ func podChanged(_ context.Context, before, after *corev1.Pod) []request {
 		}
 		return values
 	}
-	if after == nil || labels(before) == labels(after) && len(spentAnnotations(after)) == 0 {
+	if after == nil || labels(before) == labels(after) && len(spentAnnotations(after, after.Labels[v1alpha1.LabelApp])) == 0 {
 		return nil
 	}
 	return []request{{kindPod, client.ObjectKeyFromObject(after)}}

@@ -213,7 +213,7 @@ func (c *census) checkPods() {
 			c.faultf(&p, "keeps the label of %s", app)
 		}
 		c.expect(&p, map[string]need{v1alpha1.LabelApp: max(label, allowed), v1alpha1.LabelTraffic: traffic, v1alpha1.GateNewcomer: when(company || behindOwn, allowed),
-			v1alpha1.AnnotationAsked: when(len(gates) > 0, allowed), v1alpha1.AnnotationConstraints: when(pending, required)}, gates...)
+			v1alpha1.AnnotationAsked: when(len(gates) > 0, allowed), v1alpha1.AnnotationConstraints: max(when(pending, required), when(bound && p.Labels[v1alpha1.LabelApp] != "", allowed))}, gates...)
 	}
 }
 

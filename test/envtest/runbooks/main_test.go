@@ -1,8 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package runbooks tries what the pages in docs/runbooks tell users to paste, on an API server with the admission
-// policies in force and without a manager.
+// Package runbooks tries what the manual tells users to paste or to expect, on an API server with the admission policies
+// in force and without a running manager. Like OpenShift, it restricts who may change owners.
 package runbooks
 
 import (
@@ -24,7 +24,9 @@ import (
 
 var cluster *envtest.Cluster
 
-func TestMain(m *testing.M) { os.Exit(envtest.Main(m, &cluster)) }
+func TestMain(m *testing.M) {
+	os.Exit(envtest.Main(m, &cluster, "enable-admission-plugins=OwnerReferencesPermissionEnforcement"))
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -4,7 +4,6 @@
 package runbooks
 
 import (
-	"context"
 	"encoding/json"
 	"maps"
 	"path/filepath"
@@ -12,18 +11,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	jsonpatch "github.com/evanphx/json-patch/v5"
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -127,65 +122,12 @@ func checkModified(t *testing.T, backup client.Object) {
 	}
 }
 
-// backedUpPod returns the pod of a StatefulSet as Velero restores it: without owner, Node and status.
-func backedUpPod(namespace string, keys metav1.ObjectMeta) *corev1.Pod {
-	keys.Namespace, keys.Name = namespace, "db-0"
-	return &corev1.Pod{ObjectMeta: keys, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "db", Image: "db"}},
-		Volumes: []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-db-0"}}}}}}
-}
-
-// guardedNamespace returns a Namespace in which the claims of the StatefulSet db are guarded.
-func guardedNamespace(name string) *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{v1alpha1.AnnotationClaims: "db=data-db-*@db-*"}}}
-}
-
-func TestRestoredPods(t *testing.T) {
-	must(t, installPolicies(t).Create(t.Context(), guardedNamespace("still-guarded")))
-	must(t, wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		pod := backedUpPod("still-guarded", metav1.ObjectMeta{})
-		err := cluster.Client.Create(ctx, pod, client.DryRunAll)
-		return err == nil && pod.Labels[v1alpha1.LabelApp] == "db", nil
-	}))
-	checkRefused(t, guardedNamespace("by-hand"), "NamespaceKeys")
-	if out, err := cluster.Shell(t)(strings.ReplaceAll(block(t, "restore.md", "create namespace"), "NAMESPACE", "by-hand")); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	guarded := labels.Set{"app": "db", v1alpha1.LabelApp: "db", v1alpha1.LabelTraffic: "Keep"}
-	held := labels.Merge(guarded, labels.Set{v1alpha1.LabelHold: "node-1-boot-1"})
-	for name, keys := range map[string]metav1.ObjectMeta{
-		"a guarded pod": {Labels: guarded},
-		"a held pod":    {Labels: held, Finalizers: []string{v1alpha1.FinalizerHold}},
-		"a held pod with an override, and keys of others": {Labels: held, Finalizers: []string{"example.com/first", v1alpha1.FinalizerHold, "example.com/last"},
-			Annotations: map[string]string{"backup.velero.io/backup-volumes": "data", v1alpha1.AnnotationOverride: "the host is gone", v1alpha1.AnnotationAsked: "1"}},
-	} {
-		for _, namespace := range []string{"by-hand", "still-guarded"} {
-			t.Run(name+" in namespace "+namespace, func(t *testing.T) {
-				checkRefused(t, backedUpPod(namespace, keys), "BornGuarded", "BornHeld")
-				checkModified(t, backedUpPod(namespace, keys))
-			})
-		}
-	}
-	t.Run("a pod without any key is admitted", func(t *testing.T) { checkModified(t, backedUpPod("by-hand", metav1.ObjectMeta{})) })
-	t.Run("a waiting pod stays refused", func(t *testing.T) {
-		pod := backedUpPod("by-hand", metav1.ObjectMeta{Labels: guarded})
-		pod.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
-		checkRefused(t, modified(t, pod), "BornGuarded")
-	})
-}
-
-func TestRestoredVolumesAndDrivers(t *testing.T) {
+func TestModifierFreesHeldPod(t *testing.T) {
 	installPolicies(t)
-	keys := metav1.ObjectMeta{Name: "csi.example.com", Labels: map[string]string{"tier": "fast", v1alpha1.LabelGuardedVolume: "true"},
-		Annotations: map[string]string{v1alpha1.AnnotationOverride: "the host is gone"}, Finalizers: []string{"kubernetes.io/pv-protection"}}
-	volume := &corev1.PersistentVolume{ObjectMeta: keys, Spec: corev1.PersistentVolumeSpec{
-		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
-		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "csi.example.com", VolumeHandle: "data"}}}}
-	for rule, backup := range map[string]client.Object{"VolumeKeys": volume, "DriverKeys": &storagev1.CSIDriver{ObjectMeta: keys}} {
-		t.Run(rule, func(t *testing.T) {
-			checkRefused(t, backup, rule)
-			checkModified(t, backup)
-		})
-	}
+	checkModified(t, &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "db", Image: "db"}}}, ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db-0",
+		Labels:      labels.Set{"app": "db", v1alpha1.LabelApp: "db", v1alpha1.LabelHold: "node-1-boot-1"},
+		Annotations: map[string]string{"backup.velero.io/backup-volumes": "data", v1alpha1.AnnotationOverride: "the host is gone"},
+		Finalizers:  []string{"example.com/first", v1alpha1.FinalizerHold, "example.com/last"}}})
 }
 
 // sample reads the object of a kind from config/samples.

@@ -1,0 +1,61 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"path/filepath"
+	"strconv"
+	"text/template"
+
+	"k8s.io/client-go/discovery"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/hack/mkimage"
+	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/velero"
+)
+
+// Velero loads the image of its init container, and returns the played Velero of the cluster. It reads and writes files in
+// the array's directories. The names of new volumes begin with prefix.
+func (s *Cluster) Velero(ctx context.Context, prefix string) (velero.Cluster, error) {
+	v := velero.Cluster{Client: s.Client, WaitImage: "holdfast.dev/lab/restore-wait:dev",
+		Dir: func(handle string) string { return filepath.Join(s.Lab.StateDir(), "array", "volumes", handle, "data") }}
+	volumes := 0
+	v.Provision = func(ctx context.Context, claim client.ObjectKey) error {
+		volumes++
+		return s.Lab.CreateVolume(ctx, lab.Volume{Name: prefix + "-" + strconv.Itoa(volumes), Namespace: claim.Namespace, Claim: claim.Name, Class: ledgerSpec.Class})
+	}
+	program := filepath.Join(s.Lab.Root(), "out", "stage", "restore-wait")
+	if err := compile(ctx, s.Lab.Root(), "./test/velero/wait", program); err != nil {
+		return v, err
+	}
+	image := mkimage.Image{Reference: v.WaitImage, Entrypoint: []string{"/wait"}, Files: []mkimage.File{{Source: program, Target: "/wait", Mode: 0o755}}}
+	if err := image.WriteFile(program + ".tar"); err != nil {
+		return v, err
+	}
+	var err error
+	if v.Discovery, err = discovery.NewDiscoveryClientForConfig(s.config); err != nil {
+		return v, err
+	}
+	return v, s.Lab.LoadImage(ctx, program+".tar")
+}
+
+// DeployLedgerIn creates a guarded ledger in a namespace of its own, which has its claim. It has no client.
+func (s *Cluster) DeployLedgerIn(ctx context.Context, namespace string) error {
+	var yaml bytes.Buffer
+	for _, name := range []string{ledgerSpec.manifest(), "guard.yaml.tmpl"} {
+		t, err := template.ParseFiles(filepath.Join(s.Lab.Root(), "test", "e2e", "manifests", name))
+		if err != nil {
+			return err
+		}
+		yaml.WriteString("\n---\n")
+		if err := t.Execute(&yaml, ledgerSpec); err != nil {
+			return err
+		}
+	}
+	_, err := s.kubectl(ctx, bytes.ReplaceAll(yaml.Bytes(), []byte("namespace: "+Namespace), []byte("namespace: "+namespace)), "create", "-f", "-")
+	return err
+}
