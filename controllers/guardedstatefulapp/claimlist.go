@@ -202,6 +202,9 @@ func (s *state) withExpectedPods(entries, listed []admission.Claim) []admission.
 	}
 	for i := range entries {
 		e := &entries[i]
+		if e.ExpectedPod != "" { // from a StatefulSet of the operator
+			continue
+		}
 		if at := slices.IndexFunc(listed, func(l admission.Claim) bool { return l.Name == e.Name && l.ExpectedPod != "" }); at >= 0 {
 			e.ExpectedPod = listed[at].ExpectedPod
 		}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
 // WrittenBy returns the names of the claims to which a pod counts as writing. These are all, except claims for many hosts
@@ -15,7 +17,7 @@ import (
 func (c *ClaimIndex) WrittenBy(p *corev1.Pod) (claims []string) {
 	for _, v := range p.Spec.Volumes {
 		if source := v.PersistentVolumeClaim; source != nil {
-			if !c.ManyHosts(p.Namespace+"/"+source.ClaimName) || !source.ReadOnly && !mountedReadOnly(&p.Spec, v.Name) {
+			if !c.ManyHosts(p.Namespace+"/"+source.ClaimName) || !source.ReadOnly && !mountedReadOnly(p, v.Name) {
 				claims = append(claims, source.ClaimName)
 			}
 		}
@@ -24,15 +26,15 @@ func (c *ClaimIndex) WrittenBy(p *corev1.Pod) (claims []string) {
 }
 
 // mountedReadOnly reports whether the containers mount a volume, and all of them read-only. It is false for a block device,
-// and for a pod whose mounts the cache has dropped.
-func mountedReadOnly(pod *corev1.PodSpec, volume string) bool {
+// and for a pod that has no app's label yet, because the cache drops some of its mounts.
+func mountedReadOnly(p *corev1.Pod, volume string) bool {
 	var mounts []corev1.VolumeMount
-	for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
+	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 		mounts = append(mounts, c.VolumeMounts...)
 	}
-	mounted := slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return m.Name == volume })
-	for _, c := range pod.EphemeralContainers {
+	for _, c := range p.Spec.EphemeralContainers {
 		mounts = append(mounts, c.VolumeMounts...)
 	}
-	return mounted && !slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return m.Name == volume && !m.ReadOnly })
+	mounts = slices.DeleteFunc(mounts, func(m corev1.VolumeMount) bool { return m.Name != volume })
+	return p.Labels[v1alpha1.LabelApp] != "" && len(mounts) > 0 && !slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return !m.ReadOnly })
 }

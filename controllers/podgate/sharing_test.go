@@ -39,6 +39,7 @@ func TestReadersKeepNobodyWaiting(t *testing.T) {
 		"the claim is for one host":   {corev1.ReadWriteOnce, readOnly, true},
 		"one container writes":        {corev1.ReadWriteMany, func(p *corev1.Pod) { mounting(p, true, false) }, true},
 		"nothing is known of a mount": {corev1.ReadWriteMany, func(*corev1.Pod) {}, true},
+		"the cache may lack a mount":  {corev1.ReadWriteMany, func(p *corev1.Pod) { mounting(p, true).Labels = nil }, true},
 		"an init container writes": {corev1.ReadWriteMany, func(p *corev1.Pod) {
 			p.Spec.InitContainers = mounting(&corev1.Pod{}, false).Spec.Containers
 			readOnly(p)
