@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
@@ -52,13 +54,14 @@ func ParseVersion(s string) Version {
 }
 
 // Objects returns the policies and their bindings for an identity, each policy before its binding. Policies that the
-// API server does not support are left out.
+// API server does not support are left out. Backups leave them all out: in a cluster of another version, some would
+// refuse every guarded pod.
 func Objects(id Identity, caps Capabilities) []client.Object {
 	version := Current().String()
 	objects := build(id, version, caps)
 	for _, o := range objects {
 		o.SetAnnotations(map[string]string{AnnotationVersion: version})
-		o.SetLabels(map[string]string{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "admission"})
+		o.SetLabels(map[string]string{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "admission", v1alpha1.LabelNoBackup: "true"})
 	}
 	return objects
 }

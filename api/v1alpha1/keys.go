@@ -87,8 +87,8 @@ const (
 	TaintOutOfService = "node.kubernetes.io/out-of-service"
 )
 
-// LabelNoBackup, with the value "true", makes Velero leave an object out of its backups. HostIncidents and the managed
-// PodDisruptionBudgets have it, because only Holdfast can create them again.
+// LabelNoBackup, with the value "true", makes Velero leave an object out of its backups. HostIncidents, the admission policies
+// and the managed PodDisruptionBudgets have it, because only Holdfast can create them again.
 const LabelNoBackup = "velero.io/exclude-from-backup"
 
 // NodeConditionVerdict is Holdfast's condition on Nodes. It is True while an incident of the host is open, and its

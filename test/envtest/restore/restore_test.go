@@ -49,7 +49,8 @@ func (s *site) deploy(t *testing.T, namespace string, workloads ...workload) {
 	s.create(t, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
 	for _, w := range workloads {
 		named := metav1.ObjectMeta{Namespace: namespace, Name: w.name}
-		template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": w.name}}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}}}}
+		template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": w.name}}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}},
+			TerminationGracePeriodSeconds: new(int64(1))}}
 		selector, policy := &metav1.LabelSelector{MatchLabels: template.Labels}, corev1.PersistentVolumeReclaimRetain
 		if w.files {
 			template.Annotations, policy = map[string]string{velero.AnnotationVolumes: "data"}, corev1.PersistentVolumeReclaimDelete
