@@ -113,7 +113,9 @@ func TestCompilerRefusesNewerExpressions(t *testing.T) {
 		"patch": func(s *admissionv1.MutatingAdmissionPolicySpec) {
 			s.Mutations[0].JSONPatch.Expression = "[{'op': 'add'}]"
 		},
-		"variable": func(s *admissionv1.MutatingAdmissionPolicySpec) { s.Variables[0].Expression = "noSuchFunction()" },
+		"variable": func(s *admissionv1.MutatingAdmissionPolicySpec) {
+			s.Variables = append(s.Variables, admissionv1.Variable{Name: "v", Expression: "noSuchFunction()"})
+		},
 	} {
 		t.Run("mutating "+name, func(t *testing.T) {
 			for _, o := range admission.Objects(admission.Identity{}, capabilities(mutatingSince)) {
