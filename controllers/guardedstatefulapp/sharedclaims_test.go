@@ -19,17 +19,25 @@ func TestSharedClaims(t *testing.T) {
 		replicas int32
 		mode     corev1.PersistentVolumeAccessMode
 		mutating bool
+		reader   bool
 		want     string
 	}{
-		"several replicas on a claim for many hosts": {2, rwx, false, "app=data"},
-		"one replica on a claim for many hosts":      {1, rwx, false, ""},
-		"several replicas on a claim for one host":   {2, corev1.ReadWriteOnce, false, ""},
-		"an API server with MutatingAdmissionPolicy": {2, rwx, true, ""},
+		"several replicas on a claim for many hosts": {2, rwx, false, false, "app=data"},
+		"one replica on a claim for many hosts":      {1, rwx, false, false, ""},
+		"several replicas on a claim for one host":   {2, corev1.ReadWriteOnce, false, false, ""},
+		"a reader of a claim for many hosts":         {1, rwx, false, true, "app=data@readers"},
+		"a reader of a claim for one host":           {1, corev1.ReadWriteOnce, false, true, ""},
+		"an API server with MutatingAdmissionPolicy": {2, rwx, true, false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTestCluster()
 			s.useDeployment(c.replicas, appsv1.RecreateDeploymentStrategyType)
 			s.claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{c.mode}
+			if c.reader {
+				reader := s.pod.DeepCopy()
+				reader.Name, reader.UID, reader.OwnerReferences, reader.Spec.Volumes[0].PersistentVolumeClaim.ReadOnly = "reader", "reader", nil, true
+				s.morePods = append(s.morePods, reader)
+			}
 			s.noMutatingPolicies = !c.mutating
 			saw := s.reconcile(t)
 			if saw.err != nil {
