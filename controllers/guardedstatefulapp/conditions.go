@@ -30,7 +30,8 @@ func (r *Reconciler) setConditions(ctx context.Context, s *state, acted error) {
 		report.SetCondition(&s.app.Status.Conditions, metav1.Condition{Type: kind, Status: status, Reason: reason, Message: message,
 			ObservedGeneration: s.app.Generation, LastTransitionTime: now})
 	}
-	r.setAccepted(s, acted, set)
+	s.setAccepted(set)
+	s.setProgress(acted, set)
 	r.setProtected(s, set)
 	r.setHealthy(s, set)
 	r.setFencingReady(ctx, s, set)
@@ -39,25 +40,47 @@ func (r *Reconciler) setConditions(ctx context.Context, s *state, acted error) {
 	setBlocked(s.currentIncident(), s.app.Namespace, set)
 	s.setPosture(set)
 	s.setConflicted(set)
-	if causes := s.whyNotReady(); len(causes) > 0 {
+	needed, allWell := s.neededForReady()
+	if causes := s.whyNotReady(needed); len(causes) > 0 {
 		set(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNotAllWell, strings.Join(causes, ". "))
-	} else if s.onlyObserves() {
-		set(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonAllWell, "accepted and healthy; mode Observe protects nothing")
 	} else {
-		set(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonAllWell, "accepted, protected, healthy, and its hosts can be fenced")
+		set(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonAllWell, allWell)
 	}
 }
 
-// whyNotReady returns the open incident, and the first condition that is not True. Later ones often follow from it.
-func (s *state) whyNotReady() (causes []string) {
+// neededForReady returns the conditions that Ready needs, and its message if they are True. Tools such as Flux wait for
+// Ready, so it needs nothing that the app does not ask for.
+func (s *state) neededForReady() (kinds []string, allWell string) {
+	kinds = []string{v1alpha1.ConditionAccepted}
+	if !s.onlyObserves() {
+		kinds = append(kinds, v1alpha1.ConditionProtected)
+	}
+	if s.scaledToZero() {
+		return kinds, "accepted, and the workload is scaled to zero"
+	}
+	kinds = append(kinds, v1alpha1.ConditionApplicationHealthy)
+	switch {
+	case s.onlyObserves():
+		return kinds, "accepted and healthy; mode Observe protects nothing"
+	case s.app.Spec.Mode == v1alpha1.ModeObserve, s.app.Spec.Mode == v1alpha1.ModeShadow:
+		return kinds, fmt.Sprintf("accepted, protected and healthy; mode %s fences no host", s.app.Spec.Mode)
+	default:
+		return append(kinds, v1alpha1.ConditionFencingReady), "accepted, protected, healthy, and its hosts can be fenced"
+	}
+}
+
+// scaledToZero reports whether the workload has no pod and wants none. Only a StatefulSet and a Deployment say so.
+func (s *state) scaledToZero() bool {
+	w := s.guarded.Workload
+	return w != nil && (w.Kind == inventory.KindStatefulSet || w.Kind == inventory.KindDeployment) && w.Replicas == 0 && len(s.app.Status.Members) == 0
+}
+
+// whyNotReady returns the open incident, and the first needed condition that is not True. Later ones often follow from it.
+func (s *state) whyNotReady(needed []string) (causes []string) {
 	if h := s.currentIncident(); h != nil {
 		causes = append(causes, fmt.Sprintf("host %s has the open incident %s: %s", h.Spec.NodeName, h.Name, holdReason(h)))
 	}
-	kinds := []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady}
-	if s.onlyObserves() {
-		kinds = []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionApplicationHealthy}
-	}
-	for _, kind := range kinds {
+	for _, kind := range needed {
 		if c := meta.FindStatusCondition(s.app.Status.Conditions, kind); c.Status != metav1.ConditionTrue {
 			return append(causes, fmt.Sprintf("%s is %s: %s", kind, c.Status, c.Message))
 		}
@@ -87,17 +110,32 @@ func (s *state) setConflicted(set setter) {
 	}
 }
 
-func (r *Reconciler) setAccepted(s *state, acted error, set setter) {
+func (s *state) setAccepted(set setter) {
 	if s.refused != nil {
 		set(v1alpha1.ConditionAccepted, metav1.ConditionFalse, s.refused.reason, s.refused.message)
-		set(v1alpha1.ConditionStalled, metav1.ConditionTrue, v1alpha1.ReasonPreflightFailed, s.refused.message)
 	} else {
 		set(v1alpha1.ConditionAccepted, metav1.ConditionTrue, v1alpha1.ReasonAccepted, "the workload can be guarded")
+	}
+}
+
+// setProgress sets the two conditions of kstatus. Flux gives up on an object that is Stalled, and waits for one that is
+// Reconciling. A missing workload is awaited, because the same commit may bring it a moment after the app.
+func (s *state) setProgress(acted error, set setter) {
+	awaited := s.refused != nil && s.refused.reason == v1alpha1.ReasonWorkloadMissing
+	switch {
+	case awaited:
+		set(v1alpha1.ConditionStalled, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "the app waits for its workload")
+	case s.refused != nil:
+		set(v1alpha1.ConditionStalled, metav1.ConditionTrue, v1alpha1.ReasonPreflightFailed, s.refused.message)
+	default:
 		set(v1alpha1.ConditionStalled, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "the app is accepted")
 	}
-	if acted != nil {
+	switch {
+	case acted != nil:
 		set(v1alpha1.ConditionReconciling, metav1.ConditionTrue, v1alpha1.ReasonPending, acted.Error())
-	} else {
+	case awaited:
+		set(v1alpha1.ConditionReconciling, metav1.ConditionTrue, s.refused.reason, s.refused.message)
+	default:
 		set(v1alpha1.ConditionReconciling, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "no change is pending")
 	}
 }

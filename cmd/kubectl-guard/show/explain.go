@@ -128,6 +128,9 @@ func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
 	goodIfTrue := []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable}
 	goodIfFalse := []string{v1alpha1.ConditionReconciling} // Stalled and Conflicted repeat the message of Accepted
 	for _, c := range app.Status.Conditions {
+		if c.Type == v1alpha1.ConditionReconciling && c.Reason == v1alpha1.ReasonWorkloadMissing {
+			continue // and so does this
+		}
 		if slices.Contains(goodIfTrue, c.Type) && c.Status != metav1.ConditionTrue || slices.Contains(goodIfFalse, c.Type) && c.Status != metav1.ConditionFalse {
 			out.Problems = append(out.Problems, Weakness{c.Type, c.Reason, c.Message})
 		}
