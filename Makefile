@@ -99,8 +99,10 @@ generate: bin/controller-gen ## Generate the deepcopy functions of the API.
 	bin/controller-gen object:headerFile=hack/boilerplate.go.txt paths=./api/...
 
 .PHONY: manifests
-manifests: bin/controller-gen ## Generate the CRDs from the API.
+manifests: bin/controller-gen bin/kustomize ## Generate the CRDs from the API, and from them and config the chart's objects and config/install.yaml.
 	bin/controller-gen crd:generateEmbeddedObjectMeta=false paths=./api/... output:crd:artifacts:config=config/crd/bases
+	hack/chart-objects config/chart
+	cp config/chart/objects/default.yaml config/install.yaml
 
 .PHONY: bundle
 bundle: manifests bin/kustomize bin/operator-sdk ## Generate the OLM bundle from config and the API.
@@ -130,7 +132,7 @@ test-handover: bin/gotestsum ## Test how one manager takes over from another, an
 	@$(gotestsum) -p 2 -count 1 $(TESTFLAGS) $$(hack/packages timed)
 
 .PHONY: test-bundle
-test-bundle: bin/gotestsum bin/kustomize ## Validate the OLM bundle and the Helm chart with the libraries of OLM and Helm.
+test-bundle: bin/gotestsum bin/kustomize ## Validate the OLM bundle, the Helm chart and the health checks with the libraries of OLM, Helm, Flux and Argo CD.
 	@cd test/bundle && ../../$(gotestsum) -count 1 -tags json1,containers_image_openpgp,exclude_graphdriver_btrfs $(TESTFLAGS) ./...
 	@cd test/chart && ../../$(gotestsum) -count 1 $(TESTFLAGS) ./...
 

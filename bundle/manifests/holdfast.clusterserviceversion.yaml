@@ -170,7 +170,7 @@ metadata:
     features.operators.openshift.io/cnf: "false"
     features.operators.openshift.io/cni: "false"
     features.operators.openshift.io/csi: "false"
-    features.operators.openshift.io/disconnected: "true"
+    features.operators.openshift.io/disconnected: "false"
     features.operators.openshift.io/fips-compliant: "false"
     features.operators.openshift.io/proxy-aware: "false"
     features.operators.openshift.io/tls-profiles: "false"
@@ -1025,9 +1025,7 @@ spec:
               dnsPolicy: Default
               priorityClassName: holdfast
               securityContext:
-                runAsGroup: 65532
                 runAsNonRoot: true
-                runAsUser: 65532
                 seccompProfile:
                   type: RuntimeDefault
               serviceAccountName: holdfast-manager

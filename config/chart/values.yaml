@@ -1,7 +1,7 @@
 images:
   # Where the images manager, witness and fence-agents are, such as registry.example.com/holdfast.
   registry: holdfast.dev
-  # Their tag. Empty means that of this chart's release.
+  # Their tag. Empty means that of this chart's release. Quote it in a file: YAML changes tags such as 0123456 and 1e23456.
   tag: ""
   # Names of Secrets with the registry's credentials. They have to exist in Holdfast's namespace, and in holdfast-witness for the agents.
   pullSecrets: []
@@ -18,7 +18,7 @@ goMemLimit: 450MiB
 nodeSelector: {}
 # Added to Holdfast's own.
 tolerations: []
-# Merged into Holdfast's own, which keeps managers on different hosts.
+# Applies in addition to Holdfast's own, which keeps managers on different hosts, and on Linux with amd64 or arm64.
 affinity: {}
 # Of the managers. Agents run as system-node-critical.
 priorityClassName: holdfast

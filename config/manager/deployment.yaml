@@ -34,10 +34,9 @@ spec:
       dnsPolicy: Default
       priorityClassName: holdfast
       terminationGracePeriodSeconds: 10
+      # No runAsUser: OpenShift admits only the users that it assigns. Elsewhere the image's numeric user applies.
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:

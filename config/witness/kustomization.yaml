@@ -11,3 +11,7 @@ resources:
 - lease_policy.yaml
 - manager_role.yaml
 - authority_role.yaml
+# If the agents lost their rights, hosts with a watchdog would reset themselves.
+commonAnnotations:
+  argocd.argoproj.io/sync-options: Prune=false,Delete=false
+  kustomize.toolkit.fluxcd.io/prune: disabled

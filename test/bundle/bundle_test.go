@@ -221,6 +221,16 @@ func TestTheIconAndTheImageAreTheOnesOfTheSources(t *testing.T) {
 	}
 }
 
+// TestDisconnectedOnlyWithDigests: OpenShift mirrors images for a disconnected cluster by their digests.
+func TestDisconnectedOnlyWithDigests(t *testing.T) {
+	csv := load(t).CSV
+	for _, image := range containers(csv) {
+		if csv.Annotations["features.operators.openshift.io/disconnected"] == "true" && !strings.Contains(image, "@sha256:") {
+			t.Errorf("the bundle claims to work in disconnected clusters, but names %s by its tag", image)
+		}
+	}
+}
+
 func load(t *testing.T) *manifests.Bundle {
 	t.Helper()
 	bundle, err := manifests.GetBundleFromDir(dir)

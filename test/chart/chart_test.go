@@ -2,19 +2,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package chart renders the Helm chart with Helm's own library and compares it with what kubectl apply would install.
+// It also tests the overlays of kustomize, and how Flux and Argo CD judge Holdfast's objects.
 package chart
 
 import (
 	"bytes"
-	"fmt"
+	"context"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"helm.sh/helm/v4/pkg/chart/common"
@@ -24,8 +23,10 @@ import (
 	"helm.sh/helm/v4/pkg/engine"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 )
 
@@ -71,26 +72,41 @@ func kustomized(t *testing.T, folders ...string) objects {
 	return result
 }
 
-// built returns the chart as hack/chart packages it. Its images have the same tag as those of config.
-var built = sync.OnceValues(func() (*chart.Chart, error) {
-	folder, err := os.MkdirTemp("", "chart")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(folder)
-	if out, err := exec.Command(root+"/hack/chart", "1.2.3", "dev", folder).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("hack/chart: %w: %s", err, out)
-	}
-	return loader.LoadFile(filepath.Join(folder, "holdfast-1.2.3.tgz"))
-})
-
-// render returns the objects of the chart, without the hooks of its test.
-func render(t *testing.T, namespace string, set values) (objects, error) {
+// committed returns the chart as a clone of the repository has it.
+func committed(t *testing.T) *chart.Chart {
 	t.Helper()
-	holdfast, err := built()
+	holdfast, err := loader.LoadDir(root + "/config/chart")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return holdfast
+}
+
+// TestPackageEqualsCommittedChart fails too if make manifests has not run since a change to config.
+func TestPackageEqualsCommittedChart(t *testing.T) {
+	folder := t.TempDir()
+	if out, err := exec.CommandContext(t.Context(), root+"/hack/chart", "1.2.3", "v1.2.3", folder).CombinedOutput(); err != nil {
+		t.Fatalf("hack/chart: %v: %s", err, out)
+	}
+	packaged, err := loader.LoadFile(filepath.Join(folder, "holdfast-1.2.3.tgz"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m := packaged.Metadata; m.Version != "1.2.3" || m.AppVersion != "v1.2.3" {
+		t.Errorf("the package has version %s and images of %s", m.Version, m.AppVersion)
+	}
+	for _, want := range committed(t).Raw {
+		same := func(f *common.File) bool { return f.Name == want.Name && bytes.Equal(f.Data, want.Data) }
+		if want.Name != "Chart.yaml" && !slices.ContainsFunc(packaged.Raw, same) {
+			t.Errorf("%s differs in the package: run make manifests", want.Name)
+		}
+	}
+}
+
+// render returns the objects of helm template, without the hooks of the chart's test.
+func render(t *testing.T, namespace string, set values) (objects, error) {
+	t.Helper()
+	holdfast := committed(t)
 	all, err := util.ToRenderValues(holdfast, set, common.ReleaseOptions{Name: "holdfast", Namespace: namespace}, common.DefaultCapabilities)
 	if err != nil {
 		return nil, err
@@ -135,8 +151,7 @@ func TestChartEqualsConfig(t *testing.T) {
 					t.Errorf("the chart lacks %s", key)
 					continue
 				}
-				unstructured.RemoveNestedField(got[key].Object, "metadata", "annotations")
-				unstructured.RemoveNestedField(want[key].Object, "metadata", "annotations")
+				unstructured.RemoveNestedField(got[key].Object, "metadata", "annotations", "helm.sh/resource-policy")
 				if !reflect.DeepEqual(got[key].Object, want[key].Object) {
 					t.Errorf("%s is\n%v\nwant\n%v", key, got[key].Object, want[key].Object)
 				}
@@ -149,14 +164,20 @@ func TestChartEqualsConfig(t *testing.T) {
 	}
 }
 
-// TestUninstallKeeps: helm uninstall must not delete records, nor what agents need to go on.
+// TestUninstallKeeps: Helm, Argo CD and Flux must not delete records, nor what agents need to go on.
 func TestUninstallKeeps(t *testing.T) {
 	agents := kustomized(t, "witness")
 	for key, object := range installed(t, nil) {
 		kind := object.GetKind()
 		want := agents[key] != nil || kind == "CustomResourceDefinition" || kind == "Namespace" || kind == "PriorityClass"
-		if got := object.GetAnnotations()["helm.sh/resource-policy"] == "keep"; got != want {
-			t.Errorf("%s is kept: %v, want %v", key, got, want)
+		for annotation, keep := range map[string]string{
+			"helm.sh/resource-policy":           "keep",
+			"argocd.argoproj.io/sync-options":   "Prune=false,Delete=false",
+			"kustomize.toolkit.fluxcd.io/prune": "disabled",
+		} {
+			if got := object.GetAnnotations()[annotation] == keep; got != want {
+				t.Errorf("%s is kept by %s: %v, want %v", key, annotation, got, want)
+			}
 		}
 	}
 }
@@ -169,13 +190,10 @@ func TestValuesChangeTheDeployment(t *testing.T) {
 		"affinity": values{"nodeAffinity": values{"preferredDuringSchedulingIgnoredDuringExecution": []any{}}},
 	})
 	var deployment appsv1.Deployment
-	convert(t, got["Deployment holdfast-system/holdfast-manager"], &deployment)
+	convert(t, got[managers], &deployment)
 	pod := deployment.Spec.Template.Spec
 	manager := pod.Containers[0]
-	env := func(name string) string {
-		i := slices.IndexFunc(manager.Env, func(e corev1.EnvVar) bool { return e.Name == name })
-		return manager.Env[i].Value
-	}
+	env := func(name string) string { return variable(deployment.Spec.Template, name) }
 	for what, c := range map[string]struct{ got, want any }{
 		"image":         {manager.Image, "registry.example.com/holdfast/manager:v9"},
 		"agents' image": {env("RELATED_IMAGE_WITNESS"), "registry.example.com/holdfast/witness:v9"},
@@ -199,16 +217,56 @@ func TestValuesChangeTheDeployment(t *testing.T) {
 	}
 }
 
+// TestCommitAsTag: --set makes an integer of a commit that has only digits, and a stored release a float.
+func TestCommitAsTag(t *testing.T) {
+	for _, tag := range []any{"4637911", int64(4637911), float64(4637911)} {
+		pod := managerPod(t, installed(t, values{"images": values{"tag": tag}}))
+		if got := pod.Spec.Containers[0].Image; got != "holdfast.dev/manager:4637911" {
+			t.Errorf("a tag of type %T gives %s", tag, got)
+		}
+	}
+}
+
+func TestConditionOfAnUmbrellaChart(t *testing.T) {
+	if !reflect.DeepEqual(installed(t, values{"enabled": true}), installed(t, nil)) {
+		t.Error("enabled changes the objects")
+	}
+}
+
+func TestAffinityAddsToHoldfastsOwn(t *testing.T) {
+	const required = "requiredDuringSchedulingIgnoredDuringExecution"
+	role := func(name string) values {
+		return values{"matchExpressions": []any{values{"key": name, "operator": "Exists"}}}
+	}
+	got := managerPod(t, installed(t, values{"affinity": values{
+		"podAntiAffinity": values{required: []any{values{"topologyKey": "rack"}}},
+		"nodeAffinity":    values{required: values{"nodeSelectorTerms": []any{role("infra"), role("edge")}}},
+	}})).Spec.Affinity
+
+	want := managerPod(t, installed(t, nil)).Spec.Affinity
+	apart := &want.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	*apart = append(*apart, corev1.PodAffinityTerm{TopologyKey: "rack"})
+	hosts := want.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	own := hosts.NodeSelectorTerms[0].MatchExpressions
+	hosts.NodeSelectorTerms = nil
+	for _, name := range []string{"infra", "edge"} {
+		both := append(slices.Clone(own), corev1.NodeSelectorRequirement{Key: name, Operator: corev1.NodeSelectorOpExists})
+		hosts.NodeSelectorTerms = append(hosts.NodeSelectorTerms, corev1.NodeSelectorTerm{MatchExpressions: both})
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the affinity is\n%v\nwant\n%v", got, want)
+	}
+}
+
 func TestValuesOfFenceAgents(t *testing.T) {
 	got := installed(t, values{"fenceAgents": values{
 		"enabled": true, "env": []any{values{"name": "HTTPS_PROXY", "value": "http://proxy:3128"}},
 		"volumes": []any{values{"name": "hosts", "configMap": values{"name": "hosts"}}}, "volumeMounts": []any{values{"name": "hosts", "mountPath": "/hosts"}},
 		"serviceAccountAnnotations": values{"eks.amazonaws.com/role-arn": "role"}, "podLabels": values{"identity": "yes", "app.kubernetes.io/name": "other"},
 	}})
-	const manager = "Deployment holdfast-system/holdfast-manager"
 	var deployment, want appsv1.Deployment
-	convert(t, got[manager], &deployment)
-	convert(t, kustomized(t, "fence-agents")[manager], &want)
+	convert(t, got[managers], &deployment)
+	convert(t, kustomized(t, "fence-agents")[managers], &want)
 	pod := &want.Spec.Template
 	pod.Labels["identity"] = "yes" // and the labels that the Deployment selects by stay
 	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "hosts",
@@ -260,7 +318,33 @@ func TestNamespace(t *testing.T) {
 			t.Errorf("%s names another namespace than that of the release:\n%s", key, text)
 		}
 	}
-	if _, err := render(t, "default", nil); err == nil || !strings.Contains(err.Error(), "-n holdfast-system --create-namespace") {
+}
+
+// anyCluster has every object that a template looks up.
+type anyCluster struct {
+	dynamic.NamespaceableResourceInterface
+}
+
+func (c anyCluster) GetClientFor(_, _ string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	return c, false, nil
+}
+
+func (anyCluster) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
+	return &unstructured.Unstructured{Object: values{"metadata": values{"name": name}}}, nil
+}
+
+// TestNamespaceIsNeverDefault: without -n, helm template writes holdfast-system, and helm install refuses.
+func TestNamespaceIsNeverDefault(t *testing.T) {
+	if got, err := render(t, "default", nil); err != nil || !reflect.DeepEqual(got, installed(t, nil)) {
+		t.Errorf("helm template without a namespace differs from that for holdfast-system (%v)", err)
+	}
+	holdfast := committed(t)
+	all, err := util.ToRenderValues(holdfast, nil, common.ReleaseOptions{Name: "holdfast", Namespace: "default"}, common.DefaultCapabilities)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = engine.RenderWithClientProvider(holdfast, all, anyCluster{})
+	if err == nil || !strings.Contains(err.Error(), "-n holdfast-system --create-namespace") {
 		t.Errorf("installation into the namespace default: %v", err)
 	}
 }

@@ -46,12 +46,15 @@ func schema(t *testing.T, text string) apiextensionsv1.JSONSchemaProps {
 // changedMeaning compares the parts that must stay the same.
 func changedMeaning(then, today apiextensionsv1.JSONSchemaProps) []string {
 	var changes []string
+	anyOfType := func(s apiextensionsv1.JSONSchemaProps) bool {
+		return reflect.DeepEqual(s, apiextensionsv1.JSONSchemaProps{Type: then.Type})
+	}
 	for _, c := range []struct {
 		what        string
 		then, today any
 		allowed     bool
 	}{
-		{"type", then.Type, today.Type, false},
+		{"type", then.Type, today.Type, today.Type == "" && slices.ContainsFunc(today.AnyOf, anyOfType)},
 		{"format", then.Format, today.Format, today.Format == "" || then.Format == "int32" && today.Format == "int64"},
 		{"default", text(then.Default), text(today.Default), same(then.Default, today.Default)},
 		{"pattern", then.Pattern, today.Pattern, today.Pattern == ""},

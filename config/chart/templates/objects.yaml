@@ -1,16 +1,10 @@
 {{- /*
-The objects are those of config/, as kustomize builds them. hack/chart puts them into the folder objects, so that the
+The objects are those of config/, as kustomize builds them. make manifests puts them into the folder objects, so that the
 chart cannot differ from `kubectl apply`. Values change only what values.yaml lists.
 */}}
-{{- if not (.Files.Glob "objects/**.yaml") }}
-{{- fail "this folder has no objects: run make chart, and install the file that it writes" }}
-{{- end }}
-{{- if eq .Release.Namespace "default" }}
-{{- fail "whoever may create pods in Holdfast's namespace can switch hosts off: give it one of its own, with -n holdfast-system --create-namespace" }}
-{{- end }}
-{{- range $path, $text := .Files.Glob "objects/**.yaml" }}
-{{- $part := base (dir $path) }}
-{{- $object := include "holdfast.text" (dict "root" $ "text" $text) | fromYaml }}
+{{- range $part := list "default" "fence-agents" "prometheus" }}
+{{- range $text := include "holdfast.text" (dict "root" $ "text" ($.Files.Get (printf "objects/%s.yaml" $part))) | splitList "\n---\n" }}
+{{- $object := fromYaml $text }}
 {{- $kind := $object.kind }}
 {{- $ofAgents := hasPrefix "holdfast-witness" ($object.metadata.namespace | default $object.metadata.name) }}
 
@@ -23,7 +17,7 @@ chart cannot differ from `kubectl apply`. Values change only what values.yaml li
 {{- $wanted = $.Values.witness.enabled }}
 {{- else if eq $kind "Namespace" }}
 {{- /* Helm makes the namespace itself. Only helm template, which reads no cluster, has to write it. */}}
-{{- $wanted = not (lookup "v1" "Namespace" "" "kube-system") }}
+{{- $wanted = not (include "holdfast.readsCluster" $) }}
 {{- end }}
 
 {{- if $wanted }}
@@ -39,14 +33,12 @@ chart cannot differ from `kubectl apply`. Values change only what values.yaml li
 {{- $_ := set $object "imagePullSecrets" (append ($object.imagePullSecrets | default list) (dict "name" .)) }}
 {{- end }}
 {{- end }}
-{{- /*
-helm uninstall leaves these. Without the definitions, all records and admission policies would go, and pods could be
-released that still write. Without the agents' rights, hosts with a watchdog would reset themselves.
-*/}}
-{{- if or $ofAgents (has $kind (list "CustomResourceDefinition" "Namespace" "PriorityClass")) }}
-{{- $_ := set $object.metadata "annotations" (merge (dict "helm.sh/resource-policy" "keep") ($object.metadata.annotations | default dict)) }}
+{{- /* helm uninstall leaves what config/ keeps Flux from pruning. */}}
+{{- if hasKey ($object.metadata.annotations | default dict) "kustomize.toolkit.fluxcd.io/prune" }}
+{{- $_ := set $object.metadata.annotations "helm.sh/resource-policy" "keep" }}
 {{- end }}
 ---
 {{ toYaml $object }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -3,7 +3,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: holdfast-test
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "holdfast.namespace" . }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"
@@ -25,13 +25,13 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: holdfast-view}
 subjects:
-- {kind: ServiceAccount, name: holdfast-test, namespace: {{ .Release.Namespace }}}
+- {kind: ServiceAccount, name: holdfast-test, namespace: {{ include "holdfast.namespace" . }}}
 ---
 apiVersion: v1
 kind: Pod
 metadata:
   name: holdfast-test
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ include "holdfast.namespace" . }}
   annotations: {helm.sh/hook: test}
 spec:
   serviceAccountName: holdfast-test

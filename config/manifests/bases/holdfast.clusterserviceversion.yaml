@@ -17,7 +17,8 @@ metadata:
     operatorframework.io/suggested-namespace: holdfast-system
     operatorframework.io/suggested-namespace-template: |-
       {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "holdfast-system", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}
-    features.operators.openshift.io/disconnected: "true"
+    # "true" would promise that all images are named by digest.
+    features.operators.openshift.io/disconnected: "false"
     features.operators.openshift.io/fips-compliant: "false"
     features.operators.openshift.io/proxy-aware: "false"
     features.operators.openshift.io/tls-profiles: "false"
