@@ -12,8 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
@@ -29,6 +32,8 @@ type Cluster struct {
 	// Namespace is that of --namespace, or of the context. Chosen is true if --namespace was given.
 	Namespace string
 	Chosen    bool
+	// Types resolves the types that people write, short names included.
+	Types meta.RESTMapper
 	// Now is the time by the cluster's clock.
 	Now func() time.Time
 	// Logs reads the log of a container.
@@ -38,7 +43,7 @@ type Cluster struct {
 // Scheme returns the kinds that the plugin reads and writes.
 func Scheme() (*runtime.Scheme, error) {
 	scheme := runtime.NewScheme()
-	return scheme, errors.Join(corev1.AddToScheme(scheme), coordinationv1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme))
+	return scheme, errors.Join(corev1.AddToScheme(scheme), appsv1.AddToScheme(scheme), coordinationv1.AddToScheme(scheme), storagev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme))
 }
 
 // Connect returns the cluster that kubectl's flags name. It sends no request.
@@ -68,10 +73,14 @@ func Connect(flags *genericclioptions.ConfigFlags) (*Cluster, error) {
 	if err != nil {
 		return nil, Explain("reach the cluster", err)
 	}
+	types, err := flags.ToRESTMapper()
+	if err != nil {
+		return nil, Explain("reach the cluster", err)
+	}
 	logs := func(ctx context.Context, namespace, pod string, options *corev1.PodLogOptions) ([]byte, error) {
 		return core.Pods(namespace).GetLogs(pod, options).DoRaw(ctx)
 	}
-	return &Cluster{Client: c, Namespace: namespace, Chosen: chosen, Now: clock.now, Logs: logs}, nil
+	return &Cluster{Client: c, Namespace: namespace, Chosen: chosen, Types: types, Now: clock.now, Logs: logs}, nil
 }
 
 // unconfigured reports whether nothing names a cluster. kubectl's libraries would then try a port of this machine.

@@ -65,6 +65,7 @@ func Explain(action string, err error) error {
 
 // roles has the ClusterRole that allows an action, for actions that holdfast-view does not allow.
 var roles = map[string]string{
+	ActionAdd:      "holdfast-app-admin",
 	ActionAttest:   "holdfast-attester",
 	ActionMaintain: "holdfast-maintainer, and one that may patch Nodes",
 	ActionApprove:  "cluster-admin, or one that may patch HostIncidents",
@@ -76,6 +77,7 @@ var roles = map[string]string{
 
 // Actions that need other rights than reading.
 const (
+	ActionAdd      = "create GuardedStatefulApps"
 	ActionAttest   = "create HostAttestations"
 	ActionMaintain = "announce maintenance"
 	ActionApprove  = "approve an incident"

@@ -44,21 +44,26 @@ func (sh *shell) newChange(cmd *cobra.Command, plan func(*cobra.Command, *cluste
 		if old := state.Old(); old != "" {
 			ch.says = append(ch.says, "Nothing follows yet: "+old)
 		}
-		for _, line := range ch.says {
-			_, _ = fmt.Fprintln(sh.Out, show.Escape(line))
-		}
-		if !*yes {
-			if err := sh.ask(ch.answer); err != nil {
-				return err
-			}
-		}
-		if err := ch.do(cmd.Context()); err != nil {
-			return cluster.Explain(ch.action, err)
-		}
-		_, err = fmt.Fprintln(sh.Out, show.Escape(ch.done))
-		return err
+		return sh.carryOut(cmd.Context(), ch, *yes)
 	}
 	return cmd
+}
+
+// carryOut says what a change does, asks unless it is confirmed already, and makes it.
+func (sh *shell) carryOut(ctx context.Context, ch *change, confirmed bool) error {
+	for _, line := range ch.says {
+		_, _ = fmt.Fprintln(sh.Out, show.Escape(line))
+	}
+	if !confirmed {
+		if err := sh.ask(ch.answer); err != nil {
+			return err
+		}
+	}
+	if err := ch.do(ctx); err != nil {
+		return cluster.Explain(ch.action, err)
+	}
+	_, err := fmt.Fprintln(sh.Out, show.Escape(ch.done))
+	return err
 }
 
 // ask returns an error unless a person types the answer on a terminal.

@@ -13,6 +13,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
@@ -32,6 +33,7 @@ type bench struct {
 	t       *testing.T
 	objects recorded.Objects
 	client  client.WithWatch
+	types   meta.RESTMapper
 	now     time.Time
 	out     string
 	errOut  string
@@ -66,7 +68,7 @@ func (b *bench) run(args ...string) int {
 }
 
 func (b *bench) connect(flags *genericclioptions.ConfigFlags) (*cluster.Cluster, error) {
-	c := &cluster.Cluster{Client: b.client, Namespace: "default", Now: func() time.Time { return b.now }}
+	c := &cluster.Cluster{Client: b.client, Namespace: "default", Types: b.types, Now: func() time.Time { return b.now }}
 	if *flags.Namespace != "" {
 		c.Namespace, c.Chosen = *flags.Namespace, true
 	}

@@ -307,7 +307,7 @@ func (st Status) printTables(p *Page) {
 	}
 	p.Table([]string{"NAME", "MODE", "HEALTHY", "PROTECTED", "HELD", "VERDICT", "IF A HOST DIES", "OLD"}, rows)
 	if len(rows) == 0 {
-		p.Line("  there is no GuardedStatefulApp, so nothing is guarded")
+		p.Line("  there is no GuardedStatefulApp, so nothing is guarded: kubectl guard scan lists what could be")
 		return
 	}
 	p.Title("Hosts with guarded pods, and what would happen if each died now")

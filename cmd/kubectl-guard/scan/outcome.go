@@ -1,0 +1,157 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package scan
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+)
+
+// Outcome is what a failure does to a pod. For a lost host of a guarded pod, it is that of the manager's forecast.
+type Outcome string
+
+// Outcomes. Meanings explains them.
+const (
+	MayWriteTwice   Outcome = "MayWriteTwice"
+	StaysDown       Outcome = "StaysDown"
+	WaitsForVolume  Outcome = "WaitsForVolume"
+	WaitsForHost    Outcome = "WaitsForHost"
+	LosesTraffic    Outcome = "LosesTraffic"
+	NoForecast      Outcome = "NoForecast"
+	KeepsServing    Outcome = "KeepsServing"
+	StaysHeld               = Outcome(v1alpha1.OutcomeStaysHeld)
+	RestartsInPlace         = Outcome(v1alpha1.OutcomeRestartsInPlace)
+	Moves                   = Outcome(v1alpha1.OutcomeMoves)
+)
+
+// Meaning explains an outcome.
+type Meaning struct {
+	Outcome Outcome
+	Means   string
+}
+
+// Meanings has all outcomes, the worst first. Times are those of Kubernetes' defaults.
+var Meanings = []Meaning{
+	{MayWriteTwice, "after about 6 minutes another pod starts on the volume, although the first may still write"},
+	{StaysDown, "the pod is not replaced until its host is back or a person steps in"},
+	{WaitsForVolume, "after about 6 minutes there is a new pod, but it cannot get the volume until the host is back or a person steps in"},
+	{WaitsForHost, "the volume is on the host's own disk, so the pod can run nowhere else"},
+	{LosesTraffic, "the pod runs on, but its Services drop it after about 50 s, until the kubelet is back"},
+	{StaysHeld, "Holdfast holds the pod until a person acts or the host is back: kubectl guard explain NAMESPACE/APP says why"},
+	{NoForecast, "no manager has made a forecast for this pod: kubectl guard status says whether one runs"},
+	{RestartsInPlace, "Holdfast has the host booted again, because the pod can run nowhere else"},
+	{Moves, "Holdfast proves the host off, and the pod starts on another"},
+	{KeepsServing, "Holdfast holds the pod, and it keeps its traffic"},
+}
+
+// worse returns the worse of two outcomes. The empty one is the best.
+func worse(a, b Outcome) Outcome {
+	for _, m := range Meanings {
+		if m.Outcome == a || m.Outcome == b {
+			return m.Outcome
+		}
+	}
+	return ""
+}
+
+// Row is what a failure would do to a workload today. Outcomes are the worst of its pods, and absent if none has a host.
+type Row struct {
+	Namespace string `json:"namespace"`
+	Workload  Ref    `json:"workload"`
+	// Pods counts those with a host and a claim for one host. Hosts counts their hosts.
+	Pods          int     `json:"pods"`
+	Hosts         int     `json:"hosts"`
+	IfHostDies    Outcome `json:"ifHostDies,omitempty"`
+	IfKubeletDies Outcome `json:"ifKubeletDies,omitempty"`
+	Apps          []App   `json:"apps,omitempty"`
+}
+
+// App is a GuardedStatefulApp of a workload.
+type App struct {
+	Name string        `json:"name"`
+	Mode v1alpha1.Mode `json:"mode"`
+	// Refused is true if the manager has not accepted the app.
+	Refused bool `json:"refused,omitempty"`
+	// IfHostDies is that of its status. In mode Observe it says what Enforce would do.
+	IfHostDies *v1alpha1.Forecast `json:"ifHostDies,omitempty"`
+}
+
+// Judge returns what a failure would do to the workload, with the apps that the state has for it.
+func (w *Workload) Judge(s *cluster.State) Row {
+	row := Row{Namespace: w.Namespace, Workload: w.Ref}
+	apps := w.Apps(s.Apps)
+	for _, app := range apps {
+		row.Apps = append(row.Apps, App{app.Name, app.Spec.Mode, meta.IsStatusConditionFalse(app.Status.Conditions, v1alpha1.ConditionAccepted), app.Status.IfHostDies})
+	}
+	hosts := map[string]bool{}
+	for _, p := range w.parts {
+		if p.pod == nil || p.pod.Spec.NodeName == "" || len(p.claims) == 0 {
+			continue
+		}
+		host, kubelet := p.unguarded()
+		if i := slices.IndexFunc(apps, func(app *v1alpha1.GuardedStatefulApp) bool { return inventory.Guards(app) && p.belongsTo(app) }); i >= 0 {
+			host, kubelet = p.guarded(apps[i], s)
+		}
+		hosts[p.pod.Spec.NodeName] = true
+		row.Pods, row.Hosts = row.Pods+1, len(hosts)
+		row.IfHostDies, row.IfKubeletDies = worse(row.IfHostDies, host), worse(row.IfKubeletDies, kubelet)
+	}
+	return row
+}
+
+// unguarded returns what Kubernetes alone does if the pod's host or only its kubelet dies. It marks the pod as deleted in
+// both cases, and cannot end it. Only a ReplicaSet replaces a pod that has not ended.
+func (p part) unguarded() (host, kubelet Outcome) {
+	switch {
+	case slices.ContainsFunc(p.claims, func(c claim) bool { return c.isLocalTo(p.pod.Spec.NodeName) }):
+		return WaitsForHost, LosesTraffic
+	case len(p.chain) < 2 || p.chain[1].APIVersion != "apps/v1" || p.chain[1].Kind != "ReplicaSet":
+		return StaysDown, LosesTraffic
+	case slices.ContainsFunc(p.claims, func(c claim) bool { return c.onePod || !c.unattached }):
+		return WaitsForVolume, LosesTraffic
+	default:
+		return MayWriteTwice, MayWriteTwice
+	}
+}
+
+// isLocalTo reports whether only this host can use the volume. Drivers of local disks name the host by labels of their own.
+func (c claim) isLocalTo(host string) bool {
+	if c.volume == nil {
+		return false
+	}
+	spec := c.volume.Spec
+	if spec.Local != nil || spec.HostPath != nil {
+		return true
+	}
+	if spec.NodeAffinity == nil || spec.NodeAffinity.Required == nil || len(spec.NodeAffinity.Required.NodeSelectorTerms) != 1 {
+		return false
+	}
+	term := spec.NodeAffinity.Required.NodeSelectorTerms[0]
+	return slices.ContainsFunc(slices.Concat(term.MatchExpressions, term.MatchFields), func(e corev1.NodeSelectorRequirement) bool {
+		return e.Operator == corev1.NodeSelectorOpIn && len(e.Values) == 1 && (e.Values[0] == host || e.Key == corev1.LabelHostname)
+	})
+}
+
+// guarded returns what the app's status says of the pod. Only a manager moves a pod, or keeps it in its Services.
+func (p part) guarded(app *v1alpha1.GuardedStatefulApp, s *cluster.State) (host, kubelet Outcome) {
+	host, kubelet = NoForecast, LosesTraffic
+	i := slices.IndexFunc(app.Status.Members, func(m v1alpha1.Member) bool { return m.Pod == p.pod.Name })
+	if i < 0 || s.Old() != "" {
+		return host, kubelet
+	}
+	member := app.Status.Members[i]
+	if member.IfHostDies != nil {
+		host = Outcome(member.IfHostDies.Outcome)
+	}
+	if own := inventory.SettingsOf(app); own.Enforced() && own.KeepTraffic && member.Healthy == "True" {
+		kubelet = KeepsServing
+	}
+	return host, kubelet
+}

@@ -1,0 +1,99 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package show
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/scan"
+)
+
+// Scan is the workloads with ReadWriteOnce volumes, and what a failure would do to them.
+type Scan struct {
+	Warnings  []string   `json:"warnings,omitempty"`
+	Workloads []scan.Row `json:"workloads"`
+	where     string
+	// hint says how to guard the rest. It is empty if there is no rest.
+	hint string
+}
+
+// NewScan judges the workloads that have a claim for one host.
+func NewScan(found *scan.Found, s *cluster.State) Scan {
+	out := Scan{Warnings: found.Warnings, Workloads: []scan.Row{}, where: found.Where()}
+	for _, w := range found.Workloads {
+		if !w.HasClaimForOneHost() {
+			continue
+		}
+		row := w.Judge(s)
+		out.Workloads = append(out.Workloads, row)
+		if len(row.Apps) == 0 && w.Guardable() {
+			out.hint = "kubectl guard add --all -A"
+			if found.Namespace != "" {
+				out.hint = "kubectl guard add --all -n " + w.Namespace
+			}
+		}
+	}
+	if old := s.Old(); old != "" && len(s.Apps) > 0 {
+		out.Warnings = append(out.Warnings, old)
+	}
+	return out
+}
+
+// Print writes the scan as text.
+func (s Scan) Print(p *Page) {
+	for _, w := range s.Warnings {
+		p.Warn(w)
+	}
+	p.Title("Workloads with ReadWriteOnce volumes in " + s.where)
+	if len(s.Workloads) == 0 {
+		p.Line("  there are none")
+		return
+	}
+	var rows [][]string
+	used := map[scan.Outcome]bool{}
+	for _, r := range s.Workloads {
+		used[r.IfHostDies], used[r.IfKubeletDies] = true, true
+		rows = append(rows, []string{r.Namespace, r.Workload.String(), strconv.Itoa(r.Pods), strconv.Itoa(r.Hosts),
+			cmp.Or(string(r.IfHostDies), "-"), cmp.Or(string(r.IfKubeletDies), "-"), describeApps(r.Apps)})
+	}
+	p.Table([]string{"NAMESPACE", "WORKLOAD", "PODS", "HOSTS", "IF A HOST DIES", "IF A KUBELET DIES", "APP"}, rows)
+	var legend [][2]string
+	for _, m := range scan.Meanings {
+		if used[m.Outcome] {
+			legend = append(legend, [2]string{string(m.Outcome), m.Means})
+		}
+	}
+	if len(legend) > 0 {
+		p.Title("What becomes of a pod on that host")
+		p.pairs(legend)
+	}
+	if slices.ContainsFunc(s.Workloads, func(r scan.Row) bool { return r.Hosts > 1 }) {
+		p.Line("  Pods on other hosts run on. An application that replicates its data may fail over to them.")
+	}
+	if s.hint != "" {
+		p.Title("Next")
+		p.Line("  %s prints a GuardedStatefulApp in mode Observe for each workload without one.", s.hint)
+	}
+}
+
+func describeApps(apps []scan.App) string {
+	var words []string
+	for _, app := range apps {
+		state := string(app.Mode)
+		switch {
+		case app.Refused:
+			state = "not accepted"
+		case app.Mode == v1alpha1.ModeObserve && app.IfHostDies != nil:
+			state += "; in Enforce: " + string(app.IfHostDies.Outcome)
+		}
+		words = append(words, fmt.Sprintf("%s (%s)", app.Name, state))
+	}
+	return cmp.Or(strings.Join(words, ", "), "none")
+}
