@@ -35,7 +35,7 @@ func TestKubectl(t *testing.T) {
 		install:         func() { s.manual("README.md", "make install-yaml") },
 		installReleased: s.applyReleased,
 		upgrade:         func() { s.manual("docs/upgrade.md", "make install-yaml") },
-		remove:          func() { s.manual(removalPage, "kubectl delete -f out/install.yaml") },
+		remove:          func() { s.manual(removalPage, "kubectl delete -f config/install.yaml") },
 	})
 }
 
