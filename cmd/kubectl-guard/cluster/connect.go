@@ -59,6 +59,7 @@ func Connect(flags *genericclioptions.ConfigFlags) (*Cluster, error) {
 	if unconfigured(flags, config) {
 		return nil, Problemf(CodeUsage, "no cluster is configured: set KUBECONFIG or --kubeconfig")
 	}
+	config.QPS, config.Burst = 50, 300 // scan and add send a request for each workload, and the default is five a second
 	clock := &serverClock{}
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return clock.watch(next) })
 	scheme, err := Scheme()
