@@ -99,7 +99,7 @@ generate: bin/controller-gen ## Generate the deepcopy functions of the API.
 	bin/controller-gen object:headerFile=hack/boilerplate.go.txt paths=./api/...
 
 .PHONY: manifests
-manifests: bin/controller-gen bin/kustomize ## Generate the CRDs from the API, and from them and config the chart's objects and config/install.yaml.
+manifests: bin/controller-gen bin/kustomize ## Generate the CRDs from the API, and then config/install.yaml and the objects of the chart.
 	bin/controller-gen crd:generateEmbeddedObjectMeta=false paths=./api/... output:crd:artifacts:config=config/crd/bases
 	hack/chart-objects config/chart
 	cp config/chart/objects/default.yaml config/install.yaml
