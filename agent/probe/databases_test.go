@@ -174,13 +174,13 @@ func etcd(t *testing.T) string {
 // allDatabases are those with a probe.
 var allDatabases = []wire.Database{wire.PostgreSQL, wire.MySQL, wire.Redis, wire.MongoDB, wire.Kafka, wire.Etcd}
 
+// redis starts a Redis. Package redis-tools has the server under another name. Package redis-server would also start one
+// for the machine.
+const redis = "exec -a redis-server /usr/bin/redis-check-rdb --port PORT --dir DIR --save ''"
+
 // TestRealDatabases has each server started, hung and continued. A hung server's kernel goes on accepting connections.
 func TestRealDatabases(t *testing.T) {
-	const (
-		postgres, maria = "/usr/lib/postgresql/*/bin/", "/usr/sbin/mariadbd"
-		// Package redis-tools has the server under another name. Package redis-server would also start one for the machine.
-		redis = "exec -a redis-server /usr/bin/redis-check-rdb --port PORT --dir DIR --save ''"
-	)
+	const postgres, maria = "/usr/lib/postgresql/*/bin/", "/usr/sbin/mariadbd"
 	for name, c := range map[string]struct {
 		database         wire.Database
 		state            wire.ServerState
@@ -234,14 +234,25 @@ func TestPostgreSQLDoesNotLogProbes(t *testing.T) {
 	}
 }
 
-// TestMariaDBDoesNotLockTheProbeOut: a server refuses an address for good after some clients that hung up early. An
-// address without a name counts, and 127.0.0.1 never does.
-func TestMariaDBDoesNotLockTheProbeOut(t *testing.T) {
-	s := runServer(t, []string{"/bin/sh", "-c", "/usr/bin/mariadb-install-db --no-defaults --datadir=DIR/data --skip-test-db && echo \"CREATE USER app@'%' IDENTIFIED BY 'x';\" >DIR/init.sql"},
+// runStrictMariaDB starts a server that refuses an address for good after three clients that hung up early.
+func runStrictMariaDB(t *testing.T) server {
+	return runServer(t, []string{"/bin/sh", "-c", "/usr/bin/mariadb-install-db --no-defaults --datadir=DIR/data --skip-test-db && echo \"CREATE USER app@'%' IDENTIFIED BY 'x';\" >DIR/init.sql"},
 		[]string{"/usr/sbin/mariadbd", "--no-defaults", "--datadir=DIR/data", "--socket=DIR/socket", "--port=PORT", "--bind-address=127.0.0.1", "--init-file=DIR/init.sql", "--max-connect-errors=3"})
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+}
+
+// afar connects from an address without a name. MariaDB counts those, and never 127.0.0.1.
+var afar = net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+
+func askFromAfar(t *testing.T, s server, limit time.Duration) (wire.Answer, error) {
+	ctx, done := context.WithTimeout(t.Context(), limit)
+	defer done()
+	return probe.Ask(ctx, afar.DialContext, wire.Question{Address: "127.0.0.1", Port: s.port, Database: wire.MySQL})
+}
+
+func TestMariaDBDoesNotLockTheProbeOut(t *testing.T) {
+	s := runStrictMariaDB(t)
 	greeting := func() byte {
-		conn, err := dialer.DialContext(t.Context(), "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(s.port))))
+		conn, err := afar.DialContext(t.Context(), "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(s.port))))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -252,11 +263,7 @@ func TestMariaDBDoesNotLockTheProbeOut(t *testing.T) {
 		}
 		return head[4]
 	}
-	askMariaDB := func() (wire.Answer, error) {
-		ctx, done := context.WithTimeout(t.Context(), 10*time.Second)
-		defer done()
-		return probe.Ask(ctx, dialer.DialContext, wire.Question{Address: "127.0.0.1", Port: s.port, Database: wire.MySQL})
-	}
+	askMariaDB := func() (wire.Answer, error) { return askFromAfar(t, s, 10*time.Second) }
 	awaitAnswer(t, askMariaDB)
 	const probes = 20
 	for n := range probes {
@@ -275,6 +282,46 @@ func TestMariaDBDoesNotLockTheProbeOut(t *testing.T) {
 	defer done()
 	if err := await.Until(ctx, "clients that hang up to be locked out", func() (bool, error) { return greeting() == 0xFF, nil }); err != nil {
 		t.Errorf("this server locks nobody out, and the test shows nothing: %v", err)
+	}
+}
+
+// TestMariaDBDoesNotLockTheProbeOutAfterAHang has more probes run out of time than the server allows clients to hang up.
+func TestMariaDBDoesNotLockTheProbeOutAfterAHang(t *testing.T) {
+	s := runStrictMariaDB(t)
+	awaitAnswer(t, func() (wire.Answer, error) { return askFromAfar(t, s, 10*time.Second) })
+	s.stop(t)
+	for range 10 {
+		if answer, err := askFromAfar(t, s, 50*time.Millisecond); answer.State != wire.ServerSilent {
+			t.Fatalf("it is stopped: %+v (%v)", answer, err)
+		}
+	}
+	s.signal(t, syscall.SIGCONT)
+	for range 20 {
+		if answer, err := askFromAfar(t, s, 20*time.Second); answer.Summary() != "RefusesOnlyUs 1045" {
+			t.Fatalf("it runs again: %+v (%v), want a refusal of the user, not of the address", answer, err)
+		}
+	}
+}
+
+func TestRedisInAnEndlessScriptFails(t *testing.T) {
+	s := runServer(t, nil, []string{"/bin/bash", "-c", redis + " --busy-reply-threshold 1"})
+	askRedis := func() (wire.Answer, error) { return ask(t, wire.Redis, s.port, 10*time.Second) }
+	awaitAnswer(t, askRedis)
+	conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(s.port))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := io.WriteString(conn, "EVAL \"while true do end\" 0\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	ctx, done := context.WithTimeout(t.Context(), time.Minute)
+	defer done()
+	if err := await.Until(ctx, "the probe to fail with BUSY", func() (bool, error) {
+		answer, _ := askRedis()
+		return answer.Outcome == wire.Failed && answer.Summary() == "Answers BUSY", nil
+	}); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -300,6 +347,10 @@ func TestAnswersOfDatabases(t *testing.T) {
 		"PostgreSQL refuses the address": {wire.PostgreSQL, postgres("28000", "no pg_hba.conf entry"), wire.Answered, "RefusesOnlyUs 28000"},
 		"PostgreSQL has another error":   {wire.PostgreSQL, postgres("XX000", "broken"), wire.Failed, "Answers XX000"},
 		"PostgreSQL has no valid code":   {wire.PostgreSQL, postgres("5\n", "broken"), wire.Failed, "Answers Unexpected"},
+		"PgBouncer has no rule for us":   {wire.PostgreSQL, postgres("08P01", "login rejected"), wire.Answered, "RefusesOnlyUs 08P01"},
+		"PgBouncer lacks the database":   {wire.PostgreSQL, postgres("08P01", "no such database: postgres"), wire.Answered, "RefusesOnlyUs 08P01"},
+		"PgBouncer is full":              {wire.PostgreSQL, postgres("08P01", "no more connections allowed (max_client_conn)"), wire.Answered, "Full 08P01"},
+		"PgBouncer has no server":        {wire.PostgreSQL, postgres("08P01", "pgbouncer cannot connect to server"), wire.Failed, "Answers 08P01"},
 		"MySQL is full":                  {wire.MySQL, mysql(1040, "Too many connections"), wire.Answered, "Full 1040"},
 		"MySQL has locked us out":        {wire.MySQL, mysql(1129, "blocked"), wire.Answered, "RefusesOnlyUs 1129"},
 		"MySQL stops":                    {wire.MySQL, mysql(1053, "shutdown"), wire.Failed, "Stopping 1053"},

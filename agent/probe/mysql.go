@@ -39,8 +39,11 @@ func checkMySQL(conn net.Conn, secure bool) (said wire.ServerAnswer, err error) 
 	return login(conn, secure && offersTLS(greeting))
 }
 
+// isGreeting reports whether the first bytes of a server are those of MySQL's greeting.
+func isGreeting(first []byte) bool { return len(first) > 4 && first[3] == 0 && first[4] == 10 }
+
 // login logs in as the user holdfast-probe without a password. The server may have such a user, which needs no rights,
-// or refuse the login: both show that it serves. It logs a warning for each refusal.
+// or refuse the login: both show that it serves. It counts each refusal, and may log or delay it.
 func login(conn net.Conn, secure bool) (said wire.ServerAnswer, err error) {
 	// Protocol 4.1, secure connection and authentication plugin; then the largest packet and the character set.
 	flags, number := uint32(1<<9|1<<15|1<<19), byte(1)

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -46,6 +47,7 @@ func checkPostgreSQL(conn net.Conn) (said wire.ServerAnswer, err error) {
 	case kind == 'R':
 		if bytes.Equal(body, make([]byte, 4)) { // no password is needed; otherwise PostgreSQL would log the goodbye as an error
 			_, _ = conn.Write([]byte{'X', 0, 0, 0, 4})
+			_, _ = io.Copy(io.Discard, io.LimitReader(conn, maxMessage)) // it logs a client that leaves its settings unread
 		}
 		return answered(wire.ServerAnswers, ""), nil
 	case kind == 'E':
@@ -73,6 +75,12 @@ func readPostgreSQL(r io.Reader) (kind byte, body []byte, err error) {
 	return head[0], body, err
 }
 
+// poolerError is the code of all errors of PgBouncer. Their words, which it does not translate, tell them apart.
+const poolerError = "08P01"
+
+// poolerTrouble matches the errors of a PgBouncer that stops, or does not reach its PostgreSQL.
+var poolerTrouble = regexp.MustCompile(`server|timeout|shutting down|memory`)
+
 // postgreSQLError returns what an error message says. It is no error if it concerns only this client or the number of
 // clients.
 func postgreSQLError(body []byte) (wire.ServerAnswer, error) {
@@ -87,8 +95,10 @@ func postgreSQLError(body []byte) (wire.ServerAnswer, error) {
 	switch {
 	case strings.HasPrefix(code, "28"), strings.HasPrefix(code, "3D"):
 		return answered(wire.ServerRefusesOnlyUs, code), nil
-	case code == "53300":
+	case code == "53300", code == poolerError && strings.Contains(words, "no more connections"):
 		return answered(wire.ServerFull, code), nil
+	case code == poolerError && !poolerTrouble.MatchString(words):
+		return answered(wire.ServerRefusesOnlyUs, code), nil
 	case code == "57P03" && !strings.Contains(words, "shutting down"): // only the words, which may be translated, tell more
 		state = wire.ServerRecovering
 	case strings.HasPrefix(code, "57P"):

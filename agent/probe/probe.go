@@ -37,22 +37,36 @@ type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 type check func(context.Context, net.Conn) (wire.ServerAnswer, error)
 
 // Ask puts one question to an address, over one connection, until ctx ends. The error is nil only if the outcome is
-// Answered. Ask refuses a question to an agent. The answer has no Age.
+// Answered. Ask refuses a question to an agent. The answer has no Age. Only a login to MySQL goes on after ctx has ended:
+// see [logins].
 func Ask(ctx context.Context, dial Dial, q wire.Question) (wire.Answer, error) {
-	answer := wire.Answer{Name: q.Name, Outcome: wire.NotAsked}
 	ask, err := checkFor(q)
 	if err != nil {
+		return wire.Answer{Name: q.Name, Outcome: wire.NotAsked}, err
+	}
+	if q.Database == wire.MySQL {
+		return mysqlLogins.ask(ctx, dial, q, ask)
+	}
+	conn, answer, err := connect(ctx, dial, q)
+	if err != nil {
 		return answer, err
 	}
+	return converse(ctx, conn, q, ask)
+}
+
+// connect opens the connection for a question. If that fails, it returns the answer.
+func connect(ctx context.Context, dial Dial, q wire.Question) (*recorder, wire.Answer, error) {
 	conn, err := dial(ctx, "tcp", net.JoinHostPort(q.Address, strconv.Itoa(int(q.Port))))
 	if err != nil {
-		answer.Outcome = Outcome(err)
-		answer.ServerAnswer = unconnected[answer.Outcome]
-		return answer, err
+		return nil, wire.Answer{Name: q.Name, Outcome: Outcome(err), ServerAnswer: unconnected[Outcome(err)]}, err
 	}
-	defer conn.Close()
-	received := &recorder{Conn: conn}
-	answer.Outcome = wire.Answered
+	return &recorder{Conn: conn}, wire.Answer{}, nil
+}
+
+// converse runs a check on a connection, and closes it.
+func converse(ctx context.Context, received *recorder, q wire.Question, ask check) (answer wire.Answer, err error) {
+	defer received.Close()
+	answer = wire.Answer{Name: q.Name, Outcome: wire.Answered}
 	if answer.ServerAnswer, err = ask(ctx, received); err != nil {
 		answer.Outcome = wire.Failed
 	}

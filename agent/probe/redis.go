@@ -15,6 +15,7 @@ import (
 
 // redisStates has the states that Redis and Valkey tell by the first word of an error. With any other error they serve.
 var redisStates = map[string]wire.ServerState{
+	"BUSY":       wire.ServerAnswers, // a script has run for seconds, and no client is served until it ends
 	"LOADING":    wire.ServerRecovering,
 	"MASTERDOWN": wire.ServerRecovering,
 	"MISCONF":    wire.ServerFull, // it cannot write to its disk
@@ -43,7 +44,7 @@ func checkRedis(conn net.Conn) (said wire.ServerAnswer, err error) {
 	code, words, _ := strings.Cut(failure, " ")
 	state, known := redisStates[code]
 	switch {
-	case state == wire.ServerRecovering:
+	case state == wire.ServerRecovering, code == "BUSY":
 		return answered(state, code), fmt.Errorf("Redis says %s", failure) //nolint:staticcheck // a name
 	case strings.HasPrefix(words, "max number of clients"):
 		state = wire.ServerFull

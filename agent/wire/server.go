@@ -26,6 +26,8 @@ const (
 const (
 	// CodeTCP: the connection was accepted, and nothing was asked. A kernel does that for a hung process too.
 	CodeTCP = "TCP"
+	// CodeLoginDelayed: MySQL lets the probe's login wait, and keeps its connection open. That too is all a kernel's work.
+	CodeLoginDelayed = "LoginDelayed"
 	// CodeUnexpected: the answer is not one that the probe knows.
 	CodeUnexpected = "Unexpected"
 	// CodeCertificateExpired: the server answers, and its TLS certificate has expired. The probe passes all the same.
@@ -39,6 +41,9 @@ type ServerAnswer struct {
 	State ServerState `json:"state,omitempty"`
 	Code  string      `json:"code,omitempty"`
 }
+
+// OnlyConnected reports whether the answer shows no more than an open connection.
+func (a ServerAnswer) OnlyConnected() bool { return a.Code == CodeTCP || a.Code == CodeLoginDelayed }
 
 // Summary returns state and code, such as "Recovering 57P03".
 func (a ServerAnswer) Summary() string {

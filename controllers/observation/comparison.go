@@ -73,7 +73,7 @@ func (b *Prober) Compare(host string, drivers []string, ago time.Duration) Compa
 		case fails:
 			elsewhere, failing = elsewhere+1, failing+1
 			first(&out.FailsElsewhere, p.target.Pod)
-		case serving(p, now) == evidence.ServingYes && !onlyTCP(p.target.Health):
+		case serving(p, now) == evidence.ServingYes && !p.onlyTCP():
 			elsewhere++
 			first(&out.WellElsewhere, p.target.Pod)
 		}

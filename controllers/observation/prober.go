@@ -312,6 +312,7 @@ func (p *podProbes) observe(probe v1alpha1.Probe, got result, sent evidence.Inst
 	p.observeFailure(sent)
 	switch {
 	case err == nil:
+		t.onlyConnected = got.said.OnlyConnected()
 		p.hasAnswer, p.started, p.lastAnswer = true, true, max(p.lastAnswer, sent)
 	case errors.Is(err, errRefused):
 		p.hasRefusal, p.lastRefusal = true, max(p.lastRefusal, sent)
@@ -405,7 +406,7 @@ func (b *Prober) App(uid string) (a evidence.App, ok bool) {
 		return evidence.App{}, false
 	}
 	now := b.clock.Instant()
-	a = evidence.App{App: p.target.App, Pod: p.target.Pod, PodUID: uid, TCPOnly: onlyTCP(p.target.Health), Serving: servingOfPassed(p, now), Asked: len(p.target.Health.Probes),
+	a = evidence.App{App: p.target.App, Pod: p.target.Pod, PodUID: uid, TCPOnly: p.onlyTCP(), Serving: servingOfPassed(p, now), Asked: len(p.target.Health.Probes),
 		HasAnswer: p.hasAnswer, LastAnswer: p.lastAnswer, HasUnexpectedAnswer: p.hasKernel, LastUnexpectedAnswer: p.lastKernel, HasRefusal: p.hasRefusal, LastRefusal: p.lastRefusal,
 		Passed: p.passed, Replied: p.replied}
 	a.Passed.Recorded, a.Replied.Recorded = b.Records.pod(p.target.Host, uid)
@@ -440,9 +441,12 @@ func (b *Prober) ProbePorts(uid string) []int32 {
 	return out
 }
 
-// onlyTCP reports whether every probe only opens a connection.
-func onlyTCP(h v1alpha1.Health) bool {
-	return !slices.ContainsFunc(h.Probes, func(p v1alpha1.Probe) bool { return !p.OnlyConnects() })
+// onlyTCP reports whether every probe only opens a connection, or showed no more than that when it last passed.
+func (p *podProbes) onlyTCP() bool {
+	return !slices.ContainsFunc(p.target.Health.Probes, func(probe v1alpha1.Probe) bool {
+		t := p.tally[probe.Name]
+		return !probe.OnlyConnects() && (t == nil || !t.onlyConnected)
+	})
 }
 
 // Health is the state of an application according to the probes of a pod.

@@ -64,7 +64,12 @@ func askAll(ctx context.Context, dial Dial, p v1alpha1.Probe, t Target) result {
 	for _, ip := range t.IPs {
 		at := t
 		at.IP = ip
-		go func() { results <- ask(ctx, dial, p, at) }()
+		go func() {
+			// It is not broken off when another address has passed: servers log clients that hang up.
+			own, done := context.WithTimeout(context.WithoutCancel(ctx), seconds(max(1, p.TimeoutSeconds)))
+			defer done()
+			results <- ask(own, dial, p, at)
+		}()
 	}
 	best := <-results
 	for range t.IPs[1:] {
@@ -147,8 +152,10 @@ type tally struct {
 	serving evidence.Serving
 	// everPassed is true if the probe has passed since it was set.
 	everPassed bool
-	silence    Silence
-	result     // the last one
+	// onlyConnected is true if the probe showed no more than an open connection when it last passed.
+	onlyConnected bool
+	silence       Silence
+	result        // the last one
 }
 
 func (t *tally) count(ok bool, p v1alpha1.Probe) {

@@ -52,7 +52,7 @@ func (s *Silence) observe(r result, sent evidence.Instant) {
 	switch {
 	case r.said.State == wire.ServerClosed, r.said.State == wire.ServerRecovering: // it starts, or will do so
 		s.PassedBefore = false
-	case r.err == nil && r.said.Code != wire.CodeTCP: // a kernel also accepts connections for a process that starts
+	case r.err == nil && !r.said.OnlyConnected(): // a kernel also accepts connections for a process that starts
 		s.PassedBefore = true
 	}
 }
