@@ -17,6 +17,7 @@ import (
 var (
 	adviceByCode = map[string]string{
 		"MISCONF":                   "cannot write to its disk: free space on its volume, or enlarge it",
+		"BUSY":                      "runs a script that does not end: stop it with SCRIPT KILL or FUNCTION KILL",
 		"NOSPACE":                   "has used up its quota: compact and defragment it, then disarm the alarm",
 		wire.CodeCertificateExpired: "has an expired certificate, which clients may refuse: renew it",
 	}

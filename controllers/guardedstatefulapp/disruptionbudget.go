@@ -6,6 +6,7 @@ package guardedstatefulapp
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	policyv1 "k8s.io/api/policy/v1"
@@ -26,7 +27,7 @@ import (
 type disruptionBudgets struct {
 	// managed is Holdfast's own one for this app, or nil.
 	managed *policyv1.PodDisruptionBudget
-	// others cover the app's pods too.
+	// others cover one of the app's pods too, or its next one.
 	others []*policyv1.PodDisruptionBudget
 }
 
@@ -41,12 +42,20 @@ func (r *Reconciler) readBudgets(ctx context.Context, s *state) (out disruptionB
 			out.managed = b
 			continue
 		}
-		selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-		if w := s.guarded.Workload; err == nil && w != nil && selector.Matches(labels.Set(w.Template.Labels)) {
+		if w := s.guarded.Workload; w != nil && covered(b, append(s.podLabels(), w.Template.Labels)...) > 0 {
 			out.others = append(out.others, b)
 		}
 	}
 	return out, nil
+}
+
+// covered counts the pods that a budget covers.
+func covered(b *policyv1.PodDisruptionBudget, pods ...labels.Set) int {
+	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+	if err != nil {
+		return 0
+	}
+	return selected(selector, pods)
 }
 
 // manageBudget keeps a PodDisruptionBudget for the workload if the app asks for one, and removes it otherwise. There is
@@ -109,26 +118,34 @@ func (r *Reconciler) createBudget(ctx context.Context, s *state) error {
 	return fmt.Errorf("PodDisruptionBudget %s/%s is not Holdfast's, and its name is needed for objectives.disruptionBudget Managed: delete it or rename it", b.Namespace, b.Name)
 }
 
-// budgetFindings tells if nothing limits evictions of several replicas, or if they are all refused.
-func (s *state) budgetFindings() []v1alpha1.Finding {
-	w, budgets := s.guarded.Workload, s.budgets.others
-	switch {
-	case len(budgets) == 0 && w.Replicas > 1 && !s.asksForBudget():
-		managed := s.patchApp(map[string]any{"objectives": map[string]any{"disruptionBudget": v1alpha1.DisruptionBudgetManaged}})
-		return []v1alpha1.Finding{finding(v1alpha1.ReasonDisruptionBudgetMissing, managed,
+// budgetFindings tells if nothing limits evictions of several replicas, or if they are all refused. A budget may refuse
+// those of some pods: operators keep one for the primary, and move that role away when its host is drained.
+func (s *state) budgetFindings() (out []v1alpha1.Finding) {
+	w, pods := s.guarded.Workload, s.podLabels()
+	if len(s.budgets.others) == 0 && w.Replicas > 1 && !s.asksForBudget() {
+		managed := s.setInApp("objectives", "disruptionBudget", v1alpha1.DisruptionBudgetManaged)
+		return []v1alpha1.Finding{managed.finding(v1alpha1.ReasonDisruptionBudgetMissing,
 			"no PodDisruptionBudget covers the %d replicas: drains of several hosts may end all of them at once", w.Replicas)}
-	case len(budgets) > 1:
-		var names []string
-		for _, b := range budgets {
-			names = append(names, b.Name)
-		}
-		return []v1alpha1.Finding{finding(v1alpha1.ReasonEvictionForbidden, "",
-			"PodDisruptionBudgets %s cover the same pods, so Kubernetes refuses every eviction and drains do not end: delete all but one", strings.Join(names, " and "))}
-	case len(budgets) == 1 && forbidsEvictions(budgets[0]):
-		return []v1alpha1.Finding{finding(v1alpha1.ReasonEvictionForbidden, s.allowOneEviction(budgets[0]),
-			"PodDisruptionBudget %s refuses every eviction, also while all pods are healthy: drains of their hosts do not end", budgets[0].Name)}
 	}
-	return nil
+	for _, pod := range pods {
+		var names []string
+		for _, b := range s.budgets.others {
+			if covered(b, pod) > 0 {
+				names = append(names, b.Name)
+			}
+		}
+		if slices.Sort(names); len(names) > 1 {
+			return []v1alpha1.Finding{finding(v1alpha1.ReasonEvictionForbidden, "",
+				"PodDisruptionBudgets %s cover the same pods, so Kubernetes refuses every eviction and drains do not end: delete all but one", strings.Join(names, " and "))}
+		}
+	}
+	for _, b := range s.budgets.others {
+		if forbidsEvictions(b) && covered(b, pods...) == len(pods) {
+			out = append(out, s.allowOneEviction(b).finding(v1alpha1.ReasonEvictionForbidden,
+				"PodDisruptionBudget %s refuses every eviction, also while all pods are healthy: drains of their hosts do not end", b.Name))
+		}
+	}
+	return out
 }
 
 // forbidsEvictions reports whether a budget allows no eviction even if all pods are healthy.
@@ -136,13 +153,14 @@ func forbidsEvictions(b *policyv1.PodDisruptionBudget) bool {
 	return b.Status.ObservedGeneration == b.Generation && b.Status.ExpectedPods > 0 && b.Status.DesiredHealthy >= b.Status.ExpectedPods
 }
 
-// allowOneEviction returns a command that makes a budget allow what [managedBudget] does. It returns "" if an operator
-// would undo the change, or the owner of the pods is not known: only some have the number of replicas that maxUnavailable
-// needs.
-func (s *state) allowOneEviction(b *policyv1.PodDisruptionBudget) string {
-	if metav1.GetControllerOfNoCopy(b) != nil || s.guarded.Workload.Kind == inventory.KindPods {
-		return ""
+// allowOneEviction returns a change that makes a budget allow what [managedBudget] does. That needs a number of replicas,
+// which only some owners of pods have.
+func (s *state) allowOneEviction(b *policyv1.PodDisruptionBudget) remedy {
+	m := remedy{object: "the budget", source: inventory.SourceOf(b), change: "allow one eviction, or do without the budget"}
+	if s.hasTemplate() && !m.source.Operator {
+		m.change = "set maxUnavailable to 1, and leave out minAvailable"
+		spec := map[string]any{"minAvailable": nil, "maxUnavailable": 1, "unhealthyPodEvictionPolicy": policyv1.AlwaysAllow}
+		m.command = patchCommand(b.Namespace, "poddisruptionbudget", b.Name, "merge", map[string]any{"spec": spec})
 	}
-	spec := map[string]any{"minAvailable": nil, "maxUnavailable": 1, "unhealthyPodEvictionPolicy": policyv1.AlwaysAllow}
-	return patchCommand(b.Namespace, "poddisruptionbudget", b.Name, "merge", map[string]any{"spec": spec})
+	return m
 }

@@ -4,12 +4,43 @@
 package guardedstatefulapp
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
+
+// remedy is a change of an object that clears a finding. The zero value is none.
+type remedy struct {
+	// object names it, and source is who writes it.
+	object string
+	source inventory.Source
+	// change says what to do in words, and command does it. It is "" if no command can.
+	change, command string
+}
+
+// finding returns a finding with this remedy. An object that has a source gets no command: Helm's next upgrade may fail
+// on a patch, and Argo CD, Flux and operators undo it.
+func (m remedy) finding(reason, format string, args ...any) v1alpha1.Finding {
+	f := finding(reason, "", format, args...)
+	switch {
+	case m.change == "":
+	case m.source.Name != "":
+		f.Message += fmt.Sprintf("; change %s at its source, %s: %s", m.object, m.source.Name, m.change)
+	case m.command == "":
+		f.Message += fmt.Sprintf("; change %s: %s", m.object, m.change)
+	default:
+		f.Fix = m.command
+	}
+	return f
+}
 
 // patchCommand returns a kubectl command that patches an object. It can be pasted into a shell as it is. The type is
 // strategic, merge or json.
@@ -24,17 +55,66 @@ func patchCommand(namespace, kind, name, patchType string, patch any) string {
 // shellQuote quotes a word for a POSIX shell.
 func shellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 
-// patchPodSpec returns a command that patches the workload's pod template, which restarts its pods. It returns "" if the
-// template is not known, or an operator would undo the change.
-func (s *state) patchPodSpec(spec map[string]any) string {
-	w := s.guarded.Workload
-	if w.Kind == inventory.KindPods || w.Controlled {
-		return ""
-	}
-	return patchCommand(s.app.Namespace, strings.ToLower(w.Kind), w.Name, "strategic", map[string]any{"spec": map[string]any{"template": map[string]any{"spec": spec}}})
+// hasTemplate reports whether the app names the object that has the template of its pods.
+func (s *state) hasTemplate() bool {
+	kind := s.guarded.Workload.Kind
+	return kind == inventory.KindStatefulSet || kind == inventory.KindDeployment
 }
 
-// patchApp returns a command that patches the spec of the GuardedStatefulApp.
-func (s *state) patchApp(spec map[string]any) string {
-	return patchCommand(s.app.Namespace, "guardedstatefulapp", s.app.Name, "merge", map[string]any{"spec": spec})
+// templateSource returns who writes the template of the app's pods.
+func (r *Reconciler) templateSource(ctx context.Context, s *state) inventory.Source {
+	kind, name := s.guarded.Workload.Kind, s.guarded.Workload.Name
+	if !s.hasTemplate() {
+		if kind != inventory.KindPods {
+			return inventory.Source{Name: kind + " " + name, Operator: true}
+		}
+		if len(s.guarded.Pods) == 0 {
+			return inventory.Source{}
+		}
+		pod := &s.guarded.Pods[0]
+		owner := metav1.GetControllerOfNoCopy(pod)
+		if owner == nil || s.guarded.Workload.RunsByOperator(pod) {
+			return inventory.SourceOf(pod)
+		}
+		kind, name = owner.Kind, owner.Name
+	}
+	workload, known := map[string]client.Object{inventory.KindStatefulSet: &appsv1.StatefulSet{}, inventory.KindDeployment: &appsv1.Deployment{}}[kind]
+	if !known || r.Client.Get(ctx, client.ObjectKey{Namespace: s.app.Namespace, Name: name}, workload, client.UnsafeDisableDeepCopy) != nil {
+		return inventory.Source{}
+	}
+	return inventory.SourceOf(workload)
+}
+
+// patchWorkload returns a change of the spec of the StatefulSet or Deployment. Without a patch it has no command.
+func (s *state) patchWorkload(change string, spec map[string]any) remedy {
+	w := s.guarded.Workload
+	m := remedy{object: "the pod template", source: s.source, change: change}
+	if s.hasTemplate() {
+		m.object = w.Kind + " " + w.Name
+		if spec != nil {
+			m.command = patchCommand(s.app.Namespace, strings.ToLower(w.Kind), w.Name, "strategic", map[string]any{"spec": spec})
+		}
+	}
+	return m
+}
+
+// patchPodSpec returns a change of the workload's pod template, which restarts its pods.
+func (s *state) patchPodSpec(change string, spec map[string]any) remedy {
+	return s.patchWorkload(change, map[string]any{"template": map[string]any{"spec": spec}})
+}
+
+// patchContainer returns a change of one field of a container in the pod template.
+func (s *state) patchContainer(change, container, field string, value any) remedy {
+	return s.patchPodSpec(change, map[string]any{"containers": []any{map[string]any{"name": container, field: value}}})
+}
+
+// changeApp returns a change of the GuardedStatefulApp.
+func (s *state) changeApp(change, patchType string, patch any) remedy {
+	return remedy{object: "this GuardedStatefulApp", source: inventory.SourceOf(&s.app), change: change,
+		command: patchCommand(s.app.Namespace, "guardedstatefulapp", s.app.Name, patchType, patch)}
+}
+
+// setInApp returns a change of one field in a section of the GuardedStatefulApp's spec.
+func (s *state) setInApp(section, field string, value any) remedy {
+	return s.changeApp(fmt.Sprintf("set spec.%s.%s to %v", section, field, value), "merge", map[string]any{"spec": map[string]any{section: map[string]any{field: value}}})
 }

@@ -196,14 +196,14 @@ func (s *state) recoveryFindings() []v1alpha1.Finding {
 	if takes <= *o.RecoverWithinSeconds {
 		return nil
 	}
-	fix := ""
+	var raise remedy
 	if takes <= maxObjective {
-		fix = s.patchApp(map[string]any{"objectives": map[string]any{"recoverWithinSeconds": takes}})
+		raise = s.setInApp("objectives", "recoverWithinSeconds", takes)
 	}
 	var terms []string
 	for _, t := range worst.Terms {
 		terms = append(terms, fmt.Sprintf("%s %d", t.Setting, inSeconds(t.Takes)))
 	}
-	return []v1alpha1.Finding{finding(v1alpha1.ReasonRecoveryTooSlow, fix, "after the loss of host %s, the app may be down for %d s (%s), and objectives.recoverWithinSeconds is %d: lower one of these settings, or raise the objective",
+	return []v1alpha1.Finding{raise.finding(v1alpha1.ReasonRecoveryTooSlow, "after the loss of host %s, the app may be down for %d s (%s), and objectives.recoverWithinSeconds is %d: lower one of these settings, or raise the objective",
 		worst.host, takes, strings.Join(terms, " + "), *o.RecoverWithinSeconds)}
 }

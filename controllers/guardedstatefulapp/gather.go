@@ -48,6 +48,7 @@ type state struct {
 	unprotected string // what the policies cannot protect on this cluster
 	findings    []v1alpha1.Finding
 	budgets     disruptionBudgets
+	source      inventory.Source // who writes the pod template
 	forecasts   map[types.UID]podForecast
 	// health has the probe results by pod UID.
 	health map[string]observation.Health

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
@@ -47,49 +48,103 @@ func (r *Reconciler) findings(ctx context.Context, s *state) []v1alpha1.Finding 
 	if s.guarded.Workload == nil {
 		return nil
 	}
-	out := slices.Concat(r.stuckFindings(ctx, s), s.claimFindings(), s.gateFindings(), r.spreadFindings(ctx, s), s.budgetFindings(), s.recoveryFindings(), r.stopFindings(ctx, s))
+	s.source = r.templateSource(ctx, s)
+	out := slices.Concat(r.stuckFindings(ctx, s), s.claimFindings(), s.gateFindings(), r.spreadRuleFindings(ctx, s), r.spreadFindings(ctx, s), s.budgetFindings(), s.recoveryFindings(), r.stopFindings(ctx, s))
 	probes := slices.Clone(s.app.Spec.Health.Probes)
 	for i := range s.guarded.Pods {
 		health, _ := r.Prober.Health(string(s.guarded.Pods[i].UID))
-		out = slices.Concat(out, probeFindings(&s.guarded.Pods[i], &s.app), refusalFindings(health.Answer))
+		out = slices.Concat(out, s.probeFindings(&s.guarded.Pods[i]), refusalFindings(health.Answer))
 		for _, failure := range health.NeverPassed { // as a readinessProbe, it would take the pod out of its Services
 			probes = slices.DeleteFunc(probes, func(p v1alpha1.Probe) bool { return p.Name == failure.Probe })
 		}
 	}
-	out = append(out, s.templateFindings(probes)...)
-	for claim := range s.guarded.Claims {
-		out = append(out, r.volumeFindings(ctx, s.app.Namespace, claim)...)
-	}
+	out = slices.Concat(out, s.readinessFindings(probes), r.volumeFindings(ctx, s))
 	if !s.capable.MutatingPolicies && s.app.Spec.OnApplicationFailure.Action == string(plan.MigratePod) {
-		restart := s.patchApp(map[string]any{"onApplicationFailure": map[string]any{"action": plan.RestartPod}})
-		out = append(out, finding(v1alpha1.ReasonMigrateUnsupported, restart, "onApplicationFailure.action Migrate only restarts pods on this cluster: %s", needsMutatingPolicies))
+		restart := s.setInApp("onApplicationFailure", "action", plan.RestartPod)
+		out = append(out, restart.finding(v1alpha1.ReasonMigrateUnsupported, "onApplicationFailure.action Migrate only restarts pods on this cluster: %s", needsMutatingPolicies))
 	}
 	slices.SortFunc(out, func(a, b v1alpha1.Finding) int { return strings.Compare(a.Message, b.Message) })
 	return slices.CompactFunc(out, func(a, b v1alpha1.Finding) bool { return a.Message == b.Message })
 }
 
-// templateFindings returns what the pod template lacks. A readinessProbe that it suggests is made of one of the probes.
-func (s *state) templateFindings(probes []v1alpha1.Probe) (out []v1alpha1.Finding) {
-	w := s.guarded.Workload
-	pod := w.Template.Spec
-	for _, c := range pod.Containers {
-		if c.ReadinessProbe != nil {
-			continue
+// livePods returns the app's pods that have not finished.
+func (s *state) livePods() (out []*corev1.Pod) {
+	for i := range s.guarded.Pods {
+		if p := &s.guarded.Pods[i]; !placement.Finished(p) {
+			out = append(out, p)
 		}
-		fix, better := "", ""
-		if probe := s.readinessProbe(c, probes); probe != nil {
-			fix = s.patchPodSpec(map[string]any{"containers": []any{map[string]any{"name": c.Name, "readinessProbe": probe}}})
-			if probe.TCPSocket != nil {
-				better = "; the fix only tests the port, and the application's own check, such as pg_isready, is better"
-			}
-		}
-		out = append(out, finding(v1alpha1.ReasonReadinessProbeMissing, fix, "container %s has no readinessProbe%s", c.Name, better))
-	}
-	if w.Replicas > 1 && (pod.Affinity == nil || pod.Affinity.PodAntiAffinity == nil) && len(pod.TopologySpreadConstraints) == 0 {
-		out = append(out, finding(v1alpha1.ReasonReplicasNotSpread, s.spread(corev1.LabelHostname),
-			"several replicas without podAntiAffinity or topologySpreadConstraints: all of them may run on one host"))
 	}
 	return out
+}
+
+// podLabels returns the labels of each pod. They may have more than the template, such as a role. Without pods it returns
+// those of the template.
+func (s *state) podLabels() (out []labels.Set) {
+	for _, p := range s.livePods() {
+		out = append(out, p.Labels)
+	}
+	if len(out) == 0 {
+		return []labels.Set{s.guarded.Workload.Template.Labels}
+	}
+	return out
+}
+
+// podsHave reports whether the template or one of the pods passes a test. A webhook may add what the template lacks.
+func (s *state) podsHave(test func(*corev1.PodSpec) bool) bool {
+	return test(&s.guarded.Workload.Template.Spec) || slices.ContainsFunc(s.livePods(), func(p *corev1.Pod) bool { return test(&p.Spec) })
+}
+
+// servingContainers returns the containers of the template that mount a claim, or all if none does. Those with a port
+// come first.
+func (s *state) servingContainers() []corev1.Container {
+	w := s.guarded.Workload
+	claims := slices.Clone(w.ClaimTemplates)
+	for _, v := range w.Template.Spec.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			claims = append(claims, v.Name)
+		}
+	}
+	out := slices.DeleteFunc(slices.Clone(w.Template.Spec.Containers), func(c corev1.Container) bool {
+		return !slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return slices.Contains(claims, m.Name) }) &&
+			!slices.ContainsFunc(c.VolumeDevices, func(d corev1.VolumeDevice) bool { return slices.Contains(claims, d.Name) })
+	})
+	if len(out) == 0 {
+		out = slices.Clone(w.Template.Spec.Containers)
+	}
+	slices.SortStableFunc(out, func(a, b corev1.Container) int { return min(len(b.Ports), 1) - min(len(a.Ports), 1) })
+	return out
+}
+
+// readinessFindings tells if the container that serves has no readinessProbe. The one that it suggests is made of one of
+// the probes. An operator decides for itself when its pods are ready.
+func (s *state) readinessFindings(probes []v1alpha1.Probe) []v1alpha1.Finding {
+	serving := s.servingContainers()
+	if s.source.Operator || len(serving) == 0 || slices.ContainsFunc(serving, func(c corev1.Container) bool { return c.ReadinessProbe != nil }) {
+		return nil
+	}
+	c := serving[0]
+	probe := s.readinessProbe(c, probes)
+	if probe == nil {
+		return nil // nothing shows that it has clients
+	}
+	add, better := s.patchContainer("add a readinessProbe to container "+c.Name, c.Name, "readinessProbe", probe), ""
+	switch {
+	case probe.TCPSocket == nil:
+	case s.isMySQLPort(probe.TCPSocket.Port):
+		add.command = ""
+		add.change += " that runs mysqladmin ping, because MySQL blocks addresses that only open connections"
+	case add.source.Name == "" && add.command != "":
+		better = "; the fix only tests the port, and the application's own check, such as pg_isready, is better"
+	}
+	return []v1alpha1.Finding{add.finding(v1alpha1.ReasonReadinessProbeMissing, "container %s has no readinessProbe%s", c.Name, better)}
+}
+
+// isMySQLPort reports whether a port of the template is MySQL's usual one, or is probed as MySQL.
+func (s *state) isMySQLPort(port intstr.IntOrString) bool {
+	pod := s.guarded.Workload.Template.Spec
+	return databasePorts[portNumber(pod, port)] == "mysql" || slices.ContainsFunc(s.app.Spec.Health.Probes, func(p v1alpha1.Probe) bool {
+		return p.MySQL != nil && portNumber(pod, p.MySQL.Port) == portNumber(pod, port)
+	})
 }
 
 // readinessProbe returns a probe of the kubelet that asks a container what the app's own probes ask it. Without such a
@@ -120,13 +175,6 @@ func (s *state) readinessProbe(c corev1.Container, probes []v1alpha1.Probe) *cor
 	return nil
 }
 
-// spread returns a command that has the scheduler prefer different hosts or zones for the replicas. It does not require
-// them, because a pod whose host is lost must be able to start beside another one.
-func (s *state) spread(topologyKey string) string {
-	return s.patchPodSpec(map[string]any{"topologySpreadConstraints": []corev1.TopologySpreadConstraint{
-		{MaxSkew: 1, TopologyKey: topologyKey, WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: s.guarded.Workload.Selector}}})
-}
-
 // claimFindings returns the claims that keep replicas from running at the same time.
 func (s *state) claimFindings() (out []v1alpha1.Finding) {
 	w := s.guarded.Workload
@@ -151,18 +199,42 @@ func (s *state) gateFindings() (out []v1alpha1.Finding) {
 	return out
 }
 
-// volumeFindings returns limitations of a claim's volume.
-func (r *Reconciler) volumeFindings(ctx context.Context, namespace, claim string) (out []v1alpha1.Finding) {
-	pv, err := inventory.VolumeOf(ctx, r.Client, namespace, claim)
-	if err != nil {
-		return nil // not bound yet
-	}
-	if r.onOneNode(ctx, pv) {
-		out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "", "claim %s is on a volume of one host (%s): if that host is lost, the app cannot start elsewhere", claim, pv.Name))
-	}
-	if !r.needsAttach(ctx, pv) {
-		out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
-			"the volume of claim %s is used without attaching it: Kubernetes does not prevent a second host from writing, only Holdfast does", claim))
+// volumeFindings returns limitations of the app's volumes. A volume of one host is none if the app has replicas on other
+// hosts, which is how replicated databases are run.
+func (r *Reconciler) volumeFindings(ctx context.Context, s *state) (out []v1alpha1.Finding) {
+	for claim := range s.guarded.Claims {
+		pv, err := inventory.VolumeOf(ctx, r.Client, s.app.Namespace, claim)
+		if err != nil {
+			continue // not bound yet
+		}
+		switch local := r.onOneNode(ctx, pv); {
+		case pv.Spec.HostPath != nil && pv.Spec.NodeAffinity == nil:
+			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "",
+				"claim %s is on a directory of whichever host the pod has (%s): on another host it starts without its data; use a local volume, which names its host", claim, pv.Name))
+		case local && !s.runsOnSeveralHosts():
+			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "", "claim %s is on a volume of one host (%s): if that host is lost, the app cannot start elsewhere", claim, pv.Name))
+		case !local && !r.needsAttach(ctx, pv) && !s.claims.ManyHosts(s.app.Namespace+"/"+claim):
+			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
+				"the volume of claim %s is used without attaching it: Kubernetes does not prevent a second host from writing, only Holdfast does%s", claim, s.unlessObserved()))
+		}
 	}
 	return out
+}
+
+func (s *state) unlessObserved() string {
+	if s.app.Spec.Mode == v1alpha1.ModeObserve {
+		return " once you set spec.mode to Enforce"
+	}
+	return ""
+}
+
+// runsOnSeveralHosts reports whether the app's pods have more than one host.
+func (s *state) runsOnSeveralHosts() bool {
+	hosts := map[string]bool{}
+	for _, p := range s.livePods() {
+		if p.Spec.NodeName != "" {
+			hosts[p.Spec.NodeName] = true
+		}
+	}
+	return len(hosts) > 1
 }

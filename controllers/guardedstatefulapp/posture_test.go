@@ -90,6 +90,7 @@ var fixable = map[string]struct {
 	}},
 	"replicas that may share a host": {v1alpha1.ReasonReplicasNotSpread, func(s *testCluster) {
 		s.useDeployment(2, appsv1.RecreateDeploymentStrategyType).Spec.Template.Spec.TopologySpreadConstraints = nil
+		s.claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{rwx}
 	}},
 	"a probe that only opens a connection to a database": {v1alpha1.ReasonProbeOnlyConnects, func(s *testCluster) {
 		s.app.Spec.Health.Probes = []v1alpha1.Probe{{Name: "sql", TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromString("sql")}}}
@@ -108,7 +109,7 @@ var fixable = map[string]struct {
 	"an objective that is too short":                       {v1alpha1.ReasonRecoveryTooSlow, func(s *testCluster) { s.aimFor(99) }},
 	"a pod that was killed at the end of its grace period": {v1alpha1.ReasonGracePeriodUsedUp, func(s *testCluster) { s.killPod(0) }},
 	"a pod without delay behind a Service": {v1alpha1.ReasonPreStopMissing, func(s *testCluster) {
-		s.template().Labels = map[string]string{"runs": "db"}
+		s.runReplicas("node-1", "node-2")
 		s.services = []*corev1.Service{service("db", "10.0.0.7")}
 	}},
 	"Migrate on an older cluster": {v1alpha1.ReasonMigrateUnsupported, func(s *testCluster) {
@@ -119,6 +120,13 @@ var fixable = map[string]struct {
 
 func service(selects, address string) *corev1.Service {
 	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "front"}, Spec: corev1.ServiceSpec{Selector: map[string]string{"runs": selects}, ClusterIP: address}}
+}
+
+// serveByTwo runs two replicas that are spread, behind a Service.
+func (s *testCluster) serveByTwo(v *corev1.Service) {
+	s.runReplicas("node-1", "node-2")
+	s.addSpreadRule(corev1.LabelHostname)
+	s.services = []*corev1.Service{v}
 }
 
 // killPod ends the pod by SIGKILL, some time before the end of its 30 seconds.
@@ -140,10 +148,10 @@ func TestStopsInOrder(t *testing.T) {
 			s.killPod(0)
 			s.app.Status.Repairs = []v1alpha1.AppRepair{{Number: 1, Action: "Restart", State: "Verified", Pod: "db-0", PodUID: "db-0", BeganAt: *s.pod.DeletionTimestamp}}
 		},
-		"a headless Service":       func(s *testCluster) { s.services = []*corev1.Service{service("db", corev1.ClusterIPNone)} },
-		"a Service for other pods": func(s *testCluster) { s.services = []*corev1.Service{service("web", "10.0.0.7")} },
+		"a headless Service":       func(s *testCluster) { s.serveByTwo(service("db", corev1.ClusterIPNone)) },
+		"a Service for other pods": func(s *testCluster) { s.serveByTwo(service("web", "10.0.0.7")) },
 		"a Service, and a preStop delay": func(s *testCluster) {
-			s.services = []*corev1.Service{service("db", "10.0.0.7")}
+			s.serveByTwo(service("db", "10.0.0.7"))
 			s.template().Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: 5}}}
 		},
 	} {
@@ -188,7 +196,7 @@ func TestReadinessProbeAsksTheSame(t *testing.T) {
 	}{
 		"HTTP":  {web, nil, corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromInt32(8008), Path: "/ready", Scheme: "HTTPS"}}},
 		"gRPC":  {v1alpha1.Probe{Name: "g", GRPC: &v1alpha1.GRPCProbe{Port: intstr.FromInt32(9000), Service: "db"}}, nil, corev1.ProbeHandler{GRPC: &corev1.GRPCAction{Port: 9000, Service: ptr.To("db")}}},
-		"MySQL": {v1alpha1.Probe{Name: "m", MySQL: &v1alpha1.DatabaseProbe{Port: intstr.FromInt32(3306)}}, nil, corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(3306)}}},
+		"Redis": {v1alpha1.Probe{Name: "r", Redis: &v1alpha1.DatabaseProbe{Port: intstr.FromInt32(6379)}}, nil, corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(6379)}}},
 		"a probe of another container": {web, []corev1.Container{{Name: "web", ReadinessProbe: &corev1.Probe{}, Ports: []corev1.ContainerPort{{ContainerPort: 8008}}}},
 			corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(5432)}}},
 	} {
@@ -196,6 +204,7 @@ func TestReadinessProbeAsksTheSame(t *testing.T) {
 			s := newTestCluster()
 			s.app.Spec.Health.Probes = []v1alpha1.Probe{c.probe}
 			s.template().Spec.Containers[0].ReadinessProbe = nil
+			s.template().Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data"}}
 			s.template().Spec.Containers = append(s.template().Spec.Containers, c.beside...)
 			saw := s.reconcile(t)
 			saw.apply(saw.app.Status.Findings[0].Fix)
@@ -211,12 +220,109 @@ func TestReadinessProbeAsksTheSame(t *testing.T) {
 	}
 }
 
-// TestNoFixAgainstAnOperator covers a workload whose operator would undo a patch.
+// noise are clusters in which a finding would be false, or could not be acted on.
+var noise = map[string]func(*testCluster){
+	"the only replica has no preStop delay": func(s *testCluster) { s.services = []*corev1.Service{service("db", "10.0.0.7")} },
+	"a Service leads to the primary alone": func(s *testCluster) {
+		s.serveByTwo(service("db", "10.0.0.7"))
+		s.pod.Labels["role"], s.services[0].Spec.Selector["role"] = "primary", "primary"
+	},
+	"a webhook gave the pods a delay and a rule": func(s *testCluster) {
+		s.pod.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{}}
+		s.pod.Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{}}
+		s.runReplicas("node-1", "node-2")
+		s.services = []*corev1.Service{service("db", "10.0.0.7")}
+	},
+	"an operator writes pods without delay and readinessProbe": func(s *testCluster) {
+		s.serveByTwo(service("db", "10.0.0.7"))
+		s.template().Spec.Containers[0].ReadinessProbe = nil
+		s.workload.SetOwnerReferences(byOperator)
+	},
+	"a helper has no readinessProbe": func(s *testCluster) {
+		pod := &s.template().Spec
+		pod.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data"}}
+		pod.Containers = slices.Insert(pod.Containers, 0, corev1.Container{Name: "reloader", Ports: []corev1.ContainerPort{{ContainerPort: 8080}}},
+			corev1.Container{Name: "backup", VolumeMounts: []corev1.VolumeMount{{Name: "data"}}})
+	},
+	"a budget for the role that one pod has": func(s *testCluster) {
+		s.serveByTwo(service("web", ""))
+		s.pod.Labels["role"], s.budgets[0].Spec.Selector.MatchLabels["role"] = "primary", "primary"
+		s.budgets[0].Status.ExpectedPods = 1
+	},
+	"a budget for each role": func(s *testCluster) {
+		s.serveByTwo(service("web", ""))
+		s.budgets = append(s.budgets, newBudget("replicas"))
+		s.pod.Labels["role"], s.budgets[0].Spec.Selector.MatchLabels["role"] = "primary", "primary"
+		s.morePods[0].Labels["role"], s.budgets[1].Spec.Selector.MatchLabels["role"] = "replica", "replica"
+	},
+	"replicas on local volumes of different hosts": func(s *testCluster) {
+		s.runReplicas("node-1", "node-2")
+		s.setVolumeSource(corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{}})
+	},
+	"a share that is meant for many hosts": func(s *testCluster) {
+		s.claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{rwx}
+		s.setVolumeSource(corev1.PersistentVolumeSource{NFS: &corev1.NFSVolumeSource{}})
+	},
+}
+
+var byOperator = []metav1.OwnerReference{{APIVersion: "db.example.com/v1", Kind: "Database", Name: "db", UID: "o", Controller: ptr.To(true)}}
+
+func TestNoNoise(t *testing.T) {
+	for name, change := range noise {
+		t.Run(name, func(t *testing.T) {
+			s := newTestCluster()
+			change(s)
+			s.reconcile(t).expectCondition(v1alpha1.ConditionPostureClean, metav1.ConditionTrue, v1alpha1.ReasonNoFindings)
+		})
+	}
+}
+
+// TestNoFixForWhatHasASource installs everything that a fix would patch with Helm.
+func TestNoFixForWhatHasASource(t *testing.T) {
+	for name, test := range fixable {
+		t.Run(name, func(t *testing.T) {
+			s := newTestCluster()
+			test.change(s)
+			objects := []client.Object{s.app, s.workload}
+			for _, b := range s.budgets {
+				objects = append(objects, b)
+			}
+			for _, o := range objects {
+				o.SetAnnotations(map[string]string{"meta.helm.sh/release-name": "shop"})
+			}
+			if f := s.reconcile(t).finding(test.reason); f.Fix != "" || !strings.Contains(f.Message, "at its source, Helm release shop: ") {
+				t.Errorf("finding %+v, want no fix and the field to change", f)
+			}
+		})
+	}
+}
+
 func TestNoFixAgainstAnOperator(t *testing.T) {
 	s := newTestCluster()
+	s.runReplicas("node-1", "node-1")
+	s.workload.SetOwnerReferences(byOperator)
+	if f := s.reconcile(t).finding(v1alpha1.ReasonReplicasOnOneHost); f.Fix != "" || !strings.Contains(f.Message, "at its source, Database db: add topologySpreadConstraints") {
+		t.Errorf("finding %+v, want no fix and the field to change", f)
+	}
+	s = newTestCluster()
+	s.runReplicas("node-1", "node-1")
+	s.workload.SetOwnerReferences(byOperator)
+	s.addSpreadRule(corev1.LabelHostname)
+	if f := s.reconcile(t).finding(v1alpha1.ReasonReplicasOnOneHost); f.Fix != "" || !strings.Contains(f.Message, "delete one of the pods") {
+		t.Errorf("finding %+v, want no restart of the rollout", f)
+	}
+}
+
+// TestNoBareConnectionsToMySQL: it blocks the address of a client that does not log in.
+func TestNoBareConnectionsToMySQL(t *testing.T) {
+	s := newTestCluster()
 	s.template().Spec.Containers[0].ReadinessProbe = nil
-	s.statefulSet().OwnerReferences = []metav1.OwnerReference{{APIVersion: "db.example.com/v1", Kind: "Database", Name: "db", UID: "o", Controller: ptr.To(true)}}
-	if found := s.reconcile(t).app.Status.Findings; len(found) != 1 || found[0].Fix != "" {
-		t.Errorf("findings %+v, want one without a fix", found)
+	s.app.Spec.Health.Probes = []v1alpha1.Probe{{Name: "greets", TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromInt32(3306), Expect: "mysql"}}}
+	saw := s.reconcile(t)
+	if f := saw.finding(v1alpha1.ReasonReadinessProbeMissing); f.Fix != "" || !strings.Contains(f.Message, "mysqladmin ping") {
+		t.Errorf("finding %+v, want no readinessProbe that only connects", f)
+	}
+	if f := saw.finding(v1alpha1.ReasonProbeOnlyConnects); !strings.Contains(f.Fix, "/mysql") {
+		t.Errorf("finding %+v, want a probe that logs in", f)
 	}
 }

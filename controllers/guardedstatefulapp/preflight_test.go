@@ -398,10 +398,10 @@ var findingCases = map[string]struct {
 
 	"a local volume": {func(s *testCluster) {
 		s.setVolumeSource(corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{}})
-	}, []string{oneHost, onlyGate}},
+	}, []string{oneHost}},
 	"a directory of the host": {func(s *testCluster) {
 		s.setVolumeSource(corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{}})
-	}, []string{oneHost, onlyGate}},
+	}, []string{"claim data is on a directory of whichever host the pod has (pv-1): on another host it starts without its data; use a local volume, which names its host"}},
 	"a volume of one host, by its name":                        {func(s *testCluster) { s.restrictVolume(corev1.LabelHostname, corev1.NodeSelectorOpIn, "node-1") }, []string{oneHost}},
 	"a volume of a host that does not exist":                   {func(s *testCluster) { s.restrictVolume(corev1.LabelHostname, corev1.NodeSelectorOpIn, "node-9") }, []string{oneHost}},
 	"a volume that only one host can use, by an excluded rack": {func(s *testCluster) { s.restrictVolume("rack", corev1.NodeSelectorOpNotIn, "b") }, []string{oneHost}},

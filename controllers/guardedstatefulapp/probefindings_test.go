@@ -74,3 +74,26 @@ func TestProbeThatPostgreSQLRefuses(t *testing.T) {
 		t.Errorf("no finding names the remedy: %+v", saw.app.Status.Findings)
 	}
 }
+
+// TestProbeThatMySQLDelays has a server that greets, and never answers the login.
+func TestProbeThatMySQLDelays(t *testing.T) {
+	s := newTestCluster()
+	s.app.Spec.Health.Probes = []v1alpha1.Probe{tcpProbe}
+	s.app.Spec.Health.Probes[0].TCPSocket, s.app.Spec.Health.Probes[0].MySQL = nil, &v1alpha1.DatabaseProbe{Port: intstr.FromInt32(3306)}
+	s.startPod()
+	saw := s.reconcile(t)
+	saw.probeUntil(t, func(context.Context, string, string) (net.Conn, error) {
+		here, there := net.Pipe()
+		context.AfterFunc(t.Context(), func() { _ = there.Close() })
+		go func() { _, _ = io.Copy(io.Discard, there) }()
+		go func() { _, _ = io.WriteString(there, "\x03\x00\x00\x00\x0a9\x00") }()
+		return here, nil
+	}, func() bool { return saw.app.Status.Healthy == "1/1" })
+	saw.reconcile()
+	if f := saw.finding(v1alpha1.ReasonProbeLogged); !strings.Contains(f.Message, "CREATE USER 'holdfast-probe'") {
+		t.Errorf("no finding names the remedy: %+v", saw.app.Status.Findings)
+	}
+	if seen, _ := saw.reconciler.Prober.App("db-0"); !seen.TCPOnly {
+		t.Error("an open connection counts as an answer of the application")
+	}
+}

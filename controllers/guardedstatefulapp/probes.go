@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -62,50 +63,73 @@ func onlyConnect(probes []v1alpha1.Probe) bool {
 }
 
 // probeFindings returns advice on probes that show little or nothing about the application.
-func probeFindings(p *corev1.Pod, g *v1alpha1.GuardedStatefulApp) []v1alpha1.Finding {
+func (s *state) probeFindings(p *corev1.Pod) []v1alpha1.Finding {
 	var out []v1alpha1.Finding
-	probes := g.Spec.Health.Probes
+	probes := s.app.Spec.Health.Probes
 	for i, probe := range probes {
 		if proxy := interceptingProxy(p, probe); proxy != "" {
-			out = append(out, finding(v1alpha1.ReasonProbeIntercepted, useDatabaseProbe(p, g, i),
+			out = append(out, s.useDatabaseProbe(p, i).finding(v1alpha1.ReasonProbeIntercepted,
 				"probe %s is not used: container %s accepts every connection instead of the application; add send or expect, or exclude the port from the mesh with the annotation %s",
 				probe.Name, proxy, meshProxies[proxy]))
+		} else if probe.TCPSocket != nil && databasePorts[portNumber(p.Spec, probe.TCPSocket.Port)] == "mysql" {
+			out = append(out, s.useDatabaseProbe(p, i).finding(v1alpha1.ReasonProbeOnlyConnects,
+				"probe %s hangs up on MySQL, which then blocks the address, or keeps the connections until it is full: use a probe of the type mysql", probe.Name))
 		} else if onlyConnect(probes) {
-			out = append(out, finding(v1alpha1.ReasonProbeOnlyConnects, useDatabaseProbe(p, g, i),
+			out = append(out, s.useDatabaseProbe(p, i).finding(v1alpha1.ReasonProbeOnlyConnects,
 				"probe %s only opens a connection, which the kernel of a hung host still accepts: add send or expect, or use another type of probe, to see whether the application answers", probe.Name))
 		}
 	}
 	return out
 }
 
-// refusalFindings names a PostgreSQL that refuses the probe's login, because it logs every refusal.
+// mysqlRefuses is one message for refusals and their delay, which take turns.
+const mysqlRefuses = `MySQL refuses the probe's login, and counts, logs or delays that each time: run "CREATE USER 'holdfast-probe'@'POD_NETWORK'". The user needs no password and no rights`
+
+// refusals has the messages for servers that log or count each refusal of a probe, by their codes.
+var refusals = map[string]string{
+	"28000":               `PostgreSQL refuses the probe's login, and logs that each time: add "host postgres postgres POD_NETWORK scram-sha-256" to pg_hba.conf, and reload. The probe sends no password`,
+	"08P01":               `PgBouncer refuses the probe's login, and logs that each time: give it the database postgres, and let it ask the user postgres for a password. The probe sends none`,
+	"1045":                mysqlRefuses,
+	"1130":                mysqlRefuses,
+	"1698":                mysqlRefuses,
+	wire.CodeLoginDelayed: mysqlRefuses,
+	"1129":                `MySQL has blocked the manager's address, because too many of its clients hung up: run "mysqladmin flush-hosts"`,
+	"3159":                "MySQL refuses the probe because it has no TLS, and counts that each time: give it a mysql probe with tls: true in spec.health.probes",
+	"TLS":                 "the server refuses the probe's TLS, as for want of a client certificate, and logs that each time: name a port that needs none in spec.health.probes, such as that of its metrics",
+}
+
+// refusalFindings names a server on which the probes leave traces.
 func refusalFindings(answer wire.ServerAnswer) []v1alpha1.Finding {
-	if answer != (wire.ServerAnswer{State: wire.ServerRefusesOnlyUs, Code: "28000"}) {
+	message, known := refusals[answer.Code]
+	if !known || answer.State != wire.ServerRefusesOnlyUs {
 		return nil
 	}
-	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeLogged, "",
-		`PostgreSQL refuses the probe's login, and logs that each time: add "host postgres postgres POD_NETWORK scram-sha-256" to pg_hba.conf, and reload. The probe sends no password`)}
+	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeLogged, "", "%s", message)}
 }
 
 // databasePorts are the usual ports of databases that have a probe of their own.
 var databasePorts = map[int32]string{5432: "postgresql", 3306: "mysql", 6379: "redis", 27017: "mongodb"}
 
-// useDatabaseProbe returns a command that makes the database's own probe of a TCP probe, or "" if the port is not that of
-// a database.
-func useDatabaseProbe(p *corev1.Pod, g *v1alpha1.GuardedStatefulApp, i int) string {
-	port := g.Spec.Health.Probes[i].TCPSocket.Port
-	number := port.IntVal
+// portNumber returns the number of a port, or 0 if the pod has none of that name.
+func portNumber(pod corev1.PodSpec, port intstr.IntOrString) int32 {
 	if port.StrVal != "" {
-		number = ports(p.Spec)[port.StrVal]
+		return ports(pod)[port.StrVal]
 	}
-	database, known := databasePorts[number]
+	return port.IntVal
+}
+
+// useDatabaseProbe returns a change that makes the database's own probe of a TCP probe, or none if the port is not that of
+// a database.
+func (s *state) useDatabaseProbe(p *corev1.Pod, i int) remedy {
+	probe := s.app.Spec.Health.Probes[i]
+	database, known := databasePorts[portNumber(p.Spec, probe.TCPSocket.Port)]
 	if !known {
-		return ""
+		return remedy{}
 	}
 	at := fmt.Sprintf("/spec/health/probes/%d/", i)
-	return patchCommand(g.Namespace, "guardedstatefulapp", g.Name, "json", []any{
-		map[string]any{"op": "test", "path": at + "name", "value": g.Spec.Health.Probes[i].Name},
+	return s.changeApp(fmt.Sprintf("replace tcpSocket by %s in spec.health.probes[%d]", database, i), "json", []any{
+		map[string]any{"op": "test", "path": at + "name", "value": probe.Name},
 		map[string]any{"op": "remove", "path": at + "tcpSocket"},
-		map[string]any{"op": "add", "path": at + database, "value": map[string]any{"port": port}},
+		map[string]any{"op": "add", "path": at + database, "value": v1alpha1.DatabaseProbe{Port: probe.TCPSocket.Port, TLS: probe.TCPSocket.TLS}},
 	})
 }

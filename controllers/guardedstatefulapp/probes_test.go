@@ -49,7 +49,8 @@ func TestProbesBehindMeshProxy(t *testing.T) {
 			if len(health.Probes) != 2 {
 				t.Error("the app's own probes were changed")
 			}
-			if found := messages(probeFindings(p, &v1alpha1.GuardedStatefulApp{Spec: v1alpha1.GuardedStatefulAppSpec{Health: health}})); !strings.Contains(found, c.finding) || c.finding == "" && found != "" {
+			s := &state{app: v1alpha1.GuardedStatefulApp{Spec: v1alpha1.GuardedStatefulAppSpec{Health: health}}}
+			if found := messages(s.probeFindings(p)); !strings.Contains(found, c.finding) || c.finding == "" && found != "" {
 				t.Errorf("findings %q, want %q", found, c.finding)
 			}
 		})

@@ -20,6 +20,35 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
+// spreadRuleFindings tells if nothing keeps the replicas on different hosts: neither a rule, nor their volumes.
+func (r *Reconciler) spreadRuleFindings(ctx context.Context, s *state) []v1alpha1.Finding {
+	hasRule := s.podsHave(func(pod *corev1.PodSpec) bool {
+		return pod.Affinity != nil && pod.Affinity.PodAntiAffinity != nil || len(pod.TopologySpreadConstraints) > 0
+	})
+	if s.guarded.Workload.Replicas < 2 || hasRule || len(s.claimFindings()) > 0 || s.runsOnSeveralHosts() && r.allOnLocalVolumes(ctx, s) {
+		return nil
+	}
+	return []v1alpha1.Finding{s.spread(corev1.LabelHostname).finding(v1alpha1.ReasonReplicasNotSpread,
+		"several replicas without podAntiAffinity or topologySpreadConstraints: all of them may run on one host")}
+}
+
+// allOnLocalVolumes reports whether a volume ties each pod to its host.
+func (r *Reconciler) allOnLocalVolumes(ctx context.Context, s *state) bool {
+	return !slices.ContainsFunc(s.livePods(), func(p *corev1.Pod) bool {
+		return !slices.ContainsFunc(inventory.ClaimsOf(p), func(claim string) bool {
+			pv, err := inventory.VolumeOf(ctx, r.Client, p.Namespace, claim)
+			return err == nil && r.onOneNode(ctx, pv)
+		})
+	})
+}
+
+// spread returns a rule that has the scheduler prefer different hosts or zones for the replicas. It does not require
+// them, because a pod whose host is lost must be able to start beside another one.
+func (s *state) spread(topologyKey string) remedy {
+	return s.patchPodSpec("add topologySpreadConstraints or podAntiAffinity with the topologyKey "+topologyKey, map[string]any{"topologySpreadConstraints": []corev1.TopologySpreadConstraint{
+		{MaxSkew: 1, TopologyKey: topologyKey, WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: s.guarded.Workload.Selector}}})
+}
+
 // spreadFindings tells if all replicas run on one host or in one zone, although there is another for them.
 func (r *Reconciler) spreadFindings(ctx context.Context, s *state) []v1alpha1.Finding {
 	pods := s.runningReplicas()
@@ -38,11 +67,11 @@ func (r *Reconciler) spreadFindings(ctx context.Context, s *state) []v1alpha1.Fi
 	switch {
 	case len(hosts) == 1:
 		if others, movable := r.otherHosts(ctx, pods, labels.Everything()); others {
-			return []v1alpha1.Finding{finding(v1alpha1.ReasonReplicasOnOneHost, s.spreadNow(corev1.LabelHostname, movable), "all %d replicas run on host %s, and would fail with it", len(pods), host)}
+			return s.spreadNow(v1alpha1.ReasonReplicasOnOneHost, corev1.LabelHostname, movable, fmt.Sprintf("all %d replicas run on host %s, and would fail with it", len(pods), host))
 		}
 	case len(zones) == 1 && zone != "":
 		if others, movable := r.otherHosts(ctx, pods, outsideZone(zone)); others {
-			return []v1alpha1.Finding{finding(v1alpha1.ReasonReplicasInOneZone, s.spreadNow(corev1.LabelTopologyZone, movable), "all %d replicas run in zone %s, and would fail with it", len(pods), zone)}
+			return s.spreadNow(v1alpha1.ReasonReplicasInOneZone, corev1.LabelTopologyZone, movable, fmt.Sprintf("all %d replicas run in zone %s, and would fail with it", len(pods), zone))
 		}
 	}
 	return nil
@@ -100,18 +129,22 @@ func (r *Reconciler) otherHosts(ctx context.Context, pods []*corev1.Pod, selecto
 	return others, false
 }
 
-// spreadNow returns a command that restarts the replicas one by one, with a rule by which the scheduler spreads them. It
-// returns "" if they are not movable.
-func (s *state) spreadNow(topologyKey string, movable bool) string {
+// spreadNow returns a finding whose remedy restarts the replicas one by one, with a rule by which the scheduler spreads
+// them.
+func (s *state) spreadNow(reason, topologyKey string, movable bool, message string) []v1alpha1.Finding {
 	w := s.guarded.Workload
+	f := finding(reason, "", "%s", message)
 	switch {
-	case !movable || w.Kind == inventory.KindPods || w.Controlled:
-		return ""
+	case !movable:
+		f.Message += "; their volumes keep them there, so one of them needs a new volume elsewhere"
 	case !hasSpreadRule(w.Template.Spec, topologyKey):
-		return s.spread(topologyKey)
-	default:
-		return fmt.Sprintf("kubectl -n %s rollout restart %s %s", s.app.Namespace, strings.ToLower(w.Kind), w.Name)
+		f = s.spread(topologyKey).finding(reason, "%s", message)
+	case s.hasTemplate() && s.source.Name == "":
+		f.Fix = fmt.Sprintf("kubectl -n %s rollout restart %s %s", s.app.Namespace, strings.ToLower(w.Kind), w.Name)
+	default: // a restart of the rollout is a patch too
+		f.Message += "; delete one of the pods, so that the scheduler places it again"
 	}
+	return []v1alpha1.Finding{f}
 }
 
 // hasSpreadRule reports whether the scheduler keeps the replicas on different hosts or in different zones, if it can.

@@ -5,6 +5,7 @@ package guardedstatefulapp
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -52,33 +53,56 @@ func (r *Reconciler) stopFindings(ctx context.Context, s *state) (out []v1alpha1
 		given = *pod.TerminationGracePeriodSeconds
 	}
 	if k := s.app.Status.Killed; k != nil && k.GraceSeconds == given {
-		out = append(out, finding(v1alpha1.ReasonGracePeriodUsedUp, s.patchPodSpec(map[string]any{"terminationGracePeriodSeconds": 4 * given}),
+		longer := s.patchPodSpec(fmt.Sprintf("set the pods' terminationGracePeriodSeconds to %d", 4*given), map[string]any{"terminationGracePeriodSeconds": 4 * given})
+		out = append(out, longer.finding(v1alpha1.ReasonGracePeriodUsedUp,
 			"container %s of pod %s had not ended after its %d s, and was killed: a database then has to recover", k.Container, k.Pod, given))
 	}
-	service := r.serviceOf(ctx, s)
-	if service == "" || slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool { return c.Lifecycle != nil && c.Lifecycle.PreStop != nil }) {
-		return out
-	}
-	if i := slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return len(c.Ports) > 0 }); i >= 0 {
-		delay := map[string]any{"preStop": map[string]any{"sleep": map[string]any{"seconds": preStopSeconds}}}
-		out = append(out, finding(v1alpha1.ReasonPreStopMissing, s.patchPodSpec(map[string]any{"containers": []any{map[string]any{"name": pod.Containers[i].Name, "lifecycle": delay}}}),
-			"no container has a preStop delay: when a pod stops, clients of Service %s are refused until every node knows it", service))
-	}
-	return out
+	return append(out, r.preStopFindings(ctx, s)...)
 }
 
-// serviceOf returns the name of a Service with an address of its own that leads to the app's pods, or "".
-func (r *Reconciler) serviceOf(ctx context.Context, s *state) string {
+// preStopFindings tells if clients are refused that another replica could have served. An operator decides for itself how
+// its pods stop.
+func (r *Reconciler) preStopFindings(ctx context.Context, s *state) []v1alpha1.Finding {
+	delays := s.podsHave(func(pod *corev1.PodSpec) bool {
+		return slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool { return c.Lifecycle != nil && c.Lifecycle.PreStop != nil })
+	})
+	serving := s.servingContainers()
+	if s.guarded.Workload.Replicas < 2 || s.source.Operator || delays || len(serving) == 0 {
+		return nil
+	}
+	service := r.serviceOf(ctx, s)
+	if service == "" {
+		return nil
+	}
+	delay := s.patchContainer(fmt.Sprintf("set lifecycle.preStop.sleep.seconds of container %s to %d", serving[0].Name, preStopSeconds),
+		serving[0].Name, "lifecycle", map[string]any{"preStop": map[string]any{"sleep": map[string]any{"seconds": preStopSeconds}}})
+	return []v1alpha1.Finding{delay.finding(v1alpha1.ReasonPreStopMissing,
+		"no container has a preStop delay: when a pod stops, clients of Service %s are refused until every node knows it", service)}
+}
+
+// serviceOf returns the first name of the Services with an address of their own that lead to several of the app's pods,
+// or "".
+func (r *Reconciler) serviceOf(ctx context.Context, s *state) (name string) {
 	var services corev1.ServiceList
 	if err := r.Client.List(ctx, &services, client.InNamespace(s.app.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return "" // the next reconcile tries again
 	}
+	pods := s.podLabels()
 	for i := range services.Items {
 		v := &services.Items[i]
-		if len(v.Spec.Selector) > 0 && v.Spec.ClusterIP != corev1.ClusterIPNone &&
-			labels.SelectorFromSet(v.Spec.Selector).Matches(labels.Set(s.guarded.Workload.Template.Labels)) {
-			return v.Name
+		if len(v.Spec.Selector) > 0 && v.Spec.ClusterIP != corev1.ClusterIPNone && selected(labels.SelectorFromSet(v.Spec.Selector), pods) > 1 && (name == "" || v.Name < name) {
+			name = v.Name
 		}
 	}
-	return ""
+	return name
+}
+
+// selected counts the pods that a selector matches.
+func selected(selector labels.Selector, pods []labels.Set) (n int) {
+	for _, p := range pods {
+		if selector.Matches(p) {
+			n++
+		}
+	}
+	return n
 }

@@ -22,6 +22,13 @@ func TrimForCache(o client.Object) {
 	if len(o.GetManagedFields()) == 0 {
 		return // already trimmed, and others may be reading it
 	}
+	var source Source
+	switch o.(type) {
+	case *v1alpha1.GuardedStatefulApp:
+		return // its field managers tell its source
+	case *policyv1.PodDisruptionBudget, *appsv1.Deployment, *appsv1.StatefulSet:
+		source = SourceOf(o)
+	}
 	o.SetManagedFields(nil)
 	switch o := o.(type) {
 	case *corev1.Pod:
@@ -36,13 +43,13 @@ func TrimForCache(o client.Object) {
 		o.Labels, o.Annotations = nil, nil
 		o.Spec, o.Status = corev1.ServiceSpec{Selector: o.Spec.Selector, ClusterIP: o.Spec.ClusterIP}, corev1.ServiceStatus{}
 	case *policyv1.PodDisruptionBudget:
-		o.Labels, o.Annotations = nil, nil
+		o.Labels, o.Annotations = nil, source.annotations()
 		o.Status = policyv1.PodDisruptionBudgetStatus{ObservedGeneration: o.Status.ObservedGeneration, DesiredHealthy: o.Status.DesiredHealthy, ExpectedPods: o.Status.ExpectedPods}
 	case *appsv1.Deployment:
-		o.Labels, o.Annotations, o.Status = nil, nil, appsv1.DeploymentStatus{}
+		o.Labels, o.Annotations, o.Status = nil, source.annotations(), appsv1.DeploymentStatus{}
 		trimPodSpec(&o.Spec.Template.Spec)
 	case *appsv1.StatefulSet:
-		o.Labels, o.Annotations, o.Status = nil, nil, appsv1.StatefulSetStatus{}
+		o.Labels, o.Annotations, o.Status = nil, source.annotations(), appsv1.StatefulSetStatus{}
 		trimPodSpec(&o.Spec.Template.Spec)
 	}
 }
