@@ -65,8 +65,8 @@ func (s *state) hasTemplate() bool {
 func (r *Reconciler) templateSource(ctx context.Context, s *state) inventory.Source {
 	kind, name := s.guarded.Workload.Kind, s.guarded.Workload.Name
 	if !s.hasTemplate() {
-		if kind != inventory.KindPods {
-			return inventory.Source{Name: kind + " " + name, Operator: true}
+		if ref := s.app.Spec.WorkloadRef; ref != nil {
+			return inventory.Source{Name: ref.Kind + " " + ref.Name, Operator: true}
 		}
 		if len(s.guarded.Pods) == 0 {
 			return inventory.Source{}

@@ -49,7 +49,7 @@ func (r *Reconciler) findings(ctx context.Context, s *state) []v1alpha1.Finding 
 		return nil
 	}
 	s.source = r.templateSource(ctx, s)
-	out := slices.Concat(r.stuckFindings(ctx, s), s.claimFindings(), s.gateFindings(), r.spreadRuleFindings(ctx, s), r.spreadFindings(ctx, s), s.budgetFindings(), s.recoveryFindings(), r.stopFindings(ctx, s))
+	out := slices.Concat(r.stuckFindings(ctx, s), s.claimFindings(), s.gateFindings(), r.spreadRuleFindings(ctx, s), r.spreadFindings(ctx, s), s.budgetFindings(), s.recoveryFindings(), s.specFindings(), r.stopFindings(ctx, s))
 	probes := slices.Clone(s.app.Spec.Health.Probes)
 	for i := range s.guarded.Pods {
 		health, _ := r.Prober.Health(string(s.guarded.Pods[i].UID))
@@ -77,6 +77,25 @@ func (s *state) livePods() (out []*corev1.Pod) {
 	return out
 }
 
+// replicas returns the app's pods that have not finished. An operator's resource may have pods of several kinds, such as a
+// database and its backup server. Then these are the pods of the most frequent kind, told by their first container.
+func (s *state) replicas() (out []*corev1.Pod) {
+	if s.hasTemplate() {
+		return s.livePods()
+	}
+	kinds := map[string][]*corev1.Pod{}
+	for _, p := range s.livePods() {
+		if len(p.Spec.Containers) == 0 {
+			continue
+		}
+		kind := p.Spec.Containers[0].Name
+		if kinds[kind] = append(kinds[kind], p); len(kinds[kind]) > len(out) {
+			out = kinds[kind]
+		}
+	}
+	return out
+}
+
 // podLabels returns the labels of each pod. They may have more than the template, such as a role. Without pods it returns
 // those of the template.
 func (s *state) podLabels() (out []labels.Set) {
@@ -95,21 +114,14 @@ func (s *state) podsHave(test func(*corev1.PodSpec) bool) bool {
 }
 
 // servingContainers returns the containers of the template that mount a claim, or all if none does. Those with a port
-// come first.
+// come first. The cache has the mounts of pods only.
 func (s *state) servingContainers() []corev1.Container {
-	w := s.guarded.Workload
-	claims := slices.Clone(w.ClaimTemplates)
-	for _, v := range w.Template.Spec.Volumes {
-		if v.PersistentVolumeClaim != nil {
-			claims = append(claims, v.Name)
-		}
-	}
-	out := slices.DeleteFunc(slices.Clone(w.Template.Spec.Containers), func(c corev1.Container) bool {
-		return !slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return slices.Contains(claims, m.Name) }) &&
-			!slices.ContainsFunc(c.VolumeDevices, func(d corev1.VolumeDevice) bool { return slices.Contains(claims, d.Name) })
-	})
-	if len(out) == 0 {
-		out = slices.Clone(w.Template.Spec.Containers)
+	out := slices.Clone(s.guarded.Workload.Template.Spec.Containers)
+	if pods := s.replicas(); len(pods) > 0 {
+		mounting := mountingClaims(&pods[0].Spec)
+		out = slices.DeleteFunc(out, func(c corev1.Container) bool {
+			return !slices.ContainsFunc(mounting, func(m corev1.Container) bool { return m.Name == c.Name })
+		})
 	}
 	slices.SortStableFunc(out, func(a, b corev1.Container) int { return min(len(b.Ports), 1) - min(len(a.Ports), 1) })
 	return out
@@ -142,7 +154,7 @@ func (s *state) readinessFindings(probes []v1alpha1.Probe) []v1alpha1.Finding {
 // isMySQLPort reports whether a port of the template is MySQL's usual one, or is probed as MySQL.
 func (s *state) isMySQLPort(port intstr.IntOrString) bool {
 	pod := s.guarded.Workload.Template.Spec
-	return databasePorts[portNumber(pod, port)] == "mysql" || slices.ContainsFunc(s.app.Spec.Health.Probes, func(p v1alpha1.Probe) bool {
+	return databaseAt(pod, port) == "mysql" || slices.ContainsFunc(s.app.Spec.Health.Probes, func(p v1alpha1.Probe) bool {
 		return p.MySQL != nil && portNumber(pod, p.MySQL.Port) == portNumber(pod, port)
 	})
 }
@@ -179,7 +191,7 @@ func (s *state) readinessProbe(c corev1.Container, probes []v1alpha1.Probe) *cor
 func (s *state) claimFindings() (out []v1alpha1.Finding) {
 	w := s.guarded.Workload
 	for _, c := range w.ClaimEntries(s.app.Name) {
-		if w.Replicas > 1 && !strings.HasSuffix(c.Name, "*") && !s.claims.ManyHosts(s.app.Namespace+"/"+c.Name) {
+		if w.Replicas > 1 && !inventory.Excludes(&s.app, c.Name) && !strings.HasSuffix(c.Name, "*") && !s.claims.ManyHosts(s.app.Namespace+"/"+c.Name) {
 			out = append(out, finding(v1alpha1.ReasonReplicasShareClaim, "",
 				"%d replicas share claim %s, which is for one host: they can only run on one host, one after the other", w.Replicas, c.Name))
 		}
@@ -228,10 +240,10 @@ func (s *state) unlessObserved() string {
 	return ""
 }
 
-// runsOnSeveralHosts reports whether the app's pods have more than one host.
+// runsOnSeveralHosts reports whether the replicas have more than one host.
 func (s *state) runsOnSeveralHosts() bool {
 	hosts := map[string]bool{}
-	for _, p := range s.livePods() {
+	for _, p := range s.replicas() {
 		if p.Spec.NodeName != "" {
 			hosts[p.Spec.NodeName] = true
 		}

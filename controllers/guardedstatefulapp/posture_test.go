@@ -106,6 +106,9 @@ var fixable = map[string]struct {
 	"a budget that forbids every eviction": {v1alpha1.ReasonEvictionForbidden, func(s *testCluster) {
 		s.budgets[0].Status.DesiredHealthy = 2
 	}},
+	"a rollout that waits for itself": {v1alpha1.ReasonRolloutWaits, func(s *testCluster) {
+		s.useDeployment(1, appsv1.RollingUpdateDeploymentStrategyType)
+	}},
 	"an objective that is too short":                       {v1alpha1.ReasonRecoveryTooSlow, func(s *testCluster) { s.aimFor(99) }},
 	"a pod that was killed at the end of its grace period": {v1alpha1.ReasonGracePeriodUsedUp, func(s *testCluster) { s.killPod(0) }},
 	"a pod without delay behind a Service": {v1alpha1.ReasonPreStopMissing, func(s *testCluster) {
@@ -204,7 +207,6 @@ func TestReadinessProbeAsksTheSame(t *testing.T) {
 			s := newTestCluster()
 			s.app.Spec.Health.Probes = []v1alpha1.Probe{c.probe}
 			s.template().Spec.Containers[0].ReadinessProbe = nil
-			s.template().Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data"}}
 			s.template().Spec.Containers = append(s.template().Spec.Containers, c.beside...)
 			saw := s.reconcile(t)
 			saw.apply(saw.app.Status.Findings[0].Fix)
@@ -243,6 +245,13 @@ var noise = map[string]func(*testCluster){
 		pod.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "data"}}
 		pod.Containers = slices.Insert(pod.Containers, 0, corev1.Container{Name: "reloader", Ports: []corev1.ContainerPort{{ContainerPort: 8080}}},
 			corev1.Container{Name: "backup", VolumeMounts: []corev1.VolumeMount{{Name: "data"}}})
+		s.pod.Spec = *pod
+	},
+	"an operator's database and its backup server on one host": func(s *testCluster) {
+		s.runReplicas("node-1", "node-1")
+		s.workload.SetOwnerReferences(byOperator)
+		s.app.Spec.WorkloadRef = &v1alpha1.WorkloadReference{Kind: "Database", Name: "db"}
+		s.morePods[0].Spec.Containers[0].Name = "backup"
 	},
 	"a budget for the role that one pod has": func(s *testCluster) {
 		s.serveByTwo(service("web", ""))

@@ -71,7 +71,7 @@ func (s *state) probeFindings(p *corev1.Pod) []v1alpha1.Finding {
 			out = append(out, s.useDatabaseProbe(p, i).finding(v1alpha1.ReasonProbeIntercepted,
 				"probe %s is not used: container %s accepts every connection instead of the application; add send or expect, or exclude the port from the mesh with the annotation %s",
 				probe.Name, proxy, meshProxies[proxy]))
-		} else if probe.TCPSocket != nil && databasePorts[portNumber(p.Spec, probe.TCPSocket.Port)] == "mysql" {
+		} else if probe.TCPSocket != nil && databaseAt(p.Spec, probe.TCPSocket.Port) == "mysql" {
 			out = append(out, s.useDatabaseProbe(p, i).finding(v1alpha1.ReasonProbeOnlyConnects,
 				"probe %s hangs up on MySQL, which then blocks the address, or keeps the connections until it is full: use a probe of the type mysql", probe.Name))
 		} else if onlyConnect(probes) {
@@ -107,8 +107,17 @@ func refusalFindings(answer wire.ServerAnswer) []v1alpha1.Finding {
 	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeLogged, "", "%s", message)}
 }
 
-// databasePorts are the usual ports of databases that have a probe of their own.
-var databasePorts = map[int32]string{5432: "postgresql", 3306: "mysql", 6379: "redis", 27017: "mongodb"}
+// databaseAt returns the type of probe for the database that usually has this port or its name, or "".
+func databaseAt(pod corev1.PodSpec, port intstr.IntOrString) string {
+	known := knownPort{number: portNumber(pod, port)}
+	for name, number := range ports(pod) {
+		if number == known.number {
+			known.name = max(known.name, name)
+		}
+	}
+	database, _ := byDatabasePort([]knownPort{known}).Database()
+	return database
+}
 
 // portNumber returns the number of a port, or 0 if the pod has none of that name.
 func portNumber(pod corev1.PodSpec, port intstr.IntOrString) int32 {
@@ -122,8 +131,8 @@ func portNumber(pod corev1.PodSpec, port intstr.IntOrString) int32 {
 // a database.
 func (s *state) useDatabaseProbe(p *corev1.Pod, i int) remedy {
 	probe := s.app.Spec.Health.Probes[i]
-	database, known := databasePorts[portNumber(p.Spec, probe.TCPSocket.Port)]
-	if !known {
+	database := databaseAt(p.Spec, probe.TCPSocket.Port)
+	if database == "" {
 		return remedy{}
 	}
 	at := fmt.Sprintf("/spec/health/probes/%d/", i)

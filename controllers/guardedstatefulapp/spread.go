@@ -17,7 +17,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // spreadRuleFindings tells if nothing keeps the replicas on different hosts: neither a rule, nor their volumes.
@@ -77,14 +76,10 @@ func (r *Reconciler) spreadFindings(ctx context.Context, s *state) []v1alpha1.Fi
 	return nil
 }
 
-// runningReplicas returns the app's pods that have a host. It returns none while a replica is missing or ends, because
+// runningReplicas returns the replicas, if each has a host. It returns none while a replica is missing or ends, because
 // the next one may get another host.
 func (s *state) runningReplicas() (out []*corev1.Pod) {
-	for i := range s.guarded.Pods {
-		p := &s.guarded.Pods[i]
-		if placement.Finished(p) {
-			continue
-		}
+	for _, p := range s.replicas() {
 		if p.DeletionTimestamp != nil || p.Spec.NodeName == "" {
 			return nil
 		}

@@ -70,7 +70,7 @@ func SourceOf(o metav1.Object) Source {
 		return writer
 	case by != "":
 		return Source{by, strings.Contains(by, "operator")}
-	case labels["heritage"] == "Helm": // older charts
+	case labels["helm.sh/chart"] != "", labels["heritage"] == "Helm": // not every chart names its manager
 		return Source{Name: "Helm"}
 	}
 	return Source{}

@@ -29,19 +29,20 @@ func TestSourceOf(t *testing.T) {
 		want     string
 		operator bool
 	}{
-		"kubectl":            {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/instance": "db"}}, "", false},
-		"an autoscaler":      {metav1.ObjectMeta{ManagedFields: wrote("keda-operator", "spec", "scale")}, "", false},
-		"a finalizer":        {metav1.ObjectMeta{ManagedFields: wrote("manager", "metadata", "")}, "", false},
-		"Helm":               {metav1.ObjectMeta{Annotations: helm, ManagedFields: wrote("helm", "spec", "")}, "Helm release db", false},
-		"a rendered chart":   {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/managed-by": "Helm"}}, "Helm", false},
-		"an older chart":     {metav1.ObjectMeta{Labels: marks{"heritage": "Helm"}}, "Helm", false},
-		"Argo CD":            {metav1.ObjectMeta{Annotations: marks{"argocd.argoproj.io/tracking-id": "shop:apps/StatefulSet:shop/db"}}, "Argo CD application shop", false},
-		"Argo CD 2":          {metav1.ObjectMeta{Labels: marks{"heritage": "Helm"}, ManagedFields: wrote("argocd-controller", "spec", "")}, "Argo CD", false},
-		"Flux":               {metav1.ObjectMeta{Labels: marks{"kustomize.toolkit.fluxcd.io/name": "apps"}}, "Flux Kustomization apps", false},
-		"Flux with a chart":  {metav1.ObjectMeta{Annotations: helm, Labels: marks{"helm.toolkit.fluxcd.io/name": "db"}}, "Flux HelmRelease db", false},
-		"an owner":           {metav1.ObjectMeta{Annotations: helm, OwnerReferences: []metav1.OwnerReference{{Kind: "Database", Name: "db", Controller: ptr.To(true)}}}, "Database db", true},
-		"an operator's mark": {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/managed-by": "db-operator"}}, "db-operator", true},
-		"a field manager":    {metav1.ObjectMeta{Annotations: helm, ManagedFields: wrote("db-operator", "spec", "")}, "the controller db-operator", true},
+		"kubectl":               {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/instance": "db"}}, "", false},
+		"an autoscaler":         {metav1.ObjectMeta{ManagedFields: wrote("keda-operator", "spec", "scale")}, "", false},
+		"a finalizer":           {metav1.ObjectMeta{ManagedFields: wrote("manager", "metadata", "")}, "", false},
+		"Helm":                  {metav1.ObjectMeta{Annotations: helm, ManagedFields: wrote("helm", "spec", "")}, "Helm release db", false},
+		"a rendered chart":      {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/managed-by": "Helm"}}, "Helm", false},
+		"only the chart's name": {metav1.ObjectMeta{Labels: marks{"helm.sh/chart": "db-1.0"}}, "Helm", false},
+		"an older chart":        {metav1.ObjectMeta{Labels: marks{"heritage": "Helm"}}, "Helm", false},
+		"Argo CD":               {metav1.ObjectMeta{Annotations: marks{"argocd.argoproj.io/tracking-id": "shop:apps/StatefulSet:shop/db"}}, "Argo CD application shop", false},
+		"Argo CD 2":             {metav1.ObjectMeta{Labels: marks{"heritage": "Helm"}, ManagedFields: wrote("argocd-controller", "spec", "")}, "Argo CD", false},
+		"Flux":                  {metav1.ObjectMeta{Labels: marks{"kustomize.toolkit.fluxcd.io/name": "apps"}}, "Flux Kustomization apps", false},
+		"Flux with a chart":     {metav1.ObjectMeta{Annotations: helm, Labels: marks{"helm.toolkit.fluxcd.io/name": "db"}}, "Flux HelmRelease db", false},
+		"an owner":              {metav1.ObjectMeta{Annotations: helm, OwnerReferences: []metav1.OwnerReference{{Kind: "Database", Name: "db", Controller: ptr.To(true)}}}, "Database db", true},
+		"an operator's mark":    {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/managed-by": "db-operator"}}, "db-operator", true},
+		"a field manager":       {metav1.ObjectMeta{Annotations: helm, ManagedFields: wrote("db-operator", "spec", "")}, "the controller db-operator", true},
 	} {
 		c.meta.ManagedFields = append(c.meta.ManagedFields, wrote("kubectl-edit", "spec", "")...)
 		for _, o := range []client.Object{&appsv1.StatefulSet{ObjectMeta: c.meta}, &appsv1.Deployment{ObjectMeta: c.meta},
