@@ -4,10 +4,11 @@
 package inventory
 
 import (
-	"bytes"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
 // Source is the tool or operator that writes an object. It would undo a patch, or fail on it. The zero value means that
@@ -80,7 +81,11 @@ func SourceOf(o metav1.Object) Source {
 // "manager" is that of every program that Kubebuilder made.
 func specWriter(o metav1.Object) (found Source) {
 	for _, e := range o.GetManagedFields() {
-		if e.Subresource != "" || e.FieldsV1 == nil || !bytes.Contains(e.FieldsV1.Raw, []byte(`"f:spec"`)) {
+		if e.Subresource != "" || e.FieldsV1 == nil {
+			continue
+		}
+		// The update that adds Holdfast's finalizer to an app may write empty sections of its spec.
+		if fields := e.FieldsV1.GetRawString(); !strings.Contains(fields, `"f:spec"`) || e.Manager == "manager" && strings.Contains(fields, v1alpha1.FinalizerApp) {
 			continue
 		}
 		if tool, known := toolsByManager[e.Manager]; known {

@@ -17,7 +17,7 @@ import (
 )
 
 func wrote(manager, field, subresource string) []metav1.ManagedFieldsEntry {
-	return []metav1.ManagedFieldsEntry{{Manager: manager, Subresource: subresource, FieldsV1: &metav1.FieldsV1{Raw: []byte(`{"f:` + field + `":{}}`)}}}
+	return []metav1.ManagedFieldsEntry{{Manager: manager, Subresource: subresource, FieldsV1: metav1.NewFieldsV1(`{"f:` + field + `":{}}`)}}
 }
 
 // TestSourceOf finds the same source before and after an object is trimmed for the cache.
@@ -29,9 +29,11 @@ func TestSourceOf(t *testing.T) {
 		want     string
 		operator bool
 	}{
-		"kubectl":               {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/instance": "db"}}, "", false},
-		"an autoscaler":         {metav1.ObjectMeta{ManagedFields: wrote("keda-operator", "spec", "scale")}, "", false},
-		"a finalizer":           {metav1.ObjectMeta{ManagedFields: wrote("manager", "metadata", "")}, "", false},
+		"kubectl":       {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/instance": "db"}}, "", false},
+		"an autoscaler": {metav1.ObjectMeta{ManagedFields: wrote("keda-operator", "spec", "scale")}, "", false},
+		"a finalizer":   {metav1.ObjectMeta{ManagedFields: wrote("manager", "metadata", "")}, "", false},
+		"Holdfast itself": {metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "manager",
+			FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{"f:finalizers":{"v:\"` + v1alpha1.FinalizerApp + `\"":{}}},"f:spec":{}}`)}}}, "", false},
 		"Helm":                  {metav1.ObjectMeta{Annotations: helm, ManagedFields: wrote("helm", "spec", "")}, "Helm release db", false},
 		"a rendered chart":      {metav1.ObjectMeta{Labels: marks{"app.kubernetes.io/managed-by": "Helm"}}, "Helm", false},
 		"only the chart's name": {metav1.ObjectMeta{Labels: marks{"helm.sh/chart": "db-1.0"}}, "Helm", false},
