@@ -50,6 +50,8 @@ func TestProbeIsDerivedFromThePod(t *testing.T) {
 		"redis at port 6379, timeout 1 s, from the readinessProbe of container db": {
 			ready(container("db", true), &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(6379)}}})},
 		"postgresql at port 6543, timeout 1 s, from a port of container db":                           {with(container("db", true, 6543), func(c *corev1.Container) { c.Ports[0].Name = "tcp-postgresql" })},
+		"mysql at port 3307, timeout 1 s, from a port of container mariadb":                           {container("mariadb", true, 3307)},
+		"tcpSocket at port 9200 with TLS, timeout 1 s, from a port of container db":                   {with(container("db", true, 9200), func(c *corev1.Container) { c.Ports[0].Name = "https" })},
 		"mongodb at port 27017, timeout 1 s, from a port of Service db":                               {container("db", true)},
 		"httpGet HTTP /readiness at port 8008, timeout 1 s, from the ports of PostgreSQL and Patroni": {container("db", true, 5432, 8008)},
 		"tcpSocket at port 5672, timeout 1 s, from a port of container mq":                            {container("mq", true, 5672, 15672)},
