@@ -718,8 +718,10 @@ spec:
               rule: self.levels.all(l, l.methods.all(m, self.levels.exists_one(o,
                 o.methods.exists(n, n.name == m.name))))
           status:
-            description: FencingProfileStatus says whether the hosts could be fenced
-              now.
+            default:
+              observedGeneration: -1
+            description: Status is written by the manager. Until then its observedGeneration
+              is -1, so that Flux waits.
             properties:
               conditions:
                 items:
@@ -1350,8 +1352,10 @@ spec:
                   rule: self.gossipPort != self.port
             type: object
           status:
-            description: GuardConfigStatus says whether Holdfast's own protection
-              works.
+            default:
+              observedGeneration: -1
+            description: Status is written by the manager. Until then its observedGeneration
+              is -1, so that Flux waits.
             properties:
               budgetUsed:
                 description: BudgetUsed is how many hosts count against the fence
@@ -2212,8 +2216,10 @@ spec:
                 && (!has(self.workloadRef.apiVersion) || self.workloadRef.apiVersion
                 == ''apps/v1'')'
           status:
-            description: GuardedStatefulAppStatus says what is held, why, since when
-              and on what evidence.
+            default:
+              observedGeneration: -1
+            description: Status is written by the manager. Until then its observedGeneration
+              is -1, so that Flux waits.
             properties:
               conditions:
                 items:

@@ -38,9 +38,9 @@ type loginTarget struct {
 type loginHistory struct {
 	// waiting is the latest login, until it ends.
 	waiting *pendingLogin
-	// patience is how long a login may wait before another begins beside it, because only its connection may be stuck.
+	// waitLimit is how long a login may wait before another begins beside it, because only its connection may be stuck.
 	// It is twice the longest that a login is known to take, so their number grows with the logarithm of the delay.
-	patience time.Duration
+	waitLimit time.Duration
 	// accepted is true if the last login succeeded. The server then has no reason to delay the next.
 	accepted bool
 	lastEnd  time.Time
@@ -56,8 +56,8 @@ type pendingLogin struct {
 }
 
 const (
-	// leastPatience is MySQL's default connect_timeout.
-	leastPatience = 10 * time.Second
+	// leastWaitLimit is MySQL's default connect_timeout.
+	leastWaitLimit = 10 * time.Second
 	// forgetAfter is how long the history of a server is kept that nobody asks.
 	forgetAfter = 10 * time.Minute
 )
@@ -88,7 +88,7 @@ func (l *logins) ask(ctx context.Context, dial Dial, q wire.Question, ask check)
 func (l *logins) waiting(target loginTarget) (*loginHistory, *pendingLogin) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if h := l.servers[target]; h != nil && h.waiting != nil && time.Since(h.waiting.began) < max(h.patience, leastPatience) {
+	if h := l.servers[target]; h != nil && h.waiting != nil && time.Since(h.waiting.began) < max(h.waitLimit, leastWaitLimit) {
 		return h, h.waiting
 	}
 	return nil, nil
@@ -106,7 +106,7 @@ func (l *logins) begin(target loginTarget, login *pendingLogin) *loginHistory {
 		l.servers[target] = h
 	}
 	if h.waiting != nil {
-		h.patience = max(h.patience, 2*time.Since(h.waiting.began))
+		h.waitLimit = max(h.waitLimit, 2*time.Since(h.waiting.began))
 	}
 	h.waiting = login
 	return h
@@ -121,7 +121,7 @@ func (l *logins) end(h *loginHistory, login *pendingLogin) {
 	}
 	h.lastEnd = time.Now()
 	if login.err == nil {
-		h.patience = 2 * time.Since(login.began)
+		h.waitLimit = 2 * time.Since(login.began)
 		h.accepted = login.answer.State == wire.ServerAnswers
 	}
 }

@@ -393,7 +393,9 @@ type FencingProfile struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   FencingProfileSpec   `json:"spec"`
+	Spec FencingProfileSpec `json:"spec"`
+	// Status is written by the manager. Until then its observedGeneration is -1, so that Flux waits.
+	// +kubebuilder:default={"observedGeneration":-1}
 	Status FencingProfileStatus `json:"status,omitempty,omitzero"`
 }
 

@@ -189,7 +189,9 @@ type GuardConfig struct {
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
 	// +kubebuilder:default={}
-	Spec   GuardConfigSpec   `json:"spec,omitempty,omitzero"`
+	Spec GuardConfigSpec `json:"spec,omitempty,omitzero"`
+	// Status is written by the manager. Until then its observedGeneration is -1, so that Flux waits.
+	// +kubebuilder:default={"observedGeneration":-1}
 	Status GuardConfigStatus `json:"status,omitempty,omitzero"`
 }
 

@@ -696,7 +696,9 @@ type GuardedStatefulApp struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   GuardedStatefulAppSpec   `json:"spec"`
+	Spec GuardedStatefulAppSpec `json:"spec"`
+	// Status is written by the manager. Until then its observedGeneration is -1, so that Flux waits.
+	// +kubebuilder:default={"observedGeneration":-1}
 	Status GuardedStatefulAppStatus `json:"status,omitempty,omitzero"`
 }
 

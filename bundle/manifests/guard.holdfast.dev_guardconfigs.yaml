@@ -285,8 +285,10 @@ spec:
                   rule: self.gossipPort != self.port
             type: object
           status:
-            description: GuardConfigStatus says whether Holdfast's own protection
-              works.
+            default:
+              observedGeneration: -1
+            description: Status is written by the manager. Until then its observedGeneration
+              is -1, so that Flux waits.
             properties:
               budgetUsed:
                 description: BudgetUsed is how many hosts count against the fence

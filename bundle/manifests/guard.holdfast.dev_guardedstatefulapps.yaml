@@ -766,8 +766,10 @@ spec:
                 && (!has(self.workloadRef.apiVersion) || self.workloadRef.apiVersion
                 == ''apps/v1'')'
           status:
-            description: GuardedStatefulAppStatus says what is held, why, since when
-              and on what evidence.
+            default:
+              observedGeneration: -1
+            description: Status is written by the manager. Until then its observedGeneration
+              is -1, so that Flux waits.
             properties:
               conditions:
                 items:

@@ -86,9 +86,9 @@ func TestOwnersAreFollowedThroughCustomResources(t *testing.T) {
 	s := newTestCluster()
 	s.app.Spec.WorkloadRef = &v1alpha1.WorkloadReference{Kind: "Cluster", Name: "pg"}
 	s.addPod("broker", ownedBy("PodSet", "brokers"), "broker")
-	s.addPod("stranger", ownedBy("PodSet", "strangers"), "stranger")
+	s.addPod("outsider", ownedBy("PodSet", "outsiders"), "outsider")
 	saw := s.reconcile(t)
-	owners := map[string][]metav1.OwnerReference{"brokers": ownedBy("Pool", "pool"), "pool": ownedBy("Cluster", "pg"), "strangers": ownedBy("PodSet", "strangers")}
+	owners := map[string][]metav1.OwnerReference{"brokers": ownedBy("Pool", "pool"), "pool": ownedBy("Cluster", "pg"), "outsiders": ownedBy("PodSet", "outsiders")}
 	answer := error(apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("no right")))
 	reconcile := func() {
 		r := saw.reconciler

@@ -120,7 +120,7 @@ func (r *Reconciler) enqueueNeighbours() handler.EventHandler {
 		},
 		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
 			was, is := e.ObjectOld.(*v1alpha1.GuardedStatefulApp), e.ObjectNew.(*v1alpha1.GuardedStatefulApp)
-			first := was.Status.ObservedGeneration == 0 && is.Status.ObservedGeneration != 0
+			first := was.Status.ObservedGeneration <= 0 && is.Status.ObservedGeneration > 0
 			if was.Generation != is.Generation || first || inventory.Guards(was) != inventory.Guards(is) {
 				enqueue(ctx, is, q)
 			}

@@ -73,7 +73,7 @@ func compare(t *testing.T, release string, then, now inventory) {
 		case !there:
 			t.Errorf("%s is gone. Release %s had it: restore it beside what replaces it.", name, release)
 		case strings.HasPrefix(was, "{"): // the schema of a field
-			for _, change := range narrowed(t, name, was, now) {
+			for _, change := range narrowed(t, name, then, now) {
 				t.Errorf("%s: %s. What was valid in release %s must stay valid and mean the same.", name, change, release)
 			}
 		case is != was:

@@ -8,15 +8,31 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	"k8s.io/utils/ptr"
 )
 
 // narrowed returns how the schema of a field accepts less than before, or has another meaning.
-func narrowed(t *testing.T, path, before string, now inventory) []string {
+func narrowed(t *testing.T, path string, before, now inventory) []string {
 	t.Helper()
-	then, today := schema(t, before), schema(t, now[path])
+	then, today := schema(t, before[path]), schema(t, now[path])
+	dot := strings.LastIndex(path, ".")
+	parent, has := before[path[:max(0, dot)]]
+	wasRequired := has && slices.Contains(schema(t, parent).Required, path[dot+1:])
+	if strings.HasSuffix(path, ".status") && then.Default == nil {
+		today.Default = nil // no user writes a status
+	}
+	if wasRequired {
+		then.Default = today.Default // every valid object had the field
+	}
+	for _, value := range then.Enum { // the listed values had their own lengths
+		if n := int64(len(value.Raw) - len(`""`)); then.Type == "string" {
+			then.MinLength, then.MaxLength = ptr.To(min(n, ptr.Deref(then.MinLength, n))), ptr.To(max(n, ptr.Deref(then.MaxLength, n)))
+		}
+	}
 	changes := slices.Concat(changedMeaning(then, today), changedBounds(then, today))
 	for _, value := range then.Enum {
 		if len(today.Enum) > 0 && !slices.ContainsFunc(today.Enum, func(v apiextensionsv1.JSON) bool { return same(&v, &value) }) {

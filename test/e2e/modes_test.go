@@ -59,7 +59,7 @@ func observeRefusesNothing(t *testing.T) {
 	s := startScenario(t, leaderHost, trialApp("observed"))
 	trial, host := s.apps[1], freeHost(*s)
 	s.must(trial.PatchGuard(s.ctx, `{"spec":{"mode":"Observe"}}`))
-	_, err := trial.AwaitGuard(s.waitContext(), "the app to let go", func(g *v1alpha1.GuardedStatefulApp) bool { return len(g.Finalizers) == 0 })
+	_, err := trial.AwaitGuard(s.waitContext(), "the app to take its keys back", func(g *v1alpha1.GuardedStatefulApp) bool { return len(g.Finalizers) == 0 })
 	s.must(err)
 	placed, err := s.MoveApps(s.waitContext(), host, trial.App)
 	s.must(err)

@@ -669,8 +669,10 @@ spec:
               rule: self.levels.all(l, l.methods.all(m, self.levels.exists_one(o,
                 o.methods.exists(n, n.name == m.name))))
           status:
-            description: FencingProfileStatus says whether the hosts could be fenced
-              now.
+            default:
+              observedGeneration: -1
+            description: Status is written by the manager. Until then its observedGeneration
+              is -1, so that Flux waits.
             properties:
               conditions:
                 items:
