@@ -65,7 +65,7 @@ func deriveProbe(p *corev1.Pod, services func() []*corev1.Service) derivedProbe 
 				return derivedProbe{probe, source}
 			}
 			if of.TCPSocket != nil && of.TCPSocket.Host == "" {
-				known = append(known, knownPort{portNumber(of.TCPSocket.Port, p), of.TCPSocket.Port.StrVal, source})
+				known = append(known, knownPort{portNumber(p.Spec, of.TCPSocket.Port), of.TCPSocket.Port.StrVal, source})
 			}
 		}
 	}
@@ -86,8 +86,15 @@ func deriveProbe(p *corev1.Pod, services func() []*corev1.Service) derivedProbe 
 		return d
 	}
 	first := known[0]
+	if slices.ContainsFunc(containers, isMySQL) { // at a port of its own; it would block an address that only opens connections
+		return derivedProbe{v1alpha1.Probe{MySQL: &v1alpha1.DatabaseProbe{Port: intstr.FromInt32(first.number)}}, first.source}
+	}
 	secure := strings.Contains(first.name, "https") || strings.Contains(first.name, "tls") // such a server logs a connection without a handshake
 	return derivedProbe{v1alpha1.Probe{TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromInt32(first.number), TLS: secure}}, first.source}
+}
+
+func isMySQL(c corev1.Container) bool {
+	return strings.Contains(c.Name, "mysql") || strings.Contains(c.Name, "mariadb")
 }
 
 // mountingClaims returns the containers that mount a claim, or all if none does.
@@ -172,7 +179,7 @@ func byDatabasePort(known []knownPort) (d derivedProbe) {
 func servicePorts(services []*corev1.Service, p *corev1.Pod) (out []knownPort) {
 	for _, s := range services {
 		for _, port := range s.Spec.Ports {
-			number := portNumber(port.TargetPort, p)
+			number := portNumber(p.Spec, port.TargetPort)
 			if port.TargetPort.StrVal == "" {
 				number = cmp.Or(number, port.Port)
 			}
@@ -182,11 +189,6 @@ func servicePorts(services []*corev1.Service, p *corev1.Pod) (out []knownPort) {
 		}
 	}
 	return out
-}
-
-// portNumber returns 0 for a name that the pod does not have.
-func portNumber(port intstr.IntOrString, p *corev1.Pod) int32 {
-	return cmp.Or(port.IntVal, ports(p.Spec)[port.StrVal])
 }
 
 func isTCP(protocol corev1.Protocol) bool { return protocol == "" || protocol == corev1.ProtocolTCP }
@@ -207,6 +209,9 @@ func (d derivedProbe) String() string {
 		kind = "grpc"
 	case d.TCPSocket != nil:
 		kind = "tcpSocket"
+		if d.TCPSocket.TLS {
+			details = " with TLS"
+		}
 	}
 	return fmt.Sprintf("%s at port %s%s, timeout %d s, from %s", kind, port.String(), details, d.TimeoutSeconds, d.source)
 }

@@ -47,10 +47,11 @@ type state struct {
 	unprotected string // what the policies cannot protect on this cluster
 	findings    []v1alpha1.Finding
 	budgets     disruptionBudgets
+	source      inventory.Source // who writes the pod template
 	forecasts   map[types.UID]podForecast
 	// owners are the custom resources through which an operator's resource owns pods. otherOwners describes those in the
 	// namespace that own pods with claims, and are not the app's.
-	owners []v1alpha1.Owner
+	owners      []v1alpha1.Owner
 	otherOwners []string
 	// facts has what follows from each of the app's pods and its Services.
 	facts map[types.UID]podFacts
