@@ -35,11 +35,13 @@ func dryPatch(patch string) func(context.Context, client.Client, client.Object) 
 
 func (s *scenario) namespacedRefusals() []liftable {
 	return []liftable{{s.writerObject(), "HeldDelete", dryDelete}, {s.waitingPodObject(), "NewcomerGate", dryPatch(`{"spec":{"schedulingGates":null}}`)},
-		{s.claimObject(), "ClaimProtection", dryPatch(jsonNoFinalizers)}, {s.appObject(), "AppKeys", dryPatch(jsonNoFinalizers)}}
+		{s.claimObject(), "ClaimProtection", dryPatch(jsonNoFinalizers)}}
 }
 
+// clusterRefusals are those that need the verb in all namespaces.
 func (s *scenario) clusterRefusals() []liftable {
-	return []liftable{{s.nodeObject(), "NodeDelete", dryDelete}, {s.attachmentObject(), "AttachmentDelete", dryDelete}, {s.volumeObject(), "VolumeProtection", dryPatch(jsonNoFinalizers)}}
+	return []liftable{{s.nodeObject(), "NodeDelete", dryDelete}, {s.attachmentObject(), "AttachmentDelete", dryDelete}, {s.volumeObject(), "VolumeProtection", dryPatch(jsonNoFinalizers)},
+		{s.appObject(), "AppKeys", dryPatch(jsonNoFinalizers)}}
 }
 
 // newNamespaceAdmin returns the client of a user who has every verb on GuardedStatefulApps in one namespace. OLM v0 adds
