@@ -3963,6 +3963,15 @@ rules:
   - create
 - apiGroups:
   - ""
+  resources:
+  - configmaps
+  verbs:
+  - list
+  - create
+  - update
+  - delete
+- apiGroups:
+  - ""
   resourceNames:
   - holdfast-fencer
   - holdfast-canary
