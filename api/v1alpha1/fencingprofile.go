@@ -395,7 +395,7 @@ type FencingProfile struct {
 
 	Spec FencingProfileSpec `json:"spec"`
 	// Status is written by the manager. Until then its observedGeneration is -1, so that Flux waits.
-	// +kubebuilder:default={"observedGeneration":-1}
+	// +kubebuilder:default={"observedGeneration":-1,"hosts":0,"ready":0,"unready":0}
 	Status FencingProfileStatus `json:"status,omitempty,omitzero"`
 }
 

@@ -719,7 +719,10 @@ spec:
                 o.methods.exists(n, n.name == m.name))))
           status:
             default:
+              hosts: 0
               observedGeneration: -1
+              ready: 0
+              unready: 0
             description: Status is written by the manager. Until then its observedGeneration
               is -1, so that Flux waits.
             properties:
