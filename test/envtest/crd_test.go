@@ -228,12 +228,12 @@ var refusals = []struct {
 	},
 	{
 		"a StatefulSet of the wrong group", validApp, []string{"spec.workloadRef.apiVersion=v1"},
-		"apiVersion must be apps/v1 for a StatefulSet or a Deployment",
+		"apiVersion must be apps/v1 for a StatefulSet or a Deployment, or else that of the operator's resource: correct it, or leave it out",
 	},
 	{
 		"a managed disruption budget for an operator's pods", validApp,
 		[]string{"spec.workloadRef={kind: Cluster, name: db}", "spec.objectives.disruptionBudget=Managed"},
-		"or of an operator's resource",
+		"objectives.disruptionBudget Managed needs workloadRef: create a PodDisruptionBudget yourself for pods of podSelector or of an operator's resource",
 	},
 	{
 		"a header with a line break", validApp, []string{`spec.health.probes=[{name: a, httpGet: {port: 1, httpHeaders: [{name: Host, value: "a\nb"}]}}]`},
@@ -455,6 +455,8 @@ func TestAnAppNeedsOnlyItsWorkload(t *testing.T) {
 	}
 }
 
+const excludedInIncident = "spec.excludeClaims cannot grow during an incident, because a held pod may still write to the claim: wait until the incident is over"
+
 func TestNoClaimIsExcludedDuringAnIncident(t *testing.T) {
 	app := object(t, validApp, "metadata.name=excluding", "spec.excludeClaims=[share, cache]")
 	patch := func(text string) client.Patch { return client.RawPatch(types.MergePatchType, []byte(text)) }
@@ -464,7 +466,7 @@ func TestNoClaimIsExcludedDuringAnIncident(t *testing.T) {
 		t.Fatal(err)
 	}
 	more := patch(`{"spec":{"excludeClaims":["share","data"]}}`)
-	if err := cluster.Client.Patch(t.Context(), app, more); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "cannot grow during an incident") {
+	if err := cluster.Client.Patch(t.Context(), app, more); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), excludedInIncident) {
 		t.Errorf("excluding another claim returns %v", err)
 	}
 	if err := errors.Join(cluster.Client.Status().Patch(t.Context(), app, patch(`{"status":{"incident":null}}`)), cluster.Client.Patch(t.Context(), app, more), cluster.Client.Delete(t.Context(), app)); err != nil {
@@ -515,7 +517,7 @@ func TestImmutableFields(t *testing.T) {
 }
 
 func TestEveryCRDRuleIsTested(t *testing.T) {
-	tested := map[string]bool{}
+	tested := map[string]bool{excludedInIncident: true}
 	for _, test := range refusals {
 		tested[test.says] = true
 	}

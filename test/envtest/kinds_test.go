@@ -155,8 +155,12 @@ func TestStatusSubresource(t *testing.T) {
 			obj := object(t, document)
 			obj.Object["status"] = map[string]any{"conditions": condition}
 			create(t, obj)
-			if got := obj.Object["status"]; got != nil {
-				t.Fatalf("create wrote a status: %v", got)
+			if got, found, _ := unstructured.NestedSlice(obj.Object, "status", "conditions"); found {
+				t.Fatalf("create wrote conditions: %v", got)
+			}
+			// Flux takes an object without a status for Current. Users do not apply incidents.
+			if seen, _, _ := unstructured.NestedInt64(obj.Object, "status", "observedGeneration"); seen != -1 && name != "HostIncident" {
+				t.Errorf("a new object has the observedGeneration %d", seen)
 			}
 
 			status := map[string]any{"conditions": condition}
