@@ -13,10 +13,12 @@ import (
 	"sync"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 10
+const Number = 11
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -52,13 +54,14 @@ func ParseVersion(s string) Version {
 }
 
 // Objects returns the policies and their bindings for an identity, each policy before its binding. Policies that the
-// API server does not support are left out.
+// API server does not support are left out. Backups leave them all out: in a cluster of another version, some would
+// refuse every guarded pod.
 func Objects(id Identity, caps Capabilities) []client.Object {
 	version := Current().String()
 	objects := build(id, version, caps)
 	for _, o := range objects {
 		o.SetAnnotations(map[string]string{AnnotationVersion: version})
-		o.SetLabels(map[string]string{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "admission"})
+		o.SetLabels(map[string]string{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "admission", v1alpha1.LabelNoBackup: "true"})
 	}
 	return objects
 }
@@ -106,7 +109,7 @@ func build(id Identity, stamp string, caps Capabilities) []client.Object {
 		objects = append(objects, p.object(), p.binding())
 	}
 	if caps.MutatingPolicies {
-		objects = append(objects, labelling(), labellingBinding())
+		objects = append(objects, dropping(id), mutatingBinding(droppingName), labelling(id), mutatingBinding(labellingName))
 	}
 	return objects
 }

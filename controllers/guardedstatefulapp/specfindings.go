@@ -25,9 +25,11 @@ func (s *state) rolloutFindings() []v1alpha1.Finding {
 	if claim == "" || !w.KeepsOldPods || !s.capable.MutatingPolicies {
 		return nil
 	}
-	return []v1alpha1.Finding{finding(v1alpha1.ReasonRolloutWaits, "",
-		"a rollout of Deployment %s does not end by itself under guard: its new pod waits until the old one has left claim %s, and the old one stops only when the new one is ready. "+
-			"Set spec.strategy.rollingUpdate.maxUnavailable to 100%% at the Deployment's source, such as the values of its chart", w.Name, claim)}
+	stopFirst := s.patchWorkload("set spec.strategy.rollingUpdate.maxUnavailable to 100%",
+		map[string]any{"strategy": map[string]any{"rollingUpdate": map[string]any{"maxUnavailable": "100%"}}})
+	return []v1alpha1.Finding{stopFirst.finding(v1alpha1.ReasonRolloutWaits,
+		"a rollout of Deployment %s does not end by itself under guard: its new pod waits until the old one has left claim %s, "+
+			"and its maxUnavailable lets the old one stop only when the new one is ready, or when you delete its ReplicaSet", w.Name, claim)}
 }
 
 // sharedClaimFindings returns the claims for many hosts that other workloads write to. Their pods and the app's wait for
@@ -39,8 +41,9 @@ func (s *state) sharedClaimFindings() (out []v1alpha1.Finding) {
 			if c == nil || p.Namespace != s.app.Namespace || lastsNoLonger(p) || !s.guarded.Claims[c.ClaimName] || !s.claims.ManyHosts(p.Namespace+"/"+c.ClaimName) || !writesTo(p, v) {
 				continue
 			}
-			fix := s.patchApp(map[string]any{"excludeClaims": append(slices.Clone(s.app.Spec.ExcludeClaims), c.ClaimName)})
-			out = append(out, finding(v1alpha1.ReasonClaimShared, fix,
+			exclude := s.changeApp("add "+c.ClaimName+" to spec.excludeClaims", "merge",
+				map[string]any{"spec": map[string]any{"excludeClaims": append(slices.Clone(s.app.Spec.ExcludeClaims), c.ClaimName)}})
+			out = append(out, exclude.finding(v1alpha1.ReasonClaimShared,
 				"other workloads write to claim %s too, and under guard all its writers must run on one host: add it to spec.excludeClaims if several may write at once", c.ClaimName))
 		}
 	}

@@ -669,8 +669,13 @@ spec:
               rule: self.levels.all(l, l.methods.all(m, self.levels.exists_one(o,
                 o.methods.exists(n, n.name == m.name))))
           status:
-            description: FencingProfileStatus says whether the hosts could be fenced
-              now.
+            default:
+              hosts: 0
+              observedGeneration: -1
+              ready: 0
+              unready: 0
+            description: Status is written by the manager. Until then its observedGeneration
+              is -1, so that Flux waits.
             properties:
               conditions:
                 items:
