@@ -72,8 +72,24 @@ func (m *planner) sinceSilentWithoutPlace() (string, time.Duration) {
 	if len(writers) == 0 || slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
 		return "", 0
 	}
+	if m.primaryIsOff(writers) {
+		return "", 0
+	}
 	w := writers[0]
 	return fmt.Sprintf("a fence would move nothing, because pod %s/%s can run on no other host (%s). The host is silent", w.Namespace, w.Name, w.NoOtherHost), m.seen.SilentFor()
+}
+
+// primaryIsOff reports whether the host reads Off, and one of the writers has a role. The role can move, but the pod's
+// operator may hang in a request to it until the release resets that connection.
+func (m *planner) primaryIsOff(writers []evidence.Writer) bool {
+	return slices.ContainsFunc(m.seen.Power, m.readsHostOff) && slices.ContainsFunc(m.seen.Apps, func(a evidence.App) bool {
+		return a.Role != "" && slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.UID == a.PodUID })
+	})
+}
+
+// readsHostOff reports whether a trusted device reads Off for the whole host.
+func (m *planner) readsHostOff(p evidence.Power) bool {
+	return p.CoversHost && slices.Contains(m.found.ReadsOff, p.Method)
 }
 
 // sinceRebootWait returns how long ago the last wait for the host to come back by itself has ended, which is negative
@@ -94,6 +110,6 @@ func (m *planner) willNotReboot() bool {
 		if since == 0 || p.HasOn && p.LastOn > since {
 			since = p.OffSince
 		}
-		return p.CoversHost && slices.Contains(m.found.ReadsOff, p.Method) && m.seen.At.Sub(since) >= maxRebootOff
+		return m.readsHostOff(p) && m.seen.At.Sub(since) >= maxRebootOff
 	})
 }
