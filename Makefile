@@ -155,7 +155,7 @@ test-fence-agents: deps components ## Build the image of the fence agents as a d
 	@$(alone) go test -count 1 -v -run TestLab ./test/fenceagents
 
 .PHONY: test-neighbours
-test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 15 minutes).
+test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 12 minutes).
 	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/neighbours
 
 .PHONY: e2e
