@@ -61,7 +61,7 @@ func TestCloudNativePGPrimaryLosesItsHost(t *testing.T) {
 	}
 
 	unguarded, mend := losePrimary("unguarded", 0)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	s.must(mend(ctx))
 	s.awaitCloudNativePG(name, instances)
@@ -87,7 +87,7 @@ func installCloudNativePG(ctx context.Context, c *cluster.Cluster) error {
 	if err := c.Apply(ctx, []byte(manifest)); err != nil {
 		return err
 	}
-	_, err = c.Kubectl(ctx, "rollout", "status", "-n", "cnpg-system", "deployment/cnpg-controller-manager", "--timeout="+patience.String())
+	_, err = c.Kubectl(ctx, "rollout", "status", "-n", "cnpg-system", "deployment/cnpg-controller-manager", "--timeout="+waitLimit.String())
 	return err
 }
 

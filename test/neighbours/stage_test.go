@@ -25,8 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
-// patience bounds each wait of a case. It allows for a busy machine.
-const patience = 6 * time.Minute
+// waitLimit bounds each wait of a case. It allows for a busy machine.
+const waitLimit = 6 * time.Minute
 
 // stage is the shared cluster with a namespace for one case. Its methods fail the test.
 type stage struct {
@@ -64,7 +64,7 @@ func (s *stage) must(err error) {
 
 func (s *stage) cleanup(undo func(context.Context) error) {
 	s.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		if err := undo(ctx); err != nil {
 			s.t.Error("cleaning up: ", err)
@@ -75,7 +75,7 @@ func (s *stage) cleanup(undo func(context.Context) error) {
 // await polls until the condition is true.
 func (s *stage) await(what string, reached func(context.Context) (bool, error)) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waitLimit)
 	defer cancel()
 	begin := time.Now()
 	s.must(await.Every(ctx, 500*time.Millisecond, what, func() (bool, error) { return reached(ctx) }))
