@@ -64,8 +64,8 @@ func TestStrictestAppOnHostWins(t *testing.T) {
 		return isTrueBecause(w.incident().Status.Conditions, v1alpha1.ConditionBlocked, v1alpha1.ReasonAwaitingApproval)
 	})
 	l.reconcileApps()
-	if c := meta.FindStatusCondition(w.app().Status.Conditions, v1alpha1.ConditionApprovalRequired); c == nil || c.Reason != v1alpha1.ReasonAwaitingApproval || !strings.Contains(c.Message, key(asks)) {
-		t.Errorf("the condition of %s does not name the app that needs approval: %+v", key(bold), c)
+	if c := meta.FindStatusCondition(w.app().Status.Conditions, v1alpha1.ConditionApprovalRequired); c == nil || c.Reason != v1alpha1.ReasonAwaitingApproval || !strings.Contains(c.Message, "an app of another namespace") || strings.Contains(c.Message, key(asks)) {
+		t.Errorf("the condition of %s must tell of the app that needs approval, and not name it: %+v", key(bold), c)
 	}
 	l.expectFor(3*time.Second, "not switched off without approval", still)
 

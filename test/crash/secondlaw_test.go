@@ -79,6 +79,7 @@ func TestStatusNamesWhatKeepsTheSuccessorAway(t *testing.T) {
 	l.waitFor("the volume is detached", stepIs(w, v1alpha1.StepRecovering))
 	set := &appsv1.StatefulSet{}
 	w.must(w.admin.Get(t.Context(), client.ObjectKey{Namespace: w.name, Name: "db"}, set))
+	set.Spec.Template.Spec.Volumes = w.firstPod.Spec.Volumes
 	w.create(&corev1.Pod{Spec: set.Spec.Template.Spec, ObjectMeta: metav1.ObjectMeta{Namespace: w.name, Name: "db-0", Labels: w.firstPod.Labels, OwnerReferences: w.firstPod.OwnerReferences},
 		Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "1 Insufficient memory."}}}})
 	l.waitFor("status has the scheduler's words", w.nextSays("1 Insufficient memory"))
