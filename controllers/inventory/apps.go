@@ -113,7 +113,7 @@ func ResolveApp(ctx context.Context, c client.Reader, g v1alpha1.GuardedStateful
 	if app.Workload, err = WorkloadOf(ctx, c, &g); err != nil {
 		return app, err
 	}
-	pods, err := findPods(ctx, c, nil, g.Namespace, app.podQueries()...)
+	pods, err := app.findPods(ctx, c, nil, app.podQueries()...)
 	if err != nil {
 		return app, fmt.Errorf("list pods of %s: %w", app.Key(), err)
 	}
@@ -141,10 +141,10 @@ func ResolveApp(ctx context.Context, c client.Reader, g v1alpha1.GuardedStateful
 	for claim := range app.Claims {
 		onClaims = append(onClaims, client.MatchingFields{IndexPodClaim: g.Namespace + "/" + claim})
 	}
-	if pods, err = findPods(ctx, c, pods, g.Namespace, onClaims...); err != nil {
+	if pods, err = app.findPods(ctx, c, pods, onClaims...); err != nil {
 		return app, fmt.Errorf("list pods on the claims of %s: %w", app.Key(), err)
 	}
-	app.ForeignPods = slices.DeleteFunc(pods, func(p corev1.Pod) bool { return app.owns(&p) || !app.isUsedBy(&p) })
+	app.ForeignPods = slices.DeleteFunc(pods, func(p corev1.Pod) bool { return app.owns(&p) })
 	return app, nil
 }
 
@@ -196,16 +196,16 @@ func (a App) isUsedBy(p *corev1.Pod) bool {
 	return p.Labels[v1alpha1.LabelApp] == a.Name || slices.ContainsFunc(ClaimsOf(p), func(claim string) bool { return a.Claims[claim] })
 }
 
-// findPods adds to known the pods of a namespace that match any of the searches, each pod once, and sorts them by name.
-func findPods(ctx context.Context, c client.Reader, known []corev1.Pod, namespace string, searches ...client.ListOption) ([]corev1.Pod, error) {
+// findPods adds to known the pods that match any of the searches and concern the app, each pod once, and sorts them by name.
+func (a App) findPods(ctx context.Context, c client.Reader, known []corev1.Pod, searches ...client.ListOption) ([]corev1.Pod, error) {
 	out := known
 	for _, search := range searches {
 		var found corev1.PodList
-		if err := c.List(ctx, &found, client.InNamespace(namespace), client.UnsafeDisableDeepCopy, search); err != nil {
+		if err := c.List(ctx, &found, client.InNamespace(a.Namespace), client.UnsafeDisableDeepCopy, search); err != nil {
 			return nil, err
 		}
 		for i := range found.Items {
-			if p := &found.Items[i]; !slices.ContainsFunc(out, func(known corev1.Pod) bool { return known.Name == p.Name }) {
+			if p := &found.Items[i]; (a.owns(p) || a.isUsedBy(p)) && !slices.ContainsFunc(out, func(known corev1.Pod) bool { return known.Name == p.Name }) {
 				out = append(out, *p.DeepCopy())
 			}
 		}
