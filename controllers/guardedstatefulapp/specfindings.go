@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/placement"
@@ -36,26 +34,17 @@ func (s *state) rolloutFindings() []v1alpha1.Finding {
 // each other.
 func (s *state) sharedClaimFindings() (out []v1alpha1.Finding) {
 	for _, p := range s.otherPods {
-		for _, v := range p.Spec.Volumes {
-			c := v.PersistentVolumeClaim
-			if c == nil || p.Namespace != s.app.Namespace || lastsNoLonger(p) || !s.guarded.Claims[c.ClaimName] || !s.claims.ManyHosts(p.Namespace+"/"+c.ClaimName) || !writesTo(p, v) {
+		for _, claim := range s.claims.WrittenBy(p) {
+			if p.Namespace != s.app.Namespace || placement.Finished(p) || !s.guarded.Claims[claim] || !s.claims.ManyHosts(p.Namespace+"/"+claim) {
 				continue
 			}
-			exclude := s.changeApp("add "+c.ClaimName+" to spec.excludeClaims", "merge",
-				map[string]any{"spec": map[string]any{"excludeClaims": append(slices.Clone(s.app.Spec.ExcludeClaims), c.ClaimName)}})
+			exclude := s.changeApp("add "+claim+" to spec.excludeClaims", "merge",
+				map[string]any{"spec": map[string]any{"excludeClaims": append(slices.Clone(s.app.Spec.ExcludeClaims), claim)}})
 			out = append(out, exclude.finding(v1alpha1.ReasonClaimShared,
-				"other workloads write to claim %s too, and under guard all its writers must run on one host: add it to spec.excludeClaims if several may write at once", c.ClaimName))
+				"other workloads write to claim %s too, and under guard all its writers must run on one host: add it to spec.excludeClaims if several may write at once", claim))
 		}
 	}
 	return out
-}
-
-func lastsNoLonger(p *corev1.Pod) bool { return p.DeletionTimestamp != nil || placement.Finished(p) }
-
-func writesTo(p *corev1.Pod, v corev1.Volume) bool {
-	return !v.PersistentVolumeClaim.ReadOnly && slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool {
-		return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name && !m.ReadOnly })
-	})
 }
 
 // exclusionFindings returns the claims that are guarded although the app excludes them.
