@@ -51,7 +51,7 @@ var violations = []lintCase{
 	{"a driver imports the API", "fencing/ipmi", imports(module + "api/v1alpha1"), "depguard", "nothing of ours"},
 	{"a driver imports Kubernetes", "fencing/ipmi", imports("k8s.io/api/core/v1"), "depguard", "not Kubernetes"},
 	{"admission imports the engine", "admission", imports(module + "engine/verdict"), "depguard", "admission imports the API"},
-	{"a controller imports a driver", "controllers/inventory", imports(module + "fencing/ipmi"), "depguard", "drivers come from cmd"},
+	{"a controller imports a driver", "controllers/inventory", imports(module + "fencing/ipmi"), "depguard", "drivers come from controllers/power/drivers"},
 	{"the agent imports a controller", "agent/wire", imports(module + "controllers/inventory"), "depguard", "nothing of ours"},
 	{"the agent imports the engine", "agent/gossip", imports(module + "engine/verdict"), "depguard", "nothing of ours"},
 	{"a controller imports gossip", "controllers/inventory", imports(module + "agent/gossip"), "depguard", "how a question is tried"},
