@@ -522,6 +522,7 @@ func concurrent(t *testing.T, rig Rig) {
 	benches := make([]*bench, len(rig.Hosts))
 	for i := range rig.Hosts {
 		benches[i] = rig.bench(t, i)
+		benches[i].waitLimit *= time.Duration(2 * times * len(rig.Hosts)) // all calls share the CPU, so one may end last
 	}
 	for _, b := range benches {
 		for range times {
