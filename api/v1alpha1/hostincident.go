@@ -17,6 +17,9 @@ type HostIncidentSpec struct {
 	BootID string `json:"bootID"`
 	// +kubebuilder:validation:MaxLength=64
 	SystemUUID string `json:"systemUUID"`
+	// ProviderID is the Node's spec.providerID when the incident was opened. It is empty if the Node had none.
+	// +kubebuilder:validation:MaxLength=1024
+	ProviderID string `json:"providerID,omitempty"`
 	// Episode counts incidents of the same boot, from 1.
 	// +kubebuilder:validation:Minimum=1
 	Episode int32 `json:"episode"`

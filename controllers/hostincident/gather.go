@@ -149,12 +149,16 @@ func (r *Reconciler) gatherNode(ctx context.Context, w *hostState, from client.R
 		n.StatusSeen, n.StatusNotBefore = r.Leases.LastStatus(node.Name)
 		n.MachineSince = r.machines.observe(n, node.Name, how)
 		w.snapshot.Host.NodeUID, w.snapshot.Host.BootID, w.snapshot.Host.SystemUUID = n.UID, n.BootID, n.SystemUUID
+		w.snapshot.Host.ProviderID = node.Spec.ProviderID
 	} else if err != nil && !n.Missing {
 		n.Read = false
 	}
 	if w.incident != nil {
 		s := w.incident.Spec
 		w.snapshot.Host.NodeUID, w.snapshot.Host.BootID, w.snapshot.Host.SystemUUID = s.NodeUID, s.BootID, s.SystemUUID
+		if s.ProviderID != "" || s.NodeUID != n.UID { // an earlier release recorded none, and a Node's provider ID never changes
+			w.snapshot.Host.ProviderID = s.ProviderID
+		}
 	}
 	n.FencedTaintOutdated = n.FencedTaint && episodeOf(fencedBy(w.node), w.snapshot.Host) == 0
 	w.snapshot.Node = n

@@ -45,7 +45,7 @@ func (r *Reconciler) openIncident(ctx context.Context, w *hostState) error {
 	}
 	h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: incidentName(w.snapshot.Host, episode), Labels: map[string]string{v1alpha1.LabelNoBackup: "true"}},
 		Spec: v1alpha1.HostIncidentSpec{NodeName: w.snapshot.Host.Node, NodeUID: w.snapshot.Host.NodeUID, BootID: w.snapshot.Host.BootID,
-			SystemUUID: w.snapshot.Host.SystemUUID, Episode: episode, ObserveOnly: r.observing}}
+			SystemUUID: w.snapshot.Host.SystemUUID, ProviderID: w.snapshot.Host.ProviderID, Episode: episode, ObserveOnly: r.observing}}
 	if r.observing {
 		h.Name = fmt.Sprintf("%so%d", incidentNamePrefix(w.snapshot.Host), episode)
 	}

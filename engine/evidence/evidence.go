@@ -126,6 +126,8 @@ type Host struct {
 	NodeUID    string
 	BootID     string
 	SystemUUID string
+	// ProviderID is the machine's ID at its provider, such as aws:///eu-west-1a/i-0123. It is empty if the Node has none.
+	ProviderID string
 }
 
 // Ready is the Node's Ready condition.

@@ -2969,6 +2969,11 @@ spec:
                   ObserveOnly is true for the record of a failure that concerns apps in mode Observe. Such an incident holds nothing
                   and has no effect. The host has an incident of its own for its other apps.
                 type: boolean
+              providerID:
+                description: ProviderID is the Node's spec.providerID when the incident
+                  was opened. It is empty if the Node had none.
+                maxLength: 1024
+                type: string
               systemUUID:
                 maxLength: 64
                 type: string
