@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
 // Claim is one entry of the annotation guard.holdfast.dev/claims: an app, a claim that it guards, and the name of the
@@ -121,6 +123,12 @@ type Hold struct{ Pod, Incident string }
 
 // IsCanary reports whether this is the entry of the held canary. It stays between two proofs, without its pod.
 func (h Hold) IsCanary() bool { return h == Hold{Pod: canaryHeld, Incident: canaryIncident} }
+
+// Evictable reports whether the incident that holds a pod lets others evict it. The policies compute the same.
+func Evictable(pod metav1.Object) bool {
+	incident := pod.GetLabels()[v1alpha1.LabelHold]
+	return incident != "" && pod.GetAnnotations()[v1alpha1.AnnotationEvictable] == incident
+}
 
 // FormatHeld formats the annotation guard.holdfast.dev/held.
 func FormatHeld(holds []Hold) string {

@@ -69,10 +69,11 @@ var (
 
 // finalizerKept returns an expression that is true if the finalizer is not removed.
 func finalizerKept(finalizer string) string {
-	of := func(root string) string {
-		return fmt.Sprintf("(has(%[1]s.metadata.finalizers) && %[2]s in %[1]s.metadata.finalizers)", root, quote(finalizer))
-	}
-	return "(!" + of("oldObject") + " || " + of("object") + ")"
+	return "(!" + hasFinalizer("oldObject", finalizer) + " || " + hasFinalizer("object", finalizer) + ")"
+}
+
+func hasFinalizer(root, finalizer string) string {
+	return fmt.Sprintf("(has(%[1]s.metadata.finalizers) && %[2]s in %[1]s.metadata.finalizers)", root, quote(finalizer))
 }
 
 // claimRef returns an expression for the claim that a volume is bound to.

@@ -11,12 +11,12 @@ import (
 )
 
 // nodeDelete refuses to delete Nodes with guarded pods. Kubernetes concludes from a missing Node that its pods no
-// longer run.
+// longer run. Karpenter deletes a Node before it drains it; the two finalizers then keep the object.
 var nodeDelete = rule{
 	name:       "NodeDelete",
 	operations: on(remove),
-	allow:      "variables.holdfast || variables.overridden",
-	message: "'deleting ' + variables.subject + ' is refused: it carries guarded pods, and their volumes would be given to others while the pods may " +
+	allow:      "variables.holdfast || variables.overridden || " + hasFinalizer("oldObject", v1alpha1.FinalizerNode) + " && " + hasFinalizer("oldObject", KarpenterFinalizer),
+	message: "'deleting ' + variables.subject + ' by ' + request.userInfo.username + ' is refused: it carries guarded pods, and their volumes would be given to others while the pods may " +
 		"still be writing there. Drain it first; Holdfast takes its label " + v1alpha1.LabelCarries + " off when no guarded pod is left. " +
 		"If the host is dead, Holdfast releases them once it is proven off: kubectl get hi. ' + variables.way",
 }
@@ -31,13 +31,13 @@ var outOfServiceTaint = rule{
 		"volumes away while the pods may still be writing. Holdfast sets it itself once the host is proven off: kubectl get hi. ' + variables.way",
 }
 
-// nodeKeys allows only Holdfast to change its labels and annotations on Nodes. The maintenance annotation has rules of
-// its own.
+// nodeKeys allows only Holdfast to change its labels and annotations on Nodes. The maintenance annotation and the
+// removal of the finalizer have rules of their own.
 var nodeKeys = rule{
 	name:       "NodeKeys",
 	operations: on(create, update),
 	allow: "variables.holdfast || variables.changed.all(k, k.startsWith(" + quote("+ annotation "+v1alpha1.AnnotationMaintenance+"=") + ") || k.startsWith(" +
-		quote("- annotation "+v1alpha1.AnnotationMaintenance+"=") + "))",
+		quote("- annotation "+v1alpha1.AnnotationMaintenance+"=") + ") || k == " + quote("- finalizer "+v1alpha1.FinalizerNode) + ")",
 	message: keysMessage,
 }
 
@@ -182,16 +182,17 @@ func nodes(id Identity, stamp string) policy {
 	}
 }
 
-// fencedNodes returns the policy for Holdfast's taint on any Node, and for the identity of fenced Nodes. Those have no
-// guarded pods any more.
+// fencedNodes returns the policy for Holdfast's taint and finalizer on any Node, and for the identity of fenced Nodes.
+// Those may have no guarded pods any more.
 func fencedNodes(id Identity, stamp string) policy {
 	return policy{
 		name:      "holdfast-fenced-nodes",
 		match:     match{"", "v1", []string{"nodes", "nodes/status"}, on(update), ""},
-		variables: nodeVariables(id, stamp),
+		variables: append(nodeVariables(id, stamp), id.provider()),
 		rules: []rule{
 			fencedTaint,
 			fencedIdentity,
+			nodeFinalizers,
 		},
 	}
 }

@@ -25,8 +25,9 @@ const AnnotationRecreated = prefix + "made-anew"
 
 // The keys that a new object may have, in the form of [keysOf] without the value.
 var (
-	copiedPodKeys = []string{"label " + v1alpha1.LabelTraffic, "annotation " + v1alpha1.AnnotationAsked, "annotation " + v1alpha1.AnnotationConstraints}
-	copiedLists   = []string{"annotation " + v1alpha1.AnnotationClaims, "annotation " + v1alpha1.AnnotationShared,
+	copiedPodKeys = []string{"label " + v1alpha1.LabelTraffic, "annotation " + v1alpha1.AnnotationAsked, "annotation " + v1alpha1.AnnotationConstraints,
+		"annotation " + v1alpha1.AnnotationEvictable}
+	copiedLists = []string{"annotation " + v1alpha1.AnnotationClaims, "annotation " + v1alpha1.AnnotationShared,
 		"annotation " + v1alpha1.AnnotationHeld, "annotation " + v1alpha1.AnnotationAdmitted}
 	copiedStorageKeys = []string{"label " + v1alpha1.LabelGuardedVolume}
 	copiedOwnKeys     = []string{"label " + v1alpha1.LabelHold, "annotation " + AnnotationRecreated}

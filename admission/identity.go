@@ -12,12 +12,14 @@ const DefaultManager = "holdfast-manager"
 // ManagersLease is the Lease for leader election, in Holdfast's namespace.
 const ManagersLease = "holdfast-manager"
 
-// Identity is the service account of the manager. Empty fields mean the defaults.
+// Identity has the accounts that the rules trust. An empty Namespace or Manager means the default.
 type Identity struct {
 	// Namespace is the namespace that Holdfast runs in.
 	Namespace string
 	// Manager is the name of the service account. The rules do not apply to it, so nothing else may use it.
 	Manager string
+	// Providers are the user names that may report a machine as gone.
+	Providers []string
 }
 
 // Username returns the user name of the manager's requests.

@@ -27,7 +27,7 @@ var removalGradeDelete = rule{
 var controllerDelete = rule{
 	name:       "ControllerDelete",
 	operations: on(remove),
-	allow:      "variables.holdfast || variables.neverRan || variables.stopped || !(request.userInfo.username in " + quoteAll(hostControllers) + ")",
+	allow:      "variables.holdfast || variables.neverRan || variables.stopped || variables.evictable || !(request.userInfo.username in " + quoteAll(hostControllers) + ")",
 	message:    "'deleting ' + variables.pod + ' by ' + request.userInfo.username + ' is refused: ' + variables.why + '. ' + variables.way",
 }
 
@@ -104,11 +104,11 @@ var podOverrideKey = rule{
 		"guardedstatefulapps ' + variables.app + ' in namespace ' + variables.home + ', which ' + request.userInfo.username + ' does not have'",
 }
 
-// heldDelete refuses every delete of a held pod. The pod's own kubelet may complete a deletion that began before.
+// heldDelete refuses every delete of a held pod, or only its removal if the pod is evictable. The pod's own kubelet may complete a deletion that began before.
 var heldDelete = rule{
 	name:       "HeldDelete",
 	operations: on(remove),
-	allow:      "variables.holdfast || (variables.ownKubelet && has(oldObject.metadata.deletionTimestamp)) || variables.overridden",
+	allow:      "variables.holdfast || (variables.ownKubelet && has(oldObject.metadata.deletionTimestamp)) || variables.evictable || variables.overridden",
 	message:    "'deleting ' + variables.pod + ' is refused, gracefully too: ' + variables.why + '. ' + variables.way",
 }
 
@@ -215,6 +215,8 @@ func podVariables(id Identity, stamp, root string) []variable {
 		{"stopped", fmt.Sprintf("has(%[1]s.status) && has(%[1]s.status.phase) && %[1]s.status.phase in %[2]s", root, terminalPhases)},
 		{"removalGrade", "request.operation == 'DELETE' && (has(request.options.gracePeriodSeconds) ? request.options.gracePeriodSeconds == 0" +
 			fmt.Sprintf(" : (has(%[1]s.metadata.deletionGracePeriodSeconds) && %[1]s.metadata.deletionGracePeriodSeconds == 0))", root)},
+		// A pod that has stopped is removed by any delete.
+		{"evictable", "variables.incident != '' && variables.incident == " + valueOf(root, "annotations", v1alpha1.AnnotationEvictable) + " && !variables.removalGrade && !variables.stopped"},
 		{"why", "variables.incident != ''" +
 			" ? 'it is held by HostIncident ' + variables.incident + ', its host ' + variables.node + ' is suspect and it may still be writing there'" +
 			" : 'it is guarded (app ' + variables.app + ') and may still be writing on host ' + variables.node"},

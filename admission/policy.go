@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -15,6 +16,8 @@ import (
 type policy struct {
 	name  string
 	match match
+	// alsoGroup is a second API group with the same resources, and namespace the only one that is matched. Both may be empty.
+	alsoGroup, namespace string
 	// matchCondition is an expression that selects among the matching requests. It cannot use variables. Empty selects
 	// all.
 	matchCondition string
@@ -79,6 +82,12 @@ func (p policy) object() *admissionv1.ValidatingAdmissionPolicy {
 		ParamKind:        p.paramKind,
 		FailurePolicy:    &onError,
 		MatchConstraints: p.match.object(),
+	}
+	if rule := &spec.MatchConstraints.ResourceRules[0]; p.alsoGroup != "" {
+		rule.APIGroups = append(rule.APIGroups, p.alsoGroup)
+	}
+	if p.namespace != "" {
+		spec.MatchConstraints.NamespaceSelector.MatchLabels = map[string]string{corev1.LabelMetadataName: p.namespace}
 	}
 	if p.matchCondition != "" {
 		spec.MatchConditions = []admissionv1.MatchCondition{{Name: "only", Expression: p.matchCondition}}

@@ -18,7 +18,7 @@ import (
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 11
+const Number = 12
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -74,6 +74,7 @@ func policies(id Identity, stamp string) []policy {
 		fencedNodes(id, stamp),
 		maintenance(id, stamp),
 		shutdowns(id, stamp),
+		providerEvents(id),
 		attachments(id, stamp),
 		namespaces(id, stamp),
 		claims(id, stamp),

@@ -139,6 +139,34 @@ func (w Witness) Announces() bool {
 	return w.Enabled && (w.AnnounceShutdowns == nil || *w.AnnounceShutdowns)
 }
 
+// Providers says when Holdfast believes a cloud's controllers that a machine does not exist any more.
+type Providers struct {
+	// Trusted lists the providers whose report is a proof. Each is the part of a Node's spec.providerID before "://". An empty
+	// list trusts none. The controllers of OpenStack, vSphere and Proxmox can report a running machine as gone.
+	// +kubebuilder:default={aws,azure,gce,hcloud}
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=63
+	// +kubebuilder:validation:XValidation:rule="self.all(p, p.matches('^ *[A-Za-z][A-Za-z0-9+.-]*(:/*)? *$'))",message="providers.trusted takes the part of a provider ID before ://, such as aws: see kubectl get nodes -o custom-columns=ID:.spec.providerID"
+	// +optional
+	Trusted []string `json:"trusted"`
+	// Accounts are the user names of the cloud controller manager and of Karpenter. Nobody else can report a machine as gone.
+	// A service account is written as system:serviceaccount:NAMESPACE:NAME.
+	// +kubebuilder:default={"system:serviceaccount:kube-system:node-controller","system:serviceaccount:kube-system:cloud-controller-manager","system:serviceaccount:kube-system:hcloud-cloud-controller-manager","system:serviceaccount:kube-system:karpenter"}
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=400
+	// +kubebuilder:validation:XValidation:rule="self.all(a, a.matches('^ *[A-Za-z0-9][A-Za-z0-9:/@._+=-]* *$'))",message="providers.accounts takes one user name in each entry, such as system:serviceaccount:karpenter:karpenter"
+	// +optional
+	Accounts []string `json:"accounts"`
+	// MinNodeAgeSeconds is how old a Node must be before a report counts. Clouds may not find an instance that they have
+	// just launched.
+	// +kubebuilder:default=600
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=86400
+	MinNodeAgeSeconds int32 `json:"minNodeAgeSeconds,omitempty"`
+}
+
 // GuardConfigSpec has the settings of the whole cluster.
 type GuardConfigSpec struct {
 	// +kubebuilder:default={count: 2, windowSeconds: 3600}
@@ -155,6 +183,8 @@ type GuardConfigSpec struct {
 	IncidentRetention IncidentRetention `json:"incidentRetention,omitempty,omitzero"`
 	// +kubebuilder:default={enabled: false, gossipPort: 7948, port: 7947, runtimeSocket: "/run/containerd/containerd.sock"}
 	Witness Witness `json:"witness,omitempty,omitzero"`
+	// +kubebuilder:default={}
+	Providers *Providers `json:"providers,omitempty"`
 }
 
 // GuardConfigStatus says whether Holdfast's own protection works.

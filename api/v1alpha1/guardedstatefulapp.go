@@ -286,6 +286,12 @@ type OnKubeletFailure struct {
 	Repair string `json:"repair,omitempty"`
 	// +kubebuilder:default=Hold
 	WhenNotServing WhenNotServing `json:"whenNotServing,omitempty"`
+	// AllowEvictionAfterSeconds is how long the kubelet may be down before a drain may evict the pod although it serves. The
+	// controller that owns the machine can then replace it. The pod serves on, and moves only once the machine is gone.
+	// By default a pod that serves is never evicted from such a host.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2592000
+	AllowEvictionAfterSeconds int32 `json:"allowEvictionAfterSeconds,omitempty"`
 }
 
 // OnIsolation says what to do with a host that is alive but cannot be reached.

@@ -21,6 +21,11 @@ const (
 	FinalizerHold = "guard.holdfast.dev/hold"
 	// LabelCarries marks a Node with guarded pods. The Node must not be deleted.
 	LabelCarries = "guard.holdfast.dev/carries"
+	// FinalizerNode keeps a Node that Karpenter deletes before it drains it, until no guarded pod or volume is left on it.
+	FinalizerNode = "guard.holdfast.dev/node"
+	// AnnotationEvictable on a held pod lets others evict it, or delete it gracefully, so that the owner of its machine can go
+	// on and destroy that. The pod stays until there is proof. The value is the HostIncident's name.
+	AnnotationEvictable = "guard.holdfast.dev/evictable"
 	// LabelGuardedVolume marks the VolumeAttachments and the PersistentVolume of a guarded claim. The attachments must
 	// not be deleted, and the volume must stay bound to the claim.
 	LabelGuardedVolume = "guard.holdfast.dev/volume"

@@ -624,6 +624,15 @@ spec:
                 description: OnKubeletFailure says what to do when the kubelet is
                   down on a host that is alive.
                 properties:
+                  allowEvictionAfterSeconds:
+                    description: |-
+                      AllowEvictionAfterSeconds is how long the kubelet may be down before a drain may evict the pod although it serves. The
+                      controller that owns the machine can then replace it. The pod serves on, and moves only once the machine is gone.
+                      By default a pod that serves is never evicted from such a host.
+                    format: int32
+                    maximum: 2592000
+                    minimum: 0
+                    type: integer
                   repair:
                     default: None
                     description: |-

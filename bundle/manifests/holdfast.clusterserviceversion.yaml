@@ -916,6 +916,18 @@ spec:
           - list
           - watch
         - apiGroups:
+          - ""
+          resources:
+          - events
+          verbs:
+          - list
+        - apiGroups:
+          - karpenter.sh
+          resources:
+          - nodeclaims
+          verbs:
+          - list
+        - apiGroups:
           - events.k8s.io
           resources:
           - events

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,15 +41,27 @@ func (r *Reconciler) act(ctx context.Context, s *state) {
 		s.err = err
 		return
 	}
-	if s.installed, s.err = admission.Install(ctx, r.Direct, r.Identity, caps); s.err != nil {
+	id := r.Identity
+	id.Providers = providerAccounts(s.config.Spec)
+	if s.installed, s.err = admission.Install(ctx, r.Direct, id, caps); s.err != nil {
 		return
 	}
-	canary := admission.Canary{Identity: r.Identity, Holdfast: r.Direct, Servers: r.Servers, Capabilities: caps, Version: s.installed.Version}
+	canary := admission.Canary{Identity: id, Holdfast: r.Direct, Servers: r.Servers, Capabilities: caps, Version: s.installed.Version}
 	if canary.Manager, s.err = r.ownPod(ctx); s.err != nil {
 		return
 	}
 	proof, err := admission.Prove(ctx, canary)
-	s.proof, s.err = &proof, err
+	s.proof, s.err, r.accounts = &proof, err, id.Providers
+}
+
+// providerAccounts returns the user names that may report a machine as gone.
+func providerAccounts(spec v1alpha1.GuardConfigSpec) (names []string) {
+	if spec.Providers != nil {
+		for _, name := range spec.Providers.Accounts {
+			names = append(names, strings.TrimSpace(name))
+		}
+	}
+	return names
 }
 
 // ownPod returns the pod of this process, or nil if it runs in none.

@@ -5,6 +5,7 @@ package guardconfig
 
 import (
 	"context"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -51,7 +52,8 @@ func (r *Reconciler) gather(ctx context.Context) (*state, error) {
 	st := s.config.Status
 	// A new leader proves the policies again, because they may have changed while no manager led.
 	s.proven = meta.IsStatusConditionTrue(st.Conditions, v1alpha1.ConditionPoliciesEffective) && st.Leader == r.Self &&
-		st.PoliciesProvenAt != nil && r.Clock.Since(st.PoliciesProvenAt.Time) < proveEvery && st.PolicyVersion == admission.Current().String()
+		st.PoliciesProvenAt != nil && r.Clock.Since(st.PoliciesProvenAt.Time) < proveEvery && st.PolicyVersion == admission.Current().String() &&
+		slices.Equal(r.accounts, providerAccounts(s.config.Spec))
 	return s, nil
 }
 

@@ -35,6 +35,8 @@ type Reconciler struct {
 	// lastSpec is the spec of the GuardConfig when it was last read.
 	lastSpec        *v1alpha1.GuardConfigSpec
 	statusWrittenAt evidence.Instant
+	// accounts are the providers' accounts in the policies that this process has installed.
+	accounts []string
 }
 
 const (

@@ -83,7 +83,7 @@ func (r *Reconciler) hostNow(ctx context.Context, s *state, name string, inciden
 	if errors.Join(err, r.Client.Get(ctx, types.NamespacedName{Name: name}, &node, client.UnsafeDisableDeepCopy)) != nil {
 		return host, false
 	}
-	host = forecast.Host{Name: name, Budget: inventory.BudgetFor(name, s.config.Spec.FenceBudget, incidents, r.Clock.Now())}
+	host = forecast.Host{Name: name, ProviderID: node.Spec.ProviderID, Budget: inventory.BudgetFor(name, s.config.Spec.FenceBudget, incidents, r.Clock.Now())}
 	answers := s.answersOn(r.Prober, name)
 	for _, app := range apps {
 		for _, m := range app.Status.Members {

@@ -42,7 +42,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return []ctrl.Request{{NamespacedName: client.ObjectKey{Name: p.GetNamespace()}}}
 	})
 	list := func(ns client.Object) string { return ns.GetAnnotations()[v1alpha1.AnnotationHeld] }
-	hold := func(p client.Object) string { return p.GetLabels()[v1alpha1.LabelHold] }
+	hold := func(p client.Object) string {
+		return p.GetLabels()[v1alpha1.LabelHold] + p.GetAnnotations()[v1alpha1.AnnotationEvictable]
+	}
 	return ctrl.NewControllerManagedBy(mgr).Named("heldlist").
 		For(&corev1.Namespace{}, builder.WithPredicates(changes(list))).
 		Watches(&corev1.Pod{}, ofPod, builder.WithPredicates(changes(hold))).
@@ -88,7 +90,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{}, client.IgnoreNotFound(err)
 }
 
-// holds returns the entries of the held pods of a namespace, sorted, with the canary's if that is listed.
+// holds returns the entries of the held pods of a namespace that nobody may evict, sorted, with the canary's if that is listed.
 func holds(ctx context.Context, from client.Reader, namespace string, listed []admission.Hold) ([]admission.Hold, error) {
 	var pods corev1.PodList
 	if err := from.List(ctx, &pods, client.InNamespace(namespace), client.HasLabels{v1alpha1.LabelHold}, client.UnsafeDisableDeepCopy); err != nil {
@@ -96,7 +98,9 @@ func holds(ctx context.Context, from client.Reader, namespace string, listed []a
 	}
 	out := slices.DeleteFunc(slices.Clone(listed), func(h admission.Hold) bool { return !h.IsCanary() })
 	for i := range pods.Items {
-		out = append(out, admission.Hold{Pod: pods.Items[i].Name, Incident: pods.Items[i].Labels[v1alpha1.LabelHold]})
+		if p := &pods.Items[i]; !admission.Evictable(p) {
+			out = append(out, admission.Hold{Pod: p.Name, Incident: p.Labels[v1alpha1.LabelHold]})
+		}
 	}
 	slices.SortFunc(out, func(a, b admission.Hold) int {
 		return cmp.Or(cmp.Compare(a.Pod, b.Pod), cmp.Compare(a.Incident, b.Incident))

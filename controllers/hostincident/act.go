@@ -156,6 +156,8 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 		return r.addHold(ctx, w, s.Target)
 	case plan.DisarmHold:
 		return r.removeHold(ctx, w.pods[s.Target])
+	case plan.AllowEviction, plan.RefuseEviction:
+		return r.setEvictable(ctx, w, s)
 	case plan.KeepServing:
 		return r.patchPodReady(ctx, w.pods[s.Target], corev1.ConditionTrue, "HoldfastKeepsServing", s.Because)
 	case plan.StopServing:

@@ -13,6 +13,9 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
 // gatherEvictions finds the pods that Kubernetes would have evicted by now, and those that an operator runs.
@@ -48,6 +51,21 @@ func (r *Reconciler) evictPod(ctx context.Context, w *hostState, p *corev1.Pod, 
 	err := r.Client.Delete(ctx, p, &client.DeleteOptions{GracePeriodSeconds: &grace, Preconditions: &metav1.Preconditions{UID: &p.UID, ResourceVersion: &p.ResourceVersion}})
 	if err == nil {
 		r.event(w, "Warning", "Evicted", "pod %s/%s is terminating, and stays held: %s", p.Namespace, p.Name, because)
+	}
+	return client.IgnoreNotFound(err)
+}
+
+// setEvictable lets others evict a held pod, or takes that back. The lock makes sure that the pod's status is the one that
+// the plan has seen.
+func (r *Reconciler) setEvictable(ctx context.Context, w *hostState, s plan.Action) error {
+	p := w.pods[s.Target]
+	base := p.DeepCopy()
+	if delete(p.Annotations, v1alpha1.AnnotationEvictable); s.Kind == plan.AllowEviction {
+		metav1.SetMetaDataAnnotation(&p.ObjectMeta, v1alpha1.AnnotationEvictable, w.incident.Name)
+	}
+	err := r.Client.Patch(ctx, p, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{}))
+	if err == nil && s.Kind == plan.AllowEviction {
+		r.event(w, "Warning", "EvictionAllowed", "pod %s/%s may be evicted, and stays held: %s", p.Namespace, p.Name, s.Because)
 	}
 	return client.IgnoreNotFound(err)
 }

@@ -92,6 +92,7 @@ func (r *Reconciler) gatherExcept(ctx context.Context, host string, how readMode
 	last.Go(func() { r.gatherAgentLease(ctx, w, how) })
 	if how == live && w.incident != nil {
 		last.Go(func() { r.gatherAttestations(ctx, w) })
+		last.Go(func() { r.gatherMachine(ctx, w) })
 		last.Go(func() { r.findDevices(ctx, w) })
 		if !r.observing {
 			last.Go(func() { r.gatherRestorePoints(ctx, w) })
@@ -175,6 +176,7 @@ func fillNode(n *evidence.Node, node *corev1.Node) {
 		n.RuntimeDown = c.Status == corev1.ConditionFalse && runtimeDown(c.Message)
 		n.ShuttingDown = c.Status == corev1.ConditionFalse && announcesShutdown(c.Message)
 	}
+	n.RebootPlanned = inventory.RebootPlanned(node)
 	n.FencedTaint = slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool {
 		return t.Key == v1alpha1.TaintFenced && t.Effect == corev1.TaintEffectNoExecute
 	})

@@ -61,9 +61,10 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 	j.StepFor, j.OpenFor = r.phases.elapsed(w.incident, r.Clock), r.Timers.KnownFor("incident/"+string(w.incident.UID))
 	if s.Proof != nil {
 		j.DevicelessProof = map[v1alpha1.ProofStrength]string{v1alpha1.ProofAttested: evidence.MethodAttestation, v1alpha1.ProofSelfFenced: evidence.MethodSelfFence}[s.Proof.Strength]
-		if evidence.IsStrongAttestation(s.Proof.Method) {
+		if evidence.IsStrongAttestation(s.Proof.Method) || s.Proof.Method == evidence.MethodProvider {
 			j.DevicelessProof = s.Proof.Method
 		}
+		j.MachineGone = s.Proof.Strength == v1alpha1.ProofGone && !evidence.IsStrongAttestation(s.Proof.Method)
 		j.OnlyVolumesCut = !slices.Contains(s.Proof.Covers, coversHost)
 		j.ProvenSince = r.Clock.Instant() - evidence.Instant(r.Timers.KnownFor(w.incident.Name+"/proof/"+s.Proof.EstablishedAt.String()))
 	}

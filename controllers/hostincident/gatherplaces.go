@@ -5,9 +5,7 @@ package hostincident
 
 import (
 	"context"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
@@ -18,37 +16,6 @@ import (
 
 // placeMaxAge is how long an answer to the question whether a pod has another host to go to is used.
 const placeMaxAge = 5 * time.Second
-
-// placeAnswers has those answers by pod UID. The zero value is ready to use.
-type placeAnswers struct {
-	mu  sync.Mutex
-	all map[string]placeAnswer
-}
-
-type placeAnswer struct {
-	whyNone string
-	at      evidence.Instant
-}
-
-// get returns a recent answer, or asks for a new one.
-func (p *placeAnswers) get(uid string, now evidence.Instant, ask func() string) string {
-	old := func(_ string, a placeAnswer) bool { return now.Sub(a.at) >= placeMaxAge }
-	p.mu.Lock()
-	a, known := p.all[uid]
-	p.mu.Unlock()
-	if known && !old(uid, a) {
-		return a.whyNone
-	}
-	a = placeAnswer{ask(), now}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.all == nil {
-		p.all = map[string]placeAnswer{}
-	}
-	maps.DeleteFunc(p.all, old)
-	p.all[uid] = a
-	return a.whyNone
-}
 
 // gatherPlaces finds out whether a fence of a silent host would move anything. It stops at the first pod that has another
 // host to go to. In doubt a pod has one: a needless fence costs one boot, and a needless wait ten minutes.
@@ -63,7 +30,7 @@ func (r *Reconciler) gatherPlaces(ctx context.Context, w *hostState) {
 		if writer.Finished || w.policy.Stays(writer.App) {
 			continue
 		}
-		writer.NoOtherHost = r.places.get(writer.UID, r.Clock.Instant(), func() (why string) {
+		writer.NoOtherHost = r.places.get(writer.UID, r.Clock.Instant(), placeMaxAge, func() (why string) {
 			if _, err := r.read(ctx, func(c context.Context) (err error) {
 				why, err = others.WhyNone(c, w.pods[writer.UID], w.workloadOf(writer.App))
 				return err

@@ -85,6 +85,7 @@ func (r *Reconciler) addWriter(ctx context.Context, w *hostState, p *corev1.Pod,
 		App: app, Namespace: p.Namespace, Name: p.Name, UID: uid, Volumes: inventory.VolumesOf(ctx, r.Client, p),
 		Held:        isHeld(p, w.incident),
 		HeldBy:      p.Labels[v1alpha1.LabelHold],
+		Evictable:   admission.Evictable(p),
 		Terminating: p.DeletionTimestamp != nil,
 		Removed: p.DeletionTimestamp != nil && p.DeletionGracePeriodSeconds != nil && *p.DeletionGracePeriodSeconds == 0 &&
 			!slices.Contains(p.Finalizers, v1alpha1.FinalizerHold),

@@ -39,6 +39,7 @@ func (r *Reconciler) addHold(ctx context.Context, w *hostState, uid string) erro
 func (r *Reconciler) removeHold(ctx context.Context, p *corev1.Pod) error {
 	base := p.DeepCopy()
 	delete(p.Labels, v1alpha1.LabelHold)
+	delete(p.Annotations, v1alpha1.AnnotationEvictable)
 	controllerutil.RemoveFinalizer(p, v1alpha1.FinalizerHold)
 	return client.IgnoreNotFound(r.Client.Patch(ctx, p, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})))
 }

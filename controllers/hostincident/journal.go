@@ -139,9 +139,10 @@ func (r *Reconciler) recordProof(w *hostState, found verdict.Result) {
 	r.event(w, "Warning", "ProofEstablished", "host %s is lost: %s", w.snapshot.Host.Node, found.Findings[0].Because)
 }
 
-// provenWithoutDevice reports whether a part of a proof is a human's attestation or the host's own watchdog.
+// provenWithoutDevice reports whether a part of a proof is a human's attestation, a provider's report or the host's own
+// watchdog.
 func provenWithoutDevice(part verdict.Part) bool {
-	return part.Strength < evidence.StrengthPowerOff || evidence.IsStrongAttestation(part.Method)
+	return part.Strength < evidence.StrengthPowerOff || evidence.IsStrongAttestation(part.Method) || part.Method == evidence.MethodProvider
 }
 
 // coversHost stands for the whole host in what a proof covers.

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -74,7 +75,9 @@ type Reconciler struct {
 	phases        phaseTimes
 	maintenances  maintenanceHistory
 	machines      machineHistory
-	places        placeAnswers
+	places        recentAnswers[string]
+	goneEvents    recentAnswers[map[types.UID]time.Time]
+	nodeClaims    recentAnswers[map[string]int]
 	// observingSince is when this process became the leader, or when its own view was last found bad. Silence of a host
 	// counts only from then on.
 	observingSince atomic.Int64
@@ -96,9 +99,9 @@ type Reconciler struct {
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	r.observer.wake(ctx, req.Name) // the results of probes come to this queue
 	w := r.gather(ctx, req.Name, fromCache)
-	if err := r.labelNode(ctx, w); err != nil {
+	if err := r.markNode(ctx, w); err != nil {
 		w.labelStale = true
-		logf.FromContext(ctx).Error(err, "Cannot update the Node's label, retrying", "label", v1alpha1.LabelCarries)
+		logf.FromContext(ctx).Error(err, "Cannot update the Node's label or finalizer, retrying")
 	}
 	found := r.decide(w)
 	r.watchedLeases.stop(req.Name)

@@ -118,7 +118,8 @@ func nodeFingerprint(n *corev1.Node) string {
 			ready = string(c.Status) + c.Reason
 		}
 	}
-	return fmt.Sprint(ready, n.Status.NodeInfo.BootID, n.Spec.Taints, n.Labels, n.Annotations[v1alpha1.AnnotationMaintenance], n.DeletionTimestamp != nil)
+	return fmt.Sprint(ready, n.Status.NodeInfo.BootID, n.Spec.Taints, n.Labels, n.Annotations[v1alpha1.AnnotationMaintenance], n.DeletionTimestamp != nil,
+		n.Finalizers, n.Annotations[v1alpha1.AnnotationOverride])
 }
 
 // watchLeases records every Lease renewal and every kubelet status when it arrives. Ages then count from the renewal,

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"sort"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -38,6 +39,7 @@ func SettingsOf(g *v1alpha1.GuardedStatefulApp) verdict.Settings {
 		FenceIfStuck:   s.OnApplicationFailure.WhenPodCannotEnd == v1alpha1.PodCannotEndFence,
 		KeepTraffic:    s.OnKubeletFailure.Traffic != v1alpha1.TrafficFollow,
 		RestartKubelet: s.OnKubeletFailure.Repair == v1alpha1.RepairRestartKubelet,
+		EvictAfter:     seconds(s.OnKubeletFailure.AllowEvictionAfterSeconds),
 	}
 }
 
@@ -60,6 +62,12 @@ func PolicyFor(apps []App, profile *v1alpha1.FencingProfile, config v1alpha1.Gua
 		BlindAPISilent:   seconds(cmp.Or(config.Blindness.APISilentSeconds, 5)),
 		AwaitLease:       config.Witness.AwaitKubeletLease,
 		ResetConnections: config.Witness.Resets(),
+	}
+	if providers := config.Providers; providers != nil {
+		p.MinNodeAge = seconds(providers.MinNodeAgeSeconds)
+		for _, name := range providers.Trusted {
+			p.TrustedProviders = append(p.TrustedProviders, strings.ToLower(strings.Trim(name, " :/")))
+		}
 	}
 	if profile != nil {
 		p.StayOff = profile.Spec.AfterRelease == v1alpha1.AfterReleaseStayOff

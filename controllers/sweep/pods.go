@@ -46,7 +46,7 @@ func (s Sweeper) sweepPod(ctx context.Context, p *corev1.Pod) (outcome, error) {
 	})
 }
 
-// spentAnnotations returns the annotations of package podgate that a pod has and no longer needs. While an app
+// spentAnnotations returns the annotations of the gate and of a hold that a pod has and no longer needs. While an app
 // guards the pod, the record of its host stays: by that, the policies free a restored copy from the host.
 func spentAnnotations(pod *corev1.Pod, app string) (keys []string) {
 	if _, has := pod.Annotations[v1alpha1.AnnotationAsked]; has && !placement.Gated(pod) {
@@ -55,6 +55,9 @@ func spentAnnotations(pod *corev1.Pod, app string) (keys []string) {
 	bound := app != "" && placement.RecordedConstraints(pod).Host != ""
 	if _, has := pod.Annotations[v1alpha1.AnnotationConstraints]; has && !placement.Replaceable(pod) && !bound {
 		keys = append(keys, v1alpha1.AnnotationConstraints)
+	}
+	if _, has := pod.Annotations[v1alpha1.AnnotationEvictable]; has && !admission.Evictable(pod) {
+		keys = append(keys, v1alpha1.AnnotationEvictable)
 	}
 	return keys
 }

@@ -60,6 +60,8 @@ type Snapshot struct {
 	NoMethodReason string
 	// Attestations are the HostAttestations for this host, read after the Node.
 	Attestations []Attestation
+	// Machine says who owns the machine, and whether its provider reports it as gone.
+	Machine Machine
 	// Cluster says whether the observer can trust its own observations.
 	Cluster Cluster
 	// AgentReports holds the agents' reports about the host. It is the zero value without agents.
@@ -164,6 +166,8 @@ type Node struct {
 	RuntimeDown bool
 	// ShuttingDown is true when the kubelet reports that its host shuts down.
 	ShuttingDown bool
+	// RebootPlanned is true while a tool that reboots hosts, such as kured, says that it is at work on this one.
+	RebootPlanned bool
 	// FencedTaint is true while Holdfast's NoExecute taint is on the Node.
 	FencedTaint bool
 	// FencedTaintOutdated is true when Holdfast's taint is of an incident of another boot, whose journal was deleted.
@@ -367,6 +371,8 @@ type Writer struct {
 	Running bool
 	// EvictionDue is true if Kubernetes would have evicted the pod by now, because its Node is not Ready.
 	EvictionDue bool
+	// Evictable is true if the open incident lets others evict the pod although it is held.
+	Evictable bool
 }
 
 // Attachment is a VolumeAttachment of a guarded claim to the host.

@@ -115,12 +115,14 @@ type Journal struct {
 	// ProofRecorded is true when proof was established and recorded earlier in this incident. A release still needs a
 	// fresh reading.
 	ProofRecorded bool
-	// DevicelessProof is the method name of that proof if no device gave it: MethodSelfFence, or that of an
-	// attestation. It is empty otherwise. ProvenSince is when this observer first saw a recorded proof.
+	// DevicelessProof is the method name of that proof if no device gave it: MethodSelfFence, MethodProvider, or
+	// that of an attestation. It is empty otherwise. ProvenSince is when this observer first saw a recorded proof.
 	DevicelessProof string
 	ProvenSince     Instant
 	// OnlyVolumesCut is true if that proof covers the guarded volumes and not the whole host, which may still run.
 	OnlyVolumesCut bool
+	// MachineGone is true if that proof is the report of a provider or a device that the machine does not exist any more.
+	MachineGone bool
 	// Released counts the pods whose objects are known to be gone after proof. Pods counts all that were ever listed.
 	Released int
 	Pods     int

@@ -13,13 +13,13 @@ type Shutdown struct {
 	Ago time.Duration
 }
 
-// Shutdown returns the announcement that counts for the boot of the snapshot, made by the kubelet or by the host's own
-// agent. It ends when the agent cancels it. It also ends when the kubelet is Ready, unless the agent announces the
-// shutdown now. The API may show the kubelet as Ready until the host has been silent for a while.
+// Shutdown returns the announcement that counts for the boot of the snapshot, made by the kubelet, by the host's own
+// agent or by kured. It ends when the agent cancels it. It also ends when the kubelet is Ready, unless one of the others
+// announces the shutdown now. The API may show the kubelet as Ready until the host has been silent for a while.
 func (s Snapshot) Shutdown() Shutdown {
 	l := s.AgentLease
 	agent := s.AgentReports.Enabled && s.Host.BootID != "" && l.BootID == s.Host.BootID
-	announced := s.Node.ShuttingDown && s.Node.Ready != ReadyTrue || agent && l.ShuttingDown
+	announced := s.Node.ShuttingDown && s.Node.Ready != ReadyTrue || agent && l.ShuttingDown || s.Node.RebootPlanned
 	calledOff := s.Node.Ready == ReadyTrue || agent && l.ShutdownCanceled
 	switch {
 	case !s.SameBoot(), calledOff && !announced:

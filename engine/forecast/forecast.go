@@ -22,9 +22,9 @@ import (
 
 // Host is the present state of a host and its cluster.
 type Host struct {
-	Name   string
-	Policy verdict.Policy
-	Budget plan.Budget
+	Name, ProviderID string
+	Policy           verdict.Policy
+	Budget           plan.Budget
 	// Pods are the guarded pods on the host.
 	Pods []Pod
 	// Methods are its fencing methods in order. NoMethodReason says why it has none although a profile exists.
@@ -206,6 +206,8 @@ func (h Host) refused(todo plan.Plan, p Pod) Result {
 		return held(reason, "there is no third host that reports, so the manager cannot tell the host's silence from its own")
 	case reason == plan.BlockNotObservable:
 		return held(reason, "only its lease shows the manager that the host lives: see the condition Observable")
+	case reason == plan.BlockNoMethod && h.Policy.Trusts(evidence.Host{ProviderID: h.ProviderID}):
+		return held(reason, h.whyNoMethod()+". It moves once the instance is terminated")
 	case reason == plan.BlockNoMethod:
 		return held(reason, h.whyNoMethod())
 	default:

@@ -76,7 +76,7 @@ func (m *planner) staysOffUnasked() bool {
 	if back := m.seen.Journal.PowerBack; back.Commands == 1 && back.Ago < retryOnAfter {
 		return false
 	}
-	return m.appsNeedHost() || m.seen.Journal.Step == evidence.StepResolved && m.powerOwed() && !m.policy.StayOff
+	return m.appsNeedHost() || m.seen.Journal.Step == evidence.StepResolved && m.powerOwed() && !m.policy.StayOff && !m.seen.Machine.Owner.Removes
 }
 
 // refusalOf returns the last refusal of one of these things.

@@ -45,7 +45,7 @@ var duringMaintenance = []check{
 // host.
 var beforeFence = []check{
 	{name: "Blind", when: func(m *planner) (string, bool) {
-		return m.because(), m.found.Class == verdict.Blind && !m.found.Attested
+		return m.because(), m.found.Class == verdict.Blind && !m.found.Attested && !m.found.MachineGone
 	}},
 	{name: "Unknown", when: func(m *planner) (string, bool) {
 		removed := m.found.MachineRemoved && m.found.Rule() == BlockNotObservable // a human has seen the machine

@@ -75,24 +75,21 @@ func (m *planner) overrulesApps() bool {
 }
 
 // mayComeBack reports whether no fence is started because the host is down on purpose, or gets time to come back
-// by itself. A fence that was started before is completed.
+// by itself. A fence that was started before is completed, and a machine that is gone does not come back.
 func (m *planner) mayComeBack() bool {
-	return !m.fenceUnderway() && (m.refused("Fence", duringMaintenance) || m.refused("Fence", duringReboot))
+	return !m.fenceUnderway() && !m.found.MachineGone && (m.refused("Fence", duringMaintenance) || m.refused("Fence", duringReboot))
 }
 
 // noAppServes reports whether every application has failed for ConfirmAfter. An application that never answered may
 // serve.
 func (m *planner) noAppServes() bool {
-	if len(m.seen.Apps) == 0 {
-		return false
-	}
-	for _, a := range m.seen.Apps {
-		silent := m.seen.AppNotServingFor(a, m.leaseLate())
-		if silent == 0 || silent < m.policy.ConfirmAfter || !a.TCPOnly && !m.seen.AppFailsForPeers(a.PodUID) {
-			return false
-		}
-	}
-	return true
+	return len(m.seen.Apps) > 0 && !slices.ContainsFunc(m.seen.Apps, func(a evidence.App) bool { return !m.appFailedFor(a, m.policy.ConfirmAfter) })
+}
+
+// appFailedFor reports whether an application is known not to have served for that long, and no peer gets an answer.
+func (m *planner) appFailedFor(a evidence.App, span time.Duration) bool {
+	silent := m.seen.AppNotServingFor(a, m.leaseLate())
+	return silent > 0 && silent >= span && (a.TCPOnly || m.seen.AppFailsForPeers(a.PodUID))
 }
 
 // planSilent holds the pods, and fences the host once its loss is confirmed: by a device that reads Off, or by silence
@@ -170,14 +167,14 @@ func (m *planner) readsOffUntainted() bool {
 }
 
 // nextProofAction returns the action that brings the proof closer. It is the taint if everything that has to be off is
-// off, else another Off command. If no method can be used, or command is false, a human's statement or the host's own
-// watchdog replaces the devices.
+// off, else another Off command. If no method can be used, or command is false, the statement of a human, a provider
+// or the host's own watchdog replaces the devices.
 func (m *planner) nextProofAction(because string, command bool) (Action, bool) {
 	taint := Action{Kind: Taint, Because: because}
 	if m.commandedAndOff() {
 		return taint, !m.seen.Node.FencedTaint // the next reading after the taint is the proof
 	}
-	if command {
+	if command && m.found.LossStatedBy != evidence.MethodProvider { // nothing is left to command
 		var ok bool
 		if m.method, ok = m.chooseMethod(); ok {
 			return Action{Kind: SwitchOff, Target: m.method.Method, Level: m.method.Level, Because: because}, true
@@ -219,14 +216,14 @@ func (m *planner) chooseMethod() (evidence.Power, bool) {
 	}
 	m.out.Next = nextHeld
 	if len(m.seen.Power) == 0 {
-		m.block(BlockNoMethod, "no FencingProfile can be used for this host: "+m.whyNoMethod()+m.removalHint())
+		m.block(BlockNoMethod, "no FencingProfile can be used for this host: "+m.whyNoMethod()+m.removalHint()+m.providerHint())
 		return evidence.Power{}, false
 	}
 	if len(can) > 0 {
 		why = strings.TrimPrefix(why+"; no usable method cuts volume "+evidence.UncutVolume(m.seen.Unreleased(), can), "; ")
 	}
 	if !slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool { return p.BeingRead }) {
-		m.block(BlockNoMethod, "no fencing method can be used ("+why+"): "+m.remedyForMethods())
+		m.block(BlockNoMethod, "no fencing method can be used ("+why+"): "+m.remedyForMethods()+m.providerHint())
 	}
 	if m.found.ProofRefuted {
 		for _, p := range m.seen.Power {

@@ -68,6 +68,9 @@ const (
 	// CleanUp has the driver of the method Target remove what its Off command has left behind to keep the host off.
 	CleanUp
 
+	// AllowEviction lets others evict the held pod Target (a UID), or delete it gracefully. RefuseEviction takes that back.
+	AllowEviction
+	RefuseEviction
 	// SwitchOff sends an Off command by the method Target.
 	SwitchOff
 	// TaintOutOfService makes Kubernetes detach the host's volumes at once.
@@ -86,7 +89,8 @@ const (
 func (k Kind) String() string {
 	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
 		"Taint", "Detach", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
-		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp", "Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn", "EvictPod"}
+		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp", "AllowEviction", "RefuseEviction",
+		"Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn", "EvictPod"}
 	if int(k) >= len(names) {
 		return names[0]
 	}
@@ -191,6 +195,7 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 		panic(fmt.Sprintf("plan: verdict %s has no plan", found.Class))
 	}
 	m.evictForOperator()
+	m.planEvictability()
 	m.planConnectionResets()
 	m.stalled()
 	m.askForHelp()

@@ -139,7 +139,7 @@ func (m *planner) followRecovery() {
 		}
 	case step == evidence.StepResolved && m.seen.Node.Read && m.seen.Node.Missing:
 		m.advance(evidence.StepRetired, "the Node was removed for good")
-	case step == evidence.StepResolved && m.machineGone() && !m.unsettled():
+	case step == evidence.StepResolved && m.deviceReadsGone() && !m.unsettled():
 		m.advance(evidence.StepRetired, "the machine does not exist any more")
 	case step == evidence.StepResolved:
 		m.out.Next = nextReturn
@@ -148,8 +148,8 @@ func (m *planner) followRecovery() {
 	}
 }
 
-// machineGone reports whether a trusted device says that the machine does not exist any more.
-func (m *planner) machineGone() bool {
+// deviceReadsGone reports whether a trusted device says that the machine does not exist any more.
+func (m *planner) deviceReadsGone() bool {
 	return slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool {
 		return p.State == evidence.PowerGone && slices.Contains(m.found.ReadsOff, p.Method)
 	})

@@ -38,6 +38,10 @@ var beforeSwitchOn = []check{
 	{name: "AfterRelease", when: func(m *planner) (string, bool) {
 		return "the host stays off: afterRelease of its FencingProfile is StayOff. Switch it on by hand", m.policy.StayOff
 	}},
+	{name: "OwnerRemoves", when: func(m *planner) (string, bool) {
+		owner := m.seen.Machine.Owner
+		return "the host stays off: " + owner.Name + " is taking its machine out of the cluster. If it is to stay, switch it on by hand", owner.Removes
+	}},
 	{name: "FencedAgain", when: func(m *planner) (string, bool) {
 		before := m.seen.Journal.PowerBack.EarlierFence
 		return fmt.Sprintf("the host stays off: it was fenced less than %.0f hours before this, in incident %s. Find out why, then switch it on by hand", evidence.RepeatedFenceWindow.Hours(), before),
@@ -79,7 +83,7 @@ var beforeSwitchOn = []check{
 // for the successors, because they may need this host. The command is repeated until the host is seen to have power.
 func (m *planner) switchOn() {
 	commanded := m.methodsThatSwitchedOff()
-	if !m.seen.SameBoot() || !m.seen.Journal.ProofRecorded || m.offMayStillCome() || m.machineGone() {
+	if !m.seen.SameBoot() || !m.seen.Journal.ProofRecorded || m.offMayStillCome() || m.found.MachineGone {
 		return
 	}
 	if m.anyReads(evidence.PowerOn, commanded) && !m.anyReads(evidence.PowerOff, m.seen.Power) {

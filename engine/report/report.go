@@ -291,6 +291,9 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 		}
 		add("Attestation "+a.Name, words, evidence.RankNone, a.FirstSeen)
 	}
+	if report := s.Machine.Gone; report.By != "" {
+		add("Provider", report.By+verdict.ReportsGone, evidence.RankNone, report.FirstSeen)
+	}
 	if s.AgentReports.Enabled {
 		addAgents(s, add)
 		addWatchdog(s.AgentLease, add)

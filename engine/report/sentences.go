@@ -37,6 +37,8 @@ var doing = map[plan.Kind]string{
 	plan.MissRestorePoint:        "continuing without a snapshot of %s",
 	plan.CleanUp:                 "having the driver remove its order to keep the host off",
 	plan.RecordPowerOn:           "recording that the host has power again",
+	plan.AllowEviction:           "allowing the eviction of a held pod",
+	plan.RefuseEviction:          "refusing the eviction of a held pod again",
 	plan.SwitchOff:               "switching the host off by %s",
 	plan.TaintOutOfService:       "setting the out-of-service taint",
 	plan.DeletePod:               "deleting a pod of the lost host",

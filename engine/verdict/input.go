@@ -31,10 +31,10 @@ type input struct {
 	proof              Proof
 	missingForProof    string // why there is no proof yet
 	provableIn         time.Duration
-	proofWithoutDevice string // attestation or watchdog that is proof, or would be once the Node is tainted
+	proofWithoutDevice string // attestation, provider or watchdog that is proof, or would be once the Node is tainted
 	attested           bool   // whether that is an attestation
 	machineRemoved     bool   // whether that attestation says that the machine is out of service for good
-	replacedBy         string // attestation by which another machine has the Node's name for good
+	replacedBy         string // statement by which another machine has the Node's name for good
 }
 
 func newInput(s evidence.Snapshot, p Policy) input {
@@ -59,6 +59,9 @@ func newInput(s evidence.Snapshot, p Policy) input {
 	}
 	in.proveByDevices()
 	if !in.proof.Fresh {
+		in.proveByProvider()
+	}
+	if !in.proof.Fresh && in.proofWithoutDevice == "" {
 		in.proveByWatchdog()
 	}
 	if !in.proof.Fresh && in.proofWithoutDevice == "" {

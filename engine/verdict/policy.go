@@ -47,6 +47,9 @@ type Settings struct {
 	KeepTraffic bool
 	// RestartKubelet allows the kubelet of a living host to be restarted where that can help.
 	RestartKubelet bool
+	// EvictAfter is how long a living host may be without its kubelet before others may evict a pod that serves. Zero means
+	// never.
+	EvictAfter time.Duration
 }
 
 // Enforced reports whether the mode is Enforce.
@@ -78,6 +81,9 @@ type Policy struct {
 	// AwaitReboot is how long a host gets to come back by itself: after it announced its shutdown, after a common
 	// outage, or if its pods can run nowhere else.
 	AwaitReboot time.Duration
+	// TrustedProviders are those whose report that a machine is gone can be a proof, once its Node is MinNodeAge old.
+	TrustedProviders []string
+	MinNodeAge       time.Duration
 }
 
 // Limits are what a FencingProfile imposes on the apps of its hosts.
@@ -120,7 +126,15 @@ func mostCareful(a, b Settings) Settings {
 	return Settings{Shadow: a.Shadow || b.Shadow, Paused: a.Paused || b.Paused, OnLoss: max(a.OnLoss, b.OnLoss), ConfirmAfter: max(a.ConfirmAfter, b.ConfirmAfter),
 		MinimumProof: max(a.MinimumProof, b.MinimumProof), ManualApproval: a.ManualApproval || b.ManualApproval, OnNotServing: max(a.OnNotServing, b.OnNotServing),
 		OnIsolation: max(a.OnIsolation, b.OnIsolation), FenceIfStuck: a.FenceIfStuck && b.FenceIfStuck, KeepTraffic: a.KeepTraffic && b.KeepTraffic,
-		RestartKubelet: a.RestartKubelet || b.RestartKubelet}
+		RestartKubelet: a.RestartKubelet || b.RestartKubelet, EvictAfter: laterLimit(a.EvictAfter, b.EvictAfter)}
+}
+
+// laterLimit returns the later of two time limits, where zero means none.
+func laterLimit(a, b time.Duration) time.Duration {
+	if a == 0 || b == 0 {
+		return 0
+	}
+	return max(a, b)
 }
 
 // mostWilling combines the settings of two apps that move.

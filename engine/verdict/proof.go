@@ -116,7 +116,7 @@ func (in *input) proveByAttestation() {
 		if missing == "" {
 			missing = in.missingForAttestation(a, strength)
 		}
-		silence := in.statements.confirmedSilenceForHuman(in.Snapshot, a.FirstSeen)
+		silence := in.statements.confirmedSilenceSince(in.Snapshot, a.FirstSeen)
 		if missing == "" {
 			missing = in.missingForStatement(a.FirstSeen, silence > 0)
 		}
@@ -152,7 +152,7 @@ func (in *input) missingForAttestation(a evidence.Attestation, proves evidence.S
 	return ""
 }
 
-// missingForStatement says why a statement of a human or a watchdog, that the host is dead since the given instant, is
+// missingForStatement says why a statement of a human, a provider or a watchdog, that the host is dead since the given instant, is
 // no proof. It is empty if nothing contradicts it.
 func (in *input) missingForStatement(from evidence.Instant, silenceConfirmed bool) string {
 	_, since := in.LifeSince(from)

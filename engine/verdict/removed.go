@@ -14,23 +14,35 @@ import (
 // a provider's report that the machine is gone. It must name the machine, so that nobody gives it by mistake. It does
 // not count while the host's fence devices are not known, because none could contradict it.
 func (in *input) removalStrength(a evidence.Attestation) (strength evidence.Strength, missing string) {
-	reading := slices.IndexFunc(in.Power, func(p evidence.Power) bool { return p.BeingRead })
-	switch {
-	case !strings.EqualFold(a.MachineRemoved, in.Host.SystemUUID):
+	if !strings.EqualFold(a.MachineRemoved, in.Host.SystemUUID) {
 		return evidence.StrengthNone, "it says that machine " + a.MachineRemoved + " is removed, and the incident is of machine " + in.Host.SystemUUID
-	case in.NoMethodReason != "":
-		return evidence.StrengthNone, "the fence devices of the host are not known: " + in.NoMethodReason
-	case reading >= 0:
-		return evidence.StrengthNone, in.Power[reading].Method + " is being read, and may read On"
+	}
+	if why := in.whyDevicesUnknown(); why != "" {
+		return evidence.StrengthNone, why
 	}
 	return evidence.StrengthGone, ""
 }
 
-// checkReplacement looks for an attestation that the incident's boot has ended while the Node names another machine. It
+// whyDevicesUnknown says why a device of the host may read On without the observer knowing. It is empty if none may.
+func (in *input) whyDevicesUnknown() string {
+	if in.NoMethodReason != "" {
+		return "the fence devices of the host are not known: " + in.NoMethodReason
+	}
+	if i := slices.IndexFunc(in.Power, func(p evidence.Power) bool { return p.BeingRead }); i >= 0 {
+		return in.Power[i].Method + " is being read, and may read On"
+	}
+	return ""
+}
+
+// checkReplacement looks for a statement that the incident's boot has ended while the Node names another machine. It
 // only decides whether the incident may end. It proves nothing for a release: the pods of the Node belong to the
 // kubelet of the other machine.
 func (in *input) checkReplacement() {
 	if !in.Journal.Open() || !in.OtherMachine() {
+		return
+	}
+	if in.replacedAtProvider() {
+		in.replacedBy = "the rule of " + in.Host.Provider() + " that a name has one machine"
 		return
 	}
 	for _, a := range in.Attestations {
@@ -42,7 +54,7 @@ func (in *input) checkReplacement() {
 			missing = "it would end the incident for all apps, and one has a higher minimumProof"
 		}
 		if missing == "" {
-			missing = in.missingForReplacement(a)
+			missing = in.missingForReplacement(a.FirstSeen)
 		}
 		if missing == "" {
 			in.replacedBy = "attestation " + a.Name
@@ -52,22 +64,22 @@ func (in *input) checkReplacement() {
 	}
 }
 
-// missingForReplacement says why an attestation does not count while the Node names another machine. If the first
+// missingForReplacement says why a statement does not count while the Node names another machine. If the first
 // machine lived and reached the API, its kubelet would write its own system UUID into the Node with its next status,
-// ten seconds later by default. So the Node must stay unchanged for as long as a lease lasts, and the attestation must
-// be created after the change.
-func (in *input) missingForReplacement(a evidence.Attestation) string {
-	to, spoke := in.AgentHeardSince(a.FirstSeen)
+// ten seconds later by default. So the Node must stay unchanged for as long as a lease lasts, and the statement must
+// be made after the change.
+func (in *input) missingForReplacement(stated evidence.Instant) string {
+	to, spoke := in.AgentHeardSince(stated)
 	settled := max(Policy{}.leaseDuration(in.Lease), in.policy.ConfirmAfter)
 	switch {
 	case !in.Listed:
 		return "the pods of the host cannot be listed"
-	case a.FirstSeen < in.Node.MachineSince:
+	case stated < in.Node.MachineSince:
 		return "it was there before the Node named machine " + in.Node.SystemUUID + ": create another"
 	case spoke:
 		return "the agent of the first machine has answered " + to + " since"
 	case in.At.Sub(in.Node.MachineSince) < settled:
 		return "it counts when the Node has named machine " + in.Node.SystemUUID + " for " + formatDuration(settled)
 	}
-	return in.whyNotOff(a.FirstSeen)
+	return in.whyNotOff(stated)
 }

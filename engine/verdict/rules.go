@@ -32,6 +32,7 @@ const (
 var rules = []rule{
 	{"ProofRefuted", Unknown, proofRefuted},
 	{"VerifiedOff", Lost, verifiedOff},
+	{"ProviderReportsGone", Lost, providerReportsGone},
 	{"SelfFenced", Lost, selfFenced},
 	{"AttestedDead", Lost, attestedDead},
 	{"OtherMachine", Unknown, otherMachine},
@@ -159,7 +160,7 @@ func offBegan(p evidence.Power) evidence.Instant {
 func lastOff(p evidence.Power) evidence.Instant { return p.LastOff }
 
 func verifiedOff(in input) (string, bool) {
-	if !in.proof.Fresh || in.proof.Strength < evidence.StrengthPowerOff || in.proof.IsStrongAttestation() {
+	if !in.proof.Fresh || in.proof.Strength < evidence.StrengthPowerOff || in.proof.IsStrongAttestation() || in.proof.isProviderReport() {
 		return "", false
 	}
 	var parts []string

@@ -64,15 +64,18 @@ type Result struct {
 	// ProvableIn is how long it takes until a device's reading of Off is believed or becomes proof, if nothing else
 	// changes. It is zero if time alone changes nothing.
 	ProvableIn time.Duration
-	// LossStatedBy names the attestation or the watchdog that proves the loss without a device, or would once the
+	// LossStatedBy names the attestation, the provider or the watchdog that proves the loss without a device, or would once the
 	// Node is tainted.
 	LossStatedBy string
 	// Attested is true if that is an attestation.
 	Attested bool
 	// MachineRemoved is true if that attestation says that the machine is out of service for good.
 	MachineRemoved bool
-	// MachineReplaced is true if another machine has the Node's name and an attestation says that the first one is
-	// gone.
+	// MachineGone is true if a provider or a trusted device says that the machine does not exist any more. Policy then has no
+	// app in mode Shadow.
+	MachineGone bool
+	// MachineReplaced is true if another machine has the Node's name, and an attestation or the provider's rule for names
+	// says that the first one is gone.
 	MachineReplaced bool
 	// ReadsOff names the trusted methods whose device reads Off for the right machine, without a sign of life since.
 	ReadsOff []string
@@ -111,7 +114,7 @@ type Proof struct {
 	OnlyVolumes bool
 	// Fresh is true when the proof comes from this snapshot. Only a fresh proof allows a release (invariant I6).
 	Fresh bool
-	// Silence is how long the host has been silent, if the proof is the statement of a human or a watchdog. It is zero for
+	// Silence is how long the host has been silent, if the proof is the statement of a human, a provider or a watchdog. It is zero for
 	// that of a device.
 	Silence time.Duration
 }
@@ -202,10 +205,10 @@ func (p Policy) confirmedSilence(s evidence.Snapshot) time.Duration {
 	return s.SilentFor()
 }
 
-// confirmedSilenceForHuman is confirmedSilence for a host that a human has declared dead at the given instant. The
-// human has looked at the host, so many late hosts are no reason for doubt while any other host, the observer's own
-// included, has written to the API since.
-func (p Policy) confirmedSilenceForHuman(s evidence.Snapshot, stated evidence.Instant) time.Duration {
+// confirmedSilenceSince is confirmedSilence for a host that a human or its provider has declared dead at the given
+// instant. They have looked at the machine, so many late hosts are no reason for doubt while any other host, the
+// observer's own included, has written to the API since.
+func (p Policy) confirmedSilenceSince(s evidence.Snapshot, stated evidence.Instant) time.Duration {
 	silence := p.confirmedSilence(s)
 	c := &s.Cluster
 	c.ObservedFor, c.OtherHostSeen, c.OtherHostNotBefore = c.ConnectedFor, true, max(c.OtherHostNotBefore, c.OwnHostNotBefore)
@@ -223,8 +226,9 @@ func (p Policy) HasContrast(s evidence.Snapshot) bool {
 
 // Decide returns the verdict. It evaluates every rule, and the first that fires gives the class.
 func Decide(s evidence.Snapshot, p Policy) Result {
-	in := newInput(s, p)
-	found := Result{Policy: in.policy, LossStatedBy: in.proofWithoutDevice, Attested: in.attested, MachineRemoved: in.machineRemoved, MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
+	in := inputFor(s, p)
+	found := Result{Policy: in.policy, LossStatedBy: in.proofWithoutDevice, Attested: in.attested, MachineRemoved: in.machineRemoved, MachineGone: in.machineGone(),
+		MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
 	if !in.proof.Fresh {
 		found.MissingForProof = in.missingForProof
 	}
@@ -235,7 +239,7 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 	}
 	found.Class = found.Findings[0].Class
 	switch found.Rule() {
-	case "VerifiedOff", "SelfFenced", "AttestedDead":
+	case "VerifiedOff", "ProviderReportsGone", "SelfFenced", "AttestedDead":
 		found.Proof = in.proof
 	case "LossStands":
 		found.Proof = Proof{Parts: in.proof.Parts, Strength: in.proof.Strength}
@@ -257,6 +261,9 @@ func (in input) untrustedMethods(refuted bool) []string {
 	}
 	if in.watchdogFailed() && !slices.Contains(out, evidence.MethodSelfFence) {
 		out = append(out, evidence.MethodSelfFence)
+	}
+	if in.providerContradicted() && !slices.Contains(out, evidence.MethodProvider) {
+		out = append(out, evidence.MethodProvider)
 	}
 	for _, a := range in.Journal.Attempts {
 		if refuted && a.State == evidence.AttemptSettled && !slices.Contains(out, a.Method) {

@@ -1221,6 +1221,61 @@ spec:
                 maximum: 600
                 minimum: 0
                 type: integer
+              providers:
+                default: {}
+                description: Providers says when Holdfast believes a cloud's controllers
+                  that a machine does not exist any more.
+                properties:
+                  accounts:
+                    default:
+                    - system:serviceaccount:kube-system:node-controller
+                    - system:serviceaccount:kube-system:cloud-controller-manager
+                    - system:serviceaccount:kube-system:hcloud-cloud-controller-manager
+                    - system:serviceaccount:kube-system:karpenter
+                    description: |-
+                      Accounts are the user names of the cloud controller manager and of Karpenter. Nobody else can report a machine as gone.
+                      A service account is written as system:serviceaccount:NAMESPACE:NAME.
+                    items:
+                      maxLength: 400
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: providers.accounts takes one user name in each entry,
+                        such as system:serviceaccount:karpenter:karpenter
+                      rule: self.all(a, a.matches('^ *[A-Za-z0-9][A-Za-z0-9:/@._+=-]*
+                        *$'))
+                  minNodeAgeSeconds:
+                    default: 600
+                    description: |-
+                      MinNodeAgeSeconds is how old a Node must be before a report counts. Clouds may not find an instance that they have
+                      just launched.
+                    format: int32
+                    maximum: 86400
+                    minimum: 1
+                    type: integer
+                  trusted:
+                    default:
+                    - aws
+                    - azure
+                    - gce
+                    - hcloud
+                    description: |-
+                      Trusted lists the providers whose report is a proof. Each is the part of a Node's spec.providerID before "://". An empty
+                      list trusts none. The controllers of OpenStack, vSphere and Proxmox can report a running machine as gone.
+                    items:
+                      maxLength: 63
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: 'providers.trusted takes the part of a provider ID
+                        before ://, such as aws: see kubectl get nodes -o custom-columns=ID:.spec.providerID'
+                      rule: self.all(p, p.matches('^ *[A-Za-z][A-Za-z0-9+.-]*(:/*)?
+                        *$'))
+                type: object
               witness:
                 default:
                   enabled: false
@@ -2077,6 +2132,15 @@ spec:
                 description: OnKubeletFailure says what to do when the kubelet is
                   down on a host that is alive.
                 properties:
+                  allowEvictionAfterSeconds:
+                    description: |-
+                      AllowEvictionAfterSeconds is how long the kubelet may be down before a drain may evict the pod although it serves. The
+                      controller that owns the machine can then replace it. The pod serves on, and moves only once the machine is gone.
+                      By default a pod that serves is never evicted from such a host.
+                    format: int32
+                    maximum: 2592000
+                    minimum: 0
+                    type: integer
                   repair:
                     default: None
                     description: |-
@@ -4446,6 +4510,18 @@ rules:
   - get
   - list
   - watch
+- apiGroups:
+  - ""
+  resources:
+  - events
+  verbs:
+  - list
+- apiGroups:
+  - karpenter.sh
+  resources:
+  - nodeclaims
+  verbs:
+  - list
 - apiGroups:
   - events.k8s.io
   resources:

@@ -1,0 +1,54 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package admission
+
+import "github.com/holdfast-dev/holdfast/api/v1alpha1"
+
+const (
+	// KarpenterFinalizer keeps a deleted Node until Karpenter has drained it and its instance is terminated.
+	KarpenterFinalizer = "karpenter.sh/termination"
+	// ReasonDeletingNode is the reason of the Event by which a cloud controller manager says that a Node's instance does not
+	// exist. It records the Event in the namespace default, and then tries to delete the Node.
+	ReasonDeletingNode = "DeletingNode"
+)
+
+const listAccount = "If ' + request.userInfo.username + ' is its account, add it to spec.providers.accounts of the GuardConfig"
+
+// providerEvent allows only the provider's own accounts to report a machine as gone.
+var providerEvent = rule{
+	name:       "ProviderEvent",
+	operations: on(create, update),
+	allow:      "variables.provider",
+	message: "'an Event with the reason " + ReasonDeletingNode + " is refused: Holdfast takes it as proof that a machine is gone, so only the cloud controller " +
+		"manager may record it. " + listAccount + "'",
+}
+
+// nodeFinalizers protects both finalizers of a Node that Karpenter owns. Holdfast takes the removal of Karpenter's as proof
+// that the machine is gone, so not even an override removes that one alone.
+var nodeFinalizers = rule{
+	name:       "NodeFinalizers",
+	operations: on(update),
+	allow: "variables.holdfast || !" + hasFinalizer("oldObject", v1alpha1.FinalizerNode) + " || (" + hasFinalizer("object", v1alpha1.FinalizerNode) +
+		" ? variables.provider || " + finalizerKept(KarpenterFinalizer) + " : variables.overridden)",
+	message: "'taking finalizers off ' + variables.subject + ' is refused: guarded pods or volumes are left on it, and only Karpenter can tell that its machine is gone. " +
+		listAccount + ". ' + variables.way",
+}
+
+// providerEvents returns the policy for the Events of cloud controllers. Both API groups serve the same Events.
+func providerEvents(id Identity) policy {
+	return policy{
+		name:           "holdfast-provider-events",
+		match:          match{"", "v1", []string{"events"}, on(create, update), ""},
+		alsoGroup:      "events.k8s.io",
+		namespace:      "default",
+		matchCondition: "has(object.reason) && object.reason == " + quote(ReasonDeletingNode),
+		variables:      []variable{id.provider(), {"stamp", "''"}},
+		rules:          []rule{providerEvent},
+	}
+}
+
+// provider returns a variable that is true for requests of the cloud's own controllers, and of the manager.
+func (id Identity) provider() variable {
+	return variable{"provider", "request.userInfo.username in " + quoteAll(append([]string{id.Username()}, id.Providers...))}
+}

@@ -1,0 +1,61 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hostincident
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/admission"
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+)
+
+// markNode updates the label by which the admission policies know a Node with pods of guarded apps, and the finalizer that
+// keeps such a Node when Karpenter deletes it. The cache is enough to add them. Only a live read removes them, because the
+// cache may lack a pod that has just been bound.
+func (r *Reconciler) markNode(ctx context.Context, w *hostState) error {
+	n := w.node
+	if n == nil || !w.snapshot.Listed {
+		return nil
+	}
+	labelled, kept := metav1.HasLabel(n.ObjectMeta, v1alpha1.LabelCarries), controllerutil.ContainsFinalizer(n, v1alpha1.FinalizerNode)
+	label, keep := w.hasGuardedPod || labelled && w.awaitsDetach(), w.needsFinalizer(kept)
+	if label == labelled && keep == kept {
+		return nil
+	}
+	if !w.hasGuardedPod {
+		var pods corev1.PodList
+		err := r.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: n.Name}, client.HasLabels{v1alpha1.LabelApp})
+		if err != nil || len(pods.Items) > 0 {
+			return err
+		}
+	}
+	base := n.DeepCopy()
+	if delete(n.Labels, v1alpha1.LabelCarries); label {
+		metav1.SetMetaDataLabel(&n.ObjectMeta, v1alpha1.LabelCarries, "guarded")
+	}
+	if controllerutil.RemoveFinalizer(n, v1alpha1.FinalizerNode); keep {
+		controllerutil.AddFinalizer(n, v1alpha1.FinalizerNode)
+	}
+	return client.IgnoreNotFound(r.Client.Patch(ctx, n, client.StrategicMergeFrom(base))) // it leaves the finalizers of others alone
+}
+
+// needsFinalizer reports whether the Node has to stay if it is deleted. kept is true if it has the finalizer now. An override
+// ends that, and a Node that is already deleted accepts no new finalizer.
+func (w *hostState) needsFinalizer(kept bool) bool {
+	n := w.node
+	switch {
+	case n.Annotations[v1alpha1.AnnotationOverride] != "":
+		return false
+	case n.DeletionTimestamp != nil:
+		return kept && (w.hasGuardedPod || w.snapshot.Guarded() || w.awaitsDetach())
+	default:
+		return controllerutil.ContainsFinalizer(n, admission.KarpenterFinalizer) && (w.hasGuardedPod || kept && w.snapshot.Guarded())
+	}
+}

@@ -1,0 +1,43 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hostincident
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+// recentAnswers has answers that are too expensive to ask for in every reconcile. The zero value is ready to use.
+type recentAnswers[T any] struct {
+	mu  sync.Mutex
+	all map[string]recentAnswer[T]
+}
+
+type recentAnswer[T any] struct {
+	value T
+	at    evidence.Instant
+}
+
+// get returns an answer that is younger than maxAge, or asks for a new one.
+func (r *recentAnswers[T]) get(key string, now evidence.Instant, maxAge time.Duration, ask func() T) T {
+	old := func(_ string, a recentAnswer[T]) bool { return now.Sub(a.at) >= maxAge }
+	r.mu.Lock()
+	a, known := r.all[key]
+	r.mu.Unlock()
+	if known && !old(key, a) {
+		return a.value
+	}
+	a = recentAnswer[T]{ask(), now}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.all == nil {
+		r.all = map[string]recentAnswer[T]{}
+	}
+	maps.DeleteFunc(r.all, old)
+	r.all[key] = a
+	return a.value
+}

@@ -1,0 +1,48 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package evidence
+
+import (
+	"strings"
+	"time"
+)
+
+// MethodProvider is the method name of a provider's report in a proof, and in Journal.Distrusted once it was refuted. No
+// fencing method can have this name.
+const MethodProvider = "provider+silence"
+
+// ProviderReport is the statement of a cloud's own controller that the machine of a Node does not exist. The zero value
+// means that there is none. See docs/adr/0025-the-providers-report-is-a-proof.md.
+type ProviderReport struct {
+	// By names the controller in words.
+	By string
+	// NodeUID is the Node that it is about.
+	NodeUID string
+	// FirstSeen is when this observer first saw it in this incident. A later sign of life refutes it.
+	FirstSeen Instant
+}
+
+// Owner is the controller that creates and destroys a host's machine. The zero value means that none is known.
+type Owner struct {
+	// Name is the controller in words, such as "Karpenter".
+	Name string
+	// Removes is true once it has begun to take the machine out of the cluster.
+	Removes bool
+}
+
+// Machine is what the Node tells of the machine's life at its provider.
+type Machine struct {
+	// NodeAge is how long the Node object has existed. It is derived from a stored time, and can only delay a proof.
+	NodeAge time.Duration
+	Owner   Owner
+	Gone    ProviderReport
+}
+
+// Provider returns the part of the provider ID before "://", such as "aws". It is empty if there is none.
+func (h Host) Provider() string {
+	if name, _, found := strings.Cut(h.ProviderID, "://"); found {
+		return strings.ToLower(name)
+	}
+	return ""
+}

@@ -1,0 +1,117 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package verdict
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+// uniqueNames lists the providers at which two machines never have the same name at the same time.
+var uniqueNames = []string{"azure", "gce"}
+
+// Trusts reports whether the report of the host's provider can be a proof.
+func (p Policy) Trusts(h evidence.Host) bool {
+	return h.Provider() != "" && slices.Contains(p.TrustedProviders, h.Provider())
+}
+
+// proveByProvider accepts the report of the provider's own controller as proof if no device gives one. To that controller
+// "gone" means "not found", which every provider can say of a running machine. So all conditions of an attestation apply.
+func (in *input) proveByProvider() {
+	report := in.Machine.Gone
+	if report.By == "" {
+		return
+	}
+	silence := in.statements.confirmedSilenceSince(in.Snapshot, report.FirstSeen)
+	missing := in.missingForProviderReport(report)
+	if missing == "" {
+		missing = in.missingForStatement(report.FirstSeen, silence > 0)
+	}
+	if missing == "" {
+		if in.proofWithoutDevice = evidence.MethodProvider; in.Node.FencedTaint {
+			in.proof = Proof{Fresh: true, Silence: silence, Strength: evidence.StrengthGone, Parts: []Part{{Method: evidence.MethodProvider, Attempt: report.By, Strength: evidence.StrengthGone}}}
+			return
+		}
+		missing = "the Node does not carry the fenced taint yet"
+	}
+	in.missingForProof = report.By + ReportsGone + ", but " + missing
+}
+
+// ReportsGone follows the name of a provider's controller in messages.
+const ReportsGone = " reports the machine as gone"
+
+// missingForProviderReport says why a report does not count, whatever the host's silence. It is empty if the report itself
+// is valid.
+func (in *input) missingForProviderReport(report evidence.ProviderReport) string {
+	switch {
+	case !in.policy.Trusts(in.Host):
+		return fmt.Sprintf("providers.trusted of the GuardConfig does not list %q", in.Host.Provider())
+	case in.Journal.Distrusts(evidence.MethodProvider) || in.providerContradicted():
+		return "the host has shown life since, so the provider is not believed in this incident"
+	case report.NodeUID != in.Host.NodeUID || !in.SameMachine():
+		return "that is about another Node than the incident"
+	case in.Machine.NodeAge < in.policy.MinNodeAge:
+		return "that counts only when the Node is " + formatDuration(in.policy.MinNodeAge) + " old"
+	case len(in.silentSources) == 0:
+		return "no source that answered before is silent now"
+	default:
+		return in.whyDevicesUnknown()
+	}
+}
+
+// providerContradicted reports whether the host has shown life after its provider reported it as gone. A refused connection
+// does not count, because a firewall may have sent it.
+func (in *input) providerContradicted() bool {
+	rank, _ := in.LifeSince(in.Machine.Gone.FirstSeen + evidence.Instant(offGrace))
+	return in.Machine.Gone.By != "" && rank > evidence.RankRefused
+}
+
+func providerReportsGone(in input) (string, bool) {
+	if !in.proof.Fresh || !in.proof.isProviderReport() {
+		return "", false
+	}
+	return in.Machine.Gone.By + ReportsGone + ", the host is silent while others answer, and the Node is tainted", true
+}
+
+func (p Proof) isProviderReport() bool {
+	return len(p.Parts) == 1 && p.Parts[0].Method == evidence.MethodProvider
+}
+
+// replacedAtProvider reports whether the first machine is gone because another one has its name, at a provider whose names
+// are unique. The Node must have named the other machine for a while.
+func (in *input) replacedAtProvider() bool {
+	return in.policy.Trusts(in.Host) && slices.Contains(uniqueNames, in.Host.Provider()) && in.missingForReplacement(in.Node.MachineSince) == ""
+}
+
+// machineGone reports whether a provider or a trusted device says that the machine does not exist any more, or has in this
+// incident.
+func (in *input) machineGone() bool {
+	return in.Journal.MachineGone || in.proofWithoutDevice == evidence.MethodProvider ||
+		slices.ContainsFunc(in.readsOff, func(method string) bool { return in.power(method).State == evidence.PowerGone })
+}
+
+// inputFor returns the input under the policy that applies. Kubernetes alone gets the pods of a machine that is gone back,
+// so mode Shadow does not keep them there.
+func inputFor(s evidence.Snapshot, p Policy) input {
+	said := s.Journal.MachineGone || s.Machine.Gone.By != "" || slices.ContainsFunc(s.Power, func(pw evidence.Power) bool { return pw.State == evidence.PowerGone })
+	if said {
+		if in := newInput(s, p.withoutShadow()); in.machineGone() {
+			return in
+		}
+	}
+	return newInput(s, p)
+}
+
+// withoutShadow returns the policy with the apps in mode Shadow as if they were in mode Enforce.
+func (p Policy) withoutShadow() Policy {
+	p.Shadow, p.Apps = false, maps.Clone(p.Apps)
+	for name, s := range p.Apps {
+		s.Shadow = false
+		p.Apps[name] = s
+	}
+	return p
+}
