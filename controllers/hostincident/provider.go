@@ -35,19 +35,20 @@ func (r *Reconciler) gatherMachine(ctx context.Context, w *hostState) {
 	if n == nil {
 		return
 	}
-	m.NodeAge, m.Owner = r.Clock.Since(n.CreationTimestamp.Time), inventory.OwnerOf(n, w.policy.Trusts(w.snapshot.Host))
+	m.Owner = inventory.OwnerOf(n, w.policy.Trusts(w.snapshot.Host))
 	if n.Spec.ProviderID == "" || !w.snapshot.Guarded() {
 		return
 	}
-	switch {
-	case r.terminatedByKarpenter(ctx, n):
-		m.Gone.By = "Karpenter"
-	case !inventory.NodeReady(n) && !r.reportedGoneAt(ctx, n).Before(w.incident.CreationTimestamp.Time): // an earlier report is about another failure
-		m.Gone.By = "the cloud controller manager"
-	default:
-		return
+	by, at := "Karpenter", r.Clock.Now()
+	if !r.terminatedByKarpenter(ctx, n) {
+		if inventory.NodeReady(n) {
+			return
+		}
+		by, at = "the cloud controller manager", r.reportedGoneAt(ctx, n)
 	}
-	m.Gone.NodeUID, m.Gone.FirstSeen = string(n.UID), r.Timers.FirstSeen("gone/"+string(w.incident.UID))
+	if !at.Before(w.incident.CreationTimestamp.Time) { // an earlier report is about another failure
+		m.Gone = evidence.ProviderReport{By: by, NodeUID: string(n.UID), NodeAge: at.Sub(n.CreationTimestamp.Time), FirstSeen: r.Timers.FirstSeen("gone/" + string(w.incident.UID))}
+	}
 }
 
 // terminatedByKarpenter reports whether Karpenter has taken its finalizer off a deleted Node because the instance is

@@ -17,8 +17,9 @@ const MethodProvider = "provider+silence"
 type ProviderReport struct {
 	// By names the controller in words.
 	By string
-	// NodeUID is the Node that it is about.
+	// NodeUID is the Node that it is about, and NodeAge how old that was when the report was last made.
 	NodeUID string
+	NodeAge time.Duration
 	// FirstSeen is when this observer first saw it in this incident. A later sign of life refutes it.
 	FirstSeen Instant
 }
@@ -33,10 +34,8 @@ type Owner struct {
 
 // Machine is what the Node tells of the machine's life at its provider.
 type Machine struct {
-	// NodeAge is how long the Node object has existed. It is derived from a stored time, and can only delay a proof.
-	NodeAge time.Duration
-	Owner   Owner
-	Gone    ProviderReport
+	Owner Owner
+	Gone  ProviderReport
 }
 
 // Provider returns the part of the provider ID before "://", such as "aws". It is empty if there is none.

@@ -86,6 +86,8 @@ func (m *planner) anyProbe(w evidence.Writer, test func(evidence.App) bool) bool
 // another.
 func (m *planner) providerHint() string {
 	switch {
+	case m.found.ProofRefuted:
+		return ""
 	case strings.Contains(m.found.MissingForProof, verdict.ReportsGone):
 		return ". Also, " + m.found.MissingForProof
 	case m.policy.Trusts(m.seen.Host) && !m.seen.Journal.Distrusts(evidence.MethodProvider):

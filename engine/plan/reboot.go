@@ -103,9 +103,10 @@ func (m *planner) sinceRebootWait() (ago time.Duration, waited bool) {
 	return ago, waited && !m.willNotReboot()
 }
 
-// willNotReboot reports whether a trusted device has read Off for maxRebootOff, and never On in between.
+// willNotReboot reports whether the machine's owner is removing it, or a trusted device has read Off for maxRebootOff, and
+// never On in between.
 func (m *planner) willNotReboot() bool {
-	return slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool {
+	return m.seen.Machine.Owner.Removes || slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool {
 		since := p.FirstOff
 		if since == 0 || p.HasOn && p.LastOn > since {
 			since = p.OffSince

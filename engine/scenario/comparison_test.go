@@ -174,7 +174,7 @@ func (c *comparison) look() {
 // isFirstLawLimit reports whether the sequence has one of the faults against which docs/limits.md says that the first law
 // does not hold.
 func (c *comparison) isFirstLawLimit() bool {
-	return c.with.hasExecuted("says Off", "says Gone", "human ", "watchdog ", "takes the name")
+	return c.with.hasExecuted("says Off", "says Gone", "human ", "watchdog ", "takes the name") || c.with.cloud.reportedAt > 0 && c.with.hasExecuted("does not find")
 }
 
 // otherFencedHosts counts without the engine's code.
@@ -208,9 +208,9 @@ func (c *comparison) lastsTooLong(what string, bad bool, limit time.Duration) bo
 // checkApps is the law's first clause: what Kubernetes alone gets back without two writers also comes back with Holdfast.
 // A drill is a drain that somebody has asked for, so it ends the comparison.
 func (c *comparison) checkApps() {
-	comparable := len(c.helped) == 0 && len(c.alone.Violations) == 0 && !c.with.drill.requested && c.with.hasDefaultSettings()
+	comparable := len(c.helped) == 0 && len(c.alone.Violations) == 0 && !c.with.drill.requested
 	for _, app := range c.apps {
-		if c.lastsTooLong(app, comparable && c.alone.serves(app) && !c.with.serves(app), c.with.host.bootTime+allowance) {
+		if c.lastsTooLong(app, comparable && c.with.hasDefaultSettings(app) && c.alone.serves(app) && !c.with.serves(app), c.with.host.bootTime+allowance) {
 			c.breaks("%s serves with Kubernetes alone, and not with Holdfast", app)
 		}
 	}
@@ -219,16 +219,20 @@ func (c *comparison) checkApps() {
 // checkPower is the second clause: no host stays off that Holdfast switched off.
 func (c *comparison) checkPower() {
 	w := c.with
-	asked := w.Policy.StayOff || w.Policy.Paused || w.Policy.Shadow || w.Policy.OnLoss != defaultPolicy.OnLoss || w.maintenanceEnd > w.now
+	asked := w.Policy.StayOff || w.Policy.Paused || w.Policy.Shadow || w.Policy.OnLoss != defaultPolicy.OnLoss || w.maintenanceEnd > w.now ||
+		w.cloud.removes || w.cloud.missingSince > 0
 	if c.lastsTooLong("power", w.host.switchedOff && !asked && w.journal.PowerBack.EarlierFence == "", allowance) {
 		c.breaks("the host stays off")
 	}
 }
 
 // hasDefaultSettings reports whether no setting makes Holdfast more careful than by default.
-func (w *Simulation) hasDefaultSettings() bool {
+func (w *Simulation) hasDefaultSettings(app string) bool {
 	p, d := w.Policy, defaultPolicy
-	return !p.Paused && !p.Shadow && !p.StayOff && !p.ManualApproval && p.OnLoss == d.OnLoss && p.ConfirmAfter <= d.ConfirmAfter && w.maintenanceEnd <= w.now &&
+	if w.losesMachine() { // no other app has a say then
+		p.Settings = w.settingsOf(app)
+	}
+	return !p.Paused && (!p.Shadow || w.losesMachine()) && !p.StayOff && !p.ManualApproval && p.OnLoss == d.OnLoss && p.ConfirmAfter <= d.ConfirmAfter && w.maintenanceEnd <= w.now &&
 		!slices.ContainsFunc(w.pods, func(p *pod) bool { return p.restorePointWithin > 0 })
 }
 
@@ -242,7 +246,10 @@ func (c *comparison) isOver() bool {
 	if len(c.todo) > 0 || len(w.scheduled) > 0 && since < giveUpAfter/2 {
 		return false
 	}
-	pending := len(c.alone.scheduled) > 0 && since < giveUpAfter/2 // whether a clause may still be broken
+	pending := len(c.alone.scheduled) > 0 && since < giveUpAfter/2               // whether a clause may still be broken
+	if w.cloud.providerID != "" && len(c.helped) == 0 && since < giveUpAfter/2 { // owners and clouds take minutes
+		pending = pending || slices.ContainsFunc(c.apps, func(app string) bool { return !w.serves(app) })
+	}
 	for what, began := range c.worseSince {
 		pending = pending || c.excusedSince[what] < w.now || w.now-began <= w.host.bootTime+allowance+5*time.Second
 	}

@@ -14,7 +14,7 @@ import (
 // Forecast returns the input of a forecast, from what the observer knows now.
 func (w *Simulation) Forecast() forecast.Host {
 	s := w.Snapshot()
-	h := forecast.Host{Name: w.host.name, Policy: w.policy(), Budget: w.budgetNow(), Nodes: max(w.cluster.hosts, 1+len(w.peers)+len(w.cluster.absent)), Late: w.lateHosts(), Maintenance: s.Maintenance, ResetWithin: s.AgentLease.ResetWithin,
+	h := forecast.Host{Name: w.host.name, ProviderID: w.cloud.providerID, Policy: w.policy(), Budget: w.budgetNow(), Nodes: max(w.cluster.hosts, 1+len(w.peers)+len(w.cluster.absent)), Late: w.lateHosts(), Maintenance: s.Maintenance, ResetWithin: s.AgentLease.ResetWithin,
 		Unobservable: len(w.peers) == 0 && !s.WasReachable(s.Port.ProbeHistory) && !slices.ContainsFunc(s.Apps, func(a evidence.App) bool { return a.Exclusive && s.WasReachable(a.Replied) })}
 	for _, p := range w.pods {
 		h.Pods = append(h.Pods, forecast.Pod{App: p.App, Name: p.Name, NoOtherHost: p.NoOtherHost, SnapshotWithin: p.restorePointWithin, StartsWithin: detachTime + startTime + 2*time.Second})

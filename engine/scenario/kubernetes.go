@@ -66,10 +66,11 @@ func (w *Simulation) watchNode() {
 	}
 }
 
-// evictByTaint is the taint eviction controller. Holdfast's admission policies refuse it for a guarded pod.
+// evictByTaint is the taint eviction controller. Holdfast's admission policies refuse it for a guarded pod that is not
+// evictable.
 func (w *Simulation) evictByTaint(p *pod) {
 	n := w.host.node
-	if (w.alone || p.unguarded) && (n.FencedTaint || n.OutOfService || w.now-w.cluster.tolerantSince >= evictAfter) {
+	if (w.alone || p.unguarded || p.Evictable) && (n.FencedTaint || n.OutOfService || w.now-w.cluster.tolerantSince >= evictAfter) {
 		w.deleteGracefully(p)
 	}
 }
@@ -78,6 +79,9 @@ func (w *Simulation) deleteGracefully(p *pod) {
 	if !p.Terminating {
 		p.Terminating, p.deletedAt = true, w.now
 		p.setReady(false)
+		if p.HeldBy != "" && !p.Running {
+			w.checkCannotWrite(p, "it is terminating without a running container, so Kubernetes detaches its volumes")
+		}
 		if p.OfOperator {
 			w.logf("the operator of %s fails over to another instance", p.Name)
 			w.successors = append(w.successors, evidence.Successor{App: p.App, Pod: p.Name + "-standby", Host: "another", Serving: evidence.ServingYes})
@@ -157,9 +161,10 @@ func (w *Simulation) replace(r *replacement) bool {
 		return false
 	case !w.noSuccessors && r.NoOtherHost == "":
 		w.startElsewhere(r.pod)
-	case w.kubeletReports() && n.Ready == evidence.ReadyTrue && !n.FencedTaint && !n.OutOfService && !n.Missing && !w.drill.isOpen():
+	case w.kubeletReports() && n.Ready == evidence.ReadyTrue && !n.FencedTaint && !n.OutOfService && !n.Missing && !w.drill.isOpen() && !w.cloud.removes:
 		w.logf("%s starts on this host again", r.Name)
 		next := *r.pod
+		next.Evictable = false
 		next.UID, next.boot, next.serves, next.HeldBy, next.Terminating, next.Removed = r.UID+"+", "", false, "", false, false
 		next.setReady(false)
 		w.placePod(&next)

@@ -21,7 +21,7 @@ type phrase struct {
 
 // phrases are all sentences of the language, beside "host NAME boot ID", "at TIME", "decide" and "run". Each changes
 // the true state of the cluster, or what the observer can read. None sets an instant.
-var phrases = []phrase{
+var phrases = append([]phrase{
 	// The cluster and its settings.
 	{"app <pod>", func(w *Simulation, a []string) error { w.AddPod(a[0], "csi.example.org"); return nil }},
 	{"app <pod> on driver <driver>", func(w *Simulation, a []string) error { w.AddPod(a[0], a[1]); return nil }},
@@ -52,7 +52,7 @@ var phrases = []phrase{
 
 	// The host.
 	{"host loses power", noArgs(func(w *Simulation) { w.losePower() })},
-	{"machine is destroyed", noArgs(func(w *Simulation) { w.losePower(); w.host.destroyed = true })},
+	{"machine is destroyed", noArgs((*Simulation).destroy)},
 	{"host shuts down in order", noArgs(func(w *Simulation) { w.shutDown(false) })},
 	{"host shuts down in order, and its kubelet does not say so", noArgs(func(w *Simulation) { w.shutDown(true) })},
 	{"shutdown is called off", noArgs(func(w *Simulation) { w.host.shuttingDown = false; w.announceShutdown(false); w.postStatus() })},
@@ -268,7 +268,7 @@ var phrases = []phrase{
 		}
 		return parseNumber(a[1], &w.Budget.Max)
 	}},
-}
+}, cloudPhrases...)
 
 // phraseWords has the words of each phrase.
 var phraseWords = func() (all [][]string) {

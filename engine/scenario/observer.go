@@ -39,6 +39,7 @@ type observer struct {
 	machineSince   time.Duration
 	attested       map[string]time.Duration // first seen, by name
 	proven         time.Duration            // first seen that proof is written down
+	reportSeen     time.Duration            // first seen that the provider reports the machine as gone
 	peers          map[string]*peerMemory
 	changed        bool // an answer changed: look now
 }
@@ -318,6 +319,9 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 	}
 	if w.maintenanceEnd > 0 && s.Node.Read && !s.Node.Missing {
 		s.Maintenance = evidence.Maintenance{Set: true, Left: w.maintenanceEnd - w.now}
+	}
+	if w.journal.Open() && s.Node.Read && !s.Node.Missing && w.cloud.providerID != "" {
+		s.Machine = w.machineNow()
 	}
 	s.Cluster, s.Stuck = w.clusterNow(s.Lease), w.stuckNow()
 	return s

@@ -25,7 +25,18 @@ var exceptions = []exception{
 		return slices.ContainsFunc(w.pods, func(p *pod) bool {
 			moved := slices.ContainsFunc(alone.successors, func(s evidence.Successor) bool { return s.App == p.App }) ||
 				slices.ContainsFunc(alone.pods, func(now *pod) bool { return now.App == p.App && now.UID != p.UID })
-			return moved && !h.switchedOff && (!w.kubeletReports() || h.runtimeDown || !h.reachable || h.noStorage || !p.serves)
+			return moved && !h.switchedOff && !w.losesMachine() && (!w.kubeletReports() || h.runtimeDown || !h.reachable || h.noStorage || !p.serves)
+		})
+	}},
+	{"ProviderNotBelieved", func(w, _ *Simulation) bool {
+		s := w.Snapshot()
+		young := w.cloud.nodeAge+w.now < w.Policy.MinNodeAge
+		return w.losesMachine() && len(w.pods) > 0 && (!w.Policy.Trusts(s.Host) || young || w.journal.Distrusts(evidence.MethodProvider) || w.cloud.noNodeClaim ||
+			len(s.SilentSources()) == 0 && w.host.destroyed || w.hasExecuted("says On"))
+	}},
+	{"DrainRefused", func(w, _ *Simulation) bool {
+		return w.cloud.removes && !w.host.destroyed && slices.ContainsFunc(w.pods, func(p *pod) bool {
+			return !p.Running || p.serves && w.host.reachable && w.host.userspace && w.host.kernel || len(w.Snapshot().SilentSources()) == 0 && p.probesBlocked
 		})
 	}},
 	{"NodeChanged", func(w, _ *Simulation) bool {
@@ -53,6 +64,11 @@ var exceptions = []exception{
 	{"ForeignFinalizer", func(w, _ *Simulation) bool {
 		return w.fenceHasBegun() && slices.ContainsFunc(w.pods, func(p *pod) bool { return p.Removed })
 	}},
+}
+
+// losesMachine reports whether the host's instance is terminated, or its owner wants that.
+func (w *Simulation) losesMachine() bool {
+	return w.cloud.providerID != "" && (w.host.destroyed || w.cloud.removes)
 }
 
 func (w *Simulation) fenceHasBegun() bool {
@@ -102,6 +118,7 @@ var remedies = []remedy{
 	{"power the host off by hand", say("host loses power")},
 	{"let the machine register again", func(w *Simulation) { w.host.node.Missing = false; bootRepaired(w) }},
 
+	{"terminate the instance", say("machine is destroyed")},
 	// Devices and attestations.
 	{"repair the device", repairDevices},
 	{"correct its address", repairDevices},

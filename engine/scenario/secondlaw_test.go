@@ -66,10 +66,10 @@ func TestSecondLaw(t *testing.T) {
 	for _, source := range []struct {
 		name string
 		make func(*testing.T) []sequence
-	}{{"stories", storySequences}, {"random", randomSequences}, {"matrix", matrixSequences}} {
+	}{{"stories", storySequences}, {"random", randomSequences}, {"clouds", cloudSequences}, {"matrix", matrixSequences}} {
 		t.Run(source.name, func(t *testing.T) { ran++; check(t, source.make(t)) })
 	}
-	if t.Failed() || ran < 3 {
+	if t.Failed() || ran < 4 {
 		return
 	}
 	for _, e := range exceptions {
@@ -177,9 +177,7 @@ func randomSequences(*testing.T) (all []sequence) {
 // randomSequence has default settings. Its first fault is one of the host, at any phase of its lease. Up to three others
 // come around it, one sequence in twenty is in a drill, and one in ten has the first fault again later.
 func randomSequence(r *rand.Rand, name string) sequence {
-	oneOf := func(choices ...string) []string {
-		return slices.DeleteFunc(strings.Split(choices[r.IntN(len(choices))], "; "), func(s string) bool { return s == "" })
-	}
+	oneOf := func(choices ...string) []string { return chooseOne(r, choices...) }
 	lasts := func() time.Duration {
 		return time.Duration([]int{0, 0, 5, 14, 17, 25, 40, 40, 90, 240, 720}[r.IntN(11)]) * time.Second
 	}
@@ -213,4 +211,36 @@ func randomSequence(r *rand.Rand, name string) sequence {
 		s.add(begin+8*time.Minute, lasts(), first...)
 	}
 	return s
+}
+
+// cloudSequences returns a tenth as many sequences as randomSequences, for machines that a cloud terminates or a controller
+// replaces. Most have no fence device.
+func cloudSequences(*testing.T) (all []sequence) {
+	for i := range uint64(*lawSequences / 10) { //nolint:gosec // a count
+		r := rand.New(rand.NewPCG(*lawSeed, i)) //nolint:gosec // it has to repeat
+		s := sequence{name: fmt.Sprintf("cloud sequence %d of seed %d", i, *lawSeed), boot: "b1"}
+		s.add(0, 0, slices.Concat(
+			chooseOne(r, "app db-0", "app db-0; app db-1", "app db-0; unguarded app web-0"),
+			chooseOne(r, "host is an instance of aws", "host is an instance of gce"),
+			chooseOne(r, "", "Karpenter owns the machine; owner repairs after 2m", "Cluster API owns the machine; owner repairs after 5m"),
+			chooseOne(r, "", "", "", "device ipmi"),
+			chooseOne(r, "", "3 witnesses watch"),
+			chooseOne(r, "", "cluster of 6 hosts"),
+			chooseOne(r, "", "", "", "policy mode=Shadow", "policy allowEvictionAfter=3m"),
+		)...)
+		begin := warmUp + tick*time.Duration(r.IntN(40))
+		s.add(begin, time.Duration([]int{0, 0, 0, 40, 240}[r.IntN(5)])*time.Second, chooseOne(r, "machine is destroyed", "machine is destroyed", "host hangs", "host loses power", "userspace freezes",
+			"kubelet dies", "host shuts down in order", "owner replaces the machine", "host loses the API; host cannot be reached; host is cut from the witnesses")...)
+		for range r.IntN(3) {
+			s.add(begin+time.Duration(r.IntN(240))*time.Second, 30*time.Second, chooseOne(r, "machine is destroyed", "owner replaces the machine", "leader changes", "API falls silent",
+				"others fall silent", "1 other hosts fall silent", "witnesses fall silent", "volumes stay attached")...)
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// chooseOne returns the sentences of one choice, which separates them by semicolons.
+func chooseOne(r *rand.Rand, choices ...string) []string {
+	return slices.DeleteFunc(strings.Split(choices[r.IntN(len(choices))], "; "), func(s string) bool { return s == "" })
 }

@@ -23,6 +23,8 @@ func (w *Simulation) setPolicy(setting string) error {
 		p.AwaitLease = true
 	case setting == "afterRelease=StayOff", setting == "afterRelease=PowerOn":
 		p.StayOff = value == "StayOff"
+	case key == "trusted":
+		p.TrustedProviders = strings.Split(value, ",")
 	case setting == "resetConnections=false":
 		p.ResetConnections = false
 	case setting == "preventFence=Deny":
@@ -73,12 +75,13 @@ func setSetting(s *verdict.Settings, setting string) error {
 	case "mode=Paused":
 		s.Paused = true
 	default:
-		value, found := strings.CutPrefix(setting, "confirmAfter=")
+		key, value, _ := strings.Cut(setting, "=")
+		span := map[string]*time.Duration{"confirmAfter": &s.ConfirmAfter, "allowEvictionAfter": &s.EvictAfter}[key]
 		d, err := time.ParseDuration(value)
-		if !found || err != nil {
+		if span == nil || err != nil {
 			return fmt.Errorf("no policy %q", setting)
 		}
-		s.ConfirmAfter = d
+		*span = d
 	}
 	return nil
 }

@@ -87,7 +87,9 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 	case plan.ArmHold:
 		w.pod(s.Target).HeldBy = w.journal.Name
 	case plan.DisarmHold:
-		w.pod(s.Target).HeldBy = ""
+		w.pod(s.Target).HeldBy, w.pod(s.Target).Evictable = "", false
+	case plan.AllowEviction, plan.RefuseEviction:
+		w.pod(s.Target).Evictable = s.Kind == plan.AllowEviction
 	case plan.KeepServing, plan.StopServing:
 		w.pod(s.Target).setReady(s.Kind == plan.KeepServing)
 	case plan.CloseAttempt:
@@ -100,9 +102,10 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 		w.journal.Distrusted = append(w.journal.Distrusted, s.Target)
 	case plan.RecordProof:
 		w.journal.ProofRecorded, w.journal.DevicelessProof, w.journal.OnlyVolumesCut = true, "", found.Proof.OnlyVolumes
-		if s.Target == evidence.MethodAttestation || evidence.IsStrongAttestation(s.Target) || s.Target == evidence.MethodSelfFence {
+		if s.Target == evidence.MethodAttestation || evidence.IsStrongAttestation(s.Target) || s.Target == evidence.MethodSelfFence || s.Target == evidence.MethodProvider {
 			w.journal.DevicelessProof = s.Target
 		}
+		w.journal.MachineGone = found.Proof.Strength == evidence.StrengthGone && !found.Proof.IsStrongAttestation()
 	case plan.Taint:
 		w.host.node.FencedTaint = true
 	case plan.Detach:
@@ -168,15 +171,13 @@ func (w *Simulation) doIrreversible(s plan.Action) {
 		}
 	case plan.DeletePod:
 		p := w.pod(s.Target)
-		if own := w.settingsOf(p.App); own.Paused || !own.Moves() && w.host.node.BootID == w.incidentHost.BootID {
+		own := w.settingsOf(p.App)
+		if own.Shadow = own.Shadow && !w.journal.MachineGone; own.Paused || !own.Moves() && w.host.node.BootID == w.incidentHost.BootID {
 			w.Violations = append(w.Violations, w.clock()+": pod "+p.Name+" is moved although its app does not want that")
 		}
 		w.deletePod(p)
 	case plan.EvictPod:
-		p := w.pod(s.Target)
-		if w.deleteGracefully(p); !p.Running {
-			w.checkCannotWrite(p, "it is terminating without a running container, so Kubernetes detaches its volumes")
-		}
+		w.deleteGracefully(w.pod(s.Target))
 	case plan.RestartKubelet:
 		w.restartKubelet()
 	case plan.SwitchOn:
@@ -249,5 +250,5 @@ func (w *Simulation) observedHost() evidence.Host {
 
 func (w *Simulation) currentHost() evidence.Host {
 	n := w.host.node
-	return evidence.Host{Node: w.host.name, NodeUID: n.UID, BootID: n.BootID, SystemUUID: n.SystemUUID}
+	return evidence.Host{Node: w.host.name, NodeUID: n.UID, BootID: n.BootID, SystemUUID: n.SystemUUID, ProviderID: w.cloud.providerID}
 }

@@ -60,6 +60,7 @@ type Simulation struct {
 	replacements []*replacement
 	devices      []*device
 	cluster      cluster
+	cloud        cloud
 	// peers are the agents on other hosts. lastGossip is when any of them last heard the host's own agent.
 	peers      []*peer
 	lastGossip time.Duration
@@ -235,6 +236,7 @@ type repair struct {
 
 // defaultPolicy has the defaults of the API.
 var defaultPolicy = verdict.Policy{BlindPercent: 50, BlindAPISilent: 5 * time.Second, AwaitReboot: 10 * time.Minute,
+	TrustedProviders: []string{"aws", "azure", "gce", "hcloud"}, MinNodeAge: 10 * time.Minute,
 	Settings: verdict.Settings{ConfirmAfter: 15 * time.Second, MinimumProof: evidence.StrengthPowerOff, OnLoss: verdict.Act, OnNotServing: verdict.Hold, OnIsolation: verdict.Hold, KeepTraffic: true}}
 
 // policy returns the policy for the apps that have a pod on the host, or have lost one in the incident.
@@ -416,6 +418,7 @@ func (w *Simulation) update() {
 	w.runWatchdog()
 	w.renewOtherLeases()
 	w.runKubernetes()
+	w.runCloud()
 	w.runDrill()
 }
 
@@ -468,8 +471,11 @@ func (w *Simulation) shutDown(untold bool) {
 // bootAs boots the host. The kubelet reports after the host's boot time. The kernel answers 2 s before that, and the
 // agent 2 s after.
 func (w *Simulation) bootAs(boot string) {
-	w.losePower()
 	h := &w.host
+	if h.destroyed && w.cloud.providerID != "" {
+		return
+	}
+	w.losePower()
 	h.powered, h.runtimeDown, h.shuttingDown, h.kubeletSilentOnShutdown, h.boot = true, false, false, false, boot
 	h.watchdog.armed, h.watchdog.opened, h.watchdog.paused = false, false, false
 	h.reachesAPI, h.reachable, h.switchedOff, h.bootedAt = true, true, false, w.now

@@ -54,8 +54,8 @@ func (in *input) missingForProviderReport(report evidence.ProviderReport) string
 		return "the host has shown life since, so the provider is not believed in this incident"
 	case report.NodeUID != in.Host.NodeUID || !in.SameMachine():
 		return "that is about another Node than the incident"
-	case in.Machine.NodeAge < in.policy.MinNodeAge:
-		return "that counts only when the Node is " + formatDuration(in.policy.MinNodeAge) + " old"
+	case report.NodeAge < in.policy.MinNodeAge:
+		return "that counts only if it is repeated when the Node is " + formatDuration(in.policy.MinNodeAge) + " old"
 	case len(in.silentSources) == 0:
 		return "no source that answered before is silent now"
 	default:
