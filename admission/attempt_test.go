@@ -36,11 +36,12 @@ type podRequest func(ctx context.Context, c client.Client, s scenario) error
 
 // scenario is the state before the request: a namespace with the pod db-0 of the app db, which runs on host node-1.
 type scenario struct {
-	unguarded   bool // without the label of the app
-	held        bool // with the label and the finalizer of the incident node-1-boot
-	unscheduled bool // not scheduled
-	terminating bool // deleted gracefully before
-	stopped     bool // its kubelet wrote phase Failed
+	unguarded   bool   // without the label of the app
+	held        bool   // with the label and the finalizer of the incident node-1-boot
+	unscheduled bool   // not scheduled
+	terminating bool   // deleted gracefully before
+	stopped     bool   // its kubelet wrote phase Failed
+	evictable   string // the incident that lets others evict it
 	override    string
 	claims      string // annotation of the namespace
 	heldNames   string // annotation of the namespace
@@ -91,6 +92,9 @@ func (s scenario) create(ctx context.Context, t *testing.T) scenario {
 	}
 	if s.held && !s.terminating { // terminating objects cannot get new finalizers
 		must(t, patchPod(`{"metadata":{"finalizers":["`+v1alpha1.FinalizerHold+`"]}}`)(ctx, us, s))
+	}
+	if s.evictable != "" {
+		must(t, patchPod(`{"metadata":{"annotations":{"`+v1alpha1.AnnotationEvictable+`":"`+s.evictable+`"}}}`)(ctx, us, s))
 	}
 	if s.override != "" {
 		must(t, patchPod(`{"metadata":{"annotations":{"`+v1alpha1.AnnotationOverride+`":"`+s.override+`"}}}`)(ctx, overrider.client(t), s))

@@ -12,7 +12,7 @@ const DefaultManager = "holdfast-manager"
 // ManagersLease is the Lease for leader election, in Holdfast's namespace.
 const ManagersLease = "holdfast-manager"
 
-// Identity has the accounts that the rules trust. An empty Namespace or Manager means the default.
+// Identity has the accounts that the rules trust. Fields that are not set mean the defaults.
 type Identity struct {
 	// Namespace is the namespace that Holdfast runs in.
 	Namespace string
@@ -34,6 +34,9 @@ func (id Identity) withDefaults() Identity {
 	}
 	if id.Manager == "" {
 		id.Manager = DefaultManager
+	}
+	if id.Providers == nil {
+		id.Providers = []string{nodeController}
 	}
 	return id
 }

@@ -133,7 +133,7 @@ func TestEveryRuleRefusesSomething(t *testing.T) {
 			expected = append(expected, a.refusedBy)
 		}
 	}
-	for _, table := range []map[string]clusterAttempt{nodeAttempts, maintenanceAttempts, shutdownAttempts, attachmentAttempts, namespaceAttempts, incidentAttempts, appAttempts, claimAttempts, volumeAttempts, driverAttempts, crdAttempts} {
+	for _, table := range []map[string]clusterAttempt{nodeAttempts, maintenanceAttempts, shutdownAttempts, providerAttempts, attachmentAttempts, namespaceAttempts, incidentAttempts, appAttempts, claimAttempts, volumeAttempts, driverAttempts, crdAttempts} {
 		for _, a := range table {
 			expected = append(expected, a.refusedBy)
 		}

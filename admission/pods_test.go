@@ -121,6 +121,13 @@ var guardedPodAttempts = map[string]attempt{
 
 // heldPodAttempts are requests on held pods.
 var heldPodAttempts = map[string]attempt{
+	"an evictable pod can be deleted gracefully":                         {scenario{held: true, evictable: incident}, alice, deletePodWithin(1), "", nil},
+	"the taint controller can delete an evictable pod":                   {scenario{held: true, evictable: incident}, newTaintManager, deletePod, "", nil},
+	"an evictable pod can be deleted again":                              {scenario{held: true, terminating: true, evictable: incident}, alice, deletePodWithin(1), "", nil},
+	"an evictable pod cannot be removed":                                 {scenario{held: true, unguarded: true, evictable: incident}, podGC, forceDelete, heldPods + "HeldDelete", nil},
+	"nor can one that has stopped":                                       {scenario{held: true, stopped: true, evictable: incident}, alice, deletePod, heldPods + "HeldDelete", nil},
+	"another incident's permission does not count":                       {scenario{held: true, evictable: "earlier"}, alice, deletePod, heldPods + "HeldDelete", nil},
+	"a user cannot make a pod evictable":                                 {scenario{held: true, unguarded: true}, alice, patchPod(`{"metadata":{"annotations":{"guard.holdfast.dev/evictable":"node-1-boot"}}}`), heldPods + "PodKeys", nil},
 	"a held pod cannot be deleted gracefully":                            {held, alice, deletePod, heldPods + "HeldDelete", heldMessage},
 	"the StatefulSet controller cannot delete a held pod":                {held, statefulSets, deletePod, heldPods + "HeldDelete", heldMessage},
 	"the namespace controller cannot delete held pods":                   {held, namespaceController, deleteCollection(30), heldPods + "HeldDelete", heldMessage},

@@ -50,5 +50,5 @@ func providerEvents(id Identity) policy {
 
 // provider returns a variable that is true for requests of the cloud's own controllers, and of the manager.
 func (id Identity) provider() variable {
-	return variable{"provider", "request.userInfo.username in " + quoteAll(append([]string{id.Username()}, id.Providers...))}
+	return variable{"provider", "request.userInfo.username in " + quoteAll(append([]string{id.Username()}, id.withDefaults().Providers...))}
 }

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -55,11 +56,10 @@ func (r *Reconciler) act(ctx context.Context, s *state) {
 }
 
 // providerAccounts returns the user names that may report a machine as gone.
-func providerAccounts(spec v1alpha1.GuardConfigSpec) (names []string) {
-	if spec.Providers != nil {
-		for _, name := range spec.Providers.Accounts {
-			names = append(names, strings.TrimSpace(name))
-		}
+func providerAccounts(spec v1alpha1.GuardConfigSpec) []string {
+	names := []string{}
+	for _, name := range ptr.Deref(spec.Providers, v1alpha1.Providers{}).Accounts {
+		names = append(names, strings.TrimSpace(name))
 	}
 	return names
 }

@@ -232,6 +232,10 @@ func (l *managerProcess) hooks() interceptor.Funcs {
 		},
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
 			l.clock.Step(time.Millisecond)
+			if claims, ok := list.(*unstructured.UnstructuredList); ok && claims.GetKind() == "NodeClaimList" {
+				l.set(func() { claims.Items = l.nodeClaims })
+				return nil
+			}
 			switch list.(type) {
 			case *corev1.NodeList, *coordinationv1.LeaseList, *corev1.PersistentVolumeList, *corev1.PersistentVolumeClaimList, *storagev1.VolumeAttachmentList,
 				*v1alpha1.FencingProfileList, *v1alpha1.HostAttestationList, *v1alpha1.HostIncidentList:

@@ -52,9 +52,11 @@ var clusterCount atomic.Int32
 // testCluster is a cluster of two hosts. Host a has the pod db-0 of a guarded StatefulSet, and host b stays healthy.
 // Its objects are named after the test, and its managers see no others.
 type testCluster struct {
-	t     *testing.T
-	name  string
-	admin client.WithWatch
+	// nodeClaims are Karpenter's, whose definition the API server lacks.
+	nodeClaims []unstructured.Unstructured
+	t          *testing.T
+	name       string
+	admin      client.WithWatch
 	// clock is shared by all. Each request advances it by a millisecond.
 	clock *clocktesting.FakeClock
 	bmcs  *fake.World

@@ -335,6 +335,14 @@ var refusals = []struct {
 		"gossipPort and port are both TCP ports of the host: they must differ",
 	},
 	{
+		"a whole provider ID as a trusted provider", validConfig, []string{"spec.providers.trusted=[\"aws:///eu-west-1a/i-0123\"]"},
+		"providers.trusted takes the part of a provider ID before ://, such as aws: see kubectl get nodes -o custom-columns=ID:.spec.providerID",
+	},
+	{
+		"two accounts of providers in one entry", validConfig, []string{"spec.providers.accounts=[\"alice, bob\"]"},
+		"providers.accounts takes one user name in each entry, such as system:serviceaccount:karpenter:karpenter",
+	},
+	{
 		"agents on a privileged port", validConfig, []string{"spec.witness.gossipPort=1023"},
 		"spec.witness.gossipPort in body should be greater than or equal to 1024",
 	},
