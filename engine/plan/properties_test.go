@@ -690,12 +690,20 @@ func TestI4RightHost(t *testing.T) {
 	})
 }
 
+// inShadow reports whether mode Shadow applies, which it does not once a device says that the machine is gone.
+func (s situation) inShadow(found verdict.Result) bool {
+	gone := slices.ContainsFunc(s.seen.Power, func(p evidence.Power) bool {
+		return p.State == evidence.PowerGone && slices.Contains(found.ReadsOff, p.Method)
+	})
+	return s.policy.Shadow && !gone
+}
+
 // TestI5BudgetAndModes checks the limits that people set.
 func TestI5BudgetAndModes(t *testing.T) {
 	checkProperty(t, func(t *rapid.T, s situation) {
 		found, p := s.decide()
 		replaces := hasAction(p, plan.DeletePod) && s.seen.SameBoot() // the pods of a boot that is over are replaced
-		if s.policy.Shadow && (replaces || hasAction(p, plan.SwitchOff, plan.Taint, plan.TaintOutOfService, plan.KeepServing, plan.StopServing)) {
+		if s.policy.Shadow && hasAction(p, plan.SwitchOff) || s.inShadow(found) && (replaces || hasAction(p, plan.Taint, plan.TaintOutOfService, plan.KeepServing, plan.StopServing)) {
 			t.Fatalf("acted in mode Shadow: %v", p.Actions)
 		}
 		if s.policy.Paused && hasAction(p, plan.SwitchOff, plan.Taint, plan.TaintOutOfService, plan.DeletePod, plan.KeepServing, plan.StopServing, plan.DisarmHold, plan.EvictPod) {
@@ -1033,7 +1041,7 @@ func TestResetConnectionsOfReleasedPods(t *testing.T) {
 			does := func(k plan.Kind) bool {
 				return slices.ContainsFunc(p.Actions, func(s plan.Action) bool { return s.Kind == k && s.Target == a.IP })
 			}
-			may := s.policy.ResetConnections && !s.policy.Paused && !s.policy.Shadow && a.GoneFor < plan.ResetWindow && a.User == "" && !a.Unread && !a.ResetEnded && s.seen.SameBoot() && !found.ProofRefuted
+			may := s.policy.ResetConnections && !s.policy.Paused && !s.inShadow(found) && a.GoneFor < plan.ResetWindow && a.User == "" && !a.Unread && !a.ResetEnded && s.seen.SameBoot() && !found.ProofRefuted
 			if does(plan.ResetConnections) {
 				reset++
 				if !may || !a.Gone || found.Class != verdict.Lost || !s.seen.Journal.ProofRecorded || hasAction(p, plan.Close) {
