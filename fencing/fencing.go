@@ -107,6 +107,9 @@ type Target struct {
 	// Identity is the host's system UUID, or empty. A device with several machines finds the host's by it. The caller
 	// compares identities all the same.
 	Identity string
+	// ProviderID is spec.providerID of the host's Node, or empty. In an incident it is that of the machine which has failed,
+	// whatever a Node of the same name says by then.
+	ProviderID string
 	// Options are the driver's own, from the FencingProfile, without secrets.
 	Options map[string]string
 	// Credentials are read just before the call and never logged.
@@ -140,6 +143,8 @@ type Reading struct {
 	Detail string
 	// Partly is set if the host is on by some of its devices only, where a method has several.
 	Partly bool
+	// Stopping is set, with PowerOn, while the provider is stopping or destroying the machine. It may still write.
+	Stopping bool
 }
 
 // Receipt is a device's answer to a command. It says that the command was taken, not that it worked.
@@ -164,7 +169,7 @@ type Driver interface {
 	Describe() Description
 	// Observe reads power state and identity, in one session, and changes nothing. An error means that nothing is known, and names
 	// the device by its address; the reading says PowerUnreadable then. PowerGone is said only by a driver whose provider
-	// answers, with the machine's identity, that the machine exists no more; "not found" is an error.
+	// answers, with the machine's identity, that the machine exists no more; "not found" is an error, see ErrNotFound.
 	Observe(ctx context.Context, t Target) (Reading, error)
 	// Isolate commands the host off, at once and hard, and returns when the device has taken the command. It is idempotent: it
 	// gives the command also when the device reads Off already. In the same session, before the command, it reads the
@@ -174,6 +179,15 @@ type Driver interface {
 	Isolate(ctx context.Context, t Target, permit func(identity string) error) (Receipt, error)
 	// Release lets the host run again: it commands power on. It is idempotent. It never makes a machine again that is gone.
 	Release(ctx context.Context, t Target) (Receipt, error)
+}
+
+// Platform is implemented by drivers of a cloud or a hypervisor. It has one address and one account for all its machines,
+// and finds that of a host by the Target's ProviderID or Identity, so that a FencingProfile need not list hosts.
+type Platform interface {
+	// Machine returns the identity that Observe and Isolate report for the target's machine: its system UUID, or an ID that
+	// the provider never gives to another machine. A name or a number that is used again is no identity. Machine makes no
+	// call. Its error wraps ErrInvalidTarget and names the field, such as a spec.providerID of another provider.
+	Machine(t Target) (identity string, err error)
 }
 
 // RightsChecker is implemented by drivers that can tell whether an account may command its device, and not only read it.
@@ -204,6 +218,14 @@ type Description struct {
 	// KeepsOff is empty if Isolate leaves nothing behind. Otherwise it tells a person how to switch the host on before
 	// CleanUp or Release, and follows the words "To switch it on, ".
 	KeepsOff string
+	// AddressOptional means that the driver knows its provider's address if the Target has none.
+	AddressOptional bool
+	// SecretOptional means that the driver uses the identity of the manager's pod if the Target has no Credentials.
+	SecretOptional bool
+	// ForgetsOnlyGone means that the provider stops listing a machine only after it has destroyed it. The caller may then
+	// take ErrNotFound for PowerGone, under conditions of its own. It is false wherever a machine that runs can be
+	// unregistered or hidden.
+	ForgetsOnlyGone bool
 }
 
 // Errors of drivers. Test with errors.Is; the caller's duty stands with each.
@@ -220,6 +242,9 @@ var (
 	ErrUnclear = errors.New("command may or may not have been taken")
 	// ErrInvalidTarget: the target cannot be used as configured; the message names the field.
 	ErrInvalidTarget = errors.New("invalid target")
+	// ErrNotFound: a Platform has answered in good form that it lists no such machine for this account; the command was not
+	// given. By itself it proves nothing.
+	ErrNotFound = errors.New("machine not found")
 	// ErrSecretMissing and ErrSecretMalformed are about the Secret with the device's credentials.
 	ErrSecretMissing   = errors.New("secret missing")
 	ErrSecretMalformed = errors.New("secret malformed")

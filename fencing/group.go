@@ -76,15 +76,18 @@ func (g group) Observe(ctx context.Context, _ Target) (Reading, error) {
 func combine(readings []Reading) Reading {
 	var out Reading
 	var words []string
-	count := map[Power]int{}
+	count, stopping := map[Power]int{}, 0
 	for _, r := range readings {
+		if r.Stopping {
+			stopping++
+		}
 		count[r.Power]++
 		words = append(words, r.Power.String())
 	}
 	out.Detail = "the devices read " + strings.Join(words, ", ")
 	switch n := len(readings); {
 	case count[PowerOn] > 0:
-		out.Power, out.Partly = PowerOn, count[PowerOn] < n
+		out.Power, out.Partly, out.Stopping = PowerOn, count[PowerOn] < n, stopping == count[PowerOn]
 	case count[PowerGone] == n:
 		out.Power = PowerGone
 	case count[PowerOff]+count[PowerGone] == n:

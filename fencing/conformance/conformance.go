@@ -61,6 +61,10 @@ var clauses = []struct {
 	{"gone is said of the machine that the device names, and of no other", ofProvider(goneOfAnother)},
 	{"isolate of a machine that is gone asks permit and is answered", ofProvider(isolatesGone)},
 	{"release makes no machine again that is gone", ofProvider(releasesGone)},
+	{"a platform names the machine that it then reports, and none for a target that names none", ofPlatform(namesMachine)},
+	{"a machine that the platform does not list is not found, and nothing is commanded", ofPlatform(unlisted)},
+	{"not found is never said of a machine that is listed", ofPlatform(neverUnlisted)},
+	{"a machine that is stopping reads on, and says so", stopping},
 }
 
 func describes(b *bench) {
@@ -75,8 +79,8 @@ func observes(b *bench) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	if r.Power != fencing.PowerOn {
-		b.Errorf("power is %v, want On", r.Power)
+	if r.Power != fencing.PowerOn || r.Stopping {
+		b.Errorf("power is %v, stopping: %v, want On", r.Power, r.Stopping)
 	}
 	if err := b.sameMachine(r.Identity); err != nil {
 		b.Error(err)
@@ -336,6 +340,9 @@ func cancelled(b *bench) {
 }
 
 func invalid(b *bench) {
+	if b.driver.Describe().AddressOptional {
+		return // the driver would call the real provider
+	}
 	b.host.Target.Address = ""
 	b.everyCall(b.context, func(call string, err error) {
 		if !errors.Is(err, fencing.ErrInvalidTarget) || !strings.Contains(fmt.Sprint(err), "address") {

@@ -56,6 +56,20 @@ type Provider interface {
 	UnknownMachine(t testing.TB) fencing.Target
 }
 
+// Inventory is the Truth of a driver that is a fencing.Platform.
+type Inventory interface {
+	Truth
+	// UnknownMachine is a target that the platform never had a machine for, with good credentials.
+	UnknownMachine(t testing.TB) fencing.Target
+}
+
+// SlowStopper is a Truth whose provider says of a machine that it is stopping.
+type SlowStopper interface {
+	Truth
+	// BeginStop leaves the machine running, and has the provider call it stopping until the next SetOn.
+	BeginStop(t testing.TB)
+}
+
 // Commands counts the power commands that a device took, whether it carried them out or not.
 type Commands struct {
 	Off, On int
