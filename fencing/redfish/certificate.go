@@ -4,43 +4,24 @@
 package redfish
 
 import (
-	"crypto"
-	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/hex"
-	"errors"
 	"fmt"
-	"net/url"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/fencing/internal/https"
 )
 
-// tlsConfig returns how the device's certificate is verified: by its fingerprint, by the given authorities, or else by
-// those of the system.
+// tlsConfig returns how the device's certificate is verified, and which cipher suites are offered.
 func tlsConfig(options map[string]string) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	config, err := https.Config(options)
+	if err != nil {
+		return nil, err
+	}
 	for option, value := range options {
 		value = strings.TrimSpace(value)
 		switch option {
-		case OptionCertificateAuthority:
-			config.RootCAs = x509.NewCertPool()
-			if !config.RootCAs.AppendCertsFromPEM([]byte(value)) {
-				return nil, fmt.Errorf("%w: option %s has no certificate in PEM format", fencing.ErrInvalidTarget, option)
-			}
-		case OptionCertificateSHA256:
-			want, err := parseFingerprint(value)
-			if err != nil {
-				return nil, err
-			}
-			config.InsecureSkipVerify = true //nolint:gosec // VerifyConnection compares the whole certificate
-			config.VerifyConnection = func(with tls.ConnectionState) error {
-				if got := fingerprint(with.PeerCertificates[0]); got != want {
-					return fmt.Errorf("%w: its fingerprint is %s, and not that of option %s", errCertificate, got, OptionCertificateSHA256)
-				}
-				return nil
-			}
+		case OptionCertificateAuthority, OptionCertificateSHA256:
 		case OptionRSAKeyExchange:
 			if value != "true" && value != "false" {
 				return nil, fmt.Errorf(`%w: option %s is %q: set "true" or "false"`, fencing.ErrInvalidTarget, option, value)
@@ -59,41 +40,9 @@ func tlsConfig(options map[string]string) (*tls.Config, error) {
 	return config, nil
 }
 
-// parseFingerprint returns the lower-case digits of a SHA-256 fingerprint. It takes the whole output of openssl, which
-// has a label before the digits, and without -noout the certificate after them.
-func parseFingerprint(text string) (string, error) {
-	text, _, _ = strings.Cut(text, "-----BEGIN")
-	text = strings.ToLower(strings.Join(strings.Fields(strings.ReplaceAll(text, ":", "")), ""))
-	if _, digits, labelled := strings.Cut(text, "fingerprint="); labelled {
-		text = digits
-	}
-	fault := "does not have the 64 hexadecimal digits of a SHA-256 fingerprint"
-	switch sum, err := hex.DecodeString(text); {
-	case err == nil && len(sum) == sha256.Size:
-		return text, nil
-	case err == nil && len(sum) == crypto.SHA1.Size():
-		fault = "is a SHA-1 fingerprint"
-	}
-	return "", fmt.Errorf("%w: option %s %s: set what `openssl x509 -in CERTIFICATE -noout -fingerprint -sha256` prints", fencing.ErrInvalidTarget, OptionCertificateSHA256, fault)
-}
-
-// fingerprint returns the SHA-256 fingerprint of a certificate, in lower-case digits.
-func fingerprint(c *x509.Certificate) string {
-	sum := sha256.Sum256(c.Raw)
-	return hex.EncodeToString(sum[:])
-}
-
-var errCertificate = errors.New("the device has another certificate")
-
 // explain shortens an error of net/http, and says what to do about a handshake that has failed.
 func explain(err error) error {
-	if request, ok := errors.AsType[*url.Error](err); ok {
-		err = request.Err // the URL has the address, which the caller adds
-	}
-	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(refused.UnverifiedCertificates) > 0 {
-		return fmt.Errorf("the device's certificate is not trusted: set %s for its authority, or %s to %s if that is the device's: %w",
-			OptionCertificateAuthority, OptionCertificateSHA256, fingerprint(refused.UnverifiedCertificates[0]), refused.Err)
-	}
+	err = https.Explain(err)
 	if strings.HasSuffix(err.Error(), "tls: handshake failure") { // the type of a peer's alert is not exported
 		return fmt.Errorf(`%w: the device shares no cipher suite with Holdfast: enable ECDHE on it, or set option %s to "true"`, err, OptionRSAKeyExchange)
 	}

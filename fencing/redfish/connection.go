@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
-	"github.com/holdfast-dev/holdfast/fencing/names"
+	"github.com/holdfast-dev/holdfast/fencing/internal/https"
 )
 
 // connection is an HTTPS connection to one device.
@@ -26,8 +26,7 @@ type connection struct {
 	// address is host:port.
 	address     string
 	credentials fencing.Credentials
-	client      http.Client
-	transport   *http.Transport
+	client      *http.Client
 
 	// memory is what earlier calls have learned, and this one changes.
 	memory
@@ -55,33 +54,12 @@ func (d Driver) newConnection(t fencing.Target) (*connection, error) {
 	if d.TrustsAnyCertificate && verify.RootCAs == nil {
 		verify.InsecureSkipVerify = true // a fingerprint is still compared
 	}
-	c := &connection{address: net.JoinHostPort(address, port), credentials: t.Credentials}
-	c.transport = &http.Transport{TLSClientConfig: verify, DialContext: dial, MaxConnsPerHost: 1, DisableCompression: true} // without Proxy there is none
-	c.client = http.Client{Transport: c.transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	return c, nil
-}
-
-// dial connects to the first of the host's addresses that answers.
-func dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return nil, err
-	}
-	addresses, err := names.Default.Addresses(ctx, host)
-	if err != nil {
-		return nil, err
-	}
-	for _, a := range addresses {
-		if conn, err = new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(a, port)); err == nil {
-			return conn, nil
-		}
-	}
-	return nil, err
+	return &connection{address: net.JoinHostPort(address, port), credentials: t.Credentials, client: https.Client(verify)}, nil
 }
 
 // close ends the session, if there is one, and the connection.
 func (c *connection) close() {
-	defer c.transport.CloseIdleConnections()
+	defer c.client.CloseIdleConnections()
 	if c.session == "" {
 		return
 	}
