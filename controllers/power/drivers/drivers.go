@@ -14,7 +14,9 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing/ipmi"
 	"github.com/holdfast-dev/holdfast/fencing/metal3"
 	"github.com/holdfast-dev/holdfast/fencing/names"
+	"github.com/holdfast-dev/holdfast/fencing/proxmox"
 	"github.com/holdfast-dev/holdfast/fencing/redfish"
+	"github.com/holdfast-dev/holdfast/fencing/vsphere"
 )
 
 // Fencer is how drivers act as the service account that may read the credentials of devices.
@@ -34,6 +36,8 @@ func All(f Fencer) power.Drivers {
 	all.Add(redfish.New())
 	all.Add(metal3.New(metal3.API{URL: f.APIServer, Client: f.Client}))
 	all.Add(agents.New(agents.Socket{Path: f.AgentsSocket, Token: f.Token}))
+	all.Add(vsphere.New())
+	all.Add(proxmox.New())
 	return power.DriversOf(all)
 }
 

@@ -1,0 +1,74 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package proxmox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/fencing/internal/hypervisor"
+)
+
+const (
+	// overruleShutdown ends a shutdown that a hung VM would never end, and that holds the lock on its configuration.
+	overruleShutdown = "overrule-shutdown"
+	// quitSeconds is how long QEMU gets to quit before it is sent signals. The default is 60.
+	quitSeconds = "3"
+)
+
+// Switch implements hypervisor.Session.
+func (s *session) Switch(ctx context.Context, vm hypervisor.VM, on bool) error {
+	command, form := "/status/stop", url.Values{overruleShutdown: {"1"}, "timeout": {quitSeconds}}
+	if on {
+		command, form = "/status/start", url.Values{}
+	}
+	var task string
+	err := s.request(ctx, path(vm.Host, vm.ID)+command, form, &task)
+	if refusesParameter(err, overruleShutdown) { // the HA manager has the VM, or qemu-server is older than 8.1.2
+		form.Del(overruleShutdown)
+		err = s.request(ctx, path(vm.Host, vm.ID)+command, form, &task)
+	}
+	r, answered := errors.AsType[*refusal](err)
+	switch {
+	case err == nil:
+		return hypervisor.Refusal(ctx, func(ctx context.Context) (bool, error) { return s.readTask(ctx, vm, task) })
+	case answered && r.status >= http.StatusBadRequest && r.status <= http.StatusForbidden:
+		return failure(err)
+	default: // the VM's host may have got the command
+		return fmt.Errorf("%w: %w", fencing.ErrUnclear, err)
+	}
+}
+
+func (s *session) readTask(ctx context.Context, vm hypervisor.VM, id string) (running bool, refusal error) {
+	var task struct{ Status, ExitStatus string }
+	_ = s.get(ctx, "/nodes/"+url.PathEscape(vm.Host)+"/tasks/"+url.PathEscape(id)+"/status", &task) // see hypervisor.Refusal
+	switch said := task.ExitStatus; {
+	case task.Status != "stopped":
+		return task.Status == "running", nil
+	case succeeded(said), strings.HasSuffix(said, "already running"):
+		return false, nil
+	case strings.HasPrefix(said, "VM is locked"):
+		return false, fmt.Errorf("%w: it refuses the command: %s: end the task that has the lock, or run `qm unlock %s`", fencing.ErrUnreachable, s.quote(said), vm.ID)
+	default:
+		return false, fmt.Errorf("%w: its task has failed: %s", fencing.ErrUnclear, s.quote(said))
+	}
+}
+
+// CheckRights implements hypervisor.Session.
+func (s *session) CheckRights(ctx context.Context, vm hypervisor.VM) error {
+	var privileges map[string]map[string]any // the values say whether a privilege propagates
+	of := "/vms/" + vm.ID
+	if err := s.get(ctx, "/access/permissions?path="+url.QueryEscape(of), &privileges); err != nil {
+		return err
+	}
+	if _, has := privileges[of]["VM.PowerMgmt"]; !has {
+		return fmt.Errorf("%w: the token may read VM %s, but not stop it: %s", fencing.ErrDenied, vm.ID, grantAdvice("VM.PowerMgmt"))
+	}
+	return nil
+}
