@@ -154,6 +154,10 @@ test-fence-agents: deps components ## Build the image of the fence agents as a d
 	@go test -count 1 -timeout 30m -v -skip TestLab $(TESTFLAGS) ./test/fenceagents
 	@$(alone) go test -count 1 -v -run TestLab ./test/fenceagents
 
+.PHONY: test-hypervisors
+test-hypervisors: deps components ## Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 3 minutes).
+	@$(alone) go test -count 1 -timeout 40m -v -tags hypervisors -run TestHypervisors $(TESTFLAGS) ./test/e2e
+
 .PHONY: test-neighbours
 test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 12 minutes).
 	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/neighbours
