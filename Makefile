@@ -18,6 +18,8 @@ SCALEFLAGS ?=
 E2EFLAGS ?=
 # Which mutants, by the names of their patches; none named means all.
 MUTANTS ?=
+# The program moto_server. make test-ec2 installs it here if it is missing.
+MOTO ?= $(CURDIR)/out/moto/bin/moto_server
 
 pinned = go run ./hack/pinned/cmd/pinned -set tools -into bin
 # The linter vets all code, tests included.
@@ -153,6 +155,12 @@ test-fence-agents: deps components ## Build the image of the fence agents as a d
 	@hack/debian-packages debootstrap
 	@go test -count 1 -timeout 30m -v -skip TestLab $(TESTFLAGS) ./test/fenceagents
 	@$(alone) go test -count 1 -v -run TestLab ./test/fenceagents
+
+.PHONY: test-ec2
+test-ec2: deps components ## Test the EC2 driver against moto, and migrate the ledger by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
+	@test -x "$(MOTO)" || micromamba create -y -q -p $(CURDIR)/out/moto -c conda-forge moto=5.1.22
+	@go test -count 1 -v -run TestConformance ./test/ec2 -args -moto "$(MOTO)"
+	@$(alone) go test -count 1 -timeout 30m -v -run TestLedger ./test/ec2 -args -moto "$(MOTO)"
 
 .PHONY: test-neighbours
 test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 12 minutes).

@@ -145,6 +145,9 @@ type Reading struct {
 	Partly bool
 	// Stopping is set, with PowerOn, while the provider is stopping or destroying the machine. It may still write.
 	Stopping bool
+	// Account names the part of the provider in which the machine was seen, such as an account and a region. Who can list
+	// one machine in it can list all. Only drivers with ForgetsOnlyGone need to set it. It is no secret.
+	Account string
 }
 
 // Receipt is a device's answer to a command. It says that the command was taken, not that it worked.
@@ -190,10 +193,16 @@ type Platform interface {
 	Machine(t Target) (identity string, err error)
 }
 
+// Destroyer is implemented by drivers that can be told to destroy a machine instead of switching it off.
+type Destroyer interface {
+	// Destroys reports whether Isolate destroys the target's machine. No drill commands such a target.
+	Destroys(t Target) bool
+}
+
 // RightsChecker is implemented by drivers that can tell whether an account may command its device, and not only read it.
 type RightsChecker interface {
-	// CheckRights returns an error that wraps ErrDenied if the device says that the account may not switch the host off. It
-	// changes nothing.
+	// CheckRights returns an error that wraps ErrDenied if the device says that the account may not switch the host off.
+	// That of a Platform may also wrap ErrUnsupported, if the machine cannot be switched off. It changes nothing.
 	CheckRights(ctx context.Context, t Target) error
 }
 

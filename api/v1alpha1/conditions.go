@@ -166,6 +166,8 @@ const (
 	ReasonDeviceReadsOff   = "DeviceReadsOff"
 	ReasonDeviceRefuted    = "DeviceRefuted"
 	ReasonDeviceSlow       = "DeviceSlow"
+	ReasonMachineUnknown   = "MachineUnknown"
+	ReasonCannotSwitchOff  = "CannotSwitchOff"
 
 	ReasonTimedOut       = "TimedOut"
 	ReasonNothingGuarded = "NothingGuarded"

@@ -28,7 +28,7 @@ type HostDevice struct {
 	// +kubebuilder:validation:MaxLength=253
 	NodeName string `json:"nodeName"`
 	// Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-	// BareMetalHost. It is required, except for some fence agents.
+	// BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Address string `json:"address,omitempty"`
@@ -64,14 +64,20 @@ type HostTemplate struct {
 }
 
 // DeviceMethod controls fence devices through one of the manager's drivers.
-// +kubebuilder:validation:XValidation:rule="self.driver in ['agent', 'metal3'] || has(self.credentialsSecretRef) || !has(self.hostTemplate) && has(self.hosts) && self.hosts.all(h, has(h.credentialsSecretRef))",message="a host has no credentials: set credentialsSecretRef, or credentialsSecretRef in every one of hosts"
-// +kubebuilder:validation:XValidation:rule="self.driver == 'agent' || (!has(self.hosts) || self.hosts.all(h, has(h.address))) && (!has(self.hostTemplate) || has(self.hostTemplate.address))",message="a host has no device: set address in every one of hosts, and in hostTemplate"
-// +kubebuilder:validation:XValidation:rule="has(self.hosts) || has(self.hostTemplate)",message="no host has a device: set hosts or hostTemplate"
+// +kubebuilder:validation:XValidation:rule="self.driver in ['agent', 'metal3', 'ec2'] || has(self.credentialsSecretRef) || !has(self.hostTemplate) && has(self.hosts) && self.hosts.all(h, has(h.credentialsSecretRef))",message="a host has no credentials: set credentialsSecretRef, or credentialsSecretRef in every one of hosts"
+// +kubebuilder:validation:XValidation:rule="self.driver in ['agent', 'ec2'] || has(self.address) || (!has(self.hosts) || self.hosts.all(h, has(h.address))) && (!has(self.hostTemplate) || has(self.hostTemplate.address))",message="a host has no device: set address in every one of hosts, and in hostTemplate"
+// +kubebuilder:validation:XValidation:rule="self.driver == 'ec2' || has(self.address) || has(self.hosts) || has(self.hostTemplate)",message="no host has a device: set hosts or hostTemplate, or address for vsphere and proxmox"
+// +kubebuilder:validation:XValidation:rule="!has(self.address) || self.driver in ['ec2', 'proxmox', 'vsphere']",message="only ec2, proxmox and vsphere have one address for all hosts: set address in hosts or hostTemplate"
 type DeviceMethod struct {
-	// Driver is the name of the driver: ipmi, redfish, metal3 or agent.
+	// Driver is the name of the driver: ipmi, redfish, metal3, ec2, vsphere, proxmox or agent.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Driver string `json:"driver"`
+	// Address is that of the API of a cloud or a hypervisor, which is the device of all selected hosts. Their machines
+	// follow from their Nodes. For ec2 it is by default the public endpoint of each instance's region.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Address string `json:"address,omitempty"`
 	// Port of the devices. By default it is the usual one of the protocol.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
@@ -80,7 +86,7 @@ type DeviceMethod struct {
 	// +kubebuilder:validation:MaxProperties=16
 	Options map[string]string `json:"options,omitempty"`
 	// CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
-	// a fence agent it has a key for each secret parameter.
+	// a fence agent it has a key for each secret parameter. Without one, ec2 uses the identity of the manager's pod.
 	CredentialsSecretRef *SecretReference `json:"credentialsSecretRef,omitempty"`
 	// +listType=map
 	// +listMapKey=nodeName
@@ -263,6 +269,8 @@ type HostReadiness struct {
 	Device string `json:"device,omitempty"`
 	// OnInBoot is the host's boot in which this device last read On.
 	OnInBoot string `json:"onInBoot,omitempty"`
+	// Account is the cloud's account and region in which the machine read On in that boot.
+	Account string `json:"account,omitempty"`
 	// LastGoodRead is when the device last answered with the right identity.
 	LastGoodRead *metav1.Time `json:"lastGoodRead,omitempty"`
 }

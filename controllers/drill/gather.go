@@ -105,7 +105,7 @@ func (r *Reconciler) gatherHost(ctx context.Context, s *state) error {
 		s.node = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: d.NodeName}}
 	}
 	info := s.node.Status.NodeInfo
-	s.host = evidence.Host{Node: d.NodeName, BootID: cmp.Or(d.BootID, info.BootID), SystemUUID: cmp.Or(d.SystemUUID, info.SystemUUID)}
+	s.host = evidence.Host{Node: d.NodeName, BootID: cmp.Or(d.BootID, info.BootID), SystemUUID: cmp.Or(d.SystemUUID, info.SystemUUID), ProviderID: s.node.Spec.ProviderID}
 	maintenance, _, _ := v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now()) // a wrong value is none
 	s.drill = plan.Drill{Host: d.NodeName, Step: plan.DrillStep(d.Step), StepFor: r.Clock.Since(d.StepAt.Time), StepSeenFor: s.timers.KnownFor(string(d.Step)),
 		Scheduled: d.Scheduled, Withdrawn: s.whyWithdrawn(), NodeMissing: missing, Ready: inventory.NodeReady(node), OtherBoot: !missing && info.BootID != s.host.BootID,

@@ -78,7 +78,9 @@ func (r *Reconciler) checkHost(ctx context.Context, s *state, n *corev1.Node) []
 		return []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonOverlap, Message: overlapMessage(n.Name, rival)}}
 	}
 	check := power.Check{Every: s.checkEvery(), HostReady: inventory.NodeReady(n)}
-	if check.HostReady && slices.ContainsFunc(s.previous[n.Name], func(h v1alpha1.HostReadiness) bool { return h.Power == evidence.PowerOff.String() }) {
+	if check.HostReady && slices.ContainsFunc(s.previous[n.Name], func(h v1alpha1.HostReadiness) bool {
+		return h.Power == evidence.PowerOff.String() || h.Power == evidence.PowerGone.String()
+	}) {
 		if lease, err := r.Leases.ReadLive(ctx, r.Live, n.Name); err == nil && lease.Moved {
 			check.RenewedAfter = lease.NotBefore
 		}

@@ -83,3 +83,8 @@ func (w *hostState) device(method string) (power.Device, bool) {
 	}
 	return w.devices[i], true
 }
+
+// deviceAddresses returns, by method, the addresses that the profile now has for the machine of the incident.
+func (w *hostState) deviceAddresses() map[string]string {
+	return power.Addresses(w.profile, power.NodeOf(w.node, w.snapshot.Host))
+}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
@@ -87,7 +86,7 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 // If the profile has another device for the method, and no method for the device, it returns a name of its own. No new
 // reading can then close the attempt or use it as proof. A distrusted method keeps its name.
 func (w *hostState) attemptMethod(a v1alpha1.Attempt) string {
-	now := power.Addresses(w.profile, w.node)
+	now := w.deviceAddresses()
 	if a.Device == "" || now[a.Method] == a.Device || slices.Contains(w.incident.Status.Distrusted, a.Method) {
 		return a.Method
 	}
@@ -107,7 +106,7 @@ func (w *hostState) attemptMethod(a v1alpha1.Attempt) string {
 func (w *hostState) distrusted() []string {
 	s := w.incident.Status
 	out := slices.Clone(s.Distrusted)
-	now := power.Addresses(w.profile, w.node)
+	now := w.deviceAddresses()
 	for _, method := range slices.Sorted(maps.Keys(now)) {
 		lied := func(a v1alpha1.Attempt) bool {
 			return a.Device == now[method] && (slices.Contains(s.Distrusted, a.Method) || slices.Contains(s.Distrusted, methodAtDevice(a)))

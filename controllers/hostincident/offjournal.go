@@ -52,7 +52,7 @@ func (r *Reconciler) recordOffIntent(ctx context.Context, w *hostState, found ve
 	begun := r.Clock.Instant()
 	a := v1alpha1.Attempt{ID: nextAttemptID(w.incident.Status.Attempts), Method: step.Target, Level: int32(step.Level), //nolint:gosec // small
 		State: v1alpha1.AttemptIntended, IntendedAt: metav1.Time{Time: r.Clock.Now()}, By: r.Self, PowerBefore: powerOf(w, step.Target),
-		Device: power.Addresses(w.profile, w.node)[step.Target], CallSeconds: r.callSeconds(w, step.Target), Because: step.Because}
+		Device: w.deviceAddresses()[step.Target], CallSeconds: r.callSeconds(w, step.Target), Because: step.Because}
 	w.incident.Status.Attempts = append(w.incident.Status.Attempts, a)
 	notePowerWasOn(&w.incident.Status, a)
 	r.advance(w, v1alpha1.StepFencing)

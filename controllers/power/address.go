@@ -20,7 +20,7 @@ const ipmiPort = 623
 // port is the method's. The error continues a sentence about the address.
 func cleanAddress(driver, address string, port int) (string, int, error) {
 	address = strings.TrimSpace(address)
-	if _, err := netip.ParseAddr(address); err == nil || address == "" || !slices.Contains([]string{"ipmi", "redfish", "agent"}, driver) {
+	if _, err := netip.ParseAddr(address); err == nil || address == "" || !slices.Contains([]string{"ipmi", "redfish", "agent"}, driver) && !isPlatform(driver) {
 		return address, port, nil // the addresses of other drivers need not be hosts
 	}
 	if !strings.Contains(address, "://") {
@@ -34,6 +34,8 @@ func cleanAddress(driver, address string, port int) (string, int, error) {
 		return "", 0, errors.New("contains a user name: remove it, and put the credentials into the Secret")
 	case u.Scheme == "http" && driver == "redfish":
 		return "", 0, errors.New("begins with http://, but Redfish is only spoken over TLS: write https://")
+	case u.Scheme == "http" && isPlatform(driver):
+		return "", 0, fmt.Errorf("begins with http://, but driver %s only speaks TLS: write https://", driver)
 	}
 	pasted, _ := strconv.Atoi(u.Port()) // digits, or empty
 	switch {

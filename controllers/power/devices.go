@@ -72,7 +72,8 @@ type Device struct {
 	Level  int32
 	// Timeout limits one call, and Settle is how long an accepted Off command may take.
 	Timeout, Settle time.Duration
-	// SystemUUID is compared with the identity that the device reports. It is the Node's, or the pinned one.
+	// SystemUUID is compared with the identity that the device reports. It is the Node's, the pinned one, or the
+	// provider's ID of the machine.
 	SystemUUID string
 	// Err is why this method cannot be used for this host. If it is set, only Method and Level are reliable.
 	Err error
@@ -89,6 +90,17 @@ type Device struct {
 	verified bool
 	// wasOn means that the profile's status has a reading of On in this boot.
 	wasOn bool
+	// account is where the platform showed the machine in that reading.
+	account string
+	// onPlatform means that the driver is a fencing.Platform. machine then tells the host from the others at the address.
+	onPlatform bool
+	machine    string
+	// byProviderID means that the machine's identity comes from the Node's spec, which may outlive the machine. The host
+	// itself does not report it.
+	byProviderID bool
+	// nodeCreated is when the Node was created, and checked is the profile's status.
+	nodeCreated time.Time
+	checked     *v1alpha1.FencingProfileStatus
 	// secret has the device's credentials, as namespace/name. It is empty if the device needs none.
 	secret string
 	// sharedWith is the entry of another host with the same device, or empty.
@@ -121,7 +133,7 @@ func (d Device) nameSecrets(err error) error {
 // Address returns the device's address, port and plug, which identify it. It is empty if the method has none for the
 // host.
 func (d Device) Address() string {
-	return addressOf(d.target.Address, d.target.Port, d.target.Options[fencing.OptionPlug])
+	return addressOf(d.target.Address, d.target.Port, cmp.Or(d.target.Options[fencing.OptionPlug], d.machine))
 }
 
 // ForHost returns the devices of a host in order of level, with credentials. The host gives the boot and the machine that
@@ -138,27 +150,28 @@ func (d *Devices) ForDrill(ctx context.Context, profile *v1alpha1.FencingProfile
 
 // HostOf returns the boot and the machine that a Node shows.
 func HostOf(n *corev1.Node) evidence.Host {
-	return evidence.Host{Node: n.Name, BootID: n.Status.NodeInfo.BootID, SystemUUID: n.Status.NodeInfo.SystemUUID}
+	return evidence.Host{Node: n.Name, BootID: n.Status.NodeInfo.BootID, SystemUUID: n.Status.NodeInfo.SystemUUID, ProviderID: n.Spec.ProviderID}
 }
 
 func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host, drill bool) []Device {
 	var out []Device
-	status := &profile.Status
+	status, node := &profile.Status, NodeOf(node, host)
 	for level, l := range profile.Spec.Levels {
 		for _, m := range l.Methods {
 			address := methodAddress(m, node)
 			verified := drill || IsVerified(profile, host, m.Name, address)
 			var parts []Device
 			for _, with := range deviceMethods(m) {
-				parts = append(parts, d.checkedDevice(ctx, with, node, host.SystemUUID, verified))
+				parts = append(parts, d.checkedDevice(ctx, with, node, host, verified))
 			}
 			dev := joinDevices(node, host.SystemUUID, parts)
 			dev.Method, dev.Level, dev.bootID, dev.generation = m.Name, int32(level+1), host.BootID, profile.Generation //nolint:gosec // at most 8 levels
 			dev.Timeout, dev.Settle = seconds(cmp.Or(m.TimeoutSeconds, 5)), seconds(cmp.Or(m.SettleSeconds, 20))
-			wasOn := func(h v1alpha1.HostReadiness) bool {
-				return h.NodeName == node.Name && h.Method == m.Name && h.Device == address && h.OnInBoot == host.BootID
+			dev.nodeCreated, dev.checked = node.CreationTimestamp.Time, status
+			dev.wasOn, dev.account = readOnInBoot(status, host, m.Name, address)
+			if drill && dev.destroys() {
+				dev.Err = fmt.Errorf("%w: its Off command destroys the machine, so no drill can test it", fencing.ErrUnsupported)
 			}
-			dev.wasOn = host.BootID != "" && (slices.ContainsFunc(status.Readiness, wasOn) || slices.ContainsFunc(status.OtherMethods, wasOn))
 			for _, r := range status.Refuted {
 				if !drill && r.NodeName == node.Name && r.Method == m.Name && r.Device == address {
 					dev.Err = fmt.Errorf("%w (%s): correct the FencingProfile or the cables, and drill host %s", ErrRefuted, r.Message, node.Name)
@@ -171,6 +184,18 @@ func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, 
 		}
 	}
 	return out
+}
+
+// readOnInBoot reports whether the status has a reading of On by the method's device in the host's boot, and in which account.
+func readOnInBoot(status *v1alpha1.FencingProfileStatus, host evidence.Host, method, address string) (wasOn bool, account string) {
+	for _, list := range [][]v1alpha1.HostReadiness{status.Readiness, status.OtherMethods} {
+		for _, h := range list {
+			if h.NodeName == host.Node && h.Method == method && h.Device == address && h.OnInBoot == host.BootID && host.BootID != "" {
+				return true, h.Account
+			}
+		}
+	}
+	return false, ""
 }
 
 // IsVerified reports whether a drill has shown that the method's device at this address belongs to the machine.
@@ -200,14 +225,17 @@ func joinDevices(node *corev1.Node, systemUUID string, parts []Device) Device {
 }
 
 // checkedDevice returns one device of a host. Its error says why it cannot be used.
-func (d *Devices) checkedDevice(ctx context.Context, with v1alpha1.DeviceMethod, node *corev1.Node, systemUUID string, verified bool) Device {
+func (d *Devices) checkedDevice(ctx context.Context, with v1alpha1.DeviceMethod, node *corev1.Node, host evidence.Host, verified bool) Device {
 	dev, err := d.device(ctx, with, node)
 	dev.verified = verified
 	if !dev.pinned {
-		dev.SystemUUID = systemUUID
+		dev.SystemUUID = host.SystemUUID
 	}
 	if !dev.addressOnly {
 		dev.target.Identity = dev.SystemUUID
+	}
+	if platform, is := dev.driver.(fencing.Platform); is && err == nil {
+		err = dev.findMachine(platform, host)
 	}
 	if err == nil {
 		err = dev.checkAmbiguous()
@@ -236,12 +264,12 @@ func (d *Devices) device(ctx context.Context, with v1alpha1.DeviceMethod, node *
 		return dev, err
 	}
 	dev.target = fencing.Target{Node: node.Name, Address: h.Address, Port: h.port, Options: h.Options}
-	dev.sharedWith = entries.otherHostAt(h, node.Name)
+	dev.machine, dev.sharedWith = h.machine, entries.otherHostAt(h, node.Name)
 	secret := cmp.Or(h.CredentialsSecretRef, with.CredentialsSecretRef)
 	if secret != nil {
 		dev.secret = d.Namespace + "/" + secret.Name
 	}
-	if dev.driver.Describe().ReadsSecrets {
+	if what := dev.driver.Describe(); what.ReadsSecrets || what.SecretOptional && secret == nil {
 		if secret != nil {
 			dev.target.Secret = secret.Name
 		}

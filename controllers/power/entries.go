@@ -81,27 +81,30 @@ func (e *entryIndex) add(ctx context.Context, cache client.Reader, p *v1alpha1.F
 func (e *entryIndex) addDevices(ctx context.Context, cache client.Reader, p *v1alpha1.FencingProfile, m v1alpha1.DeviceMethod) error {
 	for _, h := range m.Hosts {
 		from := deviceEntry{h.NodeName, p.Name}
-		if h, err := completeEntry(m, h); err == nil {
+		if h, err := completeEntry(m, h); err == nil && !isPlatform(m.Driver) {
 			e.addDevice(h, from)
 		}
 		if key := fencing.MachineKey(h.PinnedSystemUUID); key != "" {
 			e.byIdentity[key] = append(e.byIdentity[key], from)
 		}
 	}
-	if m.HostTemplate == nil {
+	if m.HostTemplate == nil && !isPlatform(m.Driver) {
 		return nil
 	}
 	e.templated = true
 	return e.addTemplated(ctx, cache, p, m)
 }
 
-// addTemplated adds the devices of the Nodes that the profile selects and does not list.
+// addTemplated adds the devices of the Nodes that the profile selects and does not list. On a platform it adds
+// the listed ones too, because their machines follow from their Nodes.
 func (e *entryIndex) addTemplated(ctx context.Context, cache client.Reader, p *v1alpha1.FencingProfile, m v1alpha1.DeviceMethod) error {
 	listed := map[string]bool{}
-	for _, h := range m.Hosts {
-		listed[h.NodeName] = true
+	if !isPlatform(m.Driver) {
+		for _, h := range m.Hosts {
+			listed[h.NodeName] = true
+		}
+		m.Hosts = nil
 	}
-	m.Hosts = nil
 	var nodes corev1.NodeList
 	if err := cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 		return fmt.Errorf("list Nodes: %w", err)
@@ -139,5 +142,5 @@ func deviceKey(h entry) string {
 	if ip, err := netip.ParseAddr(address); err == nil {
 		address = ip.Unmap().String()
 	}
-	return addressOf(address, h.port, h.Options[fencing.OptionPlug])
+	return addressOf(address, h.port, h.plug())
 }

@@ -31,6 +31,9 @@ func (d Device) checkIdentity(identity string) error {
 	if differs == nil {
 		return nil
 	}
+	if d.onPlatform {
+		return fmt.Errorf("%w: %s was asked for machine %q, and answers for %q: correct the address in the FencingProfile", fencing.ErrIdentity, d.Address(), d.SystemUUID, identity)
+	}
 	if identity == "" && !d.addressOnly {
 		if d.verified {
 			return d.checkShared()
@@ -151,7 +154,7 @@ func FormatIdentity(systemUUID string) string { return fencing.Normalise(systemU
 // namesHost reports whether the device's own report shows that it is the host's. Of several devices, each checks its own.
 func (d Device) namesHost(identity string) bool {
 	if len(d.parts) > 0 {
-		return !slices.ContainsFunc(d.parts, func(p Device) bool { return p.addressOnly || p.verified })
+		return !slices.ContainsFunc(d.parts, func(p Device) bool { return p.addressOnly || p.verified || p.byProviderID })
 	}
-	return fencing.SameMachine(identity, d.SystemUUID) == nil
+	return !d.byProviderID && fencing.SameMachine(identity, d.SystemUUID) == nil
 }

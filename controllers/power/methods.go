@@ -59,7 +59,7 @@ func methodAddress(m v1alpha1.FencingMethod, node *corev1.Node) string {
 		if err != nil {
 			return ""
 		}
-		all = append(all, addressOf(h.Address, h.port, h.Options[fencing.OptionPlug]))
+		all = append(all, addressOf(h.Address, h.port, h.plug()))
 	}
 	return joinAddresses(all)
 }
@@ -82,15 +82,22 @@ func addressOf(address string, port int, plug string) string {
 type entry struct {
 	v1alpha1.HostDevice
 	port int
+	// machine is set if the device is a platform.
+	machine string
 }
 
-// hostEntry returns the host's device. The template of the method is for hosts that are not listed.
+// plug returns what tells the host from the others at the device's address, or an empty string.
+func (e entry) plug() string { return cmp.Or(e.Options[fencing.OptionPlug], e.machine) }
+
+// hostEntry returns the host's device. The template of the method is for hosts that are not listed. A platform needs
+// neither.
 func hostEntry(m v1alpha1.DeviceMethod, node *corev1.Node) (entry, error) {
 	h := v1alpha1.HostDevice{NodeName: node.Name}
 	i := slices.IndexFunc(m.Hosts, func(h v1alpha1.HostDevice) bool { return h.NodeName == node.Name })
 	switch {
 	case i >= 0:
 		h = m.Hosts[i]
+	case m.HostTemplate == nil && isPlatform(m.Driver):
 	case m.HostTemplate == nil:
 		return entry{}, fmt.Errorf("%w: add %s to its hosts", ErrUnlisted, node.Name)
 	default:
@@ -105,7 +112,11 @@ func hostEntry(m v1alpha1.DeviceMethod, node *corev1.Node) (entry, error) {
 			}
 		}
 	}
-	return completeEntry(m, h)
+	out, err := completeEntry(m, h)
+	if isPlatform(m.Driver) {
+		out.machine = machineName(node)
+	}
+	return out, err
 }
 
 func completeEntry(m v1alpha1.DeviceMethod, h v1alpha1.HostDevice) (entry, error) {
@@ -115,12 +126,12 @@ func completeEntry(m v1alpha1.DeviceMethod, h v1alpha1.HostDevice) (entry, error
 	}
 	maps.Copy(options, h.Options)
 	h.Options = options
-	address, port, err := cleanAddress(m.Driver, h.Address, int(m.Port))
+	address, port, err := cleanAddress(m.Driver, cmp.Or(h.Address, m.Address), int(m.Port))
 	if err != nil {
 		err = fmt.Errorf("%w: the address of host %s %w", fencing.ErrInvalidTarget, h.NodeName, err)
 	}
 	h.Address = address
-	return entry{h, port}, err
+	return entry{HostDevice: h, port: port}, err
 }
 
 // expand replaces the fields of the Node in a value of a template.

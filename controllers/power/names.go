@@ -59,13 +59,16 @@ func (n *NameResolver) resolveAll(ctx context.Context) {
 	}
 }
 
-// listedAddresses returns the addresses of the devices that the profile lists by host.
+// listedAddresses returns the addresses of the profile's platforms, and of the devices that it lists by host.
 func listedAddresses(p *v1alpha1.FencingProfile) (all []string) {
 	for _, l := range p.Spec.Levels {
 		for _, m := range l.Methods {
 			for _, d := range deviceMethods(m) {
+				if e, err := completeEntry(d, v1alpha1.HostDevice{}); err == nil && e.Address != "" {
+					all = append(all, e.Address)
+				}
 				for _, h := range d.Hosts {
-					if e, err := completeEntry(d, h); err == nil {
+					if e, err := completeEntry(d, h); err == nil && e.Address != "" {
 						all = append(all, e.Address)
 					}
 				}

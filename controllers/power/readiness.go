@@ -27,6 +27,9 @@ const (
 	heavyRetry = time.Minute
 	// rightsEvery is how often a device is asked whether the account may command it.
 	rightsEvery = time.Hour
+	// platformRightsRetry is how soon a platform that has refused is asked again. All hosts share its limit of requests,
+	// and an account that may only read can be meant to stay so.
+	platformRightsRetry = 5 * time.Minute
 )
 
 // Check is what the regular check of a device needs to know.
@@ -49,11 +52,11 @@ func (d *Devices) Readiness(ctx context.Context, dev Device, c Check) (h v1alpha
 	}
 	d.mu.Lock()
 	r := d.record(dev)
-	r.contradicted = r.contradicted || a.err == nil && a.Power == fencing.PowerOff && r.offRunSince != 0 && r.offRunSince < c.RenewedAfter
+	r.contradicted = r.contradicted || a.err == nil && powerStates[a.Power].OffOrGone() && r.offRunSince != 0 && r.offRunSince < c.RenewedAfter
 	known := *r
 	d.mu.Unlock()
 	if known.onInBoot(dev) {
-		h.OnInBoot = dev.bootID
+		h.OnInBoot, h.Account = dev.bootID, known.accountInBoot(dev)
 	}
 	if a.err == nil {
 		h.Power = a.Power.String()
@@ -82,7 +85,7 @@ func (d *Devices) readForCheck(ctx context.Context, dev Device, c Check) answer 
 	}
 	a, isNew := d.readOlderThan(ctx, dev, func(last answer) time.Duration {
 		age := every
-		if last.err != nil || last.Partly || known.rightsErr != nil || last.Power != fencing.PowerOn && (c.HostReady || last.Power == fencing.PowerUnreadable) {
+		if last.err != nil || last.Partly || known.rightsErr != nil && !dev.onPlatform || last.Power != fencing.PowerOn && (c.HostReady || last.Power == fencing.PowerUnreadable) {
 			age = retry
 		}
 		if last.urgent {
@@ -101,7 +104,8 @@ func (d *Devices) readForCheck(ctx context.Context, dev Device, c Check) answer 
 func (d *Devices) checkRights(ctx context.Context, dev Device) {
 	d.mu.Lock()
 	r := d.record(dev)
-	due := r.rightsAt == 0 || r.rightsErr != nil || d.Clock.Instant().Sub(r.rightsAt) >= rightsEvery
+	age := d.Clock.Instant().Sub(r.rightsAt)
+	due := r.rightsAt == 0 || age >= rightsEvery || r.rightsErr != nil && (!dev.onPlatform || age >= platformRightsRetry)
 	d.mu.Unlock()
 	driver, can := dev.driver.(fencing.RightsChecker)
 	if !can || !due {
@@ -114,7 +118,12 @@ func (d *Devices) checkRights(ctx context.Context, dev Device) {
 	defer end(false)
 	call, cancel := context.WithTimeout(ctx, dev.Timeout)
 	defer cancel()
-	if err = driver.CheckRights(call, dev.target); !errors.Is(err, fencing.ErrDenied) {
+	switch err = driver.CheckRights(call, dev.target); {
+	case dev.onPlatform && (errors.Is(err, fencing.ErrDenied) || errors.Is(err, fencing.ErrUnsupported)):
+		err = whyNotSwitchedOff(dev.nameSecrets(err))
+	case dev.onPlatform && err != nil:
+		return // it may be throttling: the last answer stands, and the next reading asks again
+	case !errors.Is(err, fencing.ErrDenied):
 		err = nil
 	}
 	d.mu.Lock()
@@ -138,6 +147,10 @@ func (r *record) whyNotReady(dev Device, a answer) (reason, message string) {
 		return v1alpha1.ReasonIdentityMismatch, err.Error()
 	case a.Partly:
 		return v1alpha1.ReasonPartlyOn, a.Detail + ", in the order of the method: switch the power supply on, or correct the device that reads Off"
+	case dev.onPlatform && a.Power == fencing.PowerGone:
+		return v1alpha1.ReasonMachineUnknown, "the machine is gone (" + a.Detail + "): if the host runs, delete its Node and restart its kubelet, so that it registers with its own spec.providerID"
+	case dev.onPlatform && r.identity(dev, a) == evidence.IdentityNeverOn:
+		return v1alpha1.ReasonDeviceReadsOff, "machine " + dev.SystemUUID + " is not known to run in this boot of the host (" + a.Detail + "): if the host runs, spec.providerID of its Node names another machine, so delete the Node and restart its kubelet"
 	case a.Power != fencing.PowerOn && a.Power != fencing.PowerOff:
 		return v1alpha1.ReasonDeviceUnreadable, "the device answers " + a.Power.String() + ": " + a.Detail
 	case r.contradicted:
@@ -162,6 +175,7 @@ func reasonOf(err error) string {
 		{fencing.ErrSecretMissing, v1alpha1.ReasonSecretMissing}, {fencing.ErrSecretMalformed, v1alpha1.ReasonSecretMalformed},
 		{ErrUnlisted, v1alpha1.ReasonHostUnlisted}, {ErrRefuted, v1alpha1.ReasonDeviceRefuted}, {fencing.ErrIdentity, v1alpha1.ReasonIdentityMismatch},
 		{fencing.ErrDenied, v1alpha1.ReasonDeviceDenied}, {ErrIdentityShared, v1alpha1.ReasonIdentityShared}, {ErrAddressShared, v1alpha1.ReasonAddressShared},
+		{ErrMachineUnknown, v1alpha1.ReasonMachineUnknown}, {fencing.ErrNotFound, v1alpha1.ReasonMachineUnknown}, {ErrCannotSwitchOff, v1alpha1.ReasonCannotSwitchOff},
 	} {
 		if errors.Is(err, k.err) {
 			return k.reason

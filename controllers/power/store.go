@@ -4,6 +4,7 @@
 package power
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -46,7 +47,9 @@ type record struct {
 	// wasOn is true once every part of the device has read On. contradicted is true after it has read Off while the host
 	// ran, until it reads On again.
 	wasOn, contradicted bool
-	// offRunSince is when the device first read Off after its last On. It is zero if it has not.
+	// account is where a platform showed the machine when it last read On.
+	account string
+	// offRunSince is when the device first read Off or Gone after its last On. It is zero if it has not.
 	offRunSince evidence.Instant
 	// history has the fields that cover all readings in this boot.
 	history evidence.Power
@@ -105,9 +108,10 @@ func (d *Devices) store(dev Device, a answer) {
 	switch {
 	case a.err != nil:
 		return
+	case a.Stopping: // it may be the machine that had the Node before this boot
 	case a.Power == fencing.PowerOn && !a.Partly:
-		r.wasOn, r.contradicted, r.offRunSince = true, false, 0
-	case a.Power == fencing.PowerOff && r.offRunSince == 0:
+		r.wasOn, r.contradicted, r.offRunSince, r.account = true, false, 0, a.Account
+	case powerStates[a.Power].OffOrGone() && r.offRunSince == 0:
 		r.offRunSince = a.at + evidence.Instant(a.took) + 1
 	}
 	if identity := r.identity(dev, a); identity == evidence.IdentityMatches || identity == evidence.IdentityNeverOn && a.Power == fencing.PowerOn {
@@ -140,6 +144,14 @@ func (r *record) addToHistory(state evidence.PowerState, began, complete evidenc
 
 // onInBoot reports whether every part of the device has read On in this boot, and nothing has spoken against it since.
 func (r *record) onInBoot(dev Device) bool { return (r.wasOn || dev.wasOn) && !r.contradicted }
+
+// accountInBoot returns the account in which the machine has read On in this boot, or an empty string.
+func (r *record) accountInBoot(dev Device) string {
+	if !r.onInBoot(dev) {
+		return ""
+	}
+	return cmp.Or(r.account, dev.account)
+}
 
 // identity says whether an answer counts as the host's. A device that does not name the host may be any machine's, or an
 // unused outlet, unless each of its parts has read On in this boot.
@@ -175,7 +187,7 @@ func (r *record) evidence(dev Device, a *answer) evidence.Power {
 		out.At, out.Took, out.UnreadReason = a.at, a.took, a.err.Error()
 	default:
 		out.At, out.Took, out.UnreadReason = a.at, a.took, a.Detail
-		out.State, out.Identity = powerStates[a.Power], r.identity(dev, *a)
+		out.State, out.Identity, out.Stopping = powerStates[a.Power], r.identity(dev, *a), a.Stopping
 	}
 	return out
 }

@@ -79,6 +79,8 @@ type Power struct {
 	KeepsOff string
 	State    PowerState
 	Identity Identity
+	// Stopping is set, with PowerOn, while the provider stops or destroys the machine. That can take minutes.
+	Stopping bool
 	// At is when the reading began, and Took how long it took.
 	At   Instant
 	Took time.Duration

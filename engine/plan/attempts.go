@@ -31,6 +31,8 @@ func (m *planner) attemptOutcome(a evidence.Attempt) (as evidence.AttemptState, 
 	switch {
 	case a.Unsettled() && a.CallEnded && a.EffectOverdue && m.machineReplaced():
 		return evidence.AttemptSuperseded, "the command was given to machine " + m.seen.Host.SystemUUID + ", which no longer has the Node's name"
+	case m.stopping(a.Method):
+		return "", ""
 	case a.State == evidence.AttemptAccepted && state.OffOrGone():
 		return evidence.AttemptSettled, reads
 	case a.State == evidence.AttemptAccepted && state == evidence.PowerOn && overdue:
@@ -55,6 +57,11 @@ func (m *planner) power(method string) evidence.PowerState {
 		}
 	}
 	return evidence.PowerUnread
+}
+
+// stopping reports whether the method's provider is stopping or destroying the machine of the incident.
+func (m *planner) stopping(method string) bool {
+	return m.power(method) == evidence.PowerOn && slices.ContainsFunc(m.seen.Power, func(p evidence.Power) bool { return p.Method == method && p.Stopping })
 }
 
 // powerSince returns that reading and its start time, if the reading started at since or later.

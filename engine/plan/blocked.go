@@ -95,7 +95,10 @@ var endingRefusals = []string{"Maintenance", "ConfirmAfter", "OffNotSettled", "U
 // remedy returns the reason and the advice for an incident that makes no progress.
 func (m *planner) remedy() (by, words string) {
 	r, _ := m.refusalOf("Fence", "Release", "Return", "Recover", "Resolve")
+	open, _ := m.firstUnsettled()
 	switch {
+	case r.By == "UnsettledAttempt" && m.stopping(open.Method):
+		return BlockUnsettledAttempt, r.Because + ". Its pods move when it has stopped: wait, or destroy the machine at its provider"
 	case r.What != "Return" && slices.Contains(endingRefusals, r.By):
 		return "", ""
 	case !m.seen.Node.Read || !m.seen.Lease.Read || !m.seen.Listed:

@@ -317,6 +317,9 @@ func (m *planner) beingRead(method string) bool {
 
 func (m *planner) describeUnsettled() string {
 	a, _ := m.firstUnsettled()
+	if m.stopping(a.Method) {
+		return fmt.Sprintf("Off command %s by %s is %s, and the machine is stopping", a.ID, a.Method, a.State)
+	}
 	return fmt.Sprintf("Off command %s by %s is %s, and its effect is not known yet", a.ID, a.Method, a.State)
 }
 

@@ -82,6 +82,9 @@ func (m *planner) switchOn() {
 	if !m.seen.SameBoot() || !m.seen.Journal.ProofRecorded || m.offMayStillCome() || m.machineGone() {
 		return
 	}
+	if slices.ContainsFunc(commanded, func(p evidence.Power) bool { return m.stopping(p.Method) }) {
+		return // its owner destroys it
+	}
 	if m.anyReads(evidence.PowerOn, commanded) && !m.anyReads(evidence.PowerOff, m.seen.Power) {
 		if !m.seen.Journal.PowerBack.SeenOn && m.powerOwed() {
 			m.add(Action{Kind: RecordPowerOn, Because: "the host's device reads On again"})

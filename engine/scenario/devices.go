@@ -16,6 +16,8 @@ import (
 type session struct {
 	begun time.Duration
 	state evidence.PowerState // at the session's start, which a slow device may still report at its end
+	// stopping is true if the provider was stopping the machine.
+	stopping bool
 }
 
 // call is one Off command. It ends at ends; a new leader waits for length before it counts the call as ended.
@@ -42,7 +44,7 @@ func (w *Simulation) readDevices(acting bool) {
 		case known && age > 0 && w.now-time.Duration(last.At) < age:
 		case known && d.duration > 0 && last.Fresh(evidence.Instant(w.now)) && last.At >= w.Snapshot().ReadingValidFrom(d.Method):
 		default:
-			w.observer.reading[d.Method] = &session{begun: w.now, state: d.onRead(d.actualState(w))}
+			w.observer.reading[d.Method] = &session{begun: w.now, state: d.onRead(d.actualState(w)), stopping: w.now < w.stoppingUntil}
 			w.endReading(d)
 		}
 	}
@@ -57,6 +59,7 @@ func (w *Simulation) endReading(d *device) {
 	delete(w.observer.reading, d.Method)
 	p, was := d.Power, w.observer.power[d.Method]
 	p.State, p.At, p.Took = s.state, evidence.Instant(s.begun), d.duration
+	p.Stopping = s.stopping && s.state == evidence.PowerOn
 	p.LastState, p.OffSince, p.HasOff, p.LastOff, p.HasOn, p.LastOn = was.LastState, was.OffSince, was.HasOff, was.LastOff, was.HasOn, was.LastOn
 	if boot := w.observedHost().BootID; boot == w.observer.offBoot[d.Method] {
 		p.FirstOff = was.FirstOff
@@ -174,6 +177,26 @@ func (w *Simulation) finishOff(d *device, id string) {
 	a.State, d.keepsOff = state, d.KeepsOff != "" && state != evidence.AttemptFailed
 	w.logf("%s answers the command: %s", d.Method, state)
 	w.observer.changed = true
+}
+
+// stopSlowly has the provider say "stopping" for a time. Then it does what it was asked.
+func (w *Simulation) stopSlowly(takes time.Duration, effect func()) {
+	w.stoppingUntil = w.now + takes
+	w.schedule(takes, effect)
+}
+
+// slowStop is how a provider takes commands if it needs time to stop a machine.
+func slowStop(takes time.Duration) func(*Simulation, func()) evidence.AttemptState {
+	return func(w *Simulation, effect func()) evidence.AttemptState {
+		switch {
+		case w.now < w.stoppingUntil:
+		case w.host.powered:
+			w.stopSlowly(takes, effect)
+		default:
+			return w.acceptCommand(effect)
+		}
+		return evidence.AttemptAccepted
+	}
 }
 
 // recordPowerOwed journals with an Off command that the host is to be switched on again, if its device reads On.

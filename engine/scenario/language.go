@@ -172,6 +172,15 @@ var phrases = []phrase{
 		d.duration, err = time.ParseDuration(a[1])
 		return err
 	}},
+	{"device <method> stops machines in <span>", func(w *Simulation, a []string) error {
+		takes, err := time.ParseDuration(a[1])
+		return errors.Join(err, onDevice(func(d *device) { d.onCommand = slowStop(takes) })(w, a))
+	}},
+	{"owner terminates the machine, which takes <span>", func(w *Simulation, a []string) error {
+		takes, err := time.ParseDuration(a[0])
+		w.stopSlowly(takes, func() { w.losePower(); w.host.destroyed = true })
+		return err
+	}},
 	{"device <method> is gone while the host is off", onDevice(func(d *device) {
 		d.onRead = func(truth evidence.PowerState) evidence.PowerState {
 			return map[evidence.PowerState]evidence.PowerState{evidence.PowerOn: evidence.PowerOn}[truth]

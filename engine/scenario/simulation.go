@@ -54,6 +54,8 @@ type Simulation struct {
 	alone bool
 
 	host host
+	// stoppingUntil is when the provider will have stopped or destroyed the machine.
+	stoppingUntil time.Duration
 	// pods are the guarded pods on the host, and unguarded the others that have a volume.
 	pods, unguarded []*pod
 	// replacements are the pods that have left the host, until their successors have a host.
@@ -214,6 +216,9 @@ func (d *device) actualState(w *Simulation) evidence.PowerState {
 	}
 	if d.CoversHost && w.host.destroyed {
 		return evidence.PowerGone
+	}
+	if w.now < w.stoppingUntil {
+		return evidence.PowerOn
 	}
 	if (d.CoversHost && !w.host.powered) || (!d.CoversHost && w.cutBy[d.Method]) {
 		return evidence.PowerOff

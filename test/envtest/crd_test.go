@@ -270,7 +270,12 @@ var refusals = []struct {
 	{
 		"a driver for no host", validProfile,
 		[]string{"-spec.levels.0.methods.0.ipmi", "spec.levels.0.methods.0.device={driver: redfish, credentialsSecretRef: {name: a}}"},
-		"no host has a device: set hosts or hostTemplate",
+		"no host has a device: set hosts or hostTemplate, or address for vsphere and proxmox",
+	},
+	{
+		"one address for all BMCs", validProfile,
+		[]string{"-spec.levels.0.methods.0.ipmi", "spec.levels.0.methods.0.device={driver: redfish, address: a, credentialsSecretRef: {name: a}}"},
+		"only ec2, proxmox and vsphere have one address for all hosts: set address in hosts or hostTemplate",
 	},
 	{
 		"a fence agent with the timeout of a BMC", validProfile,

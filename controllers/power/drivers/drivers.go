@@ -8,9 +8,12 @@ import (
 	"context"
 	"net/http"
 
+	_ "golang.org/x/crypto/x509roots/fallback" // the manager's image has no certificate authorities, and clouds use public ones
+
 	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/agents"
+	"github.com/holdfast-dev/holdfast/fencing/ec2"
 	"github.com/holdfast-dev/holdfast/fencing/ipmi"
 	"github.com/holdfast-dev/holdfast/fencing/metal3"
 	"github.com/holdfast-dev/holdfast/fencing/names"
@@ -32,6 +35,7 @@ func All(f Fencer) power.Drivers {
 	all := fencing.Registry{}
 	all.Add(ipmi.New())
 	all.Add(redfish.New())
+	all.Add(ec2.New())
 	all.Add(metal3.New(metal3.API{URL: f.APIServer, Client: f.Client}))
 	all.Add(agents.New(agents.Socket{Path: f.AgentsSocket, Token: f.Token}))
 	return power.DriversOf(all)
