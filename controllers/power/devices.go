@@ -168,7 +168,7 @@ func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, 
 			dev.Method, dev.Level, dev.bootID, dev.generation = m.Name, int32(level+1), host.BootID, profile.Generation //nolint:gosec // at most 8 levels
 			dev.Timeout, dev.Settle = seconds(cmp.Or(m.TimeoutSeconds, 5)), seconds(cmp.Or(m.SettleSeconds, 20))
 			dev.nodeCreated, dev.checked = node.CreationTimestamp.Time, status
-			dev.wasOn, dev.account = readOnInBoot(status, host, m.Name, address)
+			dev.wasOn, dev.account = readOnInBoot(status, node.Name, host.BootID, m.Name, address)
 			if drill && dev.destroys() {
 				dev.Err = fmt.Errorf("%w: its Off command destroys the machine, so no drill can test it", fencing.ErrUnsupported)
 			}
@@ -187,10 +187,10 @@ func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, 
 }
 
 // readOnInBoot reports whether the status has a reading of On by the method's device in the host's boot, and in which account.
-func readOnInBoot(status *v1alpha1.FencingProfileStatus, host evidence.Host, method, address string) (wasOn bool, account string) {
+func readOnInBoot(status *v1alpha1.FencingProfileStatus, node, boot, method, address string) (wasOn bool, account string) {
 	for _, list := range [][]v1alpha1.HostReadiness{status.Readiness, status.OtherMethods} {
 		for _, h := range list {
-			if h.NodeName == host.Node && h.Method == method && h.Device == address && h.OnInBoot == host.BootID && host.BootID != "" {
+			if h.NodeName == node && h.Method == method && h.Device == address && h.OnInBoot == boot && boot != "" {
 				return true, h.Account
 			}
 		}

@@ -486,6 +486,20 @@ func TestEscapesOfAProbeAreAccepted(t *testing.T) {
 	}
 }
 
+func TestAPlatformNeedsNoHosts(t *testing.T) {
+	for _, device := range []string{
+		"{driver: ec2}",
+		"{driver: ec2, hosts: [{nodeName: node-1, options: {action: terminate}}]}",
+		"{driver: vsphere, address: a, credentialsSecretRef: {name: a}}",
+		"{driver: proxmox, address: a, credentialsSecretRef: {name: a}, hosts: [{nodeName: node-1, pinnedSystemUUID: b}]}",
+	} {
+		profile := object(t, validProfile, "-spec.levels.0.methods.0.ipmi", "spec.levels.0.methods.0.device="+device)
+		if err := cluster.Client.Create(t.Context(), profile, client.DryRunAll); err != nil {
+			t.Errorf("%s: %v", device, err)
+		}
+	}
+}
+
 // TestImportedProfilesAreValid creates the profiles that kubectl guard import-template makes.
 func TestImportedProfilesAreValid(t *testing.T) {
 	files, err := filepath.Glob("../../cmd/kubectl-guard/medik8s/testdata/profiles/*.yaml")

@@ -215,10 +215,17 @@ spec:
                             description: DeviceMethod controls fence devices through
                               one of the manager's drivers.
                             properties:
+                              address:
+                                description: |-
+                                  Address is that of the API of a cloud or a hypervisor, which is the device of all selected hosts. Their machines
+                                  follow from their Nodes. For ec2 it is by default the public endpoint of each instance's region.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
                               credentialsSecretRef:
                                 description: |-
                                   CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
-                                  a fence agent it has a key for each secret parameter.
+                                  a fence agent it has a key for each secret parameter. Without one, ec2 uses the identity of the manager's pod.
                                 properties:
                                   name:
                                     maxLength: 253
@@ -229,7 +236,7 @@ spec:
                                 type: object
                               driver:
                                 description: 'Driver is the name of the driver: ipmi,
-                                  redfish, metal3 or agent.'
+                                  redfish, metal3, ec2, vsphere, proxmox or agent.'
                                 maxLength: 63
                                 minLength: 1
                                 type: string
@@ -262,7 +269,7 @@ spec:
                                     address:
                                       description: |-
                                         Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                        BareMetalHost. It is required, except for some fence agents.
+                                        BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -335,16 +342,22 @@ spec:
                             x-kubernetes-validations:
                             - message: 'a host has no credentials: set credentialsSecretRef,
                                 or credentialsSecretRef in every one of hosts'
-                              rule: self.driver in ['agent', 'metal3'] || has(self.credentialsSecretRef)
+                              rule: self.driver in ['agent', 'metal3', 'ec2'] || has(self.credentialsSecretRef)
                                 || !has(self.hostTemplate) && has(self.hosts) && self.hosts.all(h,
                                 has(h.credentialsSecretRef))
                             - message: 'a host has no device: set address in every
                                 one of hosts, and in hostTemplate'
-                              rule: self.driver == 'agent' || (!has(self.hosts) ||
-                                self.hosts.all(h, has(h.address))) && (!has(self.hostTemplate)
-                                || has(self.hostTemplate.address))
-                            - message: 'no host has a device: set hosts or hostTemplate'
-                              rule: has(self.hosts) || has(self.hostTemplate)
+                              rule: self.driver in ['agent', 'ec2'] || has(self.address)
+                                || (!has(self.hosts) || self.hosts.all(h, has(h.address)))
+                                && (!has(self.hostTemplate) || has(self.hostTemplate.address))
+                            - message: 'no host has a device: set hosts or hostTemplate,
+                                or address for vsphere and proxmox'
+                              rule: self.driver == 'ec2' || has(self.address) || has(self.hosts)
+                                || has(self.hostTemplate)
+                            - message: 'only ec2, proxmox and vsphere have one address
+                                for all hosts: set address in hosts or hostTemplate'
+                              rule: '!has(self.address) || self.driver in [''ec2'',
+                                ''proxmox'', ''vsphere'']'
                           devices:
                             description: Devices are several devices of each host
                               that must all be off, such as the outlets of two power
@@ -353,10 +366,17 @@ spec:
                               description: DeviceMethod controls fence devices through
                                 one of the manager's drivers.
                               properties:
+                                address:
+                                  description: |-
+                                    Address is that of the API of a cloud or a hypervisor, which is the device of all selected hosts. Their machines
+                                    follow from their Nodes. For ec2 it is by default the public endpoint of each instance's region.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
                                 credentialsSecretRef:
                                   description: |-
                                     CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
-                                    a fence agent it has a key for each secret parameter.
+                                    a fence agent it has a key for each secret parameter. Without one, ec2 uses the identity of the manager's pod.
                                   properties:
                                     name:
                                       maxLength: 253
@@ -367,7 +387,8 @@ spec:
                                   type: object
                                 driver:
                                   description: 'Driver is the name of the driver:
-                                    ipmi, redfish, metal3 or agent.'
+                                    ipmi, redfish, metal3, ec2, vsphere, proxmox or
+                                    agent.'
                                   maxLength: 63
                                   minLength: 1
                                   type: string
@@ -401,7 +422,7 @@ spec:
                                       address:
                                         description: |-
                                           Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                          BareMetalHost. It is required, except for some fence agents.
+                                          BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -474,16 +495,22 @@ spec:
                               x-kubernetes-validations:
                               - message: 'a host has no credentials: set credentialsSecretRef,
                                   or credentialsSecretRef in every one of hosts'
-                                rule: self.driver in ['agent', 'metal3'] || has(self.credentialsSecretRef)
-                                  || !has(self.hostTemplate) && has(self.hosts) &&
-                                  self.hosts.all(h, has(h.credentialsSecretRef))
+                                rule: self.driver in ['agent', 'metal3', 'ec2'] ||
+                                  has(self.credentialsSecretRef) || !has(self.hostTemplate)
+                                  && has(self.hosts) && self.hosts.all(h, has(h.credentialsSecretRef))
                               - message: 'a host has no device: set address in every
                                   one of hosts, and in hostTemplate'
-                                rule: self.driver == 'agent' || (!has(self.hosts)
-                                  || self.hosts.all(h, has(h.address))) && (!has(self.hostTemplate)
-                                  || has(self.hostTemplate.address))
-                              - message: 'no host has a device: set hosts or hostTemplate'
-                                rule: has(self.hosts) || has(self.hostTemplate)
+                                rule: self.driver in ['agent', 'ec2'] || has(self.address)
+                                  || (!has(self.hosts) || self.hosts.all(h, has(h.address)))
+                                  && (!has(self.hostTemplate) || has(self.hostTemplate.address))
+                              - message: 'no host has a device: set hosts or hostTemplate,
+                                  or address for vsphere and proxmox'
+                                rule: self.driver == 'ec2' || has(self.address) ||
+                                  has(self.hosts) || has(self.hostTemplate)
+                              - message: 'only ec2, proxmox and vsphere have one address
+                                  for all hosts: set address in hosts or hostTemplate'
+                                rule: '!has(self.address) || self.driver in [''ec2'',
+                                  ''proxmox'', ''vsphere'']'
                             maxItems: 4
                             minItems: 2
                             type: array
@@ -522,7 +549,7 @@ spec:
                                     address:
                                       description: |-
                                         Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                        BareMetalHost. It is required, except for some fence agents.
+                                        BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -904,6 +931,10 @@ spec:
                   description: HostReadiness says whether one host could be fenced
                     now.
                   properties:
+                    account:
+                      description: Account is the cloud's account and region in which
+                        the machine read On in that boot.
+                      type: string
                     device:
                       description: 'Device that was read: its address, with port and
                         plug if they are set.'
@@ -947,6 +978,10 @@ spec:
                   description: HostReadiness says whether one host could be fenced
                     now.
                   properties:
+                    account:
+                      description: Account is the cloud's account and region in which
+                        the machine read On in that boot.
+                      type: string
                     device:
                       description: 'Device that was read: its address, with port and
                         plug if they are set.'
