@@ -17,9 +17,7 @@ import (
 const (
 	// maxReaders limits the configurations that are read at once from a cluster, by all calls together.
 	maxReaders = 6
-	// maxSearch limits the time that one call spends on other VMs. The next call goes on with the rest.
-	maxSearch = 2 * time.Second
-	// maxSearchForCopies replaces maxSearch if the host's VM is known already.
+	// maxSearchForCopies limits the time that a call spends on other VMs, if the host's VM is known already.
 	maxSearchForCopies = 500 * time.Millisecond
 	// entryLasts is how long a search for a missing VM believes the UUIDs of the others.
 	entryLasts = time.Minute
@@ -92,7 +90,7 @@ func (s *session) search(ctx context.Context, guests []guest) (with []guest, unr
 	limit, after := maxSearchForCopies, time.Time{}
 	with, rest := s.directory.sift(guests, s.key.UUID, after)
 	if len(with) == 0 {
-		limit, after = maxSearch, time.Now().Add(-entryLasts)
+		limit, after = searchTime(ctx), time.Now().Add(-entryLasts)
 		_, rest = s.directory.sift(guests, s.key.UUID, after)
 	}
 	ctx, done := context.WithTimeout(ctx, limit)
@@ -100,6 +98,14 @@ func (s *session) search(ctx context.Context, guests []guest) (with []guest, unr
 	s.readConfigs(ctx, rest, after)
 	with, rest = s.directory.sift(guests, s.key.UUID, after)
 	return with, len(rest)
+}
+
+// searchTime returns how long a call may search for its VM: a third of its time. The next call goes on with the rest.
+func searchTime(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return time.Until(deadline) / 3
+	}
+	return entryLasts
 }
 
 // readConfigs adds VMs to the directory. Those whose host has not reported for long come last, because it may never answer.

@@ -222,6 +222,7 @@ func TestSearchReadsOtherVMsOnce(t *testing.T) {
 }
 
 func TestHungHostOfOtherVMsStopsNoFence(t *testing.T) {
+	t.Parallel()
 	w := start(t, byUUID)
 	other := w.AddVM(101, machineB, nil)
 	w.Change(func() { other.Node, w.Hung["pve2"] = "pve2", true })

@@ -158,7 +158,7 @@ const (
 // Refusal returns the error with which a task ends, if look finds one soon. A task that goes on, or that cannot be read,
 // has taken its command.
 func Refusal(ctx context.Context, look func(context.Context) (running bool, refusal error)) error {
-	ctx, done := context.WithTimeout(ctx, maxTaskWait)
+	soon, done := context.WithTimeout(ctx, maxTaskWait)
 	defer done()
 	again := time.NewTicker(taskPollEvery)
 	defer again.Stop()
@@ -168,7 +168,7 @@ func Refusal(ctx context.Context, look func(context.Context) (running bool, refu
 		}
 		select {
 		case <-again.C:
-		case <-ctx.Done():
+		case <-soon.Done():
 			return nil
 		}
 	}
