@@ -87,7 +87,8 @@ func combine(readings []Reading) Reading {
 	out.Detail = "the devices read " + strings.Join(words, ", ")
 	switch n := len(readings); {
 	case count[PowerOn] > 0:
-		out.Power, out.Partly, out.Stopping = PowerOn, count[PowerOn] < n, stopping == count[PowerOn]
+		out.Power, out.Partly = PowerOn, count[PowerOn] < n
+		out.Stopping = stopping == count[PowerOn]
 	case count[PowerGone] == n:
 		out.Power = PowerGone
 	case count[PowerOff]+count[PowerGone] == n:
