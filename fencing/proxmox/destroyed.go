@@ -19,10 +19,10 @@ const maxTasks = 500
 // succeeded reports whether a task with this status has done its work.
 func succeeded(status string) bool { return status == "OK" || strings.HasPrefix(status, "WARNINGS") }
 
-// destroyed reports whether the host of a sighting has destroyed that VM since, which Proxmox does only to one that is
+// destroyed reports whether the host of an observation has destroyed that VM since, which Proxmox does only to one that is
 // stopped. The caller has found that no VM with that ID and the host's UUID is among the guests. That alone shows nothing:
 // a VM runs on when it migrates to another cluster, and when the token loses its privileges. What cannot be read is not shown.
-func (s *session) destroyed(ctx context.Context, last hypervisor.Sighting, guests []guest) bool {
+func (s *session) destroyed(ctx context.Context, last hypervisor.Observation, guests []guest) bool {
 	if !slices.ContainsFunc(guests, func(g guest) bool { return g.id() == last.ID }) {
 		if free, _ := s.isFree(ctx, last.ID); !free {
 			return false

@@ -48,7 +48,7 @@ func (s *session) findByID(ctx context.Context, guests []guest, id string, began
 		if vm, err = s.read(ctx, guests[i]); err != nil {
 			return hypervisor.VM{}, err
 		}
-		if vm = s.memory.Note(s.key, hypervisor.Sighting{VM: vm, At: began}, true); !vm.Foreign {
+		if vm = s.memory.Note(s.key, hypervisor.Observation{VM: vm, At: began}, true); !vm.Foreign {
 			return vm, nil
 		}
 	}
@@ -86,7 +86,7 @@ func (s *session) findByUUID(ctx context.Context, guests []guest, began time.Tim
 	case len(found) > 1:
 		return hypervisor.VM{}, s.memory.Several(s.key, ids)
 	case len(found) == 1:
-		return s.memory.Note(s.key, hypervisor.Sighting{VM: found[0], At: began}, unread == 0), nil
+		return s.memory.Note(s.key, hypervisor.Observation{VM: found[0], At: began}, unread == 0), nil
 	case len(candidates) > 0: // the directory was out of date, and read has corrected it
 		return s.findByUUID(ctx, guests, began)
 	}

@@ -22,11 +22,11 @@ const (
 	maxRecords = 1000
 )
 
-// destroyed reports whether vCenter's history shows that the VM of a sighting was powered off and then deleted from disk.
+// destroyed reports whether vCenter's history shows that the VM of an observation was powered off and then deleted from disk.
 // Absence from the inventory shows nothing: a VM runs on when it moves to another vCenter, when its ESXi host is removed,
 // and when the account loses its role. A deletion alone shows too little, because an orphaned VM can be deleted while
 // another host runs it. What cannot be read is not shown.
-func (s *session) destroyed(ctx context.Context, last hypervisor.Sighting) bool {
+func (s *session) destroyed(ctx context.Context, last hypervisor.Observation) bool {
 	since := last.At.Add(-clockSlack)
 	return s.deleted(ctx, last.VM, since) && (last.Power == fencing.PowerOff || s.poweredOff(ctx, last.VM, since))
 }

@@ -45,7 +45,7 @@ func (s *session) Find(ctx context.Context) (hypervisor.VM, error) {
 	if err != nil {
 		return hypervisor.VM{}, s.failure(err)
 	}
-	return s.memory.Note(s.key, hypervisor.Sighting{VM: vm, At: began}, true), nil
+	return s.memory.Note(s.key, hypervisor.Observation{VM: vm, At: began}, true), nil
 }
 
 // search returns the IDs of all VMs with the host's UUID, in either order of its bytes.

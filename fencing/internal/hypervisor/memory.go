@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// sightingLasts is how long after a sighting the VM's destruction counts. Later a VM with that UUID may have been
-	// restored out of the account's sight.
-	sightingLasts = time.Hour
+	// observationLasts is how long after an observation the VM's destruction counts. Later a VM with that UUID may have been
+	// restored where the account cannot read it.
+	observationLasts = time.Hour
 	// recordLasts is how long a machine is remembered that nobody asks about.
 	recordLasts = 24 * time.Hour
 )
@@ -31,15 +31,15 @@ type Memory struct {
 // Key names a host's UUID on one platform.
 type Key struct{ Platform, UUID string }
 
-// Sighting is a reading that found a VM on or off.
-type Sighting struct {
+// Observation is a reading that found a VM on or off.
+type Observation struct {
 	VM
 	// At is when the reading began.
 	At time.Time
 }
 
 type record struct {
-	last Sighting
+	last Observation
 	// ran is the ID of the VM that last ran as the only one with the UUID. copied is set if several have had it since.
 	ran    string
 	copied bool
@@ -63,8 +63,8 @@ func (m *Memory) change(key Key, do func(*record)) {
 }
 
 // Note remembers a reading of the only VM that was found for the host, and returns what of it can be believed.
-// A VM that is off may be a copy of one that runs out of sight. complete means that the search has left out no VM.
-func (m *Memory) Note(key Key, seen Sighting, complete bool) VM {
+// A VM that is off may be a copy of one that runs and is not listed. complete means that the search has left out no VM.
+func (m *Memory) Note(key Key, seen Observation, complete bool) VM {
 	if seen.Foreign = fencing.SameMachine(seen.UUID, key.UUID) != nil; seen.Foreign {
 		return seen.VM
 	}
@@ -77,7 +77,7 @@ func (m *Memory) Note(key Key, seen Sighting, complete bool) VM {
 			seen.State = "is off, but another VM with its UUID may be the host's: start this one if it is the host's, or else let the account read the right one"
 		}
 		if r.last = seen; seen.Power == fencing.PowerUnreadable {
-			r.last = Sighting{}
+			r.last = Observation{}
 		}
 	})
 	return seen.VM
@@ -91,12 +91,12 @@ func (m *Memory) Several(key Key, ids []string) error {
 }
 
 // Last returns the last reading of a host's VM, if that is recent and found it on or off.
-func (m *Memory) Last(key Key) (last Sighting, ok bool) {
+func (m *Memory) Last(key Key) (last Observation, ok bool) {
 	m.change(key, func(r *record) { last = r.last })
-	return last, time.Since(last.At) < sightingLasts
+	return last, time.Since(last.At) < observationLasts
 }
 
-// Destroyed returns the VM of a sighting as gone.
-func (s Sighting) Destroyed() VM {
+// Destroyed returns the VM of an observation as gone.
+func (s Observation) Destroyed() VM {
 	return VM{ID: s.ID, UUID: s.UUID, Power: fencing.PowerGone, State: "was destroyed"}
 }
