@@ -157,7 +157,7 @@ test-fence-agents: deps components ## Build the image of the fence agents as a d
 	@$(alone) go test -count 1 -v -run TestLab ./test/fenceagents
 
 .PHONY: test-hypervisors
-test-hypervisors: deps components ## Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 3 minutes).
+test-hypervisors: deps components ## Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 5 minutes).
 	@$(alone) go test -count 1 -timeout 40m -v -tags hypervisors -run TestHypervisors $(TESTFLAGS) ./test/e2e
 
 .PHONY: test-ec2

@@ -242,7 +242,7 @@ func TestOnlyADestroyedVMIsGone(t *testing.T) {
 		"its destruction has failed":       {func(w *world) { w.vm.Record("qmdestroy", "VM 100 is running - destroy failed"); w.vm.Vanish() }, false},
 		"it has migrated to a far cluster": {func(w *world) { w.vm.Record("qmigrate", "OK"); w.vm.Record("qmdestroy", "OK"); w.vm.Vanish() }, false},
 		"an earlier VM 100 was destroyed":  {func(w *world) { w.vm.Record("qmdestroy", "OK"); w.AgeTasks(time.Hour); w.vm.Vanish() }, false},
-		"the token may no longer read it":      {func(w *world) { w.vm.Record("qmdestroy", "OK"); w.Change(func() { w.vm.Hidden = true }) }, false},
+		"the token may no longer read it":  {func(w *world) { w.vm.Record("qmdestroy", "OK"); w.Change(func() { w.vm.Hidden = true }) }, false},
 		"the token may not read tasks":     {func(w *world) { w.vm.Destroy(w.T); w.Change(func() { w.NoSysAudit = true }) }, false},
 		"the driver has never seen it":     {func(w *world) { w.vm.Destroy(w.T); w.driver = proxmox.New() }, false},
 	} {
