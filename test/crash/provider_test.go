@@ -82,6 +82,7 @@ func TestKarpenterReplacesHungHost(t *testing.T) {
 	if got := w.node("a").Finalizers; !slices.Contains(got, v1alpha1.FinalizerNode) || !slices.Contains(got, admission.KarpenterFinalizer) {
 		t.Fatalf("the Node has the finalizers %v", got)
 	}
+	w.must(w.admin.Status().Patch(t.Context(), w.originalPod(), mergePatch(`{"status":{"containerStatuses":[{"name":"db","image":"db","imageID":"","ready":true,"restartCount":0,"state":{"running":{}}}]}}`)))
 	w.hangHost()
 	l.waitFor("evictions are refused", func() bool { return w.heldList() != "" })
 	w.must(w.admin.Delete(t.Context(), w.node("a")))
