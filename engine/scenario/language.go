@@ -178,7 +178,7 @@ var phrases = append([]phrase{
 	}},
 	{"owner terminates the machine, which takes <span>", func(w *Simulation, a []string) error {
 		takes, err := time.ParseDuration(a[0])
-		w.stopSlowly(takes, func() { w.losePower(); w.host.destroyed = true })
+		w.stopSlowly(takes, w.destroy)
 		return err
 	}},
 	{"device <method> is gone while the host is off", onDevice(func(d *device) {
