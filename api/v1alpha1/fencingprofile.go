@@ -119,9 +119,21 @@ type IPMIMethod struct {
 	Hosts []HostDevice `json:"hosts"`
 }
 
+// DetachMethod fences a host by detaching its guarded volumes. The host stays on.
+type DetachMethod struct {
+	// Drivers are the CSI drivers whose detach cuts a host off from a volume without that host's help.
+	// +listType=set
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=63
+	// +kubebuilder:validation:XValidation:rule="self.all(d, !d.lowerAscii().matches('csi[.]ceph[.]com|longhorn|linstor|democratic-csi|topolvm|(nfs|smb)[.]csi[.]k8s[.]io|efs[.]csi[.]aws|(file|blob)[.]csi[.]azure|filestore[.]csi'))",message="detach.drivers names a driver whose detach does not cut a host off, such as those of Ceph, Longhorn, LINSTOR, democratic-csi or a file share: remove it, and use a fence device for its volumes"
+	Drivers []string `json:"drivers"`
+}
+
 // FencingMethod is one way to fence a host.
 // +kubebuilder:validation:XValidation:rule="self.timeoutSeconds >= 20 || (!has(self.device) || self.device.driver != 'agent') && (!has(self.devices) || self.devices.all(d, d.driver != 'agent'))",message="fence agents are slow: set timeoutSeconds to 20 or more, and settleSeconds not lower"
-// +kubebuilder:validation:XValidation:rule="(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1 : 0) + (has(self.devices) ? 1 : 0) == 1",message="a method has one kind of device: set either ipmi or device or devices"
+// +kubebuilder:validation:XValidation:rule="(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1 : 0) + (has(self.devices) ? 1 : 0) + (has(self.detach) ? 1 : 0) == 1",message="a method has one kind of device: set either ipmi or device or devices or detach"
 // +kubebuilder:validation:XValidation:rule="self.settleSeconds >= self.timeoutSeconds",message="settleSeconds must not be shorter than timeoutSeconds: raise settleSeconds or lower timeoutSeconds"
 type FencingMethod struct {
 	// +kubebuilder:validation:MinLength=1
@@ -146,6 +158,8 @@ type FencingMethod struct {
 	// +kubebuilder:validation:MinItems=2
 	// +kubebuilder:validation:MaxItems=4
 	Devices []DeviceMethod `json:"devices,omitempty"`
+	// Detach needs no device. It gives the proof Detached, which the profile and the apps have to accept by minimumProof.
+	Detach *DetachMethod `json:"detach,omitempty"`
 }
 
 // FencingLevel is a group of methods. Levels are tried in order, and the first usable method is commanded.

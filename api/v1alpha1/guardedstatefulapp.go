@@ -300,12 +300,14 @@ type OnIsolation struct {
 	WhenNotServing WhenNotServing `json:"whenNotServing,omitempty"`
 }
 
-// ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Attested,
-// SelfFenced, PowerOff and Gone.
-// +kubebuilder:validation:Enum=Attested;SelfFenced;PowerOff;Gone
+// ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Detached,
+// Attested, SelfFenced, PowerOff and Gone.
+// +kubebuilder:validation:Enum=Detached;Attested;SelfFenced;PowerOff;Gone
 type ProofStrength string
 
 const (
+	// ProofDetached means that the CSI drivers have confirmed that the guarded volumes are detached. The host may still run.
+	ProofDetached ProofStrength = "Detached"
 	// ProofAttested is a HostAttestation that no evidence contradicts.
 	ProofAttested ProofStrength = "Attested"
 	// ProofSelfFenced means that the host reported an armed hardware watchdog, which must have reset it by now.
@@ -318,7 +320,7 @@ const (
 )
 
 // MinimumProof is the weakest proof after which a host's pods may be released.
-// +kubebuilder:validation:Enum=PowerOff;SelfFenced;Attested
+// +kubebuilder:validation:Enum=PowerOff;SelfFenced;Attested;Detached
 type MinimumProof string
 
 const (
@@ -328,6 +330,8 @@ const (
 	MinimumProofSelfFenced MinimumProof = "SelfFenced"
 	// MinimumProofAttested also accepts the watchdog and a HostAttestation.
 	MinimumProofAttested MinimumProof = "Attested"
+	// MinimumProofDetached accepts all of these, and that the volumes are detached from a host that may still run.
+	MinimumProofDetached MinimumProof = "Detached"
 )
 
 // TakeRestorePoint makes Holdfast take a VolumeSnapshot of each volume of a lost pod before the next pod starts.

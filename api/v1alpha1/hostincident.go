@@ -321,8 +321,11 @@ const (
 	// JournalVersionLongCalls is the version of a journal with an Off command whose call may take longer than
 	// JournalVersion allows. See Attempt.CallSeconds.
 	JournalVersionLongCalls = 2
+	// JournalVersionStorage is the version of a journal whose incident has acted on the storage: by detaching volumes as its
+	// fence, or by a blocklist that has to be lifted.
+	JournalVersionStorage = 3
 	// JournalVersionNewest is the newest version that this code knows.
-	JournalVersionNewest = JournalVersionLongCalls
+	JournalVersionNewest = JournalVersionStorage
 )
 
 // HostIncidentStatus is the journal of the incident: its evidence, verdict and actions.

@@ -50,6 +50,8 @@ type Strength uint8
 const (
 	// StrengthNone proves nothing.
 	StrengthNone Strength = iota
+	// StrengthDetached: the CSI drivers have confirmed that the volumes are detached. The processes may live on.
+	StrengthDetached
 	// StrengthAttested: a human attests the loss, and no evidence contradicts it.
 	StrengthAttested
 	// StrengthSelfFenced: the host announced that a hardware watchdog resets it, and has been silent for longer than
@@ -63,7 +65,7 @@ const (
 
 // String returns the name used in status.
 func (s Strength) String() string {
-	return [...]string{"None", "Attested", "SelfFenced", "PowerOff", "Gone"}[s]
+	return [...]string{"None", "Detached", "Attested", "SelfFenced", "PowerOff", "Gone"}[s]
 }
 
 // Power is the latest reading of one fencing method, with the method's properties.

@@ -211,6 +211,32 @@ spec:
                       items:
                         description: FencingMethod is one way to fence a host.
                         properties:
+                          detach:
+                            description: Detach needs no device. It gives the proof
+                              Detached, which the profile and the apps have to accept
+                              by minimumProof.
+                            properties:
+                              drivers:
+                                description: Drivers are the CSI drivers whose detach
+                                  cuts a host off from a volume without that host's
+                                  help.
+                                items:
+                                  maxLength: 63
+                                  minLength: 1
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: set
+                                x-kubernetes-validations:
+                                - message: 'detach.drivers names a driver whose detach
+                                    does not cut a host off, such as those of Ceph,
+                                    Longhorn, LINSTOR, democratic-csi or a file share:
+                                    remove it, and use a fence device for its volumes'
+                                  rule: self.all(d, !d.lowerAscii().matches('csi[.]ceph[.]com|longhorn|linstor|democratic-csi|topolvm|(nfs|smb)[.]csi[.]k8s[.]io|efs[.]csi[.]aws|(file|blob)[.]csi[.]azure|filestore[.]csi'))
+                            required:
+                            - drivers
+                            type: object
                           device:
                             description: DeviceMethod controls fence devices through
                               one of the manager's drivers.
@@ -653,9 +679,10 @@ spec:
                             self.device.driver != 'agent') && (!has(self.devices)
                             || self.devices.all(d, d.driver != 'agent'))
                         - message: 'a method has one kind of device: set either ipmi
-                            or device or devices'
+                            or device or devices or detach'
                           rule: '(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1
-                            : 0) + (has(self.devices) ? 1 : 0) == 1'
+                            : 0) + (has(self.devices) ? 1 : 0) + (has(self.detach)
+                            ? 1 : 0) == 1'
                         - message: 'settleSeconds must not be shorter than timeoutSeconds:
                             raise settleSeconds or lower timeoutSeconds'
                           rule: self.settleSeconds >= self.timeoutSeconds
@@ -680,6 +707,7 @@ spec:
                 - PowerOff
                 - SelfFenced
                 - Attested
+                - Detached
                 type: string
               nodeSelector:
                 description: |-
@@ -2113,6 +2141,7 @@ spec:
                     - PowerOff
                     - SelfFenced
                     - Attested
+                    - Detached
                     type: string
                   restorePoint:
                     description: RestorePoint takes a snapshot of each volume of a
@@ -3482,9 +3511,10 @@ spec:
                           type: string
                         strength:
                           description: |-
-                            ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Attested,
-                            SelfFenced, PowerOff and Gone.
+                            ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Detached,
+                            Attested, SelfFenced, PowerOff and Gone.
                           enum:
+                          - Detached
                           - Attested
                           - SelfFenced
                           - PowerOff
@@ -3504,6 +3534,7 @@ spec:
                   strength:
                     description: Strength is that of the weakest part.
                     enum:
+                    - Detached
                     - Attested
                     - SelfFenced
                     - PowerOff

@@ -568,6 +568,7 @@ spec:
                     - PowerOff
                     - SelfFenced
                     - Attested
+                    - Detached
                     type: string
                   restorePoint:
                     description: RestorePoint takes a snapshot of each volume of a

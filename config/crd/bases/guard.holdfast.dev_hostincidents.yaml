@@ -515,9 +515,10 @@ spec:
                           type: string
                         strength:
                           description: |-
-                            ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Attested,
-                            SelfFenced, PowerOff and Gone.
+                            ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Detached,
+                            Attested, SelfFenced, PowerOff and Gone.
                           enum:
+                          - Detached
                           - Attested
                           - SelfFenced
                           - PowerOff
@@ -537,6 +538,7 @@ spec:
                   strength:
                     description: Strength is that of the weakest part.
                     enum:
+                    - Detached
                     - Attested
                     - SelfFenced
                     - PowerOff
