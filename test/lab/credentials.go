@@ -75,7 +75,10 @@ func (l *Lab) clients() []pki.Subject {
 		{File: "provisioner", User: "lab:provisioner", Groups: []string{"system:masters"}},
 		{File: "snapshotter", User: "lab:snapshotter", Groups: []string{"system:masters"}},
 	}
-	for _, h := range l.Hosts() {
+	if l.cloud() {
+		subjects = append(subjects, owners()...)
+	}
+	for _, h := range l.slots() {
 		subjects = append(subjects, pki.Subject{
 			File: "kubelet-" + h.Name(), User: "system:node:" + h.Name(), Groups: []string{"system:nodes"},
 			DNS: []string{h.Name()}, IPs: append(h.addresses(), "127.0.0.1"),

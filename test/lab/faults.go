@@ -22,6 +22,9 @@ const (
 	faultShutdown   = "shutdown"
 	faultReboot     = "reboot"
 	faultReset      = "reset"
+	faultTerminate  = "terminate"
+	faultReplace    = "replace"
+	faultHide       = "hide"
 	faultKubelet    = "kill-kubelet"
 	faultHang       = "hang"    // Args: kind
 	faultCut        = "net-cut" // Args: plane, direction
@@ -145,6 +148,9 @@ func (h *Host) endHang(ctx context.Context) error {
 
 // SetBMCMode applies a fault to the host's BMC, or undoes it with bmc.Clear.
 func (h *Host) SetBMCMode(ctx context.Context, mode bmc.Mode) error {
+	if h.lab.cloud() {
+		return fmt.Errorf("%s is an instance of a cloud site and has no BMC; `bin/lab help cloud` lists the provider's faults", h.Name())
+	}
 	record := fault.Record{Fault: faultBMC, Target: h.Name(), Args: map[string]string{"mode": string(mode)}}
 	change := func() error { return h.BMC().SetMode(ctx, mode) }
 	if mode == bmc.Clear {

@@ -33,8 +33,13 @@ type Host struct {
 	entry hostEntry
 }
 
-// Hosts returns all hosts in the order of their numbers.
+// Hosts returns all hosts in the order of their numbers. On a cloud site those are the instances that exist now.
 func (l *Lab) Hosts() []*Host {
+	return slices.DeleteFunc(l.slots(), func(h *Host) bool { return h.absence() != nil })
+}
+
+// slots returns a host for every name that has a network and certificates, with or without a machine.
+func (l *Lab) slots() []*Host {
 	hosts := make([]*Host, 0, len(l.state.Hosts))
 	for _, entry := range l.state.Hosts {
 		hosts = append(hosts, &Host{lab: l, entry: entry})
@@ -45,7 +50,7 @@ func (l *Lab) Hosts() []*Host {
 // Host returns the host with that name, such as host-1.
 func (l *Lab) Host(name string) (*Host, error) {
 	var names []string
-	for _, h := range l.Hosts() {
+	for _, h := range l.slots() {
 		if h.entry.Name == name {
 			return h, nil
 		}
@@ -72,7 +77,12 @@ func (h *Host) addresses() []string {
 func (h *Host) BMCAddress() string { return bmcAddress(h.entry.Number) }
 
 // MachineID returns the 32 hexadecimal digits of /etc/machine-id, which are also the BMC's GUID.
-func (h *Host) MachineID() string { return h.entry.MachineID }
+func (h *Host) MachineID() string {
+	if i, err := h.Instance(); err == nil {
+		return i.MachineID
+	}
+	return h.entry.MachineID
+}
 
 // NetNS returns the path of the host's network namespace.
 func (h *Host) NetNS() string { return h.lab.NetNS(h.entry.Name) }
@@ -99,6 +109,9 @@ func (h *Host) InitPID() (int, error) {
 func (h *Host) init() (process.ID, error) { return h.lab.Process(h.entry.Name) }
 
 func (h *Host) offError() error {
+	if err := h.absence(); err != nil {
+		return err
+	}
 	return fmt.Errorf("%s has no power; %s switches it on", h.entry.Name, command("host power-on "+h.entry.Name, h.lab.state.Name))
 }
 
@@ -186,6 +199,9 @@ func (h *Host) SwitchOn(ctx context.Context) error {
 func (h *Host) powerOn(ctx context.Context) error {
 	if h.Powered() {
 		return nil
+	}
+	if err := h.absence(); err != nil {
+		return err
 	}
 	if err := h.lab.cgroups.Remove(ctx, h.cgroupName()); err != nil {
 		return err

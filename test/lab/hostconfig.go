@@ -57,7 +57,7 @@ func (h *Host) configure() error {
 		return err
 	}
 	for file, content := range map[string][]byte{
-		"machine-id":                []byte(h.entry.MachineID + "\n"),
+		"machine-id":                []byte(h.MachineID() + "\n"),
 		"etc/kube-proxy.json":       proxy,
 		"etc/net.d/10-lab.conflist": network,
 		"etc/containerd.toml":       []byte(h.containerdConfig()),
@@ -73,6 +73,13 @@ func (h *Host) configure() error {
 // configureKubelet writes the kubelet's configuration, with settings that differ from the lab's own.
 func (h *Host) configureKubelet(settings map[string]any) error {
 	config := h.kubeletConfig()
+	if h.lab.cloud() {
+		i, err := h.Instance()
+		if err != nil {
+			return err
+		}
+		maps.Copy(config, i.kubeletSettings())
+	}
 	maps.Copy(config, settings)
 	text, err := json.MarshalIndent(config, "", "  ")
 	if err != nil {

@@ -43,7 +43,7 @@ func (l *Lab) endpoints() []endpoint {
 	}
 	bmcs := endpoint{name: bmcNS}
 	hosts := make([]endpoint, 0, len(l.state.Hosts))
-	for _, h := range l.Hosts() {
+	for _, h := range l.slots() {
 		bmcs.addresses = append(bmcs.addresses, h.BMCAddress())
 		hosts = append(hosts, endpoint{name: h.Name(), services: true, addresses: h.addresses(), settings: map[string]string{
 			"ipv4/ip_forward": "1",

@@ -35,6 +35,8 @@ const (
 	PlainSite Site = "plain"
 	// HardenedSite has firewalls on its hosts, a default-deny policy for pods, two addresses per host, and slow BMCs.
 	HardenedSite Site = "hardened"
+	// CloudSite has instances with provider IDs and without BMCs, and the controllers that own such machines.
+	CloudSite Site = "cloud"
 )
 
 // DefaultName is the name of the lab if none is given.
@@ -57,7 +59,7 @@ type Options struct {
 	// Kubernetes is a version that components.Releases has, such as "1.35". Default: the newest.
 	Kubernetes string
 	Timings    Timings
-	// Site is plain or hardened. Default plain.
+	// Site is plain, hardened or cloud. Default plain.
 	Site Site
 	// Snapshots adds VolumeSnapshots, with their real controllers. The first time, these are built.
 	Snapshots bool
@@ -103,8 +105,8 @@ func (o Options) complete() (Options, error) {
 		return o, fmt.Errorf("apiservers %d: use 1 or 2", o.APIServers)
 	case o.Timings != DefaultTimings && o.Timings != FastTimings:
 		return o, fmt.Errorf("timings %q: use default or fast", o.Timings)
-	case o.Site != PlainSite && o.Site != HardenedSite:
-		return o, fmt.Errorf("site %q: use plain or hardened", o.Site)
+	case o.Site != PlainSite && o.Site != HardenedSite && o.Site != CloudSite:
+		return o, fmt.Errorf("site %q: use plain, hardened or cloud", o.Site)
 	}
 	release, err := components.FindRelease(o.Kubernetes)
 	if err != nil {

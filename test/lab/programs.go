@@ -32,6 +32,9 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if o.AddOns {
 		specs = append(specs, components.ProvisionerSpec())
 	}
+	if l.cloud() {
+		specs = append(specs, components.CloudSpec())
+	}
 	paths, err := pinned.Ensure(ctx, o.Root, specs, o.Progress)
 	if err != nil {
 		return err

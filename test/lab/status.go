@@ -106,8 +106,11 @@ func clientFrom(kubeconfig string) (kubernetes.Interface, error) {
 
 func (h *Host) status(ctx context.Context, ready string) HostStatus {
 	s := HostStatus{
-		Name: h.entry.Name, Address: h.Address(), BMC: h.BMCAddress(), MachineID: h.entry.MachineID,
+		Name: h.entry.Name, Address: h.Address(), BMC: h.BMCAddress(), MachineID: h.MachineID(),
 		Power: "off", Kubelet: "down", Ready: ready,
+	}
+	if h.lab.cloud() {
+		s.BMC = "none"
 	}
 	if ready == "" {
 		s.Ready = "none"

@@ -99,12 +99,23 @@ func (l *Lab) describe(o Options) error {
 	for n := 1; n <= o.APIServers; n++ {
 		l.state.APIServers = append(l.state.APIServers, apiServer{Address: apiAddress(n)})
 	}
-	for n := 1; n <= o.Hosts; n++ {
+	names := o.Hosts
+	if l.cloud() {
+		names = min(o.Hosts+spareHosts, maxHosts)
+	}
+	for n := 1; n <= names; n++ {
 		l.state.Hosts = append(l.state.Hosts, hostEntry{Name: hostName(n), Number: n, MachineID: newMachineID()})
 	}
 	for _, dir := range []string{"bin", "pki", "logs", "audit", "hosts", "bmc", "array", "events", "images"} {
 		if err := os.Mkdir(l.path(dir), 0o755); err != nil {
 			return err
+		}
+	}
+	if l.cloud() {
+		for _, h := range l.slots()[:o.Hosts] {
+			if _, err := h.newInstance(""); err != nil {
+				return err
+			}
 		}
 	}
 	return l.save()
@@ -134,12 +145,19 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 		return l.step("control plane", func() error { return l.startControlPlane(ctxParts, ids) })
 	})
 	parts.Go(func() error { return l.step("hosts have power", func() error { return l.bootHosts(ctxParts) }) })
-	parts.Go(func() error { return l.step("BMCs", func() error { return l.startBMCs(ctxParts) }) })
+	if !l.cloud() {
+		parts.Go(func() error { return l.step("BMCs", func() error { return l.startBMCs(ctxParts) }) })
+	}
 	if err := parts.Wait(); err != nil {
 		return err
 	}
 	if o.Snapshots {
 		if err := l.step("snapshots", func() error { return l.startSnapshots(ctx, o.Root) }); err != nil {
+			return err
+		}
+	}
+	if l.cloud() {
+		if err := l.step("owners of machines", func() error { return l.startOwners(ctx) }); err != nil {
 			return err
 		}
 	}

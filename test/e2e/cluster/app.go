@@ -35,6 +35,8 @@ type AppSpec struct {
 	WhenNotServing v1alpha1.WhenNotServing
 	// Interval between two lines, in the form of the ledger's flag. Default 10ms.
 	Interval string
+	// Placement is one line of a StatefulSet's pod spec, such as "nodeSelector: {pool: a}".
+	Placement string
 }
 
 // Workload returns the workload's name in the form that kubectl takes.

@@ -145,8 +145,10 @@ func (o Options) complete() Options {
 // stepEnabled reports whether the options include a step.
 func (s *Cluster) stepEnabled(step string) bool {
 	switch step {
-	case "installing Holdfast", "adding the BMCs":
+	case "installing Holdfast":
 		return !s.options.WithoutHoldfast
+	case "adding the BMCs":
+		return !s.options.WithoutHoldfast && s.Lab.Site() != lab.CloudSite
 	case "starting the ledger", "starting the ledger's client":
 		return !s.options.WithoutLedger
 	case "guarding the ledger":

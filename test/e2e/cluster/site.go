@@ -36,8 +36,11 @@ func (s *Cluster) checkKubernetes() error {
 }
 
 // healthy reports whether an app is guarded and has no problem that Holdfast can see. An app whose probes Holdfast
-// cannot reach is not Ready.
+// cannot reach is not Ready. A cloud site has no FencingProfile.
 func (s *Cluster) healthy(g *v1alpha1.GuardedStatefulApp) bool {
+	if s.Lab.Site() == lab.CloudSite {
+		return ConditionTrue(g.Status.Conditions, v1alpha1.ConditionProtected) && ConditionTrue(g.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
+	}
 	if s.CanProbeApps() {
 		return ConditionTrue(g.Status.Conditions, v1alpha1.ConditionReady)
 	}
