@@ -158,6 +158,10 @@ test-fence-agents: deps components ## Build the image of the fence agents as a d
 test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 12 minutes).
 	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/neighbours
 
+.PHONY: test-cloud
+test-cloud: deps components ## Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 25 minutes).
+	@$(alone) go test -count 1 -timeout 90m -v $(TESTFLAGS) ./test/cloud
+
 .PHONY: e2e
 e2e: deps components ## Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
 	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e -args -full $(E2EFLAGS)

@@ -1,0 +1,53 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package cloud
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/test/lab/fault"
+)
+
+// TestLifeOfAnInstance tests the lab and the cloud controller, on a host without guarded pods.
+func TestLifeOfAnInstance(t *testing.T) {
+	s := newStage(t)
+	h := s.launch("")
+	t.Cleanup(func() {
+		s.must(h.Terminate(s.ctx()))
+		s.kubectl("delete", "node", h.Name(), "--ignore-not-found")
+	})
+	first := s.node(h)
+	if want := s.instance(h).ProviderID; first.Spec.ProviderID != want || !strings.HasPrefix(want, "aws:///lab-1a/i-") {
+		t.Fatalf("the Node has the provider ID %q, the instance %q", first.Spec.ProviderID, want)
+	}
+	onDisk := func(args ...string) error {
+		cmd, err := h.Command(s.ctx(), append(args, "/var/lib/mark")...)
+		s.must(err)
+		return cmd.Run()
+	}
+	s.must(onDisk("touch"))
+
+	s.must(h.PowerOff(s.ctx()))
+	s.await("the taint of a stopped instance", func() (bool, error) {
+		return slices.ContainsFunc(s.node(h).Spec.Taints, func(t corev1.Taint) bool { return t.Key == "node.cloudprovider.kubernetes.io/shutdown" }), nil
+	})
+	s.must(h.Cut(s.ctx(), fault.All, fault.Both))
+	s.retire(h)
+	if err := h.PowerOn(s.ctx()); err == nil || !strings.Contains(err.Error(), "cloud replace "+h.Name()) {
+		t.Fatalf("starting a terminated instance: %v; want an error with the remedy", err)
+	}
+
+	s.must(h.Replace(s.ctx()))
+	s.must(h.WaitReady(s.ctx()))
+	if next := s.node(h); next.Spec.ProviderID == first.Spec.ProviderID || next.Status.NodeInfo.SystemUUID == first.Status.NodeInfo.SystemUUID {
+		t.Errorf("the replacement has the old provider ID or system UUID: %s, %s", next.Spec.ProviderID, next.Status.NodeInfo.SystemUUID)
+	}
+	if err := onDisk("test", "!", "-e"); err != nil {
+		t.Errorf("the replacement has a file of the old disk: %v", err)
+	}
+}

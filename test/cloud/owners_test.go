@@ -1,0 +1,38 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package cloud
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/test/lab"
+)
+
+// Consolidation, drift, expiry and a spot warning all begin with the deletion of the NodeClaim.
+func TestKarpenterReplacesAHealthyNode(t *testing.T) {
+	s := newStage(t)
+	l := s.startLedger(lab.Karpenter)
+	s.kubectl("delete", "nodeclaims", "--all", "--wait=false")
+	l.expectReplaced()
+}
+
+func TestKarpenterRepairsAHungNode(t *testing.T) {
+	s := newStage(t)
+	l := s.startLedger(lab.Karpenter)
+	s.must(l.host.Hang(s.ctx(), lab.HangDead))
+	l.expectReplaced()
+}
+
+// The test deletes the Machine when its Node is not Ready, as a MachineHealthCheck has it deleted.
+func TestClusterAPIDeletesAHungMachine(t *testing.T) {
+	s := newStage(t)
+	l := s.startLedger(lab.ClusterAPI)
+	machine := "machine/" + l.host.Name()
+	s.kubectl("wait", "--timeout=5m", "--for=condition=NodeReady", machine)
+	s.must(l.host.Hang(s.ctx(), lab.HangDead))
+	s.awaitNotReady(l.host)
+	s.kubectl("delete", machine, "--wait=false")
+	l.expectReplaced()
+	s.kubectl("wait", "--timeout=5m", "--for=delete", machine)
+}
