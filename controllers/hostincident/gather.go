@@ -92,6 +92,7 @@ func (r *Reconciler) gatherExcept(ctx context.Context, host string, how readMode
 	last.Go(func() { r.gatherAgentLease(ctx, w, how) })
 	if how == live && w.incident != nil {
 		last.Go(func() { r.gatherAttestations(ctx, w) })
+		last.Go(func() { r.gatherMachine(ctx, w) })
 		last.Go(func() { r.findDevices(ctx, w) })
 		if !r.observing {
 			last.Go(func() { r.gatherRestorePoints(ctx, w) })
@@ -149,12 +150,16 @@ func (r *Reconciler) gatherNode(ctx context.Context, w *hostState, from client.R
 		n.StatusSeen, n.StatusNotBefore = r.Leases.LastStatus(node.Name)
 		n.MachineSince = r.machines.observe(n, node.Name, how)
 		w.snapshot.Host.NodeUID, w.snapshot.Host.BootID, w.snapshot.Host.SystemUUID = n.UID, n.BootID, n.SystemUUID
+		w.snapshot.Host.ProviderID = node.Spec.ProviderID
 	} else if err != nil && !n.Missing {
 		n.Read = false
 	}
 	if w.incident != nil {
 		s := w.incident.Spec
 		w.snapshot.Host.NodeUID, w.snapshot.Host.BootID, w.snapshot.Host.SystemUUID = s.NodeUID, s.BootID, s.SystemUUID
+		if s.ProviderID != "" || s.NodeUID != n.UID { // an earlier release recorded none, and a Node's provider ID never changes
+			w.snapshot.Host.ProviderID = s.ProviderID
+		}
 	}
 	n.FencedTaintOutdated = n.FencedTaint && episodeOf(fencedBy(w.node), w.snapshot.Host) == 0
 	w.snapshot.Node = n
@@ -171,6 +176,7 @@ func fillNode(n *evidence.Node, node *corev1.Node) {
 		n.RuntimeDown = c.Status == corev1.ConditionFalse && runtimeDown(c.Message)
 		n.ShuttingDown = c.Status == corev1.ConditionFalse && announcesShutdown(c.Message)
 	}
+	n.RebootPlanned = inventory.RebootPlanned(node)
 	n.FencedTaint = slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool {
 		return t.Key == v1alpha1.TaintFenced && t.Effect == corev1.TaintEffectNoExecute
 	})

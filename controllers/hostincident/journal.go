@@ -45,7 +45,7 @@ func (r *Reconciler) openIncident(ctx context.Context, w *hostState) error {
 	}
 	h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: incidentName(w.snapshot.Host, episode), Labels: map[string]string{v1alpha1.LabelNoBackup: "true"}},
 		Spec: v1alpha1.HostIncidentSpec{NodeName: w.snapshot.Host.Node, NodeUID: w.snapshot.Host.NodeUID, BootID: w.snapshot.Host.BootID,
-			SystemUUID: w.snapshot.Host.SystemUUID, Episode: episode, ObserveOnly: r.observing}}
+			SystemUUID: w.snapshot.Host.SystemUUID, ProviderID: w.snapshot.Host.ProviderID, Episode: episode, ObserveOnly: r.observing}}
 	if r.observing {
 		h.Name = fmt.Sprintf("%so%d", incidentNamePrefix(w.snapshot.Host), episode)
 	}
@@ -139,9 +139,10 @@ func (r *Reconciler) recordProof(w *hostState, found verdict.Result) {
 	r.event(w, "Warning", "ProofEstablished", "host %s is lost: %s", w.snapshot.Host.Node, found.Findings[0].Because)
 }
 
-// provenWithoutDevice reports whether a part of a proof is a human's attestation or the host's own watchdog.
+// provenWithoutDevice reports whether a part of a proof is a human's attestation, a provider's report or the host's own
+// watchdog.
 func provenWithoutDevice(part verdict.Part) bool {
-	return part.Strength < evidence.StrengthPowerOff || evidence.IsStrongAttestation(part.Method)
+	return part.Strength < evidence.StrengthPowerOff || evidence.IsStrongAttestation(part.Method) || part.Method == evidence.MethodProvider
 }
 
 // coversHost stands for the whole host in what a proof covers.
