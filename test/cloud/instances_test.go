@@ -17,10 +17,7 @@ import (
 func TestLifeOfAnInstance(t *testing.T) {
 	s := newStage(t)
 	h := s.launch("")
-	t.Cleanup(func() {
-		s.must(h.Terminate(s.ctx()))
-		s.kubectl("delete", "node", h.Name(), "--ignore-not-found")
-	})
+	t.Cleanup(func() { s.retire(h) })
 	first := s.node(h)
 	if want := s.instance(h).ProviderID; first.Spec.ProviderID != want || !strings.HasPrefix(want, "aws:///lab-1a/i-") {
 		t.Fatalf("the Node has the provider ID %q, the instance %q", first.Spec.ProviderID, want)
@@ -37,7 +34,8 @@ func TestLifeOfAnInstance(t *testing.T) {
 		return slices.ContainsFunc(s.node(h).Spec.Taints, func(t corev1.Taint) bool { return t.Key == "node.cloudprovider.kubernetes.io/shutdown" }), nil
 	})
 	s.must(h.Cut(s.ctx(), fault.All, fault.Both))
-	s.retire(h)
+	s.must(h.Terminate(s.ctx()))
+	s.awaitNoNode(h)
 	if err := h.PowerOn(s.ctx()); err == nil || !strings.Contains(err.Error(), "cloud replace "+h.Name()) {
 		t.Fatalf("starting a terminated instance: %v; want an error with the remedy", err)
 	}

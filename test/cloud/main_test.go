@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 )
@@ -57,5 +58,7 @@ var setUp = sync.OnceValue(func() (err error) {
 	if shared.Lab.Timings() != lab.DefaultTimings {
 		return fmt.Errorf("lab %q was not made with --timings default: remove it, or use another name", shared.name)
 	}
-	return nil
+	// No case waits until its Node is ten minutes old.
+	_, err = shared.Kubectl(ctx, "patch", "guardconfig", v1alpha1.GuardConfigName, "--type=merge", "-p", `{"spec":{"providers":{"minNodeAgeSeconds":1}}}`)
+	return err
 })

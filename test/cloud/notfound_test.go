@@ -24,6 +24,11 @@ func TestNotFoundButHeard(t *testing.T) {
 			s.must(l.host.Cut(s.ctx(), fault.API, fault.Both))
 			s.awaitDeletes(insistence, lab.CloudControllerUser, "nodes", l.host.Name())
 			l.expectHeld()
+
+			s.must(l.host.SetHidden(s.ctx(), false))
+			s.must(l.host.Heal(s.ctx(), fault.API, fault.Both))
+			s.must(s.AwaitNoOpenIncident(s.ctx()))
+			s.must(l.Remove(s.ctx()))
 		})
 	}
 }

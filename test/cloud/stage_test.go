@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -79,10 +80,14 @@ func (s *stage) launch(owner lab.Owner) *lab.Host {
 	return h
 }
 
-// retire terminates an instance, and waits until the cloud controller has removed its Node.
+// retire terminates an instance, and removes its Node. Unless Holdfast refuses that, it does not wait for the cloud
+// controller.
 func (s *stage) retire(h *lab.Host) {
 	s.t.Helper()
 	s.must(h.Terminate(s.ctx()))
+	if err := s.Client.Delete(s.ctx(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: h.Name()}}); !apierrors.IsForbidden(err) {
+		s.must(client.IgnoreNotFound(err))
+	}
 	s.awaitNoNode(h)
 }
 
