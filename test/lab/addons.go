@@ -51,9 +51,9 @@ func (l *Lab) ServeDNS(ctx context.Context) error {
 	return records.Serve(socket)
 }
 
-// startProvisioners starts the real csi-provisioner for each driver.
+// startProvisioners starts the real csi-provisioner for each class of the array.
 func (l *Lab) startProvisioners(ctx context.Context) error {
-	for class := range drivers {
+	for _, class := range arrayClasses {
 		_, err := l.spawnControl(ctx, "csi-provisioner-"+class, []string{
 			"csi-provisioner", "--csi-address=unix://" + l.path("array", class+".sock"),
 			"--kubeconfig=" + l.path("pki", "provisioner.kubeconfig"),

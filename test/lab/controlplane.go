@@ -121,6 +121,7 @@ rules:
   - group: policy
   - group: admissionregistration.k8s.io
   - group: guard.holdfast.dev
+  - group: csiaddons.openshift.io
 - level: Metadata
 `
 

@@ -31,6 +31,7 @@ const (
 	faultConnection = "hang-connection"
 	faultFirewall   = "close-firewall"
 	faultBMC        = "bmc"      // Args: mode
+	faultDetach     = "detach"   // Target: the volume; Args: mode
 	faultAPI        = "api-stop" // Target: the API server, for example kube-apiserver-1
 )
 

@@ -25,12 +25,6 @@ const (
 	kubeletPort      = 10250
 )
 
-// drivers has the storage drivers of the lab by the class of their volumes.
-var drivers = map[string]string{
-	"enforcing":  "enforcing.lab.holdfast.dev",
-	"permissive": "permissive.lab.holdfast.dev",
-}
-
 // configure writes all files that the host reads when it boots.
 func (h *Host) configure() error {
 	for _, dir := range []string{"etc/net.d", "disk/var/lib", "disk/var/log"} {
@@ -119,10 +113,10 @@ func (h *Host) services() []hostinit.Service {
 	if !h.lab.state.Storage {
 		return services
 	}
-	for class := range drivers {
+	for _, class := range h.lab.Classes() {
 		services = append(services, hostinit.Service{Name: "csi-" + class, Args: []string{
 			"lab-csi", "node", "--class", class, "--array", fmt.Sprintf("%s:%d", arrayAddress, arrayPort),
-			"--host", h.entry.Name, "--boot-id-file", h.path("boot-id"), "--kubelet-dir", kubeletDir,
+			"--host", h.entry.Name, "--boot-id-file", h.path("boot-id"), "--kubelet-dir", kubeletDir, "--ceph-conf", h.lab.cephConf(),
 		}})
 	}
 	return services

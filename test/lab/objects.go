@@ -24,8 +24,13 @@ func (l *Lab) installObjects(ctx context.Context, client kubernetes.Interface) e
 			return err
 		}
 	}
-	for class, driver := range drivers {
-		if err := installDriver(ctx, client, class, driver); err != nil {
+	if len(l.state.Classes) > 0 {
+		if err := ensureNamespace(ctx, client, StorageNamespace); err != nil {
+			return err
+		}
+	}
+	for _, class := range l.Classes() {
+		if err := installDriver(ctx, client, class, Driver(class)); err != nil {
 			return err
 		}
 	}
@@ -58,7 +63,7 @@ func installRights(ctx context.Context, client kubernetes.Interface) error {
 }
 
 func installDriver(ctx context.Context, client kubernetes.Interface, class, driver string) error {
-	attach, podInfo := class == "enforcing", false
+	attach, podInfo := class != "permissive", false
 	object := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver}, Spec: storagev1.CSIDriverSpec{
 		AttachRequired: &attach, PodInfoOnMount: &podInfo,
 		VolumeLifecycleModes: []storagev1.VolumeLifecycleMode{storagev1.VolumeLifecyclePersistent},

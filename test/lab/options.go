@@ -66,6 +66,8 @@ type Options struct {
 	// AddOns adds what charts and operators expect of a cluster: DNS, and a volume for each claim of the array's classes.
 	// The client's namespace then reaches Services. The first time, the provisioner is built.
 	AddOns bool
+	// Storage names further classes of volumes: CephClass and HostedClass. The first time, Ceph is installed.
+	Storage []string
 	// Progress gets a line for each step. Default: no output.
 	Progress io.Writer
 	// Root is the checkout. Default: the one that contains the working directory or the executable.
@@ -113,6 +115,9 @@ func (o Options) complete() (Options, error) {
 		return o, err
 	}
 	o.Kubernetes = release.Version
+	if o.Storage, err = completeStorage(o.Storage); err != nil {
+		return o, err
+	}
 	if o.Root == "" {
 		root, err := findRoot()
 		if err != nil {

@@ -25,6 +25,11 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	if l.has(CephClass) {
+		if err := installCeph(ctx, o.Root); err != nil {
+			return err
+		}
+	}
 	specs := release.Specs()
 	if o.Snapshots {
 		specs = append(specs, components.SnapshotSpecs()...)

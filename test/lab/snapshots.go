@@ -40,8 +40,8 @@ func (l *Lab) startSnapshots(ctx context.Context, root string) error {
 	if _, err := l.spawnControl(ctx, "snapshot-controller", append([]string{"snapshot-controller"}, common...)); err != nil {
 		return err
 	}
-	for class, driver := range drivers {
-		if err := l.kubectl(ctx, fmt.Sprintf(snapshotClass, class, driver), "create", "-f", "-"); err != nil {
+	for _, class := range arrayClasses {
+		if err := l.kubectl(ctx, fmt.Sprintf(snapshotClass, class, Driver(class)), "create", "-f", "-"); err != nil {
 			return err
 		}
 		sidecar := append([]string{"csi-snapshotter", "--csi-address=unix://" + l.path("array", class+".sock")}, common...)

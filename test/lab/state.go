@@ -42,6 +42,8 @@ type description struct {
 	Hosts      []hostEntry `json:"hosts"`
 	Storage    bool        `json:"storage"`
 	AddOns     bool        `json:"addOns"`
+	// Classes are those besides the array's.
+	Classes []string `json:"classes,omitempty"`
 }
 
 // apiServer has the Address of an API server inside the lab. On the machine it is 127.0.0.1:Port.

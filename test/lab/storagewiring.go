@@ -45,19 +45,21 @@ func (l *Lab) startArray(ctx context.Context) error {
 	})
 }
 
-// startCSIControllers starts both drivers' controllers, and the real csi-attacher for the enforcing one.
+// startCSIControllers starts the drivers' controllers, and the real csi-attacher for the classes whose attacher does not
+// run on the hosts.
 func (l *Lab) startCSIControllers(ctx context.Context) error {
-	for class := range drivers {
+	for _, class := range l.Classes() {
 		socket := "unix://" + l.path("array", class+".sock")
 		args := []string{"lab-csi", "controller", "--class", class, "--control", l.ArrayControl(), "--endpoint", socket}
 		if _, err := l.spawnControl(ctx, "csi-controller-"+class, args); err != nil {
 			return err
 		}
-		if class != "enforcing" {
+		name, found := map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph"}[class]
+		if !found {
 			continue
 		}
 		attacher := []string{"csi-attacher", "--csi-address=" + socket, "--kubeconfig=" + l.path("pki", "csi-attacher.kubeconfig"), "--timeout=15s"}
-		if _, err := l.spawnControl(ctx, "csi-attacher", attacher); err != nil {
+		if _, err := l.spawnControl(ctx, name, attacher); err != nil {
 			return err
 		}
 	}
@@ -100,7 +102,7 @@ func (l *Lab) arrayRequest(ctx context.Context, method, path string, body any) e
 type Volume struct {
 	// Name of the volume on the array, of the PersistentVolume, and of the claim.
 	Name string
-	// Class is enforcing or permissive. Default enforcing.
+	// Class is one of the lab's Classes. Default enforcing.
 	Class string
 	// Namespace of the claim, which is created if needed. Default "default".
 	Namespace string
@@ -126,22 +128,18 @@ func (v Volume) complete() (Volume, error) {
 	if v.Name == "" {
 		return v, errors.New("volume: name is empty")
 	}
-	if _, found := drivers[v.Class]; !found {
-		return v, fmt.Errorf("volume %s: class %q: use enforcing or permissive", v.Name, v.Class)
-	}
 	return v, nil
 }
 
-// CreateVolume creates a volume on the array, a PersistentVolume for it, and a claim that is bound to it. It is
+// CreateVolume creates a volume, a PersistentVolume for it, and a claim that is bound to it. It is
 // idempotent.
 func (l *Lab) CreateVolume(ctx context.Context, v Volume) error {
 	v, err := v.complete()
 	if err != nil {
 		return err
 	}
-	record := map[string]any{"name": v.Name, "class": v.Class, "sizeBytes": v.SizeBytes}
-	if err := l.arrayRequest(ctx, http.MethodPost, "/volumes", record); err != nil {
-		return err
+	if err := l.createStorage(ctx, v); err != nil {
+		return fmt.Errorf("volume %s: %w", v.Name, err)
 	}
 	client, err := l.Client()
 	if err != nil {
@@ -159,6 +157,20 @@ func (l *Lab) CreateVolume(ctx context.Context, v Volume) error {
 	})
 }
 
+// createStorage creates the volume on the array or in Ceph.
+func (l *Lab) createStorage(ctx context.Context, v Volume) error {
+	if err := l.checkClass(v.Class); err != nil {
+		return err
+	}
+	switch v.Class {
+	case CephClass:
+		return l.createCephVolume(v.Name)
+	case HostedClass:
+		v.Class = "enforcing"
+	}
+	return l.arrayRequest(ctx, http.MethodPost, "/volumes", map[string]any{"name": v.Name, "class": v.Class, "sizeBytes": v.SizeBytes})
+}
+
 func (v Volume) createObjects(ctx context.Context, client kubernetes.Interface) error {
 	if err := ensureNamespace(ctx, client, v.Namespace); err != nil {
 		return err
@@ -170,7 +182,7 @@ func (v Volume) createObjects(ctx context.Context, client kubernetes.Interface) 
 		PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimRetain,
 		ClaimRef:                      &corev1.ObjectReference{Namespace: v.Namespace, Name: v.Claim},
 		PersistentVolumeSource: corev1.PersistentVolumeSource{
-			CSI: &corev1.CSIPersistentVolumeSource{Driver: drivers[v.Class], VolumeHandle: v.Name},
+			CSI: &corev1.CSIPersistentVolumeSource{Driver: Driver(v.Class), VolumeHandle: v.Name},
 		},
 	}}
 	_, err := client.CoreV1().PersistentVolumes().Create(ctx, volume, metav1.CreateOptions{})

@@ -94,7 +94,7 @@ func (l *Lab) describe(o Options) error {
 	}
 	l.state = description{
 		Name: o.Name, Phase: phaseStarting, Kubernetes: o.Kubernetes, Timings: o.Timings, Site: o.Site, Root: o.Root, KernelBoot: boot, Storage: true,
-		AddOns: o.AddOns,
+		AddOns: o.AddOns, Classes: o.Storage,
 	}
 	for n := 1; n <= o.APIServers; n++ {
 		l.state.APIServers = append(l.state.APIServers, apiServer{Address: apiAddress(n)})
@@ -145,6 +145,9 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 		return l.step("control plane", func() error { return l.startControlPlane(ctxParts, ids) })
 	})
 	parts.Go(func() error { return l.step("hosts have power", func() error { return l.bootHosts(ctxParts) }) })
+	if l.has(CephClass) {
+		parts.Go(func() error { return l.step("Ceph", func() error { return l.startCeph(ctxParts) }) })
+	}
 	if !l.cloud() {
 		parts.Go(func() error { return l.step("BMCs", func() error { return l.startBMCs(ctxParts) }) })
 	}
@@ -162,6 +165,9 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 		}
 	}
 	if err := l.step("nodes are Ready", func() error { return l.awaitNodes(ctx) }); err != nil {
+		return err
+	}
+	if err := l.startClasses(ctx); err != nil {
 		return err
 	}
 	if o.AddOns {

@@ -45,8 +45,8 @@ func newImageLoad() *cobra.Command {
 }
 
 func newVolume() *cobra.Command {
-	volume := &cobra.Command{Use: "volume", Short: "Make volumes"}
-	volume.AddCommand(newVolumeCreate(), newVolumeLocal())
+	volume := &cobra.Command{Use: "volume", Short: "Make and break volumes"}
+	volume.AddCommand(newVolumeCreate(), newVolumeLocal(), newVolumeFault())
 	return volume
 }
 
@@ -77,7 +77,7 @@ func newVolumeCreate() *cobra.Command {
 	var size string
 	cmd := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Make a volume on the array, with a PersistentVolume and a claim bound to it",
+		Short: "Make a volume, with a PersistentVolume and a claim bound to it",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			quantity, err := resource.ParseQuantity(size)
@@ -95,7 +95,7 @@ func newVolumeCreate() *cobra.Command {
 			return printResult(cmd, map[string]string{"volume": v.Name, "class": v.Class}, "volume "+v.Name+" is bound")
 		},
 	}
-	cmd.Flags().StringVar(&v.Class, "class", "enforcing", "enforcing (the array refuses hosts that are not attached) or permissive")
+	cmd.Flags().StringVar(&v.Class, "class", "enforcing", "enforcing (the array refuses hosts that are not attached), permissive, or a class of lab up --storage")
 	cmd.Flags().StringVar(&v.Namespace, "namespace", "default", "namespace of the claim, created if needed")
 	cmd.Flags().StringVar(&v.Claim, "claim", "", "name of the claim (default NAME)")
 	cmd.Flags().StringVar(&size, "size", "64Mi", "size")

@@ -229,7 +229,7 @@ func (a *Array) Attach(name, host string) (Record, error) {
 }
 
 // Detach ends the attachment to host, or to any host if host is empty. After it returns, the array accepts nothing from
-// that host.
+// that host, unless the volume has the fault DetachLies.
 func (a *Array) Detach(name, host string) (Record, error) {
 	v, err := a.find(name)
 	if err != nil {

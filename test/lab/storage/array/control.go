@@ -30,6 +30,11 @@ type hostRequest struct {
 	Host string `json:"host"`
 }
 
+// faultRequest is the body of PUT /volumes/{name}/fault.
+type faultRequest struct {
+	Mode DetachFault `json:"mode"`
+}
+
 // bootRequest is the body of PUT /hosts/{name}.
 type bootRequest struct {
 	Boot string `json:"boot"`
@@ -65,6 +70,13 @@ func (a *Array) Control() http.Handler {
 			return nil, err
 		}
 		return a.Detach(r.PathValue("name"), q.Host)
+	})
+	handle("PUT /volumes/{name}/fault", func(r *http.Request) (any, error) {
+		q, err := body[faultRequest](r)
+		if err != nil {
+			return nil, err
+		}
+		return struct{}{}, a.SetDetachFault(r.PathValue("name"), q.Mode)
 	})
 	handle("POST /snapshots", func(r *http.Request) (any, error) {
 		q, err := body[Snapshot](r)

@@ -37,6 +37,8 @@ type mount struct {
 	conn    net.Conn
 	replies map[uint64]*reply // answers to operations with Once, so that a repeated request is not executed twice
 	kept    []uint64          // keys of replies, oldest first
+	// uncut reports that a lying detach has left the mount usable. The volume's mu protects it.
+	uncut bool
 }
 
 type reply struct {

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/test/lab/storage/stamp"
 	"github.com/holdfast-dev/holdfast/test/lab/storage/wire"
@@ -59,6 +60,9 @@ type volume struct {
 	mounts  map[string]*mount
 	used    int64 // upper limit of the bytes in files, see reserve
 	deleted bool
+	// fault is that of detaching, and detachAt the end of a slow detach that has begun.
+	fault    DetachFault
+	detachAt time.Time
 }
 
 func (a *Array) createVolumeDir(r Record) (*volume, error) {
@@ -155,21 +159,6 @@ func (v *volume) attach(host string) error {
 	})
 }
 
-// detach ends the attachment to host, or to any host if host is empty. It does nothing if the volume is not attached to
-// that host.
-func (v *volume) detach(host string) error {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	h := v.record.Holder
-	switch {
-	case v.record.Class != Enforcing:
-		return refuse(KindInvalid, "volume %q is %s: it cannot be detached, only isolating the host keeps it away", v.record.Name, v.record.Class)
-	case h == nil, host != "" && h.Host != host:
-		return nil
-	}
-	return v.change("detach", func(r *Record) { r.Holder = nil })
-}
-
 // admit decides on a new mount by (host, boot) and returns the epoch of the mount.
 func (v *volume) admit(host, boot string) (uint64, error) {
 	h := v.record.Holder
@@ -194,7 +183,7 @@ func (v *volume) admits(m *mount) bool {
 	if v.deleted {
 		return false
 	}
-	if v.record.Class == Permissive {
+	if v.record.Class == Permissive || m.uncut {
 		return true
 	}
 	h := v.record.Holder

@@ -22,9 +22,6 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/storage/arrayclient"
 )
 
-// FSType is the file system type of these mounts in mountinfo.
-const FSType = "fuse.labarray"
-
 // Mounted is a volume that is mounted at a directory.
 type Mounted struct {
 	target  string

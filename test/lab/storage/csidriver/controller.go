@@ -45,12 +45,12 @@ func (c *Controller) Serve(ctx context.Context, socket string) error {
 	})
 }
 
-// ControllerGetCapabilities offers attaching for the enforcing class only.
+// ControllerGetCapabilities offers attaching for all classes but permissive.
 func (c *Controller) ControllerGetCapabilities(context.Context, *csi.ControllerGetCapabilitiesRequest) (*csi.ControllerGetCapabilitiesResponse, error) {
 	offered := []csi.ControllerServiceCapability_RPC_Type{
 		csi.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME, csi.ControllerServiceCapability_RPC_CREATE_DELETE_SNAPSHOT,
 	}
-	if c.class == array.Enforcing {
+	if c.class != array.Permissive {
 		offered = append(offered, csi.ControllerServiceCapability_RPC_PUBLISH_UNPUBLISH_VOLUME)
 	}
 	r := &csi.ControllerGetCapabilitiesResponse{}
@@ -152,16 +152,22 @@ func (c *Controller) ControllerPublishVolume(ctx context.Context, q *csi.Control
 	if err := checkCapability(c.class, q.GetVolumeCapability()); err != nil {
 		return nil, err
 	}
+	if c.class == Ceph {
+		return &csi.ControllerPublishVolumeResponse{}, nil
+	}
 	if _, err := c.control.Attach(ctx, q.GetVolumeId(), q.GetNodeId()); err != nil {
 		return nil, grpcError(err)
 	}
 	return &csi.ControllerPublishVolumeResponse{}, nil
 }
 
-// ControllerUnpublishVolume detaches a volume. After it succeeds, the array refuses the host.
+// ControllerUnpublishVolume detaches a volume. After it succeeds, the array refuses the host, but Ceph does not.
 func (c *Controller) ControllerUnpublishVolume(ctx context.Context, q *csi.ControllerUnpublishVolumeRequest) (*csi.ControllerUnpublishVolumeResponse, error) {
 	if q.GetVolumeId() == "" {
 		return nil, status.Error(codes.InvalidArgument, "volume_id: missing")
+	}
+	if c.class == Ceph {
+		return &csi.ControllerUnpublishVolumeResponse{}, nil
 	}
 	_, err := c.control.Detach(ctx, q.GetVolumeId(), q.GetNodeId())
 	var refusal *array.Refusal

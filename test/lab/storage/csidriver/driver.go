@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package csidriver has the two CSI drivers of the lab, which only differ in their class.
+// Package csidriver has the CSI drivers of the lab, one for each class.
 package csidriver
 
 import (
@@ -26,6 +26,14 @@ import (
 )
 
 const version = "0.1.0"
+
+// The classes of drivers besides those of the array. The lab creates their volumes.
+const (
+	// Hosted serves enforcing volumes under another name, so that it can have an attacher of its own.
+	Hosted array.Class = "hosted"
+	// Ceph serves directories of CephFS. As with ceph-csi, its attachments enforce nothing.
+	Ceph array.Class = "ceph"
+)
 
 // maxSocketPath is the size of sockaddr_un.sun_path without its terminating zero.
 const maxSocketPath = 107
@@ -71,7 +79,7 @@ func checkCapability(class array.Class, c *csi.VolumeCapability) error {
 	switch {
 	case mode == csi.VolumeCapability_AccessMode_UNKNOWN:
 		return status.Error(codes.InvalidArgument, "volume_capability.access_mode: missing")
-	case class == array.Enforcing && strings.HasPrefix(mode.String(), "MULTI_NODE"):
+	case (class == array.Enforcing || class == Hosted) && strings.HasPrefix(mode.String(), "MULTI_NODE"):
 		return status.Errorf(codes.InvalidArgument, "volume_capability.access_mode %s: an enforcing volume has one host at a time; use a SINGLE_NODE mode", mode)
 	}
 	return nil

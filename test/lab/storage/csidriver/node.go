@@ -30,13 +30,14 @@ const (
 	retryEvery   = time.Second
 )
 
-// NodeConfig identifies the host. All fields except IOTimeout are required.
+// NodeConfig identifies the host. All fields except IOTimeout and CephConf are required.
 type NodeConfig struct {
 	Class      array.Class
 	Array      string // host:port
 	Host, Boot string
 	KubeletDir string        // the kubelet's --root-dir
 	IOTimeout  time.Duration // see arrayclient.Config
+	CephConf   string        // the path of ceph.conf, for the class Ceph
 }
 
 // pluginDir returns the directory of the driver's socket and records. It and the names of the sockets are short,
@@ -53,13 +54,16 @@ type Node struct {
 	published *records
 
 	mu     sync.Mutex
-	mounts map[string]*arrayfs.Mounted // by target path
-	busy   map[string]bool             // target paths with a running call
+	mounts map[string]mount // by target path
+	busy   map[string]bool  // target paths with a running call
 }
+
+// mount is a mounted volume. Ended is closed when nobody serves it any more.
+type mount interface{ Ended() <-chan struct{} }
 
 // NewNode returns the node service.
 func NewNode(config NodeConfig) *Node {
-	return &Node{config: config, mounts: map[string]*arrayfs.Mounted{}, busy: map[string]bool{},
+	return &Node{config: config, mounts: map[string]mount{}, busy: map[string]bool{},
 		published: &records{dir: filepath.Join(config.pluginDir(), "published")}}
 }
 
@@ -140,12 +144,7 @@ func (n *Node) publish(ctx context.Context, r record) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, mountTimeout)
 	defer cancel()
-	session, err := arrayclient.Mount(ctx, arrayclient.Config{Address: n.config.Array, Host: n.config.Host,
-		Boot: n.config.Boot, Volume: r.Volume, IOTimeout: n.config.IOTimeout})
-	if err != nil {
-		return err
-	}
-	m, err := arrayfs.Mount(r.Target, session, r.ReadOnly)
+	m, err := n.mount(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -153,6 +152,18 @@ func (n *Node) publish(ctx context.Context, r record) error {
 	n.mounts[r.Target] = m
 	n.mu.Unlock()
 	return n.published.keep(r)
+}
+
+func (n *Node) mount(ctx context.Context, r record) (mount, error) {
+	if n.config.Class == Ceph {
+		return mountCeph(ctx, n.config.CephConf, r)
+	}
+	session, err := arrayclient.Mount(ctx, arrayclient.Config{Address: n.config.Array, Host: n.config.Host,
+		Boot: n.config.Boot, Volume: r.Volume, IOTimeout: n.config.IOTimeout})
+	if err != nil {
+		return nil, err
+	}
+	return arrayfs.Mount(r.Target, session, r.ReadOnly)
 }
 
 // live reports whether this process serves a mount at target.
@@ -190,7 +201,7 @@ func (n *Node) unpublish(target string) error {
 	return n.published.drop(target)
 }
 
-// mountedAt reports whether mountinfo has a mount of this driver at target. It does not access target, which could
+// mountedAt reports whether mountinfo has a mount of FUSE at target. It does not access target, which could
 // hang.
 func mountedAt(target string) (bool, error) {
 	f, err := os.Open("/proc/self/mountinfo")
@@ -202,7 +213,7 @@ func mountedAt(target string) (bool, error) {
 	for lines.Scan() {
 		before, after, _ := strings.Cut(lines.Text(), " - ")
 		fields := strings.Fields(before)
-		if len(fields) > 4 && unescape(fields[4]) == filepath.Clean(target) && strings.HasPrefix(after, arrayfs.FSType+" ") {
+		if len(fields) > 4 && unescape(fields[4]) == filepath.Clean(target) && strings.HasPrefix(after, "fuse.") {
 			return true, nil
 		}
 	}

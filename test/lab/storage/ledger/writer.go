@@ -4,6 +4,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,6 +35,9 @@ type Config struct {
 	Path     string        // the ledger's file, on a volume of the array
 	Interval time.Duration // between lines without a client
 	Host     string        // if not empty, the mount must belong to this host at the array
+	// OwnEpoch is for a volume that is not the array's. The writer then signs with Host, and its epoch is the millisecond
+	// of its start on the monotonic clock, so a successor has a higher one.
+	OwnEpoch bool
 }
 
 // Writer appends to one file, from one goroutine. It repeats a failed append on the same path, never on another one,
@@ -41,6 +45,7 @@ type Config struct {
 type Writer struct {
 	config   Config
 	requests chan request
+	started  time.Duration // on the monotonic clock
 
 	file *os.File // used by Run only, like next
 	next Line     // the writer, and the next sequence number
@@ -76,7 +81,7 @@ type Receipt struct {
 
 // NewWriter returns a writer. It opens the file in Run.
 func NewWriter(config Config) *Writer {
-	return &Writer{config: config, requests: make(chan request), state: Status{Error: "nothing was appended yet"}}
+	return &Writer{config: config, requests: make(chan request), started: time.Duration(stamp.Now().Mono), state: Status{Error: "nothing was appended yet"}}
 }
 
 // Append writes a line for a client and returns once it is safe, or with the error of ctx.
@@ -180,18 +185,29 @@ func (w *Writer) append(line Line, fsync bool) error {
 	return w.file.Sync()
 }
 
-// open reads the writer's identity from the array's session record, opens the file and continues after its last line.
-func (w *Writer) open() error {
+// identity returns the host, boot and epoch with which the writer signs its lines.
+func (w *Writer) identity() (me wire.SessionRecord, err error) {
+	if w.config.OwnEpoch {
+		return wire.SessionRecord{Host: cmp.Or(w.config.Host, "-"), Boot: "-", Epoch: uint64(w.started.Milliseconds())}, nil //nolint:gosec // not negative
+	}
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(w.config.Path), ".array", "session"))
 	if err != nil {
-		return fmt.Errorf("%w: the ledger's directory must be a volume of the array", err)
+		return me, fmt.Errorf("%w: the ledger's directory must be a volume of the array", err)
 	}
-	var me wire.SessionRecord
 	if err := json.Unmarshal(b, &me); err != nil {
-		return fmt.Errorf("the array's session record: %w", err)
+		return me, fmt.Errorf("the array's session record: %w", err)
 	}
 	if w.config.Host != "" && w.config.Host != me.Host {
-		return fmt.Errorf("this runs on host %q, but the array knows the mount as host %q: start the CSI node plugin with --host %s", w.config.Host, me.Host, w.config.Host)
+		return me, fmt.Errorf("this runs on host %q, but the array knows the mount as host %q: start the CSI node plugin with --host %s", w.config.Host, me.Host, w.config.Host)
+	}
+	return me, nil
+}
+
+// open opens the file and continues after its last line.
+func (w *Writer) open() error {
+	me, err := w.identity()
+	if err != nil {
+		return err
 	}
 	f, err := os.OpenFile(w.config.Path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {

@@ -19,8 +19,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/storage/csidriver"
 )
 
-const usage = `  lab-csi node       --class enforcing|permissive --array HOST:PORT --host NAME --boot-id-file PATH [--kubelet-dir DIR] [--io-timeout 30s]
-  lab-csi controller --class enforcing|permissive --control SOCKET --endpoint unix://PATH`
+const usage = `  lab-csi node       --class CLASS --array HOST:PORT --host NAME --boot-id-file PATH [--kubelet-dir DIR] [--io-timeout 30s] [--ceph-conf PATH]
+  lab-csi controller --class CLASS --control SOCKET --endpoint unix://PATH`
+
+const classes = "enforcing, permissive, hosted or ceph"
 
 func main() {
 	if len(os.Args) < 2 {
@@ -46,12 +48,13 @@ func main() {
 
 func node(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("lab-csi node", flag.ExitOnError)
-	class := f.String("class", "", "enforcing or permissive")
+	class := f.String("class", "", classes)
 	address := f.String("array", "", "host:port of the array")
 	host := f.String("host", "", "name of this host, the same as its Node's")
 	bootFile := f.String("boot-id-file", "/proc/sys/kernel/random/boot_id", "file that holds the boot ID of this host")
 	kubeletDir := f.String("kubelet-dir", "/var/lib/kubelet", "the kubelet's --root-dir")
 	ioTimeout := f.Duration("io-timeout", 30*time.Second, "time after which I/O without an answer from the array fails with EIO; 0 is never")
+	cephConf := f.String("ceph-conf", "/etc/ceph/ceph.conf", "configuration of Ceph, for the class ceph")
 	if err := parse(f, args, class, address, host); err != nil {
 		return err
 	}
@@ -61,13 +64,13 @@ func node(ctx context.Context, args []string) error {
 	}
 	return csidriver.NewNode(csidriver.NodeConfig{
 		Class: array.Class(*class), Array: *address, Host: *host, Boot: strings.TrimSpace(string(boot)),
-		KubeletDir: *kubeletDir, IOTimeout: *ioTimeout,
+		KubeletDir: *kubeletDir, IOTimeout: *ioTimeout, CephConf: *cephConf,
 	}).Serve(ctx)
 }
 
 func controller(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("lab-csi controller", flag.ExitOnError)
-	class := f.String("class", "", "enforcing or permissive")
+	class := f.String("class", "", classes)
 	control := f.String("control", "", "control socket of the array")
 	endpoint := f.String("endpoint", "", "unix://PATH of the socket to serve on")
 	if err := parse(f, args, class, control, endpoint); err != nil {
@@ -82,8 +85,8 @@ func parse(f *flag.FlagSet, args []string, class *string, required ...*string) e
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	if c := array.Class(*class); c != array.Enforcing && c != array.Permissive {
-		return fmt.Errorf("--class %q: use enforcing or permissive", *class)
+	if c := array.Class(*class); c != array.Enforcing && c != array.Permissive && c != csidriver.Hosted && c != csidriver.Ceph {
+		return fmt.Errorf("--class %q: use %s", *class, classes)
 	}
 	for _, value := range required {
 		if *value == "" {

@@ -29,10 +29,11 @@ func main() {
 	interval := flag.Duration("interval", 10*time.Millisecond, "time between two lines")
 	listen := flag.String("listen", ":8080", "address of HTTP")
 	grpcListen := flag.String("grpc", ":8081", "address of the gRPC health service")
+	ownEpoch := flag.Bool("own-epoch", false, "take the time of the start as the epoch, on a volume that is not the array's")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	w := ledger.NewWriter(ledger.Config{Path: *path, Interval: *interval, Host: os.Getenv("NODE_NAME")})
+	w := ledger.NewWriter(ledger.Config{Path: *path, Interval: *interval, Host: os.Getenv("NODE_NAME"), OwnEpoch: *ownEpoch})
 	if err := run(ctx, w, *listen, *grpcListen); err != nil {
 		fmt.Fprintln(os.Stderr, "ledger:", err)
 		os.Exit(1)

@@ -1,0 +1,145 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-dev/holdfast/test/lab/await"
+)
+
+//go:embed manifests/ceph.conf
+var cephConfig string
+
+// cephMounter is the process that mounts CephFS for the lab itself.
+const cephMounter = "ceph-fuse"
+
+func (l *Lab) cephConf() string { return l.path("ceph", "ceph.conf") }
+
+// installCeph installs Debian's packages, if they are missing.
+func installCeph(ctx context.Context, root string) error {
+	install := exec.CommandContext(ctx, filepath.Join(root, "hack", "debian-packages"), "ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse")
+	if text, err := install.CombinedOutput(); err != nil {
+		return fmt.Errorf("install Ceph: %w\n%s", err, text)
+	}
+	return nil
+}
+
+// startCeph starts a monitor, an OSD in memory and an MDS at the array's address, and returns once CephFS is mounted.
+func (l *Lab) startCeph(ctx context.Context) error {
+	for _, dir := range []string{"mon", "osd", "mds", "fs"} {
+		if err := os.MkdirAll(l.path("ceph", dir), 0o755); err != nil {
+			return err
+		}
+	}
+	id, monitors := newBootID(), l.path("ceph", "monmap")
+	if err := os.WriteFile(l.cephConf(), fmt.Appendf(nil, cephConfig, id, arrayAddress, l.path("ceph"), l.path("logs")), 0o644); err != nil {
+		return err
+	}
+	if err := os.WriteFile(l.path("ceph", "keyring"), nil, 0o644); err != nil {
+		return err
+	}
+	for _, step := range []struct {
+		daemon bool
+		args   []string
+	}{
+		{false, []string{"monmaptool", "--create", "--fsid", id, "--addv", "a", "[v2:" + arrayAddress + ":3300]", monitors}},
+		{false, []string{"ceph-mon", "-i", "a", "--mkfs", "--monmap", monitors}},
+		{true, []string{"ceph-mon", "-f", "-i", "a", "--public-addr", "v2:" + arrayAddress + ":3300"}},
+		{false, []string{"ceph", "osd", "create"}},
+		{false, []string{"ceph-osd", "-i", "0", "--mkfs"}},
+		{true, []string{"ceph-osd", "-f", "-i", "0"}},
+		{false, []string{"ceph", "osd", "pool", "create", "meta", "8"}},
+		{false, []string{"ceph", "osd", "pool", "create", "data", "8"}},
+		{false, []string{"ceph", "fs", "new", "lab", "meta", "data"}},
+		{true, []string{"ceph-mds", "-f", "-i", "a"}},
+	} {
+		var err error
+		if step.daemon {
+			_, err = l.Spawn(ctx, Process{Name: step.args[0], NetNS: l.NetNS(arrayNS), Cgroup: l.cgroupName("control"), Args: append(step.args, "--conf", l.cephConf())})
+		} else {
+			_, err = l.runCeph(ctx, step.args[0], step.args[1:]...)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return l.mountCeph(ctx)
+}
+
+// mountCeph mounts CephFS in a mount namespace of its own, so that the mount ends with its process.
+func (l *Lab) mountCeph(ctx context.Context) error {
+	err := await.Every(ctx, time.Second, "Ceph's MDS", func() (bool, error) {
+		state, err := l.Ceph(ctx, "mds", "stat")
+		return strings.Contains(state, "up:active"), err
+	})
+	if err != nil {
+		return err
+	}
+	id, err := l.Spawn(ctx, Process{Name: cephMounter, NetNS: l.NetNS(arrayNS), Cgroup: l.cgroupName("control"),
+		Args: []string{"unshare", "--mount", "ceph-fuse", "-f", "--conf", l.cephConf(), l.path("ceph", "fs")}})
+	if err != nil {
+		return err
+	}
+	return untilAPI(ctx, "CephFS to be mounted", func() (bool, error) {
+		if !id.Alive() {
+			return false, fmt.Errorf("%s ended:\n%s", cephMounter, tail(l.logPath(cephMounter)))
+		}
+		root, err := l.CephPath("")
+		var stat unix.Statfs_t
+		return err == nil && unix.Statfs(root, &stat) == nil && stat.Type == unix.FUSE_SUPER_MAGIC, err
+	})
+}
+
+// Ceph runs the command ceph as the administrator, and returns its output.
+func (l *Lab) Ceph(ctx context.Context, args ...string) (string, error) {
+	if err := l.checkClass(CephClass); err != nil {
+		return "", err
+	}
+	return l.runCeph(ctx, "ceph", args...)
+}
+
+func (l *Lab) runCeph(ctx context.Context, program string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--net=" + l.NetNS(arrayNS), program}, args...)...)
+	cmd.Env = []string{"PATH=" + l.searchPath(), "CEPH_CONF=" + l.cephConf()}
+	text, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, text)
+	}
+	return string(text), nil
+}
+
+// CephPath returns the path on this machine of a volume of the class ceph. Its client is the lab's own, at the array's
+// address. Like every client, it waits for a lost host that still has a file open.
+func (l *Lab) CephPath(volume string) (string, error) {
+	id, err := l.Process(cephMounter)
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(fmt.Sprintf("/proc/%d/root", id.PID), l.path("ceph", "fs", volume)), nil
+}
+
+// createCephVolume creates a directory to which any user of a pod may write.
+func (l *Lab) createCephVolume(name string) error {
+	if name != filepath.Base(name) || !filepath.IsLocal(name) {
+		return fmt.Errorf("volume %q: use a name without slashes", name)
+	}
+	dir, err := l.CephPath(name)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return err
+	}
+	return os.Chmod(dir, 0o777)
+}

@@ -1,0 +1,65 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The classes of volumes that a lab has only if [Options] names them.
+const (
+	// CephClass has directories of a real CephFS.
+	CephClass = "ceph"
+	// HostedClass has enforcing volumes of the array, whose attacher runs in pods on the hosts.
+	HostedClass = "hosted"
+)
+
+// StorageNamespace has the objects of these classes' controllers.
+const StorageNamespace = "storage-system"
+
+// arrayClasses are those of every lab.
+var arrayClasses = []string{"enforcing", "permissive"}
+
+// Driver returns the name of the CSI driver of a class.
+func Driver(class string) string { return class + ".lab.holdfast.dev" }
+
+// Classes returns the lab's classes of volumes.
+func (l *Lab) Classes() []string { return slices.Concat(arrayClasses, l.state.Classes) }
+
+func (l *Lab) has(class string) bool { return slices.Contains(l.Classes(), class) }
+
+// checkClass returns an error with the remedy if the lab does not have the class.
+func (l *Lab) checkClass(class string) error {
+	if l.has(class) {
+		return nil
+	}
+	return fmt.Errorf("class %q: use %s; `bin/lab up --storage ceph,hosted` adds two classes", class, strings.Join(l.Classes(), " or "))
+}
+
+// completeStorage checks the further classes, and returns each of them once.
+func completeStorage(classes []string) ([]string, error) {
+	for _, class := range classes {
+		if class != CephClass && class != HostedClass {
+			return nil, fmt.Errorf("storage %q: use ceph, hosted or both", class)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(classes))), nil
+}
+
+// startClasses starts what the further classes need besides their drivers. The Nodes have to be Ready.
+func (l *Lab) startClasses(ctx context.Context) error {
+	if l.has(CephClass) {
+		if err := l.step("csi-addons", func() error { return l.startCSIAddons(ctx) }); err != nil {
+			return err
+		}
+	}
+	if !l.has(HostedClass) {
+		return nil
+	}
+	hosts := l.Hosts()
+	return l.step("attacher on hosts", func() error { return l.PlaceAttacher(ctx, hosts[0], hosts[min(1, len(hosts)-1)]) })
+}
