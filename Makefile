@@ -174,6 +174,10 @@ test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG
 test-cloud: deps components ## Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 25 minutes).
 	@$(alone) go test -count 1 -timeout 90m -v $(TESTFLAGS) ./test/cloud
 
+.PHONY: test-real-storage
+test-real-storage: deps components ## Lose hosts on Ceph, and fence by detaching with drivers that fail or lie (root; installs Ceph; 12 minutes).
+	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/storage
+
 .PHONY: e2e
 e2e: deps components ## Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
 	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e -args -full $(E2EFLAGS)
@@ -197,6 +201,12 @@ bench-failover: deps components ## Measure failover after the loss of a host aga
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/bench
 	@$(alone) out/bench $(BENCHFLAGS)
+
+.PHONY: bench-storage
+bench-storage: deps components ## Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 35 minutes).
+	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
+	@mkdir -p out && go build -trimpath -o out/bench ./test/bench
+	@$(alone) out/bench storage $(BENCHFLAGS)
 
 .PHONY: bench-peers
 bench-peers: deps components ## Compare Holdfast with medik8s' NHC and FAR: NHC=DIR FAR=DIR name a built checkout of each (root; an hour).

@@ -331,14 +331,7 @@ func (b *bench) runManualCase(ctx context.Context, c figures.Case) error {
 	if err != nil {
 		return err
 	}
-	soon, cancel := context.WithTimeout(ctx, caseTimeout)
-	defer cancel()
-	if _, err := b.cluster.AwaitNode(soon, host.Name(), host.Name()+" to be Unknown", nodeUnknown); err != nil {
-		return err
-	}
-	if err := b.setTaints(soon, host.Name(), func(t []corev1.Taint) []corev1.Taint {
-		return append(t, corev1.Taint{Key: v1alpha1.TaintOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute})
-	}); err != nil {
+	if err := b.taintWhenUnknown(ctx, host.Name()); err != nil {
 		return err
 	}
 	if err := b.measure(ctx, lost[0], caseTimeout); err != nil {
@@ -348,4 +341,16 @@ func (b *bench) runManualCase(ctx context.Context, c figures.Case) error {
 		return err
 	}
 	return b.untaint(ctx, host.Name())
+}
+
+// taintWhenUnknown plays the person of B2.
+func (b *bench) taintWhenUnknown(ctx context.Context, host string) error {
+	ctx, cancel := context.WithTimeout(ctx, caseTimeout)
+	defer cancel()
+	if _, err := b.cluster.AwaitNode(ctx, host, host+" to be Unknown", nodeUnknown); err != nil {
+		return err
+	}
+	return b.setTaints(ctx, host, func(t []corev1.Taint) []corev1.Taint {
+		return append(t, corev1.Taint{Key: v1alpha1.TaintOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute})
+	})
 }

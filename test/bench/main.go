@@ -5,7 +5,8 @@
 // Kubernetes, and with a person who reacts at once. It also checks that the application is not down when only the
 // kubelet dies, and measures the resources that Holdfast uses. Everything runs in one lab and one run. Rows are
 // appended as they are measured, and a repeated run only measures the missing ones. docs/results/README.md describes
-// the rows. "bench peers" compares Holdfast with medik8s' operators instead. It needs root.
+// the rows. "bench peers" compares Holdfast with medik8s' operators instead, and "bench storage" measures failovers on
+// storage that waits for a lost host. It needs root.
 package main
 
 import (
@@ -42,6 +43,10 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == "peers" {
 		os.Args = slices.Delete(os.Args, 1, 2)
 		comparePeers()
+	}
+	if len(os.Args) > 1 && os.Args[1] == "storage" {
+		os.Args = slices.Delete(os.Args, 1, 2)
+		measureStorage()
 	}
 	var o options
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)

@@ -26,13 +26,15 @@ type AppSpec struct {
 	Name string
 	// Kind of the workload: StatefulSet or Deployment.
 	Kind string
-	// Class of its only volume: enforcing or permissive.
+	// Class of its only volume, one of the lab's.
 	Class string
 	// Unguarded leaves out the GuardedStatefulApp.
 	Unguarded bool
 	// WhenNotServing is what Holdfast does when the host is alive and the app does not answer: Hold (also when empty)
 	// or Fence.
 	WhenNotServing v1alpha1.WhenNotServing
+	// MinimumProof is the weakest proof that its guard accepts. Default: Holdfast's own.
+	MinimumProof v1alpha1.MinimumProof
 	// Interval between two lines, in the form of the ledger's flag. Default 10ms.
 	Interval string
 	// Placement is one line of a StatefulSet's pod spec, such as "nodeSelector: {pool: a}".
@@ -53,6 +55,18 @@ func (r AppSpec) Claim() string {
 		return "data-" + r.Name + "-0"
 	}
 	return r.Name + "-data"
+}
+
+// Args returns the ledger's arguments.
+func (r AppSpec) Args() []string {
+	var args []string
+	if r.Interval != "" {
+		args = append(args, "--interval="+r.Interval)
+	}
+	if r.Class == lab.CephClass {
+		args = append(args, "--own-epoch")
+	}
+	return args
 }
 
 func (r AppSpec) manifest() string {

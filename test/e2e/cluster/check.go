@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/bmc"
 	"github.com/holdfast-dev/holdfast/test/lab/events"
 	"github.com/holdfast-dev/holdfast/test/lab/fault"
@@ -55,8 +56,16 @@ func (j LedgerReport) Violation() error {
 	return err
 }
 
-// CheckLedger runs ledger-check on all data that the app ever wrote.
+// CheckLedger runs ledger-check on all data that the app ever wrote. Ceph has no log of writes, so there the
+// ledger's file and the acknowledgements are the only witnesses.
 func (a *App) CheckLedger(ctx context.Context) (LedgerReport, error) {
+	if a.Class == lab.CephClass {
+		dir, err := a.cluster.Lab.CephPath(a.Volume())
+		if err != nil {
+			return LedgerReport{}, err
+		}
+		return a.cluster.runLedgerCheck(ctx, "--ledger", filepath.Join(dir, "ledger"), "--acks", a.acks)
+	}
 	return a.cluster.checkArray(ctx, "--volume", a.Volume(), "--acks", a.acks)
 }
 

@@ -68,6 +68,8 @@ type Options struct {
 	FenceBudget int32
 	// Snapshots gives a new lab VolumeSnapshots.
 	Snapshots bool
+	// Storage names further classes of volumes, which a running lab must have.
+	Storage []string
 	// Progress gets a line for each step of the setup. Default: no output.
 	Progress func(line string)
 }
@@ -172,13 +174,14 @@ func (s *Cluster) openLab(ctx context.Context) error {
 		s.report("making lab " + s.options.Lab)
 		lines := &lineWriter{to: s.options.Progress}
 		l, err = lab.Up(ctx, lab.Options{Name: s.options.Lab, Hosts: s.options.Hosts, APIServers: s.options.APIServers,
-			Kubernetes: s.options.Kubernetes, Timings: s.options.Timings, Site: s.options.Site, Snapshots: s.options.Snapshots, Progress: lines})
+			Kubernetes: s.options.Kubernetes, Timings: s.options.Timings, Site: s.options.Site, Snapshots: s.options.Snapshots, Storage: s.options.Storage,
+			Progress: lines})
 	}
 	if err != nil {
 		return err
 	}
 	s.Lab = l
-	if err := errors.Join(s.checkCheckout(), s.checkSite(), s.checkKubernetes()); err != nil {
+	if err := errors.Join(s.checkCheckout(), s.checkSite(), s.checkKubernetes(), s.checkClasses()); err != nil {
 		return err
 	}
 	log.SetLogger(zapr.NewLogger(zap.NewNop())) // without a logger, controller-runtime's client logs a complaint

@@ -34,6 +34,8 @@ type Database struct {
 	Insert, Count string
 	// VolumeBytes is the size of its volumes. Zero means 1 GiB.
 	VolumeBytes int64
+	// Class is that of its volumes, by default enforcing. Placement is as in AppSpec.
+	Class, Placement string
 }
 
 // Databases are the servers that scenarios know.
@@ -81,7 +83,7 @@ func (s *Cluster) StartDatabase(ctx context.Context, d Database) error {
 // Volume returns the volume of the pod with that ordinal.
 func (d Database) Volume(ordinal int) lab.Volume {
 	name := d.Name + "-" + strconv.Itoa(ordinal)
-	return lab.Volume{Name: name, Claim: "data-" + name, Namespace: Namespace, Class: "enforcing", SizeBytes: cmp.Or(d.VolumeBytes, 1<<30)}
+	return lab.Volume{Name: name, Claim: "data-" + name, Namespace: Namespace, Class: cmp.Or(d.Class, "enforcing"), SizeBytes: cmp.Or(d.VolumeBytes, 1<<30)}
 }
 
 // App returns the server as an app, to wait for its pod and its GuardedStatefulApp.

@@ -1,0 +1,73 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package storage
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/bmc"
+	"github.com/holdfast-dev/holdfast/test/lab/fault"
+)
+
+// The host lives and still reaches Ceph, whose attachments enforce nothing. Only the blocklist stands between two writers.
+func TestBlocklistStopsAWriterWhoseDeviceSaysOff(t *testing.T) {
+	s := newStage(t, &shared.withBMC)
+	a := s.startLedger(lab.CephClass, "")
+	old, err := a.CurrentPod(s.ctx())
+	s.must(err)
+	s.must(s.host.SetBMCMode(s.ctx(), bmc.LieOff))
+	s.must(s.host.Cut(s.ctx(), fault.Peers, fault.Both))
+	s.must(s.host.Cut(s.ctx(), fault.API, fault.Both))
+	s.awaitMove(a)
+	if !s.host.Powered() {
+		t.Fatal("the host has no power, so the BMC's reading is true")
+	}
+	if !s.blocklisted() {
+		t.Fatal("the host is not on Ceph's blocklist")
+	}
+	s.await("Ceph to refuse the old writer", func() (bool, error) {
+		failure, err := s.lastError(old)
+		return strings.Contains(failure, syscall.ESHUTDOWN.Error()), err // Ceph's EBLOCKLISTED
+	})
+	s.must(a.AwaitServed(s.ctx()))
+	s.checkWriters(a, 2)
+
+	s.reboot()
+	if s.blocklisted() {
+		t.Fatal("the host is back, and still on Ceph's blocklist")
+	}
+	_, err = a.SendHome(s.ctx(), s.host)
+	s.must(err)
+	s.checkWriters(a, 3)
+}
+
+func (s *stage) blocklisted() bool {
+	s.t.Helper()
+	list, err := s.Lab.Ceph(s.ctx(), "osd", "blocklist", "ls")
+	s.must(err)
+	return strings.Contains(list, "cidr:"+s.host.Address()+":0/32")
+}
+
+// lastError asks a ledger, from outside the hosts, why its last append failed.
+func (s *stage) lastError(pod *corev1.Pod) (string, error) {
+	request, err := http.NewRequestWithContext(s.ctx(), http.MethodGet, "http://"+pod.Status.PodIP+":8080/status", nil)
+	if err != nil {
+		return "", err
+	}
+	response, err := (&http.Client{Transport: &http.Transport{DialContext: s.Lab.Dialer("client"), DisableKeepAlives: true}}).Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	var status struct{ Error string }
+	err = json.NewDecoder(response.Body).Decode(&status)
+	return status.Error, err
+}

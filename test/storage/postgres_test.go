@@ -1,0 +1,60 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package storage
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
+	"github.com/holdfast-dev/holdfast/test/lab"
+)
+
+func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
+	s := newStage(t, &shared.withBMC)
+	d := cluster.Databases[0]
+	d.Name, d.Class, d.Placement = s.name(d.Name), lab.CephClass, cluster.Prefer(s.host, shared.refuges)
+	d.Start = strings.Replace(d.Start, "--no-sync ", "", 1) // unlike the array, Ceph's client caches writes
+	d.Insert += " 2>/dev/null"
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitLimit) // with the making of the image
+	defer cancel()
+	s.must(s.StartDatabase(ctx, d))
+	a := d.App(s.Cluster)
+	s.removeAfterwards(a)
+	old, err := a.CurrentPod(s.ctx())
+	s.must(err)
+	if old.Spec.NodeName != s.host.Name() {
+		t.Fatalf("PostgreSQL runs on %s, want %s", old.Spec.NodeName, s.host.Name())
+	}
+
+	loading, endLoad := context.WithCancel(t.Context())
+	defer endLoad()
+	acknowledged, err := s.Load(loading, d, old)
+	s.must(err)
+	s.await("200 rows", func() (bool, error) {
+		rows, _ := s.Rows(s.ctx(), d, old) // the table does not exist at first
+		return rows >= 200, nil
+	})
+	s.must(s.host.PowerOff(s.ctx()))
+	next, err := a.AwaitPod(s.ctx(), "PostgreSQL on another host", func(p *corev1.Pod) bool { return p.UID != old.UID && cluster.PodReady(p) })
+	s.must(err)
+	endLoad()
+	acked, kept := acknowledged(), 0
+	d.Count = strings.Replace(d.Count, "count(*) from t", fmt.Sprint("count(distinct n) from t where n <= ", acked), 1)
+	s.await("PostgreSQL to recover", func() (bool, error) {
+		kept, err = s.Rows(s.ctx(), d, next)
+		return err == nil, nil
+	})
+	t.Logf("%d rows were acknowledged, and %d of them are there", acked, kept)
+	if acked < 199 || kept != acked {
+		t.Error("want at least 199 acknowledged rows, and all of them")
+	}
+	if !s.blocklisted() {
+		t.Error("the host is not on Ceph's blocklist")
+	}
+}
