@@ -102,6 +102,11 @@ func TestDefaultsOfAProfileAndOfTheConfig(t *testing.T) {
 		IncidentRetention: v1alpha1.IncidentRetention{PerNode: 10, MaxAgeSeconds: 30 * 24 * 3600},
 
 		Witness: v1alpha1.Witness{GossipPort: 7948, Port: 7947, RuntimeSocket: "/run/containerd/containerd.sock", ResetConnections: ptr.To(true), AnnounceShutdowns: ptr.To(true)},
+
+		Providers: &v1alpha1.Providers{Trusted: []string{"aws", "azure", "gce", "hcloud"}, MinNodeAgeSeconds: 600, Accounts: []string{
+			"system:serviceaccount:kube-system:node-controller", "system:serviceaccount:kube-system:cloud-controller-manager",
+			"system:serviceaccount:kube-system:hcloud-cloud-controller-manager", "system:serviceaccount:kube-system:karpenter",
+		}},
 	}
 	if !equality.Semantic.DeepEqual(config.Spec, want) {
 		t.Errorf("a config without spec is %+v, want %+v", config.Spec, want)
