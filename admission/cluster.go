@@ -121,8 +121,14 @@ var attachmentState = rule{
 		"and nothing has asked the driver to detach. Delete the pod gracefully and Kubernetes detaches the volume. ' + variables.way",
 }
 
-// attachmentKeys allows only Holdfast to change its labels and annotations on VolumeAttachments.
-var attachmentKeys = keysRule("AttachmentKeys")
+// attachmentKeys allows only Holdfast to change its labels, annotations and finalizer on VolumeAttachments. An override may
+// remove the finalizer.
+var attachmentKeys = rule{
+	name:       "AttachmentKeys",
+	operations: on(create, update),
+	allow:      "variables.holdfast || variables.changed.all(k, k == " + quote("- finalizer "+v1alpha1.FinalizerDetach) + " && variables.overridden)",
+	message:    keysMessage,
+}
 
 // attachmentOverrideKey allows only callers with the verb override to set the annotation.
 var attachmentOverrideKey = clusterOverrideKey

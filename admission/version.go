@@ -18,7 +18,7 @@ import (
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 12
+const Number = 13
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -76,6 +76,7 @@ func policies(id Identity, stamp string) []policy {
 		shutdowns(id, stamp),
 		providerEvents(id),
 		attachments(id, stamp),
+		newAttachments(),
 		namespaces(id, stamp),
 		claims(id, stamp),
 		volumes(id, stamp),

@@ -117,6 +117,7 @@ const (
 	ReasonLetIn = "LetIn"
 
 	ReasonVerifiedOff      = "VerifiedOff"
+	ReasonVolumesDetached  = "VolumesDetached"
 	ReasonVerifiedGone     = "VerifiedGone"
 	ReasonAttested         = "AttestedDead"
 	ReasonSelfFenced       = "SelfFenced"

@@ -83,6 +83,8 @@ type Attempt struct {
 	Method string       `json:"method"`
 	Level  int32        `json:"level"`
 	State  AttemptState `json:"state"`
+	// Detach is true if the command detaches the guarded volumes, and leaves the host on.
+	Detach bool `json:"detach,omitempty"`
 	// Device is the address and port of the commanded device. Only readings of this device can settle the attempt.
 	Device     string       `json:"device,omitempty"`
 	IntendedAt metav1.Time  `json:"intendedAt"`

@@ -23,6 +23,8 @@ const (
 	LabelCarries = "guard.holdfast.dev/carries"
 	// FinalizerNode keeps a Node that Karpenter deletes before it drains it, until no guarded pod or volume is left on it.
 	FinalizerNode = "guard.holdfast.dev/node"
+	// FinalizerDetach keeps a VolumeAttachment that Holdfast deletes as a fence, so that it can see the driver's confirmation.
+	FinalizerDetach = "guard.holdfast.dev/detach"
 	// AnnotationEvictable on a held pod lets others evict it, or delete it gracefully, so that the owner of its machine can go
 	// on and destroy that. The pod stays until there is proof. The value is the HostIncident's name.
 	AnnotationEvictable = "guard.holdfast.dev/evictable"

@@ -166,6 +166,8 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 		return r.updateTaints(ctx, w, nil, corev1.Taint{Key: v1alpha1.TaintFenced, Value: w.incident.Name, Effect: corev1.TaintEffectNoExecute})
 	case plan.Detach:
 		r.deleteAttachment(ctx, s.Target)
+	case plan.LetAttachmentEnd:
+		return r.letAttachmentEnd(ctx, w, s.Target)
 	case plan.RemoveOutOfServiceTaint:
 		return r.updateTaints(ctx, w, []string{v1alpha1.TaintOutOfService})
 	case plan.Untaint:

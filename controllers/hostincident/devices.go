@@ -86,5 +86,9 @@ func (w *hostState) device(method string) (power.Device, bool) {
 
 // deviceAddresses returns, by method, the addresses that the profile now has for the machine of the incident.
 func (w *hostState) deviceAddresses() map[string]string {
-	return power.Addresses(w.profile, power.NodeOf(w.node, w.snapshot.Host))
+	out := power.Addresses(w.profile, power.NodeOf(w.node, w.snapshot.Host))
+	for _, m := range w.detachMethods() {
+		out[m.Method] = detachAddress
+	}
+	return out
 }

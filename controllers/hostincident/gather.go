@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,12 +44,14 @@ type hostState struct {
 	kubelet            observation.Kubelet
 	node               *corev1.Node
 	incident           *v1alpha1.HostIncident
-	allIncidents       []v1alpha1.HostIncident // of all hosts, including closed ones
-	incidentsRead      bool                    // false if the journals are unknown
-	pods               map[string]*corev1.Pod  // writers on the host, by UID
-	observed           map[string]bool         // the UIDs of those whose app is in mode Observe; only an Observer has any
-	hasGuardedPod      bool                    // whether a pod of a guarded app is on the host
-	labelStale         bool                    // whether the Node's label could not be updated
+	allIncidents       []v1alpha1.HostIncident      // of all hosts, including closed ones
+	incidentsRead      bool                         // false if the journals are unknown
+	pods               map[string]*corev1.Pod       // writers on the host, by UID
+	attached           []storagev1.VolumeAttachment // all of the host; they must not be changed
+	allPods            []corev1.Pod                 // of the host, guarded or not
+	observed           map[string]bool              // the UIDs of those whose app is in mode Observe; only an Observer has any
+	hasGuardedPod      bool                         // whether a pod of a guarded app is on the host
+	labelStale         bool                         // whether the Node's label could not be updated
 	apps               []inventory.App
 	recoveredApps      []string // the keys of the incident's apps that serve elsewhere
 	profile            *v1alpha1.FencingProfile
@@ -101,6 +104,9 @@ func (r *Reconciler) gatherExcept(ctx context.Context, host string, how readMode
 	}
 	last.Wait()
 	r.gatherPower(ctx, w)
+	if how == live && w.incident != nil {
+		r.gatherDetach(ctx, w)
+	}
 	w.snapshot.AgentReports = r.Agents.Reports(host) // last, because the reports are current for seconds only
 	w.snapshot.At = r.Clock.Instant()
 	return w

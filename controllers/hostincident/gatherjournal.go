@@ -64,6 +64,7 @@ func (r *Reconciler) gatherJournal(w *hostState) evidence.Journal {
 			j.DevicelessProof = s.Proof.Method
 		}
 		j.MachineGone = s.Proof.Strength == v1alpha1.ProofGone && !evidence.IsStrongAttestation(s.Proof.Method)
+		j.Detached = s.Proof.Strength == v1alpha1.ProofDetached
 		j.OnlyVolumesCut = !slices.Contains(s.Proof.Covers, coversHost)
 		j.ProvenSince = r.Clock.Instant() - evidence.Instant(r.Timers.KnownFor(w.incident.Name+"/proof/"+s.Proof.EstablishedAt.String()))
 	}

@@ -39,7 +39,8 @@ func (r *Reconciler) gatherGuarded(ctx context.Context, w *hostState, from clien
 	if r.observing {
 		r.gatherObserved(ctx, w, pods.Items, concerned)
 	}
-	gatherAttachments(w, attached, guards, concerned)
+	w.attached, w.allPods = attached, pods.Items
+	r.gatherAttachments(ctx, w, attached, guards, concerned)
 	r.gatherStuck(ctx, w, attached)
 	r.gatherSuccessors(ctx, w, from, concerned)
 	for _, key := range slices.Sorted(maps.Keys(concerned)) {
@@ -176,16 +177,20 @@ func volumesOf(attached []storagev1.VolumeAttachment) []string {
 }
 
 // gatherAttachments adds the guarded volumes that are attached to the host, whether or not a pod uses them.
-func gatherAttachments(w *hostState, attached []storagev1.VolumeAttachment, guards inventory.GuardingApps, concerned map[string]inventory.App) {
+func (r *Reconciler) gatherAttachments(ctx context.Context, w *hostState, attached []storagev1.VolumeAttachment, guards inventory.GuardingApps, concerned map[string]inventory.App) {
 	for _, a := range attached {
-		seen := evidence.Attachment{Name: a.Name, Volume: *a.Spec.Source.PersistentVolumeName, Driver: a.Spec.Attacher, Attached: a.Status.Attached, Ending: a.DeletionTimestamp != nil}
+		seen := evidence.Attachment{Name: a.Name, Volume: *a.Spec.Source.PersistentVolumeName, Driver: a.Spec.Attacher, Attached: a.Status.Attached, Ending: a.DeletionTimestamp != nil,
+			DriverFinalizer: hasAttacherFinalizer(&a), OwnFinalizer: slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach)}
 		if a.Status.DetachError != nil {
 			seen.DetachError = a.Status.DetachError.Message
 		}
 		for _, app := range guards.OfVolume(seen.Volume) {
 			concerned[app.Key()], seen.App = *app, app.Key()
 		}
-		if seen.App != "" || a.Labels[v1alpha1.LabelGuardedVolume] != "" { // nobody may guard it any more
+		if w.incident != nil { // healthy hosts are spared the lookup
+			seen.Handle, seen.ManyHosts = r.describeVolume(ctx, seen.Volume)
+		}
+		if seen.App != "" || a.Labels[v1alpha1.LabelGuardedVolume] != "" || seen.OwnFinalizer { // nobody may guard it any more
 			w.snapshot.Attachments = append(w.snapshot.Attachments, seen)
 		}
 	}

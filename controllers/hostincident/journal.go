@@ -142,7 +142,7 @@ func (r *Reconciler) recordProof(w *hostState, found verdict.Result) {
 // provenWithoutDevice reports whether a part of a proof is a human's attestation, a provider's report or the host's own
 // watchdog.
 func provenWithoutDevice(part verdict.Part) bool {
-	return part.Strength < evidence.StrengthPowerOff || evidence.IsStrongAttestation(part.Method) || part.Method == evidence.MethodProvider
+	return part.Strength == evidence.StrengthAttested || part.Strength == evidence.StrengthSelfFenced || evidence.IsStrongAttestation(part.Method) || part.Method == evidence.MethodProvider
 }
 
 // coversHost stands for the whole host in what a proof covers.
@@ -155,17 +155,18 @@ func (w *hostState) proofPart(part verdict.Part) (v1alpha1.ProofPart, bool) {
 	if provenWithoutDevice(part) {
 		return out, true
 	}
-	for i, d := range w.devices {
-		if d.Method != part.Method {
-			continue
-		}
-		if p := w.snapshot.Power[i]; !p.CoversHost && part.Strength != evidence.StrengthGone {
-			out.Covers = p.CoversDrivers
-		}
-		out.Identity = power.FormatIdentity(d.SystemUUID)
-		return out, true
+	i := slices.IndexFunc(w.snapshot.Power, func(p evidence.Power) bool { return p.Method == part.Method })
+	if i < 0 {
+		return out, false
 	}
-	return out, false
+	if p := w.snapshot.Power[i]; !p.CoversHost && part.Strength != evidence.StrengthGone {
+		out.Covers = p.CoversDrivers
+	}
+	out.Identity = power.FormatIdentity(w.snapshot.Host.SystemUUID)
+	if d, has := w.device(part.Method); has {
+		out.Identity = power.FormatIdentity(d.SystemUUID)
+	}
+	return out, true
 }
 
 // statusInterval is how often an unchanged status is written, to show that the incident is still handled.

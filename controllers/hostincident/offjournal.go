@@ -52,7 +52,7 @@ func (r *Reconciler) recordOffIntent(ctx context.Context, w *hostState, found ve
 	begun := r.Clock.Instant()
 	a := v1alpha1.Attempt{ID: nextAttemptID(w.incident.Status.Attempts), Method: step.Target, Level: int32(step.Level), //nolint:gosec // small
 		State: v1alpha1.AttemptIntended, IntendedAt: metav1.Time{Time: r.Clock.Now()}, By: r.Self, PowerBefore: powerOf(w, step.Target),
-		Device: w.deviceAddresses()[step.Target], CallSeconds: r.callSeconds(w, step.Target), Because: step.Because}
+		Detach: step.Detach, Device: w.deviceAddresses()[step.Target], CallSeconds: r.callSeconds(w, step.Target), Because: step.Because}
 	w.incident.Status.Attempts = append(w.incident.Status.Attempts, a)
 	notePowerWasOn(&w.incident.Status, a)
 	r.advance(w, v1alpha1.StepFencing)
@@ -65,9 +65,12 @@ func (r *Reconciler) recordOffIntent(ctx context.Context, w *hostState, found ve
 		r.withdrawAttempt(w, a.ID, err)
 		return offCall{}, err
 	}
-	if a.PowerBefore == evidence.PowerOff.String() {
+	switch {
+	case a.Detach:
+		r.event(w, "Warning", "Isolate", "the guarded volumes of host %s are to be detached by %s (%s): %s", w.snapshot.Host.Node, a.Method, a.ID, step.Because)
+	case a.PowerBefore == evidence.PowerOff.String():
 		r.event(w, "Warning", "Isolate", "host %s reads off already; it is commanded off by %s (%s), as proof that it stays off", w.snapshot.Host.Node, a.Method, a.ID)
-	} else {
+	default:
 		r.event(w, "Warning", "Isolate", "host %s is to be switched off by %s (%s): %s", w.snapshot.Host.Node, a.Method, a.ID, step.Because)
 	}
 	return offCall{host: w.snapshot.Host.Node, incident: w.incident.Name, attempt: a, action: step, budget: budget, startedAt: begun}, nil
@@ -132,6 +135,9 @@ func (r *Reconciler) callLength(a v1alpha1.Attempt) time.Duration {
 
 // journalVersionFor returns the version of a journal with these attempts.
 func journalVersionFor(attempts []v1alpha1.Attempt) int32 {
+	if slices.ContainsFunc(attempts, func(a v1alpha1.Attempt) bool { return a.Detach }) {
+		return v1alpha1.JournalVersionStorage
+	}
 	if slices.ContainsFunc(attempts, func(a v1alpha1.Attempt) bool { return a.CallSeconds > legacyCallSeconds }) {
 		return v1alpha1.JournalVersionLongCalls
 	}
@@ -148,7 +154,7 @@ func (r *Reconciler) attemptEvidence(w *hostState, a v1alpha1.Attempt) evidence.
 	first := r.Timers.FirstSeen(name + "/" + string(a.State))
 	known := r.Clock.Instant().Sub(first)
 	own, settle, length := a.By == r.Self, r.offEffectTimeout(w, a.Method), r.callLength(a)
-	out := evidence.Attempt{ID: a.ID, Method: w.attemptMethod(a), Level: int(a.Level), State: evidence.AttemptState(a.State), Own: own,
+	out := evidence.Attempt{ID: a.ID, Method: w.attemptMethod(a), Level: int(a.Level), State: evidence.AttemptState(a.State), Detach: a.Detach, Own: own,
 		CallEnded: own && !r.calls.underway(name) || !own && known > length, EffectOverdue: known > settle, StateSince: first, EffectDue: first + evidence.Instant(settle), CleanedUp: a.CleanedUp, CleanUpError: a.CleanUpError}
 	if out.Accepted() {
 		out.StateSince = r.Timers.FirstSeen(acceptedKey(name))

@@ -165,7 +165,7 @@ func (r *Reconciler) decide(w *hostState) verdict.Result {
 // needsAction reports whether anything must be done about the host: a failure of a host with guarded pods, an open
 // incident, or remains of a deleted incident.
 func (w *hostState) needsAction(found verdict.Result) bool {
-	if w.incident != nil || w.policy.Orphaned(w.snapshot) || nodeShowsIncident(w.node) {
+	if w.incident != nil || w.policy.Orphaned(w.snapshot) || nodeShowsIncident(w.node) || w.keepsAttachment() {
 		return true
 	}
 	return w.snapshot.Guarded() && found.Class != verdict.Healthy

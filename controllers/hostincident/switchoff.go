@@ -31,7 +31,13 @@ func (r *Reconciler) recheckAndSwitchOff(ctx context.Context, o offCall) power.R
 	if _, err := r.checkStillPlanned(fresh, o.incident, o.action); err != nil {
 		return withdrawn(err)
 	}
-	d, err := r.attemptDevice(fresh, o)
+	if err := r.checkAttempt(fresh, o.attempt); err != nil {
+		return withdrawn(err)
+	}
+	if o.attempt.Detach {
+		return r.detachVolumes(ctx, fresh, o)
+	}
+	d, err := attemptDevice(fresh, o.attempt)
 	if err != nil {
 		return withdrawn(err)
 	}
@@ -67,15 +73,21 @@ func (r *Reconciler) timeLeft(o offCall) time.Duration {
 	return r.callLength(o.attempt) - r.Clock.Instant().Sub(o.startedAt)
 }
 
-// attemptDevice returns the device that the attempt names, or an error if anything about it differs from the journal.
-func (r *Reconciler) attemptDevice(fresh *hostState, o offCall) (power.Device, error) {
-	a := o.attempt
-	if i := slices.IndexFunc(fresh.incident.Status.Attempts, func(b v1alpha1.Attempt) bool { return b.ID == a.ID }); i < 0 || r.callLength(fresh.incident.Status.Attempts[i]) < r.callLength(a) {
-		return power.Device{}, errors.New("the journal has lost the length of the call: apply the HostIncident CRD of this version of Holdfast")
+// checkAttempt returns an error if the stored attempt is not the one that was journalled, or its method reads otherwise now.
+func (r *Reconciler) checkAttempt(fresh *hostState, a v1alpha1.Attempt) error {
+	stored := fresh.incident.Status.Attempts
+	i := slices.IndexFunc(stored, func(b v1alpha1.Attempt) bool { return b.ID == a.ID })
+	if i < 0 || r.callLength(stored[i]) < r.callLength(a) || stored[i].Detach != a.Detach {
+		return errors.New("the journal has lost the length of the call or its kind: apply the HostIncident CRD of this version of Holdfast")
 	}
 	if now := powerOf(fresh, a.Method); now != a.PowerBefore { // the budget counts by the journalled power state
-		return power.Device{}, fmt.Errorf("%s read %s before and reads %s now", a.Method, a.PowerBefore, now)
+		return fmt.Errorf("%s read %s before and reads %s now", a.Method, a.PowerBefore, now)
 	}
+	return nil
+}
+
+// attemptDevice returns the device that the attempt names, or an error if it is not the one in the journal.
+func attemptDevice(fresh *hostState, a v1alpha1.Attempt) (power.Device, error) {
 	d, usable := fresh.device(a.Method)
 	switch {
 	case !usable:

@@ -22,7 +22,7 @@ const switchOnID = "on"
 
 // notePowerWasOn journals, with an Off command, that the host was on and must be switched on again.
 func notePowerWasOn(s *v1alpha1.HostIncidentStatus, a v1alpha1.Attempt) {
-	if a.PowerBefore == evidence.PowerOn.String() {
+	if a.PowerBefore == evidence.PowerOn.String() && !a.Detach {
 		s.PowerBack = &v1alpha1.PowerBack{State: v1alpha1.PowerBackOwed}
 	}
 }

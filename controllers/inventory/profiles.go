@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -49,4 +50,12 @@ func ProfileOf(ctx context.Context, from client.Reader, node *corev1.Node) (*v1a
 func ProfileSelects(p *v1alpha1.FencingProfile, node *corev1.Node) bool {
 	s, err := metav1.LabelSelectorAsSelector(&p.Spec.NodeSelector)
 	return err == nil && !s.Empty() && s.Matches(labels.Set(node.Labels))
+}
+
+// DetachDrivers returns the CSI drivers that a method lists, without the spaces that pasting leaves around a name.
+func DetachDrivers(m *v1alpha1.DetachMethod) (out []string) {
+	for _, name := range m.Drivers {
+		out = append(out, strings.TrimSpace(name))
+	}
+	return out
 }

@@ -75,6 +75,9 @@ type Snapshot struct {
 	Writers []Writer
 	// Attachments are the volumes of guarded claims that the API still shows attached to the host.
 	Attachments []Attachment
+	// OtherVolumes are the volumes that are attached to the host or used on it, and that no app guards. Their Driver is empty
+	// unless detaching takes them from the host. They are read only if a method detaches.
+	OtherVolumes []Volume
 	// Successors are guarded pods of the incident's apps on other hosts.
 	Successors []Successor
 	// SuccessorObstacle says what keeps a successor from serving, such as the scheduler's message. It is empty if
@@ -379,13 +382,18 @@ type Writer struct {
 type Attachment struct {
 	Name   string
 	Volume string
-	// Driver is the CSI driver that attaches the volume.
-	Driver string
+	// Driver is the CSI driver that attaches the volume, and Handle its name for the volume.
+	Driver, Handle string
+	// ManyHosts is true if the volume may be attached to several hosts at once, or if that is not known.
+	ManyHosts bool
 	// App is the GuardedStatefulApp that guards the volume, as "namespace/name". It is empty if none does any more.
 	App string
 	// Attached is the status that the attacher reports. Ending is true once the object is deleted, and is kept only
 	// until the volume is detached.
 	Attached, Ending bool
+	// DriverFinalizer is true while the object has the finalizer of the driver's attacher. Without it, deleting the object
+	// does not reach the driver. OwnFinalizer is true while it has Holdfast's.
+	DriverFinalizer, OwnFinalizer bool
 	// DetachError is the driver's message if its last try to detach the volume has failed.
 	DetachError string
 }

@@ -65,6 +65,8 @@ type Attempt struct {
 	Method string
 	Level  int
 	State  AttemptState
+	// Detach is true if the command detaches volumes, and leaves the host on.
+	Detach bool
 	// EffectOverdue is true when the time that the driver allows for the command to take effect has passed, since this
 	// observer first saw the attempt.
 	EffectOverdue bool
@@ -121,6 +123,8 @@ type Journal struct {
 	ProvenSince     Instant
 	// OnlyVolumesCut is true if that proof covers the guarded volumes and not the whole host, which may still run.
 	OnlyVolumesCut bool
+	// Detached is true if that proof is the detaching of the volumes. No sign of life refutes it.
+	Detached bool
 	// MachineGone is true if that proof is the report of a provider or a device that the machine does not exist any more.
 	MachineGone bool
 	// Released counts the pods whose objects are known to be gone after proof. Pods counts all that were ever listed.

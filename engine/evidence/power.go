@@ -76,6 +76,9 @@ type Power struct {
 	Strength      Strength
 	CoversHost    bool
 	CoversDrivers []string
+	// Detaches is true for a method without a device, which has the CSI drivers detach the volumes. Its readings come from
+	// [Snapshot.ReadDetach], and say nothing about the host.
+	Detaches bool
 	// KeepsOff is empty unless an Off command leaves something behind that keeps the host off. It then follows the words
 	// "To switch it on, ".
 	KeepsOff string
@@ -142,7 +145,7 @@ func (p PowerState) OffOrGone() bool { return p == PowerOff || p == PowerGone }
 
 // SaysOn reports whether the device may be this machine's and reads On.
 func (p Power) SaysOn() bool {
-	return p.State == PowerOn && (p.Identity == IdentityMatches || p.Identity == IdentityNeverOn)
+	return p.State == PowerOn && !p.Detaches && (p.Identity == IdentityMatches || p.Identity == IdentityNeverOn)
 }
 
 // Proves returns the strength that the method's present state, or a fence by it, would prove.

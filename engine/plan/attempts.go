@@ -27,10 +27,15 @@ func (m *planner) closeAttempts() {
 func (m *planner) attemptOutcome(a evidence.Attempt) (as evidence.AttemptState, because string) {
 	state, begun := m.powerSince(a.Method, a.StateSince)
 	reads := a.Method + " reads " + state.String()
+	if a.Detach && state == evidence.PowerOff {
+		reads = "the drivers have confirmed that the volumes are detached"
+	}
 	overdue := a.EffectOverdue && begun >= a.EffectDue
 	switch {
 	case a.Unsettled() && a.CallEnded && a.EffectOverdue && m.machineReplaced():
 		return evidence.AttemptSuperseded, "the command was given to machine " + m.seen.Host.SystemUUID + ", which no longer has the Node's name"
+	case a.Detach && a.Unsettled() && a.CallEnded && state != evidence.PowerOff && m.detachIsMoot():
+		return evidence.AttemptSuperseded, "the host has rebooted, and no driver has anything left to detach"
 	case m.stopping(a.Method):
 		return "", ""
 	case a.State == evidence.AttemptAccepted && state.OffOrGone():
@@ -87,7 +92,7 @@ func (m *planner) distrust() {
 func (m *planner) wasReadOff() bool {
 	off := false
 	for _, p := range m.seen.Power {
-		if p.State == evidence.PowerOn || (p.HasOn && (!p.HasOff || p.LastOn > p.LastOff)) {
+		if p.State == evidence.PowerOn && !p.Detaches || (p.HasOn && (!p.HasOff || p.LastOn > p.LastOff)) {
 			return false
 		}
 		off = off || (p.HasOff && m.countAttempts(p.Method, evidence.AttemptSettled) > 0)

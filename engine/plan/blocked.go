@@ -97,7 +97,7 @@ func (m *planner) remedy() (by, words string) {
 	r, _ := m.refusalOf("Fence", "Release", "Return", "Recover", "Resolve")
 	open, _ := m.firstUnsettled()
 	switch {
-	case r.By == "UnsettledAttempt" && m.stopping(open.Method):
+	case r.By == "UnsettledAttempt" && m.stopping(open.Method) && !open.Detach:
 		return BlockUnsettledAttempt, r.Because + ". Its pods move when it has stopped: wait, or destroy the machine at its provider"
 	case r.What != "Return" && slices.Contains(endingRefusals, r.By):
 		return "", ""

@@ -181,7 +181,7 @@ var beforeRelease = []check{
 		return fmt.Sprintf("the proof is %s, and app %s asks for %s and %s of silence", m.found.Proof.Strength, m.writer.App, own.MinimumProof, own.ConfirmAfter), !m.found.Proof.Satisfies(own)
 	}},
 	{name: "ForeignFinalizer", when: func(m *planner) (string, bool) {
-		return "the pod is kept only by finalizers that are not Holdfast's", m.seen.Node.OutOfService && m.writer.Removed
+		return "the pod is kept only by finalizers that are not Holdfast's", !m.needsOutOfService() && m.writer.Removed && m.writer.UID != ""
 	}, onRefusal: func(m *planner) {
 		m.block(BlockForeignFinalizer, "pods of the lost host are deleted but kept by finalizers that are not Holdfast's: find out who set them, and have them removed")
 	}},
@@ -317,6 +317,9 @@ func (m *planner) beingRead(method string) bool {
 
 func (m *planner) describeUnsettled() string {
 	a, _ := m.firstUnsettled()
+	if a.Detach {
+		return fmt.Sprintf("command %s by %s is %s, and the CSI drivers have not confirmed yet that the volumes are detached", a.ID, a.Method, a.State)
+	}
 	if m.stopping(a.Method) {
 		return fmt.Sprintf("Off command %s by %s is %s, and the machine is stopping", a.ID, a.Method, a.State)
 	}
@@ -339,6 +342,10 @@ func (m *planner) whyUnread(method string) string {
 	for _, p := range m.seen.Power {
 		switch {
 		case p.Method != method:
+		case p.Detaches && slices.ContainsFunc(m.seen.Attachments, evidence.Attachment.BeingDetached):
+			return p.UnreadReason + ". Repair the CSI driver or its storage, so that the volumes are detached"
+		case p.Detaches:
+			return p.UnreadReason + ": reboot the host"
 		case p.UnreadReason != "" && p.State == evidence.PowerUnread:
 			return fmt.Sprintf("%s cannot be read (%s): repair the device", method, p.UnreadReason)
 		default:

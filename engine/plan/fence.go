@@ -156,7 +156,7 @@ func (m *planner) fence(because string) {
 		}
 		return
 	}
-	step.TaintNode = step.Kind == SwitchOff && m.readsOffUntainted()
+	step.TaintNode = step.Kind == SwitchOff && m.readsOffUntainted() || step.Detach && !m.seen.Node.FencedTaint
 	m.add(step)
 }
 
@@ -177,7 +177,7 @@ func (m *planner) nextProofAction(because string, command bool) (Action, bool) {
 	if command && m.found.LossStatedBy != evidence.MethodProvider { // nothing is left to command
 		var ok bool
 		if m.method, ok = m.chooseMethod(); ok {
-			return Action{Kind: SwitchOff, Target: m.method.Method, Level: m.method.Level, Because: because}, true
+			return Action{Kind: SwitchOff, Target: m.method.Method, Level: m.method.Level, Detach: m.method.Detaches, Because: because}, true
 		}
 	}
 	if m.found.LossStatedBy == "" {
@@ -260,6 +260,8 @@ func (m *planner) whyUnusable(p evidence.Power) string {
 	switch {
 	case p.Identity == evidence.IdentityDiffers:
 		return p.Method + " belongs to another machine"
+	case p.Detaches && m.whyNotDetach(p) != "":
+		return m.whyNotDetach(p)
 	case p.State == evidence.PowerUnread:
 		return p.Method + " cannot be read: " + p.UnreadReason
 	case p.Identity == evidence.IdentityNeverOn:
@@ -295,5 +297,5 @@ func (m *planner) offPending(p evidence.Power) bool {
 func (m *planner) lastResort(p evidence.Power) bool {
 	state := m.power(p.Method)
 	given := m.countAttempts(p.Method, evidence.AttemptAccepted, evidence.AttemptSettled, evidence.AttemptSuperseded)
-	return (state == evidence.PowerOn || state == evidence.PowerOff) && given <= maxTries && !m.failedRecently(p.Method)
+	return !p.Detaches && (state == evidence.PowerOn || state == evidence.PowerOff) && given <= maxTries && !m.failedRecently(p.Method)
 }

@@ -42,10 +42,12 @@ const (
 	// RecordProof writes the proof into the journal.
 	RecordProof
 	// Taint puts Holdfast's NoExecute taint on the Node. It is planned only for a host whose device reads Off, or with
-	// a proof that needs no device.
+	// a proof that needs no device. Detaching as a fence sets it too, with Action.TaintNode.
 	Taint
 	// Detach deletes the VolumeAttachment Target of a host that is out of service. Kubernetes does that too, but later.
 	Detach
+	// LetAttachmentEnd removes Holdfast's finalizer from the VolumeAttachment Target.
+	LetAttachmentEnd
 	// RemoveOutOfServiceTaint removes the out-of-service taint from a host that may run, and leaves the fenced taint.
 	RemoveOutOfServiceTaint
 	// Untaint removes the taints that Holdfast has set, when the conditions for the host's return are met.
@@ -71,7 +73,7 @@ const (
 	// AllowEviction lets others evict the held pod Target (a UID), or delete it gracefully. RefuseEviction takes that back.
 	AllowEviction
 	RefuseEviction
-	// SwitchOff sends an Off command by the method Target.
+	// SwitchOff sends an Off command by the method Target, or detaches the volumes if it is that kind of method.
 	SwitchOff
 	// TaintOutOfService makes Kubernetes detach the host's volumes at once.
 	TaintOutOfService
@@ -88,7 +90,7 @@ const (
 // String returns the name used in status and scenarios. SwitchOff is "Isolate" there, as in the events of that reason.
 func (k Kind) String() string {
 	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
-		"Taint", "Detach", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
+		"Taint", "Detach", "LetAttachmentEnd", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
 		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp", "AllowEviction", "RefuseEviction",
 		"Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn", "EvictPod"}
 	if int(k) >= len(names) {
@@ -112,6 +114,8 @@ type Action struct {
 	// that the first reading after it can be the proof.
 	Level     int
 	TaintNode bool
+	// Detach is true for SwitchOff by a method that detaches the volumes.
+	Detach bool
 	// Because is the reason, in words for people.
 	Because string
 }
@@ -197,6 +201,7 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	m.evictForOperator()
 	m.planEvictability()
 	m.planConnectionResets()
+	m.letAttachmentsEnd()
 	m.stalled()
 	m.askForHelp()
 	if in := m.policy.LeaseLateIn(seen.Lease); in > 0 && seen.Guarded() {

@@ -59,7 +59,7 @@ func renewsSinceProof(seen evidence.Snapshot, policy verdict.Policy) bool {
 
 // awaitsOffEffect reports whether a reading may now show the effect of an Off command.
 func awaitsOffEffect(a evidence.Attempt) bool {
-	return a.Unsettled() && a.CallEnded && !a.EffectOverdue
+	return a.Unsettled() && !a.Detach && a.CallEnded && !a.EffectOverdue
 }
 
 func needsReading(s Action) bool {
@@ -77,7 +77,7 @@ func needsReading(s Action) bool {
 // card is unreachable while its host is off.
 func (m *planner) confirmHint() string {
 	taken := slices.IndexFunc(m.seen.Journal.Attempts, func(a evidence.Attempt) bool {
-		return a.Accepted() && m.power(a.Method) == evidence.PowerUnread && !m.seen.Journal.Distrusts(a.Method)
+		return a.Accepted() && !a.Detach && m.power(a.Method) == evidence.PowerUnread && !m.seen.Journal.Distrusts(a.Method)
 	})
 	if taken < 0 {
 		return ""

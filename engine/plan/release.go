@@ -21,7 +21,7 @@ func (m *planner) planLost() {
 	because := "proof by " + m.found.Proof.Methods()
 	writers, j := m.policy.ToRelease(m.seen), m.seen.Journal
 	// An app that did not accept the word of a human or a watchdog is released by a later proof.
-	stronger := j.DevicelessProof != "" && j.DevicelessProof != m.found.Proof.Methods() && len(writers) > 0
+	stronger := j.DevicelessProof != "" && j.DevicelessProof != m.found.Proof.Methods() && len(writers) > 0 || j.Detached && !m.provenByDetach()
 	if !j.ProofRecorded || stronger {
 		m.add(Action{Kind: RecordProof, Target: m.found.Proof.Methods(), Because: m.because()})
 	}
@@ -41,11 +41,12 @@ func (m *planner) planLost() {
 	}
 	m.out.Next = nextRelease
 	m.finishRestorePoints(evidence.Writer{})
-	if !m.seen.Node.OutOfService {
+	switch {
+	case m.needsOutOfService():
 		m.add(Action{Kind: TaintOutOfService, Because: because})
-		return
+	case free[0].UID != "": // a volume without a pod leaves with its attachment
+		m.add(Action{Kind: DeletePod, Target: free[0].UID, Because: because})
 	}
-	m.add(Action{Kind: DeletePod, Target: free[0].UID, Because: because})
 }
 
 // detach ends the attachments to the lost host of the apps that may be released now.
@@ -68,7 +69,7 @@ func (m *planner) toDetach() []evidence.Attachment { return m.attachmentsExcept(
 // on the host.
 func (m *planner) attachmentsExcept(test func(app string) bool) []evidence.Attachment {
 	return slices.DeleteFunc(slices.Clone(m.seen.Attachments), func(a evidence.Attachment) bool {
-		return !a.Ending && test(a.App) && slices.ContainsFunc(m.seen.Writers, func(w evidence.Writer) bool { return w.App == a.App && !w.Removed })
+		return (!a.Ending || a.OwnFinalizer) && test(a.App) && slices.ContainsFunc(m.seen.Writers, func(w evidence.Writer) bool { return w.App == a.App && !w.Removed })
 	})
 }
 
@@ -84,7 +85,7 @@ func (m *planner) someStay() (some bool) {
 // in this incident. Pods that nobody guards need it to leave the host.
 func (m *planner) lacksOutOfService() bool {
 	step := m.seen.Journal.Step
-	return !m.seen.Node.OutOfService && step != evidence.StepRecovering && step != evidence.StepResolved && !m.mayStillRun() && m.policy.Any(verdict.Settings.Enforced)
+	return m.needsOutOfService() && step != evidence.StepRecovering && step != evidence.StepResolved && !m.othersMayWrite() && m.policy.Any(verdict.Settings.Enforced)
 }
 
 // planAfterRelease follows the recovery, and gives the host its power back.
@@ -94,13 +95,23 @@ func (m *planner) planAfterRelease() {
 	}
 }
 
-// mayStillRun reports whether the proof covers only the guarded volumes. Pods that nobody guards may then still write
-// to theirs.
-func (m *planner) mayStillRun() bool {
-	if m.seen.Journal.ProofRecorded {
+// needsOutOfService reports whether the out-of-service taint has to be set before a pod is released. After a proof by
+// detaching it may be set only if Kubernetes can take every other volume from the host in the same way.
+func (m *planner) needsOutOfService() bool {
+	return !m.seen.Node.OutOfService && (!m.provenByDetach() || m.seen.DetachCoversHost())
+}
+
+// othersMayWrite reports whether the proof covers only the guarded volumes, and pods that nobody guards could write to theirs
+// after Kubernetes has given them to others.
+func (m *planner) othersMayWrite() bool {
+	switch {
+	case m.provenByDetach():
+		return !m.seen.DetachCoversHost()
+	case m.seen.Journal.ProofRecorded:
 		return m.seen.Journal.OnlyVolumesCut
+	default:
+		return m.found.Proof.OnlyVolumes
 	}
-	return m.found.Proof.OnlyVolumes
 }
 
 // endOutOfService removes Holdfast's out-of-service taint from a host that may run: Kubernetes would take the volumes
@@ -110,7 +121,7 @@ func (m *planner) endOutOfService() {
 	case !m.seen.Node.OwnOutOfService() || !m.seen.Journal.Open():
 	case m.found.ProofRefuted:
 		m.add(Action{Kind: RemoveOutOfServiceTaint, Because: m.because()})
-	case m.mayStillRun() && m.seen.Listed && len(m.policy.ToRelease(m.seen)) == 0 && len(m.toDetach()) == 0:
+	case m.othersMayWrite() && m.seen.Listed && len(m.policy.ToRelease(m.seen)) == 0 && len(m.toDetach()) == 0:
 		m.add(Action{Kind: RemoveOutOfServiceTaint, Because: "no guarded volume is attached any more, and the host may still run"})
 	}
 }
@@ -143,6 +154,9 @@ func (m *planner) followRecovery() {
 		m.advance(evidence.StepRetired, "the machine does not exist any more")
 	case step == evidence.StepResolved:
 		m.out.Next = nextReturn
+		if m.provenByDetach() && m.seen.SameBoot() && m.kubeletHealthy() {
+			m.block(BlockSameBoot, "the host runs on in the boot from which its volumes were detached, and gets no pods: reboot it")
+		}
 	default:
 		m.advance(evidence.StepRecovering, "every writer that is to move is released and detached")
 	}

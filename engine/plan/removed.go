@@ -31,7 +31,7 @@ func (m *planner) removalHint() string {
 // deviceReadingOn returns the method whose device says that the machine of the incident has power.
 func (m *planner) deviceReadingOn() string {
 	i := slices.IndexFunc(m.seen.Power, func(p evidence.Power) bool {
-		return m.power(p.Method) == evidence.PowerOn && !m.seen.Journal.Distrusts(p.Method)
+		return m.power(p.Method) == evidence.PowerOn && !p.Detaches && !m.seen.Journal.Distrusts(p.Method)
 	})
 	if i < 0 {
 		return ""

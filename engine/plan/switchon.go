@@ -146,7 +146,7 @@ func (m *planner) appsNeedHost() bool {
 // latest comes first. One that has left the profile has only its name.
 func (m *planner) methodsThatSwitchedOff() (out []evidence.Power) {
 	for _, a := range slices.Backward(m.seen.Journal.Attempts) {
-		if a.State == evidence.AttemptFailed || a.PowerBefore != evidence.PowerOn {
+		if a.State == evidence.AttemptFailed || a.Detach || a.PowerBefore != evidence.PowerOn {
 			continue
 		}
 		switch i := slices.IndexFunc(m.seen.Power, func(p evidence.Power) bool { return p.Method == a.Method }); {

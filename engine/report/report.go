@@ -180,6 +180,8 @@ func proofReason(p *v1alpha1.Proof) string {
 		return v1alpha1.ReasonAttested
 	case p != nil && p.Strength == v1alpha1.ProofGone:
 		return v1alpha1.ReasonVerifiedGone
+	case p != nil && p.Strength == v1alpha1.ProofDetached:
+		return v1alpha1.ReasonVolumesDetached
 	case p != nil && p.Strength == v1alpha1.ProofSelfFenced:
 		return v1alpha1.ReasonSelfFenced
 	default:
@@ -275,6 +277,10 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 		add("Application "+a.Pod, probeResults[a.Serving]+"; "+words, rank, at)
 	}
 	for _, p := range s.Power {
+		if p.Detaches {
+			add("Volumes "+p.Method, describeDetach(p), evidence.RankNone, p.At)
+			continue
+		}
 		words := p.State.String()
 		if p.UnreadReason != "" {
 			words += ": " + p.UnreadReason

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
@@ -27,6 +28,7 @@ var doing = map[plan.Kind]string{
 	plan.RecordProof:             "recording the proof",
 	plan.Taint:                   "tainting the Node",
 	plan.Detach:                  "detaching a volume",
+	plan.LetAttachmentEnd:        "removing Holdfast's finalizer from an attachment",
 	plan.RemoveOutOfServiceTaint: "removing the out-of-service taint",
 	plan.Untaint:                 "removing the taints from the Node",
 	plan.Close:                   "closing the incident",
@@ -50,10 +52,27 @@ var doing = map[plan.Kind]string{
 // describe says what an action does.
 func describe(a plan.Action) string {
 	words := doing[a.Kind]
+	if a.Detach {
+		words = "detaching the host's volumes by %s"
+	}
 	if strings.Contains(words, "%s") {
 		return fmt.Sprintf(words, a.Target)
 	}
 	return words
+}
+
+// describeDetach puts the reading of a method that detaches into words.
+func describeDetach(p evidence.Power) string {
+	switch {
+	case p.State == evidence.PowerUnread:
+		return p.UnreadReason
+	case p.State == evidence.PowerOff:
+		return "detached"
+	case p.Stopping:
+		return "being detached"
+	default:
+		return "attached"
+	}
 }
 
 func describeAction(todo plan.Plan) string {

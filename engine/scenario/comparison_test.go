@@ -174,7 +174,7 @@ func (c *comparison) look() {
 // isFirstLawLimit reports whether the sequence has one of the faults against which docs/limits.md says that the first law
 // does not hold.
 func (c *comparison) isFirstLawLimit() bool {
-	return c.with.hasExecuted("says Off", "says Gone", "human ", "watchdog ", "takes the name") || c.with.cloud.reportedAt > 0 && c.with.hasExecuted("does not find")
+	return c.with.hasExecuted("says Off", "says Gone", "human ", "watchdog ", "takes the name", "without detaching") || c.with.cloud.reportedAt > 0 && c.with.hasExecuted("does not find")
 }
 
 // otherFencedHosts counts without the engine's code.

@@ -40,7 +40,7 @@ func (w *Simulation) readDevices(acting bool) {
 		w.endReading(d)
 		last, known := w.observer.power[d.Method]
 		switch {
-		case w.observer.reading[d.Method] != nil || w.callUnderway(d.Method):
+		case d.Detaches || w.observer.reading[d.Method] != nil || w.callUnderway(d.Method):
 		case known && age > 0 && w.now-time.Duration(last.At) < age:
 		case known && d.duration > 0 && last.Fresh(evidence.Instant(w.now)) && last.At >= w.Snapshot().ReadingValidFrom(d.Method):
 		default:
@@ -121,7 +121,7 @@ func (w *Simulation) switchOff(s plan.Action) {
 			w.Violations = append(w.Violations, w.clock()+": commanded off while "+a.ID+" is under way")
 		}
 	}
-	w.journal.Attempts = append(w.journal.Attempts, evidence.Attempt{ID: id, Method: s.Target, Level: s.Level, State: evidence.AttemptIntended, PowerBefore: w.observer.power[s.Target].State})
+	w.journal.Attempts = append(w.journal.Attempts, evidence.Attempt{ID: id, Method: s.Target, Level: s.Level, Detach: s.Detach, State: evidence.AttemptIntended, PowerBefore: w.observer.power[s.Target].State})
 	w.calls[id] = call{ends: w.now + d.duration, length: max(2*callDeadline, d.duration)}
 	w.recordPowerOwed(d)
 	w.host.node.FencedTaint = w.host.node.FencedTaint || s.TaintNode
@@ -138,6 +138,10 @@ func (w *Simulation) switchOff(s plan.Action) {
 	}
 	if d.Identity != evidence.IdentityMatches || d.swapped {
 		w.Violations = append(w.Violations, w.clock()+": commanded a device that is not this machine's")
+	}
+	if d.Detaches {
+		w.deleteAttachments(d, id)
+		return
 	}
 	if d.duration == 0 {
 		w.finishOff(d, id)

@@ -42,6 +42,7 @@ func (w *Simulation) runKubernetes() {
 		w.runPod(p)
 	}
 	w.collectPods()
+	w.runAttacher()
 	if w.host.node.OutOfService || w.kubeletReports() && !w.host.shuttingDown && !w.host.noStorage {
 		for _, p := range w.endedPods {
 			w.failOver(p)
@@ -148,7 +149,7 @@ func (w *Simulation) failOver(p *pod) {
 // replace is the attach/detach controller, the workload's controller and the scheduler. It reports whether the successor
 // has got a host.
 func (w *Simulation) replace(r *replacement) bool {
-	if !r.detached && (w.stuckVolumes || w.now < r.detachAt) {
+	if !r.detached && (w.stuckVolumes || w.now < r.detachAt || w.keepsAttachment(r.pod)) {
 		return false
 	}
 	if !r.detached {
@@ -164,7 +165,7 @@ func (w *Simulation) replace(r *replacement) bool {
 	case w.kubeletReports() && n.Ready == evidence.ReadyTrue && !n.FencedTaint && !n.OutOfService && !n.Missing && !w.drill.isOpen() && !w.cloud.removes:
 		w.logf("%s starts on this host again", r.Name)
 		next := *r.pod
-		next.Evictable = false
+		next.Evictable, next.detached = false, false
 		next.UID, next.boot, next.serves, next.HeldBy, next.Terminating, next.Removed = r.UID+"+", "", false, "", false, false
 		next.setReady(false)
 		w.placePod(&next)
@@ -204,7 +205,7 @@ func (w *Simulation) serves(app string) bool {
 	h := &w.host
 	if h.powered && h.kernel && h.userspace && h.reachable && !h.noStorage && len(w.cutBy) == 0 {
 		for _, p := range w.allPods() {
-			if p.App == app && p.serves && p.ready && p.boot == h.boot {
+			if p.App == app && p.serves && p.ready && !p.detached && p.boot == h.boot {
 				return true
 			}
 		}

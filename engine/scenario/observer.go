@@ -324,6 +324,7 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 		s.Machine = w.machineNow()
 	}
 	s.Cluster, s.Stuck = w.clusterNow(s.Lease), w.stuckNow()
+	w.readDetach(&s)
 	return s
 }
 

@@ -57,6 +57,10 @@ var exceptions = []exception{
 	}},
 	{"OffUnnoticed", func(w, _ *Simulation) bool { return w.host.switchedOff && w.host.offUnnoticed }},
 	{"DetachFails", func(w, _ *Simulation) bool { return w.stuckVolumes && len(w.replacements) > 0 && w.host.powered }},
+	{"DetachedHost", func(w, _ *Simulation) bool {
+		_, detached := w.journal.LastDetach()
+		return detached && (w.host.boot == w.incidentHost.BootID || w.stuckVolumes)
+	}},
 	{"DrillFails", func(w, _ *Simulation) bool {
 		unfit := func(d *device) bool { return !d.works() || d.swapped }
 		return w.drill.requested && (w.drill.Step == plan.DrillFailed || !w.canReconcileDrill() || slices.ContainsFunc(w.devices, unfit))

@@ -14,6 +14,9 @@ import (
 
 // storage is that of the simulated cluster.
 type storage struct {
+	// detachAt is when the driver can have detached the volumes of a fence. enforcesNothing: it only says so.
+	detachAt        time.Duration
+	enforcesNothing bool
 	// cutAfter is how long the storage needs to cut a snapshot.
 	cutAfter time.Duration
 	// refuses: the cluster has no snapshots.

@@ -66,10 +66,10 @@ func TestSecondLaw(t *testing.T) {
 	for _, source := range []struct {
 		name string
 		make func(*testing.T) []sequence
-	}{{"stories", storySequences}, {"random", randomSequences}, {"clouds", cloudSequences}, {"matrix", matrixSequences}} {
+	}{{"stories", storySequences}, {"random", randomSequences}, {"clouds", cloudSequences}, {"detach", detachSequences}, {"matrix", matrixSequences}} {
 		t.Run(source.name, func(t *testing.T) { ran++; check(t, source.make(t)) })
 	}
-	if t.Failed() || ran < 4 {
+	if t.Failed() || ran < 5 {
 		return
 	}
 	for _, e := range exceptions {
@@ -235,6 +235,24 @@ func cloudSequences(*testing.T) (all []sequence) {
 			s.add(begin+time.Duration(r.IntN(240))*time.Second, 30*time.Second, chooseOne(r, "machine is destroyed", "owner replaces the machine", "leader changes", "API falls silent",
 				"others fall silent", "1 other hosts fall silent", "witnesses fall silent", "volumes stay attached")...)
 		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// detachSequences returns a tenth of the random sequences again, with detaching as the only method, the first or the last.
+func detachSequences(*testing.T) (all []sequence) {
+	for i := range uint64(*lawSequences / 10) { //nolint:gosec // a count
+		s := randomSequence(rand.New(rand.NewPCG(*lawSeed, i)), fmt.Sprintf("detach sequence %d of seed %d", i, *lawSeed)) //nolint:gosec // it has to repeat
+		detach := []timedSentence{{0, "profile detaches volumes of driver csi.example.org"}, {0, "policy minimumProof=Detached"}}
+		s.sentences = slices.DeleteFunc(s.sentences, func(x timedSentence) bool {
+			return x.sentence == "drill is requested" || i%3 == 0 && strings.HasPrefix(x.sentence, "device ")
+		})
+		at := 0
+		if i%3 == 1 {
+			at = slices.IndexFunc(s.sentences, func(x timedSentence) bool { return x.at > 0 })
+		}
+		s.sentences = slices.Insert(s.sentences, at, detach...)
 		all = append(all, s)
 	}
 	return all

@@ -58,6 +58,10 @@ func setSetting(s *verdict.Settings, setting string) error {
 		s.FenceIfStuck = true
 	case "onIsolation=Fence":
 		s.OnIsolation = verdict.Act
+	case "minimumProof=Detached":
+		s.MinimumProof = evidence.StrengthDetached
+	case "minimumProof=PowerOff":
+		s.MinimumProof = evidence.StrengthPowerOff
 	case "minimumProof=Attested":
 		s.MinimumProof = evidence.StrengthAttested
 	case "minimumProof=SelfFenced":

@@ -105,6 +105,7 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 		if s.Target == evidence.MethodAttestation || evidence.IsStrongAttestation(s.Target) || s.Target == evidence.MethodSelfFence || s.Target == evidence.MethodProvider {
 			w.journal.DevicelessProof = s.Target
 		}
+		w.journal.Detached = found.Proof.Strength == evidence.StrengthDetached
 		w.journal.MachineGone = found.Proof.Strength == evidence.StrengthGone && !found.Proof.IsStrongAttestation()
 	case plan.Taint:
 		w.host.node.FencedTaint = true
@@ -117,6 +118,8 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 				}
 			}
 		}
+	case plan.LetAttachmentEnd:
+		w.letAttachmentEnd(s.Target)
 	case plan.RemoveOutOfServiceTaint:
 		w.host.node.OutOfService = false
 	case plan.Untaint:

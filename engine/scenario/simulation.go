@@ -181,6 +181,8 @@ type pod struct {
 	finalizer            bool // of another controller
 	// role is the label by which a Service selects it alone, and roleTakenBy another pod that has that too.
 	role, roleTakenBy string
+	// detached: its first volume was taken from the host as a fence.
+	detached bool
 	// user is another pod that has its address.
 	user string
 	// restorePointWithin is how long its release may wait for snapshots. Zero means that its app wants none.
@@ -327,7 +329,8 @@ func (w *Simulation) placePod(p *pod) {
 		return
 	}
 	w.pods = append(w.pods, p)
-	w.attached = append(w.attached, evidence.Attachment{Name: "att-" + p.Name, Volume: "vol-" + p.Name, Driver: p.Volumes[0].Driver, App: p.App, Attached: true})
+	w.attached = append(w.attached, evidence.Attachment{Name: "att-" + p.Name, Volume: "vol-" + p.Name, Driver: p.Volumes[0].Driver, Handle: p.Volumes[0].Handle,
+		App: p.App, Attached: true, DriverFinalizer: true})
 }
 
 // allPods returns the guarded and the unguarded pods on the host.
@@ -533,6 +536,9 @@ func (w *Simulation) mayWrite(p *pod) bool {
 		if w.cutBy[d.Method] {
 			cutting = append(cutting, d.Power)
 		}
+	}
+	if p.detached || w.detachedByKubernetes(p) {
+		cutting = append(cutting, evidence.Power{CoversDrivers: []string{p.Volumes[0].Driver}})
 	}
 	return w.host.powered && !w.host.noStorage && w.host.boot == p.boot && !p.Finished && evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
 }

@@ -56,8 +56,11 @@ func newInput(s evidence.Snapshot, p Policy) input {
 		if pw.LastState.OffOrGone() {
 			in.checkOffReading(pw)
 		}
+		if pw.Detaches && pw.State == evidence.PowerOff { // the host may live, so no sign of life contradicts it
+			in.readsOff = append(in.readsOff, pw.Method)
+		}
 	}
-	in.proveByDevices()
+	in.proveByDevices(false)
 	if !in.proof.Fresh {
 		in.proveByProvider()
 	}
@@ -66,6 +69,9 @@ func newInput(s evidence.Snapshot, p Policy) input {
 	}
 	if !in.proof.Fresh && in.proofWithoutDevice == "" {
 		in.proveByAttestation()
+	}
+	if !in.proof.Fresh && in.detachMayProve() {
+		in.proveByDevices(true)
 	}
 	in.checkReplacement()
 	return in

@@ -24,11 +24,11 @@ const (
 const noDevice = "no device reads Off for this machine"
 
 // proveByDevices builds the proof from the methods whose reading of Off counts as proof: as few as cut off every volume
-// of every writer.
-func (in *input) proveByDevices() {
+// of every writer. Methods that detach give the weakest proof, and count only with withDetach.
+func (in *input) proveByDevices(withDetach bool) {
 	var proving []evidence.Power
 	for _, pw := range in.Power {
-		if !slices.Contains(in.readsOff, pw.Method) {
+		if !slices.Contains(in.readsOff, pw.Method) || pw.Detaches && !withDetach {
 			continue
 		}
 		if missing := in.missingForOffProof(pw); missing != "" {
@@ -301,6 +301,8 @@ func (in *input) missingForOffProof(pw evidence.Power) string {
 		return pw.Method + " was read before it was known to have taken the Off command"
 	case in.releaseFollows() && !pw.Fresh(in.At):
 		return pw.Method + " was read too long ago"
+	case pw.Detaches: // the rest gives the host a chance to contradict a device
+		return pw.WhyTooWeak(in.policy.MinimumProof)
 	case !in.leaseLate && !in.portUnansweredSince(pw.OffSince):
 		return "port 10250 has not failed to answer yet since " + pw.Method + " reads Off"
 	case !in.Lease.Missing && in.Lease.Age <= RenewalDueAfter(in.Lease) && (in.policy.AwaitLease || !in.AgentLeaseOverdue()):

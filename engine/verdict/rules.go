@@ -35,6 +35,7 @@ var rules = []rule{
 	{"ProviderReportsGone", Lost, providerReportsGone},
 	{"SelfFenced", Lost, selfFenced},
 	{"AttestedDead", Lost, attestedDead},
+	{"VolumesDetached", Lost, volumesDetached},
 	{"OtherMachine", Unknown, otherMachine},
 	{"NewBoot", Healthy, newBoot},
 	{"LossStands", Lost, lossStands},
@@ -62,7 +63,7 @@ var rules = []rule{
 }
 
 func proofRefuted(in input) (string, bool) {
-	if !in.Journal.Open() || !in.Journal.ProofRecorded || !in.SameBoot() || in.Node.Missing {
+	if !in.Journal.Open() || !in.Journal.ProofRecorded || in.Journal.Detached || !in.SameBoot() || in.Node.Missing {
 		return "", false
 	}
 	if method := in.untrustedInProof(); method != "" {
@@ -225,8 +226,11 @@ func newBoot(in input) (string, bool) {
 
 // lossStands keeps the verdict while nothing is left to release. It releases nothing.
 func lossStands(in input) (string, bool) {
-	if !in.lossIsComplete() || !in.Node.Read || len(in.outdatedOff) > 0 {
+	if !in.lossIsComplete() || !in.Node.Read || len(in.outdatedOff) > 0 && !in.Journal.Detached {
 		return "", false
+	}
+	if in.Journal.Detached {
+		return "the volumes were detached, and every writer that is to move is released", true
 	}
 	return "proof was established, every writer that is to move is released, and this boot has shown no sign of life since", true
 }

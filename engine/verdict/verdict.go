@@ -239,7 +239,7 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 	}
 	found.Class = found.Findings[0].Class
 	switch found.Rule() {
-	case "VerifiedOff", "ProviderReportsGone", "SelfFenced", "AttestedDead":
+	case "VerifiedOff", "ProviderReportsGone", "SelfFenced", "AttestedDead", "VolumesDetached":
 		found.Proof = in.proof
 	case "LossStands":
 		found.Proof = Proof{Parts: in.proof.Parts, Strength: in.proof.Strength}

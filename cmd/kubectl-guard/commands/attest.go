@@ -86,7 +86,7 @@ func (a attestation) whyNot(h *v1alpha1.HostIncident) string {
 		return "" // these count whatever the settings are
 	}
 	for _, s := range h.Status.Settings {
-		if s.Setting == "onHostLoss.minimumProof" && s.Value != string(v1alpha1.MinimumProofAttested) {
+		if s.Setting == "onHostLoss.minimumProof" && s.Value != string(v1alpha1.MinimumProofAttested) && s.Value != string(v1alpha1.MinimumProofDetached) {
 			return fmt.Sprintf("It does not count yet: minimumProof is %s, by %s. Set Attested in every app on the host, and in its FencingProfile.", s.Value, strings.Join(s.By, ", "))
 		}
 	}

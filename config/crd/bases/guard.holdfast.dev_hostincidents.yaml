@@ -157,6 +157,10 @@ spec:
                         CleanedUp is true once the driver has removed what its command has left behind to keep the host off, such as
                         Metal3's annotation. CleanUpError says why it could not. Most drivers leave nothing.
                       type: boolean
+                    detach:
+                      description: Detach is true if the command detaches the guarded
+                        volumes, and leaves the host on.
+                      type: boolean
                     device:
                       description: Device is the address and port of the commanded
                         device. Only readings of this device can settle the attempt.

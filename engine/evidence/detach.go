@@ -1,0 +1,117 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package evidence
+
+import (
+	"fmt"
+	"slices"
+)
+
+// ReadDetach returns the reading of a method that detaches volumes, from the attachments in the snapshot. It is
+//
+//   - On while the volumes can be detached, and Stopping as well while the drivers are at it;
+//   - Off once the drivers have confirmed that all are detached;
+//   - Unread if deleting an attachment would prove nothing, or has not.
+//
+// docs/adr/0026-detaching-as-a-fence.md has the reasons.
+func (s Snapshot) ReadDetach(method string, level int, drivers []string, at Instant) Power {
+	p := Power{Method: method, Level: level, Detaches: true, Strength: StrengthDetached, CoversDrivers: drivers, Identity: IdentityMatches, At: at}
+	if !s.Listed {
+		p.UnreadReason = "the attachments of the host cannot be listed"
+		return p
+	}
+	if p.UnreadReason = s.volumeWithoutAttachment(p); p.UnreadReason != "" {
+		return p
+	}
+	attempt, commanded := s.Journal.LastDetach()
+	attached, pending := !commanded, false
+	for _, a := range s.ToDetach(drivers) {
+		if why := a.whyNoProof(attempt.EffectOverdue); why != "" {
+			p.UnreadReason = fmt.Sprintf("volume %s (VolumeAttachment %s) %s", a.Volume, a.Name, why)
+			return p
+		}
+		attached, pending = attached || !a.Ending, pending || a.Attached || a.DriverFinalizer
+	}
+	if p.State, p.Stopping = PowerOn, !attached && pending; !attached && !pending {
+		p.State = PowerOff
+	}
+	return p
+}
+
+// whyNoProof says why the attachment cannot show that its volume is detached. It is empty if it can, or does. An attacher
+// confirms with two writes, one to the status and one to the finalizers, so either alone counts only once it is overdue.
+func (a Attachment) whyNoProof(overdue bool) string {
+	switch {
+	case a.ManyHosts:
+		return "may be attached to several hosts at once"
+	case !a.Ending && !a.DriverFinalizer:
+		return "lacks the finalizer of its attacher, so the driver would not be called"
+	case !a.Ending && !a.Attached:
+		return "is still being attached"
+	case !a.Ending:
+		return ""
+	case !a.OwnFinalizer:
+		return "was deleted by somebody else, so the driver's confirmation cannot be seen"
+	case a.DetachError != "":
+		return "cannot be detached: " + a.DetachError
+	case overdue && a.DriverFinalizer:
+		return "is not detached yet"
+	case overdue && a.Attached:
+		return "has lost the finalizer of its attacher without the driver's confirmation"
+	default:
+		return ""
+	}
+}
+
+// BeingDetached reports whether the attachment is deleted, and its attacher has not finished yet.
+func (a Attachment) BeingDetached() bool { return a.Ending && a.DriverFinalizer }
+
+// volumeWithoutAttachment says which volume of a pod on the host the method covers although there is nothing to detach.
+func (s Snapshot) volumeWithoutAttachment(p Power) string {
+	for _, w := range s.Writers {
+		for _, v := range w.Volumes {
+			if !w.Finished && p.Covers(v.Driver) && !slices.ContainsFunc(s.Attachments, v.attachedBy) {
+				return fmt.Sprintf("claim %s of pod %s has no guarded VolumeAttachment on this host, so no driver can confirm that it is detached", v.Claim, w.Name)
+			}
+		}
+	}
+	return ""
+}
+
+func (v Volume) attachedBy(a Attachment) bool { return a.Driver == v.Driver && a.Handle == v.Handle }
+
+// ToDetach returns the attachments of these drivers that a proof by detaching rests on. It leaves out those that are
+// ending by themselves, because their pods have ended or were released.
+func (s Snapshot) ToDetach(drivers []string) []Attachment {
+	return slices.DeleteFunc(slices.Clone(s.Attachments), func(a Attachment) bool {
+		return !slices.Contains(drivers, a.Driver) || a.Ending && !a.OwnFinalizer && !s.InUse(a)
+	})
+}
+
+// InUse reports whether a pod on the host that has not finished uses the attachment's volume.
+func (s Snapshot) InUse(a Attachment) bool {
+	return slices.ContainsFunc(s.Writers, func(w Writer) bool {
+		return !w.Finished && slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.attachedBy(a) })
+	})
+}
+
+// DetachCoversHost reports whether detaching takes every volume from the host, guarded or not.
+func (s Snapshot) DetachCoversHost() bool {
+	covered := func(driver string) bool {
+		return slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches && p.Covers(driver) })
+	}
+	return s.Listed && slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches }) &&
+		!slices.ContainsFunc(s.OtherVolumes, func(v Volume) bool { return !covered(v.Driver) }) &&
+		!slices.ContainsFunc(s.Attachments, func(a Attachment) bool { return !covered(a.Driver) })
+}
+
+// LastDetach returns the latest command to detach the volumes that may have been carried out.
+func (j Journal) LastDetach() (Attempt, bool) {
+	for _, a := range slices.Backward(j.Attempts) {
+		if a.Detach && a.State != AttemptFailed {
+			return a, true
+		}
+	}
+	return Attempt{}, false
+}
