@@ -49,7 +49,7 @@ func (b *storageBench) assignHosts(ctx context.Context) error {
 		return fmt.Errorf("%d hosts have no manager, and three are needed: use a lab of %d hosts", len(others), storageHosts)
 	}
 	b.refuges, b.withBMC, b.withoutBMC, b.baseline = refuges, others[0], others[1], others[2]
-	return errors.Join(b.cluster.GrantStorageRights(ctx), b.cluster.FenceByDetach(ctx, b.withoutBMC), b.parkAttacher(ctx))
+	return errors.Join(b.cluster.FenceByDetach(ctx, b.withoutBMC), b.parkAttacher(ctx))
 }
 
 // parkAttacher takes the attacher off the hosts that are lost.
@@ -158,6 +158,11 @@ func (b *storageBench) prepareStorage(ctx context.Context, c storageCase, apps m
 	}
 	if err := b.awaitAgent(ctx, host); err != nil {
 		return nil, err
+	}
+	if c.Kind.ByHoldfast() && c.storages[0] == figures.CephFS {
+		if err := b.cluster.AwaitStorageClients(ctx, host); err != nil {
+			return nil, err
+		}
 	}
 	return cases, b.awaitFaultTime(ctx, c.Case, host.Name())
 }

@@ -23,6 +23,7 @@ func TestBlocklistStopsAWriterWhoseDeviceSaysOff(t *testing.T) {
 	a := s.startLedger(lab.CephClass, "")
 	old, err := a.CurrentPod(s.ctx())
 	s.must(err)
+	s.must(s.AwaitStorageClients(s.ctx(), s.host))
 	s.must(s.host.SetBMCMode(s.ctx(), bmc.LieOff))
 	s.must(s.host.Cut(s.ctx(), fault.Peers, fault.Both))
 	s.must(s.host.Cut(s.ctx(), fault.API, fault.Both))

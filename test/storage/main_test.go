@@ -7,7 +7,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"sync"
@@ -63,5 +62,5 @@ var setUp = sync.OnceValue(func() (err error) {
 		return fmt.Errorf("lab %q needs two hosts without a manager: remove it, or use another name", shared.name)
 	}
 	shared.refuges, shared.withBMC, shared.withoutBMC = refuges, others[0], others[1]
-	return errors.Join(shared.GrantStorageRights(ctx), shared.FenceByDetach(ctx, shared.withoutBMC))
+	return shared.FenceByDetach(ctx, shared.withoutBMC)
 })

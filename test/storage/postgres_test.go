@@ -20,7 +20,6 @@ func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
 	d := cluster.Databases[0]
 	d.Name, d.Class, d.Placement = s.name(d.Name), lab.CephClass, cluster.Prefer(s.host, shared.refuges)
 	d.Start = strings.Replace(d.Start, "--no-sync ", "", 1) // unlike the array, Ceph's client caches writes
-	d.Insert += " 2>/dev/null"
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitLimit) // with the making of the image
 	defer cancel()
 	s.must(s.StartDatabase(ctx, d))
@@ -32,6 +31,7 @@ func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
 		t.Fatalf("PostgreSQL runs on %s, want %s", old.Spec.NodeName, s.host.Name())
 	}
 
+	s.must(s.AwaitStorageClients(s.ctx(), s.host))
 	loading, endLoad := context.WithCancel(t.Context())
 	defer endLoad()
 	acknowledged, err := s.Load(loading, d, old)

@@ -68,7 +68,8 @@ type Options struct {
 	FenceBudget int32
 	// Snapshots gives a new lab VolumeSnapshots.
 	Snapshots bool
-	// Storage names further classes of volumes, which a running lab must have.
+	// Storage names further classes of volumes, which a running lab must have. Holdfast then gets the rights to
+	// blocklist hosts and to end the leases of CSI controllers.
 	Storage []string
 	// Progress gets a line for each step of the setup. Default: no output.
 	Progress func(line string)

@@ -43,6 +43,9 @@ func (s *Cluster) installHoldfast(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(s.options.Storage) > 0 {
+		yaml = append(yaml, "---"+storageRights...)
+	}
 	if _, err := s.kubectl(ctx, yaml, "apply", "--server-side", "-f", "-"); err != nil {
 		return err
 	}

@@ -30,6 +30,34 @@ func (s *Cluster) checkClasses() error {
 	return nil
 }
 
+// storageRights bind the roles for what follows a proof, as an administrator would.
+const storageRights = `
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: holdfast-blocklist}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: holdfast-blocklist}
+subjects: [{kind: ServiceAccount, name: holdfast-manager, namespace: ` + HoldfastNamespace + `}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: holdfast-csi-leases, namespace: ` + lab.StorageNamespace + `}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: holdfast-csi-leases}
+subjects: [{kind: ServiceAccount, name: holdfast-manager, namespace: ` + HoldfastNamespace + `}]
+`
+
+// AwaitStorageClients waits until Holdfast has recorded the host's address at Ceph in this boot. It bans no other.
+func (s *Cluster) AwaitStorageClients(ctx context.Context, host *lab.Host) error {
+	boot, err := host.BootID()
+	if err != nil {
+		return err
+	}
+	_, err = s.AwaitNode(ctx, host.Name(), "the record of "+host.Name()+"'s storage clients", func(n *corev1.Node) bool {
+		record := n.Annotations[v1alpha1.AnnotationStorageClients]
+		return strings.Contains(record, boot) && strings.Contains(record, host.Address())
+	})
+	return err
+}
+
 // SplitHosts returns the hosts that have a manager, and the others.
 func (s *Cluster) SplitHosts(ctx context.Context) (withManager, others []*lab.Host, err error) {
 	var pods corev1.PodList
