@@ -151,6 +151,7 @@ const (
 	ReasonHostNeedsRepair    = "HostNeedsRepair"
 	ReasonHostStaysOff       = "HostStaysOff"
 	ReasonCleanUpFails       = "CleanUpFails"
+	ReasonBanNotLifted       = "BanNotLifted"
 
 	ReasonOverlap          = "OverlappingProfiles"
 	ReasonSecretMissing    = "SecretMissing"

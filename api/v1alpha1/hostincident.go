@@ -376,6 +376,8 @@ type HostIncidentStatus struct {
 	// +listMapKey=namespace
 	// +listMapKey=claim
 	RestorePoints []IncidentRestorePoint `json:"restorePoints,omitempty"`
+	// AfterProof records what was done so that the storage does not wait for the host.
+	AfterProof *AfterProof `json:"afterProof,omitempty"`
 	// InEnforce lists what Holdfast would have done in mode Enforce, and when. Only an incident with spec.observeOnly has it.
 	// +listType=atomic
 	InEnforce []EnforceAction `json:"inEnforce,omitempty"`

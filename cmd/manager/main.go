@@ -40,6 +40,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
+	"github.com/holdfast-dev/holdfast/controllers/blocklist"
 	"github.com/holdfast-dev/holdfast/controllers/certificate"
 	"github.com/holdfast-dev/holdfast/controllers/drill"
 	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
@@ -320,6 +321,9 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 		Self: self, OwnHost: o.host, CallDeadline: callDeadline, Resetter: agentclient.NewResetter(agents, changed)}
 	hosts.Resetter.AddressUser = hosts.AddressUser
 	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), mgr.Add(hosts.Resetter), mgr.Add(devices), mgr.Add(queue)); err != nil {
+		return err
+	}
+	if err := mgr.Add(blocklist.Recorder{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}}); err != nil {
 		return err
 	}
 	if err := (&heldlist.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader()}).SetupWithManager(mgr); err != nil {

@@ -7,4 +7,5 @@ resources:
 - fencer_role.yaml
 - canary_role.yaml
 - authority_role.yaml
+- storage_roles.yaml
 - user_roles.yaml

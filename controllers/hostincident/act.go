@@ -172,6 +172,8 @@ func (r *Reconciler) runReversible(ctx context.Context, w *hostState, found verd
 		return r.updateTaints(ctx, w, []string{v1alpha1.TaintOutOfService, v1alpha1.TaintFenced})
 	case plan.CleanUp:
 		r.cleanUp(ctx, w, s.Target)
+	case plan.EndLease, plan.IntendBan, plan.RequestBan, plan.LiftBan, plan.MarkNotReady:
+		r.runAfterProof(ctx, w, s)
 	case plan.RecordPowerOn:
 		w.incident.Status.PowerBack.SeenOnAt = &metav1.Time{Time: r.Clock.Now()}
 	case plan.Advance:

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
@@ -59,6 +60,9 @@ type hostState struct {
 	ignoredCommand     string        // the current attempt, which the check before its call leaves out
 	restorePoints      map[string]wantedRestorePoint
 	restorePointFailed bool // the API server did not create a VolumeSnapshot, and may do so later
+	// leaders are the Leases in snapshot.Storage.Leaders. afterProofEnds is the deadline of runAfterProof.
+	leaders        []*coordinationv1.Lease
+	afterProofEnds time.Time
 	// startedAt is when gathering began. Nothing in the state was requested earlier.
 	startedAt evidence.Instant
 }
@@ -100,6 +104,9 @@ func (r *Reconciler) gatherExcept(ctx context.Context, host string, how readMode
 		last.Go(func() { r.gatherPlaces(ctx, w) })
 	}
 	last.Wait()
+	if how == live && w.incident != nil && !r.observing {
+		r.gatherStorage(ctx, w)
+	}
 	r.gatherPower(ctx, w)
 	w.snapshot.AgentReports = r.Agents.Reports(host) // last, because the reports are current for seconds only
 	w.snapshot.At = r.Clock.Instant()

@@ -190,6 +190,7 @@ func (r *Reconciler) writeJournal(ctx context.Context, w *hostState, found verdi
 	r.reportConditions(w, before.Conditions)
 	h.Status.Attempts = compactAttempts(h.Status.Attempts, h.Status.Proof, w.budgetSince)
 	h.Status.ObservedBy, h.Status.JournalVersion = r.Self, journalVersionFor(h.Status.Attempts)
+	h.Status.JournalVersion = max(h.Status.JournalVersion, journalVersionForBans(w.bans()))
 	if w.settings != nil {
 		h.Status.Settings = w.settings
 	}

@@ -37,13 +37,15 @@ const (
 	BlockHostNeedsRepair  = "HostNeedsRepair"
 	BlockHostStaysOff     = "HostStaysOff"
 	BlockCleanUpFails     = "CleanUpFails"
+	BlockBanNotLifted     = "BanNotLifted"
 )
 
 // BlockReasons lists the reasons.
 func BlockReasons() []string {
 	return []string{BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
 		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent,
-		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails}
+		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails,
+		BlockBanNotLifted}
 }
 
 func (m *planner) block(by, words string) { m.out.Blocked, m.out.BlockedBy = words, by }
@@ -94,12 +96,12 @@ var endingRefusals = []string{"Maintenance", "ConfirmAfter", "OffNotSettled", "U
 
 // remedy returns the reason and the advice for an incident that makes no progress.
 func (m *planner) remedy() (by, words string) {
-	r, _ := m.refusalOf("Fence", "Release", "Return", "Recover", "Resolve")
+	r, _ := m.refusalOf("Fence", "Release", "Return", "Recover", "Resolve", "Retire")
 	open, _ := m.firstUnsettled()
 	switch {
 	case r.By == "UnsettledAttempt" && m.stopping(open.Method):
 		return BlockUnsettledAttempt, r.Because + ". Its pods move when it has stopped: wait, or destroy the machine at its provider"
-	case r.What != "Return" && slices.Contains(endingRefusals, r.By):
+	case r.What != "Return" && slices.Contains(endingRefusals, r.By), r.By == stillBanned.name, r.By == bannedByDriver.name:
 		return "", ""
 	case !m.seen.Node.Read || !m.seen.Lease.Read || !m.seen.Listed:
 		return BlockBlind, "the host's Node, its Lease or its pods cannot be read. Repair the manager's access to the API server: its log has the errors"

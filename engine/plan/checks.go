@@ -219,6 +219,8 @@ var beforeReturn = []check{
 		left := m.attachmentsExcept(func(app string) bool { return m.policy.Of(app).Paused })
 		return describeAttached(left), m.seen.Journal.ProofRecorded && m.seen.Node.FencedTaint && len(left) > 0
 	}},
+	stillBanned, // after SameBoot, and after StillAttached because a detach may ban the host again
+	bannedByDriver,
 }
 
 // beforeRecovering refuses to end the step Releasing.
@@ -250,7 +252,7 @@ var checkGroups = []struct {
 }{
 	{"Fence", &duringMaintenance}, {"Fence", &duringReboot},
 	{"Fence", &beforeFence}, {"Fence", &beforeSilentFence}, {"Fence", &repairGrace}, {"Fence", &beforeStuckFence}, {"Fence", &beforeLivingFence}, {"Fence", &beforeOff}, {"Fence", &beforeOffByMethod}, {"Release", &byOwnSettings}, {"Release", &beforeRelease}, {"Return", &beforeReturn},
-	{"Recover", &beforeRecovering}, {"Resolve", &beforeResolved}, {"Repair", &beforeRepair}, {"SwitchOn", &beforeSwitchOn},
+	{"Recover", &beforeRecovering}, {"Resolve", &beforeResolved}, {"Retire", &beforeRetired}, {"Repair", &beforeRepair}, {"SwitchOn", &beforeSwitchOn},
 }
 
 // refused runs the checks in order. It records the first one that refuses, and skips the others.

@@ -67,6 +67,15 @@ const (
 	RecordPowerOn
 	// CleanUp has the driver of the method Target remove what its Off command has left behind to keep the host off.
 	CleanUp
+	// EndLease ends the leader Lease Target ("namespace/name") of a CSI controller on a host that is down.
+	EndLease
+	// IntendBan journals a ban of the host's storage clients of the class Target, and RequestBan asks the storage for
+	// it. LiftBan takes the next step to end it.
+	IntendBan
+	RequestBan
+	LiftBan
+	// MarkNotReady marks all pods of a host that is down as not ready, and then its Node.
+	MarkNotReady
 
 	// AllowEviction lets others evict the held pod Target (a UID), or delete it gracefully. RefuseEviction takes that back.
 	AllowEviction
@@ -89,7 +98,8 @@ const (
 func (k Kind) String() string {
 	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
 		"Taint", "Detach", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
-		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp", "AllowEviction", "RefuseEviction",
+		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp",
+		"EndLease", "IntendBan", "RequestBan", "LiftBan", "MarkNotReady", "AllowEviction", "RefuseEviction",
 		"Isolate", "TaintOutOfService", "DeletePod", "RestartKubelet", "SwitchOn", "EvictPod"}
 	if int(k) >= len(names) {
 		return names[0]
@@ -118,7 +128,7 @@ type Action struct {
 
 // Refusal is an action that the plan does not contain, and the reason.
 type Refusal struct {
-	// What is Reschedule, Fence, Release, Recover, Resolve, Return, Repair or SwitchOn.
+	// What is Reschedule, Fence, Release, Recover, Resolve, Return, Retire, Repair or SwitchOn.
 	What   string
 	Target string
 	// By is the name of the invariant or setting that refuses. The function Refusals lists them all.
@@ -178,6 +188,8 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	m.closeAttempts()
 	m.distrust()
 	m.endOutOfService()
+	m.liftStaleBans()
+	m.endWaits()
 	switch found.Class {
 	case verdict.Healthy, verdict.AppDown: // a failed application is no fault of its host
 		if !m.fencedBecauseStuck() {
@@ -194,6 +206,7 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	default:
 		panic(fmt.Sprintf("plan: verdict %s has no plan", found.Class))
 	}
+	m.markNotReady()
 	m.evictForOperator()
 	m.planEvictability()
 	m.planConnectionResets()

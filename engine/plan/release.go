@@ -137,6 +137,7 @@ func (m *planner) followRecovery() {
 		if !m.someStay() && !m.refused("Resolve", beforeResolved) {
 			m.advance(evidence.StepResolved, "every application serves elsewhere")
 		}
+	case step == evidence.StepResolved && (m.seen.Node.Missing || m.deviceReadsGone()) && m.refused("Retire", beforeRetired):
 	case step == evidence.StepResolved && m.seen.Node.Read && m.seen.Node.Missing:
 		m.advance(evidence.StepRetired, "the Node was removed for good")
 	case step == evidence.StepResolved && m.deviceReadsGone() && !m.unsettled():

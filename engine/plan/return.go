@@ -70,6 +70,9 @@ func (m *planner) finishOldBoot() bool {
 			m.cleanUp()
 			return true
 		}
+		if m.refused("Return", []check{stillBanned}) {
+			return true
+		}
 		// The new boot fails too. It gets a verdict and an incident of its own.
 		m.closeIncident("the boot has ended; the next one fails too, and gets an incident of its own")
 		return true

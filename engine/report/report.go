@@ -206,6 +206,7 @@ var blockedReasons = map[string]string{
 	plan.BlockEtcdQuorum:         v1alpha1.ReasonEtcdQuorum,
 	plan.BlockStillAttached:      v1alpha1.ReasonStillAttached,
 	plan.BlockCleanUpFails:       v1alpha1.ReasonCleanUpFails,
+	plan.BlockBanNotLifted:       v1alpha1.ReasonBanNotLifted,
 	plan.BlockNoSuccessor:        v1alpha1.ReasonNoSuccessor,
 	plan.BlockHostNeedsRepair:    v1alpha1.ReasonHostNeedsRepair,
 	plan.BlockHostStaysOff:       v1alpha1.ReasonHostStaysOff,

@@ -36,6 +36,11 @@ var doing = map[plan.Kind]string{
 	plan.KeepRestorePoint:        "recording the snapshot of %s",
 	plan.MissRestorePoint:        "continuing without a snapshot of %s",
 	plan.CleanUp:                 "having the driver remove its order to keep the host off",
+	plan.EndLease:                "ending the leader Lease %s",
+	plan.IntendBan:               "recording a ban from storage %s",
+	plan.RequestBan:              "banning the host from storage %s",
+	plan.LiftBan:                 "lifting the host's ban from storage %s",
+	plan.MarkNotReady:            "marking the Node and its pods as not ready",
 	plan.RecordPowerOn:           "recording that the host has power again",
 	plan.AllowEviction:           "allowing the eviction of a held pod",
 	plan.RefuseEviction:          "refusing the eviction of a held pod again",
@@ -71,6 +76,7 @@ var notYet = map[string]string{
 	"Return":  "the host is not cleared for new pods yet",
 	"Recover": "the applications have not started elsewhere yet",
 	"Resolve": "the incident is not resolved yet",
+	"Retire":  "the incident is not retired yet",
 	"Repair":  "the kubelet is not restarted yet",
 }
 

@@ -55,15 +55,20 @@ func (w *Simulation) runKubernetes() {
 func (w *Simulation) watchNode() {
 	h, c := &w.host, &w.cluster
 	if w.now-h.lastRenewal > monitorGrace && h.node.Ready != evidence.ReadyUnknown {
-		h.node.Ready, h.node.ReadyReason, h.node.ShuttingDown = evidence.ReadyUnknown, "NodeStatusUnknown", false
-		for _, p := range w.allPods() {
-			p.ready = false
-		}
-		w.observer.changed = true
+		w.markNotReady("NodeStatusUnknown")
 	}
 	if h.node.Ready == evidence.ReadyTrue || c.othersSilent || c.down { // nothing is evicted while no Node is Ready
 		c.tolerantSince = w.now
 	}
+}
+
+func (w *Simulation) markNotReady(reason string) {
+	n := &w.host.node
+	n.Ready, n.ReadyReason, n.ShuttingDown = evidence.ReadyUnknown, reason, false
+	for _, p := range w.allPods() {
+		p.ready = false
+	}
+	w.observer.changed = true
 }
 
 // evictByTaint is the taint eviction controller. Holdfast's admission policies refuse it for a guarded pod that is not

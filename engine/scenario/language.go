@@ -6,6 +6,7 @@ package scenario
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -277,7 +278,7 @@ var phrases = append([]phrase{
 		}
 		return parseNumber(a[1], &w.Budget.Max)
 	}},
-}, cloudPhrases...)
+}, slices.Concat(cloudPhrases, afterProofPhrases)...)
 
 // phraseWords has the words of each phrase.
 var phraseWords = func() (all [][]string) {

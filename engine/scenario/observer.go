@@ -323,6 +323,7 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 	if w.journal.Open() && s.Node.Read && !s.Node.Missing && w.cloud.providerID != "" {
 		s.Machine = w.machineNow()
 	}
+	s.Storage = w.storageNow()
 	s.Cluster, s.Stuck = w.clusterNow(s.Lease), w.stuckNow()
 	return s
 }

@@ -138,6 +138,8 @@ func (w *Simulation) doReversible(s plan.Action, found verdict.Result) {
 		w.finishSnapshot(s.Target, evidence.RestorePointMissed)
 	case plan.CleanUp:
 		w.cleanUp(w.device(s.Target))
+	case plan.EndLease, plan.IntendBan, plan.RequestBan, plan.LiftBan, plan.MarkNotReady:
+		w.doAfterProof(s)
 	case plan.RecordPowerOn:
 		w.journal.PowerBack.SeenOn = true
 	default:
@@ -224,6 +226,7 @@ func (w *Simulation) setStep(to evidence.IncidentStep) {
 	if !w.journal.Open() {
 		w.journal = evidence.Journal{}
 		w.forgetAddresses()
+		w.forgetBan()
 	}
 }
 

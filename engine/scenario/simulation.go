@@ -106,6 +106,7 @@ type Simulation struct {
 	stuckVolumes bool
 	noSuccessors bool
 	storage      storage
+	blocklist    blocklist
 	// snapshots are the restore points of the open incident, by claim.
 	snapshots map[string]*snapshot
 
@@ -422,6 +423,7 @@ func (w *Simulation) update() {
 	w.renewPeerLeases()
 	w.runWatchdog()
 	w.renewOtherLeases()
+	w.runBlocklist()
 	w.runKubernetes()
 	w.runCloud()
 	w.runDrill()
@@ -534,7 +536,7 @@ func (w *Simulation) mayWrite(p *pod) bool {
 			cutting = append(cutting, d.Power)
 		}
 	}
-	return w.host.powered && !w.host.noStorage && w.host.boot == p.boot && !p.Finished && evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
+	return w.host.powered && !w.host.noStorage && !w.blocklist.banned && w.host.boot == p.boot && !p.Finished && evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
 }
 
 func (w *Simulation) logf(format string, args ...any) {

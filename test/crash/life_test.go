@@ -221,7 +221,7 @@ func (l *managerProcess) hooks() interceptor.Funcs {
 			case *metav1.PartialObjectMetadata:
 				return l.sharedMetadata(key.Name, o)
 			case *unstructured.Unstructured:
-				if o.GetKind() == "VolumeSnapshot" {
+				if o.GetKind() == "VolumeSnapshot" || o.GetKind() == "NetworkFence" {
 					return c.Get(ctx, key, o, opts...)
 				}
 				o.SetName(key.Name) // a CustomResourceDefinition, of which a test sees the label only

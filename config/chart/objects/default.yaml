@@ -3120,6 +3120,103 @@ spec:
             description: 'HostIncidentStatus is the journal of the incident: its evidence,
               verdict and actions.'
             properties:
+              afterProof:
+                description: AfterProof records what was done so that the storage
+                  does not wait for the host.
+                properties:
+                  bans:
+                    description: Bans are the blocklist entries for the host's storage
+                      clients.
+                    items:
+                      description: Ban is one NetworkFence of csi-addons, journalled
+                        before it is created.
+                      properties:
+                        addresses:
+                          description: Addresses are the IP addresses that are banned.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: set
+                        class:
+                          description: Class is the NetworkFenceClass.
+                          type: string
+                        message:
+                          description: Message is the last error.
+                          type: string
+                        networkFence:
+                          description: NetworkFence is the name of the object.
+                          type: string
+                        since:
+                          description: Since is when the ban reached its state.
+                          format: date-time
+                          type: string
+                        state:
+                          description: BanState is the state of a ban.
+                          enum:
+                          - Intended
+                          - Requested
+                          - InForce
+                          - Lifting
+                          - Lifted
+                          - Failed
+                          type: string
+                      required:
+                      - addresses
+                      - class
+                      - networkFence
+                      - since
+                      - state
+                      type: object
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - class
+                    x-kubernetes-list-type: map
+                  driverBan:
+                    description: DriverBan is set if the CSI driver bans the host
+                      by itself.
+                    properties:
+                      plugin:
+                        description: Plugin is the host's pod that has the flag --enable-fencing,
+                          as "namespace/name".
+                        type: string
+                      until:
+                        description: Until is the time before which ceph-csi does
+                          not lift the ban.
+                        format: date-time
+                        type: string
+                    required:
+                    - plugin
+                    - until
+                    type: object
+                  inspectedAt:
+                    description: InspectedAt is when Holdfast looked for the CSI controllers
+                      and plugins of the host. It does so once.
+                    format: date-time
+                    type: string
+                  leases:
+                    description: Leases are the leader Leases that CSI controllers
+                      on the host held.
+                    items:
+                      description: LeaderLease is the Lease of a CSI controller that
+                        ran on the lost host.
+                      properties:
+                        ended:
+                          description: Ended is true if Holdfast has deleted the Lease.
+                            Otherwise Message says why it could not.
+                          type: boolean
+                        message:
+                          type: string
+                        name:
+                          description: Name is "namespace/name".
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                type: object
               apps:
                 description: Apps is the number of guarded apps on the host, as shown
                   by kubectl get.
@@ -4272,6 +4369,30 @@ kind: ClusterRole
 metadata:
   labels:
     app.kubernetes.io/part-of: holdfast
+  name: holdfast-blocklist
+rules:
+- apiGroups:
+  - csiaddons.openshift.io
+  resources:
+  - csiaddonsnodes
+  verbs:
+  - list
+- apiGroups:
+  - csiaddons.openshift.io
+  resources:
+  - networkfences
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/part-of: holdfast
   name: holdfast-break-glass
 rules:
 - apiGroups:
@@ -4280,6 +4401,20 @@ rules:
   - guardedstatefulapps
   verbs:
   - override
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/part-of: holdfast
+  name: holdfast-csi-leases
+rules:
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - delete
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -1,0 +1,63 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hostincident
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+const (
+	// reasonHostDown is the reason of the conditions that markNotReady sets.
+	reasonHostDown = "HoldfastHostDown"
+	// podsAtOnce is how many pods of a host are patched at the same time.
+	podsAtOnce = 16
+)
+
+// markNotReady marks all pods of a host as not ready, and then its Node. The node lifecycle controller marks pods only
+// when it changes the Node itself. So the Node is left to that controller if any pod could not be marked.
+func (r *Reconciler) markNotReady(ctx context.Context, w *hostState) error {
+	pods, err := r.allPodsOn(ctx, w.node.Name)
+	if err != nil {
+		return err
+	}
+	pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool {
+		return !slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+			return c.Type == corev1.PodReady && c.Status != corev1.ConditionFalse
+		})
+	})
+	now, message := r.Clock.Now(), "the host is proven to be down; see kubectl describe hi "+w.incident.Name
+	failed := make([]error, len(pods))
+	workqueue.ParallelizeUntil(ctx, podsAtOnce, len(pods), func(i int) {
+		// The UID keeps the patch from another pod of that name. A lock would fail, because these pods are being evicted.
+		patch := fmt.Appendf(nil, `{"metadata":{"uid":%q},"status":{"conditions":[{"type":"Ready","status":"False","reason":%q,"message":%q,"lastTransitionTime":%q}]}}`,
+			pods[i].UID, reasonHostDown, message, now.UTC().Format(time.RFC3339))
+		failed[i] = client.IgnoreNotFound(r.Client.Status().Patch(ctx, &pods[i], client.RawPatch(types.StrategicMergePatchType, patch)))
+	})
+	if err := errors.Join(append(failed, ctx.Err())...); err != nil {
+		return err
+	}
+	n := w.node.DeepCopy()
+	for i := range n.Status.Conditions {
+		// The heartbeat's time stays: a new one would be the kubelet's sign of life, which refutes the proof.
+		if c := &n.Status.Conditions[i]; c.Type == corev1.NodeReady {
+			c.Status, c.Reason, c.Message, c.LastTransitionTime = corev1.ConditionUnknown, reasonHostDown, message, metav1.NewTime(now)
+		}
+	}
+	// The lock keeps the patch from a Node whose kubelet has reported since it was read.
+	if err := r.Client.Status().Patch(ctx, n, client.StrategicMergeFrom(w.node, client.MergeFromWithOptimisticLock{})); err != nil {
+		return err
+	}
+	w.node = n
+	return nil
+}

@@ -1,0 +1,70 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package evidence
+
+import "time"
+
+// Storage says what the storage may still wait for after the loss of the host, and which bans the journal has.
+type Storage struct {
+	// Leaders are the Leases ("namespace/name") that CSI controllers on the host hold, and that Holdfast has not tried
+	// to end.
+	Leaders []string
+	// Clients are the addresses at which the storage has seen the host.
+	Clients []StorageClient
+	Bans    []Ban
+	// DriverBan names the host's plugin if its driver bans the host by itself. The driver does not lift that ban for
+	// DriverBanLeft.
+	DriverBan     string
+	DriverBanLeft time.Duration
+}
+
+// StorageClient is an address that was recorded for the host while it was healthy.
+type StorageClient struct {
+	// Class names the storage, by its NetworkFenceClass.
+	Class   string
+	Address string
+	// BootID is the boot in which the host had the address. It is empty if that is not certain.
+	BootID string
+	// Shared is true if another host has the address too, or if the other hosts could not be read.
+	Shared bool
+}
+
+// BannableAddresses returns the addresses of a class that only this host had, in the boot of the snapshot.
+func (s Snapshot) BannableAddresses(class string) (out []string) {
+	for _, c := range s.Storage.Clients {
+		if c.Class == class && !c.Shared && c.BootID != "" && c.BootID == s.Host.BootID {
+			out = append(out, c.Address)
+		}
+	}
+	return out
+}
+
+// BanState is the state of a ban, as in the API.
+type BanState string
+
+// States of a ban; see docs/spec/after-proof.md.
+const (
+	BanIntended  BanState = "Intended"
+	BanRequested BanState = "Requested"
+	BanInForce   BanState = "InForce"
+	BanLifting   BanState = "Lifting"
+	BanLifted    BanState = "Lifted"
+	BanFailed    BanState = "Failed"
+)
+
+// Ended reports whether a ban in this state cannot keep anybody from the storage.
+func (s BanState) Ended() bool { return s == BanLifted || s == BanFailed }
+
+// Ban is the blocklist entry for the host's addresses of one class.
+type Ban struct {
+	Class string
+	// Object is the name of its NetworkFence.
+	Object string
+	State  BanState
+	// For is how long it has had its state. Failure is its last error.
+	For     time.Duration
+	Failure string
+	// TakenBy names another host that has one of its addresses now.
+	TakenBy string
+}
