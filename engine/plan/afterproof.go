@@ -99,11 +99,13 @@ func (m *planner) liftStaleBans() {
 
 // liftBans lifts all bans, so that the incident can end.
 func (m *planner) liftBans() {
-	m.out.Next = nextSuspect
 	for _, b := range m.seen.Storage.Bans {
 		if !b.State.Ended() {
 			m.lift(b, "the boot that was banned has ended")
 		}
+	}
+	if m.out.Blocked == "" {
+		m.out.Next = nextSuspect
 	}
 }
 

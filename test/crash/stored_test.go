@@ -184,7 +184,7 @@ func TestStoredResolvedWaitsForTheHost(t *testing.T) {
 func TestStoredClosedStaysClosed(t *testing.T) {
 	t.Parallel()
 	w := newUpgradedCluster(t, v1alpha1.StepClosed)
-	w.updateNodeStatus(func(s *corev1.NodeStatus) { s.NodeInfo.BootID = "boot-2" })
+	w.updateNodeStatus(reportNewBoot)
 	l := w.startUpgraded()
 	l.expectFor(10*time.Second, "closed, and no other incident", stepIs(w, v1alpha1.StepClosed))
 	if isHeld(w.originalPod()) || len(w.node("a").Spec.Taints) != 0 {

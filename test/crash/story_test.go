@@ -153,8 +153,18 @@ func TestPowerLossIsFencedAndReleased(t *testing.T) {
 // rebootHost starts host a in a new boot.
 func (w *testCluster) rebootHost() {
 	w.bmc.SetPower(fencing.PowerOn)
-	w.updateNodeStatus(func(s *corev1.NodeStatus) { s.NodeInfo.BootID = "boot-2" })
+	w.updateNodeStatus(reportNewBoot)
 	w.set(func() { w.kubeletRuns["a"], w.kernelRuns, w.appServes = true, true, false })
+}
+
+// reportNewBoot is the first status of a kubelet after a reboot.
+func reportNewBoot(s *corev1.NodeStatus) {
+	s.NodeInfo.BootID = "boot-2"
+	for i := range s.Conditions {
+		if c := &s.Conditions[i]; c.Type == corev1.NodeReady {
+			c.Status, c.Reason, c.Message = corev1.ConditionTrue, "", ""
+		}
+	}
 }
 
 // checkReleased checks the state after every completed release of host a.
