@@ -278,7 +278,7 @@ var phrases = append([]phrase{
 		}
 		return parseNumber(a[1], &w.Budget.Max)
 	}},
-}, slices.Concat(cloudPhrases, afterProofPhrases)...)
+}, slices.Concat(cloudPhrases, detachPhrases, afterProofPhrases)...)
 
 // phraseWords has the words of each phrase.
 var phraseWords = func() (all [][]string) {

@@ -325,6 +325,7 @@ func (w *Simulation) Snapshot() evidence.Snapshot {
 	}
 	s.Storage = w.storageNow()
 	s.Cluster, s.Stuck = w.clusterNow(s.Lease), w.stuckNow()
+	w.readDetach(&s)
 	return s
 }
 
