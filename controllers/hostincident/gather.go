@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -62,6 +63,9 @@ type hostState struct {
 	ignoredCommand     string        // the current attempt, which the check before its call leaves out
 	restorePoints      map[string]wantedRestorePoint
 	restorePointFailed bool // the API server did not create a VolumeSnapshot, and may do so later
+	// leaders are the Leases in snapshot.Storage.Leaders. afterProofEnds is the deadline of runAfterProof.
+	leaders        []*coordinationv1.Lease
+	afterProofEnds time.Time
 	// startedAt is when gathering began. Nothing in the state was requested earlier.
 	startedAt evidence.Instant
 }
@@ -103,6 +107,9 @@ func (r *Reconciler) gatherExcept(ctx context.Context, host string, how readMode
 		last.Go(func() { r.gatherPlaces(ctx, w) })
 	}
 	last.Wait()
+	if how == live && w.incident != nil && !r.observing {
+		r.gatherStorage(ctx, w)
+	}
 	r.gatherPower(ctx, w)
 	if how == live && w.incident != nil {
 		r.gatherDetach(ctx, w)

@@ -106,6 +106,7 @@ type Simulation struct {
 	stuckVolumes bool
 	noSuccessors bool
 	storage      storage
+	blocklist    blocklist
 	// snapshots are the restore points of the open incident, by claim.
 	snapshots map[string]*snapshot
 
@@ -425,6 +426,7 @@ func (w *Simulation) update() {
 	w.renewPeerLeases()
 	w.runWatchdog()
 	w.renewOtherLeases()
+	w.runBlocklist()
 	w.runKubernetes()
 	w.runCloud()
 	w.runDrill()
@@ -540,7 +542,7 @@ func (w *Simulation) mayWrite(p *pod) bool {
 	if p.detached || w.detachedByKubernetes(p) {
 		cutting = append(cutting, evidence.Power{CoversDrivers: []string{p.Volumes[0].Driver}})
 	}
-	return w.host.powered && !w.host.noStorage && w.host.boot == p.boot && !p.Finished && evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
+	return w.host.powered && !w.host.noStorage && !w.blocklist.banned && w.host.boot == p.boot && !p.Finished && evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
 }
 
 func (w *Simulation) logf(format string, args ...any) {
