@@ -249,6 +249,8 @@ var attachmentAttempts = map[string]clusterAttempt{
 	"the attachment of another volume may be set to detached":                              {attachedVolume(nil, nil), alice, changeStatus(detached), "", nil},
 	"the attachment of another volume may be deleted":                                      {volumeAttachment(nil, nil), alice, remove, "", nil},
 	"the label of a guarded attachment cannot be stripped":                                 {volumeAttachment(volume, nil), alice, change(withoutVolume), attachmentPolicy + "AttachmentKeys", []string{"- label guard.holdfast.dev/volume=true"}},
+	"Holdfast's finalizer cannot be removed from a deleted attachment":                     {keptAttachment(nil), alice, afterDelete(holdfast, change(noFinalizers)), attachmentPolicy + "AttachmentKeys", nil},
+	"Holdfast's finalizer can be removed with verb and annotation":                         {keptAttachment(override), overrider, afterDelete(holdfast, change(noFinalizers)), "", nil},
 	"an attachment cannot be created guarded":                                              {volumeAttachment(nil, nil), attachDetachController, createOther(volumeAttachment(volume, nil)), attachmentPolicy + "AttachmentKeys", nil},
 	"an attachment's override cannot be set without the verb":                              {volumeAttachment(volume, nil), alice, change(withOverride), attachmentPolicy + "OverrideKey", nil},
 }

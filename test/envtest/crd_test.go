@@ -246,12 +246,17 @@ var refusals = []struct {
 	},
 	{
 		"a method without devices", validProfile, []string{"-spec.levels.0.methods.0.ipmi"},
-		"a method has one kind of device: set either ipmi or device or devices",
+		"a method has one kind of device: set either ipmi or device or devices or detach",
 	},
 	{
 		"a method with two kinds of devices", validProfile,
 		[]string{"spec.levels.0.methods.0.device={driver: redfish, credentialsSecretRef: {name: a}, hosts: [{nodeName: node-1, address: a}]}"},
-		"a method has one kind of device: set either ipmi or device or devices",
+		"a method has one kind of device: set either ipmi or device or devices or detach",
+	},
+	{
+		"detaching by a driver whose detach cuts nothing", validProfile,
+		[]string{"-spec.levels.0.methods.0.ipmi", "spec.levels.0.methods.0.detach={drivers: [ebs.csi.aws.com, Rook-Ceph.rbd.csi.ceph.com]}"},
+		"detach.drivers names a driver whose detach does not cut a host off, such as those of Ceph, Longhorn, LINSTOR, democratic-csi or a file share: remove it, and use a fence device for its volumes",
 	},
 	{
 		"devices without a driver", validProfile,
