@@ -19,7 +19,7 @@ import (
 // hostIsDown reports whether this snapshot proves that nothing runs on the host, and an app wants Holdfast to act on it.
 func (m *planner) hostIsDown() bool {
 	return m.found.Class == verdict.Lost && m.found.Proof.Fresh && m.seen.Journal.Open() && m.seen.SameBoot() &&
-		!m.mayStillRun() && !m.found.Proof.OnlyVolumes && m.policy.Any(verdict.Settings.Enforced)
+		!m.found.Proof.OnlyVolumes && !m.seen.Journal.OnlyVolumesCut && !m.provenByDetach() && m.policy.Any(verdict.Settings.Enforced)
 }
 
 // endWaits ends the Leases of the host's CSI controllers, and bans its storage clients. It comes before the first Detach,
