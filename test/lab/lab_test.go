@@ -514,6 +514,9 @@ func checkErrorMessages(t *testing.T, l *Lab, _ *corev1.Pod) {
 		{[]string{"up", "--lab", testName("x"), "--timings", "slow"}, "use default or fast"},
 		{[]string{"up", "--lab", testName("x"), "--site", "open"}, "use plain, hardened or cloud"},
 		{[]string{"volume", "create", "v", "--class", "nfs", "--lab", l.Name()}, "use enforcing or permissive"},
+		{[]string{"up", "--lab", testName("x"), "--storage", "nfs"}, "use ceph, hosted or both"},
+		{[]string{"ceph", "--lab", l.Name(), "--", "status"}, "--storage ceph"},
+		{[]string{"volume", "fault", "v", "--mode", "late", "--lab", l.Name()}, "use slow, fail, lie or clear"},
 		{[]string{"status", "-o", "yaml", "--lab", l.Name()}, "use text or json"},
 	} {
 		out, err := runCommand(t, c.args...)

@@ -35,7 +35,7 @@ type Config struct {
 	Path     string        // the ledger's file, on a volume of the array
 	Interval time.Duration // between lines without a client
 	Host     string        // if not empty, the mount must belong to this host at the array
-	// OwnEpoch is for a volume that is not the array's. The writer then signs with Host, and its epoch is the millisecond
+	// OwnEpoch is for a volume that is not the array's. The writer then signs with Host, and its epoch is the microsecond
 	// of its start on the monotonic clock, so a successor has a higher one.
 	OwnEpoch bool
 }
@@ -188,7 +188,7 @@ func (w *Writer) append(line Line, fsync bool) error {
 // identity returns the host, boot and epoch with which the writer signs its lines.
 func (w *Writer) identity() (me wire.SessionRecord, err error) {
 	if w.config.OwnEpoch {
-		return wire.SessionRecord{Host: cmp.Or(w.config.Host, "-"), Boot: "-", Epoch: uint64(w.started.Milliseconds())}, nil //nolint:gosec // not negative
+		return wire.SessionRecord{Host: cmp.Or(w.config.Host, "-"), Boot: "-", Epoch: uint64(w.started.Microseconds())}, nil //nolint:gosec // not negative
 	}
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(w.config.Path), ".array", "session"))
 	if err != nil {

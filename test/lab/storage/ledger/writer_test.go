@@ -149,3 +149,19 @@ func TestAnotherHostsMountIsNotWrittenTo(t *testing.T) {
 	w := run(t, Config{Path: filepath.Join(volumeDir(t), "ledger"), Interval: time.Millisecond, Host: "host-2"})
 	eventually(t, "the status has the reason", func() bool { return strings.Contains(w.Status().Error, `on host "host-2"`) })
 }
+
+func TestSuccessorHasAHigherEpochOfItsOwn(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "ledger") // without a session record
+	var receipts []Receipt
+	for _, host := range []string{"host-1", "host-2"} {
+		w := run(t, Config{Path: path, Interval: time.Hour, Host: host, OwnEpoch: true})
+		r, err := w.Append(t.Context(), host)
+		if err != nil || r.Host != host {
+			t.Fatalf("%+v, %v", r, err)
+		}
+		receipts = append(receipts, r)
+	}
+	if first, next := receipts[0], receipts[1]; next.Epoch <= first.Epoch || next.Seq != first.Seq+1 {
+		t.Errorf("%+v follows %+v", next, first)
+	}
+}
