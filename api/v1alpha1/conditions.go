@@ -111,6 +111,9 @@ const (
 	ReasonGracePeriodUsedUp       = "GracePeriodUsedUp"
 	ReasonPreStopMissing          = "PreStopMissing"
 	ReasonPodCannotEnd            = "PodCannotEnd"
+	ReasonStoragePodsEvicted      = "StoragePodsEvicted"
+	ReasonStorageFailoverRefused  = "StorageFailoverRefused"
+	ReasonSnapshotClassMissing    = "SnapshotClassMissing"
 
 	ReasonWaiting = "Waiting"
 	// ReasonLetIn says that the pod was admitted. The name is kept for compatibility.
@@ -168,6 +171,13 @@ const (
 	ReasonDeviceSlow       = "DeviceSlow"
 	ReasonMachineUnknown   = "MachineUnknown"
 	ReasonCannotSwitchOff  = "CannotSwitchOff"
+
+	// Reasons for the readiness of a method that detaches volumes.
+	ReasonDetachReady        = "DetachReady"
+	ReasonProofNotAccepted   = "ProofNotAccepted"
+	ReasonDriverMissing      = "DriverMissing"
+	ReasonDriverNotAttaching = "DriverNotAttaching"
+	ReasonVolumeNotCovered   = "VolumeNotCovered"
 
 	ReasonTimedOut       = "TimedOut"
 	ReasonNothingGuarded = "NothingGuarded"

@@ -30,6 +30,8 @@ type state struct {
 	previous map[string][]v1alpha1.HostReadiness
 	// readiness and otherMethods are the fields of the status.
 	readiness, otherMethods []v1alpha1.HostReadiness
+	// detaching has the readiness of the methods that detach volumes, without a host.
+	detaching []v1alpha1.HostReadiness
 	// again is true if a device is to be checked again soon.
 	again atomic.Bool
 
@@ -96,7 +98,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 		}
 	}
 	sort.Slice(s.nodes, func(i, j int) bool { return s.nodes[i].Name < s.nodes[j].Name })
-	return s, nil
+	return s, r.gatherDetaching(ctx, s)
 }
 
 // conflict returns a message about the first host that another profile selects too, or says that there is none.

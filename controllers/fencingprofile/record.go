@@ -84,6 +84,11 @@ func (s *state) summary() string {
 		h := s.otherMethods[0]
 		return fmt.Sprintf("%s, but %s not by method %s: %s", message, h.NodeName, h.Method, h.Message)
 	}
+	for _, h := range s.detaching {
+		if isReady(h) && h.Message != "" {
+			return fmt.Sprintf("%s, but method %s does not cover all its drivers: %s", message, h.Method, h.Message)
+		}
+	}
 	return message
 }
 

@@ -53,6 +53,9 @@ func (r *Reconciler) gatherForecasts(ctx context.Context, s *state, incidents []
 			why, _ := others.WhyNone(ctx, p, s.guarded.Workload) // in doubt there is a host, as in an incident
 			pod := podOf(&s.app, string(p.UID), why)
 			pod.Orphan = metav1.GetControllerOfNoCopy(p) == nil
+			for _, v := range inventory.VolumesOf(ctx, r.Client, p) {
+				pod.Drivers = append(pod.Drivers, v.Driver)
+			}
 			byHost[p.Spec.NodeName] = append(byHost[p.Spec.NodeName], pod)
 		}
 	}
@@ -204,6 +207,6 @@ func (s *state) recoveryFindings() []v1alpha1.Finding {
 	for _, t := range worst.Terms {
 		terms = append(terms, fmt.Sprintf("%s %d", t.Setting, inSeconds(t.Takes)))
 	}
-	return []v1alpha1.Finding{raise.finding(v1alpha1.ReasonRecoveryTooSlow, "after the loss of host %s, the app may be down for %d s (%s), and objectives.recoverWithinSeconds is %d: lower one of these settings, or raise the objective",
+	return []v1alpha1.Finding{raise.finding(v1alpha1.ReasonRecoveryTooSlow, "after the loss of host %s, the app may be down for %d s (%s), and objectives.recoverWithinSeconds is %d: shorten one of these, or raise the objective",
 		worst.host, takes, strings.Join(terms, " + "), *o.RecoverWithinSeconds)}
 }

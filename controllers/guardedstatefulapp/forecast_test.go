@@ -102,6 +102,7 @@ var recoveryCases = map[string]struct {
 	"a method for another host":     {func(s *testCluster) { s.aimFor(119, ipmi("other", "node-2", 60, 60)) }, ""},
 	"a profile that waits longer":   {func(s *testCluster) { s.aimFor(119); s.profile.Spec.Floors.ConfirmAfterSeconds = 25 }, "120 s (the host's confirmAfterSeconds 25 +"},
 	"a profile for other hosts":     {func(s *testCluster) { s.aimFor(99); s.profile.Spec.NodeSelector.MatchLabels["rack"] = "b" }, ""},
+	"storage that waits":            {func(s *testCluster) { s.aimFor(119); s.useDriver("ebs.csi.aws.com") }, "+ the detach in driver ebs.csi.aws.com 60 +"},
 	"a lease that is late too late": {func(s *testCluster) { s.aimFor(119); s.leaseStaleSeconds = 160 }, "157 s (the wait for the hosts' leases 62 +"},
 }
 

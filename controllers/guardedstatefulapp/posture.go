@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
@@ -58,7 +59,7 @@ func (r *Reconciler) findings(ctx context.Context, s *state) []v1alpha1.Finding 
 			probes = slices.DeleteFunc(probes, func(p v1alpha1.Probe) bool { return p.Name == failure.Probe })
 		}
 	}
-	out = slices.Concat(out, s.readinessFindings(probes), r.volumeFindings(ctx, s))
+	out = slices.Concat(out, s.readinessFindings(probes), r.volumeFindings(ctx, s), r.storageFindings(ctx, s), r.snapshotClassFindings(ctx, s))
 	if !s.capable.MutatingPolicies && s.app.Spec.OnApplicationFailure.Action == string(plan.MigratePod) {
 		restart := s.setInApp("onApplicationFailure", "action", plan.RestartPod)
 		out = append(out, restart.finding(v1alpha1.ReasonMigrateUnsupported, "onApplicationFailure.action Migrate only restarts pods on this cluster: %s", needsMutatingPolicies))
@@ -225,19 +226,24 @@ func (r *Reconciler) volumeFindings(ctx context.Context, s *state) (out []v1alph
 				"claim %s is on a directory of whichever host the pod has (%s): on another host it starts without its data; use a local volume, which names its host", claim, pv.Name))
 		case local && !s.runsOnSeveralHosts():
 			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "", "claim %s is on a volume of one host (%s): if that host is lost, the app cannot start elsewhere", claim, pv.Name))
-		case !local && !r.needsAttach(ctx, pv) && !s.claims.ManyHosts(s.app.Namespace+"/"+claim):
+		case local, s.claims.ManyHosts(s.app.Namespace + "/" + claim):
+		case !r.needsAttach(ctx, pv):
 			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
-				"the volume of claim %s is used without attaching it: Kubernetes does not prevent a second host from writing, only Holdfast does%s", claim, s.unlessObserved()))
+				"the volume of claim %s is used without attaching it: Kubernetes does not prevent a second host from writing, only Holdfast does%s", claim, s.onlyHoldfastRemedy()))
+		case pv.Spec.CSI != nil && forecast.StorageOf(pv.Spec.CSI.Driver).EnforcesNothing:
+			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
+				"an attachment of driver %s enforces nothing by default: once a pod is deleted by force, Kubernetes does not prevent a second host from writing, only Holdfast does%s",
+				pv.Spec.CSI.Driver, s.onlyHoldfastRemedy()))
 		}
 	}
 	return out
 }
 
-func (s *state) unlessObserved() string {
+func (s *state) onlyHoldfastRemedy() string {
 	if s.app.Spec.Mode == v1alpha1.ModeObserve {
 		return " once you set spec.mode to Enforce"
 	}
-	return ""
+	return "; so override a hold only when the host is off"
 }
 
 // runsOnSeveralHosts reports whether the replicas have more than one host.

@@ -68,6 +68,9 @@ type testCluster struct {
 	noMutatingPolicies bool
 	// accountsUnreadable makes reads of service accounts fail.
 	accountsUnreadable bool
+	// classesError is the answer to a list of VolumeSnapshotClasses.
+	classesError error
+	more         []client.Object
 }
 
 // newTestCluster returns a cluster without findings: a StatefulSet with one replica, and one volume that any host can
@@ -161,6 +164,7 @@ func (s *testCluster) newClient(t *testing.T) client.WithWatch {
 		mapper.Add(admissionv1.SchemeGroupVersion.WithKind("MutatingAdmissionPolicy"), meta.RESTScopeRoot)
 	}
 	objects := []client.Object{s.app, s.claim, s.volume, s.driver, s.pod, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}}
+	objects = append(objects, s.more...)
 	if s.workload != nil {
 		objects = append(objects, s.workload)
 	}
@@ -211,6 +215,12 @@ func (s *testCluster) reconcile(t *testing.T) *outcome {
 				return errors.New("no answer")
 			}
 			return c.Get(ctx, key, o, opts...)
+		},
+		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+			if list.GetObjectKind().GroupVersionKind().Kind == "VolumeSnapshotClassList" && s.classesError != nil {
+				return s.classesError
+			}
+			return c.List(ctx, list, opts...)
 		}})
 	out.reconciler = &guardedstatefulapp.Reconciler{Client: out.WithWatch, Live: live, Clock: clock, Prober: observation.NewProber(clock, func(string) {}), Self: "manager"}
 	out.reconcile()
@@ -390,7 +400,7 @@ func TestPreflightAccepts(t *testing.T) {
 
 const (
 	oneHost      = "claim data is on a volume of one host (pv-1): if that host is lost, the app cannot start elsewhere"
-	onlyGate     = "the volume of claim data is used without attaching it: Kubernetes does not prevent a second host from writing, only Holdfast does"
+	onlyGate     = "the volume of claim data is used without attaching it: Kubernetes does not prevent a second host from writing, only Holdfast does; so override a hold only when the host is off"
 	shareOneHost = "2 replicas share claim data, which is for one host: they can only run on one host, one after the other"
 	noSpread     = "several replicas without podAntiAffinity or topologySpreadConstraints: all of them may run on one host"
 )

@@ -49,6 +49,8 @@ type Pod struct {
 	Orphan      bool
 	// SnapshotWithin and StartsWithin are how long its restore point and its start may take.
 	SnapshotWithin, StartsWithin time.Duration
+	// Drivers are the CSI drivers of its volumes.
+	Drivers []string
 }
 
 // Method is a fencing method.

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// terms adds up the silence before a fence, every usable method in case only the last one works, the snapshots, and the
-// start of the application.
+// terms adds up the silence before a fence, every usable method in case only the last one works, the snapshots, the
+// storage, and the start of the application.
 func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, byWatchdog bool) []Term {
 	l := evidence.Lease{Read: true, Duration: leaseDuration}
 	// Another host has to renew its lease after the contrast, and does so once in a quarter of the lease's duration.
@@ -48,5 +48,18 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, byWatchdog bool)
 	if snapshots > 0 {
 		terms = append(terms, Term{"onHostLoss.restorePoint.withinSeconds", snapshots})
 	}
+	if t := storageTerm(p); t.Takes > 0 {
+		terms = append(terms, t)
+	}
 	return append(terms, Term{"health.startupSeconds", p.StartsWithin})
+}
+
+// storageTerm returns the longest wait for one of the pod's volumes. They wait at the same time.
+func storageTerm(p Pod) (longest Term) {
+	for _, driver := range p.Drivers {
+		if s := StorageOf(driver); s.Wait > longest.Takes {
+			longest = Term{s.WaitsFor + " in driver " + driver, s.Wait}
+		}
+	}
+	return longest
 }

@@ -67,6 +67,9 @@ var beforeDrill = []drillCheck{
 // beforePowerTest refuses to begin a drill and to shut the host down if no device could show anything.
 var beforePowerTest = []drillCheck{
 	{"DeviceNotOn", func(d Drill) (string, bool) {
+		if len(d.Methods) == 0 {
+			return "the profile has no fence device to test: a method that detaches volumes switches nothing off", true
+		}
 		var all []string
 		for _, m := range d.Methods {
 			all = append(all, m.describeReading())

@@ -119,6 +119,23 @@ func ReadinessOf(p *v1alpha1.FencingProfile, host string) *v1alpha1.HostReadines
 	return &p.Status.Readiness[i]
 }
 
+// Detaches reports whether a method of a host's profile detaches volumes.
+func (s *State) Detaches(host, method string) bool {
+	for _, p := range s.ProfilesOf(host) {
+		for _, l := range p.Spec.Levels {
+			if slices.ContainsFunc(l.Methods, func(m v1alpha1.FencingMethod) bool { return m.Name == method && m.Detach != nil }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// DetachesFirst reports whether the method that would fence a host detaches its volumes.
+func (s *State) DetachesFirst(host string) bool {
+	return slices.ContainsFunc(s.ProfilesOf(host), func(p *v1alpha1.FencingProfile) bool { return s.Detaches(host, ReadinessOf(p, host).Method) })
+}
+
 // IncidentsOf returns the incidents of a host, the newest first.
 func (s *State) IncidentsOf(host string) []*v1alpha1.HostIncident {
 	return slices.DeleteFunc(s.newestFirst(), func(h *v1alpha1.HostIncident) bool { return h.Spec.NodeName != host })

@@ -47,7 +47,7 @@ var Meanings = []Meaning{
 	{StaysHeld, "Holdfast holds the pod until a person acts or the host is back: kubectl guard explain NAMESPACE/APP says why"},
 	{NoForecast, "no manager has made a forecast for this pod: kubectl guard status says whether one runs"},
 	{RestartsInPlace, "Holdfast has the host booted again, because the pod can run nowhere else"},
-	{Moves, "Holdfast proves the host off, and the pod starts on another"},
+	{Moves, "Holdfast proves that the host cannot write, and the pod starts on another"},
 	{KeepsServing, "Holdfast holds the pod, and it keeps its traffic"},
 }
 

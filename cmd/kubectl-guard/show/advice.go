@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
@@ -30,6 +31,7 @@ var meanings = map[string]string{
 
 const (
 	switchOff = "switch HOST off, by hand or through its BMC: Holdfast verifies that, and moves its pods"
+	awaitPods = "wait while the pods start elsewhere; the lines above say if anything keeps them"
 	fenceHung = "or have Holdfast do that: set spec.onKubeletFailure.whenNotServing: Fence in all apps on HOST"
 )
 
@@ -52,7 +54,7 @@ var byVerdict = map[string][]string{
 	"AppDown":     {"look at the logs of the application"},
 	"Isolated":    {"repair the network of HOST", "if it cannot be repaired, " + switchOff},
 	"Silent":      {"wait: Holdfast is about to switch HOST off, or says above why not", "if that takes too long, " + switchOff},
-	"Lost":        {"wait while the pods start elsewhere; the lines above say if anything keeps them", "if HOST does not come back by itself, repair it and switch it on"},
+	"Lost":        {awaitPods, "if HOST does not come back by itself, repair it and switch it on"},
 	"Blind":       {"repair the API servers, or the manager's network"},
 	"Unknown":     {"look at the evidence below for a source that does not answer, and repair it"},
 }
@@ -83,12 +85,20 @@ var byReason = map[string][]string{
 	v1alpha1.ReasonHostStaysOff:     {"find out why HOST failed, and switch it on by hand", "if it is gone for good: kubectl delete node HOST"},
 }
 
+func lookUp(key string, first, second map[string][]string) []string {
+	if advice := first[key]; advice != nil {
+		return advice
+	}
+	return second[key]
+}
+
 // Advice says how a person can help with an incident.
-func Advice(h *v1alpha1.HostIncident) []string {
+func Advice(s *cluster.State, h *v1alpha1.HostIncident) []string {
 	if !h.InForce() {
 		return nil
 	}
-	advice := byVerdict[h.Status.Verdict]
+	words := wordingOf(s, h)
+	advice := lookUp(h.Status.Verdict, words.byVerdict, byVerdict)
 	if strings.Contains(h.Status.Next, report.MayServe) {
 		advice = ifMayServe
 	}
@@ -99,7 +109,7 @@ func Advice(h *v1alpha1.HostIncident) []string {
 		advice = ifInMaintenance
 	}
 	if c := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked); c != nil && c.Status == metav1.ConditionTrue {
-		switch known := byReason[c.Reason]; {
+		switch known := lookUp(c.Reason, words.byReason, byReason); {
 		case c.Reason == v1alpha1.ReasonHostNeedsRepair && h.Status.Step == v1alpha1.StepHolding: // the verdict says more
 		case known != nil:
 			advice = known
@@ -111,9 +121,11 @@ func Advice(h *v1alpha1.HostIncident) []string {
 	for _, line := range advice {
 		out = append(out, strings.ReplaceAll(line, "HOST", h.Spec.NodeName))
 	}
-	for _, s := range h.Status.Settings {
-		if s.Setting == "mode" && s.Value != string(v1alpha1.ModeEnforce) {
-			out = append(out, strings.Join(s.By, ", ")+" has mode "+s.Value+", so its pods are not moved, and the host is not switched off while it has power: set Enforce to allow that")
+	for _, d := range h.Status.Settings {
+		// The pods of a machine that is gone move in mode Shadow too.
+		movesAnyway := d.Value == string(v1alpha1.ModeShadow) && h.Status.Proof != nil && h.Status.Proof.Strength == v1alpha1.ProofGone
+		if d.Setting == "mode" && d.Value != string(v1alpha1.ModeEnforce) && !movesAnyway {
+			out = append(out, strings.Join(d.By, ", ")+" has mode "+d.Value+", so its pods are not moved, and the host is not switched off while it has power: set Enforce to allow that")
 		}
 	}
 	return out

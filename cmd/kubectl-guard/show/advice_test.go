@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -35,9 +36,13 @@ func TestEveryBlockReasonHasAdvice(t *testing.T) {
 
 func TestAdviceNamesModeThatForbidsMoving(t *testing.T) {
 	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Verdict: "Silent", Settings: []v1alpha1.DecidedSetting{{Setting: "mode", Value: "Shadow", By: []string{"shop/a"}}}}}
-	advice := Advice(h)
+	advice := Advice(&cluster.State{}, h)
 	if want := "shop/a has mode Shadow, so its pods are not moved, and the host is not switched off while it has power: set Enforce to allow that"; advice[len(advice)-1] != want {
 		t.Errorf("got %q, want %q at the end", advice, want)
+	}
+	h.Status.Proof = &v1alpha1.Proof{Strength: v1alpha1.ProofGone}
+	if advice := strings.Join(Advice(&cluster.State{}, h), "\n"); strings.Contains(advice, "Shadow") {
+		t.Errorf("for a machine that is gone, the advice is:\n%s", advice)
 	}
 }
 
@@ -45,21 +50,21 @@ func TestAdviceLeavesHostOnIfProbeMayBeWrong(t *testing.T) {
 	h := &v1alpha1.HostIncident{}
 	wrongProbe := evidence.Snapshot{Apps: []evidence.App{{Pod: "shop/db-0", Asked: 1}}}
 	report.UpdateStatus(&h.Status, wrongProbe, verdict.Result{Class: verdict.Hung}, plan.Plan{}, func(evidence.Instant) time.Time { return time.Time{} })
-	if advice := strings.Join(Advice(h), "\n"); !strings.HasPrefix(advice, "correct the probes") || strings.Contains(advice, "switch") {
+	if advice := strings.Join(Advice(&cluster.State{}, h), "\n"); !strings.HasPrefix(advice, "correct the probes") || strings.Contains(advice, "switch") {
 		t.Errorf("the advice is:\n%s", advice)
 	}
 }
 
 func TestAdviceLeavesHostInMaintenanceAlone(t *testing.T) {
 	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Verdict: "Silent", Evidence: []v1alpha1.EvidenceRecord{{Source: report.SourceMaintenance}}}}
-	if advice := strings.Join(Advice(h), "\n"); !strings.Contains(advice, "end the maintenance") || strings.Contains(advice, "switch") {
+	if advice := strings.Join(Advice(&cluster.State{}, h), "\n"); !strings.Contains(advice, "end the maintenance") || strings.Contains(advice, "switch") {
 		t.Errorf("the advice is:\n%s", advice)
 	}
 }
 
 func TestUnknownReasonHasAdvice(t *testing.T) {
 	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Conditions: []metav1.Condition{{Type: v1alpha1.ConditionBlocked, Status: metav1.ConditionTrue, Reason: "New"}}}}
-	if len(Advice(h)) == 0 {
+	if len(Advice(&cluster.State{}, h)) == 0 {
 		t.Error("there is no advice for a reason of a newer manager")
 	}
 }

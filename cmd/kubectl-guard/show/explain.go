@@ -29,6 +29,9 @@ type Explanation struct {
 type Incident struct {
 	Trouble `json:",inline"`
 	Step    string `json:"step"`
+	// Means takes the place of the usual meaning of the verdict. Proof is what shows that the host cannot write.
+	Means string `json:"-"`
+	Proof string `json:"proof,omitempty"`
 	// Rule decided, and Others applied too.
 	Rule   string                 `json:"rule"`
 	Others []v1alpha1.RuleFinding `json:"otherRules"`
@@ -107,8 +110,14 @@ func explainTrouble(s *cluster.State, t Trouble) Incident {
 }
 
 func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
-	out := Incident{Trouble: *describeTrouble(s, h), Step: string(h.Status.Step), Doing: h.Status.Doing, Help: Advice(h), Evidence: h.Status.Evidence, Settings: h.Status.Settings,
+	out := Incident{Trouble: *describeTrouble(s, h), Step: string(h.Status.Step), Doing: h.Status.Doing, Help: Advice(s, h), Evidence: h.Status.Evidence, Settings: h.Status.Settings,
 		InEnforce: h.Status.InEnforce}
+	if p := h.Status.Proof; p != nil {
+		out.Proof = describeProof(p)
+		if out.Verdict == "Lost" {
+			out.Means = wordingOf(s, h).lost
+		}
+	}
 	if len(h.Status.Findings) > 0 {
 		out.Rule, out.Others = h.Status.Findings[0].Rule, h.Status.Findings[1:]
 	}
@@ -159,11 +168,11 @@ func (i Incident) print(p *Page, s *cluster.State) {
 	head := fmt.Sprintf("%s is %s", i.Host, i.Verdict)
 	if over {
 		head = fmt.Sprintf("The incident of %s is over (%s)", i.Host, i.Step)
-	} else if means := meanings[i.Verdict]; means != "" {
+	} else if means := cmp.Or(i.Means, meanings[i.Verdict]); means != "" {
 		head += ": " + means
 	}
 	p.Title(head)
-	rows := [][2]string{{"held", strings.Join(i.Held, ", ")}, {"why", i.Why}, {"rule", i.Rule}, {"doing", i.Doing}, {"next", i.Next}, {"step", i.Step}, {"incident", i.Incident}}
+	rows := [][2]string{{"held", strings.Join(i.Held, ", ")}, {"why", i.Why}, {"rule", i.Rule}, {"proof", i.Proof}, {"doing", i.Doing}, {"next", i.Next}, {"step", i.Step}, {"incident", i.Incident}}
 	if over {
 		rows = [][2]string{{"ended", i.Why}, {"rule", i.Rule}, {"next", i.Next}, {"incident", i.Incident}, {"history", "kubectl guard timeline " + i.Incident}}
 	}

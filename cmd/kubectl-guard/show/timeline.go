@@ -4,6 +4,7 @@
 package show
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,7 +51,7 @@ type Event struct {
 
 // NewTimeline describes an incident.
 func NewTimeline(s *cluster.State, h *v1alpha1.HostIncident) Timeline {
-	out := Timeline{Incident: h.Name, Host: h.Spec.NodeName, Step: string(h.Status.Step), Began: h.CreationTimestamp, Pods: []string{}, Phases: phases(s.Now, h.Status.Phases), Events: events(&h.Status), Old: s.OldIncident(h)}
+	out := Timeline{Incident: h.Name, Host: h.Spec.NodeName, Step: string(h.Status.Step), Began: h.CreationTimestamp, Pods: []string{}, Phases: phases(s.Now, h.Status.Phases, wordingOf(s, h)), Events: events(s, h), Old: s.OldIncident(h)}
 	if len(out.Phases) > 0 {
 		out.Began = out.Phases[0].StartedAt
 	}
@@ -61,13 +62,13 @@ func NewTimeline(s *cluster.State, h *v1alpha1.HostIncident) Timeline {
 }
 
 // phases places the phases one after the other. Their times of day have no fractions of a second, but their durations do.
-func phases(now time.Time, recorded []v1alpha1.Phase) []Phase {
+func phases(now time.Time, recorded []v1alpha1.Phase, words wording) []Phase {
 	out := []Phase{}
 	var starts []time.Duration
 	var end, scale time.Duration
 	for _, p := range recorded {
 		step, _, _ := strings.Cut(p.Name, "-") // the second Holding is Holding-2
-		phase := Phase{Name: p.Name, Means: report.StepMeaning(v1alpha1.IncidentStep(step)), StartedAt: p.StartedAt, Millis: p.DurationMillis, Running: p.DurationMillis < 0}
+		phase := Phase{Name: p.Name, Means: cmp.Or(words.steps[v1alpha1.IncidentStep(step)], report.StepMeaning(v1alpha1.IncidentStep(step))), StartedAt: p.StartedAt, Millis: p.DurationMillis, Running: p.DurationMillis < 0}
 		if phase.Running {
 			phase.Millis = max(0, now.Sub(p.StartedAt.Time).Milliseconds())
 		}
@@ -120,8 +121,8 @@ func (t Timeline) Recovered() string {
 }
 
 // events returns what the journal has a time for, in order.
-func events(st *v1alpha1.HostIncidentStatus) []Event {
-	out := []Event{}
+func events(s *cluster.State, h *v1alpha1.HostIncident) []Event {
+	st, out := &h.Status, []Event{}
 	add := func(at *metav1.Time, format string, args ...any) {
 		if at != nil {
 			out = append(out, Event{*at, strings.TrimSuffix(fmt.Sprintf(format, args...), ": ")})
@@ -132,11 +133,16 @@ func events(st *v1alpha1.HostIncidentStatus) []Event {
 		add(&r.IntendedAt, "restart of the kubelet (%s): %s", r.State, r.Because)
 	}
 	for _, a := range st.Attempts {
+		if detaches(s, h, a.Method) {
+			add(&a.IntendedAt, "detach by %s (%s): %s", a.Method, a.State, a.Because)
+			add(a.SettledAt, "the drivers of %s have confirmed the detach", a.Method)
+			continue
+		}
 		add(&a.IntendedAt, "Off by %s (%s): %s", a.Method, a.State, a.Because)
 		add(a.SettledAt, "%s reads Off", a.Method)
 	}
 	if st.Proof != nil {
-		add(&st.Proof.EstablishedAt, "proof: %s by %s", st.Proof.Strength, st.Proof.Method)
+		add(&st.Proof.EstablishedAt, "proof: %s", describeProof(st.Proof))
 	}
 	for _, p := range st.Pods {
 		add(p.ReleasedAt, "%s/%s may start elsewhere", p.Namespace, p.Name)

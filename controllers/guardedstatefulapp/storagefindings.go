@@ -1,0 +1,97 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
+)
+
+// piraeusExempt is the annotation of a pod that Piraeus' HA controller leaves alone.
+const piraeusExempt = "drbd.linbit.com/ignore-fail-over"
+
+// hostPods has what the findings need to know of the storage's own pods on a host. The cache leaves such pods out.
+type hostPods struct {
+	// longhornEvicted is true if Kubernetes would evict an instance manager of Longhorn when the kubelet fails.
+	longhornEvicted bool
+	// piraeusFailsOver is true if Piraeus' HA controller runs.
+	piraeusFailsOver bool
+}
+
+// storageFindings returns where the storage's own pods and Holdfast work against each other.
+func (r *Reconciler) storageFindings(ctx context.Context, s *state) (out []v1alpha1.Finding) {
+	for _, p := range s.livePods() {
+		if p.Spec.NodeName == "" {
+			continue
+		}
+		volumes := inventory.VolumesOf(ctx, r.Client, p)
+		uses := func(storage string) bool {
+			return slices.ContainsFunc(volumes, func(v evidence.Volume) bool { return forecast.StorageOf(v.Driver).Name == storage })
+		}
+		if uses(forecast.Longhorn) && r.storagePodsOn(ctx, p.Spec.NodeName).longhornEvicted {
+			out = append(out, finding(v1alpha1.ReasonStoragePodsEvicted, "",
+				"if only a kubelet fails, Kubernetes evicts Longhorn's instance manager from that host, by default after 5 minutes, and the volume fails under the pod: "+
+					"add :NoExecute to Longhorn's setting taint-toleration, which takes effect once its volumes are detached"))
+		}
+		if _, exempt := p.Annotations[piraeusExempt]; !exempt && uses(forecast.LINSTOR) && r.storagePodsOn(ctx, p.Spec.NodeName).piraeusFailsOver {
+			out = append(out, s.piraeusFinding())
+		}
+	}
+	return out
+}
+
+// piraeusFinding suggests to do without Piraeus' failover only if Holdfast would move every pod instead.
+func (s *state) piraeusFinding() v1alpha1.Finding {
+	refused := "Piraeus' HA controller moves the pods of a lost host by itself, and Holdfast refuses that in every mode but Observe"
+	for _, f := range s.forecasts {
+		if f.Outcome == forecast.StaysHeld {
+			return finding(v1alpha1.ReasonStorageFailoverRefused, "",
+				"%s, although it could not move them now: remove the obstacle that status.ifHostDies names, or leave the failover to Piraeus with spec.mode Observe", refused)
+		}
+	}
+	if s.app.Spec.Mode == v1alpha1.ModeObserve {
+		return finding(v1alpha1.ReasonStorageFailoverRefused, "", "%s: when you set spec.mode to Enforce, give the pods the annotation %s", refused, piraeusExempt)
+	}
+	exempt := s.patchWorkload("give the pods the annotation "+piraeusExempt,
+		map[string]any{"template": map[string]any{"metadata": map[string]any{"annotations": map[string]string{piraeusExempt: ""}}}})
+	return exempt.finding(v1alpha1.ReasonStorageFailoverRefused, "%s: leave the failover to Holdfast with the pods' annotation %s, or to Piraeus with spec.mode Observe", refused, piraeusExempt)
+}
+
+// storagePodsOn reads the pods of a host from the API server's cache. It finds nothing if they cannot be read.
+func (r *Reconciler) storagePodsOn(ctx context.Context, host string) hostPods {
+	found, _ := r.hostPods.get(host, r.Clock.Instant(), func() (found hostPods, err error) {
+		var pods corev1.PodList
+		err = r.Live.List(ctx, &pods, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}, client.MatchingFields{inventory.IndexPodNode: host})
+		for i := range pods.Items {
+			switch p := &pods.Items[i]; {
+			case p.Labels["longhorn.io/component"] == "instance-manager":
+				found.longhornEvicted = found.longhornEvicted || !staysDespite(p, corev1.TaintNodeUnreachable) || !staysDespite(p, corev1.TaintNodeNotReady)
+			case p.Labels["app.kubernetes.io/component"] == "ha-controller", p.Labels["app.kubernetes.io/name"] == "piraeus-ha-controller": // by the operator, or by the chart
+				found.piraeusFailsOver = true
+			}
+		}
+		return found, err
+	})
+	return found
+}
+
+// staysDespite reports whether a pod tolerates a NoExecute taint without limit. Kubernetes goes by the first toleration
+// that matches.
+func staysDespite(p *corev1.Pod, taint string) bool {
+	for _, t := range p.Spec.Tolerations {
+		if (t.Effect == "" || t.Effect == corev1.TaintEffectNoExecute) && (t.Key == "" || t.Key == taint) && (t.Operator == corev1.TolerationOpExists || t.Value == "") {
+			return t.TolerationSeconds == nil
+		}
+	}
+	return false
+}

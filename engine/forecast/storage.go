@@ -1,0 +1,61 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package forecast
+
+import (
+	"regexp"
+	"strings"
+	"time"
+)
+
+// Storage is what is known of a kind of CSI driver. docs/spec/storage.md has the same table, with the source of each figure.
+type Storage struct {
+	Name string
+	// drivers matches the names of its CSI drivers.
+	drivers *regexp.Regexp
+	// Wait is how long the next pod may have to wait for its volume, and WaitsFor says for what.
+	Wait     time.Duration
+	WaitsFor string
+	// EnforcesNothing is true if the storage lets a host write whether the volume is attached to it or not.
+	EnforcesNothing bool
+}
+
+// Names of the kinds of storage that have findings of their own.
+const (
+	Longhorn = "Longhorn"
+	LINSTOR  = "LINSTOR"
+)
+
+// named matches drivers' names, also behind a prefix. Rook puts its namespace there.
+func named(names ...string) *regexp.Regexp {
+	return regexp.MustCompile(`(^|[.-])(` + strings.ReplaceAll(strings.Join(names, "|"), ".", `\.`) + `)$`)
+}
+
+const detach = "the detach"
+
+// knownStorage is searched in order.
+var knownStorage = []Storage{
+	{Name: "Ceph RBD", drivers: named("rbd.csi.ceph.com"), Wait: 40 * time.Second, WaitsFor: "the timeout of the old client", EnforcesNothing: true},
+	{Name: "CephFS", drivers: named("cephfs.csi.ceph.com"), Wait: 70 * time.Second, WaitsFor: "the timeout of the old client", EnforcesNothing: true},
+	{Name: "NFS", drivers: regexp.MustCompile(`(^|[.-])nfs\.csi\.(k8s\.io|ceph\.com)$|democratic-csi.*nfs`), Wait: 90 * time.Second, WaitsFor: "the lease of the old locks", EnforcesNothing: true},
+	{Name: "democratic-csi", drivers: regexp.MustCompile(`democratic-csi`), EnforcesNothing: true},
+	{Name: Longhorn, drivers: named("driver.longhorn.io"), Wait: 90 * time.Second, WaitsFor: "the change of owner"},
+	{Name: LINSTOR, drivers: named("linstor.csi.linbit.com"), Wait: 20 * time.Second, WaitsFor: "the quorum"},
+	{Name: "Trident", drivers: named("csi.trident.netapp.io"), Wait: 20 * time.Second, WaitsFor: detach},
+	{Name: "vSphere", drivers: named("csi.vsphere.vmware.com"), Wait: 40 * time.Second, WaitsFor: detach},
+	{Name: "AWS EBS", drivers: named("ebs.csi.aws.com", "ebs.csi.eks.amazonaws.com"), Wait: time.Minute, WaitsFor: detach},
+	{Name: "GCE PD", drivers: named("pd.csi.storage.gke.io"), Wait: time.Minute, WaitsFor: detach},
+	{Name: "Azure Disk", drivers: named("disk.csi.azure.com"), Wait: 90 * time.Second, WaitsFor: detach},
+	{Name: "Cinder", drivers: named("cinder.csi.openstack.org"), Wait: time.Minute, WaitsFor: detach},
+}
+
+// StorageOf returns what is known of a CSI driver. That is the zero value for one that is not known.
+func StorageOf(driver string) Storage {
+	for _, s := range knownStorage {
+		if s.drivers.MatchString(strings.ToLower(driver)) {
+			return s
+		}
+	}
+	return Storage{}
+}
