@@ -429,3 +429,20 @@ func TestDrillsThatAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestDrillSkipsDetaching(t *testing.T) {
+	for devices, want := range [][2]string{{string(v1alpha1.DrillRefused), "no fence device to test"}, {string(v1alpha1.DrillDraining), ""}} {
+		s, p := newRack(t, [2]string{"pdu-a", "pdu-b"}), &v1alpha1.FencingProfile{}
+		s.must(s.Client.Get(t.Context(), client.ObjectKey{Name: "rack"}, p))
+		detach := v1alpha1.FencingLevel{Methods: []v1alpha1.FencingMethod{{Name: "volumes", Detach: &v1alpha1.DetachMethod{Drivers: []string{"disk"}}}}}
+		p.Spec.Levels = append([]v1alpha1.FencingLevel{detach}, p.Spec.Levels[:devices]...)
+		s.must(s.Client.Update(t.Context(), p))
+		s.expect(s.runUntil(v1alpha1.DrillStep(want[0])), v1alpha1.DrillStep(want[0]), want[1])
+		if devices == 0 {
+			continue
+		}
+		if tested := s.runUntil(v1alpha1.DrillAwaitingReturn).Status.Drill.Methods; len(tested) != 1 || tested[0].Method != "pdu" {
+			t.Errorf("the drill has tested %+v", tested)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
 
 // gatherDetaching checks the methods that detach volumes. They are the same for all hosts. Whether an app's volumes are
@@ -23,7 +24,7 @@ func (r *Reconciler) gatherDetaching(ctx context.Context, s *state) error {
 			if m.Detach == nil {
 				continue
 			}
-			h, err := r.checkDetaching(ctx, s.profile.Spec.MinimumProof, m.Detach.Drivers)
+			h, err := r.checkDetaching(ctx, s.profile.Spec.MinimumProof, inventory.DetachDrivers(m.Detach))
 			if err != nil {
 				return err
 			}

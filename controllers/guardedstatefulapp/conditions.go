@@ -212,7 +212,7 @@ func (r *Reconciler) setFencingReady(ctx context.Context, s *state, set setter) 
 			continue
 		}
 		seen[name] = true
-		if why, words := r.fencingProblem(ctx, name); why != "" {
+		if why, words := r.fencingProblem(ctx, s, name); why != "" {
 			reason, message = why, name+": "+words
 		}
 	}
@@ -228,7 +228,7 @@ func (r *Reconciler) setFencingReady(ctx context.Context, s *state, set setter) 
 	set(v1alpha1.ConditionFencingReady, conditionStatus(reason == v1alpha1.ReasonHostsReady), reason, message)
 }
 
-func (r *Reconciler) fencingProblem(ctx context.Context, name string) (reason, words string) {
+func (r *Reconciler) fencingProblem(ctx context.Context, s *state, name string) (reason, words string) {
 	var node corev1.Node
 	if err := r.Client.Get(ctx, types.NamespacedName{Name: name}, &node); err != nil {
 		return v1alpha1.ReasonNodeMissing, err.Error()
@@ -239,6 +239,9 @@ func (r *Reconciler) fencingProblem(ctx context.Context, name string) (reason, w
 		return v1alpha1.ReasonProfileConflicted, err.Error()
 	case err != nil:
 		return v1alpha1.ReasonNoProfile, err.Error() + ": add one, or correct its nodeSelector"
+	}
+	if o, only := s.detachingOn(name); only { // the profile does not know the app's volumes
+		return o.Reason, o.Message
 	}
 	for _, h := range profile.Status.Readiness {
 		if h.NodeName != name {

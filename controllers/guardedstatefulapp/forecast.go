@@ -35,6 +35,8 @@ const maxObjective = 86400
 type podForecast struct {
 	forecast.Result
 	host, noOtherHost string
+	// detaching is set if the host can be fenced only by detaching its volumes.
+	detaching *forecast.Obstacle
 }
 
 // gatherForecasts asks the engine about each pod of the app that has a host.
@@ -52,10 +54,7 @@ func (r *Reconciler) gatherForecasts(ctx context.Context, s *state, incidents []
 		if p := &s.guarded.Pods[i]; p.Spec.NodeName != "" && !placement.Finished(p) {
 			why, _ := others.WhyNone(ctx, p, s.guarded.Workload) // in doubt there is a host, as in an incident
 			pod := podOf(&s.app, string(p.UID), why)
-			pod.Orphan = metav1.GetControllerOfNoCopy(p) == nil
-			for _, v := range inventory.VolumesOf(ctx, r.Client, p) {
-				pod.Drivers = append(pod.Drivers, v.Driver)
-			}
+			pod.Orphan, pod.Volumes = metav1.GetControllerOfNoCopy(p) == nil, inventory.VolumesOf(ctx, r.Client, p)
 			byHost[p.Spec.NodeName] = append(byHost[p.Spec.NodeName], pod)
 		}
 	}
@@ -65,8 +64,13 @@ func (r *Reconciler) gatherForecasts(ctx context.Context, s *state, incidents []
 			continue // the condition FencingReady says that the Node is missing
 		}
 		host.Pods, host.Nodes, host.Late = append(host.Pods, pods...), len(cluster.nodes), cluster.lateBeside(name, host.Policy)
+		host.Attachments = r.attachmentsOf(ctx, host)
 		for _, p := range pods {
-			s.forecasts[types.UID(p.Name)] = podForecast{host.Worst(p), name, p.NoOtherHost}
+			f := podForecast{Result: host.Worst(p), host: name, noOtherHost: p.NoOtherHost}
+			if host.OnlyDetaches() {
+				f.detaching = ptr.To(host.WhyNotDetach(p))
+			}
+			s.forecasts[types.UID(p.Name)] = f
 		}
 	}
 }
@@ -79,6 +83,16 @@ func podOf(g *v1alpha1.GuardedStatefulApp, uid, noOtherHost string) forecast.Pod
 	return p
 }
 
+// neighbourOf returns a pod of another app. Its volumes matter only where they may be detached.
+func (r *Reconciler) neighbourOf(ctx context.Context, g *v1alpha1.GuardedStatefulApp, m v1alpha1.Member, withVolumes bool) forecast.Pod {
+	out := podOf(g, m.PodUID, ptr.Deref(m.IfHostDies, v1alpha1.Forecast{}).NoOtherHost)
+	var p corev1.Pod
+	if withVolumes && r.Client.Get(ctx, types.NamespacedName{Namespace: g.Namespace, Name: m.Pod}, &p, client.UnsafeDisableDeepCopy) == nil && !placement.Finished(&p) {
+		out.Volumes = inventory.VolumesOf(ctx, r.Client, &p)
+	}
+	return out
+}
+
 // hostNow returns the state of a host, with the pods of the other apps that guard there.
 func (r *Reconciler) hostNow(ctx context.Context, s *state, name string, incidents []v1alpha1.HostIncident) (host forecast.Host, known bool) {
 	var node corev1.Node
@@ -87,20 +101,20 @@ func (r *Reconciler) hostNow(ctx context.Context, s *state, name string, inciden
 		return host, false
 	}
 	host = forecast.Host{Name: name, ProviderID: node.Spec.ProviderID, Budget: inventory.BudgetFor(name, s.config.Spec.FenceBudget, incidents, r.Clock.Now())}
-	answers := s.answersOn(r.Prober, name)
-	for _, app := range apps {
-		for _, m := range app.Status.Members {
-			if m.Host == name {
-				host.Pods = append(host.Pods, podOf(&app.GuardedStatefulApp, m.PodUID, ptr.Deref(m.IfHostDies, v1alpha1.Forecast{}).NoOtherHost))
-				answers = answers || m.Healthy == string(metav1.ConditionTrue)
-			}
-		}
-	}
 	profile, err := inventory.ProfileOf(ctx, r.Client, &node)
 	if err != nil && !errors.Is(err, inventory.ErrNoProfile) {
 		host.NoMethodReason = err.Error()
 	}
 	host.Policy, host.Methods = inventory.PolicyFor(append(apps, s.guarded), profile, s.config.Spec), methodsOf(profile, &node)
+	answers := s.answersOn(r.Prober, name)
+	for _, app := range apps {
+		for _, m := range app.Status.Members {
+			if m.Host == name {
+				host.Pods = append(host.Pods, r.neighbourOf(ctx, &app.GuardedStatefulApp, m, host.Detaches()))
+				answers = answers || m.Healthy == string(metav1.ConditionTrue)
+			}
+		}
+	}
 	host.Maintenance.Left, _, err = v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now())
 	host.Maintenance.Set = err == nil
 	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !s.config.Spec.Witness.Enabled || r.Prober.Leases == nil {
@@ -127,9 +141,16 @@ func methodsOf(profile *v1alpha1.FencingProfile, node *corev1.Node) (out []forec
 	devices := power.Addresses(profile, node)
 	for _, l := range profile.Spec.Levels {
 		for _, m := range l.Methods {
-			if devices[m.Name] != "" {
-				out = append(out, forecast.Method{Name: m.Name, Problem: problemOf(profile, node.Name, m.Name), Timeout: seconds(m.TimeoutSeconds), Settle: seconds(m.SettleSeconds)})
+			method := forecast.Method{Name: m.Name, Timeout: seconds(m.TimeoutSeconds), Settle: seconds(m.SettleSeconds)}
+			switch {
+			case m.Detach != nil:
+				method.Detaches = inventory.DetachDrivers(m.Detach)
+			case devices[m.Name] != "":
+				method.Problem = problemOf(profile, node.Name, m.Name)
+			default:
+				continue
 			}
+			out = append(out, method)
 		}
 	}
 	return out

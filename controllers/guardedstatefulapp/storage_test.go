@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -117,3 +118,64 @@ var (
 	errNoSuchKind = &meta.NoKindMatchError{}
 	errNoAnswer   = errors.New("no answer")
 )
+
+// detachOnly gives the first host no device, and a method that can detach the app's volume. It returns the attachment.
+func (s *testCluster) detachOnly() *storagev1.VolumeAttachment {
+	s.aimFor(3600)
+	s.app.Spec.OnHostLoss.MinimumProof, s.profile.Spec.MinimumProof = v1alpha1.MinimumProofDetached, v1alpha1.MinimumProofDetached
+	s.profile.Spec.Levels[0].Methods = []v1alpha1.FencingMethod{{Name: "volumes", TimeoutSeconds: 5, SettleSeconds: 20, Detach: &v1alpha1.DetachMethod{Drivers: []string{"csi.example.com"}}}}
+	s.profile.Status.Readiness[0].Method, s.profile.Status.Readiness[0].Reason = "volumes", v1alpha1.ReasonDetachReady
+	a := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "csi-1", Finalizers: []string{"external-attacher/csi-example-com"}},
+		Spec:   storagev1.VolumeAttachmentSpec{Attacher: "csi.example.com", NodeName: "node-1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: ptr.To("pv-1")}},
+		Status: storagev1.VolumeAttachmentStatus{Attached: true}}
+	s.more = append(s.more, a)
+	return a
+}
+
+// addDevice puts a device behind the method that detaches.
+func (s *testCluster) addDevice(ready, reason string) {
+	s.profile.Spec.Levels = append(s.profile.Spec.Levels, v1alpha1.FencingLevel{Methods: []v1alpha1.FencingMethod{ipmi("bmc", "node-1", 5, 20)}})
+	s.profile.Status.OtherMethods = []v1alpha1.HostReadiness{{NodeName: "node-1", Method: "bmc", Ready: ready, Reason: reason}}
+}
+
+func TestDetachingInStatus(t *testing.T) {
+	type attachment = storagev1.VolumeAttachment
+	const notAccepted, notCovered = v1alpha1.ReasonProofNotAccepted, v1alpha1.ReasonVolumeNotCovered
+	for name, test := range map[string]struct {
+		change        func(*testCluster, *attachment)
+		reason, words string
+	}{
+		"all is well":            {func(*testCluster, *attachment) {}, "Detached", "may still run"},
+		"the app wants more":     {func(s *testCluster, _ *attachment) { s.app.Spec.OnHostLoss.MinimumProof = "" }, notAccepted, "onHostLoss.minimumProof"},
+		"the profile wants more": {func(s *testCluster, _ *attachment) { s.profile.Spec.MinimumProof = "" }, notAccepted, "minimumProof of the FencingProfile"},
+		"another driver":         {func(s *testCluster, _ *attachment) { s.useDriver("other") }, notCovered, "claim data (other)"},
+		"no attachment":          {func(_ *testCluster, a *attachment) { a.Spec.NodeName = "node-2" }, notCovered, "claim data has no guarded VolumeAttachment"},
+		"no finalizer":           {func(_ *testCluster, a *attachment) { a.Finalizers = nil }, notCovered, "lacks the finalizer"},
+		"many hosts": {func(s *testCluster, _ *attachment) {
+			s.volume.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}
+		}, notCovered, "several hosts"},
+		"a neighbour": {func(s *testCluster, _ *attachment) { s.addNeighbour("team", v1alpha1.ModeEnforce) }, v1alpha1.ReasonNeighbour, "(an app of another namespace) does not accept"},
+		"a neighbour's volume": {func(s *testCluster, _ *attachment) {
+			s.addNeighbour("team", v1alpha1.ModeEnforce)
+			s.others[0].Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofDetached
+			s.morePods = append(s.morePods, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "trial-0"}, Spec: podSpec()})
+		}, v1alpha1.ReasonNeighbour, "has a volume that it does not cover"},
+		"a device instead": {func(s *testCluster, a *attachment) { a.Finalizers = nil; s.addDevice("True", "") }, "Fenced", ""},
+		"a broken device":  {func(s *testCluster, a *attachment) { a.Finalizers = nil; s.addDevice("False", "DeviceDenied") }, notCovered, "lacks the finalizer"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newTestCluster()
+			test.change(s, s.detachOnly())
+			saw := s.reconcile(t)
+			f, moves := saw.app.Status.IfHostDies, test.reason == "Detached" || test.reason == "Fenced"
+			if f == nil || f.Outcome == v1alpha1.OutcomeMoves != moves || f.Reason != test.reason || !strings.Contains(f.Message, test.words) || strings.Contains(f.Message, "trial") {
+				t.Fatalf("forecast %+v (%v)", f, saw.err)
+			}
+			if moves {
+				saw.expectCondition(v1alpha1.ConditionFencingReady, metav1.ConditionTrue, v1alpha1.ReasonHostsReady)
+			} else {
+				saw.expectCondition(v1alpha1.ConditionFencingReady, metav1.ConditionFalse, test.reason, test.words)
+			}
+		})
+	}
+}

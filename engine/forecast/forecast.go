@@ -27,6 +27,10 @@ type Host struct {
 	Budget           plan.Budget
 	// Pods are the guarded pods on the host.
 	Pods []Pod
+	// Attachments are those of their volumes. They are needed only if a method detaches.
+	Attachments []evidence.Attachment
+	// Blocklists is true if Holdfast can ban the host's storage clients once the whole host is proven to be down.
+	Blocklists bool
 	// Methods are its fencing methods in order. NoMethodReason says why it has none although a profile exists.
 	Methods        []Method
 	NoMethodReason string
@@ -49,14 +53,15 @@ type Pod struct {
 	Orphan      bool
 	// SnapshotWithin and StartsWithin are how long its restore point and its start may take.
 	SnapshotWithin, StartsWithin time.Duration
-	// Drivers are the CSI drivers of its volumes.
-	Drivers []string
+	Volumes                      []evidence.Volume
 }
 
 // Method is a fencing method.
 type Method struct {
 	Name string
-	// Problem says why it cannot be used. It is empty if it can.
+	// Detaches has the CSI drivers of a method that detaches volumes, and is nil for a device.
+	Detaches []string
+	// Problem says why a device cannot be used. It is empty if it can.
 	Problem string
 	// Timeout limits a call, and Settle is how long the effect of a command may take.
 	Timeout, Settle time.Duration
@@ -76,6 +81,7 @@ const (
 const (
 	ReasonFenced     = "Fenced"
 	ReasonSelfFenced = "SelfFenced"
+	ReasonDetached   = "Detached"
 	ReasonNeighbour  = "PreventedByNeighbour"
 )
 
@@ -139,8 +145,9 @@ func (h Host) After(death Death, p Pod) Result {
 	seen := h.afterDeath(death)
 	todo := plan.Make(verdict.Decide(seen, h.Policy), seen, h.Budget)
 	own, proof := h.Policy.Of(p.App), todo.LastAction().Kind
+	detaches := todo.LastAction().Detach
 	switch veto, setting := Veto(own); {
-	case veto != "" && !own.Paused && death == Hang && proof == plan.SwitchOff && !h.Policy.StayOff:
+	case veto != "" && !own.Paused && death == Hang && proof == plan.SwitchOff && !detaches && !h.Policy.StayOff:
 		return Result{Outcome: RestartsInPlace, Reason: veto, Message: "the pod is replaced when the host has been switched off and on for another app, because its app has " + setting}
 	case veto != "":
 		return held(veto, "its app has "+setting)
@@ -151,12 +158,19 @@ func (h Host) After(death Death, p Pod) Result {
 	case p.Orphan:
 		return Result{Outcome: StaysHeld, Reason: plan.BlockNoSuccessor, Message: "the pod is deleted and not created again, because it has no controller"}
 	}
-	r := Result{Outcome: Moves, Reason: ReasonFenced, Terms: h.terms(death, p, seen, proof == plan.Taint)}
-	if proof == plan.Taint {
+	r := Result{Outcome: Moves, Reason: ReasonFenced}
+	switch {
+	case proof == plan.Taint:
 		r.Reason = ReasonSelfFenced
+	case detaches:
+		r.Reason = ReasonDetached
 	}
+	r.Terms = h.terms(death, p, seen, r.Reason)
 	if p.NoOtherHost == "" {
 		r.Message = fmt.Sprintf("the pod serves on another host within %s", r.Within())
+		if detaches {
+			r.Message += ", after its volumes are detached from a host that may still run"
+		}
 		return r
 	}
 	r.Outcome, r.Reason = RestartsInPlace, plan.NoOtherHost
@@ -164,6 +178,8 @@ func (h Host) After(death Death, p Pod) Result {
 	switch {
 	case death == PowerLoss:
 		r.Terms = nil
+	case detaches:
+		return held(plan.BlockNoSuccessor, "it can run on no other host ("+p.NoOtherHost+"), and detaching its volumes does not reboot the host")
 	case proof == plan.SwitchOff && h.Policy.StayOff:
 		return held(plan.BlockHostStaysOff, "it can run on no other host ("+p.NoOtherHost+"), and afterRelease of the FencingProfile is StayOff")
 	default:
@@ -208,10 +224,8 @@ func (h Host) refused(todo plan.Plan, p Pod) Result {
 		return held(reason, "there is no third host that reports, so the manager cannot tell the host's silence from its own")
 	case reason == plan.BlockNotObservable:
 		return held(reason, "only its lease shows the manager that the host lives: see the condition Observable")
-	case reason == plan.BlockNoMethod && h.Policy.Trusts(evidence.Host{ProviderID: h.ProviderID}):
-		return held(reason, h.whyNoMethod()+". It moves once the instance is terminated")
 	case reason == plan.BlockNoMethod:
-		return held(reason, h.whyNoMethod())
+		return h.withoutMethod(p)
 	default:
 		return held(reason, last.Because)
 	}
@@ -247,13 +261,26 @@ func (h Host) prevented(reason string) Result {
 	return r
 }
 
-func (h Host) whyNoMethod() string {
-	var problems []string
+// withoutMethod explains why no method can be used.
+func (h Host) withoutMethod(p Pod) Result {
+	var problems, causes []string
 	for _, m := range h.Methods {
-		problems = append(problems, m.Name+": "+m.Problem)
+		if m.Detaches == nil {
+			problems = append(problems, m.Name+": "+m.Problem)
+		}
 	}
-	if len(problems) == 0 {
-		return cmp.Or(h.NoMethodReason, "no FencingProfile selects the host")
+	if len(problems) > 0 {
+		causes = append(causes, "no fence device of the host is ready ("+strings.Join(problems, "; ")+")")
 	}
-	return "no fence device of the host is ready (" + strings.Join(problems, "; ") + ")"
+	var o Obstacle
+	if h.Detaches() {
+		o = h.WhyNotDetach(p)
+		causes = append(causes, cmp.Or(o.Message, "its volumes cannot be detached"))
+	}
+	r := held(cmp.Or(o.Reason, plan.BlockNoMethod), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the host"))
+	r.Neighbours = o.Neighbours
+	if h.Policy.Trusts(evidence.Host{ProviderID: h.ProviderID}) {
+		r.Message += ". It moves once the instance is terminated"
+	}
+	return r
 }

@@ -20,7 +20,7 @@ const (
 // afterDeath returns what the manager would see long after the host has died, if it had done nothing but hold the pods.
 func (h Host) afterDeath(death Death) evidence.Snapshot {
 	const boot, before = "this boot", diedAt - evidence.Instant(time.Second)
-	s := evidence.Snapshot{At: lookedAt, Listed: true, NoMethodReason: h.NoMethodReason,
+	s := evidence.Snapshot{At: lookedAt, Listed: true, NoMethodReason: h.NoMethodReason, Attachments: h.Attachments,
 		Host:    evidence.Host{Node: h.Name, BootID: boot},
 		Node:    evidence.Node{Read: true, At: lookedAt, BootID: boot, Ready: evidence.ReadyUnknown},
 		Lease:   evidence.Lease{Read: true, At: lookedAt, Duration: leaseDuration, Age: lookedAt.Sub(before), Moved: true, NotBefore: before},
@@ -40,9 +40,13 @@ func (h Host) afterDeath(death Death) evidence.Snapshot {
 		s.AgentLease = evidence.AgentLease{Read: true, At: lookedAt, Asked: lookedAt, BootID: boot, Heartbeat: true, ResetWithin: h.ResetWithin, NotAfter: before, Age: lookedAt.Sub(before)}
 	}
 	for _, p := range h.Pods {
-		s.Writers = append(s.Writers, evidence.Writer{App: p.App, Name: p.Name, UID: p.Name, Held: true, NoOtherHost: p.NoOtherHost})
+		s.Writers = append(s.Writers, evidence.Writer{App: p.App, Name: p.Name, UID: p.Name, Held: true, NoOtherHost: p.NoOtherHost, Volumes: p.Volumes})
 	}
 	for i, m := range h.Methods {
+		if m.Detaches != nil {
+			s.Power = append(s.Power, s.ReadDetach(m.Name, i+1, m.Detaches, lookedAt))
+			continue
+		}
 		p := evidence.Power{Method: m.Name, Level: i + 1, Strength: evidence.StrengthPowerOff, CoversHost: true, At: lookedAt, UnreadReason: m.Problem}
 		switch {
 		case m.Problem != "":

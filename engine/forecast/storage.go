@@ -32,12 +32,17 @@ func named(names ...string) *regexp.Regexp {
 	return regexp.MustCompile(`(^|[.-])(` + strings.ReplaceAll(strings.Join(names, "|"), ".", `\.`) + `)$`)
 }
 
-const detach = "the detach"
+const (
+	detach = "the detach"
+	// oldClient is the wait that a blocklist ends. blocklistTakes is counted instead then.
+	oldClient      = "the timeout of the old client"
+	blocklistTakes = 5 * time.Second
+)
 
 // knownStorage is searched in order.
 var knownStorage = []Storage{
-	{Name: "Ceph RBD", drivers: named("rbd.csi.ceph.com"), Wait: 40 * time.Second, WaitsFor: "the timeout of the old client", EnforcesNothing: true},
-	{Name: "CephFS", drivers: named("cephfs.csi.ceph.com"), Wait: 70 * time.Second, WaitsFor: "the timeout of the old client", EnforcesNothing: true},
+	{Name: "Ceph RBD", drivers: named("rbd.csi.ceph.com"), Wait: 40 * time.Second, WaitsFor: oldClient, EnforcesNothing: true},
+	{Name: "CephFS", drivers: named("cephfs.csi.ceph.com"), Wait: 70 * time.Second, WaitsFor: oldClient, EnforcesNothing: true},
 	{Name: "NFS", drivers: regexp.MustCompile(`(^|[.-])nfs\.csi\.(k8s\.io|ceph\.com)$|democratic-csi.*nfs`), Wait: 90 * time.Second, WaitsFor: "the lease of the old locks", EnforcesNothing: true},
 	{Name: "democratic-csi", drivers: regexp.MustCompile(`democratic-csi`), EnforcesNothing: true},
 	{Name: Longhorn, drivers: named("driver.longhorn.io"), Wait: 90 * time.Second, WaitsFor: "the change of owner"},

@@ -13,12 +13,13 @@ import (
 
 // terms adds up the silence before a fence, every usable method in case only the last one works, the snapshots, the
 // storage, and the start of the application.
-func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, byWatchdog bool) []Term {
+func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) []Term {
+	byWatchdog := reason == ReasonSelfFenced
 	l := evidence.Lease{Read: true, Duration: leaseDuration}
 	// Another host has to renew its lease after the contrast, and does so once in a quarter of the lease's duration.
 	byLeases := max(h.Policy.LeaseLateIn(l), h.Policy.Contrast(l)+leaseDuration/4).Truncate(time.Second) + 2*time.Second
 	waits := []Term{{"the wait for the hosts' leases", byLeases}}
-	if death == Hang && !byWatchdog {
+	if (death == Hang || reason == ReasonDetached) && !byWatchdog { // without a device, a loss of power looks like a hang
 		waits = append(waits, Term{"the host's confirmAfterSeconds", h.Policy.ConfirmAfter})
 	}
 	if !byWatchdog && !slices.ContainsFunc(h.Policy.ToRelease(seen), func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
@@ -48,17 +49,21 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, byWatchdog bool)
 	if snapshots > 0 {
 		terms = append(terms, Term{"onHostLoss.restorePoint.withinSeconds", snapshots})
 	}
-	if t := storageTerm(p); t.Takes > 0 {
+	if t := storageTerm(p, h.Blocklists && reason != ReasonDetached); t.Takes > 0 {
 		terms = append(terms, t)
 	}
 	return append(terms, Term{"health.startupSeconds", p.StartsWithin})
 }
 
 // storageTerm returns the longest wait for one of the pod's volumes. They wait at the same time.
-func storageTerm(p Pod) (longest Term) {
-	for _, driver := range p.Drivers {
-		if s := StorageOf(driver); s.Wait > longest.Takes {
-			longest = Term{s.WaitsFor + " in driver " + driver, s.Wait}
+func storageTerm(p Pod, blocklisted bool) (longest Term) {
+	for _, v := range p.Volumes {
+		s := StorageOf(v.Driver)
+		if blocklisted && s.WaitsFor == oldClient {
+			s.WaitsFor, s.Wait = "the blocklist", blocklistTakes
+		}
+		if s.Wait > longest.Takes {
+			longest = Term{s.WaitsFor + " in driver " + v.Driver, s.Wait}
 		}
 	}
 	return longest

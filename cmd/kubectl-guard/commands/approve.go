@@ -53,10 +53,14 @@ func planApproval(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, name s
 	if len(h.Status.Findings) > 0 {
 		why = h.Status.Findings[0].Because
 	}
+	does, effect := "switch off", "Everything that still runs on it stops"
+	if s.DetachesFirst(h.Spec.NodeName) {
+		does, effect = "detach the volumes of", "Its processes may run on, unless the FencingProfile also has a device that switches it off"
+	}
 	return &change{
 		says: []string{
-			fmt.Sprintf("Holdfast may then switch off host %s, which is %s: %s", h.Spec.NodeName, h.Status.Verdict, why),
-			"Everything that still runs on it stops. These pods then start elsewhere: " + podsOf(h),
+			fmt.Sprintf("Holdfast may then %s host %s, which is %s: %s", does, h.Spec.NodeName, h.Status.Verdict, why),
+			effect + ". These pods then start elsewhere: " + podsOf(h),
 		},
 		answer: "yes", action: cluster.ActionApprove,
 		do: func(ctx context.Context) error {

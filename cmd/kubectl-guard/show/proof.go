@@ -4,8 +4,6 @@
 package show
 
 import (
-	"slices"
-
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -71,21 +69,11 @@ func wordingOf(s *cluster.State, h *v1alpha1.HostIncident) wording {
 	switch st := &h.Status; {
 	case st.Proof != nil:
 		return map[v1alpha1.ProofStrength]wording{v1alpha1.ProofDetached: detached, v1alpha1.ProofGone: gone}[st.Proof.Strength]
-	case len(st.Attempts) > 0 && detaches(s, h, st.Attempts[len(st.Attempts)-1].Method), len(st.Attempts) == 0 && s.DetachesFirst(h.Spec.NodeName):
+	case len(st.Attempts) > 0 && st.Attempts[len(st.Attempts)-1].Detach, len(st.Attempts) == 0 && s.DetachesFirst(h.Spec.NodeName):
 		return detached
 	default:
 		return wording{}
 	}
-}
-
-// detaches reports whether a method of an incident detaches volumes.
-func detaches(s *cluster.State, h *v1alpha1.HostIncident, method string) bool {
-	if p := h.Status.Proof; p != nil {
-		if i := slices.IndexFunc(p.Parts, func(part v1alpha1.ProofPart) bool { return part.Method == method }); i >= 0 {
-			return p.Parts[i].Strength == v1alpha1.ProofDetached
-		}
-	}
-	return s.Detaches(h.Spec.NodeName, method)
 }
 
 // describeProof says in words what a proof shows, if its name does not.

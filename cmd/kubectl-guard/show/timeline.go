@@ -51,7 +51,7 @@ type Event struct {
 
 // NewTimeline describes an incident.
 func NewTimeline(s *cluster.State, h *v1alpha1.HostIncident) Timeline {
-	out := Timeline{Incident: h.Name, Host: h.Spec.NodeName, Step: string(h.Status.Step), Began: h.CreationTimestamp, Pods: []string{}, Phases: phases(s.Now, h.Status.Phases, wordingOf(s, h)), Events: events(s, h), Old: s.OldIncident(h)}
+	out := Timeline{Incident: h.Name, Host: h.Spec.NodeName, Step: string(h.Status.Step), Began: h.CreationTimestamp, Pods: []string{}, Phases: phases(s.Now, h.Status.Phases, wordingOf(s, h)), Events: events(&h.Status), Old: s.OldIncident(h)}
 	if len(out.Phases) > 0 {
 		out.Began = out.Phases[0].StartedAt
 	}
@@ -121,8 +121,8 @@ func (t Timeline) Recovered() string {
 }
 
 // events returns what the journal has a time for, in order.
-func events(s *cluster.State, h *v1alpha1.HostIncident) []Event {
-	st, out := &h.Status, []Event{}
+func events(st *v1alpha1.HostIncidentStatus) []Event {
+	out := []Event{}
 	add := func(at *metav1.Time, format string, args ...any) {
 		if at != nil {
 			out = append(out, Event{*at, strings.TrimSuffix(fmt.Sprintf(format, args...), ": ")})
@@ -133,7 +133,7 @@ func events(s *cluster.State, h *v1alpha1.HostIncident) []Event {
 		add(&r.IntendedAt, "restart of the kubelet (%s): %s", r.State, r.Because)
 	}
 	for _, a := range st.Attempts {
-		if detaches(s, h, a.Method) {
+		if a.Detach {
 			add(&a.IntendedAt, "detach by %s (%s): %s", a.Method, a.State, a.Because)
 			add(a.SettledAt, "the drivers of %s have confirmed the detach", a.Method)
 			continue

@@ -109,6 +109,9 @@ func describeForecast(h forecast.Host, death forecast.Death) string {
 
 func notes(s *cluster.State, host string) []string {
 	out := []string{"assumed: hosts without an incident are healthy, kubelets have default settings, and a pod starts within 4 s"}
+	if s.DetachesFirst(host) {
+		out = append(out, "assumed: the driver detaches at once. The forecast of each app counts how long that may take")
+	}
 	for _, app := range s.AppsOn(host) {
 		if app.Spec.Mode == v1alpha1.ModeObserve {
 			out = append(out, fmt.Sprintf("%s/%s is in mode Observe: this is what would happen in mode Enforce", app.Namespace, app.Name))
@@ -152,7 +155,7 @@ func (t *teller) hear(at time.Duration, r scenario.Round) bool {
 	if t.servedAfter == 0 && served(r.Seen.Successors) >= t.pods {
 		t.servedAfter = at
 	}
-	t.switchedOff = t.switchedOff || slices.ContainsFunc(r.Done, func(a plan.Action) bool { return a.Kind == plan.SwitchOff })
+	t.switchedOff = t.switchedOff || slices.ContainsFunc(r.Done, func(a plan.Action) bool { return a.Kind == plan.SwitchOff && !a.Detach })
 	t.last = r
 	return at > t.lastEvent+quietFor || at > time.Minute && !r.Seen.Journal.Open()
 }
@@ -186,6 +189,10 @@ func actions(done []plan.Action) (out []string) {
 	var kinds []plan.Kind
 	targets := map[plan.Kind][]string{}
 	for _, a := range done {
+		if a.Detach {
+			out = append(out, "Holdfast has the guarded volumes detached, and leaves the host on")
+			continue
+		}
 		if said[a.Kind] != "" && !slices.Contains(kinds, a.Kind) {
 			kinds = append(kinds, a.Kind)
 		}

@@ -58,6 +58,12 @@ func TestFaults(t *testing.T) {
 		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "3h" }, []string{"the pod stays held"}, off},
 		{"power", neighbourInShadow, []string{"shop/orders-db-0: the pod serves on another host. team/orders-db-0: the pod stays held"}, "team/orders-db-0 is released"},
 		{"hang", neighbourInShadow, []string{"another app on the host (team/orders-db-0) has mode Shadow"}, off},
+		{"hang", detachOnly, []string{"would serve elsewhere after", "volumes detached, and leaves the host on", "is released"}, "switches the host"},
+		{"kubelet", detachOnly, []string{"would stay on node-3 and go on serving"}, "volumes detached"},
+		{"hang", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			detachOnly(s, app)
+			app.Status.Members[0].IfHostDies.Reason = v1alpha1.ReasonVolumeNotCovered
+		}, []string{"the pod stays held", "does not cover claim"}, "is released"},
 		{"power", localVolume, []string{"can run on no other host (node-4 cannot use its volume)", "needs you", "Switch it on by hand"}, "would serve"},
 		{"hang", localVolume, []string{"starts again when the host has booted", off, "switches the host on again"}, "needs you"},
 	} {
@@ -75,6 +81,13 @@ func TestFaults(t *testing.T) {
 			t.Errorf("%s: %q is in\n%s", c.fault, c.never, got)
 		}
 	}
+}
+
+func detachOnly(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+	p := &s.Profiles[0]
+	p.Spec.MinimumProof, app.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofDetached, v1alpha1.MinimumProofDetached
+	p.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "volumes", Detach: &v1alpha1.DetachMethod{Drivers: []string{"disk"}}}}}}
+	p.Status.Readiness[0].Method = "volumes"
 }
 
 func localVolume(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {

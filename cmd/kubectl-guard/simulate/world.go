@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -21,6 +22,9 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
+// coveredDriver is the driver of every simulated volume, unless its app's status says that detaching does not cover it.
+const coveredDriver = "any"
+
 // askedAgents is how many agents on other hosts are asked about a host, at most.
 const askedAgents = 5
 
@@ -28,7 +32,7 @@ const askedAgents = 5
 // Apps in mode Observe count as if they were in mode Enforce. Kubelets have default settings.
 func world(s *cluster.State, host string) (*scenario.Simulation, error) {
 	w := scenario.NewSimulation(host, "1")
-	err := errors.Join(addSettings(w, s, host), addPods(w, s, host), addDevice(w, s, host))
+	err := errors.Join(addSettings(w, s, host), addPods(w, s, host), addMethods(w, s, host))
 	return w, err
 }
 
@@ -82,8 +86,11 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 				continue
 			}
 			name := app.Namespace + "/" + m.Pod
-			w.AddPod(name, "any")
-			f := ptr.Deref(m.IfHostDies, v1alpha1.Forecast{})
+			f, driver := ptr.Deref(m.IfHostDies, v1alpha1.Forecast{}), coveredDriver
+			if c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionFencingReady); f.Reason == v1alpha1.ReasonVolumeNotCovered || c != nil && c.Reason == v1alpha1.ReasonVolumeNotCovered {
+				driver = "its driver"
+			}
+			w.AddPod(name, driver)
 			if m.IfHostDies == nil && slices.ContainsFunc(app.Status.Findings, func(f v1alpha1.Finding) bool { return f.Reason == v1alpha1.ReasonVolumeOnOneHost }) {
 				f.NoOtherHost = "its volume is on one host" // an older manager makes no forecasts
 			}
@@ -105,20 +112,36 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 	return w.Execute(sentences...)
 }
 
-// addDevice gives the host the fence device that was read last, in the state in which it was found.
-func addDevice(w *scenario.Simulation, s *cluster.State, host string) error {
+// addMethods gives the host its first fence device, and the detaching of volumes if that is ready.
+func addMethods(w *scenario.Simulation, s *cluster.State, host string) (err error) {
 	profiles := s.ProfilesOf(host)
 	if len(profiles) != 1 {
 		return nil // two profiles for a host are as good as none
 	}
-	r := cluster.ReadinessOf(profiles[0], host)
+	hasDevice, detaches := false, false
+	for _, r := range slices.Concat(profiles[0].Status.Readiness, profiles[0].Status.OtherMethods) {
+		switch {
+		case r.NodeName != host:
+		case s.Detaches(host, r.Method):
+			if !detaches && r.Ready == string(metav1.ConditionTrue) {
+				detaches, err = true, errors.Join(err, w.Execute("profile detaches volumes of driver "+coveredDriver))
+			}
+		case !hasDevice:
+			hasDevice, err = true, errors.Join(err, addDevice(w, profiles[0], r))
+		}
+	}
+	return err
+}
+
+// addDevice adds a device in the state in which it was found.
+func addDevice(w *scenario.Simulation, profile *v1alpha1.FencingProfile, r v1alpha1.HostReadiness) error {
 	method := cmp.Or(r.Method, "device")
 	w.AddDevice(method)
 	if r.Ready != string(metav1.ConditionTrue) {
 		return w.Execute("device "+method+" says Unreadable", "device "+method+" refuses commands")
 	}
-	for _, v := range profiles[0].Status.Verified {
-		if v.NodeName == host && v.Method == r.Method && v.Device == r.Device && v.OffMilliseconds > 0 {
+	for _, v := range profile.Status.Verified {
+		if v.NodeName == r.NodeName && v.Method == r.Method && v.Device == r.Device && v.OffMilliseconds > 0 {
 			return w.Execute(fmt.Sprintf("device %s needs %dms", method, v.OffMilliseconds/2)) // it is commanded and then read
 		}
 	}

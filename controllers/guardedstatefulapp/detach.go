@@ -1,0 +1,61 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
+)
+
+// attachmentsOf returns the attachments that the pods of a host use, if one of its methods detaches. One that cannot be
+// read is missing, so that its volume does not count as covered.
+func (r *Reconciler) attachmentsOf(ctx context.Context, host forecast.Host) (out []evidence.Attachment) {
+	var all storagev1.VolumeAttachmentList
+	if !host.Detaches() || r.Client.List(ctx, &all, client.MatchingFields{inventory.IndexAttachmentNode: host.Name}, client.UnsafeDisableDeepCopy) != nil {
+		return nil
+	}
+	var used evidence.Snapshot
+	for _, p := range host.Pods {
+		used.Writers = append(used.Writers, evidence.Writer{Volumes: p.Volumes})
+	}
+	for i := range all.Items {
+		a, pv := &all.Items[i], corev1.PersistentVolume{}
+		if r.Client.Get(ctx, client.ObjectKey{Name: ptr.Deref(a.Spec.Source.PersistentVolumeName, "")}, &pv, client.UnsafeDisableDeepCopy) != nil || pv.Spec.CSI == nil {
+			continue
+		}
+		seen := evidence.Attachment{Name: a.Name, Volume: pv.Name, Driver: a.Spec.Attacher, Handle: pv.Spec.CSI.VolumeHandle, Attached: a.Status.Attached, Ending: a.DeletionTimestamp != nil,
+			ManyHosts:       slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany) || slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany),
+			DriverFinalizer: slices.ContainsFunc(a.Finalizers, func(f string) bool { return strings.HasPrefix(f, "external-attacher/") }),
+			OwnFinalizer:    slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach)}
+		if used.InUse(seen) {
+			out = append(out, seen)
+		}
+	}
+	slices.SortFunc(out, func(a, b evidence.Attachment) int { return strings.Compare(a.Name, b.Name) })
+	return out
+}
+
+// detachingOn returns what keeps the volumes of a host from being detached. only is true if the host has such a method, and
+// no device that is ready.
+func (s *state) detachingOn(host string) (o forecast.Obstacle, only bool) {
+	for i := range s.guarded.Pods {
+		if f := s.forecasts[s.guarded.Pods[i].UID]; f.host == host && f.detaching != nil {
+			o = *f.detaching
+			o.Message = forecast.NameNeighbours(o.Message, nameNeighbours(o.Neighbours, s.app.Namespace))
+			return o, true
+		}
+	}
+	return o, false
+}

@@ -1,0 +1,82 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package forecast
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+// Reasons why a host cannot be fenced by detaching its volumes, beside ReasonNeighbour.
+const (
+	ReasonProofNotAccepted = "ProofNotAccepted"
+	ReasonVolumeNotCovered = "VolumeNotCovered"
+)
+
+// Obstacle is what keeps Holdfast from detaching the volumes of a host. The zero value is none.
+type Obstacle struct {
+	Reason string
+	// Message has the remedy, and names no other app. Neighbours are the other apps that cause it.
+	Message    string
+	Neighbours []string
+}
+
+// detachDrivers returns the drivers of all methods that detach.
+func (h Host) detachDrivers() (drivers []string) {
+	for _, m := range h.Methods {
+		drivers = append(drivers, m.Detaches...)
+	}
+	return drivers
+}
+
+// Detaches reports whether the host has a method that detaches.
+func (h Host) Detaches() bool { return len(h.detachDrivers()) > 0 }
+
+// OnlyDetaches reports whether the host has a method that detaches, and no device that is ready.
+func (h Host) OnlyDetaches() bool {
+	return h.Detaches() && !slices.ContainsFunc(h.Methods, func(m Method) bool { return m.Detaches == nil && m.Problem == "" })
+}
+
+// WhyNotDetach explains to the app of a pod why the plan would not detach the volumes of its host.
+func (h Host) WhyNotDetach(p Pod) Obstacle {
+	if own := h.obstacleOf(p); own.Reason != "" {
+		return own
+	}
+	var o Obstacle
+	for _, other := range h.Pods {
+		switch its := h.obstacleOf(other); {
+		case its.Reason == "":
+		case other.App == p.App:
+			return its
+		case !slices.Contains(o.Neighbours, other.App):
+			o.Reason, o.Neighbours = ReasonNeighbour, append(o.Neighbours, other.App)
+			o.Message = anotherApp + " does not accept a detach as proof, or has a volume that it does not cover"
+		}
+	}
+	slices.Sort(o.Neighbours)
+	return o
+}
+
+func (h Host) obstacleOf(p Pod) Obstacle {
+	if h.Policy.Of(p.App).MinimumProof > evidence.StrengthDetached {
+		return Obstacle{Reason: ReasonProofNotAccepted,
+			Message: "a detach is not accepted as proof: set both onHostLoss.minimumProof of the app and minimumProof of the FencingProfile to Detached"}
+	}
+	drivers := h.detachDrivers()
+	for _, v := range p.Volumes {
+		if !slices.Contains(drivers, v.Driver) {
+			return Obstacle{Reason: ReasonVolumeNotCovered,
+				Message: "detach.drivers of the FencingProfile does not cover claim " + v.Claim + " (" + cmp.Or(v.Driver, "no CSI volume") + "): add its driver if its detach cuts a host off, or use a fence device"}
+		}
+	}
+	alone := evidence.Snapshot{Listed: true, Writers: []evidence.Writer{{Name: p.Name, Volumes: p.Volumes}}}
+	alone.Attachments = slices.DeleteFunc(slices.Clone(h.Attachments), func(a evidence.Attachment) bool { return !alone.InUse(a) })
+	if why := alone.ReadDetach("", 0, drivers, 0).UnreadReason; why != "" {
+		return Obstacle{Reason: ReasonVolumeNotCovered, Message: strings.Replace(why, " of pod "+p.Name, "", 1) + ": if that lasts, use a fence device"}
+	}
+	return Obstacle{}
+}
