@@ -90,6 +90,10 @@ const (
 	// AnnotationTaints on a Node lists the keys of the taints that Holdfast has set there, separated by commas. Holdfast
 	// removes no others.
 	AnnotationTaints = "guard.holdfast.dev/taints"
+	// AnnotationStorageClients on a Node has the addresses at which the storage sees the host, and their boot, as JSON.
+	AnnotationStorageClients = "guard.holdfast.dev/storage-clients"
+	// AnnotationBannedBoot on a NetworkFence that Holdfast has created names the Node and the boot, as "node/boot".
+	AnnotationBannedBoot = "guard.holdfast.dev/banned-boot"
 	// TaintOutOfService is the taint of Kubernetes that releases attachments at once.
 	TaintOutOfService = "node.kubernetes.io/out-of-service"
 )

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/blocklist"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -71,6 +72,20 @@ func (c *sharedCluster) view(ctx context.Context, r *Reconciler) clusterView {
 		}
 	}
 	return *v
+}
+
+// canBan reports whether all storage clients of a host could be banned. Their addresses are recorded only while Holdfast has
+// the role for that.
+func (v clusterView) canBan(host string) bool {
+	i, found := slices.BinarySearchFunc(v.nodes, host, func(n corev1.Node, name string) int { return strings.Compare(n.Name, name) })
+	if !found {
+		return false
+	}
+	record := blocklist.RecordOf(&v.nodes[i])
+	return len(record.Clients) > 0 && record.BootID == v.nodes[i].Status.NodeInfo.BootID &&
+		!slices.ContainsFunc(record.Clients, func(c blocklist.Client) bool {
+			return c.Inherited || blocklist.OtherUser(c.Address, host, v.nodes) != ""
+		})
 }
 
 // lateBeside returns the other hosts whose leases are late.

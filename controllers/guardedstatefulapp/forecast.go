@@ -64,7 +64,7 @@ func (r *Reconciler) gatherForecasts(ctx context.Context, s *state, incidents []
 			continue // the condition FencingReady says that the Node is missing
 		}
 		host.Pods, host.Nodes, host.Late = append(host.Pods, pods...), len(cluster.nodes), cluster.lateBeside(name, host.Policy)
-		host.Attachments = r.attachmentsOf(ctx, host)
+		host.Attachments, host.Blocklists = r.attachmentsOf(ctx, host), cluster.canBan(name)
 		for _, p := range pods {
 			f := podForecast{Result: host.Worst(p), host: name, noOtherHost: p.NoOtherHost}
 			if host.OnlyDetaches() {

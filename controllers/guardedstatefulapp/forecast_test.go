@@ -86,6 +86,18 @@ func TestForecastInStatus(t *testing.T) {
 	}
 }
 
+const cephWaits = "+ the timeout of the old client in driver cephfs.csi.ceph.com 70 +"
+
+// onCephFS gives the first host, in its boot 2, a record of its storage clients.
+func onCephFS(record string) func(*testCluster) {
+	return func(s *testCluster) {
+		s.aimFor(119)
+		s.useDriver("cephfs.csi.ceph.com")
+		s.hosts[0].Status.NodeInfo.BootID, s.hosts[0].Annotations = "2", map[string]string{v1alpha1.AnnotationStorageClients: record}
+		s.hosts[1].Status.Addresses = []corev1.NodeAddress{{Address: "192.0.2.2"}}
+	}
+}
+
 // recoveryCases have a part of the finding's message, or none.
 var recoveryCases = map[string]struct {
 	change func(*testCluster)
@@ -103,6 +115,11 @@ var recoveryCases = map[string]struct {
 	"a profile that waits longer":   {func(s *testCluster) { s.aimFor(119); s.profile.Spec.Floors.ConfirmAfterSeconds = 25 }, "120 s (the host's confirmAfterSeconds 25 +"},
 	"a profile for other hosts":     {func(s *testCluster) { s.aimFor(99); s.profile.Spec.NodeSelector.MatchLabels["rack"] = "b" }, ""},
 	"storage that waits":            {func(s *testCluster) { s.aimFor(119); s.useDriver("ebs.csi.aws.com") }, "+ the detach in driver ebs.csi.aws.com 60 +"},
+	"Ceph":                          {onCephFS(""), cephWaits},
+	"Ceph with a blocklist":         {onCephFS(`{"bootID":"2","clients":[{"class":"c","address":"192.0.2.1"}]}`), "+ the blocklist in driver cephfs.csi.ceph.com 5 +"},
+	"an address of another boot":    {onCephFS(`{"bootID":"1","clients":[{"class":"c","address":"192.0.2.1"}]}`), cephWaits},
+	"an inherited address":          {onCephFS(`{"bootID":"2","clients":[{"class":"c","address":"192.0.2.1","inherited":true}]}`), cephWaits},
+	"an address of another host":    {onCephFS(`{"bootID":"2","clients":[{"class":"c","address":"192.0.2.2"}]}`), cephWaits},
 	"a lease that is late too late": {func(s *testCluster) { s.aimFor(119); s.leaseStaleSeconds = 160 }, "157 s (the wait for the hosts' leases 62 +"},
 }
 
