@@ -858,6 +858,12 @@ spec:
           - create
           - delete
         - apiGroups:
+          - snapshot.storage.k8s.io
+          resources:
+          - volumesnapshotclasses
+          verbs:
+          - list
+        - apiGroups:
           - storage.k8s.io
           resources:
           - volumeattachments

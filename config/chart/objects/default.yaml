@@ -4523,6 +4523,12 @@ rules:
   - create
   - delete
 - apiGroups:
+  - snapshot.storage.k8s.io
+  resources:
+  - volumesnapshotclasses
+  verbs:
+  - list
+- apiGroups:
   - storage.k8s.io
   resources:
   - volumeattachments
