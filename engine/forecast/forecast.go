@@ -261,6 +261,9 @@ func (h Host) prevented(reason string) Result {
 	return r
 }
 
+// MovesOnceGone ends the message for a held pod on a machine whose provider is trusted.
+const MovesOnceGone = "It moves once the instance is terminated"
+
 // withoutMethod explains why no method can be used.
 func (h Host) withoutMethod(p Pod) Result {
 	var problems, causes []string
@@ -280,7 +283,7 @@ func (h Host) withoutMethod(p Pod) Result {
 	r := held(cmp.Or(o.Reason, plan.BlockNoMethod), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the host"))
 	r.Neighbours = o.Neighbours
 	if h.Policy.Trusts(evidence.Host{ProviderID: h.ProviderID}) {
-		r.Message += ". It moves once the instance is terminated"
+		r.Message += ". " + MovesOnceGone
 	}
 	return r
 }

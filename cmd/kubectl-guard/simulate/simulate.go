@@ -116,6 +116,11 @@ func notes(s *cluster.State, host string) []string {
 		if app.Spec.Mode == v1alpha1.ModeObserve {
 			out = append(out, fmt.Sprintf("%s/%s is in mode Observe: this is what would happen in mode Enforce", app.Namespace, app.Name))
 		}
+		for _, m := range app.Status.Members {
+			if m.Host == host && m.IfHostDies != nil && strings.Contains(m.IfHostDies.Message, forecast.MovesOnceGone) {
+				out = append(out, fmt.Sprintf("not simulated: %s/%s moves once the provider reports that the machine is gone", app.Namespace, m.Pod))
+			}
+		}
 	}
 	return out
 }

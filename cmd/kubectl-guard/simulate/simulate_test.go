@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 )
 
 // tellOf returns everything that a simulation says, a line each.
@@ -58,6 +59,9 @@ func TestFaults(t *testing.T) {
 		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "3h" }, []string{"the pod stays held"}, off},
 		{"power", neighbourInShadow, []string{"shop/orders-db-0: the pod serves on another host. team/orders-db-0: the pod stays held"}, "team/orders-db-0 is released"},
 		{"hang", neighbourInShadow, []string{"another app on the host (team/orders-db-0) has mode Shadow"}, off},
+		{"power", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			s.Profiles, app.Status.Members[0].IfHostDies.Message = nil, forecast.MovesOnceGone
+		}, []string{"the pod stays held", "moves once the provider reports"}, off},
 		{"hang", detachOnly, []string{"would serve elsewhere after", "volumes detached, and leaves the host on", "is released"}, "switches the host"},
 		{"kubelet", detachOnly, []string{"would stay on node-3 and go on serving"}, "volumes detached"},
 		{"hang", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
