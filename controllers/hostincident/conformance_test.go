@@ -176,7 +176,7 @@ func simulatedObjects() []client.Object {
 	volume.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "csi.example.org", VolumeHandle: volume.Name}
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data-db-0"}}
 	claim.Spec.VolumeName, volume.Spec.ClaimRef = volume.Name, &corev1.ObjectReference{Namespace: "shop", Name: claim.Name}
-	attachment := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "att-db-0"}, Status: storagev1.VolumeAttachmentStatus{Attached: true}}
+	attachment := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "att-db-0", Finalizers: []string{"external-attacher/csi-example-org"}}, Status: storagev1.VolumeAttachmentStatus{Attached: true}}
 	attachment.Spec.NodeName, attachment.Spec.Attacher, attachment.Spec.Source.PersistentVolumeName = "h", volume.Spec.CSI.Driver, &volume.Name
 
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0", UID: "uid-db-0", Labels: map[string]string{"app": "db"}}}

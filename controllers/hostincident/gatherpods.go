@@ -187,10 +187,8 @@ func (r *Reconciler) gatherAttachments(ctx context.Context, w *hostState, attach
 		for _, app := range guards.OfVolume(seen.Volume) {
 			concerned[app.Key()], seen.App = *app, app.Key()
 		}
-		if w.incident != nil { // healthy hosts are spared the lookup
-			seen.Handle, seen.ManyHosts = r.describeVolume(ctx, seen.Volume)
-		}
 		if seen.App != "" || a.Labels[v1alpha1.LabelGuardedVolume] != "" || seen.OwnFinalizer { // nobody may guard it any more
+			seen.Handle, seen.ManyHosts = r.describeVolume(ctx, seen.Volume)
 			w.snapshot.Attachments = append(w.snapshot.Attachments, seen)
 		}
 	}
