@@ -54,7 +54,7 @@ func (w *hostState) earlierFence() string {
 			continue
 		}
 		if slices.ContainsFunc(h.Status.Attempts, func(a v1alpha1.Attempt) bool {
-			return a.State != v1alpha1.AttemptFailed && ours[0].IntendedAt.Sub(a.IntendedAt.Time).Abs() < evidence.RepeatedFenceWindow
+			return a.State != v1alpha1.AttemptFailed && !a.Detach && ours[0].IntendedAt.Sub(a.IntendedAt.Time).Abs() < evidence.RepeatedFenceWindow
 		}) {
 			return h.Name
 		}

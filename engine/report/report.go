@@ -130,7 +130,7 @@ func proofSummary(status *v1alpha1.HostIncidentStatus, found verdict.Result) str
 		return "refuted"
 	case status.Proof != nil:
 		return fmt.Sprintf("%s by %s", status.Proof.Strength, status.Proof.Method)
-	case len(found.ReadsOff) > 0:
+	case len(found.ReadsOff) > 0 && !slices.ContainsFunc(status.Attempts, func(a v1alpha1.Attempt) bool { return a.Detach }):
 		return "reads Off"
 	default:
 		return "none"

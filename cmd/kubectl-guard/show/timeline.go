@@ -132,6 +132,10 @@ func events(st *v1alpha1.HostIncidentStatus) []Event {
 		add(&r.IntendedAt, "restart of the kubelet (%s): %s", r.State, r.Because)
 	}
 	for _, a := range st.Attempts {
+		if a.Detach {
+			add(&a.IntendedAt, "detaching the volumes by %s (%s): %s", a.Method, a.State, a.Because)
+			continue
+		}
 		add(&a.IntendedAt, "Off by %s (%s): %s", a.Method, a.State, a.Because)
 		add(a.SettledAt, "%s reads Off", a.Method)
 	}
