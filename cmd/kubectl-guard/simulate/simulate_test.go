@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 )
 
 // tellOf returns everything that a simulation says, a line each.
@@ -58,6 +59,15 @@ func TestFaults(t *testing.T) {
 		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "3h" }, []string{"the pod stays held"}, off},
 		{"power", neighbourInShadow, []string{"shop/orders-db-0: the pod serves on another host. team/orders-db-0: the pod stays held"}, "team/orders-db-0 is released"},
 		{"hang", neighbourInShadow, []string{"another app on the host (team/orders-db-0) has mode Shadow"}, off},
+		{"power", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			s.Profiles, app.Status.Members[0].IfHostDies.Message = nil, forecast.MovesOnceGone
+		}, []string{"the pod stays held", "moves once the provider reports"}, off},
+		{"hang", detachOnly, []string{"would serve elsewhere after", "volumes detached, and leaves the host on", "is released"}, "switches the host"},
+		{"kubelet", detachOnly, []string{"would stay on node-3 and go on serving"}, "volumes detached"},
+		{"hang", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			detachOnly(s, app)
+			app.Status.Members[0].IfHostDies.Reason = v1alpha1.ReasonVolumeNotCovered
+		}, []string{"the pod stays held", "does not cover claim"}, "is released"},
 		{"power", localVolume, []string{"can run on no other host (node-4 cannot use its volume)", "needs you", "Switch it on by hand"}, "would serve"},
 		{"hang", localVolume, []string{"starts again when the host has booted", off, "switches the host on again"}, "needs you"},
 	} {
@@ -75,6 +85,13 @@ func TestFaults(t *testing.T) {
 			t.Errorf("%s: %q is in\n%s", c.fault, c.never, got)
 		}
 	}
+}
+
+func detachOnly(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+	p := &s.Profiles[0]
+	p.Spec.MinimumProof, app.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofDetached, v1alpha1.MinimumProofDetached
+	p.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "volumes", Detach: &v1alpha1.DetachMethod{Drivers: []string{"disk"}}}}}}
+	p.Status.Readiness[0].Method = "volumes"
 }
 
 func localVolume(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
