@@ -270,7 +270,12 @@ var refusals = []struct {
 	{
 		"a driver for no host", validProfile,
 		[]string{"-spec.levels.0.methods.0.ipmi", "spec.levels.0.methods.0.device={driver: redfish, credentialsSecretRef: {name: a}}"},
-		"no host has a device: set hosts or hostTemplate",
+		"no host has a device: set hosts or hostTemplate, or address for vsphere and proxmox",
+	},
+	{
+		"one address for all BMCs", validProfile,
+		[]string{"-spec.levels.0.methods.0.ipmi", "spec.levels.0.methods.0.device={driver: redfish, address: a, credentialsSecretRef: {name: a}}"},
+		"only ec2, proxmox and vsphere have one address for all hosts: set address in hosts or hostTemplate",
 	},
 	{
 		"a fence agent with the timeout of a BMC", validProfile,
@@ -333,6 +338,14 @@ var refusals = []struct {
 	{
 		"the same port for the agents' gossip and API", validConfig, []string{"spec.witness.port=7948"},
 		"gossipPort and port are both TCP ports of the host: they must differ",
+	},
+	{
+		"a whole provider ID as a trusted provider", validConfig, []string{"spec.providers.trusted=[\"aws:///eu-west-1a/i-0123\"]"},
+		"providers.trusted takes the part of a provider ID before ://, such as aws: see kubectl get nodes -o custom-columns=ID:.spec.providerID",
+	},
+	{
+		"two accounts of providers in one entry", validConfig, []string{"spec.providers.accounts=[\"alice, bob\"]"},
+		"providers.accounts takes one user name in each entry, such as system:serviceaccount:karpenter:karpenter",
 	},
 	{
 		"agents on a privileged port", validConfig, []string{"spec.witness.gossipPort=1023"},
@@ -478,6 +491,20 @@ func TestEscapesOfAProbeAreAccepted(t *testing.T) {
 	app := object(t, validApp, `spec.health.probes.0.tcpSocket.send='é "\\ \r\n\t\x0a\xFF'`, `spec.health.probes.0.tcpSocket.expect="+PONG\r\n"`)
 	if err := cluster.Client.Create(t.Context(), app, client.DryRunAll); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAPlatformNeedsNoHosts(t *testing.T) {
+	for _, device := range []string{
+		"{driver: ec2}",
+		"{driver: ec2, hosts: [{nodeName: node-1, options: {action: terminate}}]}",
+		"{driver: vsphere, address: a, credentialsSecretRef: {name: a}}",
+		"{driver: proxmox, address: a, credentialsSecretRef: {name: a}, hosts: [{nodeName: node-1, pinnedSystemUUID: b}]}",
+	} {
+		profile := object(t, validProfile, "-spec.levels.0.methods.0.ipmi", "spec.levels.0.methods.0.device="+device)
+		if err := cluster.Client.Create(t.Context(), profile, client.DryRunAll); err != nil {
+			t.Errorf("%s: %v", device, err)
+		}
 	}
 }
 

@@ -8,13 +8,18 @@ import (
 	"context"
 	"net/http"
 
+	_ "golang.org/x/crypto/x509roots/fallback" // the manager's image has no certificate authorities, and clouds use public ones
+
 	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/agents"
+	"github.com/holdfast-dev/holdfast/fencing/ec2"
 	"github.com/holdfast-dev/holdfast/fencing/ipmi"
 	"github.com/holdfast-dev/holdfast/fencing/metal3"
 	"github.com/holdfast-dev/holdfast/fencing/names"
+	"github.com/holdfast-dev/holdfast/fencing/proxmox"
 	"github.com/holdfast-dev/holdfast/fencing/redfish"
+	"github.com/holdfast-dev/holdfast/fencing/vsphere"
 )
 
 // Fencer is how drivers act as the service account that may read the credentials of devices.
@@ -32,8 +37,11 @@ func All(f Fencer) power.Drivers {
 	all := fencing.Registry{}
 	all.Add(ipmi.New())
 	all.Add(redfish.New())
+	all.Add(ec2.New())
 	all.Add(metal3.New(metal3.API{URL: f.APIServer, Client: f.Client}))
 	all.Add(agents.New(agents.Socket{Path: f.AgentsSocket, Token: f.Token}))
+	all.Add(vsphere.New())
+	all.Add(proxmox.New())
 	return power.DriversOf(all)
 }
 
