@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/test/lab"
-	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
 func TestKubeletDies(t *testing.T) {
@@ -16,11 +15,7 @@ func TestKubeletDies(t *testing.T) {
 		l := s.startLedger("")
 		s.must(l.host.KillKubelet(s.ctx()))
 		s.awaitNotReady(l.host)
-		since := mono.Nanoseconds()
-		s.await("200 lines after Kubernetes would have ended the traffic", func() (bool, error) {
-			acks, err := l.Acks(since)
-			return len(acks) >= 200, err
-		})
+		l.awaitLines(200) // Kubernetes alone ends the traffic now
 		l.expectHeld()
 	})
 	t.Run("Karpenter", func(t *testing.T) {

@@ -70,8 +70,18 @@ func (s *stage) start(spec cluster.AppSpec) *ledger {
 	})
 	s.must(s.AwaitAgents(s.ctx()))
 	l.since = mono.Nanoseconds()
-	s.must(app.AwaitServed(s.ctx()))
+	l.awaitLines(50) // so that the fault has something to lose
 	return l
+}
+
+// awaitLines waits until the client has got that many acknowledgements from now on.
+func (l *ledger) awaitLines(n int) {
+	l.s.t.Helper()
+	since := mono.Nanoseconds()
+	l.s.await(strconv.Itoa(n)+" acknowledged lines", func() (bool, error) {
+		acks, err := l.Acks(since)
+		return len(acks) >= n, err
+	})
 }
 
 // awaitSuccessor waits until the condition is true for a new pod on another host.

@@ -24,6 +24,19 @@ func TestKarpenterRepairsAHungNode(t *testing.T) {
 	l.expectReplaced()
 }
 
+// The kernel of this host still answers, so it is not silent before Karpenter terminates it. The cloud controller is
+// stopped, because its report would come before Karpenter's.
+func TestKarpenterAloneRepairsHungProcesses(t *testing.T) {
+	s := newStage(t)
+	l := s.startLedger(lab.Karpenter)
+	cloudController, err := s.Lab.Process("node-lifecycle")
+	s.must(err)
+	t.Cleanup(func() { s.must(cloudController.Continue(s.ctx())) })
+	s.must(cloudController.Stop(s.ctx()))
+	s.must(l.host.Hang(s.ctx(), lab.HangUserspace))
+	l.expectReplaced()
+}
+
 // The test deletes the Machine when its Node is not Ready, as a MachineHealthCheck has it deleted.
 func TestClusterAPIDeletesAHungMachine(t *testing.T) {
 	s := newStage(t)
