@@ -171,7 +171,7 @@ test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG
 	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/neighbours
 
 .PHONY: test-cloud
-test-cloud: deps components ## Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 25 minutes).
+test-cloud: deps components ## Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
 	@$(alone) go test -count 1 -timeout 90m -v $(TESTFLAGS) ./test/cloud
 
 .PHONY: e2e
