@@ -126,8 +126,8 @@ func (s *stage) check(a *cluster.App) cluster.LedgerReport {
 func (s *stage) checkWriters(a *cluster.App, want int) {
 	s.t.Helper()
 	report := s.check(a)
+	s.t.Logf("%d lines, %d acknowledged, %d refused writes, writers %+v", report.Lines, report.Acked, report.RefusedWrites, report.Writers)
 	s.must(report.Violation())
-	s.t.Logf("%d acknowledged lines, %d refused writes, writers %+v", report.Acked, report.RefusedWrites, report.Writers)
 	if len(report.Writers) != want {
 		s.t.Errorf("%d writers, want %d", len(report.Writers), want)
 	}
