@@ -120,7 +120,7 @@ func runStorage(ctx context.Context, o storageOptions) (err error) {
 		lanes.Go(func() { failures[i] = b.runLane(ctx, lane) })
 	}
 	lanes.Wait()
-	return errors.Join(failures[0], failures[1], o.summarise(b.environment(ctx)))
+	return errors.Join(failures[0], failures[1], b.failed, o.summarise(b.environment(ctx)))
 }
 
 // runLane runs cases one after the other. It ends at the first failure, because that leaves a host in an unknown state.

@@ -225,7 +225,10 @@ func (b *storageBench) measureStorage(ctx context.Context, p runningCase, storag
 	campaign.Logf("%s case %d on %s: %s at a load of %.1f; %s", row.Kind, row.Number, storage, row.Outcome, row.Load, strings.Join(way, ", "))
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return errors.Join(figures.AppendStorage(b.options.rows(), row), found.Violation())
+	if err := found.Violation(); err != nil { // it fails the run, but later cases can still be measured
+		b.failed = errors.Join(b.failed, fmt.Errorf("%s case %d on %s: %w", row.Kind, row.Number, storage, err))
+	}
+	return figures.AppendStorage(b.options.rows(), row)
 }
 
 // markStorage records the marks that only cases of storage have, from the API's audit log.

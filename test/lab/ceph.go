@@ -77,7 +77,8 @@ func (l *Lab) startCeph(ctx context.Context) error {
 	return l.mountCeph(ctx)
 }
 
-// mountCeph mounts CephFS in a mount namespace of its own, so that the mount ends with its process.
+// mountCeph mounts CephFS in a mount namespace of its own, so that the mount ends with its process. It caches no data,
+// because it reads files that hosts are appending to.
 func (l *Lab) mountCeph(ctx context.Context) error {
 	err := await.Every(ctx, time.Second, "Ceph's MDS", func() (bool, error) {
 		state, err := l.Ceph(ctx, "mds", "stat")
@@ -87,7 +88,8 @@ func (l *Lab) mountCeph(ctx context.Context) error {
 		return err
 	}
 	id, err := l.Spawn(ctx, Process{Name: cephMounter, NetNS: l.NetNS(arrayNS), Cgroup: l.cgroupName("control"),
-		Args: []string{"unshare", "--mount", "ceph-fuse", "-f", "--conf", l.cephConf(), l.path("ceph", "fs")}})
+		Args: []string{"unshare", "--mount", "ceph-fuse", "-f", "--conf", l.cephConf(), l.path("ceph", "fs"),
+			"--fuse_disable_pagecache=true", "--client_oc=false"}})
 	if err != nil {
 		return err
 	}
