@@ -1,0 +1,28 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package cloud
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/test/lab"
+)
+
+func TestKubeletDies(t *testing.T) {
+	t.Run("no owner", func(t *testing.T) {
+		s := newStage(t)
+		l := s.startLedger("")
+		s.must(l.host.KillKubelet(s.ctx()))
+		s.awaitNotReady(l.host)
+		l.awaitLines(200) // Kubernetes alone ends the traffic now
+		l.expectHeld()
+	})
+	t.Run("Karpenter", func(t *testing.T) {
+		s := newStage(t)
+		l := s.startLedger(lab.Karpenter)
+		s.must(l.host.KillKubelet(s.ctx()))
+		s.awaitDeletes(10, lab.KarpenterUser, "pods", l.pod.Name)
+		l.expectHeld()
+	})
+}
