@@ -38,6 +38,9 @@ func (m *planner) stalled() {
 	if !j.Open() || i < 0 {
 		return
 	}
+	if r, _ := m.refusalOf("Return"); r.By == bannedByDriver.name {
+		return // it ends at a known time
+	}
 	bound := StepTimeouts()[i].Timeout
 	if j.Step == evidence.StepSuspected || j.Step == evidence.StepReleasing && j.DevicelessProof != "" {
 		bound += m.policy.ConfirmAfter

@@ -150,6 +150,7 @@ var remedies = []remedy{
 	{"set FenceAndMigrate", say("policy onHostLoss=FenceAndMigrate")},
 	{"then approve", say("human approves")},
 	{"raise fenceBudget.count", func(w *Simulation) { w.Budget.Max += 10 }},
+	{"Repair csi-addons", say("blocklist answers")},
 	{"so that the volumes are detached", say("volumes can be detached")},
 	{"make room for the pod on another host", func(w *Simulation) {
 		w.noSuccessors = false
