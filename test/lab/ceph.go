@@ -77,8 +77,7 @@ func (l *Lab) startCeph(ctx context.Context) error {
 	return l.mountCeph(ctx)
 }
 
-// mountCeph mounts CephFS in a mount namespace of its own, so that the mount ends with its process. It caches no data,
-// because it reads files that hosts are appending to.
+// mountCeph mounts CephFS in a mount namespace of its own, so that the mount ends with its process.
 func (l *Lab) mountCeph(ctx context.Context) error {
 	err := await.Every(ctx, time.Second, "Ceph's MDS", func() (bool, error) {
 		state, err := l.Ceph(ctx, "mds", "stat")
@@ -88,8 +87,7 @@ func (l *Lab) mountCeph(ctx context.Context) error {
 		return err
 	}
 	id, err := l.Spawn(ctx, Process{Name: cephMounter, NetNS: l.NetNS(arrayNS), Cgroup: l.cgroupName("control"),
-		Args: []string{"unshare", "--mount", "ceph-fuse", "-f", "--conf", l.cephConf(), l.path("ceph", "fs"),
-			"--fuse_disable_pagecache=true", "--client_oc=false"}})
+		Args: []string{"unshare", "--mount", "ceph-fuse", "-f", "--conf", l.cephConf(), l.path("ceph", "fs")}})
 	if err != nil {
 		return err
 	}
@@ -97,7 +95,7 @@ func (l *Lab) mountCeph(ctx context.Context) error {
 		if !id.Alive() {
 			return false, fmt.Errorf("%s ended:\n%s", cephMounter, tail(l.logPath(cephMounter)))
 		}
-		root, err := l.CephPath("")
+		root, err := l.cephPath("")
 		var stat unix.Statfs_t
 		return err == nil && unix.Statfs(root, &stat) == nil && stat.Type == unix.FUSE_SUPER_MAGIC, err
 	})
@@ -121,9 +119,37 @@ func (l *Lab) runCeph(ctx context.Context, program string, args ...string) (stri
 	return string(text), nil
 }
 
-// CephPath returns the path on this machine of a volume of the class ceph. Its client is the lab's own, at the array's
+// cephObjectBytes is the size of the objects into which CephFS cuts a file.
+const cephObjectBytes = 4 << 20
+
+// CopyFromCeph copies a file without holes from a volume of the class ceph to a path on this machine. It reads what the
+// OSD has, because ceph-fuse sometimes returns zeros for a file to which another client is appending.
+func (l *Lab) CopyFromCeph(ctx context.Context, volume, file, to string) error {
+	dir, err := l.cephPath(volume)
+	if err != nil {
+		return err
+	}
+	var stat unix.Stat_t
+	if err := unix.Stat(filepath.Join(dir, file), &stat); err != nil {
+		return fmt.Errorf("%s of volume %s: %w", file, volume, err)
+	}
+	var content []byte
+	for n := int64(0); n*cephObjectBytes < stat.Size; n++ {
+		if _, err := l.runCeph(ctx, "rados", "--pool", "data", "get", fmt.Sprintf("%x.%08x", stat.Ino, n), to); err != nil {
+			return err
+		}
+		object, err := os.ReadFile(to)
+		if err != nil {
+			return err
+		}
+		content = append(content, object...)
+	}
+	return os.WriteFile(to, content, 0o644)
+}
+
+// cephPath returns the path on this machine of a volume of the class ceph. Its client is the lab's own, at the array's
 // address. Like every client, it waits for a lost host that still has a file open.
-func (l *Lab) CephPath(volume string) (string, error) {
+func (l *Lab) cephPath(volume string) (string, error) {
 	id, err := l.Process(cephMounter)
 	if err != nil {
 		return "", err
@@ -136,7 +162,7 @@ func (l *Lab) createCephVolume(name string) error {
 	if name != filepath.Base(name) || !filepath.IsLocal(name) {
 		return fmt.Errorf("volume %q: use a name without slashes", name)
 	}
-	dir, err := l.CephPath(name)
+	dir, err := l.cephPath(name)
 	if err != nil {
 		return err
 	}

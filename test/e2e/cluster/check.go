@@ -60,11 +60,7 @@ func (j LedgerReport) Violation() error {
 // ledger's file and the acknowledgements are the only witnesses.
 func (a *App) CheckLedger(ctx context.Context) (LedgerReport, error) {
 	if a.Class == lab.CephClass {
-		dir, err := a.cluster.Lab.CephPath(a.Volume())
-		if err != nil {
-			return LedgerReport{}, err
-		}
-		return a.cluster.runLedgerCheck(ctx, "--ledger", filepath.Join(dir, "ledger"), "--acks", a.acks)
+		return a.checkOnCeph(ctx)
 	}
 	return a.cluster.checkArray(ctx, "--volume", a.Volume(), "--acks", a.acks)
 }

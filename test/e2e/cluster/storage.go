@@ -5,7 +5,10 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -160,6 +163,20 @@ func (a *App) AwaitAckElsewhere(ctx context.Context, host string, since int64) (
 		return first.Host != "", err
 	})
 	return first, err
+}
+
+// checkOnCeph checks copies of the acknowledgements and of the ledger. They are made in this order, because otherwise a
+// line that is acknowledged in between would seem lost.
+func (a *App) checkOnCeph(ctx context.Context) (LedgerReport, error) {
+	acks, ledger := a.acks+".copy", filepath.Join(filepath.Dir(a.acks), "ledger.copy")
+	text, err := os.ReadFile(a.acks)
+	if err != nil {
+		return LedgerReport{}, err
+	}
+	if err := errors.Join(os.WriteFile(acks, text, 0o644), a.cluster.Lab.CopyFromCeph(ctx, a.Volume(), "ledger", ledger)); err != nil {
+		return LedgerReport{}, err
+	}
+	return a.cluster.runLedgerCheck(ctx, "--ledger", ledger, "--acks", acks)
 }
 
 // AwaitProof returns the proof of an open incident of the host.
