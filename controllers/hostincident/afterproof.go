@@ -97,10 +97,9 @@ func hasFlag(c corev1.Container, name string) bool {
 // runAfterProof carries out an action that only makes the failover faster, or that ends a ban. No error of it stops the
 // plan.
 func (r *Reconciler) runAfterProof(ctx context.Context, w *hostState, s plan.Action) {
-	if w.afterProofEnds.IsZero() {
-		w.afterProofEnds = time.Now().Add(afterProofWithin)
-	}
-	ctx, done := context.WithDeadline(ctx, w.afterProofEnds)
+	began := r.Clock.Instant()
+	defer func() { w.afterProofTook += r.Clock.Instant().Sub(began) }()
+	ctx, done := context.WithTimeout(ctx, afterProofWithin-w.afterProofTook)
 	defer done()
 	switch s.Kind {
 	case plan.EndLease:

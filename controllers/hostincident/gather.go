@@ -63,9 +63,9 @@ type hostState struct {
 	ignoredCommand     string        // the current attempt, which the check before its call leaves out
 	restorePoints      map[string]wantedRestorePoint
 	restorePointFailed bool // the API server did not create a VolumeSnapshot, and may do so later
-	// leaders are the Leases in snapshot.Storage.Leaders. afterProofEnds is the deadline of runAfterProof.
+	// leaders are the Leases in snapshot.Storage.Leaders. afterProofTook is the time that runAfterProof has used.
 	leaders        []*coordinationv1.Lease
-	afterProofEnds time.Time
+	afterProofTook time.Duration
 	// startedAt is when gathering began. Nothing in the state was requested earlier.
 	startedAt evidence.Instant
 }
