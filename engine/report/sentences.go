@@ -90,7 +90,7 @@ func describeAction(todo plan.Plan) string {
 
 // notYet says what waits, by [plan.Refusal.What].
 var notYet = map[string]string{
-	"Fence":   "Holdfast has not switched the host off yet",
+	"Fence":   "Holdfast has not fenced the host yet",
 	"Release": "the pods are not released yet",
 	"Return":  "the host is not cleared for new pods yet",
 	"Recover": "the applications have not started elsewhere yet",
