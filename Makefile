@@ -203,7 +203,7 @@ bench-failover: deps components ## Measure failover after the loss of a host aga
 	@$(alone) out/bench $(BENCHFLAGS)
 
 .PHONY: bench-storage
-bench-storage: deps components ## Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 35 minutes).
+bench-storage: deps components ## Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 30 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/bench
 	@$(alone) out/bench storage $(BENCHFLAGS)
