@@ -19,7 +19,7 @@ func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
 	s := newStage(t, &shared.withBMC)
 	d := cluster.Databases[0]
 	d.Name, d.Class, d.Placement = s.name(d.Name), lab.CephClass, cluster.Prefer(s.host, shared.refuges)
-	d.Start = strings.Replace(d.Start, "--no-sync ", "", 1) // unlike the array, Ceph's client caches writes
+	d.Start = strings.Replace(d.Start, "--no-sync ", "", 1)      // unlike the array, Ceph's client caches writes
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitLimit) // with the making of the image
 	defer cancel()
 	s.must(s.StartDatabase(ctx, d))
