@@ -37,13 +37,14 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-// closedPort returns a port without a listener.
+// closedPort returns a port without a listener. It is the local end of a connection, so that no later server gets it.
 func closedPort(t *testing.T) int32 {
-	l := listen(t)
-	if err := l.Close(); err != nil {
+	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", listen(t).Addr().String())
+	if err != nil {
 		t.Fatal(err)
 	}
-	return port(l.Addr())
+	t.Cleanup(func() { _ = conn.Close() })
+	return port(conn.LocalAddr())
 }
 
 // closingServer accepts connections, writes a few words and closes them at once.
