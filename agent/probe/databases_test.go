@@ -47,7 +47,7 @@ func runServer(t *testing.T, prepare, program []string) server {
 		t.Fatal(err)
 	}
 	writeCertificate(t, dir)
-	port := closedPort(t)
+	port := freePort(t)
 	command := func(args []string) *exec.Cmd {
 		for i := range args {
 			args[i] = strings.NewReplacer("DIR", dir, "PORT", strconv.Itoa(int(port))).Replace(args[i])
@@ -425,4 +425,13 @@ func TestEtcdAlarms(t *testing.T) {
 			t.Errorf("with the alarm %s: %+v (%v), want %s: %s", c.alarm, answer, err, c.want, c.state)
 		}
 	}
+}
+
+// freePort returns a port on which a server can listen.
+func freePort(t *testing.T) int32 {
+	l := listen(t)
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return port(l.Addr())
 }

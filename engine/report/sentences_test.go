@@ -53,7 +53,7 @@ func TestNextNamesTheCause(t *testing.T) {
 	for want, todo := range map[string]plan.Plan{
 		"repair the device": {Blocked: "repair the device", Refusals: waits},
 		"Holdfast has not fenced the host yet: silent for 4.3s of 15s (ConfirmAfter)": {Refusals: waits},
-		"the pods stay on the host: it is in maintenance (Maintenance)":                     {Refusals: []plan.Refusal{{What: "Fence", By: "Maintenance", Because: "it is in maintenance"}}},
+		"the pods stay on the host: it is in maintenance (Maintenance)":               {Refusals: []plan.Refusal{{What: "Fence", By: "Maintenance", Because: "it is in maintenance"}}},
 		"Holdfast has not fenced the host yet: an app on the host is in mode Shadow (ModeShadow); in mode Enforce: switching the host off by ipmi": {
 			Refusals: shadow, ShadowActions: []plan.Action{{Kind: plan.SwitchOff, Target: "ipmi"}}},
 		EndsWhen(verdict.Silent): {},
