@@ -1,10 +1,18 @@
 # Copyright The Holdfast Authors.
 # SPDX-License-Identifier: Apache-2.0
 
-VERSION ?= 0.1.0
-IMG ?= holdfast.dev/manager:dev
-WITNESS_IMG ?= holdfast.dev/witness:dev
-# Whether the OLM bundle has the container for fence agents.
+VERSION ?= 0.3.0
+# Where images are pushed, such as REGISTRY=registry.example.com/holdfast. They are named REGISTRY/manager:TAG and REGISTRY/witness:TAG.
+REGISTRY ?=
+TAG ?= dev
+PLATFORMS ?= linux/amd64,linux/arm64
+# Without REGISTRY: the images of the manager and of the witness agent.
+IMG ?= $(or $(REGISTRY),holdfast.dev)/manager:$(TAG)
+WITNESS_IMG ?=
+CONTAINER_TOOL ?= docker
+# Flags for the manager of make run, such as RUNFLAGS=--verbose.
+RUNFLAGS ?=
+# Whether the managers of deploy, install-yaml and bundle have the container for fence agents.
 FENCE_AGENTS ?= false
 # What a test run may take beyond what is written here, such as TESTFLAGS='-run TestDefaults -v'.
 TESTFLAGS ?=
@@ -22,6 +30,10 @@ MUTANTS ?=
 MOTO ?= $(CURDIR)/out/moto/bin/moto_server
 
 pinned = go run ./hack/pinned/cmd/pinned -set tools -into bin
+# If only IMG is given, the other images are beside it: x/manager:v1 gives x/witness:v1, and x/y:v1 gives x/y:v1-witness.
+beside_img = $(if $(findstring /manager:,$(IMG)),$(subst /manager:,/$(1):,$(IMG)),$(IMG)-$(1))
+witness_img = $(or $(WITNESS_IMG),$(call beside_img,witness))
+images = bin/images -platforms '$(PLATFORMS)'
 # The linter vets all code, tests included.
 gotestsum = bin/gotestsum --format pkgname-and-test-fails --hide-summary skipped -- -vet=off
 # Tests that shape the network and start kubelets run one at a time on a machine, whatever the checkout.
@@ -58,25 +70,79 @@ demo: deps ## Watch both promises on a lab of three hosts (root; 20 minutes the 
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@go run ./test/demo $(DEMOFLAGS)
 
-.PHONY: image
-image: ## Build the images of manager and agents as out/manager.tar and out/witness.tar, without a registry or a base image.
-	@mkdir -p out/image
-	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o out/image/manager ./cmd/manager
-	go run ./hack/mkimage/cmd/mkimage -o out/manager.tar -t $(IMG) -entrypoint /manager -user 65532:65532 out/image/manager:/manager:0755
-	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o out/image/witness ./cmd/witness
-	go run ./hack/mkimage/cmd/mkimage -o out/witness.tar -t $(WITNESS_IMG) -entrypoint /witness out/image/witness:/witness:0755
+##@ Install
+
+.PHONY: deploy
+deploy: cluster-answers $(if $(REGISTRY),push) install-yaml ## Install or upgrade Holdfast in kubectl's cluster: build and push the images to REGISTRY, apply, and wait until it works.
+	@hack/deploy out/install.yaml
+
+.PHONY: undeploy
+undeploy: ## Remove Holdfast from kubectl's cluster in the safe order, with its resources and its namespaces.
+	@hack/undeploy
+
+# A wrong kubeconfig must not show only after minutes of building.
+.PHONY: cluster-answers
+cluster-answers:
+	@kubectl get --raw /version >/dev/null
+
+.PHONY: install
+install: ## Install only the CRDs.
+	kubectl apply --server-side -k config/crd
+
+.PHONY: uninstall
+uninstall: ## Delete the CRDs, and so all of Holdfast's resources. If managers are deployed, use undeploy.
+	kubectl delete --ignore-not-found -k config/crd
+
+.PHONY: run
+run: ## Run the manager on this machine, for kubectl's cluster.
+	@hack/run $(RUNFLAGS)
 
 .PHONY: install-yaml
-install-yaml: bin/kustomize ## Write out/install.yaml: everything that kubectl apply needs.
+install-yaml: bin/kustomize $(if $(REGISTRY),bin/images) ## Write out/install.yaml for kubectl apply. With REGISTRY, it names the pushed images by digest.
 	@mkdir -p out
-	bin/kustomize build config/default > out/install.yaml
+	@bin/kustomize build config/$(if $(filter true,$(FENCE_AGENTS)),fence-agents,default) -o out/default.yaml
+ifneq ($(REGISTRY),)
+	$(images) pin '$(REGISTRY)' '$(TAG)' <out/default.yaml >out/install.yaml
+else
+	sed 's#holdfast.dev/manager:dev#$(IMG)#; s#holdfast.dev/witness:dev#$(witness_img)#; s#holdfast.dev/fence-agents:dev#$(call beside_img,fence-agents)#' out/default.yaml >out/install.yaml
+endif
+
+##@ Package
+
+.PHONY: bin/images
+bin/images:
+	@go build -C hack/images -o ../../bin/images .
+
+.PHONY: push
+push: bin/images ## Build the images of manager and witness agent for PLATFORMS, and push them to REGISTRY. It needs no Docker.
+	$(images) push '$(REGISTRY)' '$(TAG)'
+
+.PHONY: image
+image: bin/images ## Build both images for this machine's CPU as out/manager.tar and out/witness.tar, to import them without a registry.
+	@mkdir -p out
+	bin/images archive manager $(IMG) out/manager.tar
+	bin/images archive witness $(or $(WITNESS_IMG),$(or $(REGISTRY),holdfast.dev)/witness:$(TAG)) out/witness.tar
+
+.PHONY: docker-build
+docker-build: ## Build the images IMG and WITNESS_IMG with Docker, or with CONTAINER_TOOL.
+	$(CONTAINER_TOOL) build -t $(IMG) .
+	$(CONTAINER_TOOL) build -t $(witness_img) --target witness .
+
+.PHONY: docker-push
+docker-push: ## Push the images of docker-build.
+	$(CONTAINER_TOOL) push $(IMG)
+	$(CONTAINER_TOOL) push $(witness_img)
+
+.PHONY: bundle-push
+bundle-push: bundle bin/images ## Push the images and the OLM bundle of VERSION to REGISTRY.
+	$(images) push-bundle '$(REGISTRY)' v$(VERSION)
 
 .PHONY: chart
 chart: bin/kustomize ## Write the Helm chart to out.
 	hack/chart $(VERSION) dev out
 
 .PHONY: release
-release: bundle bin/cyclonedx-gomod ## Write all files of the release VERSION to out/release: manifests, chart, images, plugin, checksums.
+release: bundle bin/cyclonedx-gomod bin/images ## Write all files of the release VERSION to out/release: manifests, chart, images, plugin, checksums.
 	hack/release $(VERSION)
 
 ##@ Change
@@ -107,8 +173,14 @@ manifests: bin/controller-gen bin/kustomize ## Generate the CRDs from the API, a
 	cp config/chart/objects/default.yaml config/install.yaml
 
 .PHONY: bundle
-bundle: manifests bin/kustomize bin/operator-sdk ## Generate the OLM bundle from config and the API.
-	hack/bundle $(VERSION) $(FENCE_AGENTS)
+bundle: manifests bin/kustomize bin/operator-sdk $(if $(REGISTRY),bin/images) ## Generate the OLM bundle. With REGISTRY, push its images and name them by digest.
+	PLATFORMS='$(PLATFORMS)' hack/bundle $(VERSION) $(FENCE_AGENTS) '$(REGISTRY)'
+
+.PHONY: docs
+docs: bin/crd-ref-docs ## Generate docs/reference from the API, the programs' flags and the chart's values.
+	bin/crd-ref-docs --log-level ERROR --source-path api/v1alpha1 --config hack/reference/crd-ref-docs.yaml --renderer markdown \
+		--templates-dir hack/reference/templates --output-path docs/reference/api.md
+	go run ./hack/reference docs/reference
 
 ##@ Check
 

@@ -63,7 +63,7 @@ import (
 )
 
 // apiTimeout bounds the requests of the fencer and the canary, which have no watches. A timeout on the other clients
-// would end their watches too. There, HTTP/2 pings detect a dead connection within 10 s (requirement B2).
+// would end their watches too. There, HTTP/2 pings detect a dead connection within 10 s.
 const apiTimeout = 8 * time.Second
 
 type options struct {
@@ -83,18 +83,23 @@ type options struct {
 
 func main() {
 	var o options
-	flag.BoolVar(&o.leaderElect, "leader-elect", false, "elect a leader among the replicas")
-	flag.StringVar(&o.health, "health-probe-bind-address", ":8081", "address of /healthz and /readyz")
-	flag.StringVar(&o.metrics, "metrics-bind-address", "0", "address of /metrics, 0 for none")
-	flag.BoolVar(&o.metricsSecure, "metrics-secure", false, "serve /metrics over HTTPS, and only to users that Kubernetes' RBAC allows to read it")
-	flag.BoolVar(&o.verbose, "verbose", false, "log more")
-	flag.StringVar(&o.apiServers, "api-servers", "", "addresses (host:port, comma-separated) of API servers that the canary tests one by one; empty: the one that the manager uses")
-	flag.StringVar(&o.namespace, "namespace", envOr("POD_NAMESPACE", admission.DefaultNamespace), "namespace of Holdfast and of the Secrets of fence devices")
-	flag.StringVar(&o.name, "name", envOr("POD_NAME", "manager"), "name of this replica, as recorded in status")
-	flag.StringVar(&o.host, "host", os.Getenv("NODE_NAME"), "Node that this replica runs on")
-	flag.StringVar(&o.witnessImage, "witness-image", envOr("RELATED_IMAGE_WITNESS", "holdfast.dev/witness:dev"), "image of the witness agents")
-	flag.StringVar(&o.fenceAgents, "fence-agents-socket", os.Getenv("FENCE_AGENTS_SOCKET"), "socket of the container that runs fence agents; empty: there is none")
-	flag.DurationVar(&o.checkPolicies, "check-policies", 0, "only wait this long for the leader's report that the admission policies are in force, then exit")
+	flag.BoolVar(&o.leaderElect, "leader-elect", false, "Elect a leader among the replicas. Without it, only one manager may run.")
+	flag.StringVar(&o.health, "health-probe-bind-address", ":8081", "The address that serves /healthz and /readyz.")
+	flag.StringVar(&o.metrics, "metrics-bind-address", "0", "The address that serves /metrics. With 0, no metrics are served.")
+	flag.BoolVar(&o.metricsSecure, "metrics-secure", false, "Serve /metrics over HTTPS, and only to users whom RBAC allows to read it.")
+	flag.BoolVar(&o.verbose, "verbose", false, "Log debug messages too.")
+	flag.StringVar(&o.apiServers, "api-servers", "",
+		"HOST:PORT of each API server, separated by commas. The admission policies are tested on each. By default they are tested on the one that the manager uses.")
+	flag.StringVar(&o.namespace, "namespace", envOr("POD_NAMESPACE", admission.DefaultNamespace),
+		"The namespace of Holdfast and of the Secrets of fence devices. POD_NAMESPACE replaces the default.")
+	flag.StringVar(&o.name, "name", envOr("POD_NAME", "manager"), "The name of this replica in status fields. POD_NAME replaces the default.")
+	flag.StringVar(&o.host, "host", os.Getenv("NODE_NAME"), "The node that this replica runs on. The default is NODE_NAME.")
+	flag.StringVar(&o.witnessImage, "witness-image", envOr("RELATED_IMAGE_WITNESS", "holdfast.dev/witness:dev"),
+		"The image of the witness agents. RELATED_IMAGE_WITNESS replaces the default.")
+	flag.StringVar(&o.fenceAgents, "fence-agents-socket", os.Getenv("FENCE_AGENTS_SOCKET"),
+		"The socket of the container that runs fence agents. The default is FENCE_AGENTS_SOCKET. Without one, no fence agent can be used.")
+	flag.DurationVar(&o.checkPolicies, "check-policies", 0,
+		"Run no controllers: wait at most this long for the leader to report that the admission policies are in force, and exit. helm test uses it.")
 	flag.Parse()
 	if err := ignoredFlags(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "manager:", err)

@@ -1,52 +1,61 @@
 images:
-  # Where the images manager, witness and fence-agents are, such as registry.example.com/holdfast.
+  # The registry and path of the images manager, witness and fence-agents, such as registry.example.com/holdfast.
   registry: holdfast.dev
-  # Their tag. Empty means that of this chart's release. Quote it in a file: YAML changes tags such as 0123456 and 1e23456.
+  # The tag of the images. If it is empty, the chart uses the tag of its own release.
+  # Quote it in a values file, because YAML changes tags such as 0123456 and 1e23456.
   tag: ""
-  # Names of Secrets with the registry's credentials. They have to exist in Holdfast's namespace, and in holdfast-witness for the agents.
+  # The names of Secrets with the registry's credentials. They have to exist in Holdfast's namespace, and in
+  # holdfast-witness for the witness agents.
   pullSecrets: []
 
-# Managers, on different hosts. One leads, the others take over.
+# The number of managers, at least 2. They run on different nodes. One is the leader, and another takes over if it fails.
 replicas: 2
 
+# The CPU and memory of each manager.
 resources:
   requests: {cpu: 50m, memory: 128Mi}
   limits: {memory: 512Mi}
-# Nine tenths of resources.limits.memory.
+# The manager's GOMEMLIMIT. Set it to about nine tenths of resources.limits.memory.
 goMemLimit: 450MiB
 
+# The node selector of the managers.
 nodeSelector: {}
-# Added to Holdfast's own.
+# Tolerations of the managers, in addition to Holdfast's own.
 tolerations: []
-# Applies in addition to Holdfast's own, which keeps managers on different hosts, and on Linux with amd64 or arm64.
+# An affinity of the managers. It applies in addition to Holdfast's own, which keeps managers on different nodes, and on
+# Linux with amd64 or arm64.
 affinity: {}
-# Of the managers. Agents run as system-node-critical.
+# The PriorityClass of the managers. Witness agents always run as system-node-critical.
 priorityClassName: holdfast
 
-# Log more.
+# Makes the managers log debug messages too.
 verbose: false
-# HOST:PORT of each API server, if there are several. Holdfast then tests its admission policies on each.
+# HOST:PORT of each API server, if the cluster has several. Holdfast then tests its admission policies on each of them.
 apiServers: []
 
 fenceAgents:
-  # Adds the container that runs fence agents of Pacemaker, for hosts without IPMI and Redfish.
+  # Adds a container to the managers that runs Pacemaker's fence agents. Enable it for a fence device for which Holdfast
+  # has no driver of its own.
   enabled: false
-  # Variables of that container, as in a pod. Agents get those for proxies, and those that begin with AWS_, AZURE_ or GOOGLE_.
+  # Environment variables of that container, in the form of a pod's env. Fence agents get the variables for proxies, and
+  # those that begin with AWS_, AZURE_ or GOOGLE_.
   env: []
-  # Further volumes of the manager's pods, and where that container mounts them.
+  # Further volumes of the managers' pods.
   volumes: []
+  # Where the container for fence agents mounts those volumes.
   volumeMounts: []
-  # For workload identity: annotations of the ServiceAccount holdfast-manager, and further labels of the manager's pods.
+  # Annotations of the ServiceAccount holdfast-manager, for a cloud's workload identity.
   serviceAccountAnnotations: {}
+  # Further labels of the managers' pods, for a cloud's workload identity.
   podLabels: {}
 
 witness:
-  # Adds the namespace, the rights and the quota of the agents, which run only if the GuardConfig asks for them.
-  # If you set this to false later, what is there stays.
+  # Adds the namespace, the RBAC permissions and the quota of the witness agents. The agents themselves run only if the
+  # GuardConfig enables them. If you set this to false later, the objects that exist stay.
   enabled: true
 
 prometheus:
-  # Adds a ServiceMonitor and alerts. Needs the Prometheus operator.
+  # Adds a ServiceMonitor and alerts. It needs the Prometheus operator.
   enabled: false
-  # Labels by which your Prometheus selects them, such as release: prometheus.
+  # The labels by which your Prometheus selects ServiceMonitors and rules, such as release: prometheus.
   labels: {}

@@ -1,13 +1,12 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mkimage writes a container image from files, without a registry, a base image or a daemon.
+// Package mkimage writes the lab's container images from files of this machine. hack/images builds those for users.
 //
-// The image has one layer and the form of "docker save", which containerd, podman and docker import, or that of an OCI image
-// layout for several architectures. Equal input gives equal bytes: entries are sorted, belong to root and are dated 1970-01-01.
+// An image has one layer and the form of "docker save", which containerd imports. Equal input gives equal bytes: entries
+// are sorted, belong to root and are dated 1970-01-01.
 //
-// go-containerregistry would replace only the manifest and the configuration: the layer still has to be written here. It
-// would also compress each layer, which every start of the lab would wait for.
+// go-containerregistry would compress each layer, which every start of the lab would wait for.
 package mkimage
 
 import (
@@ -50,32 +49,13 @@ type Image struct {
 	User string
 	// Labels may be nil.
 	Labels map[string]string
-	// Architecture as Go names it; empty is that of this machine.
-	Architecture string
-	Files        []File
-}
-
-// ParseFile reads "source:/target" or "source:/target:mode", mode in octal.
-func ParseFile(s string) (File, error) {
-	parts := strings.Split(s, ":")
-	if len(parts) < 2 || len(parts) > 3 || parts[0] == "" || !path.IsAbs(parts[1]) {
-		return File{}, fmt.Errorf("file %q: write source:/target or source:/target:mode", s)
-	}
-	f := File{Source: parts[0], Target: path.Clean(parts[1])}
-	if len(parts) == 3 {
-		var mode uint32
-		if _, err := fmt.Sscanf(parts[2], "%o", &mode); err != nil || mode > 0o7777 || mode == 0 {
-			return File{}, fmt.Errorf("file %q: mode %q: write permission bits in octal, such as 0755", s, parts[2])
-		}
-		f.Mode = fs.FileMode(mode)
-	}
-	return f, nil
+	Files  []File
 }
 
 // Write writes the image to out.
 func (i Image) Write(out io.Writer) error {
-	if err := i.checkReference(); err != nil {
-		return err
+	if !strings.Contains(path.Base(i.Reference), ":") {
+		return fmt.Errorf("reference %q: give a name with a tag, such as docker.io/holdfast.dev/manager:dev", i.Reference)
 	}
 	layer, err := i.layer()
 	if err != nil {
@@ -105,27 +85,13 @@ func (i Image) Write(out io.Writer) error {
 	return w.Close()
 }
 
-func (i Image) checkReference() error {
-	if !strings.Contains(path.Base(i.Reference), ":") {
-		return fmt.Errorf("reference %q: give a name with a tag, such as docker.io/holdfast.dev/manager:dev", i.Reference)
-	}
-	return nil
-}
-
 // WriteFile writes the image to a file. The file appears only when it is complete.
-func (i Image) WriteFile(name string) error { return writeFile(name, i.Write) }
-
-// WriteLayoutFile writes the images to a file, as [WriteLayout] does. The file appears only when it is complete.
-func WriteLayoutFile(name string, images []Image) error {
-	return writeFile(name, func(out io.Writer) error { return WriteLayout(out, images) })
-}
-
-func writeFile(name string, write func(io.Writer) error) error {
+func (i Image) WriteFile(name string) error {
 	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+"-")
 	if err != nil {
 		return err
 	}
-	err = errors.Join(write(f), f.Chmod(0o644), f.Close())
+	err = errors.Join(i.Write(f), f.Chmod(0o644), f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), name)
 	}
@@ -144,7 +110,7 @@ func (i Image) config(layerDigest string) ([]byte, error) {
 		Labels     map[string]string `json:"Labels,omitempty"`
 	}
 	return json.Marshal(map[string]any{
-		"architecture": cmp.Or(i.Architecture, runtime.GOARCH),
+		"architecture": runtime.GOARCH,
 		"os":           "linux",
 		"created":      time.Unix(0, 0).UTC().Format(time.RFC3339),
 		"config":       process{Entrypoint: i.Entrypoint, Env: i.Env, User: i.User, WorkingDir: "/", Labels: i.Labels},

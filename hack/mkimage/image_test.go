@@ -30,7 +30,7 @@ func sample(t *testing.T) Image {
 	}
 	return Image{
 		Reference: "docker.io/holdfast.dev/x:dev", Entrypoint: []string{"/manager"}, Env: []string{"PATH=/bin"}, User: "65532:65532",
-		Labels: map[string]string{"k": "v"}, Architecture: "amd64",
+		Labels: map[string]string{"k": "v"},
 		Files: []File{
 			{Source: filepath.Join(dir, "tree"), Target: "/usr/share/x"},
 			{Source: filepath.Join(dir, "manager"), Target: "/manager", Mode: 0o755},
@@ -120,7 +120,7 @@ func TestWriteContent(t *testing.T) {
 	if err := json.Unmarshal(outer[manifest[0].Config], &config); err != nil {
 		t.Fatal(err)
 	}
-	if config.OS != "linux" || config.Architecture != "amd64" || config.Config.User != "65532:65532" ||
+	if config.OS != "linux" || config.Architecture != runtime.GOARCH || config.Config.User != "65532:65532" ||
 		!reflect.DeepEqual(config.Config.Entrypoint, []string{"/manager"}) || config.Config.Labels["k"] != "v" ||
 		!reflect.DeepEqual(config.Config.Env, []string{"PATH=/bin"}) ||
 		!reflect.DeepEqual(config.Rootfs.DiffIDs, []string{"sha256:" + digest(layer)}) {
@@ -165,13 +165,5 @@ func TestRefusesInvalidInput(t *testing.T) {
 	i.Files = append(i.Files, i.Files[1])
 	if err := i.Write(io.Discard); err == nil || !strings.Contains(err.Error(), "/manager: two files") {
 		t.Errorf("two files at one place: %v", err)
-	}
-	for _, bad := range []string{"", "a", "a:b", ":/b", "a:/b:9", "a:/b:0", "a:/b:0755:x"} {
-		if _, err := ParseFile(bad); err == nil {
-			t.Errorf("%q was accepted", bad)
-		}
-	}
-	if f, err := ParseFile("a/b:/c:0755"); err != nil || f != (File{Source: "a/b", Target: "/c", Mode: 0o755}) {
-		t.Errorf("a/b:/c:0755 became %+v, %v", f, err)
 	}
 }

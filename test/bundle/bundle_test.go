@@ -210,8 +210,8 @@ func TestTheIconAndTheImageAreTheOnesOfTheSources(t *testing.T) {
 		}
 	}
 	agents := "holdfast.dev/witness:v" + csv.Spec.Version.String()
-	if len(csv.Spec.RelatedImages) != 1 || csv.Spec.RelatedImages[0].Image != agents {
-		t.Errorf("the related images are %+v, want %s", csv.Spec.RelatedImages, agents)
+	if related := csv.Spec.RelatedImages; len(related) != 2 || related[0].Image != image || related[1].Image != agents {
+		t.Errorf("the related images are %+v, want %s and %s", related, image, agents)
 	}
 	for _, deployment := range csv.Spec.InstallStrategy.StrategySpec.DeploymentSpecs {
 		env := deployment.Spec.Template.Spec.Containers[0].Env

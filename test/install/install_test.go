@@ -2,13 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package install runs the manual's commands for installation, upgrade and removal on a lab, with kubectl, Helm and the
-// Operator Lifecycle Manager, and those for a restore of etcd. It reads the commands from the manual's pages. Images are
-// imported into the hosts, not pulled from a registry, so the lines that begin with docker are left out.
+// Operator Lifecycle Manager, and those for a restore of etcd. It reads the commands from the manual's pages. The images of
+// this checkout are pushed to the lab's registry, and the hosts pull them.
 package install
 
 import (
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -27,14 +29,18 @@ type installer struct {
 	upgrade, awaitUpgrade func()
 	// remove is step 4 of the page on removal.
 	remove func()
+	// undeploy, if it is set, is one command for all steps of that page.
+	undeploy string
 }
 
 func TestKubectl(t *testing.T) {
 	s := newSite(t)
+	s.checkDevelopment()
 	s.checkInstaller(installer{
-		install:         func() { s.manual("README.md", "make install-yaml") },
+		undeploy:        "make undeploy",
+		install:         func() { s.manual("README.md", "make deploy") },
 		installReleased: s.applyReleased,
-		upgrade:         func() { s.manual("docs/upgrade.md", "make install-yaml") },
+		upgrade:         func() { s.manual("docs/upgrade.md", "make deploy") },
 		remove:          func() { s.manual(removalPage, "kubectl delete -f config/install.yaml") },
 	})
 }
@@ -58,7 +64,7 @@ func TestHelm(t *testing.T) {
 func TestOLMV0(t *testing.T) {
 	s := newSite(t, olmSpecs()...)
 	o := s.startOLM()
-	s.shell("make bundle VERSION=" + newVersion)
+	s.pushBundle()
 	s.checkInstaller(installer{
 		install: func() {
 			o.subscribe(newVersion)
@@ -79,7 +85,7 @@ func TestOLMV0(t *testing.T) {
 
 func TestOLMV1(t *testing.T) {
 	s := newSite(t, olmV1Specs()...)
-	s.shell("make bundle VERSION=" + newVersion)
+	s.pushBundle()
 	s.startOLMV1()
 	install := func() {
 		s.applyExtension(newVersion)
@@ -102,7 +108,12 @@ func (s *site) checkInstaller(i installer) {
 	i.install()
 	s.guardLedger()
 	s.manual("docs/spec/witness.md", "WitnessesReady")
-	s.removeAll(i)
+	if i.undeploy == "" {
+		s.removeAll(i)
+	} else {
+		s.shell(i.undeploy + "\n" + i.undeploy) // the second finds nothing
+		s.checkRemoved()
+	}
 
 	i.installReleased()
 	s.guardLedger()
@@ -110,6 +121,11 @@ func (s *site) checkInstaller(i installer) {
 	i.upgrade()
 	if i.awaitUpgrade == nil {
 		s.awaitNewLeader()
+	}
+	if i.undeploy != "" {
+		if out, err := s.run(i.undeploy); err == nil || !strings.Contains(out, "nothing was removed") {
+			s.Fatalf("%s while a pod is held: %s", i.undeploy, out)
+		}
 	}
 	s.checkHeld(pod)
 	s.must(host.StartKubelet(s.deadline()))
@@ -120,6 +136,35 @@ func (s *site) checkInstaller(i installer) {
 	}
 	s.checkFailover(host)
 	s.removeAll(i)
+}
+
+// checkDevelopment runs the targets that kubebuilder's users know for a manager on their own machine.
+func (s *site) checkDevelopment() {
+	s.shell("make install\nkubectl get gsa -A\nmake uninstall")
+	s.checkRemoved()
+	run := s.command("exec hack/run --health-probe-bind-address=0")
+	run.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	s.must(run.Start())
+	stop := sync.OnceFunc(func() {
+		_ = syscall.Kill(-run.Process.Pid, syscall.SIGINT) // as Ctrl-C does
+		_ = run.Wait()
+	})
+	defer stop()
+	s.eventually("kubectl wait gc cluster --for condition=PoliciesEffective --timeout 0")
+	stop()
+	s.shell("make undeploy")
+	s.checkRemoved()
+}
+
+// pushBundle pushes the bundle of this checkout, and checks that it names each of its images by digest.
+func (s *site) pushBundle() {
+	s.manual("docs/install.md", "make bundle-push")
+	csv := s.page("bundle/manifests/holdfast.clusterserviceversion.yaml")
+	for _, image := range []string{"manager", "witness"} {
+		if related := "\n  - image: " + s.registry + "/" + image + "@sha256:"; !strings.Contains(csv, related) || strings.Contains(csv, "holdfast.dev/"+image+":") {
+			s.Fatalf("the bundle names the image %s by a tag, or not in relatedImages", image)
+		}
+	}
 }
 
 func (s *site) applyReleased() {
@@ -152,7 +197,7 @@ func (s *site) holdLedger() (*lab.Host, *corev1.Pod) {
 // awaitNewLeader waits until a manager of this checkout has reported as the leader.
 func (s *site) awaitNewLeader() {
 	s.eventually("kubectl -n holdfast-system get pod $(kubectl get gc cluster -o jsonpath='{.status.leader}' | cut -d/ -f1) " +
-		"-o jsonpath='{.spec.containers[0].image}' | grep :v" + newVersion)
+		"-o jsonpath='{.spec.containers[0].image}' | grep -F " + s.registry)
 }
 
 // checkHeld checks that the same incident still holds the pod, that it cannot be deleted, and that it serves.
@@ -188,13 +233,18 @@ func (s *site) checkLedger() {
 
 const removalPage = "docs/runbooks/remove.md"
 
-// removeAll follows the page on removal. Afterwards nothing of Holdfast may be left, and the ledger has to serve.
+// removeAll follows the page on removal.
 func (s *site) removeAll(i installer) {
 	s.manual(removalPage, "kubectl delete gsa,hostremediations")
 	s.manual(removalPage, "daemonset/holdfast-witness")
 	s.eventually(s.commands(removalPage, "kubectl delete crd")) // the page says to repeat it
 	i.remove()
 	s.manual(removalPage, "for kind in")
+	s.checkRemoved()
+}
+
+// checkRemoved checks that nothing of Holdfast is left, and that the ledger serves.
+func (s *site) checkRemoved() {
 	s.poll(func() (string, bool) {
 		left := slices.DeleteFunc(s.objectsOfHoldfast(), func(name string) bool { return slices.Contains(s.objectsOfLab, name) })
 		return "left after the removal: " + strings.Join(left, " "), len(left) == 0

@@ -6,16 +6,19 @@ package install
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 
+	"github.com/holdfast-dev/holdfast/hack/mkimage"
 	"github.com/holdfast-dev/holdfast/hack/pinned"
+	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/pki"
 )
 
 const (
 	olmV1Dir    = "test/install/olmv1"
 	olmV1Module = "github.com/operator-framework/operator-controller"
-	// registry is in the network namespace of the control plane, as are both programs of OLM v1.
-	registry = "127.0.0.1:5000"
+	// registry is the lab's, as both programs of OLM v1 reach it in the network namespace of the control plane.
+	registry = "127.0.0.1:" + lab.RegistryPort
 )
 
 func olmV1Specs() []pinned.Spec {
@@ -23,7 +26,6 @@ func olmV1Specs() []pinned.Spec {
 	return []pinned.Spec{
 		{Name: "catalogd", Dir: olmV1Dir, Package: olmV1Module + "/cmd/catalogd", Tags: tags},
 		{Name: "operator-controller", Dir: olmV1Dir, Package: olmV1Module + "/cmd/operator-controller", Tags: tags},
-		{Name: "crane", Dir: olmV1Dir, Package: "github.com/google/go-containerregistry/cmd/crane"},
 		opm,
 	}
 }
@@ -52,7 +54,6 @@ kubectl --kubeconfig kubeconfig config set clusters.lab.server https://10.90.0.2
 		env := []string{"env", "HOME=" + home, "KUBECONFIG=" + filepath.Join(home, "kubeconfig"), s.program(name)}
 		s.spawn(name, "control", append(env, args...)...)
 	}
-	start("crane", "registry", "serve", "--address", registry)
 	start("catalogd", "--system-namespace", "olmv1-system", "--cache-dir", filepath.Join(home, "catalogs"),
 		"--catalogs-server-addr", "127.0.0.1:8443", "--external-address", "127.0.0.1:8443",
 		"--tls-cert", server.Cert, "--tls-key", server.Key, "--health-probe-bind-address", "0")
@@ -61,22 +62,25 @@ kubectl --kubeconfig kubeconfig config set clusters.lab.server https://10.90.0.2
 	s.publishImages()
 }
 
-// publishImages pushes the bundles of both versions and their catalog, and has OLM v1 load that.
+// publishImages pushes the released bundle and a catalog of both versions, and has OLM v1 load that.
 func (s *site) publishImages() {
-	for _, version := range []string{releasedVersion, newVersion} {
-		s.pushImage("bundle:v"+version, fmt.Sprintf("$(sed -n 's/^LABEL /-label /p' %s/bundle.Dockerfile) "+
-			"%[1]s/bundle/manifests:/manifests %[1]s/bundle/metadata:/metadata", s.checkoutOf(version)))
+	labels := map[string]string{}
+	for _, label := range labelLine.FindAllStringSubmatch(s.page("../released/bundle.Dockerfile"), -1) {
+		labels[label[1]] = label[2]
 	}
-	catalog := s.writeCatalog("--alpha-image-ref-template '"+registry+"/bundle:v{{.Version}}'", releasedVersion, newVersion)
-	s.pushImage("catalog:latest", "-label operators.operatorframework.io.index.configs.v1=/configs "+catalog+":/configs")
+	s.pushImage("bundle:v"+releasedVersion, labels, mkimage.File{Source: filepath.Join(s.released, "bundle"), Target: "/"})
+	catalog := s.writeCatalog("--alpha-image-ref-template '"+registry+"/holdfast/bundle:v{{.Version}}'", releasedVersion, newVersion)
+	labels = map[string]string{"operators.operatorframework.io.index.configs.v1": "/configs"}
+	s.pushImage("catalog:latest", labels, mkimage.File{Source: catalog, Target: "/configs"})
 	s.shell("kubectl apply -f test/install/testdata/catalog.yaml\nkubectl wait clustercatalog lab --for condition=Serving --timeout 3m")
 }
 
-// pushImage makes an image from arguments of hack/mkimage, and pushes it.
-func (s *site) pushImage(name, content string) {
-	file := filepath.Join(s.dir, "image.tar")
-	s.shell(fmt.Sprintf("go run ./hack/mkimage/cmd/mkimage -o %s -t %s/%s %s", file, registry, name, content))
-	s.eventually(fmt.Sprintf("nsenter --net=%s crane push %s %s/%s", s.Lab.NetNS("control"), file, registry, name))
+var labelLine = regexp.MustCompile(`(?m)^LABEL ([^=]+)=(.*)$`)
+
+func (s *site) pushImage(name string, labels map[string]string, content mkimage.File) {
+	file, reference := filepath.Join(s.dir, "image.tar"), s.registry+"/"+name
+	s.must(mkimage.Image{Reference: reference, Labels: labels, Files: []mkimage.File{content}}.WriteFile(file))
+	s.shell("crane push " + file + " " + reference)
 }
 
 // applyExtension installs a version, or upgrades to it.

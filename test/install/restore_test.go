@@ -21,7 +21,7 @@ var controlPlane = []string{"etcd", "kube-apiserver-1", "kube-controller-manager
 // TestRestoreOfEtcd follows the page on restores, with a snapshot from before a failover.
 func TestRestoreOfEtcd(t *testing.T) {
 	s := newSite(t, etcdutl)
-	s.manual("README.md", "make install-yaml")
+	s.manual("README.md", "make deploy")
 	s.guardLedger()
 	before, err := s.CurrentPod(s.deadline())
 	s.must(err)

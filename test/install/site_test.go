@@ -25,13 +25,10 @@ import (
 const (
 	releasedCommit  = "4637911"
 	releasedVersion = "0.1.0" // of that commit's bundle
-	newVersion      = "0.1.1"
+	newVersion      = "0.3.0"
 )
 
 var helm = pinned.Spec{Name: "helm", Dir: "test/install/helm", Package: "helm.sh/helm/v4/cmd/helm"}
-
-// placeholders fills in what the manual leaves to its reader.
-var placeholders = strings.NewReplacer("REGISTRY", "holdfast.dev", "TAG", "v"+newVersion, "NAMESPACE", cluster.HoldfastNamespace)
 
 // site is a lab with the ledger and without Holdfast, and a shell for it.
 type site struct {
@@ -40,11 +37,13 @@ type site struct {
 	// dir is for files of the test. checkout is a copy of this checkout, in which commands run. released has the
 	// released commit.
 	dir, checkout, released string
+	// registry stands for the reader's own, with its path.
+	registry string
 	// objectsOfLab have Holdfast's name, and exist without Holdfast.
 	objectsOfLab []string
 }
 
-// newSite starts a lab whose hosts have the images of both versions. The programs are in the shell's PATH.
+// newSite starts a lab with a registry, whose hosts have the images of the released commit. The programs are in the shell's PATH.
 func newSite(t *testing.T, programs ...pinned.Spec) *site {
 	s := &site{T: t, dir: t.TempDir()}
 	s.checkout, s.released = filepath.Join(s.dir, "checkout"), filepath.Join(s.dir, "released")
@@ -66,19 +65,18 @@ func newSite(t *testing.T, programs ...pinned.Spec) *site {
 	s.must(os.Mkdir(s.checkout, 0o700))
 	s.shell(fmt.Sprintf("cd %s\ngit ls-files --cached --others --exclude-standard | tar -c -T - | tar -x -C %s\n"+
 		"git archive --prefix released/ %s | tar -x -C %s", root, s.checkout, releasedCommit, s.dir))
-	s.loadImages(s.released, "v"+releasedVersion)
-	s.loadImages(s.checkout, "v"+newVersion)
-	s.loadImages(s.checkout, "dev")
+	s.loadReleasedImages()
+	address, err := s.Lab.Registry(t.Context())
+	s.must(err)
+	s.registry = address + "/holdfast"
 	s.objectsOfLab = s.objectsOfHoldfast()
 	return s
 }
 
-func (s *site) loadImages(checkout, tag string) {
-	s.shell(fmt.Sprintf("make -C %s image IMG=holdfast.dev/manager:%s WITNESS_IMG=holdfast.dev/witness:%[2]s", checkout, tag))
+func (s *site) loadReleasedImages() {
+	s.shell(fmt.Sprintf("make -C %s image IMG=holdfast.dev/manager:v%s WITNESS_IMG=holdfast.dev/witness:v%[2]s", s.released, releasedVersion))
 	for _, image := range []string{"manager", "witness"} {
-		file := filepath.Join(s.dir, image+"-"+tag+".tar") // the lab keeps one image for each file name
-		s.must(os.Rename(filepath.Join(checkout, "out", image+".tar"), file))
-		s.must(s.Lab.LoadImage(s.deadline(), file))
+		s.must(s.Lab.LoadImage(s.deadline(), filepath.Join(s.released, "out", image+".tar")))
 	}
 }
 
@@ -106,10 +104,7 @@ func (s *site) page(name string) string {
 	return string(text)
 }
 
-var (
-	shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
-	dockerLine = regexp.MustCompile(`(?m)^\s*docker .*$`)
-)
+var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
 
 // commands returns the only block of commands on the page that contains the words.
 func (s *site) commands(page, words string) string {
@@ -118,7 +113,8 @@ func (s *site) commands(page, words string) string {
 	if len(blocks) != 1 {
 		s.Fatalf("%s has %d blocks of commands with %q, want one", page, len(blocks), words)
 	}
-	return strings.TrimSpace(placeholders.Replace(dockerLine.ReplaceAllString(blocks[0][1], "")))
+	leftToReader := strings.NewReplacer("registry.example.com/holdfast", s.registry, "NAMESPACE", cluster.HoldfastNamespace)
+	return strings.TrimSpace(leftToReader.Replace(blocks[0][1]))
 }
 
 // manual runs a block of commands of the manual.
@@ -159,16 +155,20 @@ func (s *site) poll(try func() (state string, done bool)) {
 	}
 }
 
-// run stops at the first line that fails. With set -e alone, a shell goes on after a failure on the left of &&.
 func (s *site) run(script string) (string, error) {
+	out, err := s.command(script).CombinedOutput()
+	return string(out), err
+}
+
+// command stops at the first line that fails. With set -e alone, a shell goes on after a failure on the left of &&.
+func (s *site) command(script string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(s.Context(), 20*time.Minute) // make may have to build a tool
-	defer cancel()
+	s.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, "bash", "-ec", strings.ReplaceAll(script, " && ", "\n"))
 	cmd.Dir, cmd.WaitDelay = s.checkout, time.Second
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+s.Lab.Kubeconfig(), "KUBECACHEDIR="+filepath.Join(s.dir, "kubectl"),
+	cmd.Env = append(os.Environ(), "REGISTRY=", "VERSION="+newVersion, "KUBECONFIG="+s.Lab.Kubeconfig(), "KUBECACHEDIR="+filepath.Join(s.dir, "kubectl"),
 		"PATH="+filepath.Join(s.dir, "bin")+":"+filepath.Join(s.Lab.StateDir(), "bin")+":"+os.Getenv("PATH"))
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	return cmd
 }
 
 // deadline returns the context for one wait.

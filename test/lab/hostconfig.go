@@ -212,6 +212,8 @@ oom_score = -999
   snapshotter = %q
   [plugins."io.containerd.cri.v1.images".pinned_images]
     sandbox = %q
+  [plugins."io.containerd.cri.v1.images".registry]
+    config_path = %q
 
 [plugins."io.containerd.cri.v1.runtime"]
   restrict_oom_score_adj = true
@@ -228,7 +230,7 @@ oom_score = -999
       [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc.options]
         BinaryName = %q
         SystemdCgroup = false
-`, containerdSocket, snapshotter(h.lab.dir), pauseImage, h.lab.path("bin"), h.path("etc/net.d"), h.lab.program("runc"))
+`, containerdSocket, snapshotter(h.lab.dir), pauseImage, h.lab.path(registriesDir), h.lab.path("bin"), h.path("etc/net.d"), h.lab.program("runc"))
 }
 
 // snapshotter returns the snapshotter with plain copies where overlays cannot be stacked, as inside a container.

@@ -74,6 +74,9 @@ func installDriver(ctx context.Context, client kubernetes.Interface, class, driv
 	}
 	binding := storagev1.VolumeBindingImmediate
 	storageClass := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: class}, Provisioner: driver, VolumeBindingMode: &binding}
+	if class == "enforcing" {
+		storageClass.Annotations = map[string]string{"storageclass.kubernetes.io/is-default-class": "true"}
+	}
 	_, err = client.StorageV1().StorageClasses().Create(ctx, storageClass, metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("StorageClass %s: %w", class, err)

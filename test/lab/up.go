@@ -247,7 +247,7 @@ func (l *Lab) setUpAccess(ctx context.Context) (certificates, error) {
 		return certificates{}, err
 	}
 	for n, listener := range listeners {
-		if err := l.startForwarder(ctx, n+1, listener); err != nil {
+		if err := l.startForwarder(ctx, fmt.Sprintf("forwarder-%d", n+1), listener, strings.TrimPrefix(apiURL(n+1), "https://")); err != nil {
 			return certificates{}, err
 		}
 	}
@@ -257,18 +257,16 @@ func (l *Lab) setUpAccess(ctx context.Context) (certificates, error) {
 	return l.issueCertificates()
 }
 
-func (l *Lab) startForwarder(ctx context.Context, n int, listener *net.TCPListener) error {
+// startForwarder carries the listener's connections to an address in the namespace of the control plane.
+func (l *Lab) startForwarder(ctx context.Context, name string, listener *net.TCPListener, to string) error {
 	file, err := listener.File()
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	_, err = l.Spawn(ctx, Process{
-		Name: fmt.Sprintf("forwarder-%d", n), Cgroup: l.cgroupName("control"), Files: []*os.File{file},
-		Args: []string{
-			l.program("lab"), "forward", "--listener-fd", "4", "--netns", l.NetNS(controlNS),
-			"--to", strings.TrimPrefix(apiURL(n), "https://"),
-		},
+		Name: name, Cgroup: l.cgroupName("control"), Files: []*os.File{file},
+		Args: []string{l.program("lab"), "forward", "--listener-fd", "4", "--netns", l.NetNS(controlNS), "--to", to},
 	})
 	return err
 }

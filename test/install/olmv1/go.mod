@@ -248,7 +248,6 @@ require (
 )
 
 tool (
-	github.com/google/go-containerregistry/cmd/crane
 	github.com/operator-framework/operator-controller/cmd/catalogd
 	github.com/operator-framework/operator-controller/cmd/operator-controller
 )

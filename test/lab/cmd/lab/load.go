@@ -20,8 +20,45 @@ func init() {
 
 func newImage() *cobra.Command {
 	image := &cobra.Command{Use: "image", Short: "Load container images"}
-	image.AddCommand(newImageLoad())
+	image.AddCommand(newImageLoad(), newImageRegistry(), newImageBusybox())
 	return image
+}
+
+func newImageRegistry() *cobra.Command {
+	return &cobra.Command{
+		Use:   "registry",
+		Short: "Start a registry from which the hosts can pull, and print its address",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			l, err := openLab(cmd)
+			if err != nil {
+				return err
+			}
+			address, err := l.Registry(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return printResult(cmd, map[string]string{"address": address}, address)
+		},
+	}
+}
+
+func newImageBusybox() *cobra.Command {
+	return &cobra.Command{
+		Use:   "busybox",
+		Short: "Install Debian's BusyBox, and load it into every host as the image busybox:stable",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			l, err := openLab(cmd)
+			if err != nil {
+				return err
+			}
+			if err := l.LoadBusybox(cmd.Context()); err != nil {
+				return err
+			}
+			return printResult(cmd, map[string][]string{"loaded": {"busybox:stable"}}, "loaded busybox:stable")
+		},
+	}
 }
 
 func newImageLoad() *cobra.Command {

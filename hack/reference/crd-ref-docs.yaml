@@ -1,0 +1,6 @@
+processor:
+  ignoreTypes: ["List$"]
+  ignoreFields: ["TypeMeta$"]
+  maxDepth: 20
+render:
+  kubernetesVersion: "1.36"
