@@ -9,7 +9,7 @@
 // What it is told to do is journalled by the caller before the call (invariant I2), and what it answers is
 // not believed: the effect is seen by a reading that began after the command, in the Receipt or by a later Observe.
 //
-// The manager sends its commands in controllers/hostincident/switchoff.go.
+// The manager sends its commands in controllers/power.
 package fencing
 
 import (

@@ -31,15 +31,7 @@ func (r *Reconciler) attachmentsOf(ctx context.Context, host forecast.Host) (out
 		used.Writers = append(used.Writers, evidence.Writer{Volumes: p.Volumes})
 	}
 	for i := range all.Items {
-		a, pv := &all.Items[i], corev1.PersistentVolume{}
-		if r.Client.Get(ctx, client.ObjectKey{Name: ptr.Deref(a.Spec.Source.PersistentVolumeName, "")}, &pv, client.UnsafeDisableDeepCopy) != nil || pv.Spec.CSI == nil {
-			continue
-		}
-		seen := evidence.Attachment{Name: a.Name, Volume: pv.Name, Driver: a.Spec.Attacher, Handle: pv.Spec.CSI.VolumeHandle, Attached: a.Status.Attached, Ending: a.DeletionTimestamp != nil,
-			ManyHosts:       slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany) || slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany),
-			DriverFinalizer: slices.ContainsFunc(a.Finalizers, func(f string) bool { return strings.HasPrefix(f, "external-attacher/") }),
-			OwnFinalizer:    slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach)}
-		if used.InUse(seen) {
+		if seen := inventory.DescribeAttachment(ctx, r.Client, &all.Items[i]); seen.Handle != "" && used.InUse(seen) {
 			out = append(out, seen)
 		}
 	}

@@ -46,8 +46,8 @@ type Reconciler struct {
 	cluster      sharedCluster
 	owners       ownerChains
 	// hostPods is by host.
-	hostPods        recentAnswers[hostPods]
-	snapshotClasses recentAnswers[[]snapshotClass]
+	hostPods        observation.Recent[hostPods]
+	snapshotClasses observation.Recent[snapshotClasses]
 	// movesMu lets one app at a time begin a repair for a fault of a host.
 	movesMu sync.Mutex
 	// separateAccounts is true once the controller manager was seen to use a service account for each controller.

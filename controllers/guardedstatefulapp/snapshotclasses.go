@@ -23,6 +23,12 @@ type snapshotClass struct {
 	isDefault    bool
 }
 
+// snapshotClasses is the result of one reading of the cluster's classes.
+type snapshotClasses struct {
+	all []snapshotClass
+	err error
+}
+
 // snapshotClassFindings returns why a restore point that the app asks for could not be taken. Classes that cannot be read
 // give no finding.
 func (r *Reconciler) snapshotClassFindings(ctx context.Context, s *state) (out []v1alpha1.Finding) {
@@ -33,7 +39,11 @@ func (r *Reconciler) snapshotClassFindings(ctx context.Context, s *state) (out [
 	add := func(problem string) {
 		out = append(out, finding(v1alpha1.ReasonSnapshotClassMissing, "", "a failover would take no restore point %s, or remove spec.onHostLoss.restorePoint", problem))
 	}
-	classes, err := r.snapshotClasses.get("", r.Clock.Instant(), func() ([]snapshotClass, error) { return r.readSnapshotClasses(ctx) })
+	read := r.snapshotClasses.Get("", r.Clock.Instant(), answerMaxAge, func() (read snapshotClasses) {
+		read.all, read.err = r.readSnapshotClasses(ctx)
+		return read
+	})
+	classes, err := read.all, read.err
 	if inventory.SnapshotsUnsupported(err) || apierrors.IsNotFound(err) {
 		add("because the cluster has no VolumeSnapshotClasses: install the snapshot controller with its definitions")
 	}

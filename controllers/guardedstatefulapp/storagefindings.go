@@ -67,11 +67,17 @@ func (s *state) piraeusFinding() v1alpha1.Finding {
 	return exempt.finding(v1alpha1.ReasonStorageFailoverRefused, "%s: leave the failover to Holdfast with the pods' annotation %s, or to Piraeus with spec.mode Observe", refused, piraeusExempt)
 }
 
+// answerMaxAge is how long all apps share what was read past the cache. A failure is kept too, so that a missing permission
+// costs few requests.
+const answerMaxAge = 2 * time.Minute
+
 // storagePodsOn reads the pods of a host from the API server's cache. It finds nothing if they cannot be read.
 func (r *Reconciler) storagePodsOn(ctx context.Context, host string) hostPods {
-	found, _ := r.hostPods.get(host, r.Clock.Instant(), func() (found hostPods, err error) {
+	return r.hostPods.Get(host, r.Clock.Instant(), answerMaxAge, func() (found hostPods) {
 		var pods corev1.PodList
-		err = r.Live.List(ctx, &pods, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}, client.MatchingFields{inventory.IndexPodNode: host})
+		if r.Live.List(ctx, &pods, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}, client.MatchingFields{inventory.IndexPodNode: host}) != nil {
+			return found
+		}
 		for i := range pods.Items {
 			switch p := &pods.Items[i]; {
 			case p.Labels["longhorn.io/component"] == "instance-manager":
@@ -80,9 +86,8 @@ func (r *Reconciler) storagePodsOn(ctx context.Context, host string) hostPods {
 				found.piraeusFailsOver = true
 			}
 		}
-		return found, err
+		return found
 	})
-	return found
 }
 
 // staysDespite reports whether a pod tolerates a NoExecute taint without limit. Kubernetes goes by the first toleration

@@ -57,10 +57,11 @@ func (r *Reconciler) gatherDetach(ctx context.Context, w *hostState) {
 // otherVolumes returns the volumes on the host that no app guards; see [evidence.Snapshot.OtherVolumes].
 func (r *Reconciler) otherVolumes(ctx context.Context, w *hostState) (out []evidence.Volume) {
 	detachable := map[[2]string]bool{} // by driver and handle
-	for i, a := range w.attached {
-		v := evidence.Volume{Claim: *a.Spec.Source.PersistentVolumeName}
-		if handle, many := r.describeVolume(ctx, v.Claim); !many && (hasAttacherFinalizer(&w.attached[i]) || a.DeletionTimestamp != nil && !a.Status.Attached) {
-			v.Driver, detachable[[2]string{a.Spec.Attacher, handle}] = a.Spec.Attacher, true
+	for i := range w.attached {
+		a := inventory.DescribeAttachment(ctx, r.Client, &w.attached[i])
+		v := evidence.Volume{Claim: a.Volume}
+		if !a.ManyHosts && (a.DriverFinalizer || a.Ending && !a.Attached) {
+			v.Driver, detachable[[2]string{a.Driver, a.Handle}] = a.Driver, true
 		}
 		if !slices.ContainsFunc(w.snapshot.Attachments, func(guarded evidence.Attachment) bool { return guarded.Name == a.Name }) {
 			out = append(out, v)
@@ -78,22 +79,6 @@ func (r *Reconciler) otherVolumes(ctx context.Context, w *hostState) (out []evid
 		}
 	}
 	return out
-}
-
-// describeVolume returns a CSI driver's name for a PersistentVolume, and whether several hosts may attach it. One that
-// cannot be read counts as such.
-func (r *Reconciler) describeVolume(ctx context.Context, name string) (handle string, manyHosts bool) {
-	var pv corev1.PersistentVolume
-	if err := r.Client.Get(ctx, client.ObjectKey{Name: name}, &pv, client.UnsafeDisableDeepCopy); err != nil || pv.Spec.CSI == nil {
-		return "", true
-	}
-	return pv.Spec.CSI.VolumeHandle, slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany) || slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany)
-}
-
-// hasAttacherFinalizer reports whether the attachment has a finalizer of Kubernetes' external-attacher, which runs beside
-// the CSI driver.
-func hasAttacherFinalizer(a *storagev1.VolumeAttachment) bool {
-	return slices.ContainsFunc(a.Finalizers, func(f string) bool { return strings.HasPrefix(f, "external-attacher/") })
 }
 
 // detachVolumes is the Off command of a method that detaches. It adds Holdfast's finalizer to the attachments, checks the

@@ -30,7 +30,7 @@ func (r *Reconciler) gatherPlaces(ctx context.Context, w *hostState) {
 		if writer.Finished || w.policy.Stays(writer.App) {
 			continue
 		}
-		writer.NoOtherHost = r.places.get(writer.UID, r.Clock.Instant(), placeMaxAge, func() (why string) {
+		writer.NoOtherHost = r.places.Get(writer.UID, r.Clock.Instant(), placeMaxAge, func() (why string) {
 			if _, err := r.read(ctx, func(c context.Context) (err error) {
 				why, err = others.WhyNone(c, w.pods[writer.UID], w.workloadOf(writer.App))
 				return err

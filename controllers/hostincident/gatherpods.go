@@ -178,17 +178,14 @@ func volumesOf(attached []storagev1.VolumeAttachment) []string {
 
 // gatherAttachments adds the guarded volumes that are attached to the host, whether or not a pod uses them.
 func (r *Reconciler) gatherAttachments(ctx context.Context, w *hostState, attached []storagev1.VolumeAttachment, guards inventory.GuardingApps, concerned map[string]inventory.App) {
-	for _, a := range attached {
-		seen := evidence.Attachment{Name: a.Name, Volume: *a.Spec.Source.PersistentVolumeName, Driver: a.Spec.Attacher, Attached: a.Status.Attached, Ending: a.DeletionTimestamp != nil,
-			DriverFinalizer: hasAttacherFinalizer(&a), OwnFinalizer: slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach)}
-		if a.Status.DetachError != nil {
-			seen.DetachError = a.Status.DetachError.Message
+	for i := range attached {
+		a, guardedBy := &attached[i], ""
+		for _, app := range guards.OfVolume(*a.Spec.Source.PersistentVolumeName) {
+			concerned[app.Key()], guardedBy = *app, app.Key()
 		}
-		for _, app := range guards.OfVolume(seen.Volume) {
-			concerned[app.Key()], seen.App = *app, app.Key()
-		}
-		if seen.App != "" || a.Labels[v1alpha1.LabelGuardedVolume] != "" || seen.OwnFinalizer { // nobody may guard it any more
-			seen.Handle, seen.ManyHosts = r.describeVolume(ctx, seen.Volume)
+		if guardedBy != "" || a.Labels[v1alpha1.LabelGuardedVolume] != "" || slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach) { // nobody may guard it any more
+			seen := inventory.DescribeAttachment(ctx, r.Client, a)
+			seen.App = guardedBy
 			w.snapshot.Attachments = append(w.snapshot.Attachments, seen)
 		}
 	}

@@ -57,7 +57,7 @@ func (r *Reconciler) terminatedByKarpenter(ctx context.Context, n *corev1.Node) 
 	if n.DeletionTimestamp == nil || !slices.Contains(n.Finalizers, v1alpha1.FinalizerNode) || slices.Contains(n.Finalizers, admission.KarpenterFinalizer) {
 		return false
 	}
-	return r.nodeClaims.get("", r.Clock.Instant(), reportsMaxAge, func() map[string]int {
+	return r.nodeClaims.Get("", r.Clock.Instant(), reportsMaxAge, func() map[string]int {
 		list, claims := &unstructured.UnstructuredList{}, map[string]int{}
 		list.SetGroupVersionKind(nodeClaimList)
 		r.listReports(ctx, list)
@@ -72,7 +72,7 @@ func (r *Reconciler) terminatedByKarpenter(ctx context.Context, n *corev1.Node) 
 // reportedGoneAt returns when the cloud controller manager last said that the instance of a Node does not exist. It is zero if
 // it has not. The controller repeats its Event as long as the Node exists, so nothing has to be journalled.
 func (r *Reconciler) reportedGoneAt(ctx context.Context, n *corev1.Node) time.Time {
-	return r.goneEvents.get("", r.Clock.Instant(), reportsMaxAge, func() map[types.UID]time.Time {
+	return r.goneEvents.Get("", r.Clock.Instant(), reportsMaxAge, func() map[types.UID]time.Time {
 		list, latest := &corev1.EventList{}, map[types.UID]time.Time{}
 		r.listReports(ctx, list, client.InNamespace(metav1.NamespaceDefault), client.MatchingFields{"reason": admission.ReasonDeletingNode})
 		for _, e := range list.Items {

@@ -75,9 +75,9 @@ type Reconciler struct {
 	phases        phaseTimes
 	maintenances  maintenanceHistory
 	machines      machineHistory
-	places        recentAnswers[string]
-	goneEvents    recentAnswers[map[types.UID]time.Time]
-	nodeClaims    recentAnswers[map[string]int]
+	places        observation.Recent[string]
+	goneEvents    observation.Recent[map[types.UID]time.Time]
+	nodeClaims    observation.Recent[map[string]int]
 	// observingSince is when this process became the leader, or when its own view was last found bad. Silence of a host
 	// counts only from then on.
 	observingSince atomic.Int64

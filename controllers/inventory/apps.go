@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package inventory answers questions that several controllers ask: which pods are guarded, by which apps, on which
-// volumes, with which policy, and by which device their host is fenced. It changes nothing in the cluster.
+// volumes, and with which policy. The only change that it makes to the cluster is the eviction of a pod.
 package inventory
 
 import (

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package hostincident
+package observation
 
 import (
 	"maps"
@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// recentAnswers has answers that are too expensive to ask for in every reconcile. The zero value is ready to use.
-type recentAnswers[T any] struct {
+// Recent has answers that are too expensive to ask for in every reconcile. The zero value is ready to use.
+type Recent[T any] struct {
 	mu  sync.Mutex
 	all map[string]recentAnswer[T]
 }
@@ -22,8 +22,8 @@ type recentAnswer[T any] struct {
 	at    evidence.Instant
 }
 
-// get returns an answer that is younger than maxAge, or asks for a new one.
-func (r *recentAnswers[T]) get(key string, now evidence.Instant, maxAge time.Duration, ask func() T) T {
+// Get returns an answer that is younger than maxAge, or asks for a new one. The caller must not change it.
+func (r *Recent[T]) Get(key string, now evidence.Instant, maxAge time.Duration, ask func() T) T {
 	old := func(_ string, a recentAnswer[T]) bool { return now.Sub(a.at) >= maxAge }
 	r.mu.Lock()
 	a, known := r.all[key]
