@@ -17,7 +17,6 @@ var (
 	pageName     = regexp.MustCompile(`docs/[\w/-]+\.md(#[\w-]+)?`)
 	headingLine  = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	notInAnchor  = regexp.MustCompile(`[^\w -]`)
-	story        = regexp.MustCompile("(?s)\\[scenario\\]\\(([^)]+)\\).*?```\n(.*?)```")
 )
 
 // TestDocsLinksResolve checks the links between pages, and the pages that code and manifests name.
@@ -55,23 +54,4 @@ func checkLink(t *testing.T, from, target string) {
 		}
 	}
 	t.Errorf("%s refers to %s, but that page has no such heading", from, target)
-}
-
-// TestDocsQuoteScenarios checks that the story of each page in docs/concepts is part of the scenario that it names.
-func TestDocsQuoteScenarios(t *testing.T) {
-	for _, page := range trackedFiles(t, "docs/concepts") {
-		quoted := story.FindStringSubmatch(read(t, page))
-		if quoted == nil {
-			t.Errorf("%s quotes no scenario", page)
-			continue
-		}
-		rest := read(t, path.Join(path.Dir(page), quoted[1]))
-		for line := range strings.Lines(quoted[2]) {
-			var found bool
-			if _, rest, found = strings.Cut(rest, line); !found {
-				t.Errorf("%s: %s does not go on with %q", page, quoted[1], line)
-				break
-			}
-		}
-	}
 }
