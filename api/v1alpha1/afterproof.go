@@ -5,29 +5,30 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// AfterProof records what was done so that the storage does not wait for a host that is proven to be down. See
-// docs/spec/after-proof.md.
+// AfterProof records what Holdfast did so that the storage does not wait for a node that is proven to be down.
 type AfterProof struct {
-	// InspectedAt is when Holdfast looked for the CSI controllers and plugins of the host. It does so once.
+	// InspectedAt is when Holdfast searched for the node's CSI controllers and plugins, which it does once.
 	InspectedAt *metav1.Time `json:"inspectedAt,omitempty"`
-	// Leases are the leader Leases that CSI controllers on the host held.
+	// Leases are the leader Leases that CSI controllers on the node held.
 	// +listType=map
 	// +listMapKey=name
 	Leases []LeaderLease `json:"leases,omitempty"`
-	// Bans are the blocklist entries for the host's storage clients.
+	// Bans are the storage's blocklist entries for the node's clients.
 	// +listType=map
 	// +listMapKey=class
 	Bans []Ban `json:"bans,omitempty"`
-	// DriverBan is set if the CSI driver bans the host by itself.
+	// DriverBan is set if ceph-csi bans the node by itself.
 	DriverBan *DriverBan `json:"driverBan,omitempty"`
 }
 
-// LeaderLease is the Lease of a CSI controller that ran on the lost host.
+// LeaderLease is the leader Lease of a CSI controller that ran on the lost node. Holdfast deletes it, so that another
+// replica can lead at once.
 type LeaderLease struct {
-	// Name is "namespace/name".
+	// Name is the Lease as "namespace/name".
 	Name string `json:"name"`
-	// Ended is true if Holdfast has deleted the Lease. Otherwise Message says why it could not.
-	Ended   bool   `json:"ended,omitempty"`
+	// Ended is true if Holdfast has deleted the Lease.
+	Ended bool `json:"ended,omitempty"`
+	// Message says why the Lease was not deleted.
 	Message string `json:"message,omitempty"`
 }
 
@@ -36,21 +37,22 @@ type LeaderLease struct {
 type BanState string
 
 const (
-	// BanIntended: journalled; the NetworkFence may or may not exist.
+	// BanIntended means that the ban is recorded. The NetworkFence may or may not exist.
 	BanIntended BanState = "Intended"
-	// BanRequested: the NetworkFence exists, and csi-addons has not confirmed it.
+	// BanRequested means that the NetworkFence exists, and csi-addons has not confirmed the ban yet.
 	BanRequested BanState = "Requested"
-	// BanInForce: csi-addons has confirmed the ban.
+	// BanInForce means that csi-addons has confirmed the ban.
 	BanInForce BanState = "InForce"
-	// BanLifting: Holdfast waits until csi-addons confirms the end of the ban.
+	// BanLifting means that Holdfast waits until csi-addons confirms the end of the ban.
 	BanLifting BanState = "Lifting"
-	// BanLifted: csi-addons has confirmed it.
+	// BanLifted means that csi-addons has confirmed the end of the ban.
 	BanLifted BanState = "Lifted"
-	// BanFailed: the API server refused a dry run, so no NetworkFence was created.
+	// BanFailed means that the API server refused a dry run, so no NetworkFence was created.
 	BanFailed BanState = "Failed"
 )
 
-// Ban is one NetworkFence of csi-addons, journalled before it is created.
+// Ban is one NetworkFence of csi-addons, which makes the storage refuse the node's clients. Holdfast records the ban
+// before creating the NetworkFence.
 type Ban struct {
 	// Class is the NetworkFenceClass.
 	Class string `json:"class"`
@@ -59,7 +61,8 @@ type Ban struct {
 	// Addresses are the IP addresses that are banned.
 	// +listType=set
 	Addresses []string `json:"addresses"`
-	State     BanState `json:"state"`
+	// State is how far the ban, or its lifting, has got.
+	State BanState `json:"state"`
 	// Since is when the ban reached its state.
 	Since metav1.Time `json:"since"`
 	// Message is the last error.
@@ -68,7 +71,7 @@ type Ban struct {
 
 // DriverBan is the ban that ceph-csi sets when it detaches a volume from a Node that is out of service.
 type DriverBan struct {
-	// Plugin is the host's pod that has the flag --enable-fencing, as "namespace/name".
+	// Plugin is the node's pod that has the flag --enable-fencing, as "namespace/name".
 	Plugin string `json:"plugin"`
 	// Until is the time before which ceph-csi does not lift the ban.
 	Until metav1.Time `json:"until"`

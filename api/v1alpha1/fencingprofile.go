@@ -5,113 +5,131 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// SecretReference names a Secret in Holdfast's own namespace. For security, it cannot refer to other namespaces.
+// SecretReference names a Secret in Holdfast's own namespace. For security, it cannot refer to another namespace.
 type SecretReference struct {
+	// Name of a Secret in Holdfast's namespace.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name"`
 }
 
-// IdentityCheck says how Holdfast checks that a fence device belongs to its host.
+// IdentityCheck says how Holdfast checks that a fence device belongs to the node for which it is listed.
 // +kubebuilder:validation:Enum=SystemUUID;AddressOnly
 type IdentityCheck string
 
 // The values of IdentityCheck.
 const (
-	IdentityCheckSystemUUID  IdentityCheck = "SystemUUID"
+	// IdentityCheckSystemUUID requires the device to report the Node's system UUID, or the pinned one, before every
+	// command and with every reading. A drill can verify a device that reports none. This is the default.
+	IdentityCheckSystemUUID IdentityCheck = "SystemUUID"
+	// IdentityCheckAddressOnly trusts the address. A wrong address can then power off another machine, and the node's
+	// pods are released while they still write. It is for devices whose UUID is missing, is a placeholder, or changes
+	// at each start.
 	IdentityCheckAddressOnly IdentityCheck = "AddressOnly"
 )
 
-// HostDevice is the fence device of one host.
+// HostDevice is the fence device of one node.
 type HostDevice struct {
+	// NodeName is the name of the Node.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	NodeName string `json:"nodeName"`
-	// Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-	// BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
+	// Address is the device's IP address or DNS name. It may have a port, or be a URL as a browser shows it. IPMI
+	// ignores the port of the web interface. For the driver metal3 it is NAMESPACE/NAME of the BareMetalHost. It is
+	// required, except for ec2, for some fence agents, and if the method has an address.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Address string `json:"address,omitempty"`
-	// CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
-	// agent it has a key for each secret parameter.
+	// CredentialsSecretRef replaces the method's Secret for this node.
 	CredentialsSecretRef *SecretReference `json:"credentialsSecretRef,omitempty"`
-	// PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+	// PinnedSystemUUID is the UUID that the device must report. The default is the Node's status.nodeInfo.systemUUID.
 	// Set it if the two always differ, and verify it at the machine.
 	// +kubebuilder:validation:MaxLength=64
 	PinnedSystemUUID string `json:"pinnedSystemUUID,omitempty"`
-	// IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
-	// device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
-	// device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
-	// UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
-	// off another machine instead of the host.
+	// IdentityCheck says how Holdfast checks that the device belongs to the node. With SystemUUID, the default, the
+	// device must report the Node's system UUID or the pinned one, unless it reports none and a drill has verified it.
+	// AddressOnly trusts the address: a wrong address can then power off another machine, and the node's pods are
+	// released while they still write.
 	IdentityCheck IdentityCheck `json:"identityCheck,omitempty"`
-	// Options of the driver that differ from the method's, such as the fingerprint of the device's certificate.
+	// Options of the driver for this node, such as the fingerprint of the device's certificate. They take precedence
+	// over the method's options.
 	// +kubebuilder:validation:MaxProperties=16
 	Options map[string]string `json:"options,omitempty"`
 }
 
-// HostTemplate describes the device of every selected host that is not listed in hosts. In its values,
-// ${metadata.name}, ${metadata.labels['KEY']}, ${metadata.annotations['KEY']}, ${status.addresses['InternalIP']} and
-// ${spec.providerID} stand for fields of the Node. ${spec.providerID.last} is the part of the provider ID after its
-// last slash.
+// HostTemplate describes the device of every selected node that is not listed in hosts. Its values may refer to fields
+// of the Node.
 type HostTemplate struct {
+	// Address is the address of each node's device, as in hosts. It may refer to fields of the Node.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
-	Address       string        `json:"address,omitempty"`
+	Address string `json:"address,omitempty"`
+	// IdentityCheck is as in hosts. The default is SystemUUID. With AddressOnly, a wrong address can power off another
+	// machine.
 	IdentityCheck IdentityCheck `json:"identityCheck,omitempty"`
+	// Options of the driver for each node. Their values may refer to fields of the Node.
 	// +kubebuilder:validation:MaxProperties=16
 	Options map[string]string `json:"options,omitempty"`
 }
 
-// DeviceMethod controls fence devices through one of the manager's drivers.
+// DeviceMethod controls one fence device of each node through a driver of the manager.
 // +kubebuilder:validation:XValidation:rule="self.driver in ['agent', 'metal3', 'ec2'] || has(self.credentialsSecretRef) || !has(self.hostTemplate) && has(self.hosts) && self.hosts.all(h, has(h.credentialsSecretRef))",message="a host has no credentials: set credentialsSecretRef, or credentialsSecretRef in every one of hosts"
 // +kubebuilder:validation:XValidation:rule="self.driver in ['agent', 'ec2'] || has(self.address) || (!has(self.hosts) || self.hosts.all(h, has(h.address))) && (!has(self.hostTemplate) || has(self.hostTemplate.address))",message="a host has no device: set address in every one of hosts, and in hostTemplate"
 // +kubebuilder:validation:XValidation:rule="self.driver == 'ec2' || has(self.address) || has(self.hosts) || has(self.hostTemplate)",message="no host has a device: set hosts or hostTemplate, or address for vsphere and proxmox"
 // +kubebuilder:validation:XValidation:rule="!has(self.address) || self.driver in ['ec2', 'proxmox', 'vsphere']",message="only ec2, proxmox and vsphere have one address for all hosts: set address in hosts or hostTemplate"
 type DeviceMethod struct {
-	// Driver is the name of the driver: ipmi, redfish, metal3, ec2, vsphere, proxmox or agent.
+	// Driver is ipmi, redfish, metal3, ec2, vsphere, proxmox, or agent for a fence agent of Pacemaker.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Driver string `json:"driver"`
-	// Address is that of the API of a cloud or a hypervisor, which is the device of all selected hosts. Their machines
-	// follow from their Nodes. For ec2 it is by default the public endpoint of each instance's region.
+	// Address is the API endpoint of a cloud or a hypervisor, which serves all selected nodes. Only ec2, vsphere and
+	// proxmox take it. They find each machine by its Node. For ec2, the default is the public endpoint of each
+	// instance's region.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Address string `json:"address,omitempty"`
-	// Port of the devices. By default it is the usual one of the protocol.
+	// Port of the devices. The default is the usual port of the driver's protocol.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port,omitempty"`
-	// Options of the driver, without secrets.
+	// Options of the driver for all nodes. Do not put secrets here.
 	// +kubebuilder:validation:MaxProperties=16
 	Options map[string]string `json:"options,omitempty"`
-	// CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
-	// a fence agent it has a key for each secret parameter. Without one, ec2 uses the identity of the manager's pod.
+	// CredentialsSecretRef names the Secret for all nodes that have none of their own. The Secret has the keys username
+	// and password. For a fence agent it has a key for each secret parameter. Without a Secret, ec2 uses the identity
+	// of the manager's pod.
 	CredentialsSecretRef *SecretReference `json:"credentialsSecretRef,omitempty"`
+	// Hosts lists the device of each node.
 	// +listType=map
 	// +listMapKey=nodeName
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=5000
 	Hosts []HostDevice `json:"hosts,omitempty"`
-	// HostTemplate is for hosts that are not listed.
+	// HostTemplate describes the device of every selected node that is not listed in hosts. In its values,
+	// ${metadata.name}, ${metadata.labels['KEY']}, ${metadata.annotations['KEY']}, ${status.addresses['InternalIP']}
+	// and ${spec.providerID} stand for fields of the Node. ${spec.providerID.last} is the part of the provider ID after
+	// its last slash.
 	HostTemplate *HostTemplate `json:"hostTemplate,omitempty"`
 }
 
-// IPMIMethod speaks IPMI 2.0 over LAN (lanplus) to a BMC.
+// IPMIMethod controls BMCs by IPMI 2.0 over LAN (lanplus). It is a shorter way to write a device with the driver ipmi.
 // +kubebuilder:validation:XValidation:rule="self.hosts.all(h, has(h.address))",message="a host has no device: set address in every one of hosts"
 // +kubebuilder:validation:XValidation:rule="has(self.credentialsSecretRef) || self.hosts.all(h, has(h.credentialsSecretRef))",message="a host has no credentials: set credentialsSecretRef, or credentialsSecretRef in every one of hosts"
 type IPMIMethod struct {
+	// Port is the UDP port of the BMCs.
 	// +kubebuilder:default=623
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port,omitempty"`
 	// CipherSuite is 3 (HMAC-SHA1, AES-128) or 17 (HMAC-SHA256, AES-128). Most BMCs support 3. Use 17 if the BMC offers
-	// it.
+	// it. Holdfast does not fall back to the other suite.
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Enum=3;17
 	CipherSuite int32 `json:"cipherSuite,omitempty"`
-	// CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password.
+	// CredentialsSecretRef names the Secret for all nodes that have none of their own. The Secret has the keys username
+	// and password.
 	CredentialsSecretRef *SecretReference `json:"credentialsSecretRef,omitempty"`
+	// Hosts lists the BMC of each node.
 	// +listType=map
 	// +listMapKey=nodeName
 	// +kubebuilder:validation:MinItems=1
@@ -119,9 +137,10 @@ type IPMIMethod struct {
 	Hosts []HostDevice `json:"hosts"`
 }
 
-// DetachMethod fences a host by detaching its guarded volumes. The host stays on.
+// DetachMethod fences a node by detaching its guarded volumes. The node stays on. Drills skip such a method.
 type DetachMethod struct {
-	// Drivers are the CSI drivers whose detach cuts a host off from a volume without that host's help.
+	// Drivers are the names of CSI drivers whose detach cuts a node off from a volume without the node's help. Drivers
+	// for which that is known to be false, such as those of Ceph and Longhorn, are refused.
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
@@ -131,39 +150,47 @@ type DetachMethod struct {
 	Drivers []string `json:"drivers"`
 }
 
-// FencingMethod is one way to fence a host.
+// FencingMethod is one way to fence a node, which alone is enough to prove that the node cannot write. A method has
+// exactly one of ipmi, device, devices and detach.
 // +kubebuilder:validation:XValidation:rule="self.timeoutSeconds >= 20 || (!has(self.device) || self.device.driver != 'agent') && (!has(self.devices) || self.devices.all(d, d.driver != 'agent'))",message="fence agents are slow: set timeoutSeconds to 20 or more, and settleSeconds not lower"
 // +kubebuilder:validation:XValidation:rule="(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1 : 0) + (has(self.devices) ? 1 : 0) + (has(self.detach) ? 1 : 0) == 1",message="a method has one kind of device: set either ipmi or device or devices or detach"
 // +kubebuilder:validation:XValidation:rule="self.settleSeconds >= self.timeoutSeconds",message="settleSeconds must not be shorter than timeoutSeconds: raise settleSeconds or lower timeoutSeconds"
 type FencingMethod struct {
+	// Name identifies the method in status, events and messages. It must be unique over all levels.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Name string `json:"name"`
 	// TimeoutSeconds limits one call to the device. An Off command that gets no answer in time is recorded as Unclear.
+	// If the leader dies during a call, the next leader may wait this long. Fence agents need 20 or more.
 	// +kubebuilder:default=5
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=120
 	TimeoutSeconds int32 `json:"timeoutSeconds,omitempty"`
-	// SettleSeconds is how long an accepted Off command may take. If the device still reads On after that, the attempt
-	// is Superseded.
+	// SettleSeconds is how long an accepted Off command may take to have its effect. If the device still reads On after
+	// that time, the attempt is Superseded and another may follow. It must not be shorter than timeoutSeconds.
 	// +kubebuilder:default=20
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=600
-	SettleSeconds int32         `json:"settleSeconds,omitempty"`
-	IPMI          *IPMIMethod   `json:"ipmi,omitempty"`
-	Device        *DeviceMethod `json:"device,omitempty"`
-	// Devices are several devices of each host that must all be off, such as the outlets of two power supplies.
+	SettleSeconds int32 `json:"settleSeconds,omitempty"`
+	// IPMI controls BMCs by IPMI 2.0 over LAN. It is a shorter way to write a device with the driver ipmi.
+	IPMI *IPMIMethod `json:"ipmi,omitempty"`
+	// Device controls one fence device of each node through a driver, such as redfish.
+	Device *DeviceMethod `json:"device,omitempty"`
+	// Devices are several devices of each node that must all be off, such as the outlets of two power supplies.
+	// Holdfast commands them together.
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=2
 	// +kubebuilder:validation:MaxItems=4
 	Devices []DeviceMethod `json:"devices,omitempty"`
-	// Detach needs no device. It gives the proof Detached, which the profile and the apps have to accept by minimumProof.
+	// Detach fences a node by detaching its guarded volumes, and needs no device. The node stays on. The profile and
+	// the apps must accept this with minimumProof: Detached.
 	Detach *DetachMethod `json:"detach,omitempty"`
 }
 
-// FencingLevel is a group of methods. Levels are tried in order, and the first usable method is commanded.
+// FencingLevel is a group of methods. Holdfast goes through the levels in order, and commands the first usable method.
 type FencingLevel struct {
+	// Methods are the ways to fence a node at this level.
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MinItems=1
@@ -171,119 +198,138 @@ type FencingLevel struct {
 	Methods []FencingMethod `json:"methods"`
 }
 
-// Right says whether apps may do something.
+// Right says whether the settings of an app may have a certain effect on its node.
 // +kubebuilder:validation:Enum=Allow;Deny
 type Right string
 
 // The values of Right.
 const (
+	// RightAllow lets the settings of apps have the effect.
 	RightAllow Right = "Allow"
-	RightDeny  Right = "Deny"
+	// RightDeny keeps the settings of apps from having the effect.
+	RightDeny Right = "Deny"
 )
 
-// AppRights says what apps may decide about the power of their host.
+// AppRights says what apps may decide about the power of their node.
 type AppRights struct {
-	// PreventFence, if Allow, lets the most careful app on a host decide whether and when it is switched off. If Deny,
-	// the host is switched off as soon as one app in mode Enforce asks for that.
+	// PreventFence says whether one app can prevent or delay a fence that another app on the node asks for. With Allow,
+	// the most careful app decides whether and when the node is powered off. With Deny, one app in mode Enforce that
+	// asks for a fence is enough, and the shortest wait counts.
 	// +kubebuilder:default=Allow
 	PreventFence Right `json:"preventFence,omitempty"`
-	// FenceLivingHost, if Deny, ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps, so that only a host
-	// without any sign of life is switched off.
+	// FenceLivingHost says whether apps can have a node powered off that still shows signs of life. With Deny, Holdfast
+	// ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps.
 	// +kubebuilder:default=Allow
 	FenceLivingHost Right `json:"fenceLivingHost,omitempty"`
 }
 
-// Floors are lower limits for the timings of all apps on these hosts.
+// Floors are lower limits for the timings of all apps on the selected nodes.
 type Floors struct {
+	// ConfirmAfterSeconds is the shortest silence after which Holdfast powers off a node whose power is on, whatever
+	// its apps ask for. To keep kernel crash dumps, allow enough time for a dump and a reboot.
 	// +kubebuilder:default=5
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	ConfirmAfterSeconds int32 `json:"confirmAfterSeconds,omitempty"`
 }
 
-// AfterRelease says what happens to a host that Holdfast switched off.
+// AfterRelease says what happens to a node that Holdfast has powered off, once its pods are released to start
+// elsewhere.
 // +kubebuilder:validation:Enum=PowerOn;StayOff
 type AfterRelease string
 
 const (
-	// AfterReleasePowerOn switches the host on again once its pods are released.
+	// AfterReleasePowerOn powers the node on again.
 	AfterReleasePowerOn AfterRelease = "PowerOn"
-	// AfterReleaseStayOff leaves it off until somebody switches it on.
+	// AfterReleaseStayOff leaves the node off until somebody powers it on.
 	AfterReleaseStayOff AfterRelease = "StayOff"
 )
 
-// FencingProfileSpec says which devices fence which hosts.
+// FencingProfileSpec says which devices fence which nodes.
 // +kubebuilder:validation:XValidation:rule="self.levels.all(l, l.methods.all(m, self.levels.exists_one(o, o.methods.exists(n, n.name == m.name))))",message="levels[].methods[].name must be unique over all levels: rename one of the methods"
 type FencingProfileSpec struct {
-	// NodeSelector selects the hosts. Listing a host under a method does not select it. If two profiles select a host,
-	// neither fences it.
+	// NodeSelector selects the nodes of this profile, and must not be empty. Listing a node under a method does not
+	// select it. If two profiles select a node, neither fences it.
 	// +kubebuilder:validation:XValidation:rule="(has(self.matchLabels) && self.matchLabels.size() > 0) || (has(self.matchExpressions) && self.matchExpressions.size() > 0)",message="nodeSelector is empty and would choose every host: set matchLabels or matchExpressions"
 	NodeSelector metav1.LabelSelector `json:"nodeSelector"`
+	// Levels are groups of fencing methods, in order of preference. Holdfast commands the first usable method.
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=8
 	Levels []FencingLevel `json:"levels"`
+	// Floors are lower limits for the timings of all apps on the selected nodes.
 	// +kubebuilder:default={confirmAfterSeconds: 5}
 	Floors Floors `json:"floors,omitempty,omitzero"`
+	// MinimumProof is the weakest proof that apps on the selected nodes may accept. PowerOff needs a fence device, or a
+	// machine that is gone. SelfFenced also allows a hardware watchdog, Attested also a HostAttestation, and Detached
+	// also detached volumes. An app must accept the proof too, in onHostLoss.minimumProof.
 	// +kubebuilder:default=PowerOff
 	MinimumProof MinimumProof `json:"minimumProof,omitempty"`
-	// AfterRelease says whether a host that Holdfast switched off is switched on again once its pods are released.
+	// AfterRelease says what happens to a node that Holdfast has powered off, once its pods are released to start
+	// elsewhere. PowerOn powers the node on again. StayOff leaves it off.
 	// +kubebuilder:default=PowerOn
 	AfterRelease AfterRelease `json:"afterRelease,omitempty"`
-	// AwaitRebootSeconds is how long a host gets to come back by itself before it is fenced: after it announced its
-	// shutdown, after a power outage that hit other hosts too, or if its pods can run on no other host.
+	// AwaitRebootSeconds is how long a node gets to come back by itself before Holdfast fences it. It applies after the
+	// node has announced its shutdown, after a power outage that hit other nodes too, and if the node's pods can run
+	// nowhere else. Set it above your slowest boot.
 	// +kubebuilder:default=600
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
 	AwaitRebootSeconds int32 `json:"awaitRebootSeconds,omitempty"`
-	// Apps limits what the settings of one app can do to the others on its host.
+	// Apps limits what the settings of one app can do to the other apps on its node.
 	// +kubebuilder:default={preventFence: Allow}
 	Apps AppRights `json:"apps,omitempty,omitzero"`
-	// CheckEverySeconds is how often each device is read while nothing is wrong.
+	// CheckEverySeconds is how often Holdfast reads each device to check that it is ready. A device that fails is read
+	// every 10 s. The device of a fence agent is read at most every 10 minutes, or every minute while it fails.
 	// +kubebuilder:default=60
 	// +kubebuilder:validation:Minimum=5
 	// +kubebuilder:validation:Maximum=3600
 	CheckEverySeconds int32 `json:"checkEverySeconds,omitempty"`
-	// Drills tests the devices of each host regularly. By default only requested drills are carried out.
+	// Drills schedules regular tests of the devices, for which each node is drained and shut down in turn. If it is
+	// unset, a drill runs only on request.
 	Drills *DrillSchedule `json:"drills,omitempty"`
 }
 
-// DrillSchedule says when hosts are drained, shut down and switched on again, to test their devices. One host is tested
-// at a time.
+// DrillSchedule says when nodes are drained, shut down and powered on again to test their fence devices. One node is
+// tested at a time. The nodes need witness agents.
 type DrillSchedule struct {
-	// EveryDays is the number of days between two drills of a host.
+	// EveryDays is the number of days between two drills of a node.
 	// +kubebuilder:default=90
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=3650
 	EveryDays int32 `json:"everyDays,omitempty"`
-	// FromHour is when the first drill of a day may begin, in UTC.
+	// FromHour is the hour of the day, in UTC, from which drills may begin.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=23
 	FromHour int32 `json:"fromHour"`
-	// UntilHour is the hour, in UTC, from which no more drills begin. It may be on the next day.
+	// UntilHour is the hour, in UTC, from which no more drills begin. An hour before fromHour is on the next day. If
+	// both hours are equal, drills may begin at any time.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=23
 	UntilHour int32 `json:"untilHour"`
 }
 
-// HostReadiness says whether one host could be fenced now.
+// HostReadiness says whether one method could fence one node now.
 type HostReadiness struct {
+	// NodeName is the name of the Node.
 	NodeName string `json:"nodeName"`
-	// Ready is True or False.
-	Ready   string `json:"ready"`
-	Reason  string `json:"reason"`
+	// Ready is True if the method could fence the node now, and False otherwise.
+	Ready string `json:"ready"`
+	// Reason names the state, such as DeviceReady or DeviceUnreadable.
+	Reason string `json:"reason"`
+	// Message describes the problem, or names the checks that are turned off.
 	Message string `json:"message,omitempty"`
-	// Power is On, Off, Gone or Unreadable.
+	// Power is what the device last read: On, Off, Gone or Unreadable.
 	Power string `json:"power,omitempty"`
-	// Identity is Matches, Differs or Unchecked.
+	// Identity says whether the device reported the node's identity: Matches, Differs or Unchecked.
 	Identity string `json:"identity,omitempty"`
-	// Method that was read.
+	// Method is the name of the method.
 	Method string `json:"method,omitempty"`
-	// Device that was read: its address, with port and plug if they are set.
+	// Device is the device's address, with port and plug if they are set.
 	Device string `json:"device,omitempty"`
-	// OnInBoot is the host's boot in which this device last read On.
+	// OnInBoot is the node's boot ID at the time when this device last read On.
 	OnInBoot string `json:"onInBoot,omitempty"`
-	// Account is the cloud's account and region in which the machine read On in that boot.
+	// Account is the cloud account and region in which the machine read On in that boot.
 	Account string `json:"account,omitempty"`
 	// LastGoodRead is when the device last answered with the right identity.
 	LastGoodRead *metav1.Time `json:"lastGoodRead,omitempty"`
@@ -295,54 +341,66 @@ type DrillStep string
 
 // The steps of a drill.
 const (
-	DrillDraining         DrillStep = "Draining"
+	// DrillDraining means that Holdfast cordons and drains the node.
+	DrillDraining DrillStep = "Draining"
+	// DrillAwaitingShutdown means that Holdfast waits for the node to shut down.
 	DrillAwaitingShutdown DrillStep = "AwaitingShutdown"
-	// DrillTesting: the devices may have been commanded.
-	DrillTesting        DrillStep = "Testing"
+	// DrillTesting means that Holdfast sends an Off command to each device that has turned off with the node.
+	DrillTesting DrillStep = "Testing"
+	// DrillAwaitingReturn means that Holdfast powers the node on, and waits for it.
 	DrillAwaitingReturn DrillStep = "AwaitingReturn"
-	DrillPassed         DrillStep = "Passed"
-	DrillFailed         DrillStep = "Failed"
-	// DrillRefused: the host was not shut down.
+	// DrillPassed means that the drill has verified the node's devices, and the node is back.
+	DrillPassed DrillStep = "Passed"
+	// DrillFailed means that a device is wrong or broken, or that the node did not come back.
+	DrillFailed DrillStep = "Failed"
+	// DrillRefused means that the node was not shut down. The drill's message says why.
 	DrillRefused DrillStep = "Refused"
 )
 
-// Drill is a test of one host's fence devices.
+// Drill is a test that shows whether a node's fence devices work and belong to that node.
 type Drill struct {
-	// Request is the value of the annotation that requested the drill. A scheduled drill keeps the last request's
-	// value.
-	Request  string    `json:"request"`
-	NodeName string    `json:"nodeName"`
-	Step     DrillStep `json:"step"`
+	// Request is the value of the annotation guard.holdfast.dev/drill that requested the drill. A scheduled drill keeps
+	// the value of the last request.
+	Request string `json:"request"`
+	// NodeName is the node that is tested.
+	NodeName string `json:"nodeName"`
+	// Step is the current step of the drill, or its result.
+	Step DrillStep `json:"step"`
 	// StepAt is when the step began.
 	StepAt metav1.Time `json:"stepAt"`
 	// Scheduled is true if spec.drills started the drill.
 	Scheduled bool `json:"scheduled,omitempty"`
-	// Message says what the drill waits for, or why it failed.
+	// Message says what the drill waits for, or why it failed or was refused.
 	Message string `json:"message"`
-	// BootID is the host's boot at the start.
+	// BootID is the node's boot ID when the drill began.
 	BootID string `json:"bootID,omitempty"`
-	// SystemUUID is the host's machine at the start.
+	// SystemUUID is the node's system UUID when the drill began.
 	SystemUUID string `json:"systemUUID,omitempty"`
-	// Methods has the result for each method, once the host is told to shut down.
+	// Methods has the result for each method, once the node has been told to shut down.
 	// +listType=atomic
 	Methods []DrillMethod `json:"methods,omitempty"`
-	// Cordoned is true while the drill keeps the host cordoned.
-	Cordoned   bool         `json:"cordoned,omitempty"`
-	StartedAt  metav1.Time  `json:"startedAt"`
+	// Cordoned is true while the drill keeps the node cordoned.
+	Cordoned bool `json:"cordoned,omitempty"`
+	// StartedAt is when the drill began.
+	StartedAt metav1.Time `json:"startedAt"`
+	// FinishedAt is when the drill ended.
 	FinishedAt *metav1.Time `json:"finishedAt,omitempty"`
 }
 
 // DrillMethod is what a drill has found out about the device of one method.
 type DrillMethod struct {
-	// NodeName is the host for which the profile lists the device. It is not the drilled host if the two were swapped.
+	// NodeName is the node for which the profile lists the device. It differs from the tested node if the devices of
+	// the two nodes were swapped.
 	NodeName string `json:"nodeName"`
-	Method   string `json:"method"`
+	// Method is the name of the method.
+	Method string `json:"method"`
 	// Device is the device's address, with port and plug if they are set.
 	Device string `json:"device,omitempty"`
-	// TurnedOff is true if the device has turned off together with the drilled host. It is commanded on again.
+	// TurnedOff is true if the device has turned off together with the tested node. Holdfast powers such a device on
+	// again.
 	TurnedOff bool `json:"turnedOff,omitempty"`
-	// Result is empty at first, and Commanded while the Off command may be under way. It ends as Works, as Broken if a
-	// command has failed, as Wrong if the device is not the host's, or as Untested.
+	// Result is empty at first, and Commanded while the Off command may be under way. It ends as Works, Broken (a
+	// command has failed), Wrong (the device is another machine's) or Untested.
 	Result string `json:"result,omitempty"`
 	// Message says why the result is not Works.
 	Message string `json:"message,omitempty"`
@@ -350,59 +408,73 @@ type DrillMethod struct {
 	OffMilliseconds int64 `json:"offMilliseconds,omitempty"`
 }
 
-// RefutedDevice is a device that a drill has shown not to belong to a host.
+// RefutedDevice is a device that a drill has shown not to belong to a node.
 type RefutedDevice struct {
+	// NodeName is the node for which the profile lists the device.
 	NodeName string `json:"nodeName"`
-	Method   string `json:"method"`
+	// Method is the name of the method.
+	Method string `json:"method"`
 	// Device is the device's address, with port and plug if they are set.
 	Device string `json:"device"`
 	// Message says what the drill has seen.
 	Message string `json:"message"`
 }
 
-// VerifiedDevice is a device that a drill has shown to belong to a host.
+// VerifiedDevice is a device that a drill has shown to belong to a node.
 type VerifiedDevice struct {
+	// NodeName is the name of the Node.
 	NodeName string `json:"nodeName"`
-	Method   string `json:"method"`
+	// Method is the name of the method.
+	Method string `json:"method"`
 	// Device is the device's address, with port and plug if they are set. If it changes, a new drill is needed.
-	Device     string      `json:"device"`
-	SystemUUID string      `json:"systemUUID"`
-	At         metav1.Time `json:"at"`
+	Device string `json:"device"`
+	// SystemUUID identifies the machine that was tested.
+	SystemUUID string `json:"systemUUID"`
+	// At is when the drill verified the device.
+	At metav1.Time `json:"at"`
 	// OffMilliseconds is the time from the Off command until the device read Off.
 	OffMilliseconds int64 `json:"offMilliseconds,omitempty"`
 }
 
-// FencingProfileStatus says whether the hosts could be fenced now.
+// FencingProfileStatus says whether the selected nodes could be fenced now.
 type FencingProfileStatus struct {
+	// ObservedGeneration is the generation of the spec that this status describes.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+	// Conditions sum up the profile. Ready is True if it selects nodes, and all of them could be fenced now.
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	Hosts      int32              `json:"hosts"`
-	Ready      int32              `json:"ready"`
-	Unready    int32              `json:"unready"`
+	// Hosts is the number of selected nodes.
+	Hosts int32 `json:"hosts"`
+	// Ready is the number of nodes that could be fenced now.
+	Ready int32 `json:"ready"`
+	// Unready is the number of nodes that could not be fenced now.
+	Unready int32 `json:"unready"`
+	// Readiness has one entry for each node: its first method that is ready, or the reason why the node cannot be
+	// fenced.
 	// +listType=map
 	// +listMapKey=nodeName
 	Readiness []HostReadiness `json:"readiness,omitempty"`
-	// OtherMethods has the same for the hosts' further methods, at most 500. Those that are not ready come first.
+	// OtherMethods has entries for the nodes' further methods, at most 500. Those that are not ready come first.
 	// +listType=atomic
 	OtherMethods []HostReadiness `json:"otherMethods,omitempty"`
 	// LastDrill is when a drill last passed.
 	LastDrill *metav1.Time `json:"lastDrill,omitempty"`
 	// Drill is the current or most recent drill.
 	Drill *Drill `json:"drill,omitempty"`
-	// DrillFailedAt is when a drill failed. Scheduled drills are suspended until a requested drill passes.
+	// DrillFailedAt is when a drill last failed. Scheduled drills are suspended until a requested drill passes.
 	DrillFailedAt *metav1.Time `json:"drillFailedAt,omitempty"`
-	// Verified has the devices that drills have shown to belong to their hosts.
+	// Verified lists the devices that drills have shown to belong to their nodes.
 	// +listType=atomic
 	Verified []VerifiedDevice `json:"verified,omitempty"`
-	// Refuted has the devices that drills have shown not to belong to their hosts. They are not used, whatever their
-	// identityCheck, until a drill has verified them.
+	// Refuted lists the devices that drills have shown not to belong to their nodes. Holdfast does not use them,
+	// whatever their identityCheck, until a drill has verified them.
 	// +listType=atomic
 	Refuted []RefutedDevice `json:"refuted,omitempty"`
 }
 
-// FencingProfile says which devices fence which hosts, and whether they could do so now.
+// FencingProfile says how Holdfast fences a set of nodes: through which devices, such as BMCs, it powers off a lost
+// node so that the node cannot write any more. The status says whether that would work now.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,shortName=fp,categories=holdfast
@@ -415,8 +487,10 @@ type FencingProfile struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
+	// Spec says which devices fence which nodes.
 	Spec FencingProfileSpec `json:"spec"`
-	// Status is written by the manager. Until then its observedGeneration is -1, so that Flux waits.
+	// Status says whether the selected nodes could be fenced now. Until the manager has written it, observedGeneration
+	// is -1, so that tools such as Flux wait.
 	// +kubebuilder:default={"observedGeneration":-1,"hosts":0,"ready":0,"unready":0}
 	Status FencingProfileStatus `json:"status,omitempty,omitzero"`
 }

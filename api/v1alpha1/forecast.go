@@ -3,31 +3,34 @@
 
 package v1alpha1
 
-// Outcome is what becomes of a pod whose host dies.
+// Outcome is what becomes of a pod whose node dies.
 type Outcome string
 
 const (
-	// OutcomeMoves means that the pod starts on another host without a person.
+	// OutcomeMoves means that the pod starts on another node, and nobody has to help.
 	OutcomeMoves Outcome = "Moves"
-	// OutcomeRestartsInPlace means that the pod can run on no other host. It starts again when its host has booted, and
-	// Holdfast switches a host that hangs off and on.
+	// OutcomeRestartsInPlace means that the pod starts again on the same node once that has booted, usually because it
+	// can run on no other. If the node hangs, Holdfast powers it off and on.
 	OutcomeRestartsInPlace Outcome = "RestartsInPlace"
-	// OutcomeStaysHeld means that the pod stays down until a person acts or the host comes back by itself.
+	// OutcomeStaysHeld means that the pod stays down until a person acts, or until the node comes back by itself.
 	OutcomeStaysHeld Outcome = "StaysHeld"
 )
 
-// Forecast says what would become of a pod if its host died now. A host may lose its power or hang, and the worse of
-// the two counts.
+// Forecast says what would become of a pod if its node died now. A node can lose its power or hang, and the forecast
+// gives the worse of the two results.
 type Forecast struct {
-	// Outcome is Moves, RestartsInPlace or StaysHeld.
+	// Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
+	// or the node is back).
 	Outcome Outcome `json:"outcome"`
-	Host    string  `json:"host"`
-	// Reason is a word in CamelCase for what decides the outcome, for example NoFencingMethod.
-	Reason  string `json:"reason"`
+	// Host is the node that the forecast is about.
+	Host string `json:"host"`
+	// Reason names what decides the outcome, such as Fenced or NoFencingMethod.
+	Reason string `json:"reason"`
+	// Message explains the outcome.
 	Message string `json:"message"`
-	// WithinSeconds is the longest time until the pod serves again, by the settings. It does not include the boot of a
-	// host. It is absent if the pod stays held.
+	// WithinSeconds is the longest time that the settings allow until the pod serves again, without the boot of a node.
+	// It is absent if that time has no bound, as for a pod that stays held.
 	WithinSeconds int32 `json:"withinSeconds,omitempty"`
-	// NoOtherHost says why the pod can run on no other host. It is absent if it can.
+	// NoOtherHost says why the pod can run on no other node. It is absent if the pod can.
 	NoOtherHost string `json:"noOtherHost,omitempty"`
 }

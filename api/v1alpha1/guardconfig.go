@@ -5,124 +5,134 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// FenceBudget limits how many running hosts are switched off within a sliding window, for the whole cluster.
+// FenceBudget limits how many running nodes Holdfast powers off within a sliding time window, in the whole cluster.
 type FenceBudget struct {
-	// Count is the number of running hosts that may be switched off in the window. Several commands for one host count
-	// once. Zero allows none.
+	// Count is the number of running nodes that may be powered off within the window. Several commands for one node
+	// count once. 0 allows none.
 	// +kubebuilder:default=2
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=100
 	Count int32 `json:"count"`
+	// WindowSeconds is the length of the sliding window.
 	// +kubebuilder:default=3600
 	// +kubebuilder:validation:Minimum=60
 	// +kubebuilder:validation:Maximum=604800
 	WindowSeconds int32 `json:"windowSeconds,omitempty"`
 }
 
-// Blindness says when the manager distrusts its own view of the cluster.
+// Blindness says when the manager suspects its own view of the cluster, instead of the nodes that seem to have failed.
+// The verdict is then Blind.
 type Blindness struct {
-	// StaleHostsPercent is the share of hosts with a late lease at which the manager distrusts its view. At least two
-	// hosts must be late. A host is then fenced only if its device reads Off.
+	// StaleHostsPercent is the share of nodes with a late kubelet Lease at which the manager distrusts its view. At
+	// least two nodes must be late. A node is then fenced only if its fence device reads Off.
 	// +kubebuilder:default=50
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	StaleHostsPercent int32 `json:"staleHostsPercent,omitempty"`
-	// APISilentSeconds is how long the manager may go without a successful read from the API server. After that, it
-	// fences nothing.
+	// APISilentSeconds is how long the manager may go without a successful read from the API server. After that time,
+	// it fences nothing until the API server answers again.
 	// +kubebuilder:default=5
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=300
 	APISilentSeconds int32 `json:"apiSilentSeconds,omitempty"`
 }
 
-// IncidentRetention says which closed incidents are kept. Open incidents are always kept, as are incidents that the
-// fence budget still counts.
+// IncidentRetention says how long closed HostIncidents are kept. Open incidents are always kept, and so are incidents
+// that the fence budget still counts.
 type IncidentRetention struct {
 	// PerNode is how many closed incidents are kept for each node. The oldest are deleted first.
 	// +kubebuilder:default=10
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1000
 	PerNode int32 `json:"perNode,omitempty"`
-	// MaxAgeSeconds is how long a closed incident is kept after its status.lastObserved, regardless of perNode.
+	// MaxAgeSeconds is how long a closed incident is kept at most, counted from its status.lastObserved. The default is
+	// 30 days.
 	// +kubebuilder:default=2592000
 	// +kubebuilder:validation:Minimum=3600
 	// +kubebuilder:validation:Maximum=315360000
 	MaxAgeSeconds int32 `json:"maxAgeSeconds,omitempty"`
 }
 
-// Witness configures the witness agents, which run on every host if enabled.
+// Witness configures the witness agents. A witness agent is Holdfast's optional process on each node. It reports which
+// other nodes it can reach, and which parts of its own node work.
 // +kubebuilder:validation:XValidation:rule="self.gossipPort != self.port",message="gossipPort and port are both TCP ports of the host: they must differ"
 type Witness struct {
-	// Enabled runs a witness agent on every host.
+	// Enabled runs a witness agent on every node.
 	// +kubebuilder:default=false
 	Enabled bool `json:"enabled,omitempty"`
-	// GossipPort is the UDP and TCP port for gossip between agents.
+	// GossipPort is the TCP and UDP port on which witness agents reach each other. It must be free on every node: pods
+	// that use it as a host port are evicted.
 	// +kubebuilder:default=7948
 	// +kubebuilder:validation:Minimum=1024
 	// +kubebuilder:validation:Maximum=65535
 	GossipPort int32 `json:"gossipPort,omitempty"`
-	// Port is the TCP port on which managers connect to agents.
+	// Port is the TCP port on which managers connect to witness agents. It must be free on every node: pods that use it
+	// as a host port are evicted.
 	// +kubebuilder:default=7947
 	// +kubebuilder:validation:Minimum=1024
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port,omitempty"`
-	// RuntimeSocket is where agents look for the container runtime first. Its directory is mounted into their pods, as
-	// are the socket directories of containerd, k3s, RKE2, CRI-O and k0s. Each agent uses the runtime that runs its own
-	// pod.
+	// RuntimeSocket is the socket that witness agents try first to reach the container runtime. They also try the usual
+	// sockets of containerd, k3s, RKE2, CRI-O and k0s, and use the runtime that runs their own pod. The directories of
+	// all these sockets are mounted into their pods.
 	// +kubebuilder:default="/run/containerd/containerd.sock"
 	// +kubebuilder:validation:MaxLength=100
 	// +kubebuilder:validation:Pattern=`^(/[A-Za-z0-9_-][A-Za-z0-9._-]*){2,}$`
 	RuntimeSocket string `json:"runtimeSocket,omitempty"`
-	// KubeletUnit is the kubelet's systemd unit, such as kubelet.service. Setting it gives agents access to the system
-	// D-Bus, so that they can restart the kubelet (onKubeletFailure.repair). Without it they restart nothing. If
-	// another known unit runs the kubelet, the agent uses that unit. A unit that also runs the control plane is never
-	// restarted.
+	// KubeletUnit is the kubelet's systemd unit, such as kubelet.service. Setting it gives witness agents access to the
+	// system D-Bus, so that they can restart the kubelet for apps with onKubeletFailure.repair. If it is unset, they
+	// restart nothing. Where another known unit runs the kubelet, that unit is used. A unit that also runs the control
+	// plane is never restarted.
 	// +kubebuilder:validation:MaxLength=100
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9:_.@-]+\.service$`
 	KubeletUnit string `json:"kubeletUnit,omitempty"`
-	// AwaitKubeletLease makes every proof of a host's loss wait until a running kubelet would have renewed its lease.
-	// With Kubernetes' defaults that is 11 s after the last renewal. By default, a proof waits only for the Lease of
-	// the host's agent, which is faster. That requires an agent that could have renewed its Lease.
+	// AwaitKubeletLease makes every proof of a node's loss wait until a running kubelet would have renewed its Lease,
+	// which is 11 s after the last renewal with Kubernetes' defaults. If it is false, a proof waits only for the faster
+	// Lease of the node's witness agent, provided that the agent could have renewed that Lease.
 	// +kubebuilder:default=false
 	AwaitKubeletLease bool `json:"awaitKubeletLease,omitempty"`
-	// ResetConnections makes agents end TCP connections to the pods of a host that is proven lost. They do so for two
-	// minutes after each pod's release. It gives agents the capabilities NET_ADMIN and NET_RAW.
+	// ResetConnections makes witness agents end TCP connections to the pods of a node that is proven lost, so that
+	// clients reconnect at once. They do so for two minutes after each pod's release. The setting gives them the
+	// capabilities NET_ADMIN and NET_RAW.
 	// +kubebuilder:default=true
 	ResetConnections *bool `json:"resetConnections,omitempty"`
-	// AnnounceShutdowns makes each agent announce its host's shutdown as soon as systemd-logind reports it. Holdfast
-	// then waits for the reboot instead of fencing the host. It gives agents access to the system D-Bus.
+	// AnnounceShutdowns makes each witness agent announce its node's shutdown as soon as systemd-logind reports it.
+	// Holdfast then waits for the reboot instead of fencing the node. The setting gives witness agents access to the
+	// system D-Bus.
 	// +kubebuilder:default=true
 	AnnounceShutdowns *bool `json:"announceShutdowns,omitempty"`
-	// Watchdog makes agents arm a hardware watchdog on every host with a matching device. Without it no host fences
-	// itself. It makes the agents privileged. You must then replace agents yourself, because stopping one may reset its
-	// host.
+	// Watchdog makes witness agents arm a hardware watchdog, which resets a node that loses contact with the API
+	// server. If it is unset, no node resets itself. The setting makes the witness agents privileged. You must then
+	// replace them yourself, because stopping one may reset its node.
 	Watchdog *WitnessWatchdog `json:"watchdog,omitempty"`
 }
 
-// WitnessWatchdog is a hardware watchdog. It resets a host whose agent cannot write to the API server for too long.
+// WitnessWatchdog is a hardware watchdog. It resets a node whose witness agent cannot write to the API server for too
+// long.
 // +kubebuilder:validation:XValidation:rule="self.device.matches('^/dev/watchdog[0-9]+$')",message="watchdog.device must be /dev/watchdogN with its number, as /dev/watchdog0: list those of a host with ls /sys/class/watchdog"
 // +kubebuilder:validation:XValidation:rule="self.identities.all(i, i.matches('^[^, ]([^,]*[^, ])?$'))",message="watchdog.identities: one has a comma, or a space at an end: give each as cat /sys/class/watchdog/watchdog0/identity prints it"
 // +kubebuilder:validation:XValidation:rule="self.identities.all(i, !['software', 'softdog', 'virtual', 'virtio', 'qemu', 'i6300esb', 'ib700', 'kvm', 'xen', 'hyper-v', 'hyperv', 'vmware', 'vbox', 'powervm', 'pseries', 'diag288', 'z/vm'].exists(v, i.lowerAscii().contains(v)))",message="watchdog.identities names software or a virtual machine's device, which is never armed: give those of hardware that you have seen reset a host"
 type WitnessWatchdog struct {
-	// Device is the watchdog's path on every host, such as /dev/watchdog0. A host does not fence itself if the device
-	// is missing or is not listed in identities.
+	// Device is the watchdog's path, such as /dev/watchdog0, which is the same on every node. A node does not reset
+	// itself if the device is missing, or if identities does not list it.
 	// +kubebuilder:validation:MaxLength=32
 	Device string `json:"device"`
 	// Identities lists the allowed hardware, as shown in /sys/class/watchdog/watchdog0/identity. List only hardware
-	// that you have seen reset a host.
+	// that you have seen reset a machine. Software watchdogs and those of virtual machines are refused.
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=31
 	Identities []string `json:"identities"`
-	// ContactSeconds is how long an agent keeps feeding the watchdog after the API server last accepted its write. A
-	// longer outage of the API server resets every host with an armed watchdog.
+	// ContactSeconds is how long a witness agent keeps feeding the watchdog after the API server last accepted its
+	// write. A longer outage of the API server resets every node with an armed watchdog.
 	// +kubebuilder:default=20
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=600
 	ContactSeconds int32 `json:"contactSeconds,omitempty"`
-	// TimeoutSeconds is the timeout of the device. When an agent is replaced, the new one must start within this time.
+	// TimeoutSeconds is the timeout of the device. When a witness agent is replaced, the new one must start within this
+	// time, or the node may be reset.
 	// +kubebuilder:default=60
 	// +kubebuilder:validation:Minimum=4
 	// +kubebuilder:validation:Maximum=600
@@ -139,10 +149,11 @@ func (w Witness) Announces() bool {
 	return w.Enabled && (w.AnnounceShutdowns == nil || *w.AnnounceShutdowns)
 }
 
-// Providers says when Holdfast believes a cloud's controllers that a machine does not exist any more.
+// Providers says when Holdfast takes a cloud controller's report that a machine no longer exists as proof of its loss.
 type Providers struct {
-	// Trusted lists the providers whose report is a proof. Each is the part of a Node's spec.providerID before "://". An empty
-	// list trusts none. The controllers of OpenStack, vSphere and Proxmox can report a running machine as gone.
+	// Trusted lists the providers whose report is a proof. Each is the part of a Node's spec.providerID before "://".
+	// An empty list trusts none. The default leaves out OpenStack, vSphere and Proxmox, because their controllers can
+	// report a running machine as gone.
 	// +kubebuilder:default={aws,azure,gce,hcloud}
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
@@ -150,8 +161,9 @@ type Providers struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(p, p.matches('^ *[A-Za-z][A-Za-z0-9+.-]*(:/*)? *$'))",message="providers.trusted takes the part of a provider ID before ://, such as aws: see kubectl get nodes -o custom-columns=ID:.spec.providerID"
 	// +optional
 	Trusted []string `json:"trusted"`
-	// Accounts are the user names of the cloud controller manager and of Karpenter. Nobody else can report a machine as gone.
-	// A service account is written as system:serviceaccount:NAMESPACE:NAME.
+	// Accounts are the user names of the cloud controller manager and of Karpenter. Nobody else can report a machine as
+	// gone. A ServiceAccount is written as system:serviceaccount:NAMESPACE:NAME. A list that you set replaces the
+	// default.
 	// +kubebuilder:default={"system:serviceaccount:kube-system:node-controller","system:serviceaccount:kube-system:cloud-controller-manager","system:serviceaccount:kube-system:hcloud-cloud-controller-manager","system:serviceaccount:kube-system:karpenter"}
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
@@ -159,8 +171,8 @@ type Providers struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(a, a.matches('^ *[A-Za-z0-9][A-Za-z0-9:/@._+=-]* *$'))",message="providers.accounts takes one user name in each entry, such as system:serviceaccount:karpenter:karpenter"
 	// +optional
 	Accounts []string `json:"accounts"`
-	// MinNodeAgeSeconds is how old a Node must be before a report counts. Clouds may not find an instance that they have
-	// just launched.
+	// MinNodeAgeSeconds is how old a Node must be when the report is made. A cloud may fail to find an instance that it
+	// has just launched.
 	// +kubebuilder:default=600
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=86400
@@ -169,41 +181,54 @@ type Providers struct {
 
 // GuardConfigSpec has the settings of the whole cluster.
 type GuardConfigSpec struct {
+	// FenceBudget limits how many running nodes Holdfast powers off within a sliding time window.
 	// +kubebuilder:default={count: 2, windowSeconds: 3600}
 	FenceBudget FenceBudget `json:"fenceBudget,omitempty,omitzero"`
+	// Blindness says when the manager suspects its own view of the cluster, and stops fencing nodes that may run.
 	// +kubebuilder:default={staleHostsPercent: 50, apiSilentSeconds: 5}
 	Blindness Blindness `json:"blindness,omitempty,omitzero"`
-	// LeaseStaleSeconds replaces the duration of a kubelet's lease when Holdfast judges a host. The lease is late after
-	// three eighths of it. Zero means the lease's own duration.
+	// LeaseStaleSeconds changes when a kubelet counts as late. A kubelet is late when its Lease has not been renewed
+	// for 3/8 of the Lease's duration, normally 15 s of 40 s. This field replaces the duration in that calculation, so
+	// 80 means late after 30 s. 0 uses the Lease's own duration.
 	// +kubebuilder:default=0
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=600
 	LeaseStaleSeconds int32 `json:"leaseStaleSeconds,omitempty"`
+	// IncidentRetention says how long closed HostIncidents are kept. Open incidents are always kept, and so are
+	// incidents that the fence budget still counts.
 	// +kubebuilder:default={perNode: 10, maxAgeSeconds: 2592000}
 	IncidentRetention IncidentRetention `json:"incidentRetention,omitempty,omitzero"`
+	// Witness configures the witness agents, Holdfast's optional process on each node.
 	// +kubebuilder:default={enabled: false, gossipPort: 7948, port: 7947, runtimeSocket: "/run/containerd/containerd.sock"}
 	Witness Witness `json:"witness,omitempty,omitzero"`
+	// Providers says when a cloud controller's report that a machine no longer exists is proof of its loss.
 	// +kubebuilder:default={}
 	Providers *Providers `json:"providers,omitempty"`
 }
 
 // GuardConfigStatus says whether Holdfast's own protection works.
 type GuardConfigStatus struct {
+	// ObservedGeneration is the generation of the spec that this status describes.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+	// Conditions say whether the admission policies work, and whether the witness agents run.
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	// PolicyVersion is the version of the admission policies that were proven effective.
+	// PolicyVersion is the version of the admission policies that last passed the manager's test.
 	PolicyVersion string `json:"policyVersion,omitempty"`
-	// PoliciesProvenAt is when a test last showed that the admission policies refuse all forbidden requests.
+	// PoliciesProvenAt is when the manager's test last showed that the admission policies refuse what they must. The
+	// test runs every 5 minutes.
 	PoliciesProvenAt *metav1.Time `json:"policiesProvenAt,omitempty"`
-	Leader           string       `json:"leader,omitempty"`
-	LastObserved     *metav1.Time `json:"lastObserved,omitempty"`
-	// BudgetUsed is how many hosts count against the fence budget, and how many it allows, as in "1/2".
+	// Leader names the replica of the manager that is the leader.
+	Leader string `json:"leader,omitempty"`
+	// LastObserved is when the leader last wrote this status, which it does every 30 s.
+	LastObserved *metav1.Time `json:"lastObserved,omitempty"`
+	// BudgetUsed is how many nodes count against the fence budget, and how many the budget allows, as in "1/2".
 	BudgetUsed string `json:"budgetUsed,omitempty"`
 }
 
-// GuardConfig has the settings of the whole cluster. There is only one, named "cluster".
+// GuardConfig has Holdfast's settings for the whole cluster, and says whether its protection works. The manager creates
+// the only GuardConfig, which is named "cluster".
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,shortName=gc,categories=holdfast
@@ -218,9 +243,11 @@ type GuardConfig struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
+	// Spec has the settings of the whole cluster.
 	// +kubebuilder:default={}
 	Spec GuardConfigSpec `json:"spec,omitempty,omitzero"`
-	// Status is written by the manager. Until then its observedGeneration is -1, so that Flux waits.
+	// Status says whether Holdfast's own protection works. Until the manager has written it, observedGeneration is -1,
+	// so that tools such as Flux wait.
 	// +kubebuilder:default={"observedGeneration":-1}
 	Status GuardConfigStatus `json:"status,omitempty,omitzero"`
 }

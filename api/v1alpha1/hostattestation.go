@@ -5,41 +5,43 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// HostAttestationSpec says which host is dead, and how you know.
+// HostAttestationSpec says which node is dead, and how you know. It is immutable.
 // +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec of a HostAttestation is immutable: create another one"
 type HostAttestationSpec struct {
-	// NodeName of the host that is dead.
+	// NodeName is the name of the Node whose machine is dead.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	NodeName string `json:"nodeName"`
-	// BootID is the boot that is over: spec.bootID of the HostIncident. Other boots are not affected.
+	// BootID identifies the boot that has ended. Copy it from spec.bootID of the HostIncident. The attestation says
+	// nothing about other boots of the node.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	BootID string `json:"bootID"`
-	// Reason says how you know: who saw what, and what keeps the machine from starting again.
+	// Reason says how you know, for the audit log: who saw what, and what keeps the machine from starting again.
 	// +kubebuilder:validation:MinLength=20
 	// +kubebuilder:validation:MaxLength=1024
 	Reason string `json:"reason"`
-	// ConfirmsOff names an Off command that a device accepted but can no longer confirm, as "incident/attempt". The
-	// message of the incident's condition Blocked has the value. Set it only if you have seen the machine off after
-	// that command. The attestation then counts like the device's own reading of Off.
+	// ConfirmsOff names an Off command that a fence device accepted but can no longer confirm, as "incident/attempt".
+	// The message of the incident's condition Blocked has the value. Set it only if you have seen the machine off after
+	// that command. The attestation then counts like the device's own reading of Off, regardless of minimumProof.
 	// +kubebuilder:validation:MaxLength=128
 	ConfirmsOff string `json:"confirmsOff,omitempty"`
-	// MachineRemoved is the system UUID of a machine that will never run again: it is scrapped or stolen, or has a new
-	// mainboard. Use spec.systemUUID of the HostIncident, which is also in the message of its condition Blocked. The
-	// attestation then counts like a device's proof, regardless of minimumProof. It does not count if a device reads
-	// On.
+	// MachineRemoved is the system UUID of a machine that will never run again, because it is scrapped or stolen, or
+	// has a new mainboard. Copy it from spec.systemUUID of the HostIncident. The attestation then counts regardless of
+	// minimumProof, unless a fence device reads On.
 	// +kubebuilder:validation:MaxLength=64
 	MachineRemoved string `json:"machineRemoved,omitempty"`
-	// ExpiresInSeconds is how long the attestation is valid after its creation.
+	// ExpiresInSeconds is how long the attestation is valid after its creation. After that time it has no effect, even
+	// if some of the node's pods are not released yet.
 	// +kubebuilder:default=3600
 	// +kubebuilder:validation:Minimum=60
 	// +kubebuilder:validation:Maximum=86400
 	ExpiresInSeconds int32 `json:"expiresInSeconds,omitempty"`
 }
 
-// HostAttestation is a person's statement that one boot of a host is over. It is the weakest proof, and the last resort
-// if no fence device can prove the loss. It is immutable. The API server's audit log records who created it.
+// HostAttestation is a person's manual confirmation that a node is dead, so that its pods may start elsewhere. It is
+// the last resort when no fence device can prove the loss. If the node still runs, two pods may write to one volume.
+// Without confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:scope=Cluster,shortName=ha,categories=holdfast
 // +kubebuilder:printcolumn:name="Node",type=string,JSONPath=`.spec.nodeName`
@@ -51,6 +53,7 @@ type HostAttestation struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
+	// Spec says which node is dead, and how you know. It is immutable.
 	Spec HostAttestationSpec `json:"spec"`
 }
 

@@ -5,26 +5,30 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// HostIncidentSpec names the host and the boot that the incident is about.
+// HostIncidentSpec names the node and the boot that the incident is about. It is immutable.
 // +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec of a HostIncident is immutable: it names one host in one boot"
 type HostIncidentSpec struct {
+	// NodeName is the name of the Node.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	NodeName string `json:"nodeName"`
+	// NodeUID is the UID of the Node.
 	// +kubebuilder:validation:MaxLength=64
 	NodeUID string `json:"nodeUID"`
+	// BootID is the Node's boot ID when the incident was opened.
 	// +kubebuilder:validation:MaxLength=64
 	BootID string `json:"bootID"`
+	// SystemUUID identifies the Node's machine when the incident was opened.
 	// +kubebuilder:validation:MaxLength=64
 	SystemUUID string `json:"systemUUID"`
-	// ProviderID is the Node's spec.providerID when the incident was opened. It is empty if the Node had none.
+	// ProviderID is the Node's spec.providerID when the incident was opened, if it had one.
 	// +kubebuilder:validation:MaxLength=1024
 	ProviderID string `json:"providerID,omitempty"`
-	// Episode counts incidents of the same boot, from 1.
+	// Episode numbers the incidents of one boot, from 1.
 	// +kubebuilder:validation:Minimum=1
 	Episode int32 `json:"episode"`
-	// ObserveOnly is true for the record of a failure that concerns apps in mode Observe. Such an incident holds nothing
-	// and has no effect. The host has an incident of its own for its other apps.
+	// ObserveOnly is true if the incident only records a failure for apps in mode Observe, and has no effect. Other
+	// apps on the node get a separate incident.
 	ObserveOnly bool `json:"observeOnly,omitempty"`
 }
 
@@ -33,63 +37,69 @@ type HostIncidentSpec struct {
 type IncidentStep string
 
 const (
-	// StepSuspected: something is wrong, nothing is decided.
+	// StepSuspected means that something is wrong and nothing is decided yet. The pods are held.
 	StepSuspected IncidentStep = "Suspected"
-	// StepHolding: the host is alive; its pods are held.
+	// StepHolding means that the node seems to be alive. The pods are held.
 	StepHolding IncidentStep = "Holding"
-	// StepConfirmed: the loss is confirmed; fencing comes next.
+	// StepConfirmed means that the node is to be fenced.
 	StepConfirmed IncidentStep = "Confirmed"
-	// StepFencing: an Off command is journalled; Holdfast waits for proof.
+	// StepFencing means that an Off command is recorded, and Holdfast waits for proof that the node is off.
 	StepFencing IncidentStep = "Fencing"
-	// StepReleasing: the loss is proven; pods are deleted and volumes detached.
+	// StepReleasing means that the loss is proven. Holdfast deletes the pods, and their volumes are detached.
 	StepReleasing IncidentStep = "Releasing"
-	// StepRecovering: all pods are released; replacements start elsewhere.
+	// StepRecovering means that the pods are released, and their replacements are starting.
 	StepRecovering IncidentStep = "Recovering"
-	// StepResolved: replacements serve; the host has not come back.
+	// StepResolved means that the replacements are serving, and the node is not back yet.
 	StepResolved IncidentStep = "Resolved"
-	// StepClosed: the incident has ended; the host is back.
+	// StepClosed means that the incident has ended, and the node is back.
 	StepClosed IncidentStep = "Closed"
-	// StepRetired: the incident has ended; the Node is deleted, or its machine is gone.
+	// StepRetired means that the incident has ended, and the Node is deleted or its machine is gone.
 	StepRetired IncidentStep = "Retired"
 )
 
 // Over reports whether an incident at this step has ended.
 func (s IncidentStep) Over() bool { return s == StepClosed || s == StepRetired }
 
-// AttemptState is the state of one Off command. See docs/spec/fencing.md.
+// AttemptState is the state of one Off command.
 // +kubebuilder:validation:Enum=Intended;Accepted;Failed;Unclear;Settled;Superseded
 type AttemptState string
 
 const (
-	// AttemptIntended: journalled; the device may or may not have been called.
+	// AttemptIntended means that the command is recorded. The device may or may not have been called.
 	AttemptIntended AttemptState = "Intended"
-	// AttemptAccepted: the device accepted the command; that is no proof yet.
+	// AttemptAccepted means that the device accepted the command. That is no proof yet.
 	AttemptAccepted AttemptState = "Accepted"
-	// AttemptFailed: the device refused, or was never reached.
+	// AttemptFailed means that the device refused the command, or was never reached.
 	AttemptFailed AttemptState = "Failed"
-	// AttemptUnclear: no answer came; the command may have worked.
+	// AttemptUnclear means that no answer came. The command may have worked.
 	AttemptUnclear AttemptState = "Unclear"
-	// AttemptSettled: an Accepted command was followed by a reading of Off.
+	// AttemptSettled means that the device accepted the command, and then read Off.
 	AttemptSettled AttemptState = "Settled"
-	// AttemptSuperseded: the command had no effect, or it is unknown whether the device accepted it. A new attempt may
-	// follow.
+	// AttemptSuperseded means that the command had no effect, or that it is unknown whether the device accepted it. A
+	// new attempt may follow.
 	AttemptSuperseded AttemptState = "Superseded"
 )
 
-// Attempt is one Off command, journalled before it is given.
+// Attempt is one command to power the node off. Holdfast records it before sending it.
 type Attempt struct {
 	// ID is unique in the incident.
-	ID     string       `json:"id"`
-	Method string       `json:"method"`
-	Level  int32        `json:"level"`
-	State  AttemptState `json:"state"`
-	// Detach is true if the command detaches the guarded volumes, and leaves the host on.
+	ID string `json:"id"`
+	// Method names the method of the FencingProfile.
+	Method string `json:"method"`
+	// Level is the method's level, from 1.
+	Level int32 `json:"level"`
+	// State is how far the command got. Settled means that the device accepted it and then read Off.
+	State AttemptState `json:"state"`
+	// Detach is true if the command detaches the guarded volumes, and leaves the node on.
 	Detach bool `json:"detach,omitempty"`
 	// Device is the address and port of the commanded device. Only readings of this device can settle the attempt.
-	Device     string       `json:"device,omitempty"`
-	IntendedAt metav1.Time  `json:"intendedAt"`
+	Device string `json:"device,omitempty"`
+	// IntendedAt is when the command was recorded.
+	IntendedAt metav1.Time `json:"intendedAt"`
+	// AnsweredAt is when the call ended.
 	AnsweredAt *metav1.Time `json:"answeredAt,omitempty"`
-	SettledAt  *metav1.Time `json:"settledAt,omitempty"`
+	// SettledAt is when the device read Off.
+	SettledAt *metav1.Time `json:"settledAt,omitempty"`
 	// By names the leader that made the attempt.
 	By string `json:"by,omitempty"`
 	// CallSeconds is how long after intendedAt the command may still be sent to the device. A new leader waits this
@@ -98,13 +108,14 @@ type Attempt struct {
 	CallSeconds int32 `json:"callSeconds,omitempty"`
 	// PowerBefore is what the device read just before the command.
 	PowerBefore string `json:"powerBefore,omitempty"`
-	// Message is the device's answer in words, without secrets.
+	// Message is the device's answer, without secrets.
 	Message string `json:"message,omitempty"`
-	// Because is why the host was commanded off.
+	// Because is the reason for the command.
 	Because string `json:"because,omitempty"`
-	// CleanedUp is true once the driver has removed what its command has left behind to keep the host off, such as
-	// Metal3's annotation. CleanUpError says why it could not. Most drivers leave nothing.
-	CleanedUp    bool   `json:"cleanedUp,omitempty"`
+	// CleanedUp is true once the driver has removed what it left behind to keep the node off, such as Metal3's
+	// annotation. Most drivers leave nothing.
+	CleanedUp bool `json:"cleanedUp,omitempty"`
+	// CleanUpError says why the driver could not clean up.
 	CleanUpError string `json:"cleanUpError,omitempty"`
 }
 
@@ -113,112 +124,129 @@ type Attempt struct {
 type RepairState string
 
 const (
-	// RepairIntended: journalled; the agent may or may not have been asked.
+	// RepairIntended means that the restart is recorded. The witness agent may or may not have been asked.
 	RepairIntended RepairState = "Intended"
-	// RepairWithdrawn: a final check showed that the restart was no longer due; the agent was not asked.
+	// RepairWithdrawn means that a final check found the restart no longer due, so the witness agent was not asked.
 	RepairWithdrawn RepairState = "Withdrawn"
-	// RepairDone: the agent reports that the restart was ordered or has finished.
+	// RepairDone means that the witness agent has ordered or finished the restart.
 	RepairDone RepairState = "Done"
-	// RepairFailed: nothing was restarted.
+	// RepairFailed means that nothing was restarted.
 	RepairFailed RepairState = "Failed"
-	// RepairUnclear: no answer came; it may have been restarted.
+	// RepairUnclear means that no answer came. The kubelet may have been restarted.
 	RepairUnclear RepairState = "Unclear"
 )
 
-// Repair is one restart of the host's kubelet by its agent, journalled before it is asked for.
+// Repair is one restart of the node's kubelet by its witness agent. Holdfast records it before asking for it.
 type Repair struct {
 	// ID is unique in the incident.
-	ID         string       `json:"id"`
-	State      RepairState  `json:"state"`
-	IntendedAt metav1.Time  `json:"intendedAt"`
+	ID string `json:"id"`
+	// State is how far the restart got. After Failed, nothing was restarted. After Unclear, no answer came.
+	State RepairState `json:"state"`
+	// IntendedAt is when the restart was recorded.
+	IntendedAt metav1.Time `json:"intendedAt"`
+	// AnsweredAt is when the call ended.
 	AnsweredAt *metav1.Time `json:"answeredAt,omitempty"`
-	// By names the leader that made it.
+	// By names the leader that asked for the restart.
 	By string `json:"by,omitempty"`
-	// Because is the reason for the restart. Message is the agent's answer.
+	// Because is the reason for the restart.
 	Because string `json:"because,omitempty"`
+	// Message is the witness agent's answer.
 	Message string `json:"message,omitempty"`
 }
 
-// PowerBackState is the state of the command that switches a fenced host on again. See docs/spec/fencing.md.
+// PowerBackState is the state of the command that powers a fenced node on again.
 // +kubebuilder:validation:Enum=Owed;Intended;Accepted;Failed;Unclear
 type PowerBackState string
 
 const (
-	// PowerBackOwed: the host was on when Off was commanded. It may be switched on again after the release.
+	// PowerBackOwed means that the node had power when Holdfast powered it off. It may be powered on again once its
+	// pods are released.
 	PowerBackOwed PowerBackState = "Owed"
-	// PowerBackIntended: the command is journalled; the device may or may not have been called.
+	// PowerBackIntended means that the command is recorded. The device may or may not have been called.
 	PowerBackIntended PowerBackState = "Intended"
-	// PowerBackAccepted: the device took the command.
+	// PowerBackAccepted means that the device accepted the command.
 	PowerBackAccepted PowerBackState = "Accepted"
-	// PowerBackFailed: the device refused, or was not reached.
+	// PowerBackFailed means that the device refused the command, or was not reached.
 	PowerBackFailed PowerBackState = "Failed"
-	// PowerBackUnclear: no answer came; the command may have worked.
+	// PowerBackUnclear means that no answer came. The command may have worked.
 	PowerBackUnclear PowerBackState = "Unclear"
 )
 
-// PowerBack is the latest command that switches the host on again. It is journalled before it is sent. It is absent
-// if Holdfast has not switched the host off while it had power.
+// PowerBack is the latest command to power the node on again. Holdfast records it before sending it.
 type PowerBack struct {
+	// State is Owed until the first command is recorded, and then how far the command got.
 	State PowerBackState `json:"state"`
-	// Method that was commanded.
-	Method     string       `json:"method,omitempty"`
+	// Method names the commanded method.
+	Method string `json:"method,omitempty"`
+	// IntendedAt is when the command was recorded.
 	IntendedAt *metav1.Time `json:"intendedAt,omitempty"`
+	// AnsweredAt is when the call ended.
 	AnsweredAt *metav1.Time `json:"answeredAt,omitempty"`
 	// By names the leader that gave the command.
 	By string `json:"by,omitempty"`
-	// Message is the device's answer in words, without secrets, or why the device was not called.
+	// Message is the device's answer, without secrets, or why the device was not called.
 	Message string `json:"message,omitempty"`
-	// Commands counts the commands. They are repeated until the host has power.
+	// Commands counts the commands. They are repeated until the node has power.
 	Commands int32 `json:"commands,omitempty"`
-	// SeenOnAt is when the host's device read On again. No command follows after that.
+	// SeenOnAt is when the device read On again. No command follows after that.
 	SeenOnAt *metav1.Time `json:"seenOnAt,omitempty"`
 }
 
 // ProofPart is what one method contributes to a proof.
 type ProofPart struct {
-	Method   string        `json:"method"`
+	// Method names the source of this part.
+	Method string `json:"method"`
+	// Strength of this part.
 	Strength ProofStrength `json:"strength"`
-	// Covers is Host or a list of CSI drivers.
+	// Covers is Host for the whole node, or the CSI drivers whose volumes are cut off.
 	// +listType=set
 	Covers []string `json:"covers"`
-	// Identity that the device reported, normalised.
-	Identity  string `json:"identity"`
+	// Identity is the machine's identity as the device reported it, normalised.
+	Identity string `json:"identity"`
+	// AttemptID names the Off command or the attestation.
 	AttemptID string `json:"attemptID"`
 }
 
-// Proof records why this boot of the host can no longer write.
+// Proof records why this boot of the node can no longer write.
 type Proof struct {
-	// Strength is that of the weakest part.
+	// Strength is that of the weakest part. From weakest to strongest: Detached, Attested, SelfFenced, PowerOff, Gone.
 	Strength ProofStrength `json:"strength"`
 	// Method names the methods of all parts, separated by commas.
 	Method string `json:"method"`
-	// Covers is what the parts cover together: Host or a list of CSI drivers.
+	// Covers is what the parts cut off together: Host for the whole node, or the volumes of the listed CSI drivers.
 	// +listType=set
 	Covers []string `json:"covers"`
-	BootID string   `json:"bootID"`
-	// Identity and AttemptID are those of the first part.
-	Identity      string      `json:"identity"`
-	AttemptID     string      `json:"attemptID"`
+	// BootID is the boot that the proof is about.
+	BootID string `json:"bootID"`
+	// Identity is that of the first part.
+	Identity string `json:"identity"`
+	// AttemptID is that of the first part.
+	AttemptID string `json:"attemptID"`
+	// EstablishedAt is when the proof was complete.
 	EstablishedAt metav1.Time `json:"establishedAt"`
-	// Parts are the methods that together cover every volume of every pod that was on the host.
+	// Parts are the methods that together cover every volume of the node's guarded pods.
 	// +listType=map
 	// +listMapKey=method
 	Parts []ProofPart `json:"parts,omitempty"`
 }
 
-// IncidentPod is one guarded pod of the host.
+// IncidentPod is one guarded pod of the node.
 type IncidentPod struct {
+	// Namespace of the pod.
 	Namespace string `json:"namespace"`
-	Name      string `json:"name"`
-	UID       string `json:"uid"`
-	App       string `json:"app"`
+	// Name of the pod.
+	Name string `json:"name"`
+	// UID of the pod.
+	UID string `json:"uid"`
+	// App names the pod's GuardedStatefulApp.
+	App string `json:"app"`
 	// Addresses are the pod's own IP addresses. A pod on the host network has none.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=8
 	Addresses []string `json:"addresses,omitempty"`
-	// ReleasedAt is set once the pod's object is deleted after the proof.
+	// ReleasedAt is when Holdfast deleted the pod, after the proof.
 	ReleasedAt *metav1.Time `json:"releasedAt,omitempty"`
-	// RecoveredAt is set once the pod's app serves elsewhere. From then on the incident does not concern that app.
+	// RecoveredAt is when the pod's app served again elsewhere. From then on the incident does not concern that app.
 	RecoveredAt *metav1.Time `json:"recoveredAt,omitempty"`
 	// SavedSeconds is how long a pod in mode Observe did not serve, and would have served in mode Enforce.
 	SavedSeconds int32 `json:"savedSeconds,omitempty"`
@@ -226,11 +254,13 @@ type IncidentPod struct {
 
 // EnforceAction is something that Holdfast would have done in mode Enforce.
 type EnforceAction struct {
+	// At is when Holdfast would have acted.
 	At metav1.Time `json:"at"`
 	// Action is Hold, KeepTraffic, StopTraffic, RestartKubelet, SwitchOff, Move or AskForHelp.
 	Action string `json:"action"`
 	// Target is a pod as "namespace/name", a fencing method, or the reason why help is needed.
-	Target  string `json:"target,omitempty"`
+	Target string `json:"target,omitempty"`
+	// Because is the reason for the action.
 	Because string `json:"because,omitempty"`
 }
 
@@ -245,17 +275,21 @@ const (
 	WouldAskForHelp     = "AskForHelp"
 )
 
-// ConnectionReset tracks how the remaining hosts reset connections to one address of a released pod.
+// ConnectionReset tracks how witness agents on the other nodes reset TCP connections to one address of a released pod.
 type ConnectionReset struct {
-	Address string      `json:"address"`
-	Since   metav1.Time `json:"since"`
-	// EndedAt is when agents stopped resetting connections to the address. Ended is the reason.
+	// Address is the IP address of the released pod.
+	Address string `json:"address"`
+	// Since is when the resets began.
+	Since metav1.Time `json:"since"`
+	// EndedAt is when the resets ended.
 	EndedAt *metav1.Time `json:"endedAt,omitempty"`
-	Ended   string       `json:"ended,omitempty"`
-	// Hosts is how many hosts are asked to reset connections. Done is how many have done so at least once. Connections
-	// is how many connections they found.
-	Hosts       int32 `json:"hosts,omitempty"`
-	Done        int32 `json:"done,omitempty"`
+	// Ended says why the resets ended.
+	Ended string `json:"ended,omitempty"`
+	// Hosts is how many nodes are asked to reset connections.
+	Hosts int32 `json:"hosts,omitempty"`
+	// Done is how many nodes have done so at least once.
+	Done int32 `json:"done,omitempty"`
+	// Connections is how many connections the nodes found.
 	Connections int32 `json:"connections,omitempty"`
 }
 
@@ -264,25 +298,30 @@ type ConnectionReset struct {
 type RestorePointState string
 
 const (
-	// RestorePointAsked: the pod's release waits for the snapshot, for WithinSeconds at most.
+	// RestorePointAsked means that the pod's release waits for the snapshot, for withinSeconds at most.
 	RestorePointAsked RestorePointState = "Asked"
-	// RestorePointTaken: the storage cut the snapshot while no pod could write.
+	// RestorePointTaken means that the storage cut the snapshot while no pod could write.
 	RestorePointTaken RestorePointState = "Taken"
-	// RestorePointMissed: the pod was released without it.
+	// RestorePointMissed means that the pod was released without waiting any longer for the snapshot.
 	RestorePointMissed RestorePointState = "Missed"
 )
 
 // IncidentRestorePoint is the snapshot of one claim of a lost pod.
 type IncidentRestorePoint struct {
+	// Namespace of the claim.
 	Namespace string `json:"namespace"`
-	Claim     string `json:"claim"`
-	// App is the GuardedStatefulApp that asks for it.
+	// Claim names the PersistentVolumeClaim.
+	Claim string `json:"claim"`
+	// App is the GuardedStatefulApp that asks for the snapshot.
 	App string `json:"app"`
 	// VolumeSnapshot is the name of the snapshot.
-	VolumeSnapshot string            `json:"volumeSnapshot"`
-	State          RestorePointState `json:"state"`
-	AskedAt        metav1.Time       `json:"askedAt"`
-	WithinSeconds  int32             `json:"withinSeconds"`
+	VolumeSnapshot string `json:"volumeSnapshot"`
+	// State is Asked, Taken, or Missed if the pod was released without the snapshot.
+	State RestorePointState `json:"state"`
+	// AskedAt is when Holdfast asked for the snapshot.
+	AskedAt metav1.Time `json:"askedAt"`
+	// WithinSeconds is how long the release waits at most.
+	WithinSeconds int32 `json:"withinSeconds"`
 	// CutAt is when the storage cut the snapshot.
 	CutAt *metav1.Time `json:"cutAt,omitempty"`
 	// Message is the last error.
@@ -291,24 +330,31 @@ type IncidentRestorePoint struct {
 
 // Phase records how long one step of the incident took.
 type Phase struct {
-	Name      string      `json:"name"`
+	// Name is the step, with a number if the step is repeated.
+	Name string `json:"name"`
+	// StartedAt is when the step began.
 	StartedAt metav1.Time `json:"startedAt"`
-	// DurationMillis is measured on the leader's monotonic clock; -1 while the phase runs.
+	// DurationMillis is how long the step took, in milliseconds. It is -1 while the step lasts.
 	DurationMillis int64 `json:"durationMillis"`
 }
 
-// RuleFinding is the result of one rule of docs/spec/verdicts.md.
+// RuleFinding is one rule for verdicts that applies to the node.
 type RuleFinding struct {
-	Rule    string `json:"rule"`
-	Says    string `json:"says"`
+	// Rule is the name of the rule.
+	Rule string `json:"rule"`
+	// Says is the verdict that the rule gives.
+	Says string `json:"says"`
+	// Because is the evidence for the rule.
 	Because string `json:"because"`
 }
 
-// DecidedSetting is one setting that applies to the host, with its source. If apps on the host differ, the most careful
-// setting wins.
+// DecidedSetting is one setting that applies to the node, with its source. If the apps on the node differ, the most
+// careful setting normally wins.
 type DecidedSetting struct {
+	// Setting is a field, such as onHostLoss.action.
 	Setting string `json:"setting"`
-	Value   string `json:"value"`
+	// Value is the value that applies.
+	Value string `json:"value"`
 	// By names the apps ("namespace/name") that ask for the value, or the FencingProfile that sets it as a floor.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
@@ -323,52 +369,64 @@ const (
 	// JournalVersionLongCalls is the version of a journal with an Off command whose call may take longer than
 	// JournalVersion allows. See Attempt.CallSeconds.
 	JournalVersionLongCalls = 2
-	// JournalVersionStorage is the version of a journal whose incident has acted on the storage: by detaching volumes as its
-	// fence, or by a blocklist that has to be lifted.
+	// JournalVersionStorage is the version of a journal whose incident has acted on the storage: by detaching volumes
+	// as its fence, or by a blocklist that has to be lifted.
 	JournalVersionStorage = 3
 	// JournalVersionNewest is the newest version that this code knows.
 	JournalVersionNewest = JournalVersionStorage
 )
 
-// HostIncidentStatus is the journal of the incident: its evidence, verdict and actions.
+// HostIncidentStatus is the journal of the incident: its evidence, verdict and actions. Holdfast records each action
+// here before taking it, so that a new leader can continue.
 type HostIncidentStatus struct {
-	// JournalVersion is the version of the journal's format.
+	// JournalVersion is the version of this status's format. A manager that does not know the version only keeps the
+	// pods held.
 	JournalVersion int32 `json:"journalVersion,omitempty"`
+	// Conditions show the progress. Blocked is True when a person has to help.
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	Step       IncidentStep       `json:"step,omitempty"`
-	Verdict    string             `json:"verdict,omitempty"`
+	// Step is how far the incident has got. Closed and Retired are final.
+	Step IncidentStep `json:"step,omitempty"`
+	// Verdict is what Holdfast concludes about the node, such as KubeletDown, Silent or Lost.
+	Verdict string `json:"verdict,omitempty"`
 	// Since is when the present verdict began.
 	Since *metav1.Time `json:"since,omitempty"`
-	// Doing says what Holdfast did last. Next says what it waits for.
+	// Doing says what Holdfast did last.
 	Doing string `json:"doing,omitempty"`
-	Next  string `json:"next,omitempty"`
+	// Next says what Holdfast waits for, and why.
+	Next string `json:"next,omitempty"`
+	// Findings lists the rules that apply to the node. The first gave the verdict.
 	// +listType=atomic
 	Findings []RuleFinding `json:"findings,omitempty"`
+	// Evidence lists the observations on which the verdict is based.
 	// +listType=atomic
 	Evidence []EvidenceRecord `json:"evidence,omitempty"`
+	// Attempts lists the commands to power the node off. Beyond 24, old ones that no longer matter are dropped.
 	// +listType=map
 	// +listMapKey=id
 	Attempts []Attempt `json:"attempts,omitempty"`
-	// Repairs are restarts of the host's kubelet, the latest eight.
+	// Repairs lists the last eight restarts of the kubelet by the node's witness agent.
 	// +listType=map
 	// +listMapKey=id
 	// +kubebuilder:validation:MaxItems=8
 	Repairs []Repair `json:"repairs,omitempty"`
-	Proof   *Proof   `json:"proof,omitempty"`
-	// PowerBack records whether the host is switched on again after the release.
+	// Proof says why this boot of the node can no longer write. Pods are released only after it.
+	Proof *Proof `json:"proof,omitempty"`
+	// PowerBack records whether the node is powered on again after the release. It is absent unless Holdfast powered
+	// off a node that had power.
 	PowerBack *PowerBack `json:"powerBack,omitempty"`
-	// ShutdownAnnouncedAt is when Holdfast recorded that the host announced its shutdown. It is removed if the shutdown
+	// ShutdownAnnouncedAt is when Holdfast recorded that the node announced its shutdown. It is removed if the shutdown
 	// is cancelled.
 	ShutdownAnnouncedAt *metav1.Time `json:"shutdownAnnouncedAt,omitempty"`
-	// Distrusted lists the methods that gave a wrong answer. They are not used again in this incident.
+	// Distrusted lists the fencing methods that gave a wrong answer. They are not used again in this incident.
 	// +listType=set
 	Distrusted []string `json:"distrusted,omitempty"`
+	// Pods lists the guarded pods of the node.
 	// +listType=map
 	// +listMapKey=uid
 	Pods []IncidentPod `json:"pods,omitempty"`
-	// Resets lists the addresses of released pods to which connections are or were reset.
+	// Resets lists the addresses of released pods to which witness agents reset TCP connections.
 	// +listType=map
 	// +listMapKey=address
 	// +kubebuilder:validation:MaxItems=128
@@ -378,28 +436,31 @@ type HostIncidentStatus struct {
 	// +listMapKey=namespace
 	// +listMapKey=claim
 	RestorePoints []IncidentRestorePoint `json:"restorePoints,omitempty"`
-	// AfterProof records what was done so that the storage does not wait for the host.
+	// AfterProof records what Holdfast did so that the storage does not wait for the lost node.
 	AfterProof *AfterProof `json:"afterProof,omitempty"`
-	// InEnforce lists what Holdfast would have done in mode Enforce, and when. Only an incident with spec.observeOnly has it.
+	// InEnforce lists what Holdfast would have done in mode Enforce. Only an incident with spec.observeOnly has it.
 	// +listType=atomic
 	InEnforce []EnforceAction `json:"inEnforce,omitempty"`
-	// Apps is the number of guarded apps on the host, as shown by kubectl get.
+	// Apps is the number of guarded apps on the node.
 	Apps int32 `json:"apps,omitempty"`
-	// Settings apply to the host. They are combined from its apps, its FencingProfile and the GuardConfig.
+	// Settings are the settings that apply to the node, combined from its apps and its FencingProfile.
 	// +listType=map
 	// +listMapKey=setting
 	Settings []DecidedSetting `json:"settings,omitempty"`
-	// ProofSummary is the short form of the proof, as shown by kubectl get.
+	// ProofSummary is "none", "reads Off" (no proof yet), "refuted", or the strength and method of the proof.
 	ProofSummary string `json:"proofSummary,omitempty"`
+	// Phases records how long each step took.
 	// +listType=map
 	// +listMapKey=name
-	Phases       []Phase      `json:"phases,omitempty"`
+	Phases []Phase `json:"phases,omitempty"`
+	// LastObserved is when the leader last wrote this status.
 	LastObserved *metav1.Time `json:"lastObserved,omitempty"`
-	ObservedBy   string       `json:"observedBy,omitempty"`
+	// ObservedBy names the leader that wrote this status.
+	ObservedBy string `json:"observedBy,omitempty"`
 }
 
-// HostIncident is the journal of one failure of a host in one boot. The manager creates it. Its unique name acts as a
-// lock, so that a failure is handled only once.
+// HostIncident records one failure of a node with guarded pods: what Holdfast has observed, concluded and done. Only
+// the manager creates it. Its unique name acts as a lock, so that a failure is handled only once.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 63",message="metadata.name must not be longer than 63 characters: held pods carry it as a label"
@@ -419,7 +480,9 @@ type HostIncident struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   HostIncidentSpec   `json:"spec"`
+	// Spec names the node and the boot that the incident is about. It is immutable.
+	Spec HostIncidentSpec `json:"spec"`
+	// Status is the journal of the incident. Holdfast records each action here before taking it.
 	Status HostIncidentStatus `json:"status,omitempty,omitzero"`
 }
 

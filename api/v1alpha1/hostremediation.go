@@ -5,18 +5,20 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// HostRemediationSpec has no settings: the apps on the host say how it is treated.
+// HostRemediationSpec has no fields. The GuardedStatefulApps on the node say how Holdfast treats it.
 type HostRemediationSpec struct{}
 
 // HostRemediationStatus has the conditions that medik8s reads.
 type HostRemediationStatus struct {
+	// Conditions are Processing and Succeeded. Succeeded is Unknown while Holdfast is responsible for the node, and
+	// True once the node's guarded pods are released. False tells medik8s to go on to its next remediator.
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
 // HostRemediation is a request that a NodeHealthCheck of medik8s creates for an unhealthy Node. Its status says what
-// Holdfast does about the host. The request never counts as proof that the host is down.
+// Holdfast does about the node. The request never counts as evidence that the node is down.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=hrem,categories=holdfast
@@ -28,7 +30,9 @@ type HostRemediation struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	Spec   HostRemediationSpec   `json:"spec,omitempty,omitzero"`
+	// Spec has no fields. The GuardedStatefulApps on the node say how Holdfast treats it.
+	Spec HostRemediationSpec `json:"spec,omitempty,omitzero"`
+	// Status is Holdfast's answer to medik8s.
 	Status HostRemediationStatus `json:"status,omitempty,omitzero"`
 }
 
@@ -42,11 +46,13 @@ type HostRemediationList struct {
 
 // HostRemediationResource is the initial content of the HostRemediations that are created from a template.
 type HostRemediationResource struct {
+	// Spec has no fields.
 	Spec HostRemediationSpec `json:"spec"`
 }
 
 // HostRemediationTemplateSpec has the structure that medik8s requires.
 type HostRemediationTemplateSpec struct {
+	// Template is the content of each HostRemediation. It is always {spec: {}}.
 	Template HostRemediationResource `json:"template"`
 }
 
@@ -57,6 +63,7 @@ type HostRemediationTemplate struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
+	// Spec has the structure that medik8s requires, and no settings.
 	Spec HostRemediationTemplateSpec `json:"spec"`
 }
 
