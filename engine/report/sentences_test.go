@@ -81,8 +81,7 @@ func TestStepsMeanWhatTheManualSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table, _, _ := strings.Cut(string(page), "| field |")
-	rows := regexp.MustCompile("(?m)^\\| `(\\w+)` \\| (.*) \\|$").FindAllStringSubmatch(table, -1)
+	rows := regexp.MustCompile("(?m)^\\| `(\\w+)` \\| (.*) \\|$").FindAllStringSubmatch(string(page), -1)
 	if len(rows) != len(stepMeanings) {
 		t.Errorf("the manual has %d steps, and the events have %d", len(rows), len(stepMeanings))
 	}
