@@ -86,8 +86,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: FencingProfile says which devices fence which hosts, and whether
-          they could do so now.
+        description: |-
+          FencingProfile says how Holdfast fences a set of nodes: through which devices, such as BMCs, it powers off a lost
+          node so that the node cannot write any more. The status says whether that would work now.
         properties:
           apiVersion:
             description: |-
@@ -107,12 +108,13 @@ spec:
           metadata:
             type: object
           spec:
-            description: FencingProfileSpec says which devices fence which hosts.
+            description: Spec says which devices fence which nodes.
             properties:
               afterRelease:
                 default: PowerOn
-                description: AfterRelease says whether a host that Holdfast switched
-                  off is switched on again once its pods are released.
+                description: |-
+                  AfterRelease says what happens to a node that Holdfast has powered off, once its pods are released to start
+                  elsewhere. PowerOn powers the node on again. StayOff leaves it off.
                 enum:
                 - PowerOn
                 - StayOff
@@ -121,13 +123,13 @@ spec:
                 default:
                   preventFence: Allow
                 description: Apps limits what the settings of one app can do to the
-                  others on its host.
+                  other apps on its node.
                 properties:
                   fenceLivingHost:
                     default: Allow
                     description: |-
-                      FenceLivingHost, if Deny, ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps, so that only a host
-                      without any sign of life is switched off.
+                      FenceLivingHost says whether apps can have a node powered off that still shows signs of life. With Deny, Holdfast
+                      ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps.
                     enum:
                     - Allow
                     - Deny
@@ -135,8 +137,9 @@ spec:
                   preventFence:
                     default: Allow
                     description: |-
-                      PreventFence, if Allow, lets the most careful app on a host decide whether and when it is switched off. If Deny,
-                      the host is switched off as soon as one app in mode Enforce asks for that.
+                      PreventFence says whether one app can prevent or delay a fence that another app on the node asks for. With Allow,
+                      the most careful app decides whether and when the node is powered off. With Deny, one app in mode Enforce that
+                      asks for a fence is enough, and the shortest wait counts.
                     enum:
                     - Allow
                     - Deny
@@ -145,42 +148,46 @@ spec:
               awaitRebootSeconds:
                 default: 600
                 description: |-
-                  AwaitRebootSeconds is how long a host gets to come back by itself before it is fenced: after it announced its
-                  shutdown, after a power outage that hit other hosts too, or if its pods can run on no other host.
+                  AwaitRebootSeconds is how long a node gets to come back by itself before Holdfast fences it. It applies after the
+                  node has announced its shutdown, after a power outage that hit other nodes too, and if the node's pods can run
+                  nowhere else. Set it above your slowest boot.
                 format: int32
                 maximum: 86400
                 minimum: 1
                 type: integer
               checkEverySeconds:
                 default: 60
-                description: CheckEverySeconds is how often each device is read while
-                  nothing is wrong.
+                description: |-
+                  CheckEverySeconds is how often Holdfast reads each device to check that it is ready. A device that fails is read
+                  every 10 s. The device of a fence agent is read at most every 10 minutes, or every minute while it fails.
                 format: int32
                 maximum: 3600
                 minimum: 5
                 type: integer
               drills:
-                description: Drills tests the devices of each host regularly. By default
-                  only requested drills are carried out.
+                description: |-
+                  Drills schedules regular tests of the devices, for which each node is drained and shut down in turn. If it is
+                  unset, a drill runs only on request.
                 properties:
                   everyDays:
                     default: 90
                     description: EveryDays is the number of days between two drills
-                      of a host.
+                      of a node.
                     format: int32
                     maximum: 3650
                     minimum: 1
                     type: integer
                   fromHour:
-                    description: FromHour is when the first drill of a day may begin,
-                      in UTC.
+                    description: FromHour is the hour of the day, in UTC, from which
+                      drills may begin.
                     format: int32
                     maximum: 23
                     minimum: 0
                     type: integer
                   untilHour:
-                    description: UntilHour is the hour, in UTC, from which no more
-                      drills begin. It may be on the next day.
+                    description: |-
+                      UntilHour is the hour, in UTC, from which no more drills begin. An hour before fromHour is on the next day. If
+                      both hours are equal, drills may begin at any time.
                     format: int32
                     maximum: 23
                     minimum: 0
@@ -193,33 +200,41 @@ spec:
                 default:
                   confirmAfterSeconds: 5
                 description: Floors are lower limits for the timings of all apps on
-                  these hosts.
+                  the selected nodes.
                 properties:
                   confirmAfterSeconds:
                     default: 5
+                    description: |-
+                      ConfirmAfterSeconds is the shortest silence after which Holdfast powers off a node whose power is on, whatever
+                      its apps ask for. To keep kernel crash dumps, allow enough time for a dump and a reboot.
                     format: int32
                     maximum: 86400
                     minimum: 1
                     type: integer
                 type: object
               levels:
+                description: Levels are groups of fencing methods, in order of preference.
+                  Holdfast commands the first usable method.
                 items:
-                  description: FencingLevel is a group of methods. Levels are tried
-                    in order, and the first usable method is commanded.
+                  description: FencingLevel is a group of methods. Holdfast goes through
+                    the levels in order, and commands the first usable method.
                   properties:
                     methods:
+                      description: Methods are the ways to fence a node at this level.
                       items:
-                        description: FencingMethod is one way to fence a host.
+                        description: |-
+                          FencingMethod is one way to fence a node, which alone is enough to prove that the node cannot write. A method has
+                          exactly one of ipmi, device, devices and detach.
                         properties:
                           detach:
-                            description: Detach needs no device. It gives the proof
-                              Detached, which the profile and the apps have to accept
-                              by minimumProof.
+                            description: |-
+                              Detach fences a node by detaching its guarded volumes, and needs no device. The node stays on. The profile and
+                              the apps must accept this with minimumProof: Detached.
                             properties:
                               drivers:
-                                description: Drivers are the CSI drivers whose detach
-                                  cuts a host off from a volume without that host's
-                                  help.
+                                description: |-
+                                  Drivers are the names of CSI drivers whose detach cuts a node off from a volume without the node's help. Drivers
+                                  for which that is known to be false, such as those of Ceph and Longhorn, are refused.
                                 items:
                                   maxLength: 63
                                   minLength: 1
@@ -238,22 +253,25 @@ spec:
                             - drivers
                             type: object
                           device:
-                            description: DeviceMethod controls fence devices through
-                              one of the manager's drivers.
+                            description: Device controls one fence device of each
+                              node through a driver, such as redfish.
                             properties:
                               address:
                                 description: |-
-                                  Address is that of the API of a cloud or a hypervisor, which is the device of all selected hosts. Their machines
-                                  follow from their Nodes. For ec2 it is by default the public endpoint of each instance's region.
+                                  Address is the API endpoint of a cloud or a hypervisor, which serves all selected nodes. Only ec2, vsphere and
+                                  proxmox take it. They find each machine by its Node. For ec2, the default is the public endpoint of each
+                                  instance's region.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
                               credentialsSecretRef:
                                 description: |-
-                                  CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
-                                  a fence agent it has a key for each secret parameter. Without one, ec2 uses the identity of the manager's pod.
+                                  CredentialsSecretRef names the Secret for all nodes that have none of their own. The Secret has the keys username
+                                  and password. For a fence agent it has a key for each secret parameter. Without a Secret, ec2 uses the identity
+                                  of the manager's pod.
                                 properties:
                                   name:
+                                    description: Name of a Secret in Holdfast's namespace.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -261,22 +279,30 @@ spec:
                                 - name
                                 type: object
                               driver:
-                                description: 'Driver is the name of the driver: ipmi,
-                                  redfish, metal3, ec2, vsphere, proxmox or agent.'
+                                description: Driver is ipmi, redfish, metal3, ec2,
+                                  vsphere, proxmox, or agent for a fence agent of
+                                  Pacemaker.
                                 maxLength: 63
                                 minLength: 1
                                 type: string
                               hostTemplate:
-                                description: HostTemplate is for hosts that are not
-                                  listed.
+                                description: |-
+                                  HostTemplate describes the device of every selected node that is not listed in hosts. In its values,
+                                  ${metadata.name}, ${metadata.labels['KEY']}, ${metadata.annotations['KEY']}, ${status.addresses['InternalIP']}
+                                  and ${spec.providerID} stand for fields of the Node. ${spec.providerID.last} is the part of the provider ID after
+                                  its last slash.
                                 properties:
                                   address:
+                                    description: Address is the address of each node's
+                                      device, as in hosts. It may refer to fields
+                                      of the Node.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
                                   identityCheck:
-                                    description: IdentityCheck says how Holdfast checks
-                                      that a fence device belongs to its host.
+                                    description: |-
+                                      IdentityCheck is as in hosts. The default is SystemUUID. With AddressOnly, a wrong address can power off another
+                                      machine.
                                     enum:
                                     - SystemUUID
                                     - AddressOnly
@@ -284,27 +310,32 @@ spec:
                                   options:
                                     additionalProperties:
                                       type: string
+                                    description: Options of the driver for each node.
+                                      Their values may refer to fields of the Node.
                                     maxProperties: 16
                                     type: object
                                 type: object
                               hosts:
+                                description: Hosts lists the device of each node.
                                 items:
                                   description: HostDevice is the fence device of one
-                                    host.
+                                    node.
                                   properties:
                                     address:
                                       description: |-
-                                        Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                        BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
+                                        Address is the device's IP address or DNS name. It may have a port, or be a URL as a browser shows it. IPMI
+                                        ignores the port of the web interface. For the driver metal3 it is NAMESPACE/NAME of the BareMetalHost. It is
+                                        required, except for ec2, for some fence agents, and if the method has an address.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     credentialsSecretRef:
-                                      description: |-
-                                        CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
-                                        agent it has a key for each secret parameter.
+                                      description: CredentialsSecretRef replaces the
+                                        method's Secret for this node.
                                       properties:
                                         name:
+                                          description: Name of a Secret in Holdfast's
+                                            namespace.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -313,30 +344,30 @@ spec:
                                       type: object
                                     identityCheck:
                                       description: |-
-                                        IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
-                                        device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
-                                        device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
-                                        UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
-                                        off another machine instead of the host.
+                                        IdentityCheck says how Holdfast checks that the device belongs to the node. With SystemUUID, the default, the
+                                        device must report the Node's system UUID or the pinned one, unless it reports none and a drill has verified it.
+                                        AddressOnly trusts the address: a wrong address can then power off another machine, and the node's pods are
+                                        released while they still write.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
                                       type: string
                                     nodeName:
+                                      description: NodeName is the name of the Node.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     options:
                                       additionalProperties:
                                         type: string
-                                      description: Options of the driver that differ
-                                        from the method's, such as the fingerprint
-                                        of the device's certificate.
+                                      description: |-
+                                        Options of the driver for this node, such as the fingerprint of the device's certificate. They take precedence
+                                        over the method's options.
                                       maxProperties: 16
                                       type: object
                                     pinnedSystemUUID:
                                       description: |-
-                                        PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                        PinnedSystemUUID is the UUID that the device must report. The default is the Node's status.nodeInfo.systemUUID.
                                         Set it if the two always differ, and verify it at the machine.
                                       maxLength: 64
                                       type: string
@@ -352,12 +383,13 @@ spec:
                               options:
                                 additionalProperties:
                                   type: string
-                                description: Options of the driver, without secrets.
+                                description: Options of the driver for all nodes.
+                                  Do not put secrets here.
                                 maxProperties: 16
                                 type: object
                               port:
-                                description: Port of the devices. By default it is
-                                  the usual one of the protocol.
+                                description: Port of the devices. The default is the
+                                  usual port of the driver's protocol.
                                 format: int32
                                 maximum: 65535
                                 minimum: 1
@@ -385,26 +417,30 @@ spec:
                               rule: '!has(self.address) || self.driver in [''ec2'',
                                 ''proxmox'', ''vsphere'']'
                           devices:
-                            description: Devices are several devices of each host
-                              that must all be off, such as the outlets of two power
-                              supplies.
+                            description: |-
+                              Devices are several devices of each node that must all be off, such as the outlets of two power supplies.
+                              Holdfast commands them together.
                             items:
-                              description: DeviceMethod controls fence devices through
-                                one of the manager's drivers.
+                              description: DeviceMethod controls one fence device
+                                of each node through a driver of the manager.
                               properties:
                                 address:
                                   description: |-
-                                    Address is that of the API of a cloud or a hypervisor, which is the device of all selected hosts. Their machines
-                                    follow from their Nodes. For ec2 it is by default the public endpoint of each instance's region.
+                                    Address is the API endpoint of a cloud or a hypervisor, which serves all selected nodes. Only ec2, vsphere and
+                                    proxmox take it. They find each machine by its Node. For ec2, the default is the public endpoint of each
+                                    instance's region.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
                                 credentialsSecretRef:
                                   description: |-
-                                    CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
-                                    a fence agent it has a key for each secret parameter. Without one, ec2 uses the identity of the manager's pod.
+                                    CredentialsSecretRef names the Secret for all nodes that have none of their own. The Secret has the keys username
+                                    and password. For a fence agent it has a key for each secret parameter. Without a Secret, ec2 uses the identity
+                                    of the manager's pod.
                                   properties:
                                     name:
+                                      description: Name of a Secret in Holdfast's
+                                        namespace.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -412,24 +448,30 @@ spec:
                                   - name
                                   type: object
                                 driver:
-                                  description: 'Driver is the name of the driver:
-                                    ipmi, redfish, metal3, ec2, vsphere, proxmox or
-                                    agent.'
+                                  description: Driver is ipmi, redfish, metal3, ec2,
+                                    vsphere, proxmox, or agent for a fence agent of
+                                    Pacemaker.
                                   maxLength: 63
                                   minLength: 1
                                   type: string
                                 hostTemplate:
-                                  description: HostTemplate is for hosts that are
-                                    not listed.
+                                  description: |-
+                                    HostTemplate describes the device of every selected node that is not listed in hosts. In its values,
+                                    ${metadata.name}, ${metadata.labels['KEY']}, ${metadata.annotations['KEY']}, ${status.addresses['InternalIP']}
+                                    and ${spec.providerID} stand for fields of the Node. ${spec.providerID.last} is the part of the provider ID after
+                                    its last slash.
                                   properties:
                                     address:
+                                      description: Address is the address of each
+                                        node's device, as in hosts. It may refer to
+                                        fields of the Node.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     identityCheck:
-                                      description: IdentityCheck says how Holdfast
-                                        checks that a fence device belongs to its
-                                        host.
+                                      description: |-
+                                        IdentityCheck is as in hosts. The default is SystemUUID. With AddressOnly, a wrong address can power off another
+                                        machine.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
@@ -437,27 +479,33 @@ spec:
                                     options:
                                       additionalProperties:
                                         type: string
+                                      description: Options of the driver for each
+                                        node. Their values may refer to fields of
+                                        the Node.
                                       maxProperties: 16
                                       type: object
                                   type: object
                                 hosts:
+                                  description: Hosts lists the device of each node.
                                   items:
                                     description: HostDevice is the fence device of
-                                      one host.
+                                      one node.
                                     properties:
                                       address:
                                         description: |-
-                                          Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                          BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
+                                          Address is the device's IP address or DNS name. It may have a port, or be a URL as a browser shows it. IPMI
+                                          ignores the port of the web interface. For the driver metal3 it is NAMESPACE/NAME of the BareMetalHost. It is
+                                          required, except for ec2, for some fence agents, and if the method has an address.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       credentialsSecretRef:
-                                        description: |-
-                                          CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
-                                          agent it has a key for each secret parameter.
+                                        description: CredentialsSecretRef replaces
+                                          the method's Secret for this node.
                                         properties:
                                           name:
+                                            description: Name of a Secret in Holdfast's
+                                              namespace.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -466,30 +514,30 @@ spec:
                                         type: object
                                       identityCheck:
                                         description: |-
-                                          IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
-                                          device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
-                                          device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
-                                          UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
-                                          off another machine instead of the host.
+                                          IdentityCheck says how Holdfast checks that the device belongs to the node. With SystemUUID, the default, the
+                                          device must report the Node's system UUID or the pinned one, unless it reports none and a drill has verified it.
+                                          AddressOnly trusts the address: a wrong address can then power off another machine, and the node's pods are
+                                          released while they still write.
                                         enum:
                                         - SystemUUID
                                         - AddressOnly
                                         type: string
                                       nodeName:
+                                        description: NodeName is the name of the Node.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       options:
                                         additionalProperties:
                                           type: string
-                                        description: Options of the driver that differ
-                                          from the method's, such as the fingerprint
-                                          of the device's certificate.
+                                        description: |-
+                                          Options of the driver for this node, such as the fingerprint of the device's certificate. They take precedence
+                                          over the method's options.
                                         maxProperties: 16
                                         type: object
                                       pinnedSystemUUID:
                                         description: |-
-                                          PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                          PinnedSystemUUID is the UUID that the device must report. The default is the Node's status.nodeInfo.systemUUID.
                                           Set it if the two always differ, and verify it at the machine.
                                         maxLength: 64
                                         type: string
@@ -505,12 +553,13 @@ spec:
                                 options:
                                   additionalProperties:
                                     type: string
-                                  description: Options of the driver, without secrets.
+                                  description: Options of the driver for all nodes.
+                                    Do not put secrets here.
                                   maxProperties: 16
                                   type: object
                                 port:
-                                  description: Port of the devices. By default it
-                                    is the usual one of the protocol.
+                                  description: Port of the devices. The default is
+                                    the usual port of the driver's protocol.
                                   format: int32
                                   maximum: 65535
                                   minimum: 1
@@ -542,25 +591,27 @@ spec:
                             type: array
                             x-kubernetes-list-type: atomic
                           ipmi:
-                            description: IPMIMethod speaks IPMI 2.0 over LAN (lanplus)
-                              to a BMC.
+                            description: IPMI controls BMCs by IPMI 2.0 over LAN.
+                              It is a shorter way to write a device with the driver
+                              ipmi.
                             properties:
                               cipherSuite:
                                 default: 3
                                 description: |-
                                   CipherSuite is 3 (HMAC-SHA1, AES-128) or 17 (HMAC-SHA256, AES-128). Most BMCs support 3. Use 17 if the BMC offers
-                                  it.
+                                  it. Holdfast does not fall back to the other suite.
                                 enum:
                                 - 3
                                 - 17
                                 format: int32
                                 type: integer
                               credentialsSecretRef:
-                                description: CredentialsSecretRef is the default for
-                                  hosts that name none. The Secret has the keys username
+                                description: |-
+                                  CredentialsSecretRef names the Secret for all nodes that have none of their own. The Secret has the keys username
                                   and password.
                                 properties:
                                   name:
+                                    description: Name of a Secret in Holdfast's namespace.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -568,23 +619,26 @@ spec:
                                 - name
                                 type: object
                               hosts:
+                                description: Hosts lists the BMC of each node.
                                 items:
                                   description: HostDevice is the fence device of one
-                                    host.
+                                    node.
                                   properties:
                                     address:
                                       description: |-
-                                        Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                        BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
+                                        Address is the device's IP address or DNS name. It may have a port, or be a URL as a browser shows it. IPMI
+                                        ignores the port of the web interface. For the driver metal3 it is NAMESPACE/NAME of the BareMetalHost. It is
+                                        required, except for ec2, for some fence agents, and if the method has an address.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     credentialsSecretRef:
-                                      description: |-
-                                        CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
-                                        agent it has a key for each secret parameter.
+                                      description: CredentialsSecretRef replaces the
+                                        method's Secret for this node.
                                       properties:
                                         name:
+                                          description: Name of a Secret in Holdfast's
+                                            namespace.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -593,30 +647,30 @@ spec:
                                       type: object
                                     identityCheck:
                                       description: |-
-                                        IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
-                                        device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
-                                        device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
-                                        UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
-                                        off another machine instead of the host.
+                                        IdentityCheck says how Holdfast checks that the device belongs to the node. With SystemUUID, the default, the
+                                        device must report the Node's system UUID or the pinned one, unless it reports none and a drill has verified it.
+                                        AddressOnly trusts the address: a wrong address can then power off another machine, and the node's pods are
+                                        released while they still write.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
                                       type: string
                                     nodeName:
+                                      description: NodeName is the name of the Node.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     options:
                                       additionalProperties:
                                         type: string
-                                      description: Options of the driver that differ
-                                        from the method's, such as the fingerprint
-                                        of the device's certificate.
+                                      description: |-
+                                        Options of the driver for this node, such as the fingerprint of the device's certificate. They take precedence
+                                        over the method's options.
                                       maxProperties: 16
                                       type: object
                                     pinnedSystemUUID:
                                       description: |-
-                                        PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                        PinnedSystemUUID is the UUID that the device must report. The default is the Node's status.nodeInfo.systemUUID.
                                         Set it if the two always differ, and verify it at the machine.
                                       maxLength: 64
                                       type: string
@@ -631,6 +685,7 @@ spec:
                                 x-kubernetes-list-type: map
                               port:
                                 default: 623
+                                description: Port is the UDP port of the BMCs.
                                 format: int32
                                 maximum: 65535
                                 minimum: 1
@@ -647,6 +702,8 @@ spec:
                               rule: has(self.credentialsSecretRef) || self.hosts.all(h,
                                 has(h.credentialsSecretRef))
                           name:
+                            description: Name identifies the method in status, events
+                              and messages. It must be unique over all levels.
                             maxLength: 63
                             minLength: 1
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -654,17 +711,17 @@ spec:
                           settleSeconds:
                             default: 20
                             description: |-
-                              SettleSeconds is how long an accepted Off command may take. If the device still reads On after that, the attempt
-                              is Superseded.
+                              SettleSeconds is how long an accepted Off command may take to have its effect. If the device still reads On after
+                              that time, the attempt is Superseded and another may follow. It must not be shorter than timeoutSeconds.
                             format: int32
                             maximum: 600
                             minimum: 1
                             type: integer
                           timeoutSeconds:
                             default: 5
-                            description: TimeoutSeconds limits one call to the device.
-                              An Off command that gets no answer in time is recorded
-                              as Unclear.
+                            description: |-
+                              TimeoutSeconds limits one call to the device. An Off command that gets no answer in time is recorded as Unclear.
+                              If the leader dies during a call, the next leader may wait this long. Fence agents need 20 or more.
                             format: int32
                             maximum: 120
                             minimum: 1
@@ -701,8 +758,10 @@ spec:
                 x-kubernetes-list-type: atomic
               minimumProof:
                 default: PowerOff
-                description: MinimumProof is the weakest proof after which a host's
-                  pods may be released.
+                description: |-
+                  MinimumProof is the weakest proof that apps on the selected nodes may accept. PowerOff needs a fence device, or a
+                  machine that is gone. SelfFenced also allows a hardware watchdog, Attested also a HostAttestation, and Detached
+                  also detached volumes. An app must accept the proof too, in onHostLoss.minimumProof.
                 enum:
                 - PowerOff
                 - SelfFenced
@@ -711,8 +770,8 @@ spec:
                 type: string
               nodeSelector:
                 description: |-
-                  NodeSelector selects the hosts. Listing a host under a method does not select it. If two profiles select a host,
-                  neither fences it.
+                  NodeSelector selects the nodes of this profile, and must not be empty. Listing a node under a method does not
+                  select it. If two profiles select a node, neither fences it.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -778,10 +837,13 @@ spec:
               observedGeneration: -1
               ready: 0
               unready: 0
-            description: Status is written by the manager. Until then its observedGeneration
-              is -1, so that Flux waits.
+            description: |-
+              Status says whether the selected nodes could be fenced now. Until the manager has written it, observedGeneration
+              is -1, so that tools such as Flux wait.
             properties:
               conditions:
+                description: Conditions sum up the profile. Ready is True if it selects
+                  nodes, and all of them could be fenced now.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -844,21 +906,22 @@ spec:
                 description: Drill is the current or most recent drill.
                 properties:
                   bootID:
-                    description: BootID is the host's boot at the start.
+                    description: BootID is the node's boot ID when the drill began.
                     type: string
                   cordoned:
-                    description: Cordoned is true while the drill keeps the host cordoned.
+                    description: Cordoned is true while the drill keeps the node cordoned.
                     type: boolean
                   finishedAt:
+                    description: FinishedAt is when the drill ended.
                     format: date-time
                     type: string
                   message:
                     description: Message says what the drill waits for, or why it
-                      failed.
+                      failed or was refused.
                     type: string
                   methods:
                     description: Methods has the result for each method, once the
-                      host is told to shut down.
+                      node has been told to shut down.
                     items:
                       description: DrillMethod is what a drill has found out about
                         the device of one method.
@@ -871,11 +934,12 @@ spec:
                           description: Message says why the result is not Works.
                           type: string
                         method:
+                          description: Method is the name of the method.
                           type: string
                         nodeName:
-                          description: NodeName is the host for which the profile
-                            lists the device. It is not the drilled host if the two
-                            were swapped.
+                          description: |-
+                            NodeName is the node for which the profile lists the device. It differs from the tested node if the devices of
+                            the two nodes were swapped.
                           type: string
                         offMilliseconds:
                           description: OffMilliseconds is how long the Off command
@@ -884,12 +948,12 @@ spec:
                           type: integer
                         result:
                           description: |-
-                            Result is empty at first, and Commanded while the Off command may be under way. It ends as Works, as Broken if a
-                            command has failed, as Wrong if the device is not the host's, or as Untested.
+                            Result is empty at first, and Commanded while the Off command may be under way. It ends as Works, Broken (a
+                            command has failed), Wrong (the device is another machine's) or Untested.
                           type: string
                         turnedOff:
-                          description: TurnedOff is true if the device has turned
-                            off together with the drilled host. It is commanded on
+                          description: |-
+                            TurnedOff is true if the device has turned off together with the tested node. Holdfast powers such a device on
                             again.
                           type: boolean
                       required:
@@ -899,20 +963,22 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   nodeName:
+                    description: NodeName is the node that is tested.
                     type: string
                   request:
                     description: |-
-                      Request is the value of the annotation that requested the drill. A scheduled drill keeps the last request's
-                      value.
+                      Request is the value of the annotation guard.holdfast.dev/drill that requested the drill. A scheduled drill keeps
+                      the value of the last request.
                     type: string
                   scheduled:
                     description: Scheduled is true if spec.drills started the drill.
                     type: boolean
                   startedAt:
+                    description: StartedAt is when the drill began.
                     format: date-time
                     type: string
                   step:
-                    description: DrillStep is the current step of a drill.
+                    description: Step is the current step of the drill, or its result.
                     enum:
                     - Draining
                     - AwaitingShutdown
@@ -927,7 +993,8 @@ spec:
                     format: date-time
                     type: string
                   systemUUID:
-                    description: SystemUUID is the host's machine at the start.
+                    description: SystemUUID is the node's system UUID when the drill
+                      began.
                     type: string
                 required:
                 - message
@@ -938,11 +1005,12 @@ spec:
                 - stepAt
                 type: object
               drillFailedAt:
-                description: DrillFailedAt is when a drill failed. Scheduled drills
-                  are suspended until a requested drill passes.
+                description: DrillFailedAt is when a drill last failed. Scheduled
+                  drills are suspended until a requested drill passes.
                 format: date-time
                 type: string
               hosts:
+                description: Hosts is the number of selected nodes.
                 format: int32
                 type: integer
               lastDrill:
@@ -950,25 +1018,28 @@ spec:
                 format: date-time
                 type: string
               observedGeneration:
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               otherMethods:
-                description: OtherMethods has the same for the hosts' further methods,
+                description: OtherMethods has entries for the nodes' further methods,
                   at most 500. Those that are not ready come first.
                 items:
-                  description: HostReadiness says whether one host could be fenced
-                    now.
+                  description: HostReadiness says whether one method could fence one
+                    node now.
                   properties:
                     account:
-                      description: Account is the cloud's account and region in which
+                      description: Account is the cloud account and region in which
                         the machine read On in that boot.
                       type: string
                     device:
-                      description: 'Device that was read: its address, with port and
-                        plug if they are set.'
+                      description: Device is the device's address, with port and plug
+                        if they are set.
                       type: string
                     identity:
-                      description: Identity is Matches, Differs or Unchecked.
+                      description: 'Identity says whether the device reported the
+                        node''s identity: Matches, Differs or Unchecked.'
                       type: string
                     lastGoodRead:
                       description: LastGoodRead is when the device last answered with
@@ -976,23 +1047,30 @@ spec:
                       format: date-time
                       type: string
                     message:
+                      description: Message describes the problem, or names the checks
+                        that are turned off.
                       type: string
                     method:
-                      description: Method that was read.
+                      description: Method is the name of the method.
                       type: string
                     nodeName:
+                      description: NodeName is the name of the Node.
                       type: string
                     onInBoot:
-                      description: OnInBoot is the host's boot in which this device
-                        last read On.
+                      description: OnInBoot is the node's boot ID at the time when
+                        this device last read On.
                       type: string
                     power:
-                      description: Power is On, Off, Gone or Unreadable.
+                      description: 'Power is what the device last read: On, Off, Gone
+                        or Unreadable.'
                       type: string
                     ready:
-                      description: Ready is True or False.
+                      description: Ready is True if the method could fence the node
+                        now, and False otherwise.
                       type: string
                     reason:
+                      description: Reason names the state, such as DeviceReady or
+                        DeviceUnreadable.
                       type: string
                   required:
                   - nodeName
@@ -1002,20 +1080,24 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               readiness:
+                description: |-
+                  Readiness has one entry for each node: its first method that is ready, or the reason why the node cannot be
+                  fenced.
                 items:
-                  description: HostReadiness says whether one host could be fenced
-                    now.
+                  description: HostReadiness says whether one method could fence one
+                    node now.
                   properties:
                     account:
-                      description: Account is the cloud's account and region in which
+                      description: Account is the cloud account and region in which
                         the machine read On in that boot.
                       type: string
                     device:
-                      description: 'Device that was read: its address, with port and
-                        plug if they are set.'
+                      description: Device is the device's address, with port and plug
+                        if they are set.
                       type: string
                     identity:
-                      description: Identity is Matches, Differs or Unchecked.
+                      description: 'Identity says whether the device reported the
+                        node''s identity: Matches, Differs or Unchecked.'
                       type: string
                     lastGoodRead:
                       description: LastGoodRead is when the device last answered with
@@ -1023,23 +1105,30 @@ spec:
                       format: date-time
                       type: string
                     message:
+                      description: Message describes the problem, or names the checks
+                        that are turned off.
                       type: string
                     method:
-                      description: Method that was read.
+                      description: Method is the name of the method.
                       type: string
                     nodeName:
+                      description: NodeName is the name of the Node.
                       type: string
                     onInBoot:
-                      description: OnInBoot is the host's boot in which this device
-                        last read On.
+                      description: OnInBoot is the node's boot ID at the time when
+                        this device last read On.
                       type: string
                     power:
-                      description: Power is On, Off, Gone or Unreadable.
+                      description: 'Power is what the device last read: On, Off, Gone
+                        or Unreadable.'
                       type: string
                     ready:
-                      description: Ready is True or False.
+                      description: Ready is True if the method could fence the node
+                        now, and False otherwise.
                       type: string
                     reason:
+                      description: Reason names the state, such as DeviceReady or
+                        DeviceUnreadable.
                       type: string
                   required:
                   - nodeName
@@ -1051,15 +1140,16 @@ spec:
                 - nodeName
                 x-kubernetes-list-type: map
               ready:
+                description: Ready is the number of nodes that could be fenced now.
                 format: int32
                 type: integer
               refuted:
                 description: |-
-                  Refuted has the devices that drills have shown not to belong to their hosts. They are not used, whatever their
-                  identityCheck, until a drill has verified them.
+                  Refuted lists the devices that drills have shown not to belong to their nodes. Holdfast does not use them,
+                  whatever their identityCheck, until a drill has verified them.
                 items:
                   description: RefutedDevice is a device that a drill has shown not
-                    to belong to a host.
+                    to belong to a node.
                   properties:
                     device:
                       description: Device is the device's address, with port and plug
@@ -1069,8 +1159,11 @@ spec:
                       description: Message says what the drill has seen.
                       type: string
                     method:
+                      description: Method is the name of the method.
                       type: string
                     nodeName:
+                      description: NodeName is the node for which the profile lists
+                        the device.
                       type: string
                   required:
                   - device
@@ -1081,16 +1174,19 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               unready:
+                description: Unready is the number of nodes that could not be fenced
+                  now.
                 format: int32
                 type: integer
               verified:
-                description: Verified has the devices that drills have shown to belong
-                  to their hosts.
+                description: Verified lists the devices that drills have shown to
+                  belong to their nodes.
                 items:
                   description: VerifiedDevice is a device that a drill has shown to
-                    belong to a host.
+                    belong to a node.
                   properties:
                     at:
+                      description: At is when the drill verified the device.
                       format: date-time
                       type: string
                     device:
@@ -1098,8 +1194,10 @@ spec:
                         if they are set. If it changes, a new drill is needed.
                       type: string
                     method:
+                      description: Method is the name of the method.
                       type: string
                     nodeName:
+                      description: NodeName is the name of the Node.
                       type: string
                     offMilliseconds:
                       description: OffMilliseconds is the time from the Off command
@@ -1107,6 +1205,7 @@ spec:
                       format: int64
                       type: integer
                     systemUUID:
+                      description: SystemUUID identifies the machine that was tested.
                       type: string
                   required:
                   - at
@@ -1175,8 +1274,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: GuardConfig has the settings of the whole cluster. There is only
-          one, named "cluster".
+        description: |-
+          GuardConfig has Holdfast's settings for the whole cluster, and says whether its protection works. The manager creates
+          the only GuardConfig, which is named "cluster".
         properties:
           apiVersion:
             description: |-
@@ -1197,20 +1297,20 @@ spec:
             type: object
           spec:
             default: {}
-            description: GuardConfigSpec has the settings of the whole cluster.
+            description: Spec has the settings of the whole cluster.
             properties:
               blindness:
                 default:
                   apiSilentSeconds: 5
                   staleHostsPercent: 50
-                description: Blindness says when the manager distrusts its own view
-                  of the cluster.
+                description: Blindness says when the manager suspects its own view
+                  of the cluster, and stops fencing nodes that may run.
                 properties:
                   apiSilentSeconds:
                     default: 5
                     description: |-
-                      APISilentSeconds is how long the manager may go without a successful read from the API server. After that, it
-                      fences nothing.
+                      APISilentSeconds is how long the manager may go without a successful read from the API server. After that time,
+                      it fences nothing until the API server answers again.
                     format: int32
                     maximum: 300
                     minimum: 1
@@ -1218,8 +1318,8 @@ spec:
                   staleHostsPercent:
                     default: 50
                     description: |-
-                      StaleHostsPercent is the share of hosts with a late lease at which the manager distrusts its view. At least two
-                      hosts must be late. A host is then fenced only if its device reads Off.
+                      StaleHostsPercent is the share of nodes with a late kubelet Lease at which the manager distrusts its view. At
+                      least two nodes must be late. A node is then fenced only if its fence device reads Off.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -1229,20 +1329,21 @@ spec:
                 default:
                   count: 2
                   windowSeconds: 3600
-                description: FenceBudget limits how many running hosts are switched
-                  off within a sliding window, for the whole cluster.
+                description: FenceBudget limits how many running nodes Holdfast powers
+                  off within a sliding time window.
                 properties:
                   count:
                     default: 2
                     description: |-
-                      Count is the number of running hosts that may be switched off in the window. Several commands for one host count
-                      once. Zero allows none.
+                      Count is the number of running nodes that may be powered off within the window. Several commands for one node
+                      count once. 0 allows none.
                     format: int32
                     maximum: 100
                     minimum: 0
                     type: integer
                   windowSeconds:
                     default: 3600
+                    description: WindowSeconds is the length of the sliding window.
                     format: int32
                     maximum: 604800
                     minimum: 60
@@ -1255,13 +1356,14 @@ spec:
                   maxAgeSeconds: 2592000
                   perNode: 10
                 description: |-
-                  IncidentRetention says which closed incidents are kept. Open incidents are always kept, as are incidents that the
-                  fence budget still counts.
+                  IncidentRetention says how long closed HostIncidents are kept. Open incidents are always kept, and so are
+                  incidents that the fence budget still counts.
                 properties:
                   maxAgeSeconds:
                     default: 2592000
-                    description: MaxAgeSeconds is how long a closed incident is kept
-                      after its status.lastObserved, regardless of perNode.
+                    description: |-
+                      MaxAgeSeconds is how long a closed incident is kept at most, counted from its status.lastObserved. The default is
+                      30 days.
                     format: int32
                     maximum: 315360000
                     minimum: 3600
@@ -1278,16 +1380,17 @@ spec:
               leaseStaleSeconds:
                 default: 0
                 description: |-
-                  LeaseStaleSeconds replaces the duration of a kubelet's lease when Holdfast judges a host. The lease is late after
-                  three eighths of it. Zero means the lease's own duration.
+                  LeaseStaleSeconds changes when a kubelet counts as late. A kubelet is late when its Lease has not been renewed
+                  for 3/8 of the Lease's duration, normally 15 s of 40 s. This field replaces the duration in that calculation, so
+                  80 means late after 30 s. 0 uses the Lease's own duration.
                 format: int32
                 maximum: 600
                 minimum: 0
                 type: integer
               providers:
                 default: {}
-                description: Providers says when Holdfast believes a cloud's controllers
-                  that a machine does not exist any more.
+                description: Providers says when a cloud controller's report that
+                  a machine no longer exists is proof of its loss.
                 properties:
                   accounts:
                     default:
@@ -1296,8 +1399,9 @@ spec:
                     - system:serviceaccount:kube-system:hcloud-cloud-controller-manager
                     - system:serviceaccount:kube-system:karpenter
                     description: |-
-                      Accounts are the user names of the cloud controller manager and of Karpenter. Nobody else can report a machine as gone.
-                      A service account is written as system:serviceaccount:NAMESPACE:NAME.
+                      Accounts are the user names of the cloud controller manager and of Karpenter. Nobody else can report a machine as
+                      gone. A ServiceAccount is written as system:serviceaccount:NAMESPACE:NAME. A list that you set replaces the
+                      default.
                     items:
                       maxLength: 400
                       type: string
@@ -1312,8 +1416,8 @@ spec:
                   minNodeAgeSeconds:
                     default: 600
                     description: |-
-                      MinNodeAgeSeconds is how old a Node must be before a report counts. Clouds may not find an instance that they have
-                      just launched.
+                      MinNodeAgeSeconds is how old a Node must be when the report is made. A cloud may fail to find an instance that it
+                      has just launched.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -1325,8 +1429,9 @@ spec:
                     - gce
                     - hcloud
                     description: |-
-                      Trusted lists the providers whose report is a proof. Each is the part of a Node's spec.providerID before "://". An empty
-                      list trusts none. The controllers of OpenStack, vSphere and Proxmox can report a running machine as gone.
+                      Trusted lists the providers whose report is a proof. Each is the part of a Node's spec.providerID before "://".
+                      An empty list trusts none. The default leaves out OpenStack, vSphere and Proxmox, because their controllers can
+                      report a running machine as gone.
                     items:
                       maxLength: 63
                       type: string
@@ -1345,47 +1450,50 @@ spec:
                   gossipPort: 7948
                   port: 7947
                   runtimeSocket: /run/containerd/containerd.sock
-                description: Witness configures the witness agents, which run on every
-                  host if enabled.
+                description: Witness configures the witness agents, Holdfast's optional
+                  process on each node.
                 properties:
                   announceShutdowns:
                     default: true
                     description: |-
-                      AnnounceShutdowns makes each agent announce its host's shutdown as soon as systemd-logind reports it. Holdfast
-                      then waits for the reboot instead of fencing the host. It gives agents access to the system D-Bus.
+                      AnnounceShutdowns makes each witness agent announce its node's shutdown as soon as systemd-logind reports it.
+                      Holdfast then waits for the reboot instead of fencing the node. The setting gives witness agents access to the
+                      system D-Bus.
                     type: boolean
                   awaitKubeletLease:
                     default: false
                     description: |-
-                      AwaitKubeletLease makes every proof of a host's loss wait until a running kubelet would have renewed its lease.
-                      With Kubernetes' defaults that is 11 s after the last renewal. By default, a proof waits only for the Lease of
-                      the host's agent, which is faster. That requires an agent that could have renewed its Lease.
+                      AwaitKubeletLease makes every proof of a node's loss wait until a running kubelet would have renewed its Lease,
+                      which is 11 s after the last renewal with Kubernetes' defaults. If it is false, a proof waits only for the faster
+                      Lease of the node's witness agent, provided that the agent could have renewed that Lease.
                     type: boolean
                   enabled:
                     default: false
-                    description: Enabled runs a witness agent on every host.
+                    description: Enabled runs a witness agent on every node.
                     type: boolean
                   gossipPort:
                     default: 7948
-                    description: GossipPort is the UDP and TCP port for gossip between
-                      agents.
+                    description: |-
+                      GossipPort is the TCP and UDP port on which witness agents reach each other. It must be free on every node: pods
+                      that use it as a host port are evicted.
                     format: int32
                     maximum: 65535
                     minimum: 1024
                     type: integer
                   kubeletUnit:
                     description: |-
-                      KubeletUnit is the kubelet's systemd unit, such as kubelet.service. Setting it gives agents access to the system
-                      D-Bus, so that they can restart the kubelet (onKubeletFailure.repair). Without it they restart nothing. If
-                      another known unit runs the kubelet, the agent uses that unit. A unit that also runs the control plane is never
-                      restarted.
+                      KubeletUnit is the kubelet's systemd unit, such as kubelet.service. Setting it gives witness agents access to the
+                      system D-Bus, so that they can restart the kubelet for apps with onKubeletFailure.repair. If it is unset, they
+                      restart nothing. Where another known unit runs the kubelet, that unit is used. A unit that also runs the control
+                      plane is never restarted.
                     maxLength: 100
                     pattern: ^[A-Za-z0-9:_.@-]+\.service$
                     type: string
                   port:
                     default: 7947
-                    description: Port is the TCP port on which managers connect to
-                      agents.
+                    description: |-
+                      Port is the TCP port on which managers connect to witness agents. It must be free on every node: pods that use it
+                      as a host port are evicted.
                     format: int32
                     maximum: 65535
                     minimum: 1024
@@ -1393,43 +1501,44 @@ spec:
                   resetConnections:
                     default: true
                     description: |-
-                      ResetConnections makes agents end TCP connections to the pods of a host that is proven lost. They do so for two
-                      minutes after each pod's release. It gives agents the capabilities NET_ADMIN and NET_RAW.
+                      ResetConnections makes witness agents end TCP connections to the pods of a node that is proven lost, so that
+                      clients reconnect at once. They do so for two minutes after each pod's release. The setting gives them the
+                      capabilities NET_ADMIN and NET_RAW.
                     type: boolean
                   runtimeSocket:
                     default: /run/containerd/containerd.sock
                     description: |-
-                      RuntimeSocket is where agents look for the container runtime first. Its directory is mounted into their pods, as
-                      are the socket directories of containerd, k3s, RKE2, CRI-O and k0s. Each agent uses the runtime that runs its own
-                      pod.
+                      RuntimeSocket is the socket that witness agents try first to reach the container runtime. They also try the usual
+                      sockets of containerd, k3s, RKE2, CRI-O and k0s, and use the runtime that runs their own pod. The directories of
+                      all these sockets are mounted into their pods.
                     maxLength: 100
                     pattern: ^(/[A-Za-z0-9_-][A-Za-z0-9._-]*){2,}$
                     type: string
                   watchdog:
                     description: |-
-                      Watchdog makes agents arm a hardware watchdog on every host with a matching device. Without it no host fences
-                      itself. It makes the agents privileged. You must then replace agents yourself, because stopping one may reset its
-                      host.
+                      Watchdog makes witness agents arm a hardware watchdog, which resets a node that loses contact with the API
+                      server. If it is unset, no node resets itself. The setting makes the witness agents privileged. You must then
+                      replace them yourself, because stopping one may reset its node.
                     properties:
                       contactSeconds:
                         default: 20
                         description: |-
-                          ContactSeconds is how long an agent keeps feeding the watchdog after the API server last accepted its write. A
-                          longer outage of the API server resets every host with an armed watchdog.
+                          ContactSeconds is how long a witness agent keeps feeding the watchdog after the API server last accepted its
+                          write. A longer outage of the API server resets every node with an armed watchdog.
                         format: int32
                         maximum: 600
                         minimum: 10
                         type: integer
                       device:
                         description: |-
-                          Device is the watchdog's path on every host, such as /dev/watchdog0. A host does not fence itself if the device
-                          is missing or is not listed in identities.
+                          Device is the watchdog's path, such as /dev/watchdog0, which is the same on every node. A node does not reset
+                          itself if the device is missing, or if identities does not list it.
                         maxLength: 32
                         type: string
                       identities:
                         description: |-
                           Identities lists the allowed hardware, as shown in /sys/class/watchdog/watchdog0/identity. List only hardware
-                          that you have seen reset a host.
+                          that you have seen reset a machine. Software watchdogs and those of virtual machines are refused.
                         items:
                           maxLength: 31
                           minLength: 1
@@ -1440,9 +1549,9 @@ spec:
                         x-kubernetes-list-type: set
                       timeoutSeconds:
                         default: 60
-                        description: TimeoutSeconds is the timeout of the device.
-                          When an agent is replaced, the new one must start within
-                          this time.
+                        description: |-
+                          TimeoutSeconds is the timeout of the device. When a witness agent is replaced, the new one must start within this
+                          time, or the node may be reset.
                         format: int32
                         maximum: 600
                         minimum: 4
@@ -1475,14 +1584,17 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: Status is written by the manager. Until then its observedGeneration
-              is -1, so that Flux waits.
+            description: |-
+              Status says whether Holdfast's own protection works. Until the manager has written it, observedGeneration is -1,
+              so that tools such as Flux wait.
             properties:
               budgetUsed:
-                description: BudgetUsed is how many hosts count against the fence
-                  budget, and how many it allows, as in "1/2".
+                description: BudgetUsed is how many nodes count against the fence
+                  budget, and how many the budget allows, as in "1/2".
                 type: string
               conditions:
+                description: Conditions say whether the admission policies work, and
+                  whether the witness agents run.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -1542,21 +1654,27 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastObserved:
+                description: LastObserved is when the leader last wrote this status,
+                  which it does every 30 s.
                 format: date-time
                 type: string
               leader:
+                description: Leader names the replica of the manager that is the leader.
                 type: string
               observedGeneration:
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               policiesProvenAt:
-                description: PoliciesProvenAt is when a test last showed that the
-                  admission policies refuse all forbidden requests.
+                description: |-
+                  PoliciesProvenAt is when the manager's test last showed that the admission policies refuse what they must. The
+                  test runs every 5 minutes.
                 format: date-time
                 type: string
               policyVersion:
                 description: PolicyVersion is the version of the admission policies
-                  that were proven effective.
+                  that last passed the manager's test.
                 type: string
             type: object
         type: object
@@ -1638,8 +1756,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          GuardedStatefulApp protects the volumes of one workload from a second writer. When a host fails, its pods are held
-          until it is proven that they have stopped.
+          GuardedStatefulApp protects the volumes of one workload from a second writer. When a node fails, Holdfast holds the
+          workload's pods on it: the API server refuses to remove them until it is proven that they have stopped. The name of a
+          GuardedStatefulApp has at most 63 characters.
         properties:
           apiVersion:
             description: |-
@@ -1659,8 +1778,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: GuardedStatefulAppSpec says which workload is guarded, and
-              how Holdfast reacts to failures.
+            description: Spec says which workload is guarded, and how Holdfast reacts
+              to failures.
             properties:
               connections:
                 description: Connections says how Holdfast treats client connections
@@ -1668,15 +1787,17 @@ spec:
                 properties:
                   recycle:
                     description: |-
-                      Recycle ends some long-lived connections, so that new pods get load. It is off by default. It needs witness
-                      agents with resetConnections (spec.witness of the GuardConfig).
+                      Recycle ends some long-lived connections, so that new pods get load. A connection may be reset in the middle of a
+                      request. If the field is unset, none is ended. It needs witness agents with witness.resetConnections in the
+                      GuardConfig.
                     properties:
                       after:
                         description: After lists the events that each start one round
                           of recycling.
                         items:
-                          description: RecycleAfter is an event after which connections
-                            are recycled.
+                          description: RecycleAfter is an event after which Holdfast
+                            recycles connections. Rollouts and restarts are no such
+                            events.
                           enum:
                           - Failover
                           - ScaleOut
@@ -1688,16 +1809,16 @@ spec:
                         x-kubernetes-list-type: set
                       maxPercent:
                         default: 50
-                        description: MaxPercent is the share of connections that a
-                          round may end, counted when the round begins.
+                        description: MaxPercent is the share of the connections that
+                          one round may end. They are counted when the round begins.
                         format: int32
                         maximum: 100
                         minimum: 1
                         type: integer
                       perSecond:
                         default: 5
-                        description: PerSecond is how many connections end in a second,
-                          on all hosts together.
+                        description: PerSecond is how many connections are ended in
+                          a second, on all nodes together.
                         format: int32
                         maximum: 100
                         minimum: 1
@@ -1705,7 +1826,7 @@ spec:
                       ports:
                         description: |-
                           Ports are the pod ports that clients connect to, each a number or the name of a container port. Connections to
-                          other ports and between the app's pods stay open.
+                          other ports, and connections between the app's pods, stay open.
                         items:
                           anyOf:
                           - type: integer
@@ -1727,8 +1848,9 @@ spec:
                 type: object
               excludeClaims:
                 description: |-
-                  ExcludeClaims names claims of the workload that are not guarded, such as a share that other workloads write to. A
-                  name that ends in * stands for all names that begin like it.
+                  ExcludeClaims names PersistentVolumeClaims of the workload that are not guarded, such as a share that other
+                  workloads write to. A name that ends in * matches all names with that prefix. Only that form excludes the claims
+                  of a StatefulSet's template. The list cannot grow during an incident.
                 items:
                   maxLength: 253
                   pattern: ^[a-z0-9][-a-z0-9.]*\*?$
@@ -1740,18 +1862,20 @@ spec:
                 default:
                   readiness: Use
                 description: Health says how Holdfast checks that the application
-                  serves.
+                  is serving.
                 properties:
                   probes:
-                    description: Probes may be left out. Holdfast then derives one
-                      from each pod, and shows it in status.members[].derivedProbe.
+                    description: |-
+                      Probes are the checks that Holdfast sends to each pod. If there are none, Holdfast derives a probe from each pod,
+                      and shows it in status.members[].derivedProbe.
                     items:
-                      description: Probe checks the application directly. It connects
-                        only to the pod's own address.
+                      description: |-
+                        Probe is a check that Holdfast sends to the pod's own IP address, so that it works while the kubelet is down. A probe
+                        has exactly one of tcpSocket, httpGet, grpc, postgresql, mysql, redis, mongodb, kafka and etcd.
                       properties:
                         etcd:
-                          description: DatabaseProbe succeeds when a database answers
-                            in its own protocol that it serves. It needs no credentials.
+                          description: Etcd asks an etcd member whether it is serving,
+                            without credentials.
                           properties:
                             port:
                               anyOf:
@@ -1770,13 +1894,15 @@ spec:
                           type: object
                         failureThreshold:
                           default: 3
+                          description: FailureThreshold is how many checks in a row
+                            must fail before the probe counts as failing.
                           format: int32
                           maximum: 30
                           minimum: 1
                           type: integer
                         grpc:
-                          description: GRPCProbe succeeds when grpc.health.v1.Health/Check
-                            answers SERVING.
+                          description: GRPC passes when the gRPC health service answers
+                            SERVING.
                           properties:
                             port:
                               anyOf:
@@ -1786,26 +1912,32 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             service:
+                              description: Service is the service name in the health
+                                check. If it is empty, the probe asks about the whole
+                                server.
                               maxLength: 253
                               type: string
                           required:
                           - port
                           type: object
                         httpGet:
-                          description: HTTPProbe succeeds on a status from 200 to
-                            399.
+                          description: HTTPGet passes when the status of the answer
+                            is from 200 to 399.
                           properties:
                             httpHeaders:
                               description: HTTPHeaders are sent with the request,
                                 as by a probe of the kubelet.
                               items:
-                                description: HTTPHeader is a header of a request.
+                                description: HTTPHeader is a header of an HTTP probe's
+                                  request.
                                 properties:
                                   name:
+                                    description: Name of the header.
                                     maxLength: 63
                                     pattern: ^[-A-Za-z0-9]+$
                                     type: string
                                   value:
+                                    description: Value of the header.
                                     maxLength: 256
                                     pattern: ^[^\x00-\x1f\x7f]*$
                                     type: string
@@ -1818,6 +1950,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             path:
                               default: /
+                              description: Path of the request.
                               maxLength: 1024
                               pattern: ^/
                               type: string
@@ -1830,6 +1963,8 @@ spec:
                               x-kubernetes-int-or-string: true
                             scheme:
                               default: HTTP
+                              description: Scheme of the request. With HTTPS, the
+                                certificate is not verified.
                               enum:
                               - HTTP
                               - HTTPS
@@ -1838,8 +1973,8 @@ spec:
                           - port
                           type: object
                         kafka:
-                          description: DatabaseProbe succeeds when a database answers
-                            in its own protocol that it serves. It needs no credentials.
+                          description: Kafka asks a Kafka broker whether it is serving,
+                            without credentials.
                           properties:
                             port:
                               anyOf:
@@ -1857,8 +1992,8 @@ spec:
                           - port
                           type: object
                         mongodb:
-                          description: DatabaseProbe succeeds when a database answers
-                            in its own protocol that it serves. It needs no credentials.
+                          description: MongoDB asks a MongoDB server whether it is
+                            serving, without credentials.
                           properties:
                             port:
                               anyOf:
@@ -1876,7 +2011,8 @@ spec:
                           - port
                           type: object
                         mysql:
-                          description: MySQL is for MariaDB too.
+                          description: MySQL asks a MySQL or MariaDB server whether
+                            it is serving, without credentials.
                           properties:
                             port:
                               anyOf:
@@ -1894,19 +2030,23 @@ spec:
                           - port
                           type: object
                         name:
+                          description: Name identifies the probe in messages. It is
+                            unique in the app.
                           maxLength: 63
                           minLength: 1
                           pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                           type: string
                         periodSeconds:
                           default: 2
+                          description: PeriodSeconds is the time between two checks.
+                            It may be at most half of onHostLoss.confirmAfterSeconds.
                           format: int32
                           maximum: 300
                           minimum: 1
                           type: integer
                         postgresql:
-                          description: DatabaseProbe succeeds when a database answers
-                            in its own protocol that it serves. It needs no credentials.
+                          description: PostgreSQL asks a PostgreSQL server whether
+                            it is serving, without credentials.
                           properties:
                             port:
                               anyOf:
@@ -1924,7 +2064,8 @@ spec:
                           - port
                           type: object
                         redis:
-                          description: Redis is for Valkey too.
+                          description: Redis asks a Redis or Valkey server whether
+                            it is serving, without credentials.
                           properties:
                             port:
                               anyOf:
@@ -1943,17 +2084,21 @@ spec:
                           type: object
                         successThreshold:
                           default: 1
+                          description: SuccessThreshold is how many checks in a row
+                            must succeed before the probe counts as passing.
                           format: int32
                           maximum: 10
                           minimum: 1
                           type: integer
                         tcpSocket:
-                          description: TCPProbe succeeds when the port accepts a connection.
-                            With send or expect it succeeds when the answer comes.
+                          description: |-
+                            TCPSocket passes when the port accepts a connection or, with send or expect, when the server answers. Do not
+                            probe a database without expect: the kernel accepts connections even while the database is frozen.
                           properties:
                             expect:
-                              description: Expect has to be in the answer. Without
-                                it any answer will do.
+                              description: |-
+                                Expect is the text that the answer must contain, with the same escapes as send. If only send is set, any answer
+                                passes.
                               maxLength: 256
                               type: string
                               x-kubernetes-validations:
@@ -1969,7 +2114,9 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             send:
-                              description: Send is sent first, for example PING\r\n.
+                              description: |-
+                                Send is the text that the probe sends after it has connected, such as PING\r\n. The escapes are \r, \n, \t, \\
+                                and a byte such as \xFF.
                               maxLength: 256
                               type: string
                               x-kubernetes-validations:
@@ -1986,6 +2133,8 @@ spec:
                           type: object
                         timeoutSeconds:
                           default: 1
+                          description: TimeoutSeconds is how long a check waits for
+                            its answer. It must not be longer than periodSeconds.
                           format: int32
                           maximum: 60
                           minimum: 1
@@ -2012,16 +2161,17 @@ spec:
                   readiness:
                     default: Use
                     description: |-
-                      Readiness applies to a pod that its kubelet reports as ready, but that does not answer Holdfast. With Use, the
-                      pod is not restarted. Set Ignore if the readiness probe says nothing about the application.
+                      Readiness matters when a pod does not answer Holdfast although its kubelet reports it as ready. With Use,
+                      onApplicationFailure does not restart such a pod. With Ignore, it does. Set Ignore if the pod's readiness probe
+                      says nothing about the application.
                     enum:
                     - Use
                     - Ignore
                     type: string
                   startupSeconds:
                     default: 120
-                    description: StartupSeconds is how long failing probes do not
-                      count after a start of the pod or of one of its containers.
+                    description: StartupSeconds is how long Holdfast ignores failing
+                      probes after the pod, or a container in it, has started.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -2030,8 +2180,9 @@ spec:
               mode:
                 default: Enforce
                 description: |-
-                  Mode says which actions Holdfast takes for an app. Enforce fences hosts and moves pods. Observe changes nothing, and
-                  records what Enforce would have done. Shadow holds the pods of a failed host, and does not move them. Paused holds them
+                  Mode says how far Holdfast goes when a node fails. Enforce holds the pods (the API server refuses to remove
+                  them), powers off a lost node, and then lets the pods start elsewhere. Observe changes nothing, and records what
+                  Enforce would have done. Shadow holds the pods until the node is back or its machine is gone. Paused holds them
                   until the mode is changed.
                 enum:
                 - Enforce
@@ -2040,19 +2191,23 @@ spec:
                 - Paused
                 type: string
               objectives:
-                description: Objectives are the app's availability goals. Holdfast
-                  checks the other settings against them.
+                description: Objectives are the app's goals for availability.
                 properties:
                   disruptionBudget:
                     default: None
                     description: |-
-                      DisruptionBudget, if set to Managed, makes Holdfast maintain a PodDisruptionBudget that allows one eviction at a
-                      time. Holdfast keeps none if another budget covers the pods.
+                      DisruptionBudget set to Managed makes Holdfast maintain a PodDisruptionBudget that allows one eviction at a time,
+                      unless another budget covers the pods. Managed needs a StatefulSet or a Deployment. With None, Holdfast creates
+                      no budget.
                     enum:
                     - None
                     - Managed
                     type: string
                   recoverWithinSeconds:
+                    description: |-
+                      RecoverWithinSeconds is the longest time that recovery from a lost node should take. It makes nothing faster: the
+                      finding RecoveryTooSlow reports a forecast that exceeds it. It must be longer than
+                      onHostLoss.confirmAfterSeconds, and not shorter than health.startupSeconds.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -2061,11 +2216,15 @@ spec:
               onApplicationFailure:
                 default:
                   action: None
-                description: OnApplicationFailure says what to do when an application
-                  fails on a host whose kubelet reports.
+                description: OnApplicationFailure says what Holdfast does when the
+                  application fails while its node's kubelet works.
                 properties:
                   action:
                     default: None
+                    description: |-
+                      Action says what Holdfast does with a pod that no longer answers its probes. None leaves the pod alone. Restart
+                      evicts the pod, so that its controller starts a new one. Migrate restarts the pod first, and moves it to another
+                      node if it hangs again, or at once if its node seems at fault. Moving needs Kubernetes 1.36.
                     enum:
                     - None
                     - Restart
@@ -2073,6 +2232,8 @@ spec:
                     type: string
                   afterSeconds:
                     default: 60
+                    description: AfterSeconds is how long a pod must have failed before
+                      Holdfast restarts or moves it.
                     format: int32
                     maximum: 86400
                     minimum: 5
@@ -2081,17 +2242,20 @@ spec:
                     default:
                       count: 1
                       windowSeconds: 3600
-                    description: Limit bounds how often an action may be taken in
-                      a sliding window.
+                    description: Limit bounds how often Holdfast restarts and moves
+                      the app's pods.
                     properties:
                       count:
                         default: 1
+                        description: Count is how many restarts may begin within the
+                          window. As many moves may begin in addition.
                         format: int32
                         maximum: 100
                         minimum: 1
                         type: integer
                       windowSeconds:
                         default: 3600
+                        description: WindowSeconds is the length of the sliding window.
                         format: int32
                         maximum: 604800
                         minimum: 60
@@ -2100,8 +2264,9 @@ spec:
                   whenPodCannotEnd:
                     default: Wait
                     description: |-
-                      WhenPodCannotEnd says what to do if a pod on the host outlasts its grace period, or leaves its volume mounted, as
-                      happens when the path to the storage hangs. The host is fenced only if all apps on it say Fence.
+                      WhenPodCannotEnd applies when a pod outlasts its grace period or its volume stays mounted, as happens when the
+                      path to the storage hangs. Wait only reports the pod. Fence powers the node off, provided that all apps on the
+                      node say Fence.
                     enum:
                     - Wait
                     - Fence
@@ -2110,33 +2275,44 @@ spec:
               onHostLoss:
                 default:
                   action: FenceAndMigrate
-                description: OnHostLoss says what to do with a host that shows no
-                  sign of life.
+                description: OnHostLoss says what Holdfast does with a node that shows
+                  no sign of life.
                 properties:
                   action:
                     default: FenceAndMigrate
+                    description: |-
+                      Action set to FenceAndMigrate powers the node off, and lets the pods start elsewhere once the node is proven off.
+                      Hold powers nothing off, and keeps the pods held until the node is back.
                     enum:
                     - FenceAndMigrate
                     - Hold
                     type: string
                   approval:
                     default: Automatic
+                    description: |-
+                      Approval set to Manual makes Holdfast wait for a person's approval (kubectl guard approve) before it powers off a
+                      node that may still run. With Automatic, Holdfast does not ask.
                     enum:
                     - Automatic
                     - Manual
                     type: string
                   confirmAfterSeconds:
                     default: 15
-                    description: ConfirmAfterSeconds is how long every source must
-                      be silent before a host whose power reads On is fenced.
+                    description: |-
+                      ConfirmAfterSeconds is how long a node whose power is on must show no sign of life before Holdfast powers it off.
+                      It must be at least twice the periodSeconds of every probe. Other apps on the node and the FencingProfile can
+                      make the wait longer.
                     format: int32
                     maximum: 86400
                     minimum: 1
                     type: integer
                   minimumProof:
                     default: PowerOff
-                    description: MinimumProof is the weakest proof after which a host's
-                      pods may be released.
+                    description: |-
+                      MinimumProof is the weakest proof of the loss after which the app's pods may start elsewhere. PowerOff needs a
+                      fence device, or a machine that is gone. SelfFenced also accepts a hardware watchdog, Attested also a
+                      HostAttestation, and Detached also detached volumes. If the node has a FencingProfile, that must accept the proof
+                      too.
                     enum:
                     - PowerOff
                     - SelfFenced
@@ -2144,20 +2320,22 @@ spec:
                     - Detached
                     type: string
                   restorePoint:
-                    description: RestorePoint takes a snapshot of each volume of a
-                      lost pod before the next pod starts. It is off by default.
+                    description: |-
+                      RestorePoint makes Holdfast take a VolumeSnapshot of each volume of a lost pod before the next pod starts. If it
+                      is unset, no snapshot is taken. An empty object turns it on with the defaults.
                     properties:
                       keep:
                         default: 3
-                        description: Keep is how many snapshots of each claim are
-                          kept. Holdfast deletes its older ones.
+                        description: Keep is how many snapshots that are ready to
+                          use Holdfast keeps of each claim. It deletes its older snapshots.
                         format: int32
                         maximum: 10
                         minimum: 1
                         type: integer
                       volumeSnapshotClassName:
-                        description: VolumeSnapshotClassName may be left out if the
-                          volumes' driver has a default class.
+                        description: |-
+                          VolumeSnapshotClassName is the class of the snapshots. If it is unset, the default class of the volume's CSI
+                          driver is used.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -2167,8 +2345,9 @@ spec:
                           rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       withinSeconds:
                         default: 30
-                        description: WithinSeconds is how long the next pod may wait
-                          for the snapshots. After that it starts without them.
+                        description: WithinSeconds is how long the next pod waits
+                          for the snapshots. After that time the pod starts without
+                          them.
                         format: int32
                         maximum: 300
                         minimum: 1
@@ -2178,13 +2357,15 @@ spec:
               onIsolation:
                 default:
                   whenNotServing: Hold
-                description: OnIsolation says what to do with a host that is alive
-                  but cannot be reached.
+                description: |-
+                  OnIsolation says what Holdfast does with a node that is alive but cut off, such as one that renews its Lease
+                  while the manager cannot reach it.
                 properties:
                   whenNotServing:
                     default: Hold
-                    description: WhenNotServing says what to do with a host that is
-                      alive while its application does not serve.
+                    description: |-
+                      WhenNotServing applies when no app on the isolated node has served for onHostLoss.confirmAfterSeconds. Hold keeps
+                      the pods held. Fence powers the node off and moves the pods, provided that all apps on the node say Fence.
                     enum:
                     - Hold
                     - Fence
@@ -2193,14 +2374,14 @@ spec:
               onKubeletFailure:
                 default:
                   traffic: Keep
-                description: OnKubeletFailure says what to do when the kubelet is
-                  down on a host that is alive.
+                description: OnKubeletFailure says what Holdfast does when the kubelet
+                  is down on a node that is alive.
                 properties:
                   allowEvictionAfterSeconds:
                     description: |-
-                      AllowEvictionAfterSeconds is how long the kubelet may be down before a drain may evict the pod although it serves. The
-                      controller that owns the machine can then replace it. The pod serves on, and moves only once the machine is gone.
-                      By default a pod that serves is never evicted from such a host.
+                      AllowEvictionAfterSeconds is how long the kubelet may be down before a drain may evict a pod that still serves.
+                      The controller that owns the machine, such as Karpenter, can then replace the machine. The pod goes on serving,
+                      and moves only once the machine is gone. If the field is unset or 0, such a pod is never evicted.
                     format: int32
                     maximum: 2592000
                     minimum: 0
@@ -2208,9 +2389,9 @@ spec:
                   repair:
                     default: None
                     description: |-
-                      Repair, if set to RestartKubelet, allows the host's agent to restart a kubelet whose lease has expired. The agent
-                      must reach the container runtime and the API server. One app on the host with this setting is enough. A kubelet is
-                      restarted at most once in ten minutes.
+                      Repair set to RestartKubelet allows the node's witness agent to restart a kubelet whose Lease has expired, at
+                      most once in ten minutes. The GuardConfig must set witness.kubeletUnit, and the witness agent must reach the
+                      container runtime and the API server. One app on the node with this setting is enough.
                     enum:
                     - None
                     - RestartKubelet
@@ -2218,24 +2399,28 @@ spec:
                   traffic:
                     default: Keep
                     description: |-
-                      Traffic says what happens to the pod's endpoint. Keep restores it while the application's probes pass. Follow
-                      leaves it to Kubernetes.
+                      Traffic says whether a pod stays in its Services while its kubelet is down. Keep keeps the pod there while it
+                      passes its probes, and for at most 5 minutes while no manager runs. A pod with a role, such as a primary, has
+                      stricter rules. Follow lets Kubernetes take the pod out.
                     enum:
                     - Keep
                     - Follow
                     type: string
                   whenNotServing:
                     default: Hold
-                    description: WhenNotServing says what to do with a host that is
-                      alive while its application does not serve.
+                    description: |-
+                      WhenNotServing applies when the kubelet or the container runtime is down, and no app on the node has served for
+                      onHostLoss.confirmAfterSeconds. Hold keeps the pods held. Fence powers the node off and moves the pods, provided
+                      that all apps on the node say Fence.
                     enum:
                     - Hold
                     - Fence
                     type: string
                 type: object
               podSelector:
-                description: PodSelector selects the pods by their labels, instead
-                  of workloadRef. Pods without claims are left out.
+                description: |-
+                  PodSelector selects the guarded pods by their labels, for pods that have no common owner. Pods without a
+                  PersistentVolumeClaim are left out. Set either workloadRef or podSelector. The field is immutable.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -2282,18 +2467,23 @@ spec:
                 x-kubernetes-map-type: atomic
               workloadRef:
                 description: |-
-                  WorkloadReference names the guarded workload in the namespace of the GuardedStatefulApp: a StatefulSet, a Deployment, or
-                  the custom resource of an operator. The pods of a custom resource are those with claims that it owns, directly or not.
+                  WorkloadRef names the guarded workload in the same namespace: a StatefulSet, a Deployment, or the custom resource
+                  of an operator. Set either workloadRef or podSelector. The field is immutable.
                 properties:
                   apiVersion:
-                    description: APIVersion may be left out. Only its group is compared.
+                    description: |-
+                      APIVersion of the workload, such as postgresql.cnpg.io/v1. It may be left out. Holdfast compares only the API
+                      group, not the version.
                     maxLength: 317
                     type: string
                   kind:
+                    description: Kind is StatefulSet, Deployment, or the kind of an
+                      operator's custom resource, such as Cluster.
                     maxLength: 63
                     minLength: 1
                     type: string
                   name:
+                    description: Name of the workload.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -2349,10 +2539,13 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: Status is written by the manager. Until then its observedGeneration
-              is -1, so that Flux waits.
+            description: |-
+              Status says whether the app is protected and healthy, and which pods are held. Until the manager has written it,
+              observedGeneration is -1, so that tools such as Flux wait.
             properties:
               conditions:
+                description: Conditions say whether the app is accepted, protected,
+                  healthy and held. Ready sums them up.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -2412,20 +2605,20 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               connections:
-                description: Connections is the state of recycling. It is present
-                  while spec.connections.recycle is set.
+                description: Connections is the state of connection recycling. It
+                  is present while spec.connections.recycle is set.
                 properties:
                   away:
                     description: |-
-                      Away lists the hosts from which incidents released pods of the app. A host is removed when it runs such a pod
-                      again.
+                      Away lists the nodes from which incidents have moved pods of the app. A node leaves the list when it runs such a
+                      pod again.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: set
                   known:
-                    description: Known lists the UIDs of the pods that are not new.
-                      Size is the number of pods when all were ready.
+                    description: Known lists the UIDs of the pods that no longer count
+                      as new.
                     items:
                       type: string
                     type: array
@@ -2434,39 +2627,44 @@ spec:
                     description: Round is the most recent round.
                     properties:
                       after:
-                        description: After is the event that started the round. Pods
-                          are the pods that the event added.
+                        description: After is the event that started the round.
                         enum:
                         - Failover
                         - ScaleOut
                         - HostReturn
                         type: string
                       because:
+                        description: Because says why the round ended.
                         type: string
                       beganAt:
+                        description: BeganAt is when the round began.
                         format: date-time
                         type: string
                       by:
-                        description: By names the leader that began it.
+                        description: By names the leader that began the round.
                         type: string
                       ended:
+                        description: Ended is how many connections the witness agents
+                          began to end.
                         format: int32
                         type: integer
                       endedAt:
-                        description: EndedAt is when the round ended, and is absent
-                          while it runs. Because says why it ended.
+                        description: EndedAt is when the round ended. It is absent
+                          while the round runs.
                         format: date-time
                         type: string
                       found:
+                        description: Found is how many connections the witness agents
+                          found.
                         format: int32
                         type: integer
                       hosts:
-                        description: |-
-                          Hosts is how many agents looked for connections. Found is how many connections they found, Limit how many they
-                          may end, and Ended how many they began to end.
+                        description: Hosts is how many witness agents searched for
+                          connections.
                         format: int32
                         type: integer
                       limit:
+                        description: Limit is how many connections the round may end.
                         format: int32
                         type: integer
                       number:
@@ -2475,6 +2673,7 @@ spec:
                         format: int64
                         type: integer
                       pods:
+                        description: Pods are the new pods that the event added.
                         items:
                           type: string
                         type: array
@@ -2486,6 +2685,7 @@ spec:
                     - number
                     type: object
                   size:
+                    description: Size is the number of pods when all were last ready.
                     format: int32
                     type: integer
                   waits:
@@ -2498,24 +2698,25 @@ spec:
                   is based.
                 items:
                   description: EvidenceRecord is one observation on which a verdict
-                    is based, with its source and time.
+                    is based.
                   properties:
                     observedAt:
-                      description: ObservedAt is the time of the reading. No decision
-                        depends on it.
+                      description: ObservedAt is the time of the observation. No decision
+                        depends on this field.
                       format: date-time
                       type: string
                     rank:
-                      description: 'Rank says which part of the host the reading shows
-                        to be alive: None, Kernel, Userspace or Writer.'
+                      description: |-
+                        Rank is the sign of life that the source gives. From weakest to strongest: None, Refused (a connection), Kernel,
+                        Userspace, Writer (the application).
                       type: string
                     reading:
-                      description: Reading is the finding in words, for example "stale
-                        for 14s".
+                      description: Reading is the observation as text, such as "passes
+                        its probes".
                       type: string
                     source:
-                      description: Source is the name of the source, for example Lease,
-                        KubeletPort, Application, Power, Cluster.
+                      description: Source is what was observed, such as Node, Lease,
+                        KubeletPort, Application, Power or Cluster.
                       type: string
                   required:
                   - observedAt
@@ -2525,19 +2726,23 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               findings:
-                description: Findings lists the problems that the condition PostureClean
-                  reports, each with its remedy.
+                description: |-
+                  Findings lists weaknesses that would make a failure worse, each with its remedy. The condition PostureClean is
+                  False while there are any.
                 items:
-                  description: Finding is something that would make a failure worse.
+                  description: Finding is a weakness in the app's setup that would
+                    make a failure worse.
                   properties:
                     fix:
-                      description: Fix is a kubectl command that repairs it, ready
-                        for a shell. It is empty if no single command does.
+                      description: |-
+                        Fix is a kubectl command that applies the remedy. It is empty if no single command does, or if a tool such as
+                        Helm manages the object.
                       type: string
                     message:
+                      description: Message describes the weakness and its remedy.
                       type: string
                     reason:
-                      description: Reason is a word in CamelCase, for example ReadinessProbeMissing.
+                      description: Reason is the name of the finding, such as ReadinessProbeMissing.
                       type: string
                   required:
                   - message
@@ -2549,30 +2754,36 @@ spec:
                 description: Healthy counts the pods that pass their probes, as "passing/total".
                 type: string
               host:
+                description: Host is the node that the verdict is about.
                 type: string
               ifHostDies:
-                description: IfHostDies is the worst of the members' forecasts. In
-                  mode Observe it says what would happen in mode Enforce.
+                description: |-
+                  IfHostDies says what would become of the app if one of its nodes died now. It is the worst forecast of its pods.
+                  In mode Observe it says what would happen in mode Enforce.
                 properties:
                   host:
+                    description: Host is the node that the forecast is about.
                     type: string
                   message:
+                    description: Message explains the outcome.
                     type: string
                   noOtherHost:
                     description: NoOtherHost says why the pod can run on no other
-                      host. It is absent if it can.
+                      node. It is absent if the pod can.
                     type: string
                   outcome:
-                    description: Outcome is Moves, RestartsInPlace or StaysHeld.
+                    description: |-
+                      Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
+                      or the node is back).
                     type: string
                   reason:
-                    description: Reason is a word in CamelCase for what decides the
-                      outcome, for example NoFencingMethod.
+                    description: Reason names what decides the outcome, such as Fenced
+                      or NoFencingMethod.
                     type: string
                   withinSeconds:
                     description: |-
-                      WithinSeconds is the longest time until the pod serves again, by the settings. It does not include the boot of a
-                      host. It is absent if the pod stays held.
+                      WithinSeconds is the longest time that the settings allow until the pod serves again, without the boot of a node.
+                      It is absent if that time has no bound, as for a pod that stays held.
                     format: int32
                     type: integer
                 required:
@@ -2582,21 +2793,27 @@ spec:
                 - reason
                 type: object
               incident:
-                description: Incident is the open HostIncident of that host.
+                description: Incident is the name of the open HostIncident that concerns
+                  the app.
                 type: string
               killed:
-                description: Killed is the last pod whose grace period was too short.
-                  A finding reports it until the grace period is changed.
+                description: |-
+                  Killed is the last pod whose grace period was too short. The finding GracePeriodUsedUp reports it until the grace
+                  period is changed.
                 properties:
                   at:
+                    description: At is when the container was killed.
                     format: date-time
                     type: string
                   container:
+                    description: Container is the name of the killed container.
                     type: string
                   graceSeconds:
+                    description: GraceSeconds is the grace period that was too short.
                     format: int64
                     type: integer
                   pod:
+                    description: Pod is the name of the pod.
                     type: string
                 required:
                 - at
@@ -2605,64 +2822,74 @@ spec:
                 - pod
                 type: object
               lastObserved:
+                description: |-
+                  LastObserved is when this status last changed. An old time is normal: the GuardConfig shows whether a leader is
+                  running.
                 format: date-time
                 type: string
               members:
+                description: Members lists the app's pods.
                 items:
                   description: Member is one pod of the app.
                   properties:
                     answer:
                       description: Answer is the worst of the probes' latest answers,
-                        with the server's own code, for example "Recovering 57P03".
+                        with the server's own code, such as "Recovering 57P03".
                       type: string
                     answeredStart:
-                      description: AnsweredStart is the last start of a container
-                        after which the application has answered.
+                      description: AnsweredStart is the time of the pod's last container
+                        start, if the application has answered since then.
                       format: date-time
                       type: string
                     claims:
-                      description: Claims are the names of the PersistentVolumeClaims
-                        that the pod names.
+                      description: Claims are the names of the pod's PersistentVolumeClaims.
                       items:
                         type: string
                       type: array
                       x-kubernetes-list-type: set
                     derivedProbe:
                       description: DerivedProbe describes the probe that Holdfast
-                        has derived from the pod, if the app has none of its own.
+                        has derived from the pod, if no probe of the app applies to
+                        it.
                       type: string
                     healthy:
-                      description: Healthy is True, False or Unknown.
+                      description: Healthy is True if the pod passes its probes, False
+                        if it fails them, and Unknown while they have no result.
                       type: string
                     held:
                       description: Held is the name of the HostIncident that holds
                         the pod. It is empty if the pod is not held.
                       type: string
                     host:
+                      description: Host is the pod's node.
                       type: string
                     ifHostDies:
                       description: IfHostDies says what would become of the pod if
-                        its host died now.
+                        its node died now.
                       properties:
                         host:
+                          description: Host is the node that the forecast is about.
                           type: string
                         message:
+                          description: Message explains the outcome.
                           type: string
                         noOtherHost:
                           description: NoOtherHost says why the pod can run on no
-                            other host. It is absent if it can.
+                            other node. It is absent if the pod can.
                           type: string
                         outcome:
-                          description: Outcome is Moves, RestartsInPlace or StaysHeld.
+                          description: |-
+                            Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
+                            or the node is back).
                           type: string
                         reason:
-                          description: Reason is a word in CamelCase for what decides
-                            the outcome, for example NoFencingMethod.
+                          description: Reason names what decides the outcome, such
+                            as Fenced or NoFencingMethod.
                           type: string
                         withinSeconds:
                           description: |-
-                            WithinSeconds is the longest time until the pod serves again, by the settings. It does not include the boot of a
-                            host. It is absent if the pod stays held.
+                            WithinSeconds is the longest time that the settings allow until the pod serves again, without the boot of a node.
+                            It is absent if that time has no bound, as for a pod that stays held.
                           format: int32
                           type: integer
                       required:
@@ -2672,16 +2899,19 @@ spec:
                       - reason
                       type: object
                     pod:
+                      description: Pod is the name of the pod.
                       type: string
                     podUID:
+                      description: PodUID is the UID of the pod.
                       type: string
                     traffic:
                       description: |-
-                        Traffic says of a held pod whether it is in its Services: Receives, None, Deposed if another pod has taken its
-                        role, or Withheld if it gets none although it answers its probes and was ready before.
+                        Traffic says whether a held pod is in its Services. Receives means that it is. None means that it is not. Deposed
+                        means that another pod has taken its role. Withheld means that it gets no traffic although it passes its probes.
                       type: string
                     verdict:
-                      description: Verdict of the pod's host.
+                      description: Verdict is what Holdfast concludes about the pod
+                        and its node, such as Healthy, AppDown or KubeletDown.
                       type: string
                   required:
                   - healthy
@@ -2693,24 +2923,28 @@ spec:
                 - pod
                 x-kubernetes-list-type: map
               observedBy:
-                description: |-
-                  ObservedBy names the leader that wrote this status. LastObserved is when the status last changed. The GuardConfig
-                  shows whether a leader is running.
+                description: ObservedBy names the leader that wrote this status.
                 type: string
               observedGeneration:
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               owners:
-                description: Owners are the custom resources through which the resource
-                  of workloadRef owns pods.
+                description: Owners are the custom resources between the resource
+                  of workloadRef and its pods.
                 items:
-                  description: Owner is a custom resource that owns pods.
+                  description: Owner is a custom resource that stands between the
+                    resource of workloadRef and its pods.
                   properties:
                     apiVersion:
+                      description: APIVersion of the custom resource.
                       type: string
                     kind:
+                      description: Kind of the custom resource.
                       type: string
                     name:
+                      description: Name of the custom resource.
                       type: string
                   required:
                   - apiVersion
@@ -2720,8 +2954,12 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               proof:
+                description: Proof is the open incident's proof that the node can
+                  no longer write, such as "PowerOff by ipmi".
                 type: string
               reason:
+                description: Reason names the rule that gave the verdict of the open
+                  incident.
                 type: string
               repairs:
                 description: |-
@@ -2729,57 +2967,63 @@ spec:
                   is handled twice, even by a new leader.
                 items:
                   description: |-
-                    AppRepair is one restart or move of a pod whose application stopped answering. It is journalled before the pod is
-                    evicted.
+                    AppRepair is one restart or move of a pod under spec.onApplicationFailure. Holdfast records it before it evicts the
+                    pod.
                   properties:
                     action:
+                      description: Action is Restart, or Migrate for a move to another
+                        node.
                       enum:
                       - Restart
                       - Migrate
                       type: string
                     beganAt:
+                      description: BeganAt is when the repair began.
                       format: date-time
                       type: string
                     by:
-                      description: By names the leader that began it, and Message
-                        says how it ended.
+                      description: By names the leader that began the repair.
                       type: string
                     claims:
-                      description: Claims are the names of the PersistentVolumeClaims
-                        that the pod names.
+                      description: Claims are the names of the pod's PersistentVolumeClaims.
                       items:
                         type: string
                       type: array
                       x-kubernetes-list-type: set
                     endedAt:
+                      description: EndedAt is when the repair ended.
                       format: date-time
                       type: string
                     host:
+                      description: Host is the node on which the evicted pod ran.
                       type: string
                     hostFault:
-                      description: HostFault is the evidence against the host for
-                        which the pod was evicted. It is empty if the pod was only
-                        silent.
+                      description: |-
+                        HostFault is the evidence that the node caused the failure. It is empty if the pod was evicted only because it
+                        did not answer.
                       type: string
                     message:
+                      description: Message says how the repair ended.
                       type: string
                     number:
                       description: Number counts the repairs of this app.
                       format: int64
                       type: integer
                     pod:
-                      description: Pod was evicted from Host.
+                      description: Pod is the name of the evicted pod.
                       type: string
                     podUID:
+                      description: PodUID is the UID of the evicted pod.
                       type: string
                     pods:
-                      description: Pods is how many pods the app had.
+                      description: Pods is how many pods the app had when the repair
+                        began.
                       format: int32
                       type: integer
                     state:
                       description: |-
-                        State is Intended, Evicted, Verified (the application answers again), Failed or Withdrawn (the pod was not
-                        evicted).
+                        State is Intended (the eviction is due), Evicted, Verified (the application answers again), Failed (it does not)
+                        or Withdrawn (the pod was not evicted).
                       enum:
                       - Intended
                       - Evicted
@@ -2803,30 +3047,33 @@ spec:
                 x-kubernetes-list-type: map
               restorePoints:
                 description: |-
-                  RestorePoints lists the kept snapshots, the newest of each claim first. A claim has at most
-                  onHostLoss.restorePoint.keep that are ready to use, plus newer ones that are not, or were missed.
+                  RestorePoints lists the snapshots that exist, the newest of each claim first. A claim has at most
+                  onHostLoss.restorePoint.keep that are ready to use. Newer ones that are not ready, or came too late, are listed
+                  in addition.
                 items:
-                  description: RestorePoint is a VolumeSnapshot that was taken after
-                    the loss of a host, before the next pod could write.
+                  description: RestorePoint is a VolumeSnapshot that Holdfast took
+                    after the loss of a node, before the next pod could write.
                   properties:
                     at:
-                      description: At is when the storage cut the snapshot.
+                      description: At is when the storage cut the snapshot. If missed
+                        is set, it is when Holdfast asked for the snapshot.
                       format: date-time
                       type: string
                     claim:
+                      description: Claim is the name of the PersistentVolumeClaim.
                       type: string
                     incident:
-                      description: Incident is the HostIncident in which it was taken.
-                        It is empty if no record of that is left.
+                      description: Incident is the HostIncident in which the snapshot
+                        was taken. It is empty if no record of that is left.
                       type: string
                     missed:
-                      description: |-
-                        Missed, if set, says why the snapshot is not a restore point. It came too late, and may have writes of the next
-                        pod. The field at is then the time of the request.
+                      description: Missed is set if the snapshot came too late, and
+                        says why. Such a snapshot may contain writes of the next pod.
                       type: string
                     readyToUse:
-                      description: ReadyToUse is true once a volume can be restored
-                        from the snapshot. Only then does it replace an older one.
+                      description: |-
+                        ReadyToUse is true once a volume can be restored from the snapshot. Only then does the snapshot replace an older
+                        one.
                       type: boolean
                     volumeSnapshot:
                       description: VolumeSnapshot is the name of the snapshot.
@@ -2840,15 +3087,17 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               since:
+                description: Since is when the verdict of the open incident began.
                 format: date-time
                 type: string
               verdict:
-                description: Verdict, Host, Since, Reason and Proof are those of the
-                  member that needs most attention.
+                description: |-
+                  Verdict is what Holdfast concludes about the node of the app's open incident. Without an incident it is Healthy,
+                  AppDown, or Unknown if no pod has passed its probes since it started.
                 type: string
               workload:
-                description: Workload is the guarded workload as "kind/name", as shown
-                  by kubectl get.
+                description: Workload is the guarded workload as "kind/name", or "pods"
+                  for a podSelector.
                 type: string
             type: object
         required:
@@ -2912,8 +3161,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          HostAttestation is a person's statement that one boot of a host is over. It is the weakest proof, and the last resort
-          if no fence device can prove the loss. It is immutable. The API server's audit log records who created it.
+          HostAttestation is a person's manual confirmation that a node is dead, so that its pods may start elsewhere. It is
+          the last resort when no fence device can prove the loss. If the node still runs, two pods may write to one volume.
+          Without confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
         properties:
           apiVersion:
             description: |-
@@ -2933,46 +3183,46 @@ spec:
           metadata:
             type: object
           spec:
-            description: HostAttestationSpec says which host is dead, and how you
-              know.
+            description: Spec says which node is dead, and how you know. It is immutable.
             properties:
               bootID:
-                description: 'BootID is the boot that is over: spec.bootID of the
-                  HostIncident. Other boots are not affected.'
+                description: |-
+                  BootID identifies the boot that has ended. Copy it from spec.bootID of the HostIncident. The attestation says
+                  nothing about other boots of the node.
                 maxLength: 64
                 minLength: 1
                 type: string
               confirmsOff:
                 description: |-
-                  ConfirmsOff names an Off command that a device accepted but can no longer confirm, as "incident/attempt". The
-                  message of the incident's condition Blocked has the value. Set it only if you have seen the machine off after
-                  that command. The attestation then counts like the device's own reading of Off.
+                  ConfirmsOff names an Off command that a fence device accepted but can no longer confirm, as "incident/attempt".
+                  The message of the incident's condition Blocked has the value. Set it only if you have seen the machine off after
+                  that command. The attestation then counts like the device's own reading of Off, regardless of minimumProof.
                 maxLength: 128
                 type: string
               expiresInSeconds:
                 default: 3600
-                description: ExpiresInSeconds is how long the attestation is valid
-                  after its creation.
+                description: |-
+                  ExpiresInSeconds is how long the attestation is valid after its creation. After that time it has no effect, even
+                  if some of the node's pods are not released yet.
                 format: int32
                 maximum: 86400
                 minimum: 60
                 type: integer
               machineRemoved:
                 description: |-
-                  MachineRemoved is the system UUID of a machine that will never run again: it is scrapped or stolen, or has a new
-                  mainboard. Use spec.systemUUID of the HostIncident, which is also in the message of its condition Blocked. The
-                  attestation then counts like a device's proof, regardless of minimumProof. It does not count if a device reads
-                  On.
+                  MachineRemoved is the system UUID of a machine that will never run again, because it is scrapped or stolen, or
+                  has a new mainboard. Copy it from spec.systemUUID of the HostIncident. The attestation then counts regardless of
+                  minimumProof, unless a fence device reads On.
                 maxLength: 64
                 type: string
               nodeName:
-                description: NodeName of the host that is dead.
+                description: NodeName is the name of the Node whose machine is dead.
                 maxLength: 253
                 minLength: 1
                 type: string
               reason:
-                description: 'Reason says how you know: who saw what, and what keeps
-                  the machine from starting again.'
+                description: 'Reason says how you know, for the audit log: who saw
+                  what, and what keeps the machine from starting again.'
                 maxLength: 1024
                 minLength: 20
                 type: string
@@ -3053,8 +3303,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          HostIncident is the journal of one failure of a host in one boot. The manager creates it. Its unique name acts as a
-          lock, so that a failure is handled only once.
+          HostIncident records one failure of a node with guarded pods: what Holdfast has observed, concluded and done. Only
+          the manager creates it. Its unique name acts as a lock, so that a failure is handled only once.
         properties:
           apiVersion:
             description: |-
@@ -3074,35 +3324,40 @@ spec:
           metadata:
             type: object
           spec:
-            description: HostIncidentSpec names the host and the boot that the incident
-              is about.
+            description: Spec names the node and the boot that the incident is about.
+              It is immutable.
             properties:
               bootID:
+                description: BootID is the Node's boot ID when the incident was opened.
                 maxLength: 64
                 type: string
               episode:
-                description: Episode counts incidents of the same boot, from 1.
+                description: Episode numbers the incidents of one boot, from 1.
                 format: int32
                 minimum: 1
                 type: integer
               nodeName:
+                description: NodeName is the name of the Node.
                 maxLength: 253
                 minLength: 1
                 type: string
               nodeUID:
+                description: NodeUID is the UID of the Node.
                 maxLength: 64
                 type: string
               observeOnly:
                 description: |-
-                  ObserveOnly is true for the record of a failure that concerns apps in mode Observe. Such an incident holds nothing
-                  and has no effect. The host has an incident of its own for its other apps.
+                  ObserveOnly is true if the incident only records a failure for apps in mode Observe, and has no effect. Other
+                  apps on the node get a separate incident.
                 type: boolean
               providerID:
                 description: ProviderID is the Node's spec.providerID when the incident
-                  was opened. It is empty if the Node had none.
+                  was opened, if it had one.
                 maxLength: 1024
                 type: string
               systemUUID:
+                description: SystemUUID identifies the Node's machine when the incident
+                  was opened.
                 maxLength: 64
                 type: string
             required:
@@ -3117,19 +3372,20 @@ spec:
                 one boot'
               rule: self == oldSelf
           status:
-            description: 'HostIncidentStatus is the journal of the incident: its evidence,
-              verdict and actions.'
+            description: Status is the journal of the incident. Holdfast records each
+              action here before taking it.
             properties:
               afterProof:
-                description: AfterProof records what was done so that the storage
-                  does not wait for the host.
+                description: AfterProof records what Holdfast did so that the storage
+                  does not wait for the lost node.
                 properties:
                   bans:
-                    description: Bans are the blocklist entries for the host's storage
-                      clients.
+                    description: Bans are the storage's blocklist entries for the
+                      node's clients.
                     items:
-                      description: Ban is one NetworkFence of csi-addons, journalled
-                        before it is created.
+                      description: |-
+                        Ban is one NetworkFence of csi-addons, which makes the storage refuse the node's clients. Holdfast records the ban
+                        before creating the NetworkFence.
                       properties:
                         addresses:
                           description: Addresses are the IP addresses that are banned.
@@ -3151,7 +3407,8 @@ spec:
                           format: date-time
                           type: string
                         state:
-                          description: BanState is the state of a ban.
+                          description: State is how far the ban, or its lifting, has
+                            got.
                           enum:
                           - Intended
                           - Requested
@@ -3172,11 +3429,10 @@ spec:
                     - class
                     x-kubernetes-list-type: map
                   driverBan:
-                    description: DriverBan is set if the CSI driver bans the host
-                      by itself.
+                    description: DriverBan is set if ceph-csi bans the node by itself.
                     properties:
                       plugin:
-                        description: Plugin is the host's pod that has the flag --enable-fencing,
+                        description: Plugin is the node's pod that has the flag --enable-fencing,
                           as "namespace/name".
                         type: string
                       until:
@@ -3189,25 +3445,26 @@ spec:
                     - until
                     type: object
                   inspectedAt:
-                    description: InspectedAt is when Holdfast looked for the CSI controllers
-                      and plugins of the host. It does so once.
+                    description: InspectedAt is when Holdfast searched for the node's
+                      CSI controllers and plugins, which it does once.
                     format: date-time
                     type: string
                   leases:
                     description: Leases are the leader Leases that CSI controllers
-                      on the host held.
+                      on the node held.
                     items:
-                      description: LeaderLease is the Lease of a CSI controller that
-                        ran on the lost host.
+                      description: |-
+                        LeaderLease is the leader Lease of a CSI controller that ran on the lost node. Holdfast deletes it, so that another
+                        replica can lead at once.
                       properties:
                         ended:
                           description: Ended is true if Holdfast has deleted the Lease.
-                            Otherwise Message says why it could not.
                           type: boolean
                         message:
+                          description: Message says why the Lease was not deleted.
                           type: string
                         name:
-                          description: Name is "namespace/name".
+                          description: Name is the Lease as "namespace/name".
                           type: string
                       required:
                       - name
@@ -3218,20 +3475,22 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               apps:
-                description: Apps is the number of guarded apps on the host, as shown
-                  by kubectl get.
+                description: Apps is the number of guarded apps on the node.
                 format: int32
                 type: integer
               attempts:
+                description: Attempts lists the commands to power the node off. Beyond
+                  24, old ones that no longer matter are dropped.
                 items:
-                  description: Attempt is one Off command, journalled before it is
-                    given.
+                  description: Attempt is one command to power the node off. Holdfast
+                    records it before sending it.
                   properties:
                     answeredAt:
+                      description: AnsweredAt is when the call ended.
                       format: date-time
                       type: string
                     because:
-                      description: Because is why the host was commanded off.
+                      description: Because is the reason for the command.
                       type: string
                     by:
                       description: By names the leader that made the attempt.
@@ -3244,15 +3503,17 @@ spec:
                       minimum: 1
                       type: integer
                     cleanUpError:
+                      description: CleanUpError says why the driver could not clean
+                        up.
                       type: string
                     cleanedUp:
                       description: |-
-                        CleanedUp is true once the driver has removed what its command has left behind to keep the host off, such as
-                        Metal3's annotation. CleanUpError says why it could not. Most drivers leave nothing.
+                        CleanedUp is true once the driver has removed what it left behind to keep the node off, such as Metal3's
+                        annotation. Most drivers leave nothing.
                       type: boolean
                     detach:
                       description: Detach is true if the command detaches the guarded
-                        volumes, and leaves the host on.
+                        volumes, and leaves the node on.
                       type: boolean
                     device:
                       description: Device is the address and port of the commanded
@@ -3262,27 +3523,30 @@ spec:
                       description: ID is unique in the incident.
                       type: string
                     intendedAt:
+                      description: IntendedAt is when the command was recorded.
                       format: date-time
                       type: string
                     level:
+                      description: Level is the method's level, from 1.
                       format: int32
                       type: integer
                     message:
-                      description: Message is the device's answer in words, without
-                        secrets.
+                      description: Message is the device's answer, without secrets.
                       type: string
                     method:
+                      description: Method names the method of the FencingProfile.
                       type: string
                     powerBefore:
                       description: PowerBefore is what the device read just before
                         the command.
                       type: string
                     settledAt:
+                      description: SettledAt is when the device read Off.
                       format: date-time
                       type: string
                     state:
-                      description: AttemptState is the state of one Off command. See
-                        docs/spec/fencing.md.
+                      description: State is how far the command got. Settled means
+                        that the device accepted it and then read Off.
                       enum:
                       - Intended
                       - Accepted
@@ -3303,6 +3567,8 @@ spec:
                 - id
                 x-kubernetes-list-type: map
               conditions:
+                description: Conditions show the progress. Blocked is True when a
+                  person has to help.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -3362,37 +3628,39 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               distrusted:
-                description: Distrusted lists the methods that gave a wrong answer.
-                  They are not used again in this incident.
+                description: Distrusted lists the fencing methods that gave a wrong
+                  answer. They are not used again in this incident.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: set
               doing:
-                description: Doing says what Holdfast did last. Next says what it
-                  waits for.
+                description: Doing says what Holdfast did last.
                 type: string
               evidence:
+                description: Evidence lists the observations on which the verdict
+                  is based.
                 items:
                   description: EvidenceRecord is one observation on which a verdict
-                    is based, with its source and time.
+                    is based.
                   properties:
                     observedAt:
-                      description: ObservedAt is the time of the reading. No decision
-                        depends on it.
+                      description: ObservedAt is the time of the observation. No decision
+                        depends on this field.
                       format: date-time
                       type: string
                     rank:
-                      description: 'Rank says which part of the host the reading shows
-                        to be alive: None, Kernel, Userspace or Writer.'
+                      description: |-
+                        Rank is the sign of life that the source gives. From weakest to strongest: None, Refused (a connection), Kernel,
+                        Userspace, Writer (the application).
                       type: string
                     reading:
-                      description: Reading is the finding in words, for example "stale
-                        for 14s".
+                      description: Reading is the observation as text, such as "passes
+                        its probes".
                       type: string
                     source:
-                      description: Source is the name of the source, for example Lease,
-                        KubeletPort, Application, Power, Cluster.
+                      description: Source is what was observed, such as Node, Lease,
+                        KubeletPort, Application, Power or Cluster.
                       type: string
                   required:
                   - observedAt
@@ -3402,14 +3670,20 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               findings:
+                description: Findings lists the rules that apply to the node. The
+                  first gave the verdict.
                 items:
-                  description: RuleFinding is the result of one rule of docs/spec/verdicts.md.
+                  description: RuleFinding is one rule for verdicts that applies to
+                    the node.
                   properties:
                     because:
+                      description: Because is the evidence for the rule.
                       type: string
                     rule:
+                      description: Rule is the name of the rule.
                       type: string
                     says:
+                      description: Says is the verdict that the rule gives.
                       type: string
                   required:
                   - because
@@ -3420,7 +3694,7 @@ spec:
                 x-kubernetes-list-type: atomic
               inEnforce:
                 description: InEnforce lists what Holdfast would have done in mode
-                  Enforce, and when. Only an incident with spec.observeOnly has it.
+                  Enforce. Only an incident with spec.observeOnly has it.
                 items:
                   description: EnforceAction is something that Holdfast would have
                     done in mode Enforce.
@@ -3430,9 +3704,11 @@ spec:
                         SwitchOff, Move or AskForHelp.
                       type: string
                     at:
+                      description: At is when Holdfast would have acted.
                       format: date-time
                       type: string
                     because:
+                      description: Because is the reason for the action.
                       type: string
                     target:
                       description: Target is a pod as "namespace/name", a fencing
@@ -3445,28 +3721,37 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               journalVersion:
-                description: JournalVersion is the version of the journal's format.
+                description: |-
+                  JournalVersion is the version of this status's format. A manager that does not know the version only keeps the
+                  pods held.
                 format: int32
                 type: integer
               lastObserved:
+                description: LastObserved is when the leader last wrote this status.
                 format: date-time
                 type: string
               next:
+                description: Next says what Holdfast waits for, and why.
                 type: string
               observedBy:
+                description: ObservedBy names the leader that wrote this status.
                 type: string
               phases:
+                description: Phases records how long each step took.
                 items:
                   description: Phase records how long one step of the incident took.
                   properties:
                     durationMillis:
-                      description: DurationMillis is measured on the leader's monotonic
-                        clock; -1 while the phase runs.
+                      description: DurationMillis is how long the step took, in milliseconds.
+                        It is -1 while the step lasts.
                       format: int64
                       type: integer
                     name:
+                      description: Name is the step, with a number if the step is
+                        repeated.
                       type: string
                     startedAt:
+                      description: StartedAt is when the step began.
                       format: date-time
                       type: string
                   required:
@@ -3479,8 +3764,9 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               pods:
+                description: Pods lists the guarded pods of the node.
                 items:
-                  description: IncidentPod is one guarded pod of the host.
+                  description: IncidentPod is one guarded pod of the node.
                   properties:
                     addresses:
                       description: Addresses are the pod's own IP addresses. A pod
@@ -3491,19 +3777,23 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     app:
+                      description: App names the pod's GuardedStatefulApp.
                       type: string
                     name:
+                      description: Name of the pod.
                       type: string
                     namespace:
+                      description: Namespace of the pod.
                       type: string
                     recoveredAt:
-                      description: RecoveredAt is set once the pod's app serves elsewhere.
-                        From then on the incident does not concern that app.
+                      description: RecoveredAt is when the pod's app served again
+                        elsewhere. From then on the incident does not concern that
+                        app.
                       format: date-time
                       type: string
                     releasedAt:
-                      description: ReleasedAt is set once the pod's object is deleted
-                        after the proof.
+                      description: ReleasedAt is when Holdfast deleted the pod, after
+                        the proof.
                       format: date-time
                       type: string
                     savedSeconds:
@@ -3512,6 +3802,7 @@ spec:
                       format: int32
                       type: integer
                     uid:
+                      description: UID of the pod.
                       type: string
                   required:
                   - app
@@ -3524,10 +3815,12 @@ spec:
                 - uid
                 x-kubernetes-list-type: map
               powerBack:
-                description: PowerBack records whether the host is switched on again
-                  after the release.
+                description: |-
+                  PowerBack records whether the node is powered on again after the release. It is absent unless Holdfast powered
+                  off a node that had power.
                 properties:
                   answeredAt:
+                    description: AnsweredAt is when the call ended.
                     format: date-time
                     type: string
                   by:
@@ -3535,27 +3828,28 @@ spec:
                     type: string
                   commands:
                     description: Commands counts the commands. They are repeated until
-                      the host has power.
+                      the node has power.
                     format: int32
                     type: integer
                   intendedAt:
+                    description: IntendedAt is when the command was recorded.
                     format: date-time
                     type: string
                   message:
-                    description: Message is the device's answer in words, without
-                      secrets, or why the device was not called.
+                    description: Message is the device's answer, without secrets,
+                      or why the device was not called.
                     type: string
                   method:
-                    description: Method that was commanded.
+                    description: Method names the commanded method.
                     type: string
                   seenOnAt:
-                    description: SeenOnAt is when the host's device read On again.
-                      No command follows after that.
+                    description: SeenOnAt is when the device read On again. No command
+                      follows after that.
                     format: date-time
                     type: string
                   state:
-                    description: PowerBackState is the state of the command that switches
-                      a fenced host on again. See docs/spec/fencing.md.
+                    description: State is Owed until the first command is recorded,
+                      and then how far the command got.
                     enum:
                     - Owed
                     - Intended
@@ -3567,25 +3861,28 @@ spec:
                 - state
                 type: object
               proof:
-                description: Proof records why this boot of the host can no longer
-                  write.
+                description: Proof says why this boot of the node can no longer write.
+                  Pods are released only after it.
                 properties:
                   attemptID:
+                    description: AttemptID is that of the first part.
                     type: string
                   bootID:
+                    description: BootID is the boot that the proof is about.
                     type: string
                   covers:
-                    description: 'Covers is what the parts cover together: Host or
-                      a list of CSI drivers.'
+                    description: 'Covers is what the parts cut off together: Host
+                      for the whole node, or the volumes of the listed CSI drivers.'
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: set
                   establishedAt:
+                    description: EstablishedAt is when the proof was complete.
                     format: date-time
                     type: string
                   identity:
-                    description: Identity and AttemptID are those of the first part.
+                    description: Identity is that of the first part.
                     type: string
                   method:
                     description: Method names the methods of all parts, separated
@@ -3593,27 +3890,29 @@ spec:
                     type: string
                   parts:
                     description: Parts are the methods that together cover every volume
-                      of every pod that was on the host.
+                      of the node's guarded pods.
                     items:
                       description: ProofPart is what one method contributes to a proof.
                       properties:
                         attemptID:
+                          description: AttemptID names the Off command or the attestation.
                           type: string
                         covers:
-                          description: Covers is Host or a list of CSI drivers.
+                          description: Covers is Host for the whole node, or the CSI
+                            drivers whose volumes are cut off.
                           items:
                             type: string
                           type: array
                           x-kubernetes-list-type: set
                         identity:
-                          description: Identity that the device reported, normalised.
+                          description: Identity is the machine's identity as the device
+                            reported it, normalised.
                           type: string
                         method:
+                          description: Method names the source of this part.
                           type: string
                         strength:
-                          description: |-
-                            ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Detached,
-                            Attested, SelfFenced, PowerOff and Gone.
+                          description: Strength of this part.
                           enum:
                           - Detached
                           - Attested
@@ -3633,7 +3932,8 @@ spec:
                     - method
                     x-kubernetes-list-type: map
                   strength:
-                    description: Strength is that of the weakest part.
+                    description: 'Strength is that of the weakest part. From weakest
+                      to strongest: Detached, Attested, SelfFenced, PowerOff, Gone.'
                     enum:
                     - Detached
                     - Attested
@@ -3651,36 +3951,39 @@ spec:
                 - strength
                 type: object
               proofSummary:
-                description: ProofSummary is the short form of the proof, as shown
-                  by kubectl get.
+                description: ProofSummary is "none", "reads Off" (no proof yet), "refuted",
+                  or the strength and method of the proof.
                 type: string
               repairs:
-                description: Repairs are restarts of the host's kubelet, the latest
-                  eight.
+                description: Repairs lists the last eight restarts of the kubelet
+                  by the node's witness agent.
                 items:
-                  description: Repair is one restart of the host's kubelet by its
-                    agent, journalled before it is asked for.
+                  description: Repair is one restart of the node's kubelet by its
+                    witness agent. Holdfast records it before asking for it.
                   properties:
                     answeredAt:
+                      description: AnsweredAt is when the call ended.
                       format: date-time
                       type: string
                     because:
-                      description: Because is the reason for the restart. Message
-                        is the agent's answer.
+                      description: Because is the reason for the restart.
                       type: string
                     by:
-                      description: By names the leader that made it.
+                      description: By names the leader that asked for the restart.
                       type: string
                     id:
                       description: ID is unique in the incident.
                       type: string
                     intendedAt:
+                      description: IntendedAt is when the restart was recorded.
                       format: date-time
                       type: string
                     message:
+                      description: Message is the witness agent's answer.
                       type: string
                     state:
-                      description: RepairState is the state of one restart of a kubelet.
+                      description: State is how far the restart got. After Failed,
+                        nothing was restarted. After Unclear, no answer came.
                       enum:
                       - Intended
                       - Withdrawn
@@ -3700,33 +4003,35 @@ spec:
                 x-kubernetes-list-type: map
               resets:
                 description: Resets lists the addresses of released pods to which
-                  connections are or were reset.
+                  witness agents reset TCP connections.
                 items:
-                  description: ConnectionReset tracks how the remaining hosts reset
-                    connections to one address of a released pod.
+                  description: ConnectionReset tracks how witness agents on the other
+                    nodes reset TCP connections to one address of a released pod.
                   properties:
                     address:
+                      description: Address is the IP address of the released pod.
                       type: string
                     connections:
+                      description: Connections is how many connections the nodes found.
                       format: int32
                       type: integer
                     done:
+                      description: Done is how many nodes have done so at least once.
                       format: int32
                       type: integer
                     ended:
+                      description: Ended says why the resets ended.
                       type: string
                     endedAt:
-                      description: EndedAt is when agents stopped resetting connections
-                        to the address. Ended is the reason.
+                      description: EndedAt is when the resets ended.
                       format: date-time
                       type: string
                     hosts:
-                      description: |-
-                        Hosts is how many hosts are asked to reset connections. Done is how many have done so at least once. Connections
-                        is how many connections they found.
+                      description: Hosts is how many nodes are asked to reset connections.
                       format: int32
                       type: integer
                     since:
+                      description: Since is when the resets began.
                       format: date-time
                       type: string
                   required:
@@ -3746,12 +4051,15 @@ spec:
                     a lost pod.
                   properties:
                     app:
-                      description: App is the GuardedStatefulApp that asks for it.
+                      description: App is the GuardedStatefulApp that asks for the
+                        snapshot.
                       type: string
                     askedAt:
+                      description: AskedAt is when Holdfast asked for the snapshot.
                       format: date-time
                       type: string
                     claim:
+                      description: Claim names the PersistentVolumeClaim.
                       type: string
                     cutAt:
                       description: CutAt is when the storage cut the snapshot.
@@ -3761,9 +4069,11 @@ spec:
                       description: Message is the last error.
                       type: string
                     namespace:
+                      description: Namespace of the claim.
                       type: string
                     state:
-                      description: RestorePointState is the state of a claim's snapshot.
+                      description: State is Asked, Taken, or Missed if the pod was
+                        released without the snapshot.
                       enum:
                       - Asked
                       - Taken
@@ -3773,6 +4083,8 @@ spec:
                       description: VolumeSnapshot is the name of the snapshot.
                       type: string
                     withinSeconds:
+                      description: WithinSeconds is how long the release waits at
+                        most.
                       format: int32
                       type: integer
                   required:
@@ -3790,12 +4102,12 @@ spec:
                 - claim
                 x-kubernetes-list-type: map
               settings:
-                description: Settings apply to the host. They are combined from its
-                  apps, its FencingProfile and the GuardConfig.
+                description: Settings are the settings that apply to the node, combined
+                  from its apps and its FencingProfile.
                 items:
                   description: |-
-                    DecidedSetting is one setting that applies to the host, with its source. If apps on the host differ, the most careful
-                    setting wins.
+                    DecidedSetting is one setting that applies to the node, with its source. If the apps on the node differ, the most
+                    careful setting normally wins.
                   properties:
                     by:
                       description: By names the apps ("namespace/name") that ask for
@@ -3806,8 +4118,10 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     setting:
+                      description: Setting is a field, such as onHostLoss.action.
                       type: string
                     value:
+                      description: Value is the value that applies.
                       type: string
                   required:
                   - setting
@@ -3819,7 +4133,7 @@ spec:
                 x-kubernetes-list-type: map
               shutdownAnnouncedAt:
                 description: |-
-                  ShutdownAnnouncedAt is when Holdfast recorded that the host announced its shutdown. It is removed if the shutdown
+                  ShutdownAnnouncedAt is when Holdfast recorded that the node announced its shutdown. It is removed if the shutdown
                   is cancelled.
                 format: date-time
                 type: string
@@ -3828,7 +4142,8 @@ spec:
                 format: date-time
                 type: string
               step:
-                description: IncidentStep is the current step of an incident.
+                description: Step is how far the incident has got. Closed and Retired
+                  are final.
                 enum:
                 - Suspected
                 - Holding
@@ -3841,6 +4156,8 @@ spec:
                 - Retired
                 type: string
               verdict:
+                description: Verdict is what Holdfast concludes about the node, such
+                  as KubeletDown, Silent or Lost.
                 type: string
             type: object
         required:
@@ -3896,7 +4213,7 @@ spec:
       openAPIV3Schema:
         description: |-
           HostRemediation is a request that a NodeHealthCheck of medik8s creates for an unhealthy Node. Its status says what
-          Holdfast does about the host. The request never counts as proof that the host is down.
+          Holdfast does about the node. The request never counts as evidence that the node is down.
         properties:
           apiVersion:
             description: |-
@@ -3916,13 +4233,16 @@ spec:
           metadata:
             type: object
           spec:
-            description: 'HostRemediationSpec has no settings: the apps on the host
-              say how it is treated.'
+            description: Spec has no fields. The GuardedStatefulApps on the node say
+              how Holdfast treats it.
             type: object
           status:
-            description: HostRemediationStatus has the conditions that medik8s reads.
+            description: Status is Holdfast's answer to medik8s.
             properties:
               conditions:
+                description: |-
+                  Conditions are Processing and Succeeded. Succeeded is Unknown while Holdfast is responsible for the node, and
+                  True once the node's guarded pods are released. False tells medik8s to go on to its next remediator.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -4035,16 +4355,14 @@ spec:
           metadata:
             type: object
           spec:
-            description: HostRemediationTemplateSpec has the structure that medik8s
-              requires.
+            description: Spec has the structure that medik8s requires, and no settings.
             properties:
               template:
-                description: HostRemediationResource is the initial content of the
-                  HostRemediations that are created from a template.
+                description: 'Template is the content of each HostRemediation. It
+                  is always {spec: {}}.'
                 properties:
                   spec:
-                    description: 'HostRemediationSpec has no settings: the apps on
-                      the host say how it is treated.'
+                    description: Spec has no fields.
                     type: object
                 required:
                 - spec

@@ -39,8 +39,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: FencingProfile says which devices fence which hosts, and whether
-          they could do so now.
+        description: |-
+          FencingProfile says how Holdfast fences a set of nodes: through which devices, such as BMCs, it powers off a lost
+          node so that the node cannot write any more. The status says whether that would work now.
         properties:
           apiVersion:
             description: |-
@@ -60,12 +61,13 @@ spec:
           metadata:
             type: object
           spec:
-            description: FencingProfileSpec says which devices fence which hosts.
+            description: Spec says which devices fence which nodes.
             properties:
               afterRelease:
                 default: PowerOn
-                description: AfterRelease says whether a host that Holdfast switched
-                  off is switched on again once its pods are released.
+                description: |-
+                  AfterRelease says what happens to a node that Holdfast has powered off, once its pods are released to start
+                  elsewhere. PowerOn powers the node on again. StayOff leaves it off.
                 enum:
                 - PowerOn
                 - StayOff
@@ -74,13 +76,13 @@ spec:
                 default:
                   preventFence: Allow
                 description: Apps limits what the settings of one app can do to the
-                  others on its host.
+                  other apps on its node.
                 properties:
                   fenceLivingHost:
                     default: Allow
                     description: |-
-                      FenceLivingHost, if Deny, ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps, so that only a host
-                      without any sign of life is switched off.
+                      FenceLivingHost says whether apps can have a node powered off that still shows signs of life. With Deny, Holdfast
+                      ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps.
                     enum:
                     - Allow
                     - Deny
@@ -88,8 +90,9 @@ spec:
                   preventFence:
                     default: Allow
                     description: |-
-                      PreventFence, if Allow, lets the most careful app on a host decide whether and when it is switched off. If Deny,
-                      the host is switched off as soon as one app in mode Enforce asks for that.
+                      PreventFence says whether one app can prevent or delay a fence that another app on the node asks for. With Allow,
+                      the most careful app decides whether and when the node is powered off. With Deny, one app in mode Enforce that
+                      asks for a fence is enough, and the shortest wait counts.
                     enum:
                     - Allow
                     - Deny
@@ -98,42 +101,46 @@ spec:
               awaitRebootSeconds:
                 default: 600
                 description: |-
-                  AwaitRebootSeconds is how long a host gets to come back by itself before it is fenced: after it announced its
-                  shutdown, after a power outage that hit other hosts too, or if its pods can run on no other host.
+                  AwaitRebootSeconds is how long a node gets to come back by itself before Holdfast fences it. It applies after the
+                  node has announced its shutdown, after a power outage that hit other nodes too, and if the node's pods can run
+                  nowhere else. Set it above your slowest boot.
                 format: int32
                 maximum: 86400
                 minimum: 1
                 type: integer
               checkEverySeconds:
                 default: 60
-                description: CheckEverySeconds is how often each device is read while
-                  nothing is wrong.
+                description: |-
+                  CheckEverySeconds is how often Holdfast reads each device to check that it is ready. A device that fails is read
+                  every 10 s. The device of a fence agent is read at most every 10 minutes, or every minute while it fails.
                 format: int32
                 maximum: 3600
                 minimum: 5
                 type: integer
               drills:
-                description: Drills tests the devices of each host regularly. By default
-                  only requested drills are carried out.
+                description: |-
+                  Drills schedules regular tests of the devices, for which each node is drained and shut down in turn. If it is
+                  unset, a drill runs only on request.
                 properties:
                   everyDays:
                     default: 90
                     description: EveryDays is the number of days between two drills
-                      of a host.
+                      of a node.
                     format: int32
                     maximum: 3650
                     minimum: 1
                     type: integer
                   fromHour:
-                    description: FromHour is when the first drill of a day may begin,
-                      in UTC.
+                    description: FromHour is the hour of the day, in UTC, from which
+                      drills may begin.
                     format: int32
                     maximum: 23
                     minimum: 0
                     type: integer
                   untilHour:
-                    description: UntilHour is the hour, in UTC, from which no more
-                      drills begin. It may be on the next day.
+                    description: |-
+                      UntilHour is the hour, in UTC, from which no more drills begin. An hour before fromHour is on the next day. If
+                      both hours are equal, drills may begin at any time.
                     format: int32
                     maximum: 23
                     minimum: 0
@@ -146,33 +153,41 @@ spec:
                 default:
                   confirmAfterSeconds: 5
                 description: Floors are lower limits for the timings of all apps on
-                  these hosts.
+                  the selected nodes.
                 properties:
                   confirmAfterSeconds:
                     default: 5
+                    description: |-
+                      ConfirmAfterSeconds is the shortest silence after which Holdfast powers off a node whose power is on, whatever
+                      its apps ask for. To keep kernel crash dumps, allow enough time for a dump and a reboot.
                     format: int32
                     maximum: 86400
                     minimum: 1
                     type: integer
                 type: object
               levels:
+                description: Levels are groups of fencing methods, in order of preference.
+                  Holdfast commands the first usable method.
                 items:
-                  description: FencingLevel is a group of methods. Levels are tried
-                    in order, and the first usable method is commanded.
+                  description: FencingLevel is a group of methods. Holdfast goes through
+                    the levels in order, and commands the first usable method.
                   properties:
                     methods:
+                      description: Methods are the ways to fence a node at this level.
                       items:
-                        description: FencingMethod is one way to fence a host.
+                        description: |-
+                          FencingMethod is one way to fence a node, which alone is enough to prove that the node cannot write. A method has
+                          exactly one of ipmi, device, devices and detach.
                         properties:
                           detach:
-                            description: Detach needs no device. It gives the proof
-                              Detached, which the profile and the apps have to accept
-                              by minimumProof.
+                            description: |-
+                              Detach fences a node by detaching its guarded volumes, and needs no device. The node stays on. The profile and
+                              the apps must accept this with minimumProof: Detached.
                             properties:
                               drivers:
-                                description: Drivers are the CSI drivers whose detach
-                                  cuts a host off from a volume without that host's
-                                  help.
+                                description: |-
+                                  Drivers are the names of CSI drivers whose detach cuts a node off from a volume without the node's help. Drivers
+                                  for which that is known to be false, such as those of Ceph and Longhorn, are refused.
                                 items:
                                   maxLength: 63
                                   minLength: 1
@@ -191,22 +206,25 @@ spec:
                             - drivers
                             type: object
                           device:
-                            description: DeviceMethod controls fence devices through
-                              one of the manager's drivers.
+                            description: Device controls one fence device of each
+                              node through a driver, such as redfish.
                             properties:
                               address:
                                 description: |-
-                                  Address is that of the API of a cloud or a hypervisor, which is the device of all selected hosts. Their machines
-                                  follow from their Nodes. For ec2 it is by default the public endpoint of each instance's region.
+                                  Address is the API endpoint of a cloud or a hypervisor, which serves all selected nodes. Only ec2, vsphere and
+                                  proxmox take it. They find each machine by its Node. For ec2, the default is the public endpoint of each
+                                  instance's region.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
                               credentialsSecretRef:
                                 description: |-
-                                  CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
-                                  a fence agent it has a key for each secret parameter. Without one, ec2 uses the identity of the manager's pod.
+                                  CredentialsSecretRef names the Secret for all nodes that have none of their own. The Secret has the keys username
+                                  and password. For a fence agent it has a key for each secret parameter. Without a Secret, ec2 uses the identity
+                                  of the manager's pod.
                                 properties:
                                   name:
+                                    description: Name of a Secret in Holdfast's namespace.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -214,22 +232,30 @@ spec:
                                 - name
                                 type: object
                               driver:
-                                description: 'Driver is the name of the driver: ipmi,
-                                  redfish, metal3, ec2, vsphere, proxmox or agent.'
+                                description: Driver is ipmi, redfish, metal3, ec2,
+                                  vsphere, proxmox, or agent for a fence agent of
+                                  Pacemaker.
                                 maxLength: 63
                                 minLength: 1
                                 type: string
                               hostTemplate:
-                                description: HostTemplate is for hosts that are not
-                                  listed.
+                                description: |-
+                                  HostTemplate describes the device of every selected node that is not listed in hosts. In its values,
+                                  ${metadata.name}, ${metadata.labels['KEY']}, ${metadata.annotations['KEY']}, ${status.addresses['InternalIP']}
+                                  and ${spec.providerID} stand for fields of the Node. ${spec.providerID.last} is the part of the provider ID after
+                                  its last slash.
                                 properties:
                                   address:
+                                    description: Address is the address of each node's
+                                      device, as in hosts. It may refer to fields
+                                      of the Node.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
                                   identityCheck:
-                                    description: IdentityCheck says how Holdfast checks
-                                      that a fence device belongs to its host.
+                                    description: |-
+                                      IdentityCheck is as in hosts. The default is SystemUUID. With AddressOnly, a wrong address can power off another
+                                      machine.
                                     enum:
                                     - SystemUUID
                                     - AddressOnly
@@ -237,27 +263,32 @@ spec:
                                   options:
                                     additionalProperties:
                                       type: string
+                                    description: Options of the driver for each node.
+                                      Their values may refer to fields of the Node.
                                     maxProperties: 16
                                     type: object
                                 type: object
                               hosts:
+                                description: Hosts lists the device of each node.
                                 items:
                                   description: HostDevice is the fence device of one
-                                    host.
+                                    node.
                                   properties:
                                     address:
                                       description: |-
-                                        Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                        BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
+                                        Address is the device's IP address or DNS name. It may have a port, or be a URL as a browser shows it. IPMI
+                                        ignores the port of the web interface. For the driver metal3 it is NAMESPACE/NAME of the BareMetalHost. It is
+                                        required, except for ec2, for some fence agents, and if the method has an address.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     credentialsSecretRef:
-                                      description: |-
-                                        CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
-                                        agent it has a key for each secret parameter.
+                                      description: CredentialsSecretRef replaces the
+                                        method's Secret for this node.
                                       properties:
                                         name:
+                                          description: Name of a Secret in Holdfast's
+                                            namespace.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -266,30 +297,30 @@ spec:
                                       type: object
                                     identityCheck:
                                       description: |-
-                                        IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
-                                        device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
-                                        device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
-                                        UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
-                                        off another machine instead of the host.
+                                        IdentityCheck says how Holdfast checks that the device belongs to the node. With SystemUUID, the default, the
+                                        device must report the Node's system UUID or the pinned one, unless it reports none and a drill has verified it.
+                                        AddressOnly trusts the address: a wrong address can then power off another machine, and the node's pods are
+                                        released while they still write.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
                                       type: string
                                     nodeName:
+                                      description: NodeName is the name of the Node.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     options:
                                       additionalProperties:
                                         type: string
-                                      description: Options of the driver that differ
-                                        from the method's, such as the fingerprint
-                                        of the device's certificate.
+                                      description: |-
+                                        Options of the driver for this node, such as the fingerprint of the device's certificate. They take precedence
+                                        over the method's options.
                                       maxProperties: 16
                                       type: object
                                     pinnedSystemUUID:
                                       description: |-
-                                        PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                        PinnedSystemUUID is the UUID that the device must report. The default is the Node's status.nodeInfo.systemUUID.
                                         Set it if the two always differ, and verify it at the machine.
                                       maxLength: 64
                                       type: string
@@ -305,12 +336,13 @@ spec:
                               options:
                                 additionalProperties:
                                   type: string
-                                description: Options of the driver, without secrets.
+                                description: Options of the driver for all nodes.
+                                  Do not put secrets here.
                                 maxProperties: 16
                                 type: object
                               port:
-                                description: Port of the devices. By default it is
-                                  the usual one of the protocol.
+                                description: Port of the devices. The default is the
+                                  usual port of the driver's protocol.
                                 format: int32
                                 maximum: 65535
                                 minimum: 1
@@ -338,26 +370,30 @@ spec:
                               rule: '!has(self.address) || self.driver in [''ec2'',
                                 ''proxmox'', ''vsphere'']'
                           devices:
-                            description: Devices are several devices of each host
-                              that must all be off, such as the outlets of two power
-                              supplies.
+                            description: |-
+                              Devices are several devices of each node that must all be off, such as the outlets of two power supplies.
+                              Holdfast commands them together.
                             items:
-                              description: DeviceMethod controls fence devices through
-                                one of the manager's drivers.
+                              description: DeviceMethod controls one fence device
+                                of each node through a driver of the manager.
                               properties:
                                 address:
                                   description: |-
-                                    Address is that of the API of a cloud or a hypervisor, which is the device of all selected hosts. Their machines
-                                    follow from their Nodes. For ec2 it is by default the public endpoint of each instance's region.
+                                    Address is the API endpoint of a cloud or a hypervisor, which serves all selected nodes. Only ec2, vsphere and
+                                    proxmox take it. They find each machine by its Node. For ec2, the default is the public endpoint of each
+                                    instance's region.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
                                 credentialsSecretRef:
                                   description: |-
-                                    CredentialsSecretRef is the default for hosts that name none. The Secret has the keys username and password. For
-                                    a fence agent it has a key for each secret parameter. Without one, ec2 uses the identity of the manager's pod.
+                                    CredentialsSecretRef names the Secret for all nodes that have none of their own. The Secret has the keys username
+                                    and password. For a fence agent it has a key for each secret parameter. Without a Secret, ec2 uses the identity
+                                    of the manager's pod.
                                   properties:
                                     name:
+                                      description: Name of a Secret in Holdfast's
+                                        namespace.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -365,24 +401,30 @@ spec:
                                   - name
                                   type: object
                                 driver:
-                                  description: 'Driver is the name of the driver:
-                                    ipmi, redfish, metal3, ec2, vsphere, proxmox or
-                                    agent.'
+                                  description: Driver is ipmi, redfish, metal3, ec2,
+                                    vsphere, proxmox, or agent for a fence agent of
+                                    Pacemaker.
                                   maxLength: 63
                                   minLength: 1
                                   type: string
                                 hostTemplate:
-                                  description: HostTemplate is for hosts that are
-                                    not listed.
+                                  description: |-
+                                    HostTemplate describes the device of every selected node that is not listed in hosts. In its values,
+                                    ${metadata.name}, ${metadata.labels['KEY']}, ${metadata.annotations['KEY']}, ${status.addresses['InternalIP']}
+                                    and ${spec.providerID} stand for fields of the Node. ${spec.providerID.last} is the part of the provider ID after
+                                    its last slash.
                                   properties:
                                     address:
+                                      description: Address is the address of each
+                                        node's device, as in hosts. It may refer to
+                                        fields of the Node.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     identityCheck:
-                                      description: IdentityCheck says how Holdfast
-                                        checks that a fence device belongs to its
-                                        host.
+                                      description: |-
+                                        IdentityCheck is as in hosts. The default is SystemUUID. With AddressOnly, a wrong address can power off another
+                                        machine.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
@@ -390,27 +432,33 @@ spec:
                                     options:
                                       additionalProperties:
                                         type: string
+                                      description: Options of the driver for each
+                                        node. Their values may refer to fields of
+                                        the Node.
                                       maxProperties: 16
                                       type: object
                                   type: object
                                 hosts:
+                                  description: Hosts lists the device of each node.
                                   items:
                                     description: HostDevice is the fence device of
-                                      one host.
+                                      one node.
                                     properties:
                                       address:
                                         description: |-
-                                          Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                          BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
+                                          Address is the device's IP address or DNS name. It may have a port, or be a URL as a browser shows it. IPMI
+                                          ignores the port of the web interface. For the driver metal3 it is NAMESPACE/NAME of the BareMetalHost. It is
+                                          required, except for ec2, for some fence agents, and if the method has an address.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       credentialsSecretRef:
-                                        description: |-
-                                          CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
-                                          agent it has a key for each secret parameter.
+                                        description: CredentialsSecretRef replaces
+                                          the method's Secret for this node.
                                         properties:
                                           name:
+                                            description: Name of a Secret in Holdfast's
+                                              namespace.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -419,30 +467,30 @@ spec:
                                         type: object
                                       identityCheck:
                                         description: |-
-                                          IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
-                                          device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
-                                          device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
-                                          UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
-                                          off another machine instead of the host.
+                                          IdentityCheck says how Holdfast checks that the device belongs to the node. With SystemUUID, the default, the
+                                          device must report the Node's system UUID or the pinned one, unless it reports none and a drill has verified it.
+                                          AddressOnly trusts the address: a wrong address can then power off another machine, and the node's pods are
+                                          released while they still write.
                                         enum:
                                         - SystemUUID
                                         - AddressOnly
                                         type: string
                                       nodeName:
+                                        description: NodeName is the name of the Node.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
                                       options:
                                         additionalProperties:
                                           type: string
-                                        description: Options of the driver that differ
-                                          from the method's, such as the fingerprint
-                                          of the device's certificate.
+                                        description: |-
+                                          Options of the driver for this node, such as the fingerprint of the device's certificate. They take precedence
+                                          over the method's options.
                                         maxProperties: 16
                                         type: object
                                       pinnedSystemUUID:
                                         description: |-
-                                          PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                          PinnedSystemUUID is the UUID that the device must report. The default is the Node's status.nodeInfo.systemUUID.
                                           Set it if the two always differ, and verify it at the machine.
                                         maxLength: 64
                                         type: string
@@ -458,12 +506,13 @@ spec:
                                 options:
                                   additionalProperties:
                                     type: string
-                                  description: Options of the driver, without secrets.
+                                  description: Options of the driver for all nodes.
+                                    Do not put secrets here.
                                   maxProperties: 16
                                   type: object
                                 port:
-                                  description: Port of the devices. By default it
-                                    is the usual one of the protocol.
+                                  description: Port of the devices. The default is
+                                    the usual port of the driver's protocol.
                                   format: int32
                                   maximum: 65535
                                   minimum: 1
@@ -495,25 +544,27 @@ spec:
                             type: array
                             x-kubernetes-list-type: atomic
                           ipmi:
-                            description: IPMIMethod speaks IPMI 2.0 over LAN (lanplus)
-                              to a BMC.
+                            description: IPMI controls BMCs by IPMI 2.0 over LAN.
+                              It is a shorter way to write a device with the driver
+                              ipmi.
                             properties:
                               cipherSuite:
                                 default: 3
                                 description: |-
                                   CipherSuite is 3 (HMAC-SHA1, AES-128) or 17 (HMAC-SHA256, AES-128). Most BMCs support 3. Use 17 if the BMC offers
-                                  it.
+                                  it. Holdfast does not fall back to the other suite.
                                 enum:
                                 - 3
                                 - 17
                                 format: int32
                                 type: integer
                               credentialsSecretRef:
-                                description: CredentialsSecretRef is the default for
-                                  hosts that name none. The Secret has the keys username
+                                description: |-
+                                  CredentialsSecretRef names the Secret for all nodes that have none of their own. The Secret has the keys username
                                   and password.
                                 properties:
                                   name:
+                                    description: Name of a Secret in Holdfast's namespace.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -521,23 +572,26 @@ spec:
                                 - name
                                 type: object
                               hosts:
+                                description: Hosts lists the BMC of each node.
                                 items:
                                   description: HostDevice is the fence device of one
-                                    host.
+                                    node.
                                   properties:
                                     address:
                                       description: |-
-                                        Address is the device's IP address or host name. It may have a port, or be a URL as a browser shows it. For metal3 it is NAMESPACE/NAME of the
-                                        BareMetalHost. It is required, except for some fence agents, for ec2, and if the method has an address.
+                                        Address is the device's IP address or DNS name. It may have a port, or be a URL as a browser shows it. IPMI
+                                        ignores the port of the web interface. For the driver metal3 it is NAMESPACE/NAME of the BareMetalHost. It is
+                                        required, except for ec2, for some fence agents, and if the method has an address.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     credentialsSecretRef:
-                                      description: |-
-                                        CredentialsSecretRef overrides the method's Secret. The Secret has the keys username and password. For a fence
-                                        agent it has a key for each secret parameter.
+                                      description: CredentialsSecretRef replaces the
+                                        method's Secret for this node.
                                       properties:
                                         name:
+                                          description: Name of a Secret in Holdfast's
+                                            namespace.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -546,30 +600,30 @@ spec:
                                       type: object
                                     identityCheck:
                                       description: |-
-                                        IdentityCheck says how Holdfast checks that the device belongs to the host. With SystemUUID, the default, the
-                                        device must report the Node's system UUID, or the pinned one, before every command and with every reading. A
-                                        device without a UUID can be verified by a drill instead. AddressOnly trusts the address. It is for devices whose
-                                        UUID is missing, differs from the host's, or changes at each start. With AddressOnly, a wrong address can switch
-                                        off another machine instead of the host.
+                                        IdentityCheck says how Holdfast checks that the device belongs to the node. With SystemUUID, the default, the
+                                        device must report the Node's system UUID or the pinned one, unless it reports none and a drill has verified it.
+                                        AddressOnly trusts the address: a wrong address can then power off another machine, and the node's pods are
+                                        released while they still write.
                                       enum:
                                       - SystemUUID
                                       - AddressOnly
                                       type: string
                                     nodeName:
+                                      description: NodeName is the name of the Node.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
                                     options:
                                       additionalProperties:
                                         type: string
-                                      description: Options of the driver that differ
-                                        from the method's, such as the fingerprint
-                                        of the device's certificate.
+                                      description: |-
+                                        Options of the driver for this node, such as the fingerprint of the device's certificate. They take precedence
+                                        over the method's options.
                                       maxProperties: 16
                                       type: object
                                     pinnedSystemUUID:
                                       description: |-
-                                        PinnedSystemUUID is the identity that the device must report, instead of the Node's status.nodeInfo.systemUUID.
+                                        PinnedSystemUUID is the UUID that the device must report. The default is the Node's status.nodeInfo.systemUUID.
                                         Set it if the two always differ, and verify it at the machine.
                                       maxLength: 64
                                       type: string
@@ -584,6 +638,7 @@ spec:
                                 x-kubernetes-list-type: map
                               port:
                                 default: 623
+                                description: Port is the UDP port of the BMCs.
                                 format: int32
                                 maximum: 65535
                                 minimum: 1
@@ -600,6 +655,8 @@ spec:
                               rule: has(self.credentialsSecretRef) || self.hosts.all(h,
                                 has(h.credentialsSecretRef))
                           name:
+                            description: Name identifies the method in status, events
+                              and messages. It must be unique over all levels.
                             maxLength: 63
                             minLength: 1
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -607,17 +664,17 @@ spec:
                           settleSeconds:
                             default: 20
                             description: |-
-                              SettleSeconds is how long an accepted Off command may take. If the device still reads On after that, the attempt
-                              is Superseded.
+                              SettleSeconds is how long an accepted Off command may take to have its effect. If the device still reads On after
+                              that time, the attempt is Superseded and another may follow. It must not be shorter than timeoutSeconds.
                             format: int32
                             maximum: 600
                             minimum: 1
                             type: integer
                           timeoutSeconds:
                             default: 5
-                            description: TimeoutSeconds limits one call to the device.
-                              An Off command that gets no answer in time is recorded
-                              as Unclear.
+                            description: |-
+                              TimeoutSeconds limits one call to the device. An Off command that gets no answer in time is recorded as Unclear.
+                              If the leader dies during a call, the next leader may wait this long. Fence agents need 20 or more.
                             format: int32
                             maximum: 120
                             minimum: 1
@@ -654,8 +711,10 @@ spec:
                 x-kubernetes-list-type: atomic
               minimumProof:
                 default: PowerOff
-                description: MinimumProof is the weakest proof after which a host's
-                  pods may be released.
+                description: |-
+                  MinimumProof is the weakest proof that apps on the selected nodes may accept. PowerOff needs a fence device, or a
+                  machine that is gone. SelfFenced also allows a hardware watchdog, Attested also a HostAttestation, and Detached
+                  also detached volumes. An app must accept the proof too, in onHostLoss.minimumProof.
                 enum:
                 - PowerOff
                 - SelfFenced
@@ -664,8 +723,8 @@ spec:
                 type: string
               nodeSelector:
                 description: |-
-                  NodeSelector selects the hosts. Listing a host under a method does not select it. If two profiles select a host,
-                  neither fences it.
+                  NodeSelector selects the nodes of this profile, and must not be empty. Listing a node under a method does not
+                  select it. If two profiles select a node, neither fences it.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -731,10 +790,13 @@ spec:
               observedGeneration: -1
               ready: 0
               unready: 0
-            description: Status is written by the manager. Until then its observedGeneration
-              is -1, so that Flux waits.
+            description: |-
+              Status says whether the selected nodes could be fenced now. Until the manager has written it, observedGeneration
+              is -1, so that tools such as Flux wait.
             properties:
               conditions:
+                description: Conditions sum up the profile. Ready is True if it selects
+                  nodes, and all of them could be fenced now.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -797,21 +859,22 @@ spec:
                 description: Drill is the current or most recent drill.
                 properties:
                   bootID:
-                    description: BootID is the host's boot at the start.
+                    description: BootID is the node's boot ID when the drill began.
                     type: string
                   cordoned:
-                    description: Cordoned is true while the drill keeps the host cordoned.
+                    description: Cordoned is true while the drill keeps the node cordoned.
                     type: boolean
                   finishedAt:
+                    description: FinishedAt is when the drill ended.
                     format: date-time
                     type: string
                   message:
                     description: Message says what the drill waits for, or why it
-                      failed.
+                      failed or was refused.
                     type: string
                   methods:
                     description: Methods has the result for each method, once the
-                      host is told to shut down.
+                      node has been told to shut down.
                     items:
                       description: DrillMethod is what a drill has found out about
                         the device of one method.
@@ -824,11 +887,12 @@ spec:
                           description: Message says why the result is not Works.
                           type: string
                         method:
+                          description: Method is the name of the method.
                           type: string
                         nodeName:
-                          description: NodeName is the host for which the profile
-                            lists the device. It is not the drilled host if the two
-                            were swapped.
+                          description: |-
+                            NodeName is the node for which the profile lists the device. It differs from the tested node if the devices of
+                            the two nodes were swapped.
                           type: string
                         offMilliseconds:
                           description: OffMilliseconds is how long the Off command
@@ -837,12 +901,12 @@ spec:
                           type: integer
                         result:
                           description: |-
-                            Result is empty at first, and Commanded while the Off command may be under way. It ends as Works, as Broken if a
-                            command has failed, as Wrong if the device is not the host's, or as Untested.
+                            Result is empty at first, and Commanded while the Off command may be under way. It ends as Works, Broken (a
+                            command has failed), Wrong (the device is another machine's) or Untested.
                           type: string
                         turnedOff:
-                          description: TurnedOff is true if the device has turned
-                            off together with the drilled host. It is commanded on
+                          description: |-
+                            TurnedOff is true if the device has turned off together with the tested node. Holdfast powers such a device on
                             again.
                           type: boolean
                       required:
@@ -852,20 +916,22 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   nodeName:
+                    description: NodeName is the node that is tested.
                     type: string
                   request:
                     description: |-
-                      Request is the value of the annotation that requested the drill. A scheduled drill keeps the last request's
-                      value.
+                      Request is the value of the annotation guard.holdfast.dev/drill that requested the drill. A scheduled drill keeps
+                      the value of the last request.
                     type: string
                   scheduled:
                     description: Scheduled is true if spec.drills started the drill.
                     type: boolean
                   startedAt:
+                    description: StartedAt is when the drill began.
                     format: date-time
                     type: string
                   step:
-                    description: DrillStep is the current step of a drill.
+                    description: Step is the current step of the drill, or its result.
                     enum:
                     - Draining
                     - AwaitingShutdown
@@ -880,7 +946,8 @@ spec:
                     format: date-time
                     type: string
                   systemUUID:
-                    description: SystemUUID is the host's machine at the start.
+                    description: SystemUUID is the node's system UUID when the drill
+                      began.
                     type: string
                 required:
                 - message
@@ -891,11 +958,12 @@ spec:
                 - stepAt
                 type: object
               drillFailedAt:
-                description: DrillFailedAt is when a drill failed. Scheduled drills
-                  are suspended until a requested drill passes.
+                description: DrillFailedAt is when a drill last failed. Scheduled
+                  drills are suspended until a requested drill passes.
                 format: date-time
                 type: string
               hosts:
+                description: Hosts is the number of selected nodes.
                 format: int32
                 type: integer
               lastDrill:
@@ -903,25 +971,28 @@ spec:
                 format: date-time
                 type: string
               observedGeneration:
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               otherMethods:
-                description: OtherMethods has the same for the hosts' further methods,
+                description: OtherMethods has entries for the nodes' further methods,
                   at most 500. Those that are not ready come first.
                 items:
-                  description: HostReadiness says whether one host could be fenced
-                    now.
+                  description: HostReadiness says whether one method could fence one
+                    node now.
                   properties:
                     account:
-                      description: Account is the cloud's account and region in which
+                      description: Account is the cloud account and region in which
                         the machine read On in that boot.
                       type: string
                     device:
-                      description: 'Device that was read: its address, with port and
-                        plug if they are set.'
+                      description: Device is the device's address, with port and plug
+                        if they are set.
                       type: string
                     identity:
-                      description: Identity is Matches, Differs or Unchecked.
+                      description: 'Identity says whether the device reported the
+                        node''s identity: Matches, Differs or Unchecked.'
                       type: string
                     lastGoodRead:
                       description: LastGoodRead is when the device last answered with
@@ -929,23 +1000,30 @@ spec:
                       format: date-time
                       type: string
                     message:
+                      description: Message describes the problem, or names the checks
+                        that are turned off.
                       type: string
                     method:
-                      description: Method that was read.
+                      description: Method is the name of the method.
                       type: string
                     nodeName:
+                      description: NodeName is the name of the Node.
                       type: string
                     onInBoot:
-                      description: OnInBoot is the host's boot in which this device
-                        last read On.
+                      description: OnInBoot is the node's boot ID at the time when
+                        this device last read On.
                       type: string
                     power:
-                      description: Power is On, Off, Gone or Unreadable.
+                      description: 'Power is what the device last read: On, Off, Gone
+                        or Unreadable.'
                       type: string
                     ready:
-                      description: Ready is True or False.
+                      description: Ready is True if the method could fence the node
+                        now, and False otherwise.
                       type: string
                     reason:
+                      description: Reason names the state, such as DeviceReady or
+                        DeviceUnreadable.
                       type: string
                   required:
                   - nodeName
@@ -955,20 +1033,24 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               readiness:
+                description: |-
+                  Readiness has one entry for each node: its first method that is ready, or the reason why the node cannot be
+                  fenced.
                 items:
-                  description: HostReadiness says whether one host could be fenced
-                    now.
+                  description: HostReadiness says whether one method could fence one
+                    node now.
                   properties:
                     account:
-                      description: Account is the cloud's account and region in which
+                      description: Account is the cloud account and region in which
                         the machine read On in that boot.
                       type: string
                     device:
-                      description: 'Device that was read: its address, with port and
-                        plug if they are set.'
+                      description: Device is the device's address, with port and plug
+                        if they are set.
                       type: string
                     identity:
-                      description: Identity is Matches, Differs or Unchecked.
+                      description: 'Identity says whether the device reported the
+                        node''s identity: Matches, Differs or Unchecked.'
                       type: string
                     lastGoodRead:
                       description: LastGoodRead is when the device last answered with
@@ -976,23 +1058,30 @@ spec:
                       format: date-time
                       type: string
                     message:
+                      description: Message describes the problem, or names the checks
+                        that are turned off.
                       type: string
                     method:
-                      description: Method that was read.
+                      description: Method is the name of the method.
                       type: string
                     nodeName:
+                      description: NodeName is the name of the Node.
                       type: string
                     onInBoot:
-                      description: OnInBoot is the host's boot in which this device
-                        last read On.
+                      description: OnInBoot is the node's boot ID at the time when
+                        this device last read On.
                       type: string
                     power:
-                      description: Power is On, Off, Gone or Unreadable.
+                      description: 'Power is what the device last read: On, Off, Gone
+                        or Unreadable.'
                       type: string
                     ready:
-                      description: Ready is True or False.
+                      description: Ready is True if the method could fence the node
+                        now, and False otherwise.
                       type: string
                     reason:
+                      description: Reason names the state, such as DeviceReady or
+                        DeviceUnreadable.
                       type: string
                   required:
                   - nodeName
@@ -1004,15 +1093,16 @@ spec:
                 - nodeName
                 x-kubernetes-list-type: map
               ready:
+                description: Ready is the number of nodes that could be fenced now.
                 format: int32
                 type: integer
               refuted:
                 description: |-
-                  Refuted has the devices that drills have shown not to belong to their hosts. They are not used, whatever their
-                  identityCheck, until a drill has verified them.
+                  Refuted lists the devices that drills have shown not to belong to their nodes. Holdfast does not use them,
+                  whatever their identityCheck, until a drill has verified them.
                 items:
                   description: RefutedDevice is a device that a drill has shown not
-                    to belong to a host.
+                    to belong to a node.
                   properties:
                     device:
                       description: Device is the device's address, with port and plug
@@ -1022,8 +1112,11 @@ spec:
                       description: Message says what the drill has seen.
                       type: string
                     method:
+                      description: Method is the name of the method.
                       type: string
                     nodeName:
+                      description: NodeName is the node for which the profile lists
+                        the device.
                       type: string
                   required:
                   - device
@@ -1034,16 +1127,19 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               unready:
+                description: Unready is the number of nodes that could not be fenced
+                  now.
                 format: int32
                 type: integer
               verified:
-                description: Verified has the devices that drills have shown to belong
-                  to their hosts.
+                description: Verified lists the devices that drills have shown to
+                  belong to their nodes.
                 items:
                   description: VerifiedDevice is a device that a drill has shown to
-                    belong to a host.
+                    belong to a node.
                   properties:
                     at:
+                      description: At is when the drill verified the device.
                       format: date-time
                       type: string
                     device:
@@ -1051,8 +1147,10 @@ spec:
                         if they are set. If it changes, a new drill is needed.
                       type: string
                     method:
+                      description: Method is the name of the method.
                       type: string
                     nodeName:
+                      description: NodeName is the name of the Node.
                       type: string
                     offMilliseconds:
                       description: OffMilliseconds is the time from the Off command
@@ -1060,6 +1158,7 @@ spec:
                       format: int64
                       type: integer
                     systemUUID:
+                      description: SystemUUID identifies the machine that was tested.
                       type: string
                   required:
                   - at

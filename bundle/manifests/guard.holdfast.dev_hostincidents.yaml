@@ -59,8 +59,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          HostIncident is the journal of one failure of a host in one boot. The manager creates it. Its unique name acts as a
-          lock, so that a failure is handled only once.
+          HostIncident records one failure of a node with guarded pods: what Holdfast has observed, concluded and done. Only
+          the manager creates it. Its unique name acts as a lock, so that a failure is handled only once.
         properties:
           apiVersion:
             description: |-
@@ -80,35 +80,40 @@ spec:
           metadata:
             type: object
           spec:
-            description: HostIncidentSpec names the host and the boot that the incident
-              is about.
+            description: Spec names the node and the boot that the incident is about.
+              It is immutable.
             properties:
               bootID:
+                description: BootID is the Node's boot ID when the incident was opened.
                 maxLength: 64
                 type: string
               episode:
-                description: Episode counts incidents of the same boot, from 1.
+                description: Episode numbers the incidents of one boot, from 1.
                 format: int32
                 minimum: 1
                 type: integer
               nodeName:
+                description: NodeName is the name of the Node.
                 maxLength: 253
                 minLength: 1
                 type: string
               nodeUID:
+                description: NodeUID is the UID of the Node.
                 maxLength: 64
                 type: string
               observeOnly:
                 description: |-
-                  ObserveOnly is true for the record of a failure that concerns apps in mode Observe. Such an incident holds nothing
-                  and has no effect. The host has an incident of its own for its other apps.
+                  ObserveOnly is true if the incident only records a failure for apps in mode Observe, and has no effect. Other
+                  apps on the node get a separate incident.
                 type: boolean
               providerID:
                 description: ProviderID is the Node's spec.providerID when the incident
-                  was opened. It is empty if the Node had none.
+                  was opened, if it had one.
                 maxLength: 1024
                 type: string
               systemUUID:
+                description: SystemUUID identifies the Node's machine when the incident
+                  was opened.
                 maxLength: 64
                 type: string
             required:
@@ -123,19 +128,20 @@ spec:
                 one boot'
               rule: self == oldSelf
           status:
-            description: 'HostIncidentStatus is the journal of the incident: its evidence,
-              verdict and actions.'
+            description: Status is the journal of the incident. Holdfast records each
+              action here before taking it.
             properties:
               afterProof:
-                description: AfterProof records what was done so that the storage
-                  does not wait for the host.
+                description: AfterProof records what Holdfast did so that the storage
+                  does not wait for the lost node.
                 properties:
                   bans:
-                    description: Bans are the blocklist entries for the host's storage
-                      clients.
+                    description: Bans are the storage's blocklist entries for the
+                      node's clients.
                     items:
-                      description: Ban is one NetworkFence of csi-addons, journalled
-                        before it is created.
+                      description: |-
+                        Ban is one NetworkFence of csi-addons, which makes the storage refuse the node's clients. Holdfast records the ban
+                        before creating the NetworkFence.
                       properties:
                         addresses:
                           description: Addresses are the IP addresses that are banned.
@@ -157,7 +163,8 @@ spec:
                           format: date-time
                           type: string
                         state:
-                          description: BanState is the state of a ban.
+                          description: State is how far the ban, or its lifting, has
+                            got.
                           enum:
                           - Intended
                           - Requested
@@ -178,11 +185,10 @@ spec:
                     - class
                     x-kubernetes-list-type: map
                   driverBan:
-                    description: DriverBan is set if the CSI driver bans the host
-                      by itself.
+                    description: DriverBan is set if ceph-csi bans the node by itself.
                     properties:
                       plugin:
-                        description: Plugin is the host's pod that has the flag --enable-fencing,
+                        description: Plugin is the node's pod that has the flag --enable-fencing,
                           as "namespace/name".
                         type: string
                       until:
@@ -195,25 +201,26 @@ spec:
                     - until
                     type: object
                   inspectedAt:
-                    description: InspectedAt is when Holdfast looked for the CSI controllers
-                      and plugins of the host. It does so once.
+                    description: InspectedAt is when Holdfast searched for the node's
+                      CSI controllers and plugins, which it does once.
                     format: date-time
                     type: string
                   leases:
                     description: Leases are the leader Leases that CSI controllers
-                      on the host held.
+                      on the node held.
                     items:
-                      description: LeaderLease is the Lease of a CSI controller that
-                        ran on the lost host.
+                      description: |-
+                        LeaderLease is the leader Lease of a CSI controller that ran on the lost node. Holdfast deletes it, so that another
+                        replica can lead at once.
                       properties:
                         ended:
                           description: Ended is true if Holdfast has deleted the Lease.
-                            Otherwise Message says why it could not.
                           type: boolean
                         message:
+                          description: Message says why the Lease was not deleted.
                           type: string
                         name:
-                          description: Name is "namespace/name".
+                          description: Name is the Lease as "namespace/name".
                           type: string
                       required:
                       - name
@@ -224,20 +231,22 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               apps:
-                description: Apps is the number of guarded apps on the host, as shown
-                  by kubectl get.
+                description: Apps is the number of guarded apps on the node.
                 format: int32
                 type: integer
               attempts:
+                description: Attempts lists the commands to power the node off. Beyond
+                  24, old ones that no longer matter are dropped.
                 items:
-                  description: Attempt is one Off command, journalled before it is
-                    given.
+                  description: Attempt is one command to power the node off. Holdfast
+                    records it before sending it.
                   properties:
                     answeredAt:
+                      description: AnsweredAt is when the call ended.
                       format: date-time
                       type: string
                     because:
-                      description: Because is why the host was commanded off.
+                      description: Because is the reason for the command.
                       type: string
                     by:
                       description: By names the leader that made the attempt.
@@ -250,15 +259,17 @@ spec:
                       minimum: 1
                       type: integer
                     cleanUpError:
+                      description: CleanUpError says why the driver could not clean
+                        up.
                       type: string
                     cleanedUp:
                       description: |-
-                        CleanedUp is true once the driver has removed what its command has left behind to keep the host off, such as
-                        Metal3's annotation. CleanUpError says why it could not. Most drivers leave nothing.
+                        CleanedUp is true once the driver has removed what it left behind to keep the node off, such as Metal3's
+                        annotation. Most drivers leave nothing.
                       type: boolean
                     detach:
                       description: Detach is true if the command detaches the guarded
-                        volumes, and leaves the host on.
+                        volumes, and leaves the node on.
                       type: boolean
                     device:
                       description: Device is the address and port of the commanded
@@ -268,27 +279,30 @@ spec:
                       description: ID is unique in the incident.
                       type: string
                     intendedAt:
+                      description: IntendedAt is when the command was recorded.
                       format: date-time
                       type: string
                     level:
+                      description: Level is the method's level, from 1.
                       format: int32
                       type: integer
                     message:
-                      description: Message is the device's answer in words, without
-                        secrets.
+                      description: Message is the device's answer, without secrets.
                       type: string
                     method:
+                      description: Method names the method of the FencingProfile.
                       type: string
                     powerBefore:
                       description: PowerBefore is what the device read just before
                         the command.
                       type: string
                     settledAt:
+                      description: SettledAt is when the device read Off.
                       format: date-time
                       type: string
                     state:
-                      description: AttemptState is the state of one Off command. See
-                        docs/spec/fencing.md.
+                      description: State is how far the command got. Settled means
+                        that the device accepted it and then read Off.
                       enum:
                       - Intended
                       - Accepted
@@ -309,6 +323,8 @@ spec:
                 - id
                 x-kubernetes-list-type: map
               conditions:
+                description: Conditions show the progress. Blocked is True when a
+                  person has to help.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -368,37 +384,39 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               distrusted:
-                description: Distrusted lists the methods that gave a wrong answer.
-                  They are not used again in this incident.
+                description: Distrusted lists the fencing methods that gave a wrong
+                  answer. They are not used again in this incident.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: set
               doing:
-                description: Doing says what Holdfast did last. Next says what it
-                  waits for.
+                description: Doing says what Holdfast did last.
                 type: string
               evidence:
+                description: Evidence lists the observations on which the verdict
+                  is based.
                 items:
                   description: EvidenceRecord is one observation on which a verdict
-                    is based, with its source and time.
+                    is based.
                   properties:
                     observedAt:
-                      description: ObservedAt is the time of the reading. No decision
-                        depends on it.
+                      description: ObservedAt is the time of the observation. No decision
+                        depends on this field.
                       format: date-time
                       type: string
                     rank:
-                      description: 'Rank says which part of the host the reading shows
-                        to be alive: None, Kernel, Userspace or Writer.'
+                      description: |-
+                        Rank is the sign of life that the source gives. From weakest to strongest: None, Refused (a connection), Kernel,
+                        Userspace, Writer (the application).
                       type: string
                     reading:
-                      description: Reading is the finding in words, for example "stale
-                        for 14s".
+                      description: Reading is the observation as text, such as "passes
+                        its probes".
                       type: string
                     source:
-                      description: Source is the name of the source, for example Lease,
-                        KubeletPort, Application, Power, Cluster.
+                      description: Source is what was observed, such as Node, Lease,
+                        KubeletPort, Application, Power or Cluster.
                       type: string
                   required:
                   - observedAt
@@ -408,14 +426,20 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               findings:
+                description: Findings lists the rules that apply to the node. The
+                  first gave the verdict.
                 items:
-                  description: RuleFinding is the result of one rule of docs/spec/verdicts.md.
+                  description: RuleFinding is one rule for verdicts that applies to
+                    the node.
                   properties:
                     because:
+                      description: Because is the evidence for the rule.
                       type: string
                     rule:
+                      description: Rule is the name of the rule.
                       type: string
                     says:
+                      description: Says is the verdict that the rule gives.
                       type: string
                   required:
                   - because
@@ -426,7 +450,7 @@ spec:
                 x-kubernetes-list-type: atomic
               inEnforce:
                 description: InEnforce lists what Holdfast would have done in mode
-                  Enforce, and when. Only an incident with spec.observeOnly has it.
+                  Enforce. Only an incident with spec.observeOnly has it.
                 items:
                   description: EnforceAction is something that Holdfast would have
                     done in mode Enforce.
@@ -436,9 +460,11 @@ spec:
                         SwitchOff, Move or AskForHelp.
                       type: string
                     at:
+                      description: At is when Holdfast would have acted.
                       format: date-time
                       type: string
                     because:
+                      description: Because is the reason for the action.
                       type: string
                     target:
                       description: Target is a pod as "namespace/name", a fencing
@@ -451,28 +477,37 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               journalVersion:
-                description: JournalVersion is the version of the journal's format.
+                description: |-
+                  JournalVersion is the version of this status's format. A manager that does not know the version only keeps the
+                  pods held.
                 format: int32
                 type: integer
               lastObserved:
+                description: LastObserved is when the leader last wrote this status.
                 format: date-time
                 type: string
               next:
+                description: Next says what Holdfast waits for, and why.
                 type: string
               observedBy:
+                description: ObservedBy names the leader that wrote this status.
                 type: string
               phases:
+                description: Phases records how long each step took.
                 items:
                   description: Phase records how long one step of the incident took.
                   properties:
                     durationMillis:
-                      description: DurationMillis is measured on the leader's monotonic
-                        clock; -1 while the phase runs.
+                      description: DurationMillis is how long the step took, in milliseconds.
+                        It is -1 while the step lasts.
                       format: int64
                       type: integer
                     name:
+                      description: Name is the step, with a number if the step is
+                        repeated.
                       type: string
                     startedAt:
+                      description: StartedAt is when the step began.
                       format: date-time
                       type: string
                   required:
@@ -485,8 +520,9 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               pods:
+                description: Pods lists the guarded pods of the node.
                 items:
-                  description: IncidentPod is one guarded pod of the host.
+                  description: IncidentPod is one guarded pod of the node.
                   properties:
                     addresses:
                       description: Addresses are the pod's own IP addresses. A pod
@@ -497,19 +533,23 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     app:
+                      description: App names the pod's GuardedStatefulApp.
                       type: string
                     name:
+                      description: Name of the pod.
                       type: string
                     namespace:
+                      description: Namespace of the pod.
                       type: string
                     recoveredAt:
-                      description: RecoveredAt is set once the pod's app serves elsewhere.
-                        From then on the incident does not concern that app.
+                      description: RecoveredAt is when the pod's app served again
+                        elsewhere. From then on the incident does not concern that
+                        app.
                       format: date-time
                       type: string
                     releasedAt:
-                      description: ReleasedAt is set once the pod's object is deleted
-                        after the proof.
+                      description: ReleasedAt is when Holdfast deleted the pod, after
+                        the proof.
                       format: date-time
                       type: string
                     savedSeconds:
@@ -518,6 +558,7 @@ spec:
                       format: int32
                       type: integer
                     uid:
+                      description: UID of the pod.
                       type: string
                   required:
                   - app
@@ -530,10 +571,12 @@ spec:
                 - uid
                 x-kubernetes-list-type: map
               powerBack:
-                description: PowerBack records whether the host is switched on again
-                  after the release.
+                description: |-
+                  PowerBack records whether the node is powered on again after the release. It is absent unless Holdfast powered
+                  off a node that had power.
                 properties:
                   answeredAt:
+                    description: AnsweredAt is when the call ended.
                     format: date-time
                     type: string
                   by:
@@ -541,27 +584,28 @@ spec:
                     type: string
                   commands:
                     description: Commands counts the commands. They are repeated until
-                      the host has power.
+                      the node has power.
                     format: int32
                     type: integer
                   intendedAt:
+                    description: IntendedAt is when the command was recorded.
                     format: date-time
                     type: string
                   message:
-                    description: Message is the device's answer in words, without
-                      secrets, or why the device was not called.
+                    description: Message is the device's answer, without secrets,
+                      or why the device was not called.
                     type: string
                   method:
-                    description: Method that was commanded.
+                    description: Method names the commanded method.
                     type: string
                   seenOnAt:
-                    description: SeenOnAt is when the host's device read On again.
-                      No command follows after that.
+                    description: SeenOnAt is when the device read On again. No command
+                      follows after that.
                     format: date-time
                     type: string
                   state:
-                    description: PowerBackState is the state of the command that switches
-                      a fenced host on again. See docs/spec/fencing.md.
+                    description: State is Owed until the first command is recorded,
+                      and then how far the command got.
                     enum:
                     - Owed
                     - Intended
@@ -573,25 +617,28 @@ spec:
                 - state
                 type: object
               proof:
-                description: Proof records why this boot of the host can no longer
-                  write.
+                description: Proof says why this boot of the node can no longer write.
+                  Pods are released only after it.
                 properties:
                   attemptID:
+                    description: AttemptID is that of the first part.
                     type: string
                   bootID:
+                    description: BootID is the boot that the proof is about.
                     type: string
                   covers:
-                    description: 'Covers is what the parts cover together: Host or
-                      a list of CSI drivers.'
+                    description: 'Covers is what the parts cut off together: Host
+                      for the whole node, or the volumes of the listed CSI drivers.'
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: set
                   establishedAt:
+                    description: EstablishedAt is when the proof was complete.
                     format: date-time
                     type: string
                   identity:
-                    description: Identity and AttemptID are those of the first part.
+                    description: Identity is that of the first part.
                     type: string
                   method:
                     description: Method names the methods of all parts, separated
@@ -599,27 +646,29 @@ spec:
                     type: string
                   parts:
                     description: Parts are the methods that together cover every volume
-                      of every pod that was on the host.
+                      of the node's guarded pods.
                     items:
                       description: ProofPart is what one method contributes to a proof.
                       properties:
                         attemptID:
+                          description: AttemptID names the Off command or the attestation.
                           type: string
                         covers:
-                          description: Covers is Host or a list of CSI drivers.
+                          description: Covers is Host for the whole node, or the CSI
+                            drivers whose volumes are cut off.
                           items:
                             type: string
                           type: array
                           x-kubernetes-list-type: set
                         identity:
-                          description: Identity that the device reported, normalised.
+                          description: Identity is the machine's identity as the device
+                            reported it, normalised.
                           type: string
                         method:
+                          description: Method names the source of this part.
                           type: string
                         strength:
-                          description: |-
-                            ProofStrength ranks the proofs that a host can no longer write. From weakest to strongest they are Detached,
-                            Attested, SelfFenced, PowerOff and Gone.
+                          description: Strength of this part.
                           enum:
                           - Detached
                           - Attested
@@ -639,7 +688,8 @@ spec:
                     - method
                     x-kubernetes-list-type: map
                   strength:
-                    description: Strength is that of the weakest part.
+                    description: 'Strength is that of the weakest part. From weakest
+                      to strongest: Detached, Attested, SelfFenced, PowerOff, Gone.'
                     enum:
                     - Detached
                     - Attested
@@ -657,36 +707,39 @@ spec:
                 - strength
                 type: object
               proofSummary:
-                description: ProofSummary is the short form of the proof, as shown
-                  by kubectl get.
+                description: ProofSummary is "none", "reads Off" (no proof yet), "refuted",
+                  or the strength and method of the proof.
                 type: string
               repairs:
-                description: Repairs are restarts of the host's kubelet, the latest
-                  eight.
+                description: Repairs lists the last eight restarts of the kubelet
+                  by the node's witness agent.
                 items:
-                  description: Repair is one restart of the host's kubelet by its
-                    agent, journalled before it is asked for.
+                  description: Repair is one restart of the node's kubelet by its
+                    witness agent. Holdfast records it before asking for it.
                   properties:
                     answeredAt:
+                      description: AnsweredAt is when the call ended.
                       format: date-time
                       type: string
                     because:
-                      description: Because is the reason for the restart. Message
-                        is the agent's answer.
+                      description: Because is the reason for the restart.
                       type: string
                     by:
-                      description: By names the leader that made it.
+                      description: By names the leader that asked for the restart.
                       type: string
                     id:
                       description: ID is unique in the incident.
                       type: string
                     intendedAt:
+                      description: IntendedAt is when the restart was recorded.
                       format: date-time
                       type: string
                     message:
+                      description: Message is the witness agent's answer.
                       type: string
                     state:
-                      description: RepairState is the state of one restart of a kubelet.
+                      description: State is how far the restart got. After Failed,
+                        nothing was restarted. After Unclear, no answer came.
                       enum:
                       - Intended
                       - Withdrawn
@@ -706,33 +759,35 @@ spec:
                 x-kubernetes-list-type: map
               resets:
                 description: Resets lists the addresses of released pods to which
-                  connections are or were reset.
+                  witness agents reset TCP connections.
                 items:
-                  description: ConnectionReset tracks how the remaining hosts reset
-                    connections to one address of a released pod.
+                  description: ConnectionReset tracks how witness agents on the other
+                    nodes reset TCP connections to one address of a released pod.
                   properties:
                     address:
+                      description: Address is the IP address of the released pod.
                       type: string
                     connections:
+                      description: Connections is how many connections the nodes found.
                       format: int32
                       type: integer
                     done:
+                      description: Done is how many nodes have done so at least once.
                       format: int32
                       type: integer
                     ended:
+                      description: Ended says why the resets ended.
                       type: string
                     endedAt:
-                      description: EndedAt is when agents stopped resetting connections
-                        to the address. Ended is the reason.
+                      description: EndedAt is when the resets ended.
                       format: date-time
                       type: string
                     hosts:
-                      description: |-
-                        Hosts is how many hosts are asked to reset connections. Done is how many have done so at least once. Connections
-                        is how many connections they found.
+                      description: Hosts is how many nodes are asked to reset connections.
                       format: int32
                       type: integer
                     since:
+                      description: Since is when the resets began.
                       format: date-time
                       type: string
                   required:
@@ -752,12 +807,15 @@ spec:
                     a lost pod.
                   properties:
                     app:
-                      description: App is the GuardedStatefulApp that asks for it.
+                      description: App is the GuardedStatefulApp that asks for the
+                        snapshot.
                       type: string
                     askedAt:
+                      description: AskedAt is when Holdfast asked for the snapshot.
                       format: date-time
                       type: string
                     claim:
+                      description: Claim names the PersistentVolumeClaim.
                       type: string
                     cutAt:
                       description: CutAt is when the storage cut the snapshot.
@@ -767,9 +825,11 @@ spec:
                       description: Message is the last error.
                       type: string
                     namespace:
+                      description: Namespace of the claim.
                       type: string
                     state:
-                      description: RestorePointState is the state of a claim's snapshot.
+                      description: State is Asked, Taken, or Missed if the pod was
+                        released without the snapshot.
                       enum:
                       - Asked
                       - Taken
@@ -779,6 +839,8 @@ spec:
                       description: VolumeSnapshot is the name of the snapshot.
                       type: string
                     withinSeconds:
+                      description: WithinSeconds is how long the release waits at
+                        most.
                       format: int32
                       type: integer
                   required:
@@ -796,12 +858,12 @@ spec:
                 - claim
                 x-kubernetes-list-type: map
               settings:
-                description: Settings apply to the host. They are combined from its
-                  apps, its FencingProfile and the GuardConfig.
+                description: Settings are the settings that apply to the node, combined
+                  from its apps and its FencingProfile.
                 items:
                   description: |-
-                    DecidedSetting is one setting that applies to the host, with its source. If apps on the host differ, the most careful
-                    setting wins.
+                    DecidedSetting is one setting that applies to the node, with its source. If the apps on the node differ, the most
+                    careful setting normally wins.
                   properties:
                     by:
                       description: By names the apps ("namespace/name") that ask for
@@ -812,8 +874,10 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     setting:
+                      description: Setting is a field, such as onHostLoss.action.
                       type: string
                     value:
+                      description: Value is the value that applies.
                       type: string
                   required:
                   - setting
@@ -825,7 +889,7 @@ spec:
                 x-kubernetes-list-type: map
               shutdownAnnouncedAt:
                 description: |-
-                  ShutdownAnnouncedAt is when Holdfast recorded that the host announced its shutdown. It is removed if the shutdown
+                  ShutdownAnnouncedAt is when Holdfast recorded that the node announced its shutdown. It is removed if the shutdown
                   is cancelled.
                 format: date-time
                 type: string
@@ -834,7 +898,8 @@ spec:
                 format: date-time
                 type: string
               step:
-                description: IncidentStep is the current step of an incident.
+                description: Step is how far the incident has got. Closed and Retired
+                  are final.
                 enum:
                 - Suspected
                 - Holding
@@ -847,6 +912,8 @@ spec:
                 - Retired
                 type: string
               verdict:
+                description: Verdict is what Holdfast concludes about the node, such
+                  as KubeletDown, Silent or Lost.
                 type: string
             type: object
         required:

@@ -38,7 +38,7 @@ spec:
       openAPIV3Schema:
         description: |-
           HostRemediation is a request that a NodeHealthCheck of medik8s creates for an unhealthy Node. Its status says what
-          Holdfast does about the host. The request never counts as proof that the host is down.
+          Holdfast does about the node. The request never counts as evidence that the node is down.
         properties:
           apiVersion:
             description: |-
@@ -58,13 +58,16 @@ spec:
           metadata:
             type: object
           spec:
-            description: 'HostRemediationSpec has no settings: the apps on the host
-              say how it is treated.'
+            description: Spec has no fields. The GuardedStatefulApps on the node say
+              how Holdfast treats it.
             type: object
           status:
-            description: HostRemediationStatus has the conditions that medik8s reads.
+            description: Status is Holdfast's answer to medik8s.
             properties:
               conditions:
+                description: |-
+                  Conditions are Processing and Succeeded. Succeeded is Unknown while Holdfast is responsible for the node, and
+                  True once the node's guarded pods are released. False tells medik8s to go on to its next remediator.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

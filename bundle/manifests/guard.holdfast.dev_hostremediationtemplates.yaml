@@ -44,16 +44,14 @@ spec:
           metadata:
             type: object
           spec:
-            description: HostRemediationTemplateSpec has the structure that medik8s
-              requires.
+            description: Spec has the structure that medik8s requires, and no settings.
             properties:
               template:
-                description: HostRemediationResource is the initial content of the
-                  HostRemediations that are created from a template.
+                description: 'Template is the content of each HostRemediation. It
+                  is always {spec: {}}.'
                 properties:
                   spec:
-                    description: 'HostRemediationSpec has no settings: the apps on
-                      the host say how it is treated.'
+                    description: Spec has no fields.
                     type: object
                 required:
                 - spec

@@ -17,7 +17,7 @@ const (
 	chartIntroduction = `# Values of the Helm chart
 
 These are all values of the chart in [config/chart](../../config/chart). [Installing with Helm](../install.md#with-helm) has the commands.
-The chart refuses a value that is not listed here.
+The chart's schema refuses misspelt values.
 
 `
 )

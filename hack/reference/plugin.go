@@ -34,8 +34,8 @@ func describeCommands(page *strings.Builder, parent *cobra.Command) {
 			continue
 		}
 		fmt.Fprintf(page, "\n## %s\n\n%s.\n\n```text\n%s\n", cmd.CommandPath(), cmd.Short, cmd.UseLine())
-		if cmd.Long != "" {
-			fmt.Fprintf(page, "\n%s\n", strings.TrimSpace(cmd.Long))
+		if details := strings.TrimSpace(strings.TrimPrefix(cmd.Long, cmd.Short+".")); details != "" {
+			fmt.Fprintf(page, "\n%s\n", details)
 		}
 		if cmd.Example != "" {
 			fmt.Fprintf(page, "\nExamples:\n%s\n", strings.TrimRight(cmd.Example, "\n"))

@@ -277,7 +277,7 @@ func singleDeviceLimit(t *testing.T) {
 	hi := s.awaitIncident("Resolved", stepIs(v1alpha1.StepResolved))
 	s.markTime("released")
 	s.awaitSecondWriter(s.apps[1])
-	s.checkDocumented("One device, one word")
+	s.checkDocumented("The only fence device gives a false reading")
 	// Once the node controller has marked the host NotReady, its kubelet contradicts that as soon as it can. Otherwise
 	// it only does so with its next report, minutes later.
 	_, err := s.AwaitNode(s.waitContext(), s.host.Name(), "NotReady", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })

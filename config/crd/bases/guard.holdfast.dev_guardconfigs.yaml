@@ -40,8 +40,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: GuardConfig has the settings of the whole cluster. There is only
-          one, named "cluster".
+        description: |-
+          GuardConfig has Holdfast's settings for the whole cluster, and says whether its protection works. The manager creates
+          the only GuardConfig, which is named "cluster".
         properties:
           apiVersion:
             description: |-
@@ -62,20 +63,20 @@ spec:
             type: object
           spec:
             default: {}
-            description: GuardConfigSpec has the settings of the whole cluster.
+            description: Spec has the settings of the whole cluster.
             properties:
               blindness:
                 default:
                   apiSilentSeconds: 5
                   staleHostsPercent: 50
-                description: Blindness says when the manager distrusts its own view
-                  of the cluster.
+                description: Blindness says when the manager suspects its own view
+                  of the cluster, and stops fencing nodes that may run.
                 properties:
                   apiSilentSeconds:
                     default: 5
                     description: |-
-                      APISilentSeconds is how long the manager may go without a successful read from the API server. After that, it
-                      fences nothing.
+                      APISilentSeconds is how long the manager may go without a successful read from the API server. After that time,
+                      it fences nothing until the API server answers again.
                     format: int32
                     maximum: 300
                     minimum: 1
@@ -83,8 +84,8 @@ spec:
                   staleHostsPercent:
                     default: 50
                     description: |-
-                      StaleHostsPercent is the share of hosts with a late lease at which the manager distrusts its view. At least two
-                      hosts must be late. A host is then fenced only if its device reads Off.
+                      StaleHostsPercent is the share of nodes with a late kubelet Lease at which the manager distrusts its view. At
+                      least two nodes must be late. A node is then fenced only if its fence device reads Off.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -94,20 +95,21 @@ spec:
                 default:
                   count: 2
                   windowSeconds: 3600
-                description: FenceBudget limits how many running hosts are switched
-                  off within a sliding window, for the whole cluster.
+                description: FenceBudget limits how many running nodes Holdfast powers
+                  off within a sliding time window.
                 properties:
                   count:
                     default: 2
                     description: |-
-                      Count is the number of running hosts that may be switched off in the window. Several commands for one host count
-                      once. Zero allows none.
+                      Count is the number of running nodes that may be powered off within the window. Several commands for one node
+                      count once. 0 allows none.
                     format: int32
                     maximum: 100
                     minimum: 0
                     type: integer
                   windowSeconds:
                     default: 3600
+                    description: WindowSeconds is the length of the sliding window.
                     format: int32
                     maximum: 604800
                     minimum: 60
@@ -120,13 +122,14 @@ spec:
                   maxAgeSeconds: 2592000
                   perNode: 10
                 description: |-
-                  IncidentRetention says which closed incidents are kept. Open incidents are always kept, as are incidents that the
-                  fence budget still counts.
+                  IncidentRetention says how long closed HostIncidents are kept. Open incidents are always kept, and so are
+                  incidents that the fence budget still counts.
                 properties:
                   maxAgeSeconds:
                     default: 2592000
-                    description: MaxAgeSeconds is how long a closed incident is kept
-                      after its status.lastObserved, regardless of perNode.
+                    description: |-
+                      MaxAgeSeconds is how long a closed incident is kept at most, counted from its status.lastObserved. The default is
+                      30 days.
                     format: int32
                     maximum: 315360000
                     minimum: 3600
@@ -143,16 +146,17 @@ spec:
               leaseStaleSeconds:
                 default: 0
                 description: |-
-                  LeaseStaleSeconds replaces the duration of a kubelet's lease when Holdfast judges a host. The lease is late after
-                  three eighths of it. Zero means the lease's own duration.
+                  LeaseStaleSeconds changes when a kubelet counts as late. A kubelet is late when its Lease has not been renewed
+                  for 3/8 of the Lease's duration, normally 15 s of 40 s. This field replaces the duration in that calculation, so
+                  80 means late after 30 s. 0 uses the Lease's own duration.
                 format: int32
                 maximum: 600
                 minimum: 0
                 type: integer
               providers:
                 default: {}
-                description: Providers says when Holdfast believes a cloud's controllers
-                  that a machine does not exist any more.
+                description: Providers says when a cloud controller's report that
+                  a machine no longer exists is proof of its loss.
                 properties:
                   accounts:
                     default:
@@ -161,8 +165,9 @@ spec:
                     - system:serviceaccount:kube-system:hcloud-cloud-controller-manager
                     - system:serviceaccount:kube-system:karpenter
                     description: |-
-                      Accounts are the user names of the cloud controller manager and of Karpenter. Nobody else can report a machine as gone.
-                      A service account is written as system:serviceaccount:NAMESPACE:NAME.
+                      Accounts are the user names of the cloud controller manager and of Karpenter. Nobody else can report a machine as
+                      gone. A ServiceAccount is written as system:serviceaccount:NAMESPACE:NAME. A list that you set replaces the
+                      default.
                     items:
                       maxLength: 400
                       type: string
@@ -177,8 +182,8 @@ spec:
                   minNodeAgeSeconds:
                     default: 600
                     description: |-
-                      MinNodeAgeSeconds is how old a Node must be before a report counts. Clouds may not find an instance that they have
-                      just launched.
+                      MinNodeAgeSeconds is how old a Node must be when the report is made. A cloud may fail to find an instance that it
+                      has just launched.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -190,8 +195,9 @@ spec:
                     - gce
                     - hcloud
                     description: |-
-                      Trusted lists the providers whose report is a proof. Each is the part of a Node's spec.providerID before "://". An empty
-                      list trusts none. The controllers of OpenStack, vSphere and Proxmox can report a running machine as gone.
+                      Trusted lists the providers whose report is a proof. Each is the part of a Node's spec.providerID before "://".
+                      An empty list trusts none. The default leaves out OpenStack, vSphere and Proxmox, because their controllers can
+                      report a running machine as gone.
                     items:
                       maxLength: 63
                       type: string
@@ -210,47 +216,50 @@ spec:
                   gossipPort: 7948
                   port: 7947
                   runtimeSocket: /run/containerd/containerd.sock
-                description: Witness configures the witness agents, which run on every
-                  host if enabled.
+                description: Witness configures the witness agents, Holdfast's optional
+                  process on each node.
                 properties:
                   announceShutdowns:
                     default: true
                     description: |-
-                      AnnounceShutdowns makes each agent announce its host's shutdown as soon as systemd-logind reports it. Holdfast
-                      then waits for the reboot instead of fencing the host. It gives agents access to the system D-Bus.
+                      AnnounceShutdowns makes each witness agent announce its node's shutdown as soon as systemd-logind reports it.
+                      Holdfast then waits for the reboot instead of fencing the node. The setting gives witness agents access to the
+                      system D-Bus.
                     type: boolean
                   awaitKubeletLease:
                     default: false
                     description: |-
-                      AwaitKubeletLease makes every proof of a host's loss wait until a running kubelet would have renewed its lease.
-                      With Kubernetes' defaults that is 11 s after the last renewal. By default, a proof waits only for the Lease of
-                      the host's agent, which is faster. That requires an agent that could have renewed its Lease.
+                      AwaitKubeletLease makes every proof of a node's loss wait until a running kubelet would have renewed its Lease,
+                      which is 11 s after the last renewal with Kubernetes' defaults. If it is false, a proof waits only for the faster
+                      Lease of the node's witness agent, provided that the agent could have renewed that Lease.
                     type: boolean
                   enabled:
                     default: false
-                    description: Enabled runs a witness agent on every host.
+                    description: Enabled runs a witness agent on every node.
                     type: boolean
                   gossipPort:
                     default: 7948
-                    description: GossipPort is the UDP and TCP port for gossip between
-                      agents.
+                    description: |-
+                      GossipPort is the TCP and UDP port on which witness agents reach each other. It must be free on every node: pods
+                      that use it as a host port are evicted.
                     format: int32
                     maximum: 65535
                     minimum: 1024
                     type: integer
                   kubeletUnit:
                     description: |-
-                      KubeletUnit is the kubelet's systemd unit, such as kubelet.service. Setting it gives agents access to the system
-                      D-Bus, so that they can restart the kubelet (onKubeletFailure.repair). Without it they restart nothing. If
-                      another known unit runs the kubelet, the agent uses that unit. A unit that also runs the control plane is never
-                      restarted.
+                      KubeletUnit is the kubelet's systemd unit, such as kubelet.service. Setting it gives witness agents access to the
+                      system D-Bus, so that they can restart the kubelet for apps with onKubeletFailure.repair. If it is unset, they
+                      restart nothing. Where another known unit runs the kubelet, that unit is used. A unit that also runs the control
+                      plane is never restarted.
                     maxLength: 100
                     pattern: ^[A-Za-z0-9:_.@-]+\.service$
                     type: string
                   port:
                     default: 7947
-                    description: Port is the TCP port on which managers connect to
-                      agents.
+                    description: |-
+                      Port is the TCP port on which managers connect to witness agents. It must be free on every node: pods that use it
+                      as a host port are evicted.
                     format: int32
                     maximum: 65535
                     minimum: 1024
@@ -258,43 +267,44 @@ spec:
                   resetConnections:
                     default: true
                     description: |-
-                      ResetConnections makes agents end TCP connections to the pods of a host that is proven lost. They do so for two
-                      minutes after each pod's release. It gives agents the capabilities NET_ADMIN and NET_RAW.
+                      ResetConnections makes witness agents end TCP connections to the pods of a node that is proven lost, so that
+                      clients reconnect at once. They do so for two minutes after each pod's release. The setting gives them the
+                      capabilities NET_ADMIN and NET_RAW.
                     type: boolean
                   runtimeSocket:
                     default: /run/containerd/containerd.sock
                     description: |-
-                      RuntimeSocket is where agents look for the container runtime first. Its directory is mounted into their pods, as
-                      are the socket directories of containerd, k3s, RKE2, CRI-O and k0s. Each agent uses the runtime that runs its own
-                      pod.
+                      RuntimeSocket is the socket that witness agents try first to reach the container runtime. They also try the usual
+                      sockets of containerd, k3s, RKE2, CRI-O and k0s, and use the runtime that runs their own pod. The directories of
+                      all these sockets are mounted into their pods.
                     maxLength: 100
                     pattern: ^(/[A-Za-z0-9_-][A-Za-z0-9._-]*){2,}$
                     type: string
                   watchdog:
                     description: |-
-                      Watchdog makes agents arm a hardware watchdog on every host with a matching device. Without it no host fences
-                      itself. It makes the agents privileged. You must then replace agents yourself, because stopping one may reset its
-                      host.
+                      Watchdog makes witness agents arm a hardware watchdog, which resets a node that loses contact with the API
+                      server. If it is unset, no node resets itself. The setting makes the witness agents privileged. You must then
+                      replace them yourself, because stopping one may reset its node.
                     properties:
                       contactSeconds:
                         default: 20
                         description: |-
-                          ContactSeconds is how long an agent keeps feeding the watchdog after the API server last accepted its write. A
-                          longer outage of the API server resets every host with an armed watchdog.
+                          ContactSeconds is how long a witness agent keeps feeding the watchdog after the API server last accepted its
+                          write. A longer outage of the API server resets every node with an armed watchdog.
                         format: int32
                         maximum: 600
                         minimum: 10
                         type: integer
                       device:
                         description: |-
-                          Device is the watchdog's path on every host, such as /dev/watchdog0. A host does not fence itself if the device
-                          is missing or is not listed in identities.
+                          Device is the watchdog's path, such as /dev/watchdog0, which is the same on every node. A node does not reset
+                          itself if the device is missing, or if identities does not list it.
                         maxLength: 32
                         type: string
                       identities:
                         description: |-
                           Identities lists the allowed hardware, as shown in /sys/class/watchdog/watchdog0/identity. List only hardware
-                          that you have seen reset a host.
+                          that you have seen reset a machine. Software watchdogs and those of virtual machines are refused.
                         items:
                           maxLength: 31
                           minLength: 1
@@ -305,9 +315,9 @@ spec:
                         x-kubernetes-list-type: set
                       timeoutSeconds:
                         default: 60
-                        description: TimeoutSeconds is the timeout of the device.
-                          When an agent is replaced, the new one must start within
-                          this time.
+                        description: |-
+                          TimeoutSeconds is the timeout of the device. When a witness agent is replaced, the new one must start within this
+                          time, or the node may be reset.
                         format: int32
                         maximum: 600
                         minimum: 4
@@ -340,14 +350,17 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: Status is written by the manager. Until then its observedGeneration
-              is -1, so that Flux waits.
+            description: |-
+              Status says whether Holdfast's own protection works. Until the manager has written it, observedGeneration is -1,
+              so that tools such as Flux wait.
             properties:
               budgetUsed:
-                description: BudgetUsed is how many hosts count against the fence
-                  budget, and how many it allows, as in "1/2".
+                description: BudgetUsed is how many nodes count against the fence
+                  budget, and how many the budget allows, as in "1/2".
                 type: string
               conditions:
+                description: Conditions say whether the admission policies work, and
+                  whether the witness agents run.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -407,21 +420,27 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lastObserved:
+                description: LastObserved is when the leader last wrote this status,
+                  which it does every 30 s.
                 format: date-time
                 type: string
               leader:
+                description: Leader names the replica of the manager that is the leader.
                 type: string
               observedGeneration:
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               policiesProvenAt:
-                description: PoliciesProvenAt is when a test last showed that the
-                  admission policies refuse all forbidden requests.
+                description: |-
+                  PoliciesProvenAt is when the manager's test last showed that the admission policies refuse what they must. The
+                  test runs every 5 minutes.
                 format: date-time
                 type: string
               policyVersion:
                 description: PolicyVersion is the version of the admission policies
-                  that were proven effective.
+                  that last passed the manager's test.
                 type: string
             type: object
         type: object

@@ -65,8 +65,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          GuardedStatefulApp protects the volumes of one workload from a second writer. When a host fails, its pods are held
-          until it is proven that they have stopped.
+          GuardedStatefulApp protects the volumes of one workload from a second writer. When a node fails, Holdfast holds the
+          workload's pods on it: the API server refuses to remove them until it is proven that they have stopped. The name of a
+          GuardedStatefulApp has at most 63 characters.
         properties:
           apiVersion:
             description: |-
@@ -86,8 +87,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: GuardedStatefulAppSpec says which workload is guarded, and
-              how Holdfast reacts to failures.
+            description: Spec says which workload is guarded, and how Holdfast reacts
+              to failures.
             properties:
               connections:
                 description: Connections says how Holdfast treats client connections
@@ -95,15 +96,17 @@ spec:
                 properties:
                   recycle:
                     description: |-
-                      Recycle ends some long-lived connections, so that new pods get load. It is off by default. It needs witness
-                      agents with resetConnections (spec.witness of the GuardConfig).
+                      Recycle ends some long-lived connections, so that new pods get load. A connection may be reset in the middle of a
+                      request. If the field is unset, none is ended. It needs witness agents with witness.resetConnections in the
+                      GuardConfig.
                     properties:
                       after:
                         description: After lists the events that each start one round
                           of recycling.
                         items:
-                          description: RecycleAfter is an event after which connections
-                            are recycled.
+                          description: RecycleAfter is an event after which Holdfast
+                            recycles connections. Rollouts and restarts are no such
+                            events.
                           enum:
                           - Failover
                           - ScaleOut
@@ -115,16 +118,16 @@ spec:
                         x-kubernetes-list-type: set
                       maxPercent:
                         default: 50
-                        description: MaxPercent is the share of connections that a
-                          round may end, counted when the round begins.
+                        description: MaxPercent is the share of the connections that
+                          one round may end. They are counted when the round begins.
                         format: int32
                         maximum: 100
                         minimum: 1
                         type: integer
                       perSecond:
                         default: 5
-                        description: PerSecond is how many connections end in a second,
-                          on all hosts together.
+                        description: PerSecond is how many connections are ended in
+                          a second, on all nodes together.
                         format: int32
                         maximum: 100
                         minimum: 1
@@ -132,7 +135,7 @@ spec:
                       ports:
                         description: |-
                           Ports are the pod ports that clients connect to, each a number or the name of a container port. Connections to
-                          other ports and between the app's pods stay open.
+                          other ports, and connections between the app's pods, stay open.
                         items:
                           anyOf:
                           - type: integer
@@ -154,8 +157,9 @@ spec:
                 type: object
               excludeClaims:
                 description: |-
-                  ExcludeClaims names claims of the workload that are not guarded, such as a share that other workloads write to. A
-                  name that ends in * stands for all names that begin like it.
+                  ExcludeClaims names PersistentVolumeClaims of the workload that are not guarded, such as a share that other
+                  workloads write to. A name that ends in * matches all names with that prefix. Only that form excludes the claims
+                  of a StatefulSet's template. The list cannot grow during an incident.
                 items:
                   maxLength: 253
                   pattern: ^[a-z0-9][-a-z0-9.]*\*?$
@@ -167,18 +171,20 @@ spec:
                 default:
                   readiness: Use
                 description: Health says how Holdfast checks that the application
-                  serves.
+                  is serving.
                 properties:
                   probes:
-                    description: Probes may be left out. Holdfast then derives one
-                      from each pod, and shows it in status.members[].derivedProbe.
+                    description: |-
+                      Probes are the checks that Holdfast sends to each pod. If there are none, Holdfast derives a probe from each pod,
+                      and shows it in status.members[].derivedProbe.
                     items:
-                      description: Probe checks the application directly. It connects
-                        only to the pod's own address.
+                      description: |-
+                        Probe is a check that Holdfast sends to the pod's own IP address, so that it works while the kubelet is down. A probe
+                        has exactly one of tcpSocket, httpGet, grpc, postgresql, mysql, redis, mongodb, kafka and etcd.
                       properties:
                         etcd:
-                          description: DatabaseProbe succeeds when a database answers
-                            in its own protocol that it serves. It needs no credentials.
+                          description: Etcd asks an etcd member whether it is serving,
+                            without credentials.
                           properties:
                             port:
                               anyOf:
@@ -197,13 +203,15 @@ spec:
                           type: object
                         failureThreshold:
                           default: 3
+                          description: FailureThreshold is how many checks in a row
+                            must fail before the probe counts as failing.
                           format: int32
                           maximum: 30
                           minimum: 1
                           type: integer
                         grpc:
-                          description: GRPCProbe succeeds when grpc.health.v1.Health/Check
-                            answers SERVING.
+                          description: GRPC passes when the gRPC health service answers
+                            SERVING.
                           properties:
                             port:
                               anyOf:
@@ -213,26 +221,32 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             service:
+                              description: Service is the service name in the health
+                                check. If it is empty, the probe asks about the whole
+                                server.
                               maxLength: 253
                               type: string
                           required:
                           - port
                           type: object
                         httpGet:
-                          description: HTTPProbe succeeds on a status from 200 to
-                            399.
+                          description: HTTPGet passes when the status of the answer
+                            is from 200 to 399.
                           properties:
                             httpHeaders:
                               description: HTTPHeaders are sent with the request,
                                 as by a probe of the kubelet.
                               items:
-                                description: HTTPHeader is a header of a request.
+                                description: HTTPHeader is a header of an HTTP probe's
+                                  request.
                                 properties:
                                   name:
+                                    description: Name of the header.
                                     maxLength: 63
                                     pattern: ^[-A-Za-z0-9]+$
                                     type: string
                                   value:
+                                    description: Value of the header.
                                     maxLength: 256
                                     pattern: ^[^\x00-\x1f\x7f]*$
                                     type: string
@@ -245,6 +259,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             path:
                               default: /
+                              description: Path of the request.
                               maxLength: 1024
                               pattern: ^/
                               type: string
@@ -257,6 +272,8 @@ spec:
                               x-kubernetes-int-or-string: true
                             scheme:
                               default: HTTP
+                              description: Scheme of the request. With HTTPS, the
+                                certificate is not verified.
                               enum:
                               - HTTP
                               - HTTPS
@@ -265,8 +282,8 @@ spec:
                           - port
                           type: object
                         kafka:
-                          description: DatabaseProbe succeeds when a database answers
-                            in its own protocol that it serves. It needs no credentials.
+                          description: Kafka asks a Kafka broker whether it is serving,
+                            without credentials.
                           properties:
                             port:
                               anyOf:
@@ -284,8 +301,8 @@ spec:
                           - port
                           type: object
                         mongodb:
-                          description: DatabaseProbe succeeds when a database answers
-                            in its own protocol that it serves. It needs no credentials.
+                          description: MongoDB asks a MongoDB server whether it is
+                            serving, without credentials.
                           properties:
                             port:
                               anyOf:
@@ -303,7 +320,8 @@ spec:
                           - port
                           type: object
                         mysql:
-                          description: MySQL is for MariaDB too.
+                          description: MySQL asks a MySQL or MariaDB server whether
+                            it is serving, without credentials.
                           properties:
                             port:
                               anyOf:
@@ -321,19 +339,23 @@ spec:
                           - port
                           type: object
                         name:
+                          description: Name identifies the probe in messages. It is
+                            unique in the app.
                           maxLength: 63
                           minLength: 1
                           pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                           type: string
                         periodSeconds:
                           default: 2
+                          description: PeriodSeconds is the time between two checks.
+                            It may be at most half of onHostLoss.confirmAfterSeconds.
                           format: int32
                           maximum: 300
                           minimum: 1
                           type: integer
                         postgresql:
-                          description: DatabaseProbe succeeds when a database answers
-                            in its own protocol that it serves. It needs no credentials.
+                          description: PostgreSQL asks a PostgreSQL server whether
+                            it is serving, without credentials.
                           properties:
                             port:
                               anyOf:
@@ -351,7 +373,8 @@ spec:
                           - port
                           type: object
                         redis:
-                          description: Redis is for Valkey too.
+                          description: Redis asks a Redis or Valkey server whether
+                            it is serving, without credentials.
                           properties:
                             port:
                               anyOf:
@@ -370,17 +393,21 @@ spec:
                           type: object
                         successThreshold:
                           default: 1
+                          description: SuccessThreshold is how many checks in a row
+                            must succeed before the probe counts as passing.
                           format: int32
                           maximum: 10
                           minimum: 1
                           type: integer
                         tcpSocket:
-                          description: TCPProbe succeeds when the port accepts a connection.
-                            With send or expect it succeeds when the answer comes.
+                          description: |-
+                            TCPSocket passes when the port accepts a connection or, with send or expect, when the server answers. Do not
+                            probe a database without expect: the kernel accepts connections even while the database is frozen.
                           properties:
                             expect:
-                              description: Expect has to be in the answer. Without
-                                it any answer will do.
+                              description: |-
+                                Expect is the text that the answer must contain, with the same escapes as send. If only send is set, any answer
+                                passes.
                               maxLength: 256
                               type: string
                               x-kubernetes-validations:
@@ -396,7 +423,9 @@ spec:
                                 port.
                               x-kubernetes-int-or-string: true
                             send:
-                              description: Send is sent first, for example PING\r\n.
+                              description: |-
+                                Send is the text that the probe sends after it has connected, such as PING\r\n. The escapes are \r, \n, \t, \\
+                                and a byte such as \xFF.
                               maxLength: 256
                               type: string
                               x-kubernetes-validations:
@@ -413,6 +442,8 @@ spec:
                           type: object
                         timeoutSeconds:
                           default: 1
+                          description: TimeoutSeconds is how long a check waits for
+                            its answer. It must not be longer than periodSeconds.
                           format: int32
                           maximum: 60
                           minimum: 1
@@ -439,16 +470,17 @@ spec:
                   readiness:
                     default: Use
                     description: |-
-                      Readiness applies to a pod that its kubelet reports as ready, but that does not answer Holdfast. With Use, the
-                      pod is not restarted. Set Ignore if the readiness probe says nothing about the application.
+                      Readiness matters when a pod does not answer Holdfast although its kubelet reports it as ready. With Use,
+                      onApplicationFailure does not restart such a pod. With Ignore, it does. Set Ignore if the pod's readiness probe
+                      says nothing about the application.
                     enum:
                     - Use
                     - Ignore
                     type: string
                   startupSeconds:
                     default: 120
-                    description: StartupSeconds is how long failing probes do not
-                      count after a start of the pod or of one of its containers.
+                    description: StartupSeconds is how long Holdfast ignores failing
+                      probes after the pod, or a container in it, has started.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -457,8 +489,9 @@ spec:
               mode:
                 default: Enforce
                 description: |-
-                  Mode says which actions Holdfast takes for an app. Enforce fences hosts and moves pods. Observe changes nothing, and
-                  records what Enforce would have done. Shadow holds the pods of a failed host, and does not move them. Paused holds them
+                  Mode says how far Holdfast goes when a node fails. Enforce holds the pods (the API server refuses to remove
+                  them), powers off a lost node, and then lets the pods start elsewhere. Observe changes nothing, and records what
+                  Enforce would have done. Shadow holds the pods until the node is back or its machine is gone. Paused holds them
                   until the mode is changed.
                 enum:
                 - Enforce
@@ -467,19 +500,23 @@ spec:
                 - Paused
                 type: string
               objectives:
-                description: Objectives are the app's availability goals. Holdfast
-                  checks the other settings against them.
+                description: Objectives are the app's goals for availability.
                 properties:
                   disruptionBudget:
                     default: None
                     description: |-
-                      DisruptionBudget, if set to Managed, makes Holdfast maintain a PodDisruptionBudget that allows one eviction at a
-                      time. Holdfast keeps none if another budget covers the pods.
+                      DisruptionBudget set to Managed makes Holdfast maintain a PodDisruptionBudget that allows one eviction at a time,
+                      unless another budget covers the pods. Managed needs a StatefulSet or a Deployment. With None, Holdfast creates
+                      no budget.
                     enum:
                     - None
                     - Managed
                     type: string
                   recoverWithinSeconds:
+                    description: |-
+                      RecoverWithinSeconds is the longest time that recovery from a lost node should take. It makes nothing faster: the
+                      finding RecoveryTooSlow reports a forecast that exceeds it. It must be longer than
+                      onHostLoss.confirmAfterSeconds, and not shorter than health.startupSeconds.
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -488,11 +525,15 @@ spec:
               onApplicationFailure:
                 default:
                   action: None
-                description: OnApplicationFailure says what to do when an application
-                  fails on a host whose kubelet reports.
+                description: OnApplicationFailure says what Holdfast does when the
+                  application fails while its node's kubelet works.
                 properties:
                   action:
                     default: None
+                    description: |-
+                      Action says what Holdfast does with a pod that no longer answers its probes. None leaves the pod alone. Restart
+                      evicts the pod, so that its controller starts a new one. Migrate restarts the pod first, and moves it to another
+                      node if it hangs again, or at once if its node seems at fault. Moving needs Kubernetes 1.36.
                     enum:
                     - None
                     - Restart
@@ -500,6 +541,8 @@ spec:
                     type: string
                   afterSeconds:
                     default: 60
+                    description: AfterSeconds is how long a pod must have failed before
+                      Holdfast restarts or moves it.
                     format: int32
                     maximum: 86400
                     minimum: 5
@@ -508,17 +551,20 @@ spec:
                     default:
                       count: 1
                       windowSeconds: 3600
-                    description: Limit bounds how often an action may be taken in
-                      a sliding window.
+                    description: Limit bounds how often Holdfast restarts and moves
+                      the app's pods.
                     properties:
                       count:
                         default: 1
+                        description: Count is how many restarts may begin within the
+                          window. As many moves may begin in addition.
                         format: int32
                         maximum: 100
                         minimum: 1
                         type: integer
                       windowSeconds:
                         default: 3600
+                        description: WindowSeconds is the length of the sliding window.
                         format: int32
                         maximum: 604800
                         minimum: 60
@@ -527,8 +573,9 @@ spec:
                   whenPodCannotEnd:
                     default: Wait
                     description: |-
-                      WhenPodCannotEnd says what to do if a pod on the host outlasts its grace period, or leaves its volume mounted, as
-                      happens when the path to the storage hangs. The host is fenced only if all apps on it say Fence.
+                      WhenPodCannotEnd applies when a pod outlasts its grace period or its volume stays mounted, as happens when the
+                      path to the storage hangs. Wait only reports the pod. Fence powers the node off, provided that all apps on the
+                      node say Fence.
                     enum:
                     - Wait
                     - Fence
@@ -537,33 +584,44 @@ spec:
               onHostLoss:
                 default:
                   action: FenceAndMigrate
-                description: OnHostLoss says what to do with a host that shows no
-                  sign of life.
+                description: OnHostLoss says what Holdfast does with a node that shows
+                  no sign of life.
                 properties:
                   action:
                     default: FenceAndMigrate
+                    description: |-
+                      Action set to FenceAndMigrate powers the node off, and lets the pods start elsewhere once the node is proven off.
+                      Hold powers nothing off, and keeps the pods held until the node is back.
                     enum:
                     - FenceAndMigrate
                     - Hold
                     type: string
                   approval:
                     default: Automatic
+                    description: |-
+                      Approval set to Manual makes Holdfast wait for a person's approval (kubectl guard approve) before it powers off a
+                      node that may still run. With Automatic, Holdfast does not ask.
                     enum:
                     - Automatic
                     - Manual
                     type: string
                   confirmAfterSeconds:
                     default: 15
-                    description: ConfirmAfterSeconds is how long every source must
-                      be silent before a host whose power reads On is fenced.
+                    description: |-
+                      ConfirmAfterSeconds is how long a node whose power is on must show no sign of life before Holdfast powers it off.
+                      It must be at least twice the periodSeconds of every probe. Other apps on the node and the FencingProfile can
+                      make the wait longer.
                     format: int32
                     maximum: 86400
                     minimum: 1
                     type: integer
                   minimumProof:
                     default: PowerOff
-                    description: MinimumProof is the weakest proof after which a host's
-                      pods may be released.
+                    description: |-
+                      MinimumProof is the weakest proof of the loss after which the app's pods may start elsewhere. PowerOff needs a
+                      fence device, or a machine that is gone. SelfFenced also accepts a hardware watchdog, Attested also a
+                      HostAttestation, and Detached also detached volumes. If the node has a FencingProfile, that must accept the proof
+                      too.
                     enum:
                     - PowerOff
                     - SelfFenced
@@ -571,20 +629,22 @@ spec:
                     - Detached
                     type: string
                   restorePoint:
-                    description: RestorePoint takes a snapshot of each volume of a
-                      lost pod before the next pod starts. It is off by default.
+                    description: |-
+                      RestorePoint makes Holdfast take a VolumeSnapshot of each volume of a lost pod before the next pod starts. If it
+                      is unset, no snapshot is taken. An empty object turns it on with the defaults.
                     properties:
                       keep:
                         default: 3
-                        description: Keep is how many snapshots of each claim are
-                          kept. Holdfast deletes its older ones.
+                        description: Keep is how many snapshots that are ready to
+                          use Holdfast keeps of each claim. It deletes its older snapshots.
                         format: int32
                         maximum: 10
                         minimum: 1
                         type: integer
                       volumeSnapshotClassName:
-                        description: VolumeSnapshotClassName may be left out if the
-                          volumes' driver has a default class.
+                        description: |-
+                          VolumeSnapshotClassName is the class of the snapshots. If it is unset, the default class of the volume's CSI
+                          driver is used.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -594,8 +654,9 @@ spec:
                           rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       withinSeconds:
                         default: 30
-                        description: WithinSeconds is how long the next pod may wait
-                          for the snapshots. After that it starts without them.
+                        description: WithinSeconds is how long the next pod waits
+                          for the snapshots. After that time the pod starts without
+                          them.
                         format: int32
                         maximum: 300
                         minimum: 1
@@ -605,13 +666,15 @@ spec:
               onIsolation:
                 default:
                   whenNotServing: Hold
-                description: OnIsolation says what to do with a host that is alive
-                  but cannot be reached.
+                description: |-
+                  OnIsolation says what Holdfast does with a node that is alive but cut off, such as one that renews its Lease
+                  while the manager cannot reach it.
                 properties:
                   whenNotServing:
                     default: Hold
-                    description: WhenNotServing says what to do with a host that is
-                      alive while its application does not serve.
+                    description: |-
+                      WhenNotServing applies when no app on the isolated node has served for onHostLoss.confirmAfterSeconds. Hold keeps
+                      the pods held. Fence powers the node off and moves the pods, provided that all apps on the node say Fence.
                     enum:
                     - Hold
                     - Fence
@@ -620,14 +683,14 @@ spec:
               onKubeletFailure:
                 default:
                   traffic: Keep
-                description: OnKubeletFailure says what to do when the kubelet is
-                  down on a host that is alive.
+                description: OnKubeletFailure says what Holdfast does when the kubelet
+                  is down on a node that is alive.
                 properties:
                   allowEvictionAfterSeconds:
                     description: |-
-                      AllowEvictionAfterSeconds is how long the kubelet may be down before a drain may evict the pod although it serves. The
-                      controller that owns the machine can then replace it. The pod serves on, and moves only once the machine is gone.
-                      By default a pod that serves is never evicted from such a host.
+                      AllowEvictionAfterSeconds is how long the kubelet may be down before a drain may evict a pod that still serves.
+                      The controller that owns the machine, such as Karpenter, can then replace the machine. The pod goes on serving,
+                      and moves only once the machine is gone. If the field is unset or 0, such a pod is never evicted.
                     format: int32
                     maximum: 2592000
                     minimum: 0
@@ -635,9 +698,9 @@ spec:
                   repair:
                     default: None
                     description: |-
-                      Repair, if set to RestartKubelet, allows the host's agent to restart a kubelet whose lease has expired. The agent
-                      must reach the container runtime and the API server. One app on the host with this setting is enough. A kubelet is
-                      restarted at most once in ten minutes.
+                      Repair set to RestartKubelet allows the node's witness agent to restart a kubelet whose Lease has expired, at
+                      most once in ten minutes. The GuardConfig must set witness.kubeletUnit, and the witness agent must reach the
+                      container runtime and the API server. One app on the node with this setting is enough.
                     enum:
                     - None
                     - RestartKubelet
@@ -645,24 +708,28 @@ spec:
                   traffic:
                     default: Keep
                     description: |-
-                      Traffic says what happens to the pod's endpoint. Keep restores it while the application's probes pass. Follow
-                      leaves it to Kubernetes.
+                      Traffic says whether a pod stays in its Services while its kubelet is down. Keep keeps the pod there while it
+                      passes its probes, and for at most 5 minutes while no manager runs. A pod with a role, such as a primary, has
+                      stricter rules. Follow lets Kubernetes take the pod out.
                     enum:
                     - Keep
                     - Follow
                     type: string
                   whenNotServing:
                     default: Hold
-                    description: WhenNotServing says what to do with a host that is
-                      alive while its application does not serve.
+                    description: |-
+                      WhenNotServing applies when the kubelet or the container runtime is down, and no app on the node has served for
+                      onHostLoss.confirmAfterSeconds. Hold keeps the pods held. Fence powers the node off and moves the pods, provided
+                      that all apps on the node say Fence.
                     enum:
                     - Hold
                     - Fence
                     type: string
                 type: object
               podSelector:
-                description: PodSelector selects the pods by their labels, instead
-                  of workloadRef. Pods without claims are left out.
+                description: |-
+                  PodSelector selects the guarded pods by their labels, for pods that have no common owner. Pods without a
+                  PersistentVolumeClaim are left out. Set either workloadRef or podSelector. The field is immutable.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -709,18 +776,23 @@ spec:
                 x-kubernetes-map-type: atomic
               workloadRef:
                 description: |-
-                  WorkloadReference names the guarded workload in the namespace of the GuardedStatefulApp: a StatefulSet, a Deployment, or
-                  the custom resource of an operator. The pods of a custom resource are those with claims that it owns, directly or not.
+                  WorkloadRef names the guarded workload in the same namespace: a StatefulSet, a Deployment, or the custom resource
+                  of an operator. Set either workloadRef or podSelector. The field is immutable.
                 properties:
                   apiVersion:
-                    description: APIVersion may be left out. Only its group is compared.
+                    description: |-
+                      APIVersion of the workload, such as postgresql.cnpg.io/v1. It may be left out. Holdfast compares only the API
+                      group, not the version.
                     maxLength: 317
                     type: string
                   kind:
+                    description: Kind is StatefulSet, Deployment, or the kind of an
+                      operator's custom resource, such as Cluster.
                     maxLength: 63
                     minLength: 1
                     type: string
                   name:
+                    description: Name of the workload.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -776,10 +848,13 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: Status is written by the manager. Until then its observedGeneration
-              is -1, so that Flux waits.
+            description: |-
+              Status says whether the app is protected and healthy, and which pods are held. Until the manager has written it,
+              observedGeneration is -1, so that tools such as Flux wait.
             properties:
               conditions:
+                description: Conditions say whether the app is accepted, protected,
+                  healthy and held. Ready sums them up.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -839,20 +914,20 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               connections:
-                description: Connections is the state of recycling. It is present
-                  while spec.connections.recycle is set.
+                description: Connections is the state of connection recycling. It
+                  is present while spec.connections.recycle is set.
                 properties:
                   away:
                     description: |-
-                      Away lists the hosts from which incidents released pods of the app. A host is removed when it runs such a pod
-                      again.
+                      Away lists the nodes from which incidents have moved pods of the app. A node leaves the list when it runs such a
+                      pod again.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: set
                   known:
-                    description: Known lists the UIDs of the pods that are not new.
-                      Size is the number of pods when all were ready.
+                    description: Known lists the UIDs of the pods that no longer count
+                      as new.
                     items:
                       type: string
                     type: array
@@ -861,39 +936,44 @@ spec:
                     description: Round is the most recent round.
                     properties:
                       after:
-                        description: After is the event that started the round. Pods
-                          are the pods that the event added.
+                        description: After is the event that started the round.
                         enum:
                         - Failover
                         - ScaleOut
                         - HostReturn
                         type: string
                       because:
+                        description: Because says why the round ended.
                         type: string
                       beganAt:
+                        description: BeganAt is when the round began.
                         format: date-time
                         type: string
                       by:
-                        description: By names the leader that began it.
+                        description: By names the leader that began the round.
                         type: string
                       ended:
+                        description: Ended is how many connections the witness agents
+                          began to end.
                         format: int32
                         type: integer
                       endedAt:
-                        description: EndedAt is when the round ended, and is absent
-                          while it runs. Because says why it ended.
+                        description: EndedAt is when the round ended. It is absent
+                          while the round runs.
                         format: date-time
                         type: string
                       found:
+                        description: Found is how many connections the witness agents
+                          found.
                         format: int32
                         type: integer
                       hosts:
-                        description: |-
-                          Hosts is how many agents looked for connections. Found is how many connections they found, Limit how many they
-                          may end, and Ended how many they began to end.
+                        description: Hosts is how many witness agents searched for
+                          connections.
                         format: int32
                         type: integer
                       limit:
+                        description: Limit is how many connections the round may end.
                         format: int32
                         type: integer
                       number:
@@ -902,6 +982,7 @@ spec:
                         format: int64
                         type: integer
                       pods:
+                        description: Pods are the new pods that the event added.
                         items:
                           type: string
                         type: array
@@ -913,6 +994,7 @@ spec:
                     - number
                     type: object
                   size:
+                    description: Size is the number of pods when all were last ready.
                     format: int32
                     type: integer
                   waits:
@@ -925,24 +1007,25 @@ spec:
                   is based.
                 items:
                   description: EvidenceRecord is one observation on which a verdict
-                    is based, with its source and time.
+                    is based.
                   properties:
                     observedAt:
-                      description: ObservedAt is the time of the reading. No decision
-                        depends on it.
+                      description: ObservedAt is the time of the observation. No decision
+                        depends on this field.
                       format: date-time
                       type: string
                     rank:
-                      description: 'Rank says which part of the host the reading shows
-                        to be alive: None, Kernel, Userspace or Writer.'
+                      description: |-
+                        Rank is the sign of life that the source gives. From weakest to strongest: None, Refused (a connection), Kernel,
+                        Userspace, Writer (the application).
                       type: string
                     reading:
-                      description: Reading is the finding in words, for example "stale
-                        for 14s".
+                      description: Reading is the observation as text, such as "passes
+                        its probes".
                       type: string
                     source:
-                      description: Source is the name of the source, for example Lease,
-                        KubeletPort, Application, Power, Cluster.
+                      description: Source is what was observed, such as Node, Lease,
+                        KubeletPort, Application, Power or Cluster.
                       type: string
                   required:
                   - observedAt
@@ -952,19 +1035,23 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               findings:
-                description: Findings lists the problems that the condition PostureClean
-                  reports, each with its remedy.
+                description: |-
+                  Findings lists weaknesses that would make a failure worse, each with its remedy. The condition PostureClean is
+                  False while there are any.
                 items:
-                  description: Finding is something that would make a failure worse.
+                  description: Finding is a weakness in the app's setup that would
+                    make a failure worse.
                   properties:
                     fix:
-                      description: Fix is a kubectl command that repairs it, ready
-                        for a shell. It is empty if no single command does.
+                      description: |-
+                        Fix is a kubectl command that applies the remedy. It is empty if no single command does, or if a tool such as
+                        Helm manages the object.
                       type: string
                     message:
+                      description: Message describes the weakness and its remedy.
                       type: string
                     reason:
-                      description: Reason is a word in CamelCase, for example ReadinessProbeMissing.
+                      description: Reason is the name of the finding, such as ReadinessProbeMissing.
                       type: string
                   required:
                   - message
@@ -976,30 +1063,36 @@ spec:
                 description: Healthy counts the pods that pass their probes, as "passing/total".
                 type: string
               host:
+                description: Host is the node that the verdict is about.
                 type: string
               ifHostDies:
-                description: IfHostDies is the worst of the members' forecasts. In
-                  mode Observe it says what would happen in mode Enforce.
+                description: |-
+                  IfHostDies says what would become of the app if one of its nodes died now. It is the worst forecast of its pods.
+                  In mode Observe it says what would happen in mode Enforce.
                 properties:
                   host:
+                    description: Host is the node that the forecast is about.
                     type: string
                   message:
+                    description: Message explains the outcome.
                     type: string
                   noOtherHost:
                     description: NoOtherHost says why the pod can run on no other
-                      host. It is absent if it can.
+                      node. It is absent if the pod can.
                     type: string
                   outcome:
-                    description: Outcome is Moves, RestartsInPlace or StaysHeld.
+                    description: |-
+                      Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
+                      or the node is back).
                     type: string
                   reason:
-                    description: Reason is a word in CamelCase for what decides the
-                      outcome, for example NoFencingMethod.
+                    description: Reason names what decides the outcome, such as Fenced
+                      or NoFencingMethod.
                     type: string
                   withinSeconds:
                     description: |-
-                      WithinSeconds is the longest time until the pod serves again, by the settings. It does not include the boot of a
-                      host. It is absent if the pod stays held.
+                      WithinSeconds is the longest time that the settings allow until the pod serves again, without the boot of a node.
+                      It is absent if that time has no bound, as for a pod that stays held.
                     format: int32
                     type: integer
                 required:
@@ -1009,21 +1102,27 @@ spec:
                 - reason
                 type: object
               incident:
-                description: Incident is the open HostIncident of that host.
+                description: Incident is the name of the open HostIncident that concerns
+                  the app.
                 type: string
               killed:
-                description: Killed is the last pod whose grace period was too short.
-                  A finding reports it until the grace period is changed.
+                description: |-
+                  Killed is the last pod whose grace period was too short. The finding GracePeriodUsedUp reports it until the grace
+                  period is changed.
                 properties:
                   at:
+                    description: At is when the container was killed.
                     format: date-time
                     type: string
                   container:
+                    description: Container is the name of the killed container.
                     type: string
                   graceSeconds:
+                    description: GraceSeconds is the grace period that was too short.
                     format: int64
                     type: integer
                   pod:
+                    description: Pod is the name of the pod.
                     type: string
                 required:
                 - at
@@ -1032,64 +1131,74 @@ spec:
                 - pod
                 type: object
               lastObserved:
+                description: |-
+                  LastObserved is when this status last changed. An old time is normal: the GuardConfig shows whether a leader is
+                  running.
                 format: date-time
                 type: string
               members:
+                description: Members lists the app's pods.
                 items:
                   description: Member is one pod of the app.
                   properties:
                     answer:
                       description: Answer is the worst of the probes' latest answers,
-                        with the server's own code, for example "Recovering 57P03".
+                        with the server's own code, such as "Recovering 57P03".
                       type: string
                     answeredStart:
-                      description: AnsweredStart is the last start of a container
-                        after which the application has answered.
+                      description: AnsweredStart is the time of the pod's last container
+                        start, if the application has answered since then.
                       format: date-time
                       type: string
                     claims:
-                      description: Claims are the names of the PersistentVolumeClaims
-                        that the pod names.
+                      description: Claims are the names of the pod's PersistentVolumeClaims.
                       items:
                         type: string
                       type: array
                       x-kubernetes-list-type: set
                     derivedProbe:
                       description: DerivedProbe describes the probe that Holdfast
-                        has derived from the pod, if the app has none of its own.
+                        has derived from the pod, if no probe of the app applies to
+                        it.
                       type: string
                     healthy:
-                      description: Healthy is True, False or Unknown.
+                      description: Healthy is True if the pod passes its probes, False
+                        if it fails them, and Unknown while they have no result.
                       type: string
                     held:
                       description: Held is the name of the HostIncident that holds
                         the pod. It is empty if the pod is not held.
                       type: string
                     host:
+                      description: Host is the pod's node.
                       type: string
                     ifHostDies:
                       description: IfHostDies says what would become of the pod if
-                        its host died now.
+                        its node died now.
                       properties:
                         host:
+                          description: Host is the node that the forecast is about.
                           type: string
                         message:
+                          description: Message explains the outcome.
                           type: string
                         noOtherHost:
                           description: NoOtherHost says why the pod can run on no
-                            other host. It is absent if it can.
+                            other node. It is absent if the pod can.
                           type: string
                         outcome:
-                          description: Outcome is Moves, RestartsInPlace or StaysHeld.
+                          description: |-
+                            Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
+                            or the node is back).
                           type: string
                         reason:
-                          description: Reason is a word in CamelCase for what decides
-                            the outcome, for example NoFencingMethod.
+                          description: Reason names what decides the outcome, such
+                            as Fenced or NoFencingMethod.
                           type: string
                         withinSeconds:
                           description: |-
-                            WithinSeconds is the longest time until the pod serves again, by the settings. It does not include the boot of a
-                            host. It is absent if the pod stays held.
+                            WithinSeconds is the longest time that the settings allow until the pod serves again, without the boot of a node.
+                            It is absent if that time has no bound, as for a pod that stays held.
                           format: int32
                           type: integer
                       required:
@@ -1099,16 +1208,19 @@ spec:
                       - reason
                       type: object
                     pod:
+                      description: Pod is the name of the pod.
                       type: string
                     podUID:
+                      description: PodUID is the UID of the pod.
                       type: string
                     traffic:
                       description: |-
-                        Traffic says of a held pod whether it is in its Services: Receives, None, Deposed if another pod has taken its
-                        role, or Withheld if it gets none although it answers its probes and was ready before.
+                        Traffic says whether a held pod is in its Services. Receives means that it is. None means that it is not. Deposed
+                        means that another pod has taken its role. Withheld means that it gets no traffic although it passes its probes.
                       type: string
                     verdict:
-                      description: Verdict of the pod's host.
+                      description: Verdict is what Holdfast concludes about the pod
+                        and its node, such as Healthy, AppDown or KubeletDown.
                       type: string
                   required:
                   - healthy
@@ -1120,24 +1232,28 @@ spec:
                 - pod
                 x-kubernetes-list-type: map
               observedBy:
-                description: |-
-                  ObservedBy names the leader that wrote this status. LastObserved is when the status last changed. The GuardConfig
-                  shows whether a leader is running.
+                description: ObservedBy names the leader that wrote this status.
                 type: string
               observedGeneration:
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               owners:
-                description: Owners are the custom resources through which the resource
-                  of workloadRef owns pods.
+                description: Owners are the custom resources between the resource
+                  of workloadRef and its pods.
                 items:
-                  description: Owner is a custom resource that owns pods.
+                  description: Owner is a custom resource that stands between the
+                    resource of workloadRef and its pods.
                   properties:
                     apiVersion:
+                      description: APIVersion of the custom resource.
                       type: string
                     kind:
+                      description: Kind of the custom resource.
                       type: string
                     name:
+                      description: Name of the custom resource.
                       type: string
                   required:
                   - apiVersion
@@ -1147,8 +1263,12 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               proof:
+                description: Proof is the open incident's proof that the node can
+                  no longer write, such as "PowerOff by ipmi".
                 type: string
               reason:
+                description: Reason names the rule that gave the verdict of the open
+                  incident.
                 type: string
               repairs:
                 description: |-
@@ -1156,57 +1276,63 @@ spec:
                   is handled twice, even by a new leader.
                 items:
                   description: |-
-                    AppRepair is one restart or move of a pod whose application stopped answering. It is journalled before the pod is
-                    evicted.
+                    AppRepair is one restart or move of a pod under spec.onApplicationFailure. Holdfast records it before it evicts the
+                    pod.
                   properties:
                     action:
+                      description: Action is Restart, or Migrate for a move to another
+                        node.
                       enum:
                       - Restart
                       - Migrate
                       type: string
                     beganAt:
+                      description: BeganAt is when the repair began.
                       format: date-time
                       type: string
                     by:
-                      description: By names the leader that began it, and Message
-                        says how it ended.
+                      description: By names the leader that began the repair.
                       type: string
                     claims:
-                      description: Claims are the names of the PersistentVolumeClaims
-                        that the pod names.
+                      description: Claims are the names of the pod's PersistentVolumeClaims.
                       items:
                         type: string
                       type: array
                       x-kubernetes-list-type: set
                     endedAt:
+                      description: EndedAt is when the repair ended.
                       format: date-time
                       type: string
                     host:
+                      description: Host is the node on which the evicted pod ran.
                       type: string
                     hostFault:
-                      description: HostFault is the evidence against the host for
-                        which the pod was evicted. It is empty if the pod was only
-                        silent.
+                      description: |-
+                        HostFault is the evidence that the node caused the failure. It is empty if the pod was evicted only because it
+                        did not answer.
                       type: string
                     message:
+                      description: Message says how the repair ended.
                       type: string
                     number:
                       description: Number counts the repairs of this app.
                       format: int64
                       type: integer
                     pod:
-                      description: Pod was evicted from Host.
+                      description: Pod is the name of the evicted pod.
                       type: string
                     podUID:
+                      description: PodUID is the UID of the evicted pod.
                       type: string
                     pods:
-                      description: Pods is how many pods the app had.
+                      description: Pods is how many pods the app had when the repair
+                        began.
                       format: int32
                       type: integer
                     state:
                       description: |-
-                        State is Intended, Evicted, Verified (the application answers again), Failed or Withdrawn (the pod was not
-                        evicted).
+                        State is Intended (the eviction is due), Evicted, Verified (the application answers again), Failed (it does not)
+                        or Withdrawn (the pod was not evicted).
                       enum:
                       - Intended
                       - Evicted
@@ -1230,30 +1356,33 @@ spec:
                 x-kubernetes-list-type: map
               restorePoints:
                 description: |-
-                  RestorePoints lists the kept snapshots, the newest of each claim first. A claim has at most
-                  onHostLoss.restorePoint.keep that are ready to use, plus newer ones that are not, or were missed.
+                  RestorePoints lists the snapshots that exist, the newest of each claim first. A claim has at most
+                  onHostLoss.restorePoint.keep that are ready to use. Newer ones that are not ready, or came too late, are listed
+                  in addition.
                 items:
-                  description: RestorePoint is a VolumeSnapshot that was taken after
-                    the loss of a host, before the next pod could write.
+                  description: RestorePoint is a VolumeSnapshot that Holdfast took
+                    after the loss of a node, before the next pod could write.
                   properties:
                     at:
-                      description: At is when the storage cut the snapshot.
+                      description: At is when the storage cut the snapshot. If missed
+                        is set, it is when Holdfast asked for the snapshot.
                       format: date-time
                       type: string
                     claim:
+                      description: Claim is the name of the PersistentVolumeClaim.
                       type: string
                     incident:
-                      description: Incident is the HostIncident in which it was taken.
-                        It is empty if no record of that is left.
+                      description: Incident is the HostIncident in which the snapshot
+                        was taken. It is empty if no record of that is left.
                       type: string
                     missed:
-                      description: |-
-                        Missed, if set, says why the snapshot is not a restore point. It came too late, and may have writes of the next
-                        pod. The field at is then the time of the request.
+                      description: Missed is set if the snapshot came too late, and
+                        says why. Such a snapshot may contain writes of the next pod.
                       type: string
                     readyToUse:
-                      description: ReadyToUse is true once a volume can be restored
-                        from the snapshot. Only then does it replace an older one.
+                      description: |-
+                        ReadyToUse is true once a volume can be restored from the snapshot. Only then does the snapshot replace an older
+                        one.
                       type: boolean
                     volumeSnapshot:
                       description: VolumeSnapshot is the name of the snapshot.
@@ -1267,15 +1396,17 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               since:
+                description: Since is when the verdict of the open incident began.
                 format: date-time
                 type: string
               verdict:
-                description: Verdict, Host, Since, Reason and Proof are those of the
-                  member that needs most attention.
+                description: |-
+                  Verdict is what Holdfast concludes about the node of the app's open incident. Without an incident it is Healthy,
+                  AppDown, or Unknown if no pod has passed its probes since it started.
                 type: string
               workload:
-                description: Workload is the guarded workload as "kind/name", as shown
-                  by kubectl get.
+                description: Workload is the guarded workload as "kind/name", or "pods"
+                  for a podSelector.
                 type: string
             type: object
         required:

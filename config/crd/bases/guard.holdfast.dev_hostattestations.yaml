@@ -39,8 +39,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          HostAttestation is a person's statement that one boot of a host is over. It is the weakest proof, and the last resort
-          if no fence device can prove the loss. It is immutable. The API server's audit log records who created it.
+          HostAttestation is a person's manual confirmation that a node is dead, so that its pods may start elsewhere. It is
+          the last resort when no fence device can prove the loss. If the node still runs, two pods may write to one volume.
+          Without confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
         properties:
           apiVersion:
             description: |-
@@ -60,46 +61,46 @@ spec:
           metadata:
             type: object
           spec:
-            description: HostAttestationSpec says which host is dead, and how you
-              know.
+            description: Spec says which node is dead, and how you know. It is immutable.
             properties:
               bootID:
-                description: 'BootID is the boot that is over: spec.bootID of the
-                  HostIncident. Other boots are not affected.'
+                description: |-
+                  BootID identifies the boot that has ended. Copy it from spec.bootID of the HostIncident. The attestation says
+                  nothing about other boots of the node.
                 maxLength: 64
                 minLength: 1
                 type: string
               confirmsOff:
                 description: |-
-                  ConfirmsOff names an Off command that a device accepted but can no longer confirm, as "incident/attempt". The
-                  message of the incident's condition Blocked has the value. Set it only if you have seen the machine off after
-                  that command. The attestation then counts like the device's own reading of Off.
+                  ConfirmsOff names an Off command that a fence device accepted but can no longer confirm, as "incident/attempt".
+                  The message of the incident's condition Blocked has the value. Set it only if you have seen the machine off after
+                  that command. The attestation then counts like the device's own reading of Off, regardless of minimumProof.
                 maxLength: 128
                 type: string
               expiresInSeconds:
                 default: 3600
-                description: ExpiresInSeconds is how long the attestation is valid
-                  after its creation.
+                description: |-
+                  ExpiresInSeconds is how long the attestation is valid after its creation. After that time it has no effect, even
+                  if some of the node's pods are not released yet.
                 format: int32
                 maximum: 86400
                 minimum: 60
                 type: integer
               machineRemoved:
                 description: |-
-                  MachineRemoved is the system UUID of a machine that will never run again: it is scrapped or stolen, or has a new
-                  mainboard. Use spec.systemUUID of the HostIncident, which is also in the message of its condition Blocked. The
-                  attestation then counts like a device's proof, regardless of minimumProof. It does not count if a device reads
-                  On.
+                  MachineRemoved is the system UUID of a machine that will never run again, because it is scrapped or stolen, or
+                  has a new mainboard. Copy it from spec.systemUUID of the HostIncident. The attestation then counts regardless of
+                  minimumProof, unless a fence device reads On.
                 maxLength: 64
                 type: string
               nodeName:
-                description: NodeName of the host that is dead.
+                description: NodeName is the name of the Node whose machine is dead.
                 maxLength: 253
                 minLength: 1
                 type: string
               reason:
-                description: 'Reason says how you know: who saw what, and what keeps
-                  the machine from starting again.'
+                description: 'Reason says how you know, for the audit log: who saw
+                  what, and what keeps the machine from starting again.'
                 maxLength: 1024
                 minLength: 20
                 type: string

@@ -41,6 +41,7 @@ It is used in {{ range $n, $user := .SortedReferences }}{{ if $n }}, {{ end }}{{
 | Value | Description |
 |---|---|
 {{ range .EnumValues -}}
-| `{{ .Name }}` | {{ template "cell" .Doc }} |
+{{- /* The comment begins with the name of the Go constant, which users do not write. */ -}}
+| `{{ .Name }}` | {{ template "cell" (regexReplaceAll "^\\w+ " .Doc "") }} |
 {{ end }}{{ end -}}
 {{- end -}}
