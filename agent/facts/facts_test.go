@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// These tests read /proc and /sys.
+//go:build linux
+
 package facts
 
 import (

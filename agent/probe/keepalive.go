@@ -6,8 +6,6 @@ package probe
 import (
 	"net"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // hostSilence is how long the other host may acknowledge nothing before a connection that waits is given up.
@@ -23,8 +21,6 @@ func breakWithHost(conn net.Conn) {
 	// These calls fail only on a connection that has ended.
 	_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second})
 	if raw, err := tcp.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(hostSilence.Milliseconds()))
-		})
+		_ = raw.Control(func(fd uintptr) { _ = limitSilence(int(fd), hostSilence) })
 	}
 }

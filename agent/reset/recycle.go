@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 package reset
 
 import (
@@ -36,14 +38,6 @@ const (
 	cutTimeout = 10 * time.Second
 )
 
-var (
-	// ErrUnknownRound: there is no round of that name since the agent started, or it has expired or was dropped for
-	// newer ones. So it is unknown which connections are old enough.
-	ErrUnknownRound = errors.New("this agent has no round of that name, or it has expired; start another one")
-	// ErrHostAddress is returned for an address of this host itself.
-	ErrHostAddress = errors.New("the address is this host's own; give that of a pod that is not on the host network")
-)
-
 // round has the remaining connections of a round.
 type round struct {
 	at    time.Time
@@ -59,17 +53,6 @@ type recycling struct {
 	nextAllowed time.Time  // no connection is ended before
 	mu          sync.Mutex // guards rounds
 	rounds      map[string]*round
-}
-
-// Selection selects the connections of a round.
-type Selection struct {
-	// Servers are the pods' addresses and ports.
-	Servers []netip.AddrPort
-	// LocalAddresses are the addresses of this host and its pods. Connections of other clients belong to the agents of
-	// their hosts.
-	LocalAddresses []netip.Addr
-	// Except are clients whose connections are left alone.
-	Except []netip.Addr
 }
 
 // prepare creates the sets of connections that are being ended, and the rules that reject their packets in both

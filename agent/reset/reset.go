@@ -1,18 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package reset ends the TCP connections of a host's clients to a lost address. So the clients fail over at once, and
-// not when their own timers end, which may take fifteen minutes or forever. It works in the network namespace of the
-// calling thread: for pods whose traffic this host forwards, and for processes on the host's own network. Traffic to
-// other addresses is not affected.
-//
-// It does two things, for a bounded time. The kernel rejects packets to the address with a RST. The address is in a set
-// of nftables, and the kernel removes it in time even if the agent is dead by then. Clients that only wait are made to
-// send a packet: see [Table.ResetConnections]. The reasons are in
-// docs/adr/0010-resetting-connections-to-a-lost-address.md.
-//
-// It also ends some connections to running pods, one by one, so that their clients connect again and reach new pods:
-// see [Table.Recycle], and docs/adr/0016-recycling-connections-to-pods-that-live.md.
+//go:build linux
+
 package reset
 
 import (
@@ -44,13 +34,7 @@ const (
 	synInterval = 600 * time.Millisecond
 	// expiryLag is how late the kernel may remove an address.
 	expiryLag = time.Second
-	// MaxAddresses bounds how many addresses are lost at a time. It is about twice the default number of pods on a
-	// host.
-	MaxAddresses = 256
 )
-
-// ErrTooManyAddresses is returned if more than [MaxAddresses] addresses would be lost.
-var ErrTooManyAddresses = fmt.Errorf("more than %d addresses would be lost at a time; wait until some expire, or restore some", MaxAddresses)
 
 // priority puts the chains before the filters of others, and after the translation of destinations. So packets to a
 // Service already have the pod's address.

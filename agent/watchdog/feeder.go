@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package watchdog resets a host that has lost contact. It feeds a hardware watchdog only while the API answers, or if
 // so configured a majority of the other agents. See docs/spec/watchdog.md and
 // docs/adr/0015-a-host-that-fences-itself.md.

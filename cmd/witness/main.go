@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command witness is the agent that runs on every host: docs/spec/witness.md.
 package main
 

@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// Only Linux has loopback addresses other than 127.0.0.1.
+//go:build linux
+
 package agentclient
 
 import (

@@ -24,6 +24,7 @@ func list(t *testing.T, patterns ...string) map[string]pkg {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), "go", append([]string{"list", "-e", "-deps", "-json=ImportPath,Standard,Imports,Deps"}, patterns...)...)
 	command.Dir = root
+	command.Env = append(command.Environ(), "GOOS=linux") // other systems leave packages out
 	output, err := command.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)

@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// hack/stages uses cgroups and util-linux.
+//go:build linux
+
 package verify
 
 import (

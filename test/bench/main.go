@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command bench measures how long an application is down after the loss of its host: with Holdfast, with stock
 // Kubernetes, and with a person who reacts at once. It also checks that the application is not down when only the
 // kubelet dies, and measures the resources that Holdfast uses. Everything runs in one lab and one run. Rows are

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package campaign has the parts that all campaigns share: programs that run many cases on their own lab and write rows
 // of results. It has their flags, their main function and the cleanup of the lab.
 package campaign

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command chaos applies random faults to the host of a guarded ledger. It compares Holdfast's verdict at the deadline
 // with test/scenario/matrix.csv, which was written independently of the code. Rows are appended as they are measured,
 // and a repeated run only runs the missing cases. docs/results/chaos/README.md has the method. It needs root.

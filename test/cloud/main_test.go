@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package cloud tests Holdfast without a FencingProfile on machines that the real cloud controller, Karpenter and
 // Cluster API own, on a lab with the timings of Kubernetes. The environment variable HOLDFAST_E2E_LAB names a lab to
 // use. It is created if needed, and stays up afterwards.

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package compat checks two promises for every released commit: users' files and programs keep working, and stored
 // objects can still be read. Each release has a directory in testdata with its interface, its sample manifests and
 // objects that it stored. That data never changes.

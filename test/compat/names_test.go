@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// The flags of the witness come from its help, and it runs on Linux only.
+//go:build linux
+
 package compat
 
 import (

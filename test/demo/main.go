@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command demo shows Holdfast's two promises on a terminal: one when only a kubelet dies, and one when a host loses its
 // power. It creates a lab, causes both faults, and checks the results in the logs of the storage array, the API server
 // and the BMC. It exits with 1 and a message if a promise is broken. It needs root.

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package e2e tests Holdfast as it is deployed: in the cluster of a lab, by config/default. Ordinary test runs use fast
 // timings. make e2e runs all numbered cases with the timings of Kubernetes. The environment variable HOLDFAST_E2E_LAB
 // names a lab to use. It is created if needed, and stays up afterwards.

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package ec2 tests the EC2 driver against moto, a double of AWS that is not ours. `make test-ec2` runs it.
 package ec2
 

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package install runs the manual's commands for installation, upgrade and removal on a lab, with kubectl, Helm and the
 // Operator Lifecycle Manager, and those for a restore of etcd. It reads the commands from the manual's pages. Images are
 // imported into the hosts, not pulled from a registry, so the lines that begin with docker are left out.

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package lab runs a real Kubernetes cluster of several hosts on one Linux machine, and applies faults to it.
 // docs/contributing/lab.md is its contract.
 package lab

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package neighbours tests Holdfast beside software that fails over by itself: Debian's Patroni and the real
 // CloudNativePG, on a lab with the timings of Kubernetes. The environment variable HOLDFAST_E2E_LAB names a lab to use.
 // It is created if needed, and stays up afterwards.

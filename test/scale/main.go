@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command scale measures the manager's resource use and speed in clusters of 100, 1,000 and 2,500 hosts. etcd,
 // kube-apiserver and the manager are real, and the hosts are simulated (test/scale/cluster). Each size runs in its own
 // namespaces, and ends with them. Rows are appended to docs/results/scale. figures.go describes them. It needs

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package selffence tests self-fencing with the agent's own code, an emulated watchdog, and an API that is unreachable,
 // slow or late. The manager's own code watches the Lease. It must conclude that the host was reset only after the
 // reset.

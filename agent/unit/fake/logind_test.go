@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// The paths of these tests' sockets are too long for macOS.
+//go:build linux
+
 package fake_test
 
 import (

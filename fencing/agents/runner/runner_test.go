@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// The runner finds the helpers of an agent in /proc.
+//go:build linux
+
 package runner_test
 
 import (

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command devices measures how long a host takes from "Off is needed" to "proven off" by each driver, on one BMC of a
 // lab, in turn. It starts a lab with one host, and needs root.
 package main

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package medik8s runs two operators of medik8s for the cluster of a lab: node-healthcheck-operator (NHC), which
 // notices unhealthy hosts, and fence-agents-remediation (FAR), which fences them. They run outside the cluster, so that
 // they are never on the host that is lost.

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package draw selects the faults of a chaos case, and returns the states of the scenario matrix that they lead to. It
 // uses neither a clock nor a cluster.
 package draw

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command record causes incidents on a lab while Prometheus scrapes the managers, and prints what it scraped as the
 // series of a promtool test. It needs root, and takes five minutes:
 //

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package cluster sets up what the end-to-end scenarios run on: a lab, Holdfast in its cluster, the guarded ledger, a
 // client outside the hosts, and the logs that the results are checked by. Tests and the demo use it. It needs root.
 package cluster

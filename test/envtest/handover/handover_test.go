@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package handover measures the time without a leader after a leader's death, and how long a manager waits for an API
 // server that no longer answers.
 package handover

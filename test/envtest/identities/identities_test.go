@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package identities runs the real manager against an API server, with only the identities from config/rbac. The audit
 // log shows the requests that were forbidden.
 package identities

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package bmc runs the lab's management controllers: one ipmi_sim per host. Each is a real IPMI 2.0 LAN endpoint that
 // switches the host's power and has the host's machine ID as its GUID. The package also applies faults to them.
 package bmc

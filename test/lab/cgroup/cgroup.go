@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package cgroup creates, joins, thaws and removes cgroups on machines with cgroup v1, v2, or both.
 //
 // A cgroup has one path relative to the hierarchies' roots, and exists in every hierarchy.

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package events reads the lab's records as one timeline in the order of the machine's monotonic clock: faults, API
 // requests, attachments of volumes, writes to them, and requests to BMCs.
 //

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package fault applies and undoes faults of the lab's hosts: cut network paths, hangs, connections that stop
 // answering. Every fault is idempotent and has an undo. Its state is read from the kernel, so any process can undo it.
 package fault

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package hostinit is PID 1 of a host of the lab. It sets up the host's mounts and identity, runs its services, reaps
 // processes, and answers on a socket. Killing this process cuts the host's power.
 package hostinit

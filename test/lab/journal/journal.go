@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package journal records everything that a lab has created on the machine.
 //
 // A record is on disk before its object is created, so after a crash the journal has at least everything that exists. A

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package netns creates and enters named network namespaces, in the directory of iproute2.
 package netns
 

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package reset tests agent/reset on real network namespaces: a pod with clients, a host that forwards for it, and the
 // pods of another host.
 package reset

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package cluster simulates a cluster of any size for the manager. etcd, kube-apiserver and the manager are real. This
 // process updates the objects of the hosts and pods as kubelets do, and answers at their addresses.
 package cluster

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command lab creates a real Kubernetes cluster of several hosts on this machine, applies faults to it, and removes it.
 // docs/contributing/lab.md is its contract.
 package main

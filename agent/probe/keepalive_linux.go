@@ -1,0 +1,15 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// limitSilence makes the socket fail when the other host has acknowledged nothing for that long.
+func limitSilence(fd int, limit time.Duration) error {
+	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
+}
