@@ -5,7 +5,7 @@ run:
   timeout: 20m
   # Another checkout may be linting too; waiting for it helps nobody.
   allow-parallel-runners: true
-  build-tags: [hypervisors]
+  build-tags: [hypervisors, servers]
   modules-download-mode: readonly
 linters:
   default: none

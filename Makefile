@@ -31,8 +31,8 @@ alone = flock /var/tmp/holdfast-lab-tests.lock
 export CGO_ENABLED = 0
 export GOFLAGS := $(strip $(shell go env GOFLAGS) -trimpath)
 # Compiler, linker and API servers collect garbage less often, until a process has 2 GiB.
-test-unit test-envtest mutate: export GOGC = 400
-test-unit test-envtest mutate: export GOMEMLIMIT = 2GiB
+test-unit test-long test-envtest mutate: export GOGC = 400
+test-unit test-long test-envtest mutate: export GOMEMLIMIT = 2GiB
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
@@ -114,12 +114,21 @@ bundle: manifests bin/kustomize bin/operator-sdk ## Generate the OLM bundle from
 
 .PHONY: test
 test: verify-mutants deps ## Run everything that has to pass, and say what each stage took.
-	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover -- lint test-unit test-bundle test-envtest test-storage
+	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-storage test-servers test-bundle -- lint test-unit test-long test-envtest
 
 .PHONY: test-unit
-test-unit: bin/gotestsum ## Test what needs neither an API server nor a lab.
-	@hack/debian-packages postgresql fence-agents ipmitool mariadb-server-core mariadb-client-core redis-tools
-	@$(gotestsum) $(TESTFLAGS) $$(hack/packages unit)
+test-unit: ## Test what needs only Go, on Linux or macOS (a minute).
+	@# Many of these tests wait for timers, so more packages run at once than there may be CPUs.
+	@go test -vet=off -p 6 $(TESTFLAGS) $$(hack/packages unit)
+
+.PHONY: test-long
+test-long: bin/gotestsum ## Test what needs only Go but takes long: properties, simulations, compatibility (3 minutes).
+	@$(gotestsum) $(TESTFLAGS) $$(hack/packages long)
+
+.PHONY: test-servers
+test-servers: bin/gotestsum ## Test against real databases, fence agents, an IPMI simulator and promtool (installs Debian packages, as root).
+	@hack/debian-packages postgresql fence-agents openipmi ipmitool mariadb-server-core mariadb-client-core redis-tools
+	@$(gotestsum) -tags servers $(TESTFLAGS) $$(hack/packages servers)
 
 .PHONY: test-storage
 test-storage: bin/gotestsum ## Test the lab's storage array and CSI driver (root).

@@ -1,8 +1,6 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
-
 package gossip
 
 import (

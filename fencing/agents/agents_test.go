@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// This test starts Debian's fence_redfish.
+//go:build servers
+
 package agents_test
 
 import (

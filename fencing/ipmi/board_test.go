@@ -18,6 +18,12 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
+// The account of every simulated BMC.
+const (
+	simUser     = "fencer"
+	simPassword = "opensesame-4711"
+)
+
 // board is a BMC in memory whose handshake can deviate from the specification, which that of ipmi_sim cannot. It serves one session at a time, by cipher suite 3.
 type board struct {
 	// privilege chooses the one that the codes are made with: of Open Session, or of RAKP 1.
@@ -236,4 +242,11 @@ func TestLoginAtASlowBoard(t *testing.T) {
 			})
 		})
 	}
+}
+
+// within is a context for an honest BMC on a busy machine.
+func within(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	t.Cleanup(cancel)
+	return ctx
 }

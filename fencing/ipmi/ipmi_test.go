@@ -1,10 +1,12 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// These tests start ipmi_sim, of Debian's package openipmi.
+//go:build servers
+
 package ipmi
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -32,12 +34,6 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// within is a context for an honest BMC on a busy machine.
-func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 func TestIdentityInEveryByteOrderThatFirmwareSends(t *testing.T) {
 	s := newSim(t, machineA)
@@ -215,11 +211,6 @@ func TestAForgedHandshakeIsRefused(t *testing.T) {
 	}
 }
 
-func flip(b []byte, at int) []byte {
-	b = append([]byte(nil), b...)
-	b[at] ^= 0x01
-	return b
-}
 
 func TestAnAnswerIsNotTakenForAnotherQuestion(t *testing.T) {
 	s := newSim(t, machineA)
@@ -259,22 +250,3 @@ func TestThePermitComesRightBeforeTheCommand(t *testing.T) {
 	}
 }
 
-// A BMC does not know whether its machine exists at a provider: no answer that it can give says Gone, and Off is said by one bit only.
-func TestNoChassisStatusSaysGone(t *testing.T) {
-	for length := range 6 {
-		for first := range 256 {
-			body := bytes.Repeat([]byte{byte(first)}, length)
-			want := fencing.PowerUnreadable
-			switch {
-			case length >= 3 && first&1 == 1:
-				want = fencing.PowerOn
-			case length >= 3:
-				want = fencing.PowerOff
-			}
-			got, err := chassisOf(body)
-			if got.power != want || (err != nil) != (want == fencing.PowerUnreadable) {
-				t.Errorf("the answer %x says %v (%v), want %v", body, got.power, err, want)
-			}
-		}
-	}
-}

@@ -8,6 +8,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/fencing"
 )
 
 // testKeys are keys of a session that never was.
@@ -115,4 +117,30 @@ func FuzzResponse(f *testing.F) {
 			t.Errorf("%d bytes of body in a message of %d", len(body), len(message))
 		}
 	})
+}
+
+func flip(b []byte, at int) []byte {
+	b = append([]byte(nil), b...)
+	b[at] ^= 0x01
+	return b
+}
+
+// A BMC does not know whether its machine exists at a provider: no answer that it can give says Gone, and Off is said by one bit only.
+func TestNoChassisStatusSaysGone(t *testing.T) {
+	for length := range 6 {
+		for first := range 256 {
+			body := bytes.Repeat([]byte{byte(first)}, length)
+			want := fencing.PowerUnreadable
+			switch {
+			case length >= 3 && first&1 == 1:
+				want = fencing.PowerOn
+			case length >= 3:
+				want = fencing.PowerOff
+			}
+			got, err := chassisOf(body)
+			if got.power != want || (err != nil) != (want == fencing.PowerUnreadable) {
+				t.Errorf("the answer %x says %v (%v), want %v", body, got.power, err, want)
+			}
+		}
+	}
 }

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build servers
+
 package ipmi
 
 import (
@@ -19,11 +21,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
-)
-
-const (
-	simUser     = "fencer"
-	simPassword = "opensesame-4711"
 )
 
 // sim is one host behind a real BMC (ipmi_sim of OpenIPMI) whose power switch is a script over files, and behind a wire that can

@@ -9,7 +9,8 @@
 //	# kills: go test ./test/scenario
 //	# kills: go test ./engine/...
 //
-// At least one of the commands has to fail. They run in order, so the fastest comes first.
+// At least one of the commands has to fail. They run in order, so the fastest comes first. They include the tests with
+// the build tag servers.
 //
 // The patches are applied to copies of the tree, one for each processor. A mutant that survives, does not apply or does
 // not compile is a failure. With arguments, only the named mutants run.
@@ -183,7 +184,7 @@ func (m mutant) run(dir string) (verdict, said string) {
 		}
 	}()
 	for _, kill := range m.kills {
-		said, err := output(dir, "go", append([]string{"test", "-trimpath", "-vet=off", "-failfast"}, kill[2:]...)...)
+		said, err := output(dir, "go", append([]string{"test", "-trimpath", "-vet=off", "-failfast", "-tags=servers"}, kill[2:]...)...)
 		hit := failed.FindStringSubmatch(said)
 		switch {
 		case strings.Contains(said, "[build failed]") || strings.Contains(said, "[setup failed]"):

@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// This test starts promtool.
+//go:build servers
+
 package dashboard
 
 import (

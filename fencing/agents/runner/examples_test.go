@@ -1,6 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+// These tests start Debian's fence agents.
+//go:build servers
+
 package runner
 
 import (
