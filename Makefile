@@ -21,7 +21,6 @@ MUTANTS ?=
 # The program moto_server. make test-ec2 installs it here if it is missing.
 MOTO ?= $(CURDIR)/out/moto/bin/moto_server
 
-pinned = go run ./hack/pinned/cmd/pinned -set tools -into bin
 # The linter vets all code, tests included.
 gotestsum = bin/gotestsum --format pkgname-and-test-fails --hide-summary skipped -- -vet=off
 # Tests that shape the network and start kubelets run one at a time on a machine, whatever the checkout.
@@ -36,8 +35,6 @@ test-unit test-long test-envtest mutate: export GOMEMLIMIT = 2GiB
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-# bin holds links into a cache: a link is as new as its making.
-MAKEFLAGS += --check-symlink-times
 
 ##@ Use
 
@@ -86,15 +83,25 @@ deps: ## Install the Debian packages that the lab and the tests need.
 	hack/debian-packages
 
 .PHONY: tools
-tools: ## Build the pinned tools and link them into bin (15 minutes the first time).
-	$(pinned)
+tools: $(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod)) ## Build the tools of hack/tools into bin (15 minutes the first time).
 
 .PHONY: components
 components: ## Build Kubernetes and what else the lab consists of (15 minutes the first time).
-	@go run ./hack/pinned/cmd/pinned -set lab >/dev/null
+	@go run ./hack/pinned/cmd/pinned >/dev/null
 
+# Each tool has a module of its own, because their requirements conflict. bin gets a copy and no link, because Go trims
+# its build cache. The copy appears by a rename, because the stages of make test may ask for it at the same time.
 bin/%: hack/tools/%/go.mod
-	@$(pinned) $*
+	@echo "go tool -modfile=$< $*: building $@" >&2
+	@mkdir -p bin && built=$$(go tool -modfile=$< -n $*) && cp "$$built" $@.$$$$ && mv -f $@.$$$$ $@
+
+# go tool takes no build flags. Without the tag, the image library of operator-sdk needs a C compiler. The version goes
+# into the annotations of the bundle.
+bin/operator-sdk: sdk = github.com/operator-framework/operator-sdk
+bin/operator-sdk: hack/tools/operator-sdk/go.mod
+	@echo "go build -modfile=$< tool: building $@" >&2
+	@rm -f $@ && version=$$(go list -modfile=$< -m -f '{{.Version}}' $(sdk)) && go build -modfile=$< -tags containers_image_openpgp -o $@ \
+		-ldflags "-s -w $(foreach name,Version GitVersion ImageVersion,-X $(sdk)/internal/version.$(name)=$$version)" tool
 
 .PHONY: generate
 generate: bin/controller-gen ## Generate the deepcopy functions of the API.

@@ -7,8 +7,8 @@
 // A pinned module is a directory with its own go.mod and go.sum. They fix the version and content of everything in its
 // commands, so their hash and the build's settings identify the result (see [Spec]).
 //
-// "go tool -modfile" pins in the same way, but has no tags or linker flags for one command, which the kubelet needs for
-// its version. It also shows no progress while it builds for minutes.
+// The components of the lab are built this way. The tools in hack/tools come by "go tool -modfile", which pins in the
+// same way, but has no tags or linker flags, which the kubelet needs for its version.
 package pinned
 
 import (

@@ -22,8 +22,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/hack/pinned"
-	"github.com/holdfast-dev/holdfast/hack/tools"
 	"github.com/holdfast-dev/holdfast/test/lab"
 )
 
@@ -79,16 +77,8 @@ func (s *Cluster) AwaitConfig(ctx context.Context, what string, reached func(*v1
 
 // kustomize builds a directory of the checkout with the pinned version of kustomize.
 func (s *Cluster) kustomize(ctx context.Context, dir string) ([]byte, error) {
-	specs, err := pinned.Select(tools.Specs(), []string{"kustomize"})
-	if err != nil {
-		return nil, err
-	}
-	paths, err := pinned.Ensure(ctx, s.Lab.Root(), specs, &lineWriter{to: s.options.Progress})
-	if err != nil {
-		return nil, err
-	}
 	var errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, paths["kustomize"], "build", dir)
+	cmd := exec.CommandContext(ctx, "go", "tool", "-modfile=hack/tools/kustomize/go.mod", "kustomize", "build", dir)
 	cmd.Dir, cmd.Stderr = s.Lab.Root(), &errs
 	out, err := cmd.Output()
 	if err != nil {

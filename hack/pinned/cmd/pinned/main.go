@@ -1,13 +1,11 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Command pinned builds the project's pinned commands and links them into a
-// directory:
+// Command pinned builds the components of the lab, and prints a line name=path for each:
 //
-//	go run ./hack/pinned/cmd/pinned -set tools -into bin controller-gen kustomize
+//	go run ./hack/pinned/cmd/pinned etcd kube-apiserver
 //
-// Without names it takes the whole set. -list shows what a set has and what
-// of it the cache holds.
+// Without names it takes all of them. -list shows them and what of them the cache holds.
 package main
 
 import (
@@ -24,7 +22,6 @@ import (
 	"text/tabwriter"
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
-	"github.com/holdfast-dev/holdfast/hack/tools"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
 )
 
@@ -41,9 +38,7 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("pinned", flag.ContinueOnError)
-	set := flags.String("set", "tools", "the set of commands: tools or lab")
-	into := flags.String("into", "", "link the binaries into this `directory`; without it, print name=path lines")
-	list := flags.Bool("list", false, "list the set with versions and paths, and build nothing")
+	list := flags.Bool("list", false, "list the components with versions and paths, and build nothing")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -51,11 +46,8 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	specs, err := specsOf(*set)
+	specs, err := pinned.Select(components.Specs(), flags.Args())
 	if err != nil {
-		return err
-	}
-	if specs, err = pinned.Select(specs, flags.Args()); err != nil {
 		return err
 	}
 	if *list {
@@ -65,24 +57,12 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if *into != "" {
-		return pinned.Install(binaries, *into)
-	}
 	for _, s := range specs {
 		fmt.Printf("%s=%s\n", s.Name, binaries[s.Name])
 	}
 	return nil
 }
 
-func specsOf(set string) ([]pinned.Spec, error) {
-	switch set {
-	case "tools":
-		return tools.Specs(), nil
-	case "lab":
-		return components.Specs(), nil
-	}
-	return nil, fmt.Errorf("-set %q: the sets are tools and lab", set)
-}
 
 func show(ctx context.Context, w io.Writer, root string, specs []pinned.Spec) error {
 	found, err := pinned.Lookup(ctx, root, specs)
