@@ -252,7 +252,7 @@ lint: bin/golangci-lint ## Run the linters, the import law and the clock law amo
 
 .PHONY: verify
 verify: tools ## Regenerate everything and compare, lint, and break the laws on purpose.
-	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-words lint verify-laws
+	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-docs verify-darwin lint verify-laws
 
 .PHONY: verify-generated
 verify-generated: ## Regenerate in a copy and compare with the checkout.
@@ -266,9 +266,16 @@ verify-imports: ## Check who imports whom, transitively.
 verify-mutants: ## Check that every mutant still applies.
 	@go run ./hack/mutate -check
 
+.PHONY: verify-docs
+verify-docs: ## Check the links of the manual, and the pages that code and manifests name.
+	go test -count 1 -run Docs ./hack/verify
+
 .PHONY: verify-words
-verify-words: ## Check that no retired name or phrase is used.
-	go test -count 1 -run Retired ./hack/verify
+verify-words: verify-docs ## Another name for verify-docs.
+
+.PHONY: verify-darwin
+verify-darwin: ## Check that everything without the build tag linux compiles for macOS, tests included.
+	GOOS=darwin go vet ./...
 
 .PHONY: verify-laws
 verify-laws: bin/golangci-lint ## Break the import law and the clock law in a copy, and expect the linter to notice.
