@@ -24,7 +24,6 @@ import (
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -103,7 +102,7 @@ func newRack(t *testing.T, outlets [2]string, objects ...client.Object) *rack {
 		objects = append(objects, newConfig(2))
 	}
 	p.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{method}}}
-	builder := clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p, &corev1.Node{})
+	builder := inventorytest.NewClientBuilder(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p, &corev1.Node{})
 	c := interceptor.NewClient(inventorytest.WithIndexes(builder).Build(), interceptor.Funcs{SubResourceCreate: s.evict})
 	s.Reconciler = &Reconciler{Client: c, Live: c}
 	s.restart()

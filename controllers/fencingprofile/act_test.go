@@ -20,7 +20,6 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
@@ -55,7 +54,7 @@ func newReconciler(t *testing.T, nodes, devices [2]string, change func(a, b *v1a
 	change(&hosts[0], &hosts[1])
 	p := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: "rack"}, Spec: v1alpha1.FencingProfileSpec{CheckEverySeconds: 5, NodeSelector: metav1.LabelSelector{MatchLabels: rack},
 		Levels: []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "bmc", IPMI: &v1alpha1.IPMIMethod{CredentialsSecretRef: &v1alpha1.SecretReference{Name: "bmc"}, Hosts: hosts}}}}}}}
-	c := inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p)).Build()
+	c := inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p)).Build()
 	clock := clocktesting.NewFakeClock(time.Now())
 	own := observation.NewClock(clock)
 	return &Reconciler{Client: c, Live: c, Clock: own, Leases: observation.NewLeases(own), CallDeadline: time.Second,

@@ -24,12 +24,12 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
+	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 )
 
@@ -59,7 +59,7 @@ func newTestCluster(t *testing.T, objects ...client.Object) *testCluster {
 			Labels: map[string]string{"other": "stays"}}})
 	}
 	s := &testCluster{t: t, clock: clocktesting.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}
-	s.WithWatch = interceptor.NewClient(clientfake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&v1alpha1.GuardConfig{}, &v1alpha1.HostIncident{}, &apiextensionsv1.CustomResourceDefinition{}).WithObjects(objects...).Build(),
+	s.WithWatch = interceptor.NewClient(inventorytest.NewClientBuilder(scheme).WithStatusSubresource(&v1alpha1.GuardConfig{}, &v1alpha1.HostIncident{}, &apiextensionsv1.CustomResourceDefinition{}).WithObjects(objects...).Build(),
 		interceptor.Funcs{Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
 			if o.GetName() == s.failPatchOf {
 				return errors.New("no way")

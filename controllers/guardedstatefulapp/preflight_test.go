@@ -30,7 +30,6 @@ import (
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -193,7 +192,7 @@ func (s *testCluster) newClient(t *testing.T) client.WithWatch {
 		objects = append(objects, &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}, Spec: v1alpha1.GuardConfigSpec{LeaseStaleSeconds: s.leaseStaleSeconds, FenceBudget: s.budget}, Status: v1alpha1.GuardConfigStatus{
 			Conditions: []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: s.effective, Message: "what the canary found"}}}})
 	}
-	return inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithRESTMapper(mapper).WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}).WithObjects(objects...)).Build()
+	return inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithRESTMapper(mapper).WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}).WithObjects(objects...)).Build()
 }
 
 // outcome is the result of one or more reconciles.

@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -42,7 +41,7 @@ func TestNeighboursAreEnqueued(t *testing.T) {
 		t.Fatal(err)
 	}
 	ours := app("shop", "ours", "db", "node-1")
-	r := &Reconciler{Client: inventorytest.WithIndexes(fake.NewClientBuilder().WithScheme(scheme)).
+	r := &Reconciler{Client: inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme)).
 		WithObjects(ours, app("lab", "neighbour", "db", "node-1"), app("shop", "rival", "db", ""), app("shop", "elsewhere", "web", "node-2")).Build()}
 	handle := r.enqueueNeighbours()
 	from := func(change func(*v1alpha1.GuardedStatefulApp)) func(queue) {

@@ -25,7 +25,6 @@ import (
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -135,7 +134,7 @@ func newAPI(t *testing.T, objects ...client.Object) client.Client {
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	return inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...)).Build()
+	return inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithObjects(objects...)).Build()
 }
 
 func newTestManager(t *testing.T, guarded bool) *testManager {

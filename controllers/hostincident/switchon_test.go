@@ -19,7 +19,6 @@ import (
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
@@ -74,7 +73,7 @@ func newReleasedHost(t *testing.T, change func(*releasedHost)) *releasedHost {
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	api := inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&v1alpha1.HostIncident{}, &corev1.Node{}).
+	api := inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithStatusSubresource(&v1alpha1.HostIncident{}, &corev1.Node{}).
 		WithObjects(&v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}}, node, freshLease("h"), r.profile, r.incident, r.earlier,
 			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "holdfast", Name: "bmc"}, Data: map[string][]byte{"username": []byte("u"), "password": []byte("p")}})).Build()
 	own := observation.NewClock(clock.RealClock{})

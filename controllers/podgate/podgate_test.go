@@ -22,7 +22,6 @@ import (
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -47,7 +46,7 @@ func newTestNamespace(t *testing.T, claims string, objects ...client.Object) *te
 		t.Fatal(err)
 	}
 	objects = append(objects, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop", Annotations: map[string]string{v1alpha1.AnnotationClaims: claims}}}, readyNode("node-1"), readyNode("node-2"))
-	api := inventorytest.WithIndexes(clientfake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&corev1.Pod{}).WithObjects(objects...)).Build()
+	api := inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithStatusSubresource(&corev1.Pod{}).WithObjects(objects...)).Build()
 	return &testNamespace{t: t, api: api, clock: clocktesting.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}
 }
 

@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -71,7 +70,7 @@ func (c *testCluster) build(t *testing.T) client.WithWatch {
 		t.Fatal(err)
 	}
 	pv := volume("pv", "shop", "data")
-	return inventorytest.WithIndexes(fake.NewClientBuilder().WithScheme(scheme)).WithObjects(c.more...).WithObjects(c.namespace, c.pod, c.claim, pv, &storagev1.CSIDriver{ObjectMeta: labelled("driver")},
+	return inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme)).WithObjects(c.more...).WithObjects(c.namespace, c.pod, c.claim, pv, &storagev1.CSIDriver{ObjectMeta: labelled("driver")},
 		&storagev1.VolumeAttachment{ObjectMeta: labelled("attachment"), Spec: storagev1.VolumeAttachmentSpec{NodeName: "node", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}}}).Build()
 }
 

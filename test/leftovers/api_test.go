@@ -15,19 +15,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
-	clienttesting "k8s.io/client-go/testing"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
 )
 
 // apiServer is an API server in memory. Its watches lose no change, and may be late.
@@ -48,8 +46,7 @@ func newAPIServer() *apiServer {
 		kinds.Add(kind, scopeOf(kind.Kind))
 	}
 	a := &apiServer{watches: map[schema.GroupVersionKind][]*lateWatch{}}
-	a.store = fake.NewClientBuilder().WithScheme(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
-		WithObjectTracker(clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder())).
+	a.store = inventorytest.NewClientBuilder(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
 		WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}, &v1alpha1.HostIncident{}, &v1alpha1.FencingProfile{}, &v1alpha1.HostRemediation{}).
 		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).Build()
 	a.WithWatch = interceptor.NewClient(a.store, aroundWrites(a.write))
