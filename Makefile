@@ -121,7 +121,8 @@ bundle: manifests bin/kustomize bin/operator-sdk ## Generate the OLM bundle from
 
 .PHONY: test
 test: verify-mutants deps ## Run everything that has to pass, and say what each stage took.
-	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-storage test-servers test-bundle -- lint test-unit test-long test-envtest
+	@# The two lists run side by side and take about equally long. The last one gets only the CPU that the other leaves.
+	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-unit test-servers -- lint test-long test-bundle test-envtest test-storage
 
 .PHONY: test-unit
 test-unit: ## Test what needs only Go, on Linux or macOS (a minute).

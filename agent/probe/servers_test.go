@@ -132,8 +132,6 @@ func (s server) expectNoComplaint(t *testing.T) {
 	}
 }
 
-
-
 // awaitAnswer waits until a server that was just started answers.
 func awaitAnswer(t *testing.T, ask func() (wire.Answer, error)) {
 	t.Helper()
@@ -166,7 +164,6 @@ func etcd(t *testing.T) string {
 	}
 	return paths["etcd"]
 }
-
 
 // redis starts a Redis. Package redis-tools has the server under another name. Package redis-server would also start one
 // for the machine.
@@ -318,9 +315,6 @@ func TestRedisInAnEndlessScriptFails(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-
-
 
 // TestEtcdAlarms raises the alarms of a real etcd.
 func TestEtcdAlarms(t *testing.T) {

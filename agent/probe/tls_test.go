@@ -24,8 +24,6 @@ func certificate() tls.Certificate {
 	return s.TLS.Certificates[0]
 }
 
-
-
 // TestPlayedServersWithTLS has each protocol that begins with TLS, and sends text over it.
 func TestPlayedServersWithTLS(t *testing.T) {
 	c := certificate()

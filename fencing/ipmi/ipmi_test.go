@@ -34,7 +34,6 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-
 func TestIdentityInEveryByteOrderThatFirmwareSends(t *testing.T) {
 	s := newSim(t, machineA)
 	for order, guid := range map[string]string{
@@ -211,7 +210,6 @@ func TestAForgedHandshakeIsRefused(t *testing.T) {
 	}
 }
 
-
 func TestAnAnswerIsNotTakenForAnotherQuestion(t *testing.T) {
 	s := newSim(t, machineA)
 	ctx, cancel := context.WithCancel(within(t))
@@ -249,4 +247,3 @@ func TestThePermitComesRightBeforeTheCommand(t *testing.T) {
 		t.Errorf("the device took %+v, want nothing", got)
 	}
 }
-

@@ -66,8 +66,6 @@ func read(t *testing.T, file string) string {
 	return string(text)
 }
 
-
-
 func TestEveryAlertIsTestedBothWays(t *testing.T) {
 	for _, r := range installed(t).Groups[0].Rules {
 		var file struct {

@@ -33,16 +33,16 @@ const Replicas = 2
 
 // installHoldfast applies config/default and waits until the manager has proven the admission policies.
 func (s *Cluster) installHoldfast(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	config := "config/default"
 	if s.options.FenceAgents {
 		config = "config/fence-agents"
 	}
-	yaml, err := s.kustomize(ctx, config)
+	yaml, err := s.kustomize(ctx, config) // without the time limit: Go may have to build kustomize first
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
 	if len(s.options.Storage) > 0 {
 		yaml = append(yaml, "---"+storageRights...)
 	}

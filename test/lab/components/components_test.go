@@ -63,5 +63,3 @@ func TestFindRelease(t *testing.T) {
 		}
 	}
 }
-
-

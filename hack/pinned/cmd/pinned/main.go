@@ -63,7 +63,6 @@ func run(ctx context.Context, args []string) error {
 	return nil
 }
 
-
 func show(ctx context.Context, w io.Writer, root string, specs []pinned.Spec) error {
 	found, err := pinned.Lookup(ctx, root, specs)
 	if err != nil {
