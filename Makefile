@@ -130,7 +130,7 @@ test-unit: ## Test what needs only Go, on Linux or macOS (a minute).
 	@go test -vet=off -p 6 $(TESTFLAGS) $$(hack/packages unit)
 
 .PHONY: test-long
-test-long: bin/gotestsum ## Test what needs only Go but takes long: properties, simulations, compatibility (3 minutes).
+test-long: bin/gotestsum ## Test what needs only Go but takes long: properties, simulations, the commands, compatibility (minutes).
 	@$(gotestsum) $(TESTFLAGS) $$(hack/packages long)
 
 .PHONY: test-servers
