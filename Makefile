@@ -29,7 +29,6 @@ MUTANTS ?=
 # The program moto_server. make test-ec2 installs it here if it is missing.
 MOTO ?= $(CURDIR)/out/moto/bin/moto_server
 
-pinned = go run ./hack/pinned/cmd/pinned -set tools -into bin
 # If only IMG is given, the other images are beside it: x/manager:v1 gives x/witness:v1, and x/y:v1 gives x/y:v1-witness.
 beside_img = $(if $(findstring /manager:,$(IMG)),$(subst /manager:,/$(1):,$(IMG)),$(IMG)-$(1))
 witness_img = $(or $(WITNESS_IMG),$(call beside_img,witness))
@@ -43,13 +42,11 @@ alone = flock /var/tmp/holdfast-lab-tests.lock
 export CGO_ENABLED = 0
 export GOFLAGS := $(strip $(shell go env GOFLAGS) -trimpath)
 # Compiler, linker and API servers collect garbage less often, until a process has 2 GiB.
-test-unit test-envtest mutate: export GOGC = 400
-test-unit test-envtest mutate: export GOMEMLIMIT = 2GiB
+test-unit test-long test-envtest mutate: export GOGC = 400
+test-unit test-long test-envtest mutate: export GOMEMLIMIT = 2GiB
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-# bin holds links into a cache: a link is as new as its making.
-MAKEFLAGS += --check-symlink-times
 
 ##@ Use
 
@@ -152,15 +149,25 @@ deps: ## Install the Debian packages that the lab and the tests need.
 	hack/debian-packages
 
 .PHONY: tools
-tools: ## Build the pinned tools and link them into bin (15 minutes the first time).
-	$(pinned)
+tools: $(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod)) ## Build the tools of hack/tools into bin (15 minutes the first time).
 
 .PHONY: components
 components: ## Build Kubernetes and what else the lab consists of (15 minutes the first time).
-	@go run ./hack/pinned/cmd/pinned -set lab >/dev/null
+	@go run ./hack/pinned/cmd/pinned >/dev/null
 
+# Each tool has a module of its own, because their requirements conflict. bin gets a copy and no link, because Go trims
+# its build cache. The copy appears by a rename, because the stages of make test may ask for it at the same time.
 bin/%: hack/tools/%/go.mod
-	@$(pinned) $*
+	@echo "go tool -modfile=$< $*: building $@" >&2
+	@mkdir -p bin && built=$$(go tool -modfile=$< -n $*) && cp "$$built" $@.$$$$ && mv -f $@.$$$$ $@
+
+# go tool takes no build flags. Without the tag, the image library of operator-sdk needs a C compiler. The version goes
+# into the annotations of the bundle.
+bin/operator-sdk: sdk = github.com/operator-framework/operator-sdk
+bin/operator-sdk: hack/tools/operator-sdk/go.mod
+	@echo "go build -modfile=$< tool: building $@" >&2
+	@rm -f $@ && version=$$(go list -modfile=$< -m -f '{{.Version}}' $(sdk)) && go build -modfile=$< -tags containers_image_openpgp -o $@ \
+		-ldflags "-s -w $(foreach name,Version GitVersion ImageVersion,-X $(sdk)/internal/version.$(name)=$$version)" tool
 
 .PHONY: generate
 generate: bin/controller-gen ## Generate the deepcopy functions of the API.
@@ -186,12 +193,22 @@ docs: bin/crd-ref-docs ## Generate docs/reference from the API, the programs' fl
 
 .PHONY: test
 test: verify-mutants deps ## Run everything that has to pass, and say what each stage took.
-	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover -- lint test-unit test-bundle test-envtest test-storage
+	@# The two lists run side by side and take about equally long. The last one gets only the CPU that the other leaves.
+	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-unit test-servers -- lint test-long test-bundle test-envtest test-storage
 
 .PHONY: test-unit
-test-unit: bin/gotestsum ## Test what needs neither an API server nor a lab.
-	@hack/debian-packages postgresql fence-agents ipmitool mariadb-server-core mariadb-client-core redis-tools
-	@$(gotestsum) $(TESTFLAGS) $$(hack/packages unit)
+test-unit: ## Test what needs only Go, on Linux or macOS (a minute).
+	@# Many of these tests wait for timers, so more packages run at once than there may be CPUs.
+	@go test -vet=off -p 6 $(TESTFLAGS) $$(hack/packages unit)
+
+.PHONY: test-long
+test-long: bin/gotestsum ## Test what needs only Go but takes long: properties, simulations, the commands, compatibility (minutes).
+	@$(gotestsum) $(TESTFLAGS) $$(hack/packages long)
+
+.PHONY: test-servers
+test-servers: bin/gotestsum ## Test against real databases, fence agents, an IPMI simulator and promtool (installs Debian packages, as root).
+	@hack/debian-packages postgresql fence-agents openipmi ipmitool mariadb-server-core mariadb-client-core redis-tools
+	@$(gotestsum) -tags servers $(TESTFLAGS) $$(hack/packages servers)
 
 .PHONY: test-storage
 test-storage: bin/gotestsum ## Test the lab's storage array and CSI driver (root).
@@ -308,7 +325,7 @@ lint: bin/golangci-lint ## Run the linters, the import law and the clock law amo
 
 .PHONY: verify
 verify: tools ## Regenerate everything and compare, lint, and break the laws on purpose.
-	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-words lint verify-laws
+	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-docs verify-darwin lint verify-laws
 
 .PHONY: verify-generated
 verify-generated: ## Regenerate in a copy and compare with the checkout.
@@ -322,9 +339,16 @@ verify-imports: ## Check who imports whom, transitively.
 verify-mutants: ## Check that every mutant still applies.
 	@go run ./hack/mutate -check
 
+.PHONY: verify-docs
+verify-docs: ## Check the links of the manual, and the pages that code and manifests name.
+	go test -count 1 -run Docs ./hack/verify
+
 .PHONY: verify-words
-verify-words: ## Check that no retired name or phrase is used.
-	go test -count 1 -run Retired ./hack/verify
+verify-words: verify-docs ## Another name for verify-docs.
+
+.PHONY: verify-darwin
+verify-darwin: ## Check that everything without the build tag linux compiles for macOS, tests included.
+	GOOS=darwin go vet ./...
 
 .PHONY: verify-laws
 verify-laws: bin/golangci-lint ## Break the import law and the clock law in a copy, and expect the linter to notice.

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 package cluster
 
 import (
@@ -20,8 +22,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/hack/pinned"
-	"github.com/holdfast-dev/holdfast/hack/tools"
 	"github.com/holdfast-dev/holdfast/test/lab"
 )
 
@@ -33,16 +33,16 @@ const Replicas = 2
 
 // installHoldfast applies config/default and waits until the manager has proven the admission policies.
 func (s *Cluster) installHoldfast(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	config := "config/default"
 	if s.options.FenceAgents {
 		config = "config/fence-agents"
 	}
-	yaml, err := s.kustomize(ctx, config)
+	yaml, err := s.kustomize(ctx, config) // without the time limit: Go may have to build kustomize first
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
 	if len(s.options.Storage) > 0 {
 		yaml = append(yaml, "---"+storageRights...)
 	}
@@ -77,16 +77,8 @@ func (s *Cluster) AwaitConfig(ctx context.Context, what string, reached func(*v1
 
 // kustomize builds a directory of the checkout with the pinned version of kustomize.
 func (s *Cluster) kustomize(ctx context.Context, dir string) ([]byte, error) {
-	specs, err := pinned.Select(tools.Specs(), []string{"kustomize"})
-	if err != nil {
-		return nil, err
-	}
-	paths, err := pinned.Ensure(ctx, s.Lab.Root(), specs, &lineWriter{to: s.options.Progress})
-	if err != nil {
-		return nil, err
-	}
 	var errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, paths["kustomize"], "build", dir)
+	cmd := exec.CommandContext(ctx, "go", "tool", "-modfile=hack/tools/kustomize/go.mod", "kustomize", "build", dir)
 	cmd.Dir, cmd.Stderr = s.Lab.Root(), &errs
 	out, err := cmd.Output()
 	if err != nil {
