@@ -223,9 +223,10 @@ test-handover: bin/gotestsum ## Test how one manager takes over from another, an
 	@$(gotestsum) -p 2 -count 1 $(TESTFLAGS) $$(hack/packages timed)
 
 .PHONY: test-bundle
-test-bundle: bin/gotestsum bin/kustomize ## Validate the OLM bundle, the Helm chart and the health checks with the libraries of OLM, Helm, Flux and Argo CD.
+test-bundle: bin/gotestsum bin/kustomize ## Validate the images, the OLM bundle, the Helm chart and the health checks with the libraries of OLM, Helm, Flux and Argo CD.
 	@cd test/bundle && ../../$(gotestsum) -count 1 -tags json1,containers_image_openpgp,exclude_graphdriver_btrfs $(TESTFLAGS) ./...
 	@cd test/chart && ../../$(gotestsum) -count 1 $(TESTFLAGS) ./...
+	@cd hack/images && ../../$(gotestsum) $(TESTFLAGS) ./...
 
 .PHONY: test-lab
 test-lab: bin/gotestsum ## Test the lab, and both promises on it (root).

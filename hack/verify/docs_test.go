@@ -14,6 +14,7 @@ import (
 
 var (
 	markdownLink = regexp.MustCompile(`\]\(([^):]+)\)`)
+	codeSpan     = regexp.MustCompile("`[^`\n]+`") // a pattern in it may look like a link
 	pageName     = regexp.MustCompile(`docs/[\w/-]+\.md(#[\w-]+)?`)
 	headingLine  = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	notInAnchor  = regexp.MustCompile(`[^\w -]`)
@@ -28,7 +29,7 @@ func TestDocsLinksResolve(t *testing.T) {
 			}
 			continue
 		}
-		for _, link := range markdownLink.FindAllStringSubmatch(read(t, file), -1) {
+		for _, link := range markdownLink.FindAllStringSubmatch(codeSpan.ReplaceAllString(read(t, file), ""), -1) {
 			if strings.HasPrefix(link[1], "#") {
 				checkLink(t, file, file+link[1])
 			} else {
