@@ -275,7 +275,7 @@ verify-docs: ## Check the links of the manual, and the pages that code and manif
 verify-words: verify-docs ## Another name for verify-docs.
 
 .PHONY: verify-darwin
-verify-darwin: ## Check that everything without the build tag linux compiles for macOS, tests included.
+verify-darwin: ## Check that everything without the build tag linux compiles for macOS, tests included (10 minutes the first time).
 	GOOS=darwin go vet ./...
 
 .PHONY: verify-laws

@@ -22,7 +22,7 @@ func Connect(ctx context.Context, socket string) (*dbus.Conn, error) {
 	if !ok {
 		return nil, fmt.Errorf("a connection to %s is a %T", socket, plain)
 	}
-	conn, err := dbus.DialUnix(over, dbus.WithContext(ctx))
+	conn, err := newConn(over, dbus.WithContext(ctx))
 	if err != nil {
 		_ = plain.Close()
 		return nil, err
