@@ -5,65 +5,48 @@ package main
 
 import (
 	"fmt"
+	"os/exec"
+	"regexp"
 	"strings"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
-	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/commands"
 )
 
 const pluginIntroduction = `# Commands of kubectl guard
 
 This page has the help of every command of the plugin. [Using kubectl guard](../spec/kubectl-guard.md) explains how to install it, which command to use when, and the exit codes.
 
-All commands take the flags below, and kubectl's other flags for connecting to a cluster.
+All commands also take kubectl's flags for choosing a cluster and a namespace, such as ` + "`--context` and `-n`" + `.
 `
 
+// listedCommand matches a line of the list of commands in the plugin's help.
+var listedCommand = regexp.MustCompile(`(?m)^  ([a-z][a-z-]+) +[A-Z]`)
+
 func pluginPage() (string, error) {
-	root := commands.Tree()
+	overview, err := pluginHelp()
+	if err != nil {
+		return "", err
+	}
+	overview, _, _ = strings.Cut(overview, "\nAdditional Commands:") // help and completion, which cobra adds
+	commands := listedCommand.FindAllStringSubmatch(overview, -1)
+	if len(commands) == 0 {
+		return "", fmt.Errorf("the plugin's help lists no commands:\n%s", overview)
+	}
 	var page strings.Builder
-	page.WriteString(pluginIntroduction + flagTable(root.PersistentFlags()))
-	describeCommands(&page, root)
+	page.WriteString(pluginIntroduction)
+	for _, command := range commands {
+		help, err := pluginHelp(command[1])
+		if err != nil {
+			return "", err
+		}
+		help, _, _ = strings.Cut(help, "\nGlobal Flags:")
+		fmt.Fprintf(&page, "\n## kubectl guard %s\n\n```text\n%s```\n", command[1], help)
+	}
 	return page.String(), nil
 }
 
-func describeCommands(page *strings.Builder, parent *cobra.Command) {
-	for _, cmd := range parent.Commands() {
-		if !cmd.IsAvailableCommand() {
-			continue
-		}
-		fmt.Fprintf(page, "\n## %s\n\n%s.\n\n```text\n%s\n", cmd.CommandPath(), cmd.Short, cmd.UseLine())
-		if details := strings.TrimSpace(strings.TrimPrefix(cmd.Long, cmd.Short+".")); details != "" {
-			fmt.Fprintf(page, "\n%s\n", details)
-		}
-		if cmd.Example != "" {
-			fmt.Fprintf(page, "\nExamples:\n%s\n", strings.TrimRight(cmd.Example, "\n"))
-		}
-		page.WriteString("```\n" + flagTable(cmd.LocalFlags()))
-		describeCommands(page, cmd)
+func pluginHelp(command ...string) (string, error) {
+	text, err := exec.Command("go", append([]string{"run", "./cmd/kubectl-guard", "help"}, command...)...).Output()
+	if err != nil {
+		return "", fmt.Errorf("go run ./cmd/kubectl-guard help %s: %w", strings.Join(command, " "), err)
 	}
-}
-
-func flagTable(flags *pflag.FlagSet) string {
-	var rows strings.Builder
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
-		}
-		kind, description := pflag.UnquoteUsage(f)
-		name := strings.TrimSpace("--" + f.Name + " " + kind)
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		value := f.DefValue
-		if value == "false" || value == "[]" {
-			value = ""
-		}
-		rows.WriteString(row(name, value, description))
-	})
-	if rows.Len() == 0 {
-		return ""
-	}
-	return "\n" + tableHead("Flag") + rows.String()
+	return string(text), nil
 }

@@ -40,11 +40,6 @@ func Run(args []string, streams genericiooptions.IOStreams, connect Connector) i
 	return (&shell{IOStreams: streams, connect: connect, terminal: isTerminal(streams.In)}).run(args)
 }
 
-// Tree returns all commands, so that their reference can be generated. They cannot be run.
-func Tree() *cobra.Command {
-	return newRoot(&shell{flags: genericclioptions.NewConfigFlags(true)})
-}
-
 func (sh *shell) run(args []string) int {
 	sh.flags = genericclioptions.NewConfigFlags(true)
 	root := newRoot(sh)
