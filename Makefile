@@ -5,6 +5,11 @@ VERSION ?= 0.3.0
 # Where images are pushed, such as REGISTRY=registry.example.com/holdfast. They are named REGISTRY/manager:TAG and REGISTRY/witness:TAG.
 REGISTRY ?=
 TAG ?= dev
+# Many environments have these two names for their own purposes, so only the targets that exist to push read them from there.
+ifeq ($(filter deploy push bundle-push docker-build docker-push,$(MAKECMDGOALS)),)
+REGISTRY =
+TAG = dev
+endif
 PLATFORMS ?= linux/amd64,linux/arm64
 # Without REGISTRY: the images of the manager and of the witness agent.
 IMG ?= $(or $(REGISTRY),holdfast.dev)/manager:$(TAG)
