@@ -75,16 +75,15 @@ demo: deps ## Watch both promises on a lab of three hosts (root; 20 minutes the 
 ##@ Install
 
 .PHONY: deploy
-deploy: cluster-answers $(if $(REGISTRY),push) install-yaml ## Install or upgrade Holdfast in kubectl's cluster: build and push the images to REGISTRY, apply, and wait until it works.
+deploy: check-cluster $(if $(REGISTRY),push) install-yaml ## Install or upgrade Holdfast in kubectl's cluster: build and push the images to REGISTRY, apply, and wait until it works.
 	@hack/deploy out/install.yaml
 
 .PHONY: undeploy
 undeploy: ## Remove Holdfast from kubectl's cluster in the safe order, with its resources and its namespaces.
 	@hack/undeploy
 
-# A wrong kubeconfig must not show only after minutes of building.
-.PHONY: cluster-answers
-cluster-answers:
+.PHONY: check-cluster
+check-cluster: ## Check that kubectl's cluster answers. deploy does this before it builds the images.
 	@kubectl get --raw /version >/dev/null
 
 .PHONY: install
@@ -111,9 +110,8 @@ endif
 
 ##@ Package
 
-.PHONY: bin/images
-bin/images:
-	@go build -C hack/images -o ../../bin/images .
+bin/images: $(wildcard hack/images/*.go) hack/images/go.mod
+	@go build -C hack/images -o ../../bin/images . && touch $@
 
 .PHONY: push
 push: bin/images ## Build the images of manager and witness agent for PLATFORMS, and push them to REGISTRY. It needs no Docker.

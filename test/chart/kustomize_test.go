@@ -117,15 +117,11 @@ func TestPodsLeaveTheirUserToOpenShift(t *testing.T) {
 }
 
 // TestImagesHaveANumericUser: without runAsUser, the kubelet starts a container only if its image has one that is not 0.
+// The tests of hack/images check the images that are built without Docker.
 func TestImagesHaveANumericUser(t *testing.T) {
-	for _, c := range []struct{ file, pattern string }{
-		{"Dockerfile", `USER [1-9]\d*:\d+\nENTRYPOINT \["/manager"\]`},
-		{"Dockerfile", `USER [1-9]\d*:\d+\nENTRYPOINT .*"/fence-agents"`},
-		{"Makefile", `-entrypoint /manager -user [1-9]`},
-		{"hack/release", `-entrypoint /manager -user [1-9]`},
-	} {
-		if !regexp.MustCompile(c.pattern).Match(read(t, c.file)) {
-			t.Errorf("%s has no match of %s", c.file, c.pattern)
+	for _, pattern := range []string{`USER [1-9]\d*:\d+\nENTRYPOINT \["/manager"\]`, `USER [1-9]\d*:\d+\nENTRYPOINT .*"/fence-agents"`} {
+		if !regexp.MustCompile(pattern).Match(read(t, "Dockerfile")) {
+			t.Errorf("the Dockerfile has no match of %s", pattern)
 		}
 	}
 }

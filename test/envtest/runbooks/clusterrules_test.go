@@ -48,9 +48,18 @@ func policiesEffective(t *testing.T, pod, reason string) string {
 }
 
 // demand makes the API server refuse pods in Holdfast's namespace unless an expression is true for each container c.
-func demand(t *testing.T, expression string) {
+// The violation is a pod for which it is false.
+func demand(t *testing.T, violation *corev1.Pod, expression string) {
 	t.Helper()
 	named := metav1.ObjectMeta{Name: "company-rule"}
+	// The API server learns of policies through a watch. Without the waits, the rule would reach into the next test.
+	await := func(inForce bool) {
+		must(t, wait.PollUntilContextTimeout(context.Background(), 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+			err := cluster.Client.Create(ctx, violation.DeepCopy(), client.DryRunAll)
+			return inForce == (err != nil && strings.Contains(err.Error(), named.Name)), nil
+		}))
+	}
+	t.Cleanup(func() { await(false) })
 	for _, o := range []client.Object{
 		&admissionv1.ValidatingAdmissionPolicy{ObjectMeta: named, Spec: admissionv1.ValidatingAdmissionPolicySpec{
 			Validations: []admissionv1.Validation{{Expression: "object.spec.containers.all(c, " + expression + ")"}},
@@ -64,6 +73,7 @@ func demand(t *testing.T, expression string) {
 		must(t, cluster.Client.Create(t.Context(), o))
 		t.Cleanup(func() { must(t, cluster.Client.Delete(context.Background(), o)) })
 	}
+	await(true)
 }
 
 func TestCanaryPassesRulesThatTheManagerPasses(t *testing.T) {
@@ -71,9 +81,10 @@ func TestCanaryPassesRulesThatTheManagerPasses(t *testing.T) {
 	var deployment appsv1.Deployment
 	must(t, cluster.Client.Get(t.Context(), client.ObjectKey{Namespace: admission.DefaultNamespace, Name: "holdfast-manager"}, &deployment))
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: deployment.Namespace, GenerateName: "manager-"}, Spec: deployment.Spec.Template.Spec}
+	violation := pod.DeepCopy()
 	pod.Spec.Containers[0].Image = "registry.example.com/holdfast/manager:v1"
 	must(t, cluster.Client.Create(t.Context(), pod))
-	demand(t, "c.image.startsWith('registry.example.com/') && has(c.readinessProbe) && has(c.livenessProbe) && has(c.resources.requests) && has(c.resources.limits)")
+	demand(t, violation, "c.image.startsWith('registry.example.com/') && has(c.readinessProbe) && has(c.livenessProbe) && has(c.resources.requests) && has(c.resources.limits)")
 
 	if message := policiesEffective(t, "none", v1alpha1.ReasonCanaryRefused); !strings.Contains(message, "company-rule") || !strings.Contains(message, "exempt the pods holdfast-canary-*") {
 		t.Errorf("the message names neither rule nor remedy: %s", message)
