@@ -87,7 +87,7 @@ func (a attestation) whyNot(h *v1alpha1.HostIncident) string {
 	}
 	for _, s := range h.Status.Settings {
 		if s.Setting == "onHostLoss.minimumProof" && s.Value != string(v1alpha1.MinimumProofAttested) && s.Value != string(v1alpha1.MinimumProofDetached) {
-			return fmt.Sprintf("It does not count yet: minimumProof is %s, by %s. Set Attested in every app on the host, and in its FencingProfile.", s.Value, strings.Join(s.By, ", "))
+			return fmt.Sprintf("It does not count yet: minimumProof is %s, by %s. Set Attested in each app that is to move, and in the host's FencingProfile.", s.Value, strings.Join(s.By, ", "))
 		}
 	}
 	return ""

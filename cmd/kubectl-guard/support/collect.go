@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -84,10 +85,17 @@ const (
 	logBytes = 10 << 20
 )
 
-// readLogs returns the logs of Holdfast's own pods, and those of their containers before the last restart.
+// managerLabels select the managers' pods. Helm and OLM install them in any namespace, which other operators may share.
+var managerLabels = client.MatchingLabels{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "manager"}
+
+// readLogs returns the logs of the managers, and those of their containers before the last restart.
 func readLogs(ctx context.Context, c *cluster.Cluster) (files []File, missing []string) {
 	var pods corev1.PodList
-	if err := c.List(ctx, &pods, client.InNamespace(admission.DefaultNamespace)); err != nil {
+	err := c.List(ctx, &pods, managerLabels)
+	if apierrors.IsForbidden(err) { // the caller may have rights in Holdfast's namespace only
+		err = c.List(ctx, &pods, managerLabels, client.InNamespace(admission.DefaultNamespace))
+	}
+	if err != nil {
 		return nil, []string{"logs: " + err.Error()}
 	}
 	for _, pod := range pods.Items {

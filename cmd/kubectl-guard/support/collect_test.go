@@ -67,6 +67,27 @@ func TestBundleSaysWhatWasNotRead(t *testing.T) {
 	}
 }
 
+func TestBundleFindsManagersInAnyNamespace(t *testing.T) {
+	c, other := testCluster(t, nil), managerPod("operators", "another-operator")
+	other.Labels = nil
+	for _, pod := range []*corev1.Pod{managerPod("operators", "holdfast-manager-2"), other} {
+		if err := c.Create(t.Context(), pod); err != nil {
+			t.Fatal(err)
+		}
+	}
+	files := collect(t, c, true)
+	for pod, want := range map[string]bool{"holdfast-manager-2": true, "another-operator": false} {
+		if log, object := files["holdfast-support/logs/"+pod+"-manager.log"] != "", strings.Contains(files["holdfast-support/pods.yaml"], pod); log != want || object != want {
+			t.Errorf("the bundle has the log of %s: %t, and its object: %t; want %t", pod, log, object, want)
+		}
+	}
+}
+
+func managerPod(namespace, name string) *corev1.Pod {
+	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: managerLabels},
+		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "manager", RestartCount: 1}}}}
+}
+
 // testCluster returns a cluster whose names are private. Nodes cannot be listed if refuse is set.
 func testCluster(t *testing.T, refuse error) *cluster.Cluster {
 	t.Helper()
@@ -90,7 +111,7 @@ func testCluster(t *testing.T, refuse error) *cluster.Cluster {
 		&corev1.Pod{ObjectMeta: meta(space, "ledger-0"), Spec: corev1.PodSpec{NodeName: host, Containers: []corev1.Container{{Name: "db", Env: []corev1.EnvVar{{Name: "PASSWORD", Value: "hunter2"}}}}},
 			Status: corev1.PodStatus{PodIP: "fd00::7", ContainerStatuses: []corev1.ContainerStatus{{Name: "db", Image: "registry.umbrella.example/db"}}}},
 		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: space, Name: "somebody-elses-pod"}},
-		&corev1.Pod{ObjectMeta: meta(admission.DefaultNamespace, "holdfast-manager-1"), Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "manager", RestartCount: 1}}}},
+		managerPod(admission.DefaultNamespace, "holdfast-manager-1"),
 	}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).WithInterceptorFuncs(interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, options ...client.ListOption) error {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/holdfast-dev/holdfast/admission"
@@ -52,7 +53,7 @@ var kinds = []kind{
 		[]string{"spec.nodeName", "spec.schedulingGates", "spec.terminationGracePeriodSeconds", "spec.hostNetwork", "status"}, concernsHoldfast},
 	{schema.GroupVersionKind{Group: "storage.k8s.io", Version: "v1", Kind: "VolumeAttachment"}, "", []string{"spec", "status.attached", "status.attachError", "status.detachError"}, nil},
 	{schema.GroupVersionKind{Group: "coordination.k8s.io", Version: "v1", Kind: "Lease"}, "", []string{"spec"}, func(o *unstructured.Unstructured) bool {
-		return o.GetNamespace() == admission.DefaultNamespace || o.GetNamespace() == "kube-node-lease"
+		return o.GetNamespace() == admission.DefaultNamespace || o.GetNamespace() == "kube-node-lease" || o.GetName() == admission.ManagersLease
 	}},
 	{schema.GroupVersionKind{Version: "v1", Kind: "Event"}, "",
 		[]string{"involvedObject", "reason", "message", "type", "count", "firstTimestamp", "lastTimestamp", "eventTime"}, fromHoldfast},
@@ -60,7 +61,8 @@ var kinds = []kind{
 
 // concernsHoldfast reports whether an object is guarded, or part of Holdfast.
 func concernsHoldfast(o *unstructured.Unstructured) bool {
-	return o.GetNamespace() == admission.DefaultNamespace || o.GetLabels()[v1alpha1.LabelApp] != ""
+	return o.GetNamespace() == admission.DefaultNamespace || o.GetLabels()[v1alpha1.LabelApp] != "" ||
+		labels.Set(managerLabels).AsSelector().Matches(labels.Set(o.GetLabels()))
 }
 
 // fromHoldfast reports whether Holdfast wrote an event.
