@@ -37,7 +37,7 @@ type stage struct {
 
 func newStage(t *testing.T) *stage {
 	t.Helper()
-	if err := setUp(); err != nil {
+	if err := shared.Use(setUp); err != nil {
 		t.Fatal("cannot set up the cluster: ", err)
 	}
 	return &stage{Cluster: shared.Cluster, t: t, since: mono.Nanoseconds()}

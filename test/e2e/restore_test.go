@@ -38,7 +38,7 @@ func restoreNamespace(t *testing.T) {
 			s.Error(err)
 		}
 	})
-	v, err := s.Velero(s.withTimeout(setupTimeout), own)
+	v, err := s.Velero(s.withTimeout(cluster.SetUpTimeout), own)
 	s.must(err)
 	s.must(v.Provision(s.waitContext(), client.ObjectKey{Namespace: own, Name: s.Claim()}))
 	s.must(s.DeployLedgerIn(s.waitContext(), own))

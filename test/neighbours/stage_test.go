@@ -41,7 +41,7 @@ type stage struct {
 // stays has no data of an earlier run for it.
 func newStage(t *testing.T, name string) *stage {
 	t.Helper()
-	if err := setUp(); err != nil {
+	if err := shared.Use(setUp); err != nil {
 		t.Fatal("cannot set up the cluster: ", err)
 	}
 	s := &stage{Cluster: shared.Cluster, t: t, namespace: name + "-" + strconv.FormatInt(time.Now().Unix(), 36)}

@@ -37,7 +37,7 @@ type stage struct {
 // newStage takes the address of one of shared's hosts, which is known only after the setup.
 func newStage(t *testing.T, host **lab.Host) *stage {
 	t.Helper()
-	if err := setUp(); err != nil {
+	if err := shared.Use(setUp); err != nil {
 		t.Fatal("cannot set up the cluster: ", err)
 	}
 	s := &stage{Cluster: shared.Cluster, t: t, host: *host, since: mono.Nanoseconds()}
