@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -28,13 +29,40 @@ type cache struct {
 	client.Client
 	mu   sync.Mutex
 	read map[reflect.Type][]runtime.Object
+	got  map[objectID]client.Object
+}
+
+type objectID struct {
+	kind reflect.Type
+	key  client.ObjectKey
 }
 
 // invalidate drops everything that was read.
 func (c *cache) invalidate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.read = map[reflect.Type][]runtime.Object{}
+	c.read, c.got = map[reflect.Type][]runtime.Object{}, map[objectID]client.Object{}
+}
+
+// Get implements client.Reader. It remembers the kinds that one reconcile asks for many times.
+func (c *cache) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+	switch o.(type) {
+	case *corev1.PersistentVolume, *corev1.PersistentVolumeClaim, *corev1.Namespace, *appsv1.StatefulSet, *v1alpha1.GuardedStatefulApp:
+	default:
+		return c.Client.Get(ctx, key, o, opts...)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	id := objectID{reflect.TypeOf(o), key}
+	if known := c.got[id]; known != nil {
+		reflect.ValueOf(o).Elem().Set(reflect.ValueOf(known.DeepCopyObject()).Elem())
+		return nil
+	}
+	err := c.Client.Get(ctx, key, o, opts...)
+	if err == nil {
+		c.got[id] = o.DeepCopyObject().(client.Object)
+	}
+	return err
 }
 
 // List implements client.Reader.

@@ -81,5 +81,5 @@ func run(m *testing.M) int {
 	if err := os.WriteFile(tokens, []byte(token+",admin,admin,system:masters\n"), 0o600); err != nil {
 		panic(err)
 	}
-	return envtest.Main(m, &apiServer, "token-auth-file="+tokens)
+	return envtest.Main(m, &apiServer, "token-auth-file="+tokens, "enable-priority-and-fairness=false")
 }
