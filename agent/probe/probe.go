@@ -6,21 +6,15 @@
 package probe
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"strconv"
-	"strings"
 	"syscall"
 
-	"golang.org/x/net/http/httpguts"
 	"google.golang.org/grpc/codes"
 	health "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
@@ -156,58 +150,6 @@ func checkFor(q wire.Question) (check, error) {
 func Check(q wire.Question) error {
 	_, err := checkFor(q)
 	return err
-}
-
-func newHTTPRequest(q wire.Question) (*http.Request, error) {
-	scheme, path := "http", *q.HTTP
-	if q.TLS {
-		scheme = "https"
-	}
-	if path == "" {
-		path = "/"
-	}
-	if path[0] != '/' { // otherwise it could name another host
-		return nil, fmt.Errorf("http: the path %q does not begin with /", path)
-	}
-	request, err := http.NewRequest(http.MethodGet, scheme+"://"+net.JoinHostPort(q.Address, strconv.Itoa(int(q.Port)))+path, nil)
-	if err != nil {
-		return nil, fmt.Errorf("http: %q is not a valid URL path: %w", path, err)
-	}
-	request.Header.Set("User-Agent", "holdfast-probe")
-	given := http.Header{}
-	for line := range strings.Lines(q.Headers) {
-		name, value, found := strings.Cut(strings.TrimSuffix(line, "\n"), ":")
-		if !found || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-			return nil, errors.New(`headers: each line must have the form "Name: value"`)
-		}
-		given.Add(name, strings.TrimSpace(value))
-	}
-	maps.Copy(request.Header, given)
-	request.Host = cmp.Or(given.Get("Host"), request.Host) // the connection is open already, so this names no other server
-	return request, nil
-}
-
-func checkHTTP(request *http.Request, conn net.Conn) (wire.ServerAnswer, error) {
-	next := rpc.SingleUse(conn)
-	transport := &http.Transport{
-		DialContext:            func(context.Context, string, string) (net.Conn, error) { return next() },
-		DisableKeepAlives:      true, // each probe opens a new connection, as a new client would
-		MaxResponseHeaderBytes: 1 << 16,
-		TLSClientConfig:        tlsConfig(conn),
-	}
-	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	response, err := client.Do(request)
-	if err != nil {
-		return wire.ServerAnswer{}, err
-	}
-	defer response.Body.Close()
-	// The body is read, so that the application sees no broken connection.
-	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 1<<16))
-	said := wire.ServerAnswer{State: wire.ServerAnswers, Code: strconv.Itoa(response.StatusCode)}
-	if response.StatusCode < 200 || response.StatusCode >= 400 {
-		return said, fmt.Errorf("status %d", response.StatusCode)
-	}
-	return said, nil
 }
 
 func checkGRPC(ctx context.Context, conn net.Conn, service string) (wire.ServerAnswer, error) {
