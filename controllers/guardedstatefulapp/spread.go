@@ -110,13 +110,14 @@ func (r *Reconciler) otherHosts(ctx context.Context, pods []*corev1.Pod, selecto
 	}
 	for _, p := range pods {
 		volumes, err := inventory.VolumeAffinities(ctx, r.Client, p)
+		alone, withVolumes := inventory.NeedsOf(p, nil), inventory.NeedsOf(p, volumes)
 		for i := range nodes.Items {
 			n := &nodes.Items[i]
-			if n.Name == p.Spec.NodeName || inventory.WhyUnfit(n, p, nil) != "" {
+			if n.Name == p.Spec.NodeName || alone.WhyUnfit(n) != "" {
 				continue
 			}
 			others = true
-			if err == nil && inventory.WhyUnfit(n, p, volumes) == "" {
+			if err == nil && withVolumes.WhyUnfit(n) == "" {
 				return true, true
 			}
 		}

@@ -82,14 +82,14 @@ func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *Work
 		return "", err
 	}
 	pod = withoutGateRules(pod, workload)
-	var reasons []string
-	full := 0
+	needs, full := NeedsOf(pod, volumes), 0
+	var unfit unfitHosts
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
 		if n.Name == pod.Spec.NodeName {
 			continue
 		}
-		why := WhyUnfit(n, pod, volumes)
+		why := needs.WhyUnfit(n)
 		if why == "" && o.HasIncident(n.Name) {
 			why = "has an open incident"
 		}
@@ -102,16 +102,36 @@ func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *Work
 		if why == "" {
 			return "", nil
 		}
-		reasons = append(reasons, n.Name+" "+why)
+		unfit.add(n.Name, why)
 	}
-	slices.Sort(reasons)
-	if len(reasons) == 0 {
-		return "there is none", nil
+	return unfit.String(), nil
+}
+
+// unfitHosts counts the hosts that do not suit a pod, and keeps the reasons of the first few by name.
+type unfitHosts struct {
+	first []unfitHost
+	count int
+}
+
+type unfitHost struct{ name, why string }
+
+func (u *unfitHosts) add(name, why string) {
+	u.count++
+	at, _ := slices.BinarySearchFunc(u.first, name, func(h unfitHost, name string) int { return strings.Compare(h.name, name) })
+	if at < maxNamedHosts {
+		u.first = slices.Insert(u.first, at, unfitHost{name, why})[:min(u.count, maxNamedHosts)]
 	}
-	if more := len(reasons) - maxNamedHosts; more > 0 {
-		reasons = append(reasons[:maxNamedHosts], fmt.Sprintf("%d more do not fit either", more))
+}
+
+func (u *unfitHosts) String() string {
+	var reasons []string
+	for _, h := range u.first {
+		reasons = append(reasons, h.name+" "+h.why)
 	}
-	return strings.Join(reasons, ", "), nil
+	if more := u.count - len(u.first); more > 0 {
+		reasons = append(reasons, fmt.Sprintf("%d more do not fit either", more))
+	}
+	return cmp.Or(strings.Join(reasons, ", "), "there is none")
 }
 
 // withoutGateRules returns the pod without the rules that the scheduling gate may have added. Its successor will not
@@ -149,10 +169,26 @@ func VolumeAffinities(ctx context.Context, c client.Reader, pod *corev1.Pod) ([]
 	return out, nil
 }
 
+// Needs is what a pod and its volumes ask of a host. Their rules are parsed once, because a cluster has thousands of hosts.
+type Needs struct {
+	volumes     []*nodeaffinity.LazyErrorNodeSelector
+	tolerations []corev1.Toleration
+	affinity    nodeaffinity.RequiredNodeAffinity
+}
+
+// NeedsOf returns the needs of a pod whose volumes have these rules.
+func NeedsOf(pod *corev1.Pod, volumes []*corev1.NodeSelector) Needs {
+	needs := Needs{tolerations: pod.Spec.Tolerations, affinity: nodeaffinity.GetRequiredNodeAffinity(pod)}
+	for _, v := range volumes {
+		needs.volumes = append(needs.volumes, nodeaffinity.NewLazyErrorNodeSelector(v))
+	}
+	return needs
+}
+
 // WhyUnfit says why a host itself does not suit the pod.
-func WhyUnfit(n *corev1.Node, pod *corev1.Pod, volumes []*corev1.NodeSelector) string {
-	for _, v := range volumes { // first, because it is the reason that lasts
-		if selector, err := nodeaffinity.NewNodeSelector(v); err != nil || !selector.Match(n) {
+func (needs Needs) WhyUnfit(n *corev1.Node) string {
+	for _, v := range needs.volumes { // first, because it is the reason that lasts
+		if fits, err := v.Match(n); err != nil || !fits {
 			return "cannot use its volume"
 		}
 	}
@@ -162,11 +198,13 @@ func WhyUnfit(n *corev1.Node, pod *corev1.Pod, volumes []*corev1.NodeSelector) s
 	if n.Spec.Unschedulable {
 		return "is cordoned"
 	}
-	hard := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
-	if taint, found := scheduling.FindMatchingUntoleratedTaint(klog.Background(), n.Spec.Taints, pod.Spec.Tolerations, hard, false); found {
-		return "has the taint " + taint.Key
+	for i := range n.Spec.Taints {
+		taint := &n.Spec.Taints[i]
+		if taint.Effect != corev1.TaintEffectPreferNoSchedule && !scheduling.TolerationsTolerateTaint(klog.Background(), needs.tolerations, taint, false) {
+			return "has the taint " + taint.Key
+		}
 	}
-	if fits, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(n); err != nil || !fits {
+	if fits, err := needs.affinity.Match(n); err != nil || !fits {
 		return "does not match the pod's nodeSelector or nodeAffinity"
 	}
 	return ""

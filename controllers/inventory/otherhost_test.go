@@ -5,6 +5,7 @@ package inventory_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -92,6 +93,36 @@ func TestWhyNoOtherHost(t *testing.T) {
 				t.Errorf("%q, %v; want %q", got, err, test.want)
 			}
 		})
+	}
+}
+
+// pinnedAmong returns so many hosts in descending order, and a pod that can run only on its own.
+func pinnedAmong(count int) (inventory.OtherHosts, *corev1.Pod) {
+	var others inventory.OtherHosts
+	for i := range count {
+		others.Nodes = append(others.Nodes, *readyNode(fmt.Sprintf("n%04d", count-i)))
+	}
+	pod := podWithMemory("db-0", "n0002", "1Gi")
+	pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: pod.Spec.NodeName}
+	return others, pod
+}
+
+func TestWhyNoOtherHostNamesTheFirstThree(t *testing.T) {
+	others, pod := pinnedAmong(9)
+	const why = " does not match the pod's nodeSelector or nodeAffinity, "
+	want := "n0001" + why + "n0003" + why + "n0004" + why + "5 more do not fit either"
+	if got, err := others.WhyNone(t.Context(), pod, nil); got != want || err != nil {
+		t.Errorf("%q, %v; want %q", got, err, want)
+	}
+}
+
+// BenchmarkWhyNoOtherHost measures the worst case, in which every host has to be looked at.
+func BenchmarkWhyNoOtherHost(b *testing.B) {
+	others, pod := pinnedAmong(2500)
+	for b.Loop() {
+		if _, err := others.WhyNone(b.Context(), pod, nil); err != nil {
+			b.Fatal(err)
+		}
 	}
 }
 
