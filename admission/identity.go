@@ -12,6 +12,11 @@ const DefaultManager = "holdfast-manager"
 // ManagersLease is the Lease for leader election, in Holdfast's namespace.
 const ManagersLease = "holdfast-manager"
 
+// ManagerLabels returns the labels that select the managers' pods.
+func ManagerLabels() map[string]string {
+	return map[string]string{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "manager"}
+}
+
 // Identity has the accounts that the rules trust. Fields that are not set mean the defaults.
 type Identity struct {
 	// Namespace is the namespace that Holdfast runs in.

@@ -16,6 +16,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -173,7 +174,7 @@ func (d *leaderSelfCheck) otherHostInRecovery(ctx context.Context) (bool, error)
 // readyStandby returns another replica that is ready, on a host without a problem.
 func (d *leaderSelfCheck) readyStandby(ctx context.Context) (string, error) {
 	var pods corev1.PodList
-	if err := d.live.List(ctx, &pods, client.InNamespace(d.namespace), client.MatchingLabels{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "manager"}); err != nil {
+	if err := d.live.List(ctx, &pods, client.InNamespace(d.namespace), client.MatchingLabels(admission.ManagerLabels())); err != nil {
 		return "", fmt.Errorf("list the manager's pods: %w", err)
 	}
 	for i := range pods.Items {

@@ -86,7 +86,7 @@ const (
 )
 
 // managerLabels select the managers' pods. Helm and OLM install them in any namespace, which other operators may share.
-var managerLabels = client.MatchingLabels{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "manager"}
+var managerLabels = client.MatchingLabels(admission.ManagerLabels())
 
 // readLogs returns the logs of the managers, and those of their containers before the last restart.
 func readLogs(ctx context.Context, c *cluster.Cluster) (files []File, missing []string) {

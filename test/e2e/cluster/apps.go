@@ -27,7 +27,7 @@ import (
 )
 
 // managers selects Holdfast's pods.
-var managers = client.MatchingLabels{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "manager"}
+var managers = client.MatchingLabels(admission.ManagerLabels())
 
 // ConditionTrue reports whether a condition is True.
 func ConditionTrue(conditions []metav1.Condition, kind string) bool {
