@@ -11,18 +11,15 @@ package fenceagents
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/hack/pinned"
+	"github.com/holdfast-dev/holdfast/test/lab/debianroot"
 )
 
 const checkout = "../.."
@@ -87,37 +84,9 @@ func readStage(name string) (image, error) {
 }
 
 // build makes the root, unless the cache has one from the same commands.
-func (i *image) build(name string) error {
-	cache, err := pinned.CacheRoot()
-	if err != nil {
-		return err
-	}
-	cache = filepath.Join(cache, "fence-agents", name)
-	i.root = fmt.Sprintf("%s/%.8x", cache, sha256.Sum256(fmt.Append(nil, i.suite, i.commands)))
-	if _, err := os.Stat(i.root); err == nil {
-		return nil
-	}
-	next := cache + "/next"
-	if err := errors.Join(os.RemoveAll(cache), os.MkdirAll(next, 0o755)); err != nil {
-		return err
-	}
-	if err := run(isolated(context.Background(), "debootstrap", "--variant=minbase", i.suite, next)); err != nil {
-		return err
-	}
-	const noServices = `printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d` // as in Debian's images
-	for _, command := range append([]string{noServices}, i.commands...) {
-		if err := run(isolated(context.Background(), "env", "DEBIAN_FRONTEND=noninteractive", "chroot", next, "/bin/sh", "-c", command)); err != nil {
-			return err
-		}
-	}
-	return os.Rename(next, i.root)
-}
-
-// isolated returns a command whose mounts and processes end with it.
-func isolated(ctx context.Context, args ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, args[0], args[1:]...)
-	command.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
-	return command
+func (i *image) build(name string) (err error) {
+	i.root, err = debianroot.Ensure(context.Background(), "fence-agents/"+name, i.suite, i.commands)
+	return err
 }
 
 func run(command *exec.Cmd) error {
@@ -147,7 +116,7 @@ func (c container) command(ctx context.Context, args ...string) *exec.Cmd {
 		script += fmt.Sprintf("mount --bind %q \"$root\"%q\n", source, target)
 	}
 	script += `exec chroot --userspec="$user" "$root" "$@"`
-	command := isolated(ctx, append([]string{"nsenter", "--net=" + c.network, "sh", "-c", script, "sh", c.root, c.user}, args...)...)
+	command := debianroot.Isolated(ctx, append([]string{"nsenter", "--net=" + c.network, "sh", "-c", script, "sh", c.root, c.user}, args...)...)
 	command.Env = append([]string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, c.env...)
 	return command
 }
