@@ -280,6 +280,15 @@ test-compact: deps components ## Lose the hosts of a cluster whose three nodes a
 bench-compact: deps components ## Measure failover on such a cluster, with and without its leaders (root; a quiet machine; 25 minutes).
 	@$(alone) go test -count 1 -timeout 2h -v -run TestSpeed ./test/compact $(TESTFLAGS)
 
+.PHONY: test-cni
+test-cni: deps components ## Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
+	@$(alone) go test -count 1 -timeout 1h -v ./test/cni $(TESTFLAGS)
+
+.PHONY: test-machines
+test-machines: deps components ## Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
+	@hack/debian-packages debootstrap qemu-system-x86 tgt postgresql
+	@$(alone) go test -count 1 -p 1 -timeout 2h -v ./test/machines/... $(TESTFLAGS)
+
 .PHONY: test-cloud
 test-cloud: deps components ## Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
 	@$(alone) go test -count 1 -timeout 90m -v $(TESTFLAGS) ./test/cloud

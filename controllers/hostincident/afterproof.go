@@ -5,7 +5,9 @@ package hostincident
 
 import (
 	"context"
+	"fmt"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
@@ -39,22 +41,30 @@ func (r *round) runAfterProof(ctx context.Context, action plan.Action) {
 // endLease deletes a Lease, unless it has changed since it was read. A standby creates it again at its next try. The
 // right to delete is less than the right to update, with which one could take the lead and keep it.
 func (r *round) endLease(ctx context.Context, name string) {
-	lease, role, may, err := r.Leaders[name], "holdfast-csi-leases", true, error(nil)
-	if key := client.ObjectKeyFromObject(lease); leaders.OfControlPlane(key) {
-		role = leaders.Role
-		may, err = leaders.MayEnd(ctx, r.Client, key)
-	}
-	if may {
-		err = r.Client.Delete(ctx, lease, client.Preconditions{UID: &lease.UID, ResourceVersion: &lease.ResourceVersion})
-	}
-	failure := ""
-	switch {
-	case may && err == nil:
+	failure := r.deleteLease(ctx, r.Leaders[name])
+	if failure == "" {
 		r.event("Normal", "LeaseEnded", "Lease %s of a leader on host %s was ended, so that a standby takes over", name, r.Seen.Host.Node)
-	case err == nil || apierrors.IsForbidden(err):
-		failure = "Holdfast may not end it: bind the ClusterRole " + role + " in namespace " + lease.Namespace
-	default:
-		failure = err.Error()
 	}
 	r.Journal.NoteLease(name, failure, r.Hosts.Now())
+}
+
+// deleteLease deletes a Lease that has not changed since it was read, or says why it did not.
+func (r *round) deleteLease(ctx context.Context, lease *coordinationv1.Lease) (failure string) {
+	const unbound = "Holdfast may not end it: bind the ClusterRole %s in namespace %s"
+	role := "holdfast-csi-leases"
+	if key := client.ObjectKeyFromObject(lease); leaders.OfControlPlane(key) {
+		role = leaders.Role
+		if may, err := leaders.MayEnd(ctx, r.Client, key); err != nil {
+			return err.Error()
+		} else if !may {
+			return fmt.Sprintf(unbound, role, lease.Namespace)
+		}
+	}
+	switch err := r.Client.Delete(ctx, lease, client.Preconditions{UID: &lease.UID, ResourceVersion: &lease.ResourceVersion}); {
+	case apierrors.IsForbidden(err):
+		return fmt.Sprintf(unbound, role, lease.Namespace)
+	case err != nil:
+		return err.Error()
+	}
+	return ""
 }

@@ -32,7 +32,7 @@ func TestLeaderLosesPower(t *testing.T) {
 			if ended := endedLeases(s.failOver(s.host.PowerOff)); !slices.Equal(ended, want) {
 				t.Errorf("Holdfast has ended the Leases %v, want %v", ended, want)
 			}
-			must(t, s.BringBack(s.ctx, s.host))
+			s.Must(s.BringBack(s.Ctx, s.host))
 		})
 	}
 }
@@ -43,46 +43,46 @@ func TestLeaderOfEverythingHangs(t *testing.T) {
 	if s.host.Powered() {
 		t.Error("the ledger has moved, and its host has power")
 	}
-	must(t, s.BringBack(s.ctx, s.host))
+	s.Must(s.BringBack(s.Ctx, s.host))
 }
 
 // TestRoleForCSILeasesEnablesNothing: that role allows the deletion of every Lease in kube-system.
 func TestRoleForCSILeasesEnablesNothing(t *testing.T) {
 	s := newStage(t, false, lab.Scheduler)
 	s.place(s.App, s.host)
-	granted, err := s.AwaitGuard(s.ctx, "a forecast", func(g *v1alpha1.GuardedStatefulApp) bool { return g.Status.IfHostDies != nil })
-	must(t, err)
-	s.kubectl("-n", "kube-system", "delete", "rolebinding", leaders.Role)
-	s.kubectl("-n", "kube-system", "create", "rolebinding", "csi", "--clusterrole=holdfast-csi-leases", "--serviceaccount=holdfast-system:holdfast-manager")
+	granted, err := s.AwaitGuard(s.Ctx, "a forecast", func(g *v1alpha1.GuardedStatefulApp) bool { return g.Status.IfHostDies != nil })
+	s.Must(err)
+	s.Run("-n", "kube-system", "delete", "rolebinding", leaders.Role)
+	s.Run("-n", "kube-system", "create", "rolebinding", "csi", "--clusterrole=holdfast-csi-leases", "--serviceaccount=holdfast-system:holdfast-manager")
 	defer func() {
-		s.kubectl("-n", "kube-system", "delete", "rolebinding", "csi")
-		must(t, s.Apply(s.ctx, []byte(cluster.ControlPlaneRights)))
+		s.Run("-n", "kube-system", "delete", "rolebinding", "csi")
+		s.Must(s.Apply(s.Ctx, []byte(cluster.ControlPlaneRights)))
 	}()
-	_, err = s.AwaitGuard(s.ctx, "a forecast with the Lease's 15 s", func(g *v1alpha1.GuardedStatefulApp) bool {
+	_, err = s.AwaitGuard(s.Ctx, "a forecast with the Lease's 15 s", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return g.Status.IfHostDies.WithinSeconds == granted.Status.IfHostDies.WithinSeconds+15
 	})
-	must(t, err)
+	s.Must(err)
 	if leases := s.failOver(s.host.PowerOff).Status.AfterProof.Leases; len(leases) != 1 || !strings.Contains(leases[0].Message, leaders.Role) {
 		t.Errorf("the Leases are %+v, want one that names the missing role", leases)
 	}
-	must(t, s.BringBack(s.ctx, s.host))
+	s.Must(s.BringBack(s.Ctx, s.host))
 }
 
 func TestKubeletOfTheLeaderDies(t *testing.T) {
 	s := newStage(t, false, allLeaders...)
 	s.place(s.App, s.host)
 	died := mono.Nanoseconds()
-	must(t, s.host.KillKubelet(s.ctx))
+	s.Must(s.host.KillKubelet(s.Ctx))
 	s.awaitIncident("the hold", func(i *v1alpha1.HostIncident) bool { return i.Status.Verdict == "KubeletDown" })
-	_, err := s.AwaitNode(s.ctx, s.host.Name(), "Kubernetes to miss the kubelet", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-	must(t, err)
-	must(t, s.AwaitServed(s.ctx))
-	must(t, s.host.StartKubelet(s.ctx))
-	must(t, s.AwaitNoOpenIncident(s.ctx))
+	_, err := s.AwaitNode(s.Ctx, s.host.Name(), "Kubernetes to miss the kubelet", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
+	s.Must(err)
+	s.Must(s.AwaitServed(s.Ctx))
+	s.Must(s.host.StartKubelet(s.Ctx))
+	s.Must(s.AwaitNoOpenIncident(s.Ctx))
 	s.wantNoPowerLoss(s.host, died)
-	writers, err := s.Writers(s.ctx, died, mono.Nanoseconds())
-	holder, holderErr := s.Lab.LeaseHolder(s.ctx, lab.Scheduler)
-	if must(t, errors.Join(err, holderErr)); len(writers) != 1 || holder != s.host.Name() {
+	writers, err := s.Writers(s.Ctx, died, mono.Nanoseconds())
+	holder, holderErr := s.Lab.LeaseHolder(s.Ctx, lab.Scheduler)
+	if s.Must(errors.Join(err, holderErr)); len(writers) != 1 || holder != s.host.Name() {
 		t.Errorf("the writers were %+v, and the scheduler leads on %q", writers, holder)
 	}
 }
@@ -91,17 +91,17 @@ func TestKubeletOfTheLeaderDies(t *testing.T) {
 func TestColdStart(t *testing.T) {
 	s := newStage(t, false, allLeaders...)
 	s.place(s.App, s.host)
-	must(t, s.host.SetBootTime(time.Minute))
-	defer func() { must(t, s.host.SetBootTime(0)) }()
+	s.Must(s.host.SetBootTime(time.Minute))
+	defer func() { s.Must(s.host.SetBootTime(0)) }()
 	for _, h := range s.Lab.Hosts() {
-		must(t, h.PowerOff(s.ctx))
+		s.Must(h.PowerOff(s.Ctx))
 	}
 	back := mono.Nanoseconds()
 	for _, h := range s.Lab.Hosts() {
-		must(t, h.SwitchOn(s.ctx))
+		s.Must(h.SwitchOn(s.Ctx))
 	}
-	must(t, s.BringBack(s.ctx, s.host))
-	must(t, s.AwaitServed(s.ctx))
+	s.Must(s.BringBack(s.Ctx, s.host))
+	s.Must(s.AwaitServed(s.Ctx))
 	for _, h := range s.Lab.Hosts() {
 		s.wantNoPowerLoss(h, back)
 	}
@@ -111,21 +111,21 @@ func TestColdStart(t *testing.T) {
 func TestEtcdKeepsItsQuorum(t *testing.T) {
 	s := newStage(t, true)
 	s.place(s.App, s.host)
-	must(t, s.PatchGuard(s.ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Fence"}}}`))
+	s.Must(s.PatchGuard(s.Ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Fence"}}}`))
 	off, began := s.other(), mono.Nanoseconds()
-	s.kubectl("cordon", off.Name())
-	must(t, off.PowerOff(s.ctx))
-	pod, err := s.App.AwaitPod(s.ctx, "the ledger", cluster.PodReady)
-	must(t, err)
+	s.Run("cordon", off.Name())
+	s.Must(off.PowerOff(s.Ctx))
+	pod, err := s.App.AwaitPod(s.Ctx, "the ledger", cluster.PodReady)
+	s.Must(err)
 	ledger, err := s.ProcessOf(pod, "ledger")
-	must(t, errors.Join(err, s.host.KillKubelet(s.ctx), ledger.Signal(unix.SIGSTOP)))
+	s.Must(errors.Join(err, s.host.KillKubelet(s.Ctx), ledger.Signal(unix.SIGSTOP)))
 	s.awaitIncident("the refusal", func(i *v1alpha1.HostIncident) bool {
 		return strings.Contains(i.Status.Next, "etcd would lose its quorum")
 	})
 	s.wantNoPowerLoss(s.host, began)
-	must(t, s.PatchGuard(s.ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Hold"}}}`))
-	must(t, errors.Join(ledger.Signal(unix.SIGCONT), s.host.StartKubelet(s.ctx)))
-	s.kubectl("uncordon", off.Name())
-	must(t, s.BringBack(s.ctx, off))
-	must(t, s.AwaitNoOpenIncident(s.ctx))
+	s.Must(s.PatchGuard(s.Ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Hold"}}}`))
+	s.Must(errors.Join(ledger.Signal(unix.SIGCONT), s.host.StartKubelet(s.Ctx)))
+	s.Run("uncordon", off.Name())
+	s.Must(s.BringBack(s.Ctx, off))
+	s.Must(s.AwaitNoOpenIncident(s.Ctx))
 }

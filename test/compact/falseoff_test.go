@@ -28,10 +28,10 @@ func TestFalseOffOfAHostThatIsCutOff(t *testing.T) {
 	incident := s.failOver(func(ctx context.Context) error {
 		return errors.Join(s.host.Cut(ctx, fault.All, fault.Both), s.host.SetBMCMode(ctx, bmc.LieOff))
 	})
-	must(t, old.Wait(s.ctx))
+	s.Must(old.Wait(s.Ctx))
 	t.Logf("Holdfast has ended %v, and the old scheduler has given up", endedLeases(incident))
-	must(t, errors.Join(s.host.PowerOff(s.ctx), s.host.Heal(s.ctx, fault.All, fault.Both), s.host.SetBMCMode(s.ctx, bmc.Clear)))
-	must(t, s.BringBack(s.ctx, s.host))
+	s.Must(errors.Join(s.host.PowerOff(s.Ctx), s.host.Heal(s.Ctx, fault.All, fault.Both), s.host.SetBMCMode(s.Ctx, bmc.Clear)))
+	s.Must(s.BringBack(s.Ctx, s.host))
 }
 
 // TestFalseOffOfAHostThatStillLeads: only the control plane's programs still work, and nobody can see that but in their Leases.
@@ -40,9 +40,9 @@ func TestFalseOffOfAHostThatStillLeads(t *testing.T) {
 	s := newStage(t, false, allLeaders...)
 	incident := s.failOver(func(ctx context.Context) error {
 		agent, err := s.AgentPod(ctx, s.host.Name())
-		must(t, err)
+		s.Must(err)
 		witness, err := s.ProcessOf(agent, "witness")
-		must(t, err)
+		s.Must(err)
 		s.nft("add table inet mute; add chain inet mute in { type filter hook prerouting priority -300; }; " +
 			"add rule inet mute in tcp dport { 10250, 8080, 8081 } drop")
 		return errors.Join(s.host.KillKubelet(ctx), witness.Signal(unix.SIGKILL), s.host.SetBMCMode(ctx, bmc.LieOff))
@@ -53,38 +53,38 @@ func TestFalseOffOfAHostThatStillLeads(t *testing.T) {
 	for _, program := range []string{lab.Scheduler, lab.ControllerManager} {
 		t.Logf("two replicas of %s have led for %s", program, s.leadTwice(program).Round(100*time.Millisecond))
 	}
-	must(t, errors.Join(s.host.PowerOff(s.ctx), s.host.SetBMCMode(s.ctx, bmc.Clear)))
+	s.Must(errors.Join(s.host.PowerOff(s.Ctx), s.host.SetBMCMode(s.Ctx, bmc.Clear)))
 	s.nft("delete table inet mute")
-	must(t, s.BringBack(s.ctx, s.host))
+	s.Must(s.BringBack(s.Ctx, s.host))
 }
 
 // leadTwice deletes the host's Lease until another replica has taken it, and returns how long the old leader runs beside that one.
 func (s *stage) leadTwice(program string) time.Duration {
 	old := s.process(program)
-	must(s.t, await.Every(s.ctx, 100*time.Millisecond, "another leader of "+program, func() (bool, error) {
-		holder, err := s.Lab.LeaseHolder(s.ctx, program)
+	s.Must(await.Every(s.Ctx, 100*time.Millisecond, "another leader of "+program, func() (bool, error) {
+		holder, err := s.Lab.LeaseHolder(s.Ctx, program)
 		if holder == s.host.Name() { // the old leader may be the first to create it again
-			s.kubectl("-n", "kube-system", "delete", "lease", program, "--wait=false")
+			s.Run("-n", "kube-system", "delete", "lease", program, "--wait=false")
 		}
 		return holder != "" && holder != s.host.Name(), err
 	}))
 	taken := time.Now()
-	must(s.t, old.Wait(s.ctx))
+	s.Must(old.Wait(s.Ctx))
 	return time.Since(taken)
 }
 
 func (s *stage) process(service string) process.ID {
-	s.t.Helper()
-	pid, err := s.host.ServicePID(s.ctx, service)
-	must(s.t, err)
+	s.T.Helper()
+	pid, err := s.host.ServicePID(s.Ctx, service)
+	s.Must(err)
 	id, err := process.Find(pid)
-	must(s.t, err)
+	s.Must(err)
 	return id
 }
 
 func (s *stage) nft(commands string) {
-	s.t.Helper()
-	if text, err := exec.CommandContext(s.ctx, "nsenter", "--net="+s.host.NetNS(), "nft", commands).CombinedOutput(); err != nil {
-		s.t.Fatalf("nft: %v: %s", err, text)
+	s.T.Helper()
+	if text, err := exec.CommandContext(s.Ctx, "nsenter", "--net="+s.host.NetNS(), "nft", commands).CombinedOutput(); err != nil {
+		s.T.Fatalf("nft: %v: %s", err, text)
 	}
 }

@@ -37,9 +37,7 @@ var allLeaders = []string{lab.Etcd, lab.ControllerManager, lab.Scheduler}
 
 // stage is the shared cluster, and the host that a test breaks.
 type stage struct {
-	*cluster.Cluster
-	t    *testing.T
-	ctx  context.Context //nolint:containedctx // bounds the test, and lasts for its cleanup
+	*cluster.Stage
 	host *lab.Host
 }
 
@@ -47,34 +45,25 @@ type stage struct {
 // test, the ledger has had one writer and has lost no line.
 func newStage(t *testing.T, withHoldfast bool, leads ...string) *stage {
 	t.Helper()
-	must(t, shared.Use(func(ctx context.Context) (err error) {
+	s := &stage{Stage: shared.Stage(t, 8*time.Minute, func(ctx context.Context) (err error) {
 		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Site: lab.CompactSite, Timings: lab.DefaultTimings,
 			Agents: true, FenceBudget: 50, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
 		return err
-	}))
-	ctx, done := context.WithTimeout(context.Background(), 8*time.Minute)
-	t.Cleanup(done)
-	s := &stage{Cluster: shared.Cluster, t: t, ctx: ctx}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(s.Diagnose(ctx))
-		}
-		ledger, err := s.CheckLedger(ctx)
-		must(t, err)
-		must(t, ledger.Violation())
-	})
-	must(t, s.AwaitAgents(ctx))
-	must(t, s.Scale(ctx, cluster.Replicas))
+	})}
+	t.Cleanup(func() { s.WantOneWriter(s.App) })
+	ctx := s.Ctx
+	s.Must(s.AwaitAgents(ctx))
+	s.Must(s.Scale(ctx, cluster.Replicas))
 	name, err := s.FreeHost(ctx)
-	if must(t, err); withHoldfast {
+	if s.Must(err); withHoldfast {
 		leader, err := s.Leader(ctx)
-		must(t, err)
+		s.Must(err)
 		name = leader.Spec.NodeName
 	}
 	s.host, err = s.Lab.Host(name)
-	must(t, err)
-	must(t, s.host.Lead(ctx, leads...))
-	must(t, s.other().Lead(ctx, slices.DeleteFunc(slices.Clone(allLeaders), func(p string) bool { return slices.Contains(leads, p) })...))
+	s.Must(err)
+	s.Must(s.host.Lead(ctx, leads...))
+	s.Must(s.other().Lead(ctx, slices.DeleteFunc(slices.Clone(allLeaders), func(p string) bool { return slices.Contains(leads, p) })...))
 	return s
 }
 
@@ -85,48 +74,42 @@ func (s *stage) other() *lab.Host {
 
 // place moves an app to a host, and waits until the manager no longer takes the API server for slow after the last test.
 func (s *stage) place(app *cluster.App, on *lab.Host) {
-	s.t.Helper()
-	_, err := s.MoveApps(s.ctx, on.Name(), app)
-	must(s.t, err)
-	must(s.t, s.AwaitReady(s.ctx))
-	must(s.t, await.Every(s.ctx, time.Second, "a short Lease of the managers", func() (bool, error) {
+	s.T.Helper()
+	_, err := s.MoveApps(s.Ctx, on.Name(), app)
+	s.Must(err)
+	s.Must(s.AwaitReady(s.Ctx))
+	s.Must(await.Every(s.Ctx, time.Second, "a short Lease of the managers", func() (bool, error) {
 		var lease coordinationv1.Lease
-		err := s.Client.Get(s.ctx, client.ObjectKey{Namespace: cluster.HoldfastNamespace, Name: admission.ManagersLease}, &lease)
+		err := s.Client.Get(s.Ctx, client.ObjectKey{Namespace: cluster.HoldfastNamespace, Name: admission.ManagersLease}, &lease)
 		return err == nil && *lease.Spec.LeaseDurationSeconds <= 5, nil
 	}))
 }
 
 // failOver puts the ledger on the host, breaks that, and returns the incident once the ledger serves elsewhere.
 func (s *stage) failOver(fault func(context.Context) error) *v1alpha1.HostIncident {
-	s.t.Helper()
+	s.T.Helper()
 	s.place(s.App, s.host)
 	lost := mono.Nanoseconds()
-	must(s.t, fault(s.ctx))
-	ack, err := s.AwaitAckElsewhere(s.ctx, s.host.Name(), lost)
-	must(s.t, err)
-	s.t.Logf("the ledger serves elsewhere after %s", time.Duration(ack.Mono-lost).Round(100*time.Millisecond))
+	s.Must(fault(s.Ctx))
+	ack, err := s.AwaitAckElsewhere(s.Ctx, s.host.Name(), lost)
+	s.Must(err)
+	s.T.Logf("the ledger serves elsewhere after %s", time.Duration(ack.Mono-lost).Round(100*time.Millisecond))
 	return s.awaitIncident("a proof", func(i *v1alpha1.HostIncident) bool { return i.Status.Proof != nil })
 }
 
 func (s *stage) awaitIncident(what string, reached func(*v1alpha1.HostIncident) bool) *v1alpha1.HostIncident {
-	s.t.Helper()
-	incident, err := s.AwaitIncident(s.ctx, s.host.Name(), what, func(i *v1alpha1.HostIncident) bool { return !i.Status.Step.Over() && reached(i) })
-	must(s.t, err)
+	s.T.Helper()
+	incident, err := s.AwaitIncident(s.Ctx, s.host.Name(), what, func(i *v1alpha1.HostIncident) bool { return !i.Status.Step.Over() && reached(i) })
+	s.Must(err)
 	return incident
-}
-
-func (s *stage) kubectl(args ...string) {
-	s.t.Helper()
-	_, err := s.Kubectl(s.ctx, args...)
-	must(s.t, err)
 }
 
 // wantNoPowerLoss fails if a host has lost its power since a moment.
 func (s *stage) wantNoPowerLoss(host *lab.Host, since int64) {
-	s.t.Helper()
+	s.T.Helper()
 	losses, err := s.PowerLosses(host.Name(), since)
-	if must(s.t, err); losses > 0 {
-		s.t.Errorf("%s has lost its power", host.Name())
+	if s.Must(err); losses > 0 {
+		s.T.Errorf("%s has lost its power", host.Name())
 	}
 }
 
@@ -138,11 +121,4 @@ func endedLeases(i *v1alpha1.HostIncident) (names []string) {
 		}
 	}
 	return names
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

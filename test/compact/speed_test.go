@@ -78,15 +78,15 @@ func (s *stage) measure(l loss) map[string]time.Duration {
 	app := s.App
 	if l.withoutHoldfast {
 		var err error
-		app, err = s.StartApp(s.ctx, cluster.AppSpec{Name: "unguarded", Kind: "StatefulSet", Class: "enforcing", Unguarded: true})
-		must(s.t, err)
-		defer func() { must(s.t, app.Remove(s.ctx)) }()
+		app, err = s.StartApp(s.Ctx, cluster.AppSpec{Name: "unguarded", Kind: "StatefulSet", Class: "enforcing", Unguarded: true})
+		s.Must(err)
+		defer func() { s.Must(app.Remove(s.Ctx)) }()
 		s.place(s.App, s.other())
 	}
 	s.place(app, s.host)
-	old, err := app.CurrentPod(s.ctx)
-	must(s.t, err)
-	watching, enough := context.WithCancel(s.ctx)
+	old, err := app.CurrentPod(s.Ctx)
+	s.Must(err)
+	watching, enough := context.WithCancel(s.Ctx)
 	var watches sync.WaitGroup
 	var mu sync.Mutex
 	took, lost := map[string]time.Duration{}, mono.Nanoseconds()
@@ -99,19 +99,19 @@ func (s *stage) measure(l loss) map[string]time.Duration {
 			}
 		})
 	}
-	must(s.t, s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.Ctx))
 	if l.withoutHoldfast {
-		_, err = s.AwaitNode(s.ctx, s.host.Name(), "Kubernetes to miss the host", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-		must(s.t, err)
-		s.kubectl("taint", "node", s.host.Name(), v1alpha1.TaintOutOfService+"=nodeshutdown:NoExecute")
+		_, err = s.AwaitNode(s.Ctx, s.host.Name(), "Kubernetes to miss the host", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
+		s.Must(err)
+		s.Run("taint", "node", s.host.Name(), v1alpha1.TaintOutOfService+"=nodeshutdown:NoExecute")
 	}
-	ack, err := app.AwaitAckElsewhere(s.ctx, s.host.Name(), lost)
+	ack, err := app.AwaitAckElsewhere(s.Ctx, s.host.Name(), lost)
 	enough()
 	watches.Wait()
-	if must(s.t, err); l.withoutHoldfast {
-		s.kubectl("taint", "node", s.host.Name(), v1alpha1.TaintOutOfService+"-")
+	if s.Must(err); l.withoutHoldfast {
+		s.Run("taint", "node", s.host.Name(), v1alpha1.TaintOutOfService+"-")
 	}
-	must(s.t, s.BringBack(s.ctx, s.host))
+	s.Must(s.BringBack(s.Ctx, s.host))
 	took["serves"] = time.Duration(ack.Mono - lost).Round(10 * time.Millisecond)
 	return took
 }

@@ -59,11 +59,14 @@ func (h *Host) Boot() error {
 // booting reports whether the host has power and its PID 1 does not answer yet.
 func (h *Host) booting() bool {
 	_, err := os.Stat(h.socket()) // PID 1 creates it
-	return h.Powered() && errors.Is(err, os.ErrNotExist)
+	return h.Powered() && !h.entry.Guest && errors.Is(err, os.ErrNotExist)
 }
 
-// bootingError returns an error if the host is still booting, because commands on it are not possible yet.
-func (h *Host) bootingError() error {
+// initError says why a host with power takes no commands by way of its PID 1, if it does not.
+func (h *Host) initError() error {
+	if h.entry.Guest {
+		return fmt.Errorf("%s is a virtual machine, whose PID 1 is systemd: run the command through Host.Guest", h.entry.Name)
+	}
 	if !h.booting() {
 		return nil
 	}
@@ -72,6 +75,9 @@ func (h *Host) bootingError() error {
 
 // awaitBoot waits until PID 1 of a host that was switched on answers.
 func (h *Host) awaitBoot(ctx context.Context) error {
+	if h.entry.Guest {
+		return h.awaitGuestBoot(ctx)
+	}
 	wait, err := h.bootTime()
 	if err != nil {
 		return err

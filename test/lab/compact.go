@@ -58,8 +58,8 @@ func (h *Host) controlPlaneServices() []hostinit.Service {
 	local := "--master=https://" + net.JoinHostPort(h.Address(), strconv.Itoa(apiPort))
 	return []hostinit.Service{
 		{Name: Etcd, Args: etcdArgs(h.Name(), "/var/lib/etcd", peers)},
-		{Name: "kube-apiserver", Args: l.apiServerArgs(h.entry.Number, h.Address(), l.certificates)},
-		{Name: ControllerManager, Args: append(l.controllerManagerArgs(l.certificates), local, lookUpLater)},
+		{Name: "kube-apiserver", Args: l.apiServerArgs(h.entry.Number, h.Address())},
+		{Name: ControllerManager, Args: append(l.controllerManagerArgs(), local, lookUpLater)},
 		{Name: Scheduler, Args: append(l.schedulerArgs(), local, lookUpLater)},
 	}
 }
@@ -86,7 +86,7 @@ listen api
 `
 
 // startBalancer starts HAProxy where the API server of another site is, and waits for the hosts' API servers behind it.
-func (l *Lab) startBalancer(ctx context.Context, _ certificates) error {
+func (l *Lab) startBalancer(ctx context.Context) error {
 	config := fmt.Sprintf(balancerConfig, apiAddress(1), apiPort)
 	for _, h := range l.Members() {
 		config += fmt.Sprintf("  server %s %s:%d\n", h.Name(), h.Address(), apiPort)

@@ -41,20 +41,20 @@ func etcdArgs(name, dir string, peers map[string]string) []string {
 	}
 }
 
-func (l *Lab) apiServerArgs(n int, address string, ids certificates) []string {
+func (l *Lab) apiServerArgs(n int, address string) []string {
 	args := []string{
 		"kube-apiserver",
 		"--etcd-servers=" + etcdURL,
 		"--bind-address=" + address, "--advertise-address=" + address, "--secure-port=" + strconv.Itoa(apiPort),
-		"--tls-cert-file=" + ids.apiServer.Cert, "--tls-private-key-file=" + ids.apiServer.Key,
-		"--client-ca-file=" + ids.ca.Cert,
-		"--kubelet-certificate-authority=" + ids.ca.Cert,
-		"--kubelet-client-certificate=" + ids.kubeletClient.Cert, "--kubelet-client-key=" + ids.kubeletClient.Key,
+		"--tls-cert-file=" + l.certificates.apiServer.Cert, "--tls-private-key-file=" + l.certificates.apiServer.Key,
+		"--client-ca-file=" + l.certificates.ca.Cert,
+		"--kubelet-certificate-authority=" + l.certificates.ca.Cert,
+		"--kubelet-client-certificate=" + l.certificates.kubeletClient.Cert, "--kubelet-client-key=" + l.certificates.kubeletClient.Key,
 		"--kubelet-preferred-address-types=InternalIP",
 		"--service-cluster-ip-range=" + serviceRange,
 		"--service-account-issuer=https://kubernetes.default.svc",
-		"--service-account-key-file=" + ids.serviceAccounts.Cert,
-		"--service-account-signing-key-file=" + ids.serviceAccounts.Key,
+		"--service-account-key-file=" + l.certificates.serviceAccounts.Cert,
+		"--service-account-signing-key-file=" + l.certificates.serviceAccounts.Key,
 		"--authorization-mode=Node,RBAC",
 		"--enable-admission-plugins=NodeRestriction",
 		// The control plane has no kube-proxy, so webhooks are called at their pods' addresses.
@@ -71,15 +71,15 @@ func (l *Lab) apiServerArgs(n int, address string, ids certificates) []string {
 	return args
 }
 
-func (l *Lab) controllerManagerArgs(ids certificates) []string {
+func (l *Lab) controllerManagerArgs() []string {
 	kubeconfig := l.path("pki", "kube-controller-manager.kubeconfig")
 	args := []string{
 		"kube-controller-manager",
 		"--kubeconfig=" + kubeconfig, "--authentication-kubeconfig=" + kubeconfig, "--authorization-kubeconfig=" + kubeconfig,
 		"--use-service-account-credentials=true",
-		"--service-account-private-key-file=" + ids.serviceAccounts.Key,
-		"--root-ca-file=" + ids.ca.Cert,
-		"--cluster-signing-cert-file=" + ids.ca.Cert, "--cluster-signing-key-file=" + ids.ca.Key,
+		"--service-account-private-key-file=" + l.certificates.serviceAccounts.Key,
+		"--root-ca-file=" + l.certificates.ca.Cert,
+		"--cluster-signing-cert-file=" + l.certificates.ca.Cert, "--cluster-signing-key-file=" + l.certificates.ca.Key,
 		"--leader-elect=" + strconv.FormatBool(l.compact()),
 		"--bind-address=127.0.0.1",
 		"--profiling=false",

@@ -80,6 +80,9 @@ func (l *Lab) clients() []pki.Subject {
 	if l.has(CephClass) {
 		subjects = append(subjects, pki.Subject{File: "csi-addons", User: "lab:csi-addons", Groups: []string{"system:masters"}})
 	}
+	if l.kubeRouter() {
+		subjects = append(subjects, pki.Subject{File: "kube-router", User: kubeRouterUser})
+	}
 	if l.cloud() {
 		subjects = append(subjects, owners()...)
 	}

@@ -109,6 +109,9 @@ func (h *Host) Hang(ctx context.Context, kind HangKind) error {
 	}
 	record := fault.Record{Fault: faultHang, Target: h.Name(), Args: map[string]string{"kind": string(kind)}}
 	return h.locked(ctx, func(ctx context.Context) error {
+		if h.entry.Guest && h.Powered() && kind == HangDead {
+			return h.lab.faults().Apply(record, func() error { return h.Guest().Pause(ctx) })
+		}
 		if _, err := h.InitPID(); err != nil {
 			return err
 		}
@@ -138,6 +141,9 @@ func (h *Host) EndHang(ctx context.Context) error {
 func (h *Host) endHang(ctx context.Context) error {
 	if !h.Powered() || h.booting() {
 		return nil // its link stays down until it has booted
+	}
+	if h.entry.Guest {
+		return h.Guest().Resume(ctx)
 	}
 	freezer, err := fault.NewFreezer(h.CgroupPaths())
 	if err != nil {

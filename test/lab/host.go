@@ -104,7 +104,7 @@ func (h *Host) InitPID() (int, error) {
 	if !id.Alive() {
 		return 0, h.offError()
 	}
-	return id.PID, h.bootingError()
+	return id.PID, h.initError()
 }
 
 // init returns the host's last PID 1.
@@ -220,6 +220,9 @@ func (h *Host) powerOn(ctx context.Context) error {
 	if err := os.WriteFile(h.path("boot-id"), []byte(newBootID()+"\n"), 0o644); err != nil {
 		return err
 	}
+	if h.entry.Guest {
+		return h.startGuest(ctx)
+	}
 	// The new process sets the link up itself: the kernel answers from then on, and a real machine does not answer
 	// while its BMC reads Off.
 	if _, err := h.lab.Spawn(ctx, Process{
@@ -282,6 +285,9 @@ func (h *Host) switchKubelet(ctx context.Context, op string, running bool) error
 	if !h.Powered() {
 		return h.offError()
 	}
+	if h.entry.Guest {
+		return h.switchGuestKubelet(ctx, running)
+	}
 	if _, err := h.ask(ctx, hostinit.Request{Op: op}); err != nil {
 		return err
 	}
@@ -295,7 +301,7 @@ func (h *Host) switchKubelet(ctx context.Context, op string, running bool) error
 
 // ask sends a request to the host's PID 1.
 func (h *Host) ask(ctx context.Context, request hostinit.Request) (hostinit.Status, error) {
-	if err := h.bootingError(); err != nil {
+	if err := h.initError(); err != nil {
 		return hostinit.Status{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)

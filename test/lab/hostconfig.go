@@ -113,7 +113,10 @@ func (h *Host) services() []hostinit.Service {
 		},
 	}
 	services = append(h.controlPlaneServices(), services...)
-	if !h.lab.state.Storage {
+	if h.lab.kubeRouter() {
+		services = append(services, h.kubeRouterService())
+	}
+	if !h.lab.state.Storage || h.entry.Guest {
 		return services
 	}
 	for _, class := range h.lab.Classes() {
@@ -159,6 +162,9 @@ func (h *Host) kubeletConfig() map[string]any {
 		"shutdownGracePeriod":             "10s",
 		"shutdownGracePeriodCriticalPods": "2s",
 	}
+	if h.entry.Guest {
+		maps.Copy(config, guestKubeletSettings())
+	}
 	if h.lab.AddOns() {
 		config["clusterDNS"], config["clusterDomain"] = []string{clientAddress}, clusterdns.Domain
 	}
@@ -196,6 +202,9 @@ func (l *Lab) proxyConfig(node, address string) map[string]any {
 }
 
 func (h *Host) networkConfig() map[string]any {
+	if h.lab.kubeRouter() {
+		return kubeRouterNetwork()
+	}
 	return map[string]any{
 		"cniVersion": "1.0.0", "name": "lab",
 		"plugins": []map[string]any{{"type": "ptp", "ipMasq": false, "ipam": h.podAddresses()}},
@@ -232,8 +241,8 @@ oom_score = -999
       runtime_type = "io.containerd.runc.v2"
       [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc.options]
         BinaryName = %q
-        SystemdCgroup = false
-`, containerdSocket, snapshotter(h.lab.dir), pauseImage, h.lab.path(registriesDir), h.lab.path("bin"), h.path("etc/net.d"), h.lab.program("runc"))
+        SystemdCgroup = %t
+`, containerdSocket, snapshotter(h.lab.dir), pauseImage, h.lab.path(registriesDir), h.lab.path("bin"), h.path("etc/net.d"), h.lab.program("runc"), h.entry.Guest)
 }
 
 // snapshotter returns the snapshotter with plain copies where overlays cannot be stacked, as inside a container.

@@ -45,11 +45,20 @@ func (l *Lab) LoadImage(ctx context.Context, tar string) error {
 			continue // the host loads all images when it boots
 		}
 		imports.Go(func() error {
-			if _, err := hostinit.Ask(ctx, h.socket(), hostinit.Request{Op: "load-image", Image: kept}); err != nil {
+			if err := h.loadImage(ctx, kept); err != nil {
 				return fmt.Errorf("image %s into %s: %w", name, h.entry.Name, err)
 			}
 			return nil
 		})
 	}
 	return imports.Wait()
+}
+
+func (h *Host) loadImage(ctx context.Context, tar string) (err error) {
+	if h.entry.Guest {
+		_, err = h.Guest().Run(ctx, loadImages)
+	} else {
+		_, err = hostinit.Ask(ctx, h.socket(), hostinit.Request{Op: "load-image", Image: tar})
+	}
+	return err
 }

@@ -32,6 +32,8 @@ type endpoint struct {
 	// services reports whether kube-proxy runs here. The kernel routes a packet before kube-proxy's rules send it to a
 	// pod, so it needs some route to the addresses of Services.
 	services bool
+	// guest reports whether a virtual machine has the addresses and routes, instead of the namespace.
+	guest bool
 }
 
 // endpoints returns all namespaces except the fabric's.
@@ -47,7 +49,7 @@ func (l *Lab) endpoints() []endpoint {
 	hosts := make([]endpoint, 0, len(l.state.Hosts))
 	for _, h := range l.slots() {
 		bmcs.addresses = append(bmcs.addresses, h.BMCAddress())
-		hosts = append(hosts, endpoint{name: h.Name(), services: true, addresses: h.addresses(), settings: map[string]string{
+		hosts = append(hosts, endpoint{name: h.Name(), services: true, guest: h.entry.Guest, addresses: h.addresses(), settings: map[string]string{
 			"ipv4/ip_forward": "1",
 			// Replies to a pod may leave through another link than its packets arrived on.
 			"ipv4/conf/all/rp_filter":     "0",
@@ -123,6 +125,9 @@ func (l *Lab) connectEndpoint(fabric *netlink.Handle, bridge netlink.Link, p end
 	}
 	if err := fabric.LinkSetUp(veth); err != nil {
 		return err
+	}
+	if p.guest {
+		return l.connectGuest(p.name)
 	}
 	if err := l.configureAddresses(handle, p); err != nil {
 		return err
@@ -257,5 +262,5 @@ func (l *Lab) cleanNetwork(host string) error {
 	if err := handle.ConntrackTableFlush(netlink.ConntrackTable); err != nil {
 		return fmt.Errorf("remove tracked connections: %w", err)
 	}
-	return l.dropProxyTables(host)
+	return errors.Join(l.dropProxyTables(host), l.cleanKubeRouter(host, handle))
 }

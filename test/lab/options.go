@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/test/lab/components"
@@ -41,6 +42,8 @@ const (
 	CloudSite Site = "cloud"
 	// CompactSite has three hosts that also run the control plane, behind a balancer.
 	CompactSite Site = "compact"
+	// KubeRouterSite has the pod network of kube-router, which enforces NetworkPolicies.
+	KubeRouterSite Site = "kube-router"
 )
 
 // DefaultName is the name of the lab if none is given.
@@ -58,12 +61,14 @@ type Options struct {
 	Name string
 	// Hosts is the number of hosts with a kubelet, 1 to 50. Default 3.
 	Hosts int
+	// Guests is how many of the last hosts are virtual machines under QEMU. The first time, Debian is installed for them.
+	Guests int
 	// APIServers is the number of API servers, which share one etcd, 1 or 2. Default 1.
 	APIServers int
 	// Kubernetes is a version that components.Releases has, such as "1.35". Default: the newest.
 	Kubernetes string
 	Timings    Timings
-	// Site is plain, hardened, cloud or compact. Default plain.
+	// Site is plain, hardened, cloud, compact or kube-router. Default plain.
 	Site Site
 	// Snapshots adds VolumeSnapshots, with their real controllers. The first time, these are built.
 	Snapshots bool
@@ -111,8 +116,10 @@ func (o Options) complete() (Options, error) {
 		return o, fmt.Errorf("apiservers %d: use 1 or 2", o.APIServers)
 	case o.Timings != DefaultTimings && o.Timings != FastTimings:
 		return o, fmt.Errorf("timings %q: use default or fast", o.Timings)
-	case o.Site != PlainSite && o.Site != HardenedSite && o.Site != CloudSite && o.Site != CompactSite:
-		return o, fmt.Errorf("site %q: use plain, hardened, cloud or compact", o.Site)
+	case !slices.Contains([]Site{PlainSite, HardenedSite, CloudSite, CompactSite, KubeRouterSite}, o.Site):
+		return o, fmt.Errorf("site %q: use plain, hardened, cloud, compact or kube-router", o.Site)
+	case o.Guests < 0 || o.Guests > o.Hosts || o.Guests > 0 && o.Site != PlainSite:
+		return o, fmt.Errorf("guests %d: use 0 to %d, and the site plain", o.Guests, o.Hosts)
 	case o.Site == CompactSite && (o.Hosts < members || o.APIServers != 1):
 		return o, fmt.Errorf("site compact has its API servers on the first %d hosts: use at least as many hosts, and leave out apiservers", members)
 	}

@@ -28,13 +28,8 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	if l.has(CephClass) {
-		if err := installDebian(ctx, o.Root, "ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse"); err != nil {
-			return err
-		}
-	}
-	if l.compact() {
-		if err := installDebian(ctx, o.Root, "haproxy"); err != nil {
+	if packages := l.debianPackages(o); len(packages) > 0 {
+		if err := installDebian(ctx, o.Root, packages...); err != nil {
 			return err
 		}
 	}
@@ -47,6 +42,9 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	}
 	if l.cloud() {
 		specs = append(specs, components.CloudSpec())
+	}
+	if l.kubeRouter() {
+		specs = append(specs, components.KubeRouterSpecs()...)
 	}
 	paths, err := pinned.Ensure(ctx, o.Root, specs, o.Progress)
 	if err != nil {
@@ -70,6 +68,23 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 		return err
 	}
 	return l.buildStorage(ctx, o.Root)
+}
+
+// debianPackages returns the packages that only some labs need.
+func (l *Lab) debianPackages(o Options) (packages []string) {
+	if l.has(CephClass) {
+		packages = append(packages, "ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse")
+	}
+	if l.compact() {
+		packages = append(packages, "haproxy")
+	}
+	if l.kubeRouter() {
+		packages = append(packages, "iptables", "ipset", "iproute2")
+	}
+	if o.Guests > 0 {
+		packages = append(packages, "debootstrap", "qemu-system-x86")
+	}
+	return packages
 }
 
 // installDebian installs Debian's packages, if they are missing.

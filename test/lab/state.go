@@ -58,6 +58,7 @@ type hostEntry struct {
 	Name      string `json:"name"`
 	Number    int    `json:"number"`
 	MachineID string `json:"machineID"`
+	Guest     bool   `json:"guest,omitempty"`
 }
 
 // Lab is a lab that Up created, in this process or another.

@@ -105,7 +105,7 @@ func (l *Lab) describe(o Options) error {
 		names = min(o.Hosts+spareHosts, maxHosts)
 	}
 	for n := 1; n <= names; n++ {
-		l.state.Hosts = append(l.state.Hosts, hostEntry{Name: hostName(n), Number: n, MachineID: newMachineID()})
+		l.state.Hosts = append(l.state.Hosts, hostEntry{Name: hostName(n), Number: n, MachineID: newMachineID(), Guest: o.Guests > 0 && n > o.Hosts-o.Guests})
 	}
 	for _, dir := range []string{"bin", "pki", "logs", "audit", "hosts", "bmc", "array", "events", "images"} {
 		if err := os.Mkdir(l.path(dir), 0o755); err != nil {
@@ -126,25 +126,23 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 	if err := l.step("programs", func() error { return l.installPrograms(ctx, o) }); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, upTimeout)
+	ctx, cancel := context.WithTimeout(ctx, upTimeout+time.Duration(o.Guests)*guestUpTimeout)
 	defer cancel()
 	if err := l.step("network", l.prepareMachine); err != nil {
 		return err
 	}
-	var ids certificates
 	err := l.step("certificates and access", func() (err error) {
-		ids, err = l.setUpAccess(ctx)
+		l.certificates, err = l.setUpAccess(ctx)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	l.certificates = ids
 	// Hosts boot while the control plane starts, because kubelets retry.
 	parts, ctxParts := errgroup.WithContext(ctx)
 	parts.Go(func() error { return l.step("storage array", func() error { return l.startArray(ctxParts) }) })
 	parts.Go(func() error {
-		return l.step("control plane", func() error { return l.startControlPlane(ctxParts, ids) })
+		return l.step("control plane", func() error { return l.startControlPlane(ctxParts) })
 	})
 	parts.Go(func() error { return l.step("hosts have power", func() error { return l.bootHosts(ctxParts) }) })
 	if l.has(CephClass) {
@@ -168,6 +166,11 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 	}
 	if err := l.step("nodes are Ready", func() error { return l.awaitNodes(ctx) }); err != nil {
 		return err
+	}
+	if l.kubeRouter() {
+		if err := l.step("kube-router", func() error { return l.startKubeRouter(ctx) }); err != nil {
+			return err
+		}
 	}
 	if err := l.labelMembers(ctx); err != nil {
 		return err
@@ -277,13 +280,13 @@ func (l *Lab) startForwarder(ctx context.Context, name string, listener *net.TCP
 }
 
 // startOutside starts a control plane that no host has a part of.
-func (l *Lab) startOutside(ctx context.Context, ids certificates) error {
+func (l *Lab) startOutside(ctx context.Context) error {
 	if _, err := l.spawnControl(ctx, "etcd", etcdArgs("lab", l.path("etcd"), map[string]string{"lab": "127.0.0.1"})); err != nil {
 		return err
 	}
 	for n := range l.state.APIServers {
 		name := fmt.Sprintf("kube-apiserver-%d", n+1)
-		id, err := l.spawnControl(ctx, name, l.apiServerArgs(n+1, apiAddress(n+1), ids))
+		id, err := l.spawnControl(ctx, name, l.apiServerArgs(n+1, apiAddress(n+1)))
 		if err != nil {
 			return err
 		}
@@ -291,7 +294,7 @@ func (l *Lab) startOutside(ctx context.Context, ids certificates) error {
 			return err
 		}
 	}
-	for _, args := range [][]string{l.controllerManagerArgs(ids), l.schedulerArgs()} {
+	for _, args := range [][]string{l.controllerManagerArgs(), l.schedulerArgs()} {
 		if _, err := l.spawnControl(ctx, args[0], args); err != nil {
 			return err
 		}
@@ -299,12 +302,12 @@ func (l *Lab) startOutside(ctx context.Context, ids certificates) error {
 	return nil
 }
 
-func (l *Lab) startControlPlane(ctx context.Context, ids certificates) error {
+func (l *Lab) startControlPlane(ctx context.Context) error {
 	start := l.startOutside
 	if l.compact() {
 		start = l.startBalancer
 	}
-	if err := start(ctx, ids); err != nil {
+	if err := start(ctx); err != nil {
 		return err
 	}
 	client, err := l.Client()
@@ -360,6 +363,11 @@ func (l *Lab) bootHosts(ctx context.Context) error {
 	for _, h := range l.Hosts() {
 		if err := h.configure(); err != nil {
 			return err
+		}
+		if h.entry.Guest {
+			if err := h.installGuest(ctx); err != nil {
+				return fmt.Errorf("install %s: %w", h.Name(), err)
+			}
 		}
 		boots.Go(func() error { return h.PowerOn(ctx) })
 	}

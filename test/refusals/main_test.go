@@ -30,25 +30,9 @@ func TestMain(m *testing.M) {
 	os.Exit(shared.Run("refusals", m.Run))
 }
 
-// sharedCluster returns the cluster of all tests. Each test leaves it healthy.
-func sharedCluster(t *testing.T) *cluster.Cluster {
-	t.Helper()
-	must(t, shared.Use(func(ctx context.Context) (err error) {
-		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Timings: lab.Timings(*timings), Agents: *agents,
-			FenceBudget: 50, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
-		return err
-	}))
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(shared.Diagnose(context.Background()))
-		}
-	})
-	return shared.Cluster
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+// setUp makes the cluster of all tests. Each test leaves it healthy.
+func setUp(ctx context.Context) (err error) {
+	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Timings: lab.Timings(*timings), Agents: *agents,
+		FenceBudget: 50, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
+	return err
 }

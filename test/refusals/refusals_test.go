@@ -55,9 +55,9 @@ func TestRefusedPod(t *testing.T) {
 
 // awaitRefusal waits until an update of the pod is refused with a message that has these words.
 func (s *stage) awaitRefusal(pod, words string) {
-	s.t.Helper()
-	must(s.t, await.Every(s.ctx, time.Second, "the refusal of "+pod+" by "+words, func() (bool, error) {
-		out, _ := s.Kubectl(s.ctx, "label", "--dry-run=server", "-n", cluster.Namespace, "pod/"+pod, "tried=yes")
+	s.T.Helper()
+	s.Must(await.Every(s.Ctx, time.Second, "the refusal of "+pod+" by "+words, func() (bool, error) {
+		out, _ := s.Kubectl(s.Ctx, "label", "--dry-run=server", "-n", cluster.Namespace, "pod/"+pod, "tried=yes")
 		return strings.Contains(out, words), nil
 	}))
 }
@@ -107,33 +107,33 @@ func TestWebhookDiesWithTheHost(t *testing.T) {
 	authority := s.loadWebhookImage()
 	s.apply(fmt.Sprintf(guardian, cluster.Prefer(s.host, s.Lab.Hosts()), base64.StdEncoding.EncodeToString(authority)),
 		"validatingwebhookconfiguration/guardian", "namespace/policy-system")
-	_, err := s.AwaitAnyPod(s.ctx, "the webhook's server beside the ledger", func(p *corev1.Pod) bool {
+	_, err := s.AwaitAnyPod(s.Ctx, "the webhook's server beside the ledger", func(p *corev1.Pod) bool {
 		return p.Labels["app"] == "guardian" && p.Spec.NodeName == s.host.Name() && cluster.PodReady(p)
 	})
-	must(t, err)
-	_, err = s.AwaitGuard(s.ctx, "a finding that names the webhook", func(g *v1alpha1.GuardedStatefulApp) bool {
+	s.Must(err)
+	_, err = s.AwaitGuard(s.Ctx, "a finding that names the webhook", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return strings.Contains(fmt.Sprint(g.Status.Findings), "guardian.example.org")
 	})
-	must(t, err)
+	s.Must(err)
 	s.awaitMove(s.App, s.cutPower(), 3*time.Minute)
-	_, err = s.AwaitIncident(s.ctx, s.host.Name(), "an incident that nothing blocks", func(i *v1alpha1.HostIncident) bool {
+	_, err = s.AwaitIncident(s.Ctx, s.host.Name(), "an incident that nothing blocks", func(i *v1alpha1.HostIncident) bool {
 		return !i.Status.Step.Over() && meta.IsStatusConditionFalse(i.Status.Conditions, v1alpha1.ConditionBlocked)
 	})
-	must(t, err)
+	s.Must(err)
 }
 
 // loadWebhookImage returns the authority of the server's certificate.
 func (s *stage) loadWebhookImage() (authority []byte) {
-	s.t.Helper()
-	dir := s.t.TempDir()
+	s.T.Helper()
+	dir := s.T.TempDir()
 	program, crt, key, tar := filepath.Join(dir, "webhook"), filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"), filepath.Join(dir, "webhook.tar")
 	chain, private, err := cert.GenerateSelfSignedCertKey("guardian.policy-system.svc", nil, nil)
-	must(s.t, errors.Join(err, os.WriteFile(crt, chain, 0o600), os.WriteFile(key, private, 0o600),
-		gobuild.Program(s.ctx, s.Lab.Root(), "./test/refusals/webhook", program)))
+	s.Must(errors.Join(err, os.WriteFile(crt, chain, 0o600), os.WriteFile(key, private, 0o600),
+		gobuild.Program(s.Ctx, s.Lab.Root(), "./test/refusals/webhook", program)))
 	image := mkimage.Image{Reference: "holdfast.dev/lab/webhook:dev", Entrypoint: []string{"/webhook"}, Files: []mkimage.File{
 		{Source: program, Target: "/webhook", Mode: 0o755}, {Source: crt, Target: "/tls.crt", Mode: 0o644}, {Source: key, Target: "/tls.key", Mode: 0o600}}}
-	must(s.t, image.WriteFile(tar))
-	must(s.t, s.Lab.LoadImage(s.ctx, tar))
+	s.Must(image.WriteFile(tar))
+	s.Must(s.Lab.LoadImage(s.Ctx, tar))
 	return chain
 }
 
@@ -141,15 +141,15 @@ func (s *stage) loadWebhookImage() (authority []byte) {
 func TestTaintMovesThePod(t *testing.T) {
 	s, _ := newStage(t)
 	taint := func(as string) {
-		_, err := s.Kubectl(s.ctx, "taint", "node", s.host.Name(), as)
-		must(t, err)
+		_, err := s.Kubectl(s.Ctx, "taint", "node", s.host.Name(), as)
+		s.Must(err)
 	}
 	tainted := mono.Nanoseconds()
 	taint("example.org/retired:NoExecute")
 	defer taint("example.org/retired-")
 	s.awaitMove(s.App, tainted, time.Minute)
-	open, err := s.OpenIncidents(s.ctx)
-	if must(t, err); len(open) > 0 {
+	open, err := s.OpenIncidents(s.Ctx)
+	if s.Must(err); len(open) > 0 {
 		t.Errorf("the move has opened the incident %s", open[0].Name)
 	}
 }

@@ -17,7 +17,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
-	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/netns"
 )
 
@@ -29,33 +28,33 @@ func TestSlowWrites(t *testing.T) { loseHostOnSlowAPI(t, admissionv1.OperationAl
 
 func loseHostOnSlowAPI(t *testing.T, delayed admissionv1.OperationType, seconds int32, servesWithin time.Duration) {
 	s, _ := newStage(t)
-	before := managersLease(t, s.Cluster)
-	webhook := hangingWebhook(t, s.host, delayed, seconds)
-	must(t, s.Client.Create(s.ctx, webhook))
-	t.Cleanup(func() { must(t, s.Client.Delete(s.ctx, webhook)) })
+	before := s.managersLease()
+	webhook := s.hangingWebhook(delayed, seconds)
+	s.Must(s.Client.Create(s.Ctx, webhook))
+	t.Cleanup(func() { s.Must(s.Client.Delete(s.Ctx, webhook)) })
 	lost := s.cutPower()
 	s.awaitMove(s.App, lost, servesWithin)
 
-	must(t, s.BringBack(s.ctx, s.host))
+	s.Must(s.BringBack(s.Ctx, s.host))
 	t.Logf("the host is back in service after %s", elapsed(lost).Round(time.Second))
-	after := managersLease(t, s.Cluster)
+	after := s.managersLease()
 	if changes := *after.LeaseTransitions - *before.LeaseTransitions; changes > 1 || *after.LeaseDurationSeconds <= 2*seconds {
 		t.Errorf("the leader has changed %d times, and its Lease lasts %d s", changes, *after.LeaseDurationSeconds)
 	}
 }
 
-func managersLease(t *testing.T, c *cluster.Cluster) coordinationv1.LeaseSpec {
+func (s *stage) managersLease() coordinationv1.LeaseSpec {
 	var lease coordinationv1.Lease
-	must(t, c.Client.Get(t.Context(), client.ObjectKey{Namespace: cluster.HoldfastNamespace, Name: admission.ManagersLease}, &lease))
+	s.Must(s.Client.Get(s.Ctx, client.ObjectKey{Namespace: cluster.HoldfastNamespace, Name: admission.ManagersLease}, &lease))
 	return lease.Spec
 }
 
 // hangingWebhook returns a webhook for all resources that fails open. Its server never answers, and listens beside the BMCs,
 // so that the delay is the same whatever becomes of the host.
-func hangingWebhook(t *testing.T, host *lab.Host, on admissionv1.OperationType, seconds int32) client.Object {
-	listener, err := netns.Listen(host.BMC().NetNS, "tcp", net.JoinHostPort(host.BMCAddress(), "0"))
-	must(t, err)
-	t.Cleanup(func() { must(t, listener.Close()) })
+func (s *stage) hangingWebhook(on admissionv1.OperationType, seconds int32) client.Object {
+	listener, err := netns.Listen(s.host.BMC().NetNS, "tcp", net.JoinHostPort(s.host.BMCAddress(), "0"))
+	s.Must(err)
+	s.T.Cleanup(func() { s.Must(listener.Close()) })
 	everything := admissionv1.Rule{APIGroups: []string{"*"}, APIVersions: []string{"*"}, Resources: []string{"*/*"}}
 	return &admissionv1.ValidatingWebhookConfiguration{
 		ObjectMeta: metav1.ObjectMeta{Name: "hanging"},

@@ -17,9 +17,7 @@ import (
 
 // stage is the shared cluster with the ledger on a host that has no manager.
 type stage struct {
-	*cluster.Cluster
-	t    *testing.T
-	ctx  context.Context //nolint:containedctx // bounds the test, and lasts for its cleanup
+	*cluster.Stage
 	host *lab.Host
 }
 
@@ -27,34 +25,31 @@ type stage struct {
 // apps are gone, and no ledger has had two writers or lost a line.
 func newStage(t *testing.T, further ...cluster.AppSpec) (*stage, []*cluster.App) {
 	t.Helper()
-	ctx, done := context.WithTimeout(context.Background(), 15*time.Minute)
-	t.Cleanup(done)
-	s := &stage{Cluster: sharedCluster(t), t: t, ctx: ctx}
+	s := &stage{Stage: shared.Stage(t, 15*time.Minute, setUp)}
+	ctx := s.Ctx
 	name, err := s.FreeHost(ctx)
-	must(t, err)
+	s.Must(err)
 	s.host, err = s.Lab.Host(name)
-	must(t, err)
+	s.Must(err)
 	apps := []*cluster.App{s.App}
 	for _, spec := range further {
 		app, err := s.StartApp(ctx, spec)
-		must(t, err)
+		s.Must(err)
 		apps = append(apps, app)
 	}
 	_, err = s.MoveApps(ctx, name, apps...)
-	must(t, err)
+	s.Must(err)
 	for _, app := range apps {
-		must(t, app.AwaitReady(ctx))
+		s.Must(app.AwaitReady(ctx))
 	}
 	t.Cleanup(func() {
 		if !s.host.Powered() {
-			must(t, s.BringBack(ctx, s.host))
+			s.Must(s.BringBack(ctx, s.host))
 		}
 		for _, app := range apps {
-			ledger, err := app.CheckLedger(ctx)
-			must(t, err)
-			must(t, ledger.Violation())
+			s.WantOneWriter(app)
 			if app != s.App {
-				must(t, app.Remove(ctx))
+				s.Must(app.Remove(ctx))
 			}
 		}
 	})
@@ -63,30 +58,30 @@ func newStage(t *testing.T, further ...cluster.AppSpec) (*stage, []*cluster.App)
 
 // apply creates objects, and deletes those with these names at the end of the test.
 func (s *stage) apply(manifest string, names ...string) {
-	s.t.Helper()
-	s.t.Cleanup(func() {
-		_, err := s.Kubectl(s.ctx, append([]string{"delete", "--ignore-not-found", "--wait=false"}, names...)...)
-		must(s.t, err)
+	s.T.Helper()
+	s.T.Cleanup(func() {
+		_, err := s.Kubectl(s.Ctx, append([]string{"delete", "--ignore-not-found", "--wait=false"}, names...)...)
+		s.Must(err)
 	})
-	must(s.t, s.Apply(s.ctx, []byte(manifest)))
+	s.Must(s.Apply(s.Ctx, []byte(manifest)))
 }
 
 // cutPower returns the moment at which the host has lost its power.
 func (s *stage) cutPower() int64 {
-	s.t.Helper()
+	s.T.Helper()
 	lost := mono.Nanoseconds()
-	must(s.t, s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.Ctx))
 	return lost
 }
 
 // awaitMove waits until an app serves on another host, at most for a time from a moment.
 func (s *stage) awaitMove(app *cluster.App, since int64, within time.Duration) {
-	s.t.Helper()
-	ctx, over := context.WithTimeout(s.ctx, within-elapsed(since))
+	s.T.Helper()
+	ctx, over := context.WithTimeout(s.Ctx, within-elapsed(since))
 	defer over()
 	ack, err := app.AwaitAckElsewhere(ctx, s.host.Name(), since)
-	must(s.t, err)
-	s.t.Logf("%s serves elsewhere after %s", app.Name, time.Duration(ack.Mono-since).Round(100*time.Millisecond))
+	s.Must(err)
+	s.T.Logf("%s serves elsewhere after %s", app.Name, time.Duration(ack.Mono-since).Round(100*time.Millisecond))
 }
 
 func elapsed(since int64) time.Duration { return time.Duration(mono.Nanoseconds() - since) }

@@ -21,6 +21,7 @@ type measure string
 const (
 	leaderMemory    measure = "memory_mib"
 	idleMemory      measure = "resident_mib"
+	fileMemory      measure = "resident_files_mib"
 	idleCPU         measure = "cpu_cores"
 	idleWrites      measure = "writes_per_second"
 	probeCPU        measure = "probes_cpu_cores"
@@ -45,6 +46,7 @@ type tableRow struct {
 var tableRows = []tableRow{
 	{leaderMemory, "memory of the leader at its peak, MiB", []float64{80, 120, 350}},
 	{idleMemory, "memory at rest, MiB", nil},
+	{fileMemory, "of that, pages of the program's file, MiB", nil},
 	{idleCPU, "processor at rest, cores", []float64{0.03, 0.08, 0.3}},
 	{probeCPU, "of that, the probes of applications", nil},
 	{idleWrites, "writes at rest beside the leader's lease, a second", []float64{0.1, 0.1, 0.5}},

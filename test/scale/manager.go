@@ -48,8 +48,8 @@ func (s *session) recordPeak() {
 	if s.manager == nil {
 		return
 	}
-	if _, peak, err := s.manager.Memory(); err == nil { // it may have ended
-		s.peak = max(s.peak, peak)
+	if memory, err := s.manager.Memory(); err == nil { // it may have ended
+		s.peak = max(s.peak, memory.Peak)
 	}
 }
 

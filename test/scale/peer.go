@@ -41,9 +41,9 @@ func (s *session) measureKCM(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, peak, err := other.Memory()
+	memory, err := other.Memory()
 	if err != nil {
 		return err
 	}
-	return s.recordAll(map[measure]float64{kcmMemory: peak, kcmCPU: float64(after-before) / float64(time.Since(began))})
+	return s.recordAll(map[measure]float64{kcmMemory: memory.Peak, kcmCPU: float64(after-before) / float64(time.Since(began))})
 }

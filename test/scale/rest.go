@@ -19,9 +19,10 @@ const stablePeriod = 30 * time.Second
 
 // usage is the manager's use of resources and the API while nothing happens.
 type usage struct {
-	span             time.Duration
-	cores, others    float64
-	resident, writes float64
+	span          time.Duration
+	cores, others float64
+	writes        float64
+	memory        cluster.Memory
 }
 
 // measureIdle measures the manager while nothing happens.
@@ -29,7 +30,8 @@ func (s *session) measureIdle(ctx context.Context) (err error) {
 	if s.atRest, err = s.observeIdle(ctx, s.o.Rest); err != nil {
 		return err
 	}
-	return s.recordAll(map[measure]float64{idleCPU: s.atRest.cores, otherCPU: s.atRest.others, idleMemory: s.atRest.resident, idleWrites: s.atRest.writes})
+	return s.recordAll(map[measure]float64{idleCPU: s.atRest.cores, otherCPU: s.atRest.others, idleMemory: s.atRest.memory.Now,
+		fileMemory: s.atRest.memory.Files, idleWrites: s.atRest.writes})
 }
 
 // measureProbes measures the part of the processor time at rest that applications' probes use. It makes them ten times
@@ -82,7 +84,7 @@ func (s *session) observeIdle(ctx context.Context, span time.Duration) (u usage,
 	campaign.Logf("requests in %.0f s: %s", u.span.Seconds(), asked)
 	u.cores, u.others = float64(mineNow-mine)/float64(u.span), float64(theirsNow-theirs)/float64(u.span)
 	u.writes = float64(asked.Writes()) / u.span.Seconds()
-	u.resident, _, err = s.manager.Memory()
+	u.memory, err = s.manager.Memory()
 	return u, err
 }
 

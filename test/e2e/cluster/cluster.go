@@ -47,6 +47,8 @@ type Options struct {
 	Lab string
 	// Hosts is the number of hosts of a new lab. Default 3.
 	Hosts int
+	// Guests is how many of them are virtual machines.
+	Guests int
 	// APIServers is the number of API servers of a new lab. Default 1.
 	APIServers int
 	// Kubernetes is the version of a new lab, such as "1.35". A running lab must have this version. Default: the newest, or
@@ -176,7 +178,7 @@ func (s *Cluster) openLab(ctx context.Context) error {
 	if err != nil {
 		s.report("making lab " + s.options.Lab)
 		lines := &lineWriter{to: s.options.Progress}
-		l, err = lab.Up(ctx, lab.Options{Name: s.options.Lab, Hosts: s.options.Hosts, APIServers: s.options.APIServers,
+		l, err = lab.Up(ctx, lab.Options{Name: s.options.Lab, Hosts: s.options.Hosts, Guests: s.options.Guests, APIServers: s.options.APIServers,
 			Kubernetes: s.options.Kubernetes, Timings: s.options.Timings, Site: s.options.Site, Snapshots: s.options.Snapshots, Storage: s.options.Storage,
 			Progress: lines})
 	}

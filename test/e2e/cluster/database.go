@@ -89,8 +89,11 @@ func (d Database) Volume(ordinal int) lab.Volume {
 }
 
 // App returns the server as an app, to wait for its pod and its GuardedStatefulApp.
-func (d Database) App(s *Cluster) *App {
-	return &App{AppSpec: AppSpec{Name: d.Name, Kind: "StatefulSet"}, cluster: s}
+func (d Database) App(s *Cluster) *App { return s.StatefulSet(d.Name) }
+
+// StatefulSet returns a StatefulSet that a test has created as an app. Its pods need the label app with its name.
+func (s *Cluster) StatefulSet(name string) *App {
+	return &App{AppSpec: AppSpec{Name: name, Kind: "StatefulSet"}, cluster: s}
 }
 
 // loadDatabases makes one image with all servers, from this machine's Debian packages, and loads it into the hosts.

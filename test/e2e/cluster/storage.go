@@ -136,7 +136,7 @@ func (s *Cluster) BringBack(ctx context.Context, host *lab.Host) error {
 		return err
 	}
 	if _, err := s.AwaitNode(ctx, host.Name(), host.Name()+" to be back", func(n *corev1.Node) bool {
-		return NodeReady(n) && n.Status.NodeInfo.BootID == boot && len(n.Spec.Taints) == 0
+		return NodeReady(n) && n.Status.NodeInfo.BootID == boot && !slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key != lab.GuestKey })
 	}); err != nil {
 		return err
 	}

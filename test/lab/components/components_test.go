@@ -18,6 +18,7 @@ func TestLinkedVersionsMatchGoMod(t *testing.T) {
 
 func TestVersionsOfOptionalComponentsMatchGoMod(t *testing.T) {
 	checkLinkedVersions(t, append(SnapshotSpecs(), ProvisionerSpec()))
+	checkLinkedVersions(t, KubeRouterSpecs())
 	found, err := pinned.Lookup(t.Context(), "../../..", []pinned.Spec{CloudNativePGSpec()})
 	if err != nil {
 		t.Fatal(err)

@@ -18,8 +18,9 @@ import (
 // (the lab's state, the component cache) must not be below them.
 var PrivateDirs = []string{"/run", "/var/lib", "/var/log"}
 
-// systemdConfig is the machine's configuration of systemd. Hosts have their own, which is empty.
-const systemdConfig = "/etc/systemd"
+// ownConfig are directories of the machine's configuration to which a host's programs write: a kubelet the maximum
+// delay of shutdowns, and kube-router the name of a routing table. Hosts have their own, which are empty.
+var ownConfig = []string{"/etc/systemd", "/etc/iproute2"}
 
 // kernelSettings are settings of the shared kernel that a kubelet wants to change. The host has files with the wanted
 // values, and the machine's settings stay unchanged.
@@ -40,9 +41,10 @@ func mountAll(c Config) error {
 	if err := unix.Mount("tmpfs", "/run", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {
 		return fmt.Errorf("mount /run: %w", err)
 	}
-	// A kubelet may write the maximum delay of shutdowns there.
-	if err := unix.Mount("tmpfs", systemdConfig, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil && !errors.Is(err, unix.ENOENT) {
-		return fmt.Errorf("mount %s: %w", systemdConfig, err)
+	for _, dir := range ownConfig {
+		if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil && !errors.Is(err, unix.ENOENT) {
+			return fmt.Errorf("mount %s: %w", dir, err)
+		}
 	}
 	for _, dir := range []string{"/var/lib", "/var/log"} {
 		if err := bind(filepath.Join(c.Disk, dir), dir); err != nil {
@@ -51,6 +53,9 @@ func mountAll(c Config) error {
 	}
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return fmt.Errorf("mount /proc: %w", err)
+	}
+	if err := hideWatchdogs(); err != nil {
+		return err
 	}
 	if err := mountIdentity(c); err != nil {
 		return err
@@ -63,6 +68,15 @@ func mountAll(c Config) error {
 		return fmt.Errorf("share mounts inside the host: %w", err)
 	}
 	return nil
+}
+
+// hideWatchdogs keeps a witness agent in a privileged pod from arming the watchdog of the machine that runs the lab.
+func hideWatchdogs() error {
+	devices, err := filepath.Glob("/dev/watchdog*")
+	for _, device := range devices {
+		err = errors.Join(err, bind(os.DevNull, device))
+	}
+	return err
 }
 
 func mountIdentity(c Config) error {

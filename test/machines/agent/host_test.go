@@ -23,9 +23,9 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/identity"
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
+	"github.com/holdfast-dev/holdfast/test/lab/guest"
 	"github.com/holdfast-dev/holdfast/test/lab/netns"
 	"github.com/holdfast-dev/holdfast/test/lab/pki"
-	"github.com/holdfast-dev/holdfast/test/machines/guest"
 )
 
 // waitLimit bounds each wait of a test. It allows for emulation on a busy machine.

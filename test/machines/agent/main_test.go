@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
-	"github.com/holdfast-dev/holdfast/test/machines/guest"
+	"github.com/holdfast-dev/holdfast/test/lab/guest"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/holdfast-dev/holdfast/test/lab/guest"
 	"github.com/holdfast-dev/holdfast/test/lab/netns"
-	"github.com/holdfast-dev/holdfast/test/machines/guest"
 )
 
 // The guest has its own address. All others are those of its network's namespace.

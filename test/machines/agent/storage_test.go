@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
-	"github.com/holdfast-dev/holdfast/test/machines/iscsi"
+	"github.com/holdfast-dev/holdfast/test/lab/iscsi"
 )
 
 // newISCSIHost returns a host that has logged in to one disk at each of the portals: sda, sdb and so on. A session that

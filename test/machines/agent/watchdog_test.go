@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
-	"github.com/holdfast-dev/holdfast/test/machines/guest"
+	"github.com/holdfast-dev/holdfast/test/lab/guest"
 )
 
 const (

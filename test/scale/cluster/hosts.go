@@ -46,7 +46,13 @@ func HostName(i int) string { return fmt.Sprintf("host-%04d", i) }
 
 func (c *Cluster) addHost(ctx context.Context, i int) error {
 	h := &Host{Name: HostName(i), cluster: c, number: i, lease: lease(i), renewed: time.Now()}
-	if err := c.create(ctx, "kubelet", c.node(i), h.lease); err != nil {
+	node := c.node(i)
+	if err := c.create(ctx, "kubelet", node, h.lease); err != nil {
+		return err
+	}
+	// The API server taints every new Node as not ready. In a real cluster, kube-controller-manager removes the taint.
+	untaint := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"taints":null}}`))
+	if err := retryWhenBusy(func() error { return c.Admin.Patch(ctx, node, untaint, client.FieldOwner(controllerManager)) }); err != nil {
 		return err
 	}
 	c.Hosts[i] = h

@@ -40,23 +40,27 @@ func (p Process) CPUTime() (time.Duration, error) {
 	return sum, nil
 }
 
-// Memory returns the process's resident memory now and at its peak, in MiB.
-func (p Process) Memory() (now, peak float64, err error) {
+// Memory is the resident memory of a process, in MiB.
+type Memory struct {
+	Now, Peak float64
+	// Files is the part of Now that is mapped from files, mostly from the program's own. The kernel can reclaim it.
+	Files float64
+}
+
+// Memory reads the process's memory.
+func (p Process) Memory() (m Memory, err error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p))
-	if err != nil {
-		return 0, 0, err
-	}
+	fields := map[string]*float64{"VmRSS": &m.Now, "VmHWM": &m.Peak, "RssFile": &m.Files}
 	for line := range strings.Lines(string(text)) {
-		name, value, _ := strings.Cut(line, ":")
-		kib, _ := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(value), " kB"), 64) // other lines have no number
-		switch name {
-		case "VmRSS":
-			now = kib / 1024
-		case "VmHWM":
-			peak = kib / 1024
+		if name, value, _ := strings.Cut(line, ":"); fields[name] != nil {
+			kib, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(value), " kB"), 64)
+			if err != nil {
+				return m, err
+			}
+			*fields[name] = kib / 1024
 		}
 	}
-	return now, peak, nil
+	return m, err
 }
 
 // OtherCPUTime returns the processor time used on this machine by processes outside of this process's PID namespace.

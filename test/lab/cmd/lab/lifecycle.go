@@ -55,7 +55,7 @@ after 20 s instead of 300 s.`,
 	cmd.Flags().IntVar(&o.APIServers, "apiservers", 1, "how many API servers, 1 or 2")
 	cmd.Flags().StringVar(&o.Kubernetes, "kubernetes", "", "version of Kubernetes, such as 1.35 (default the newest; others are built when first used)")
 	cmd.Flags().StringVar((*string)(&o.Timings), "timings", string(lab.DefaultTimings), "how soon Kubernetes notices a lost host: default or fast")
-	cmd.Flags().StringVar((*string)(&o.Site), "site", string(lab.PlainSite), "how the cluster is set up: plain, hardened, cloud or compact (docs/contributing/lab.md)")
+	cmd.Flags().StringVar((*string)(&o.Site), "site", string(lab.PlainSite), "how the cluster is set up: plain, hardened, cloud, compact or kube-router (docs/contributing/lab.md)")
 	cmd.Flags().StringSliceVar(&o.Storage, "storage", nil, "further classes of volumes: ceph (installs Debian's Ceph), hosted (its attacher runs on hosts)")
 	cmd.Flags().BoolVar(&o.Snapshots, "snapshots", false, "add VolumeSnapshots and their controllers, which the first time takes minutes")
 	cmd.Flags().BoolVar(&o.AddOns, "add-ons", false, "add cluster DNS, volumes on demand, and Services for the client's namespace")

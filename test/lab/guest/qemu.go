@@ -52,6 +52,15 @@ func (g Guest) Command(id string) []string {
 	}
 }
 
+// Share returns further arguments of Command, which let the guest read a directory of this machine after MountShare. Such a
+// guest cannot be saved.
+func Share(dir string) []string {
+	return []string{"-virtfs", "local,mount_tag=share,security_model=none,readonly=on,path=" + dir}
+}
+
+// MountShare is a script that mounts the shared directory at /mnt, unless it is there.
+const MountShare = "mountpoint -q /mnt || { modprobe -a 9pnet_virtio 9p; mount -t 9p -o ro,trans=virtio,msize=512000 share /mnt; }"
+
 // Files in a guest's directory. Each socket takes one client at a time.
 const (
 	consoleFile   = "console.log"

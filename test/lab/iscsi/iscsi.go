@@ -34,7 +34,7 @@ func (s *Server) command(args ...string) []string {
 	return append([]string{"env", "TGT_IPC_SOCKET=" + filepath.Join(s.Dir, "tgt")}, args...)
 }
 
-// Export serves the file as LUN 1 of a new target, and returns the target's name. It waits for a server that starts.
+// Export serves the file as LUN 1 of a new target, and returns the target's name, which ends with the file's. It waits for a server that starts.
 func (s *Server) Export(ctx context.Context, file string) (target string, err error) {
 	err = await.Every(ctx, 100*time.Millisecond, "tgtd", func() (bool, error) { return s.admin(ctx, "--mode=system", "--op=show") == nil, nil })
 	if err != nil {
@@ -42,7 +42,7 @@ func (s *Server) Export(ctx context.Context, file string) (target string, err er
 	}
 	s.disks++
 	id := strconv.Itoa(s.disks)
-	target = "iqn.2026-01.dev.holdfast:disk-" + id
+	target = "iqn.2026-01.dev.holdfast:" + filepath.Base(file)
 	for _, args := range [][]string{
 		{"--mode=target", "--op=new", "--targetname=" + target},
 		{"--mode=logicalunit", "--op=new", "--lun=1", "--backing-store=" + file},

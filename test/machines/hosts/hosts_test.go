@@ -1,0 +1,142 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package hosts
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
+	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/fault"
+	"github.com/holdfast-dev/holdfast/test/lab/guest"
+)
+
+// TestGuardedDatabase plays three faults on one database, because each start takes long under emulation.
+func TestGuardedDatabase(t *testing.T) {
+	s := newStage(t)
+	db := s.startDatabase("guarded")
+	db.guard("{}")
+
+	t.Log("the kubelet dies")
+	pod, host := db.awaitRows()
+	s.Must(host.KillKubelet(s.Ctx))
+	s.awaitIncident(host, "the hold", func(i *v1alpha1.HostIncident) bool { return i.Status.Verdict == "KubeletDown" })
+	s.awaitNotReady(host)
+	if said, err := s.Kubectl(s.Ctx, "delete", "pod", "-n", cluster.Namespace, pod.Name, "--force"); err == nil || !strings.Contains(said, "holdfast") {
+		t.Fatalf("Holdfast does not refuse a forced deletion: %s", said)
+	}
+	db.awaitRows()
+	s.Must(host.StartKubelet(s.Ctx))
+	s.Must(s.AwaitNoOpenIncident(s.Ctx))
+	if now, _ := db.awaitRows(); now.UID != pod.UID || s.offCommands(host) > 0 {
+		t.Fatalf("a dead kubelet has cost the pod, or got %d Off commands", s.offCommands(host))
+	}
+
+	t.Log("the node reboots")
+	s.Must(host.Guest().Launch(s.Ctx, "systemctl reboot"))
+	_, err := s.AwaitNode(s.Ctx, host.Name(), "another boot", func(n *corev1.Node) bool {
+		return n.Status.NodeInfo.BootID != s.bootOf(host)
+	})
+	s.Must(err)
+	s.Must(s.BringBack(s.Ctx, host))
+	if n := s.offCommands(host); n > 0 {
+		t.Fatalf("a reboot got %d Off commands", n)
+	}
+
+	t.Log("the node hangs")
+	s.Must(s.AwaitAgents(s.Ctx))
+	db.awaitRows()
+	s.Must(db.AwaitReady(s.Ctx))
+	_, host = db.awaitRows()
+	s.Must(host.Hang(s.Ctx, lab.HangDead))
+	db.awaitRowsBeside(host)
+	if host.Powered() || s.offCommands(host) == 0 {
+		t.Errorf("the database has moved after %d Off commands, and its host has power: %t", s.offCommands(host), host.Powered())
+	}
+	s.Must(s.BringBack(s.Ctx, host))
+	if state := db.examine(); state.damaged() {
+		t.Error(state)
+	}
+}
+
+// TestForcedDeletionDamagesAnUnguardedDatabase does what an administrator does without Holdfast. The taint only saves
+// the six minutes for which Kubernetes would wait for the volume to be unmounted.
+func TestForcedDeletionDamagesAnUnguardedDatabase(t *testing.T) {
+	s := newStage(t)
+	db := s.startDatabase("unguarded")
+	pod, host := db.awaitRows()
+	s.Must(host.Hang(s.Ctx, lab.HangDead))
+	s.awaitNotReady(host)
+	s.Run("delete", "pod", "-n", cluster.Namespace, pod.Name, "--force")
+	s.Run("taint", "node", host.Name(), v1alpha1.TaintOutOfService+"=nodeshutdown:NoExecute")
+	db.awaitRowsBeside(host)
+	db.checkpoint() // as happens every five minutes
+
+	s.Must(host.EndHang(s.Ctx))
+	_, err := host.Guest().Run(s.Ctx, "while grep -q kubernetes.io/iscsi /proc/mounts; do sleep 1; done; hwclock --hctosys")
+	s.Must(err)
+	s.Run("taint", "node", host.Name(), v1alpha1.TaintOutOfService+"-")
+	s.Must(s.BringBack(s.Ctx, host))
+	if state := db.examine(); !state.damaged() {
+		t.Error("two writers have done no harm, so the guarded database's integrity shows nothing")
+	}
+}
+
+// TestSelfFenceIsProvenAfterTheReset comes last, because it leaves the guests' watchdogs armed.
+func TestSelfFenceIsProvenAfterTheReset(t *testing.T) {
+	s := newStage(t)
+	s.Run("delete", "fencingprofile", "--all")
+	for _, h := range s.guests() {
+		_, err := h.Guest().Run(s.Ctx, guest.ConfigureSystemd("RebootWatchdogSec=0"))
+		s.Must(err)
+	}
+	s.Run("patch", "guardconfig", v1alpha1.GuardConfigName, "--type=merge", "--patch", `{"spec":{"witness":{"watchdog":{"device":"`+
+		guest.WatchdogDevice+`","identities":["`+guest.WatchdogIdentity+`"],"timeoutSeconds":10}}}}`)
+	s.Run("wait", "-n", manifest.Namespace, "daemonset/"+manifest.Name, "--for=jsonpath={.spec.updateStrategy.type}=OnDelete", "--timeout=2m")
+	s.Run("delete", "pods", "-n", manifest.Namespace, "--all")
+	db := s.startDatabase("self-fenced")
+	db.guard("{minimumProof: SelfFenced}")
+	_, host := db.awaitRows()
+	s.awaitBound(host)
+
+	events, err := host.Guest().Watch(s.Ctx)
+	s.Must(err)
+	s.Must(host.Cut(s.Ctx, fault.All, fault.Both))
+	proof, err := s.AwaitProof(s.Ctx, host.Name())
+	s.Must(err)
+	fired, err := events.Await(guest.WatchdogFired)
+	s.Must(err)
+	if proof.Strength != v1alpha1.ProofSelfFenced || !proof.EstablishedAt.After(fired) {
+		t.Errorf("the watchdog fired at %s, and the proof is %+v", fired, proof)
+	}
+	db.awaitRowsBeside(host)
+	s.Must(host.Heal(s.Ctx, fault.All, fault.Both))
+	s.Must(s.BringBack(s.Ctx, host))
+	if state := db.examine(); state.damaged() {
+		t.Error(state)
+	}
+}
+
+// bootOf returns the boot in which the lab last waited for the host.
+func (s *stage) bootOf(host *lab.Host) string {
+	s.T.Helper()
+	boot, err := host.BootID()
+	s.Must(err)
+	return boot
+}
+
+// awaitBound waits until the host's witness agent promises a reset.
+func (s *stage) awaitBound(host *lab.Host) {
+	s.T.Helper()
+	s.Run("wait", "-n", manifest.Namespace, "lease/"+host.Name(), "--timeout=3m",
+		"--for=jsonpath={.metadata.annotations."+strings.ReplaceAll(wire.AnnotationSelfFence, ".", `\.`)+"}")
+}

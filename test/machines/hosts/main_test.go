@@ -1,0 +1,78 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+// Package hosts runs PostgreSQL on ext4 on iSCSI, on hosts of the lab that are virtual machines with a kernel and systemd of
+// their own. make test-machines runs it.
+package hosts
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
+	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/mono"
+)
+
+var shared cluster.Shared
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	os.Exit(shared.Run("machines", m.Run))
+}
+
+// stage is the shared cluster, with two guests for the databases and two light hosts for the managers.
+type stage struct {
+	*cluster.Stage
+	began int64
+}
+
+func newStage(t *testing.T) *stage {
+	t.Helper()
+	s := &stage{Stage: shared.Stage(t, 15*time.Minute, func(ctx context.Context) (err error) {
+		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Hosts: 4, Guests: 2, Timings: lab.DefaultTimings,
+			Agents: true, WithoutLedger: true, FenceBudget: 50, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
+		if err != nil {
+			return err
+		}
+		return loadPostgreSQL(ctx, shared.Cluster)
+	})}
+	s.Must(s.AwaitAgents(s.Ctx))
+	s.began = mono.Nanoseconds()
+	return s
+}
+
+func (s *stage) guests() []*lab.Host {
+	return slices.DeleteFunc(s.Lab.Hosts(), func(h *lab.Host) bool { return !h.IsGuest() })
+}
+
+func (s *stage) awaitIncident(host *lab.Host, what string, reached func(*v1alpha1.HostIncident) bool) *v1alpha1.HostIncident {
+	s.T.Helper()
+	incident, err := s.AwaitIncident(s.Ctx, host.Name(), what, func(i *v1alpha1.HostIncident) bool { return !i.Status.Step.Over() && reached(i) })
+	s.Must(err)
+	return incident
+}
+
+func (s *stage) awaitNotReady(host *lab.Host) {
+	s.T.Helper()
+	_, err := s.AwaitNode(s.Ctx, host.Name(), "Kubernetes to miss "+host.Name(), func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
+	s.Must(err)
+}
+
+// offCommands returns how often the host's BMC was told to switch it off during this test.
+func (s *stage) offCommands(host *lab.Host) int {
+	s.T.Helper()
+	calls, err := s.BMCCalls(host.Name(), s.began)
+	s.Must(err)
+	return len(cluster.OffCommands(calls))
+}
