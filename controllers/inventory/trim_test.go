@@ -62,6 +62,17 @@ func TestTrimForCacheKeepsClaimsAndState(t *testing.T) {
 	}
 }
 
+// A detach does not cut a host off from a volume that a pod names itself, so the manager has to see that volume.
+func TestTrimForCacheKeepsInlineVolumes(t *testing.T) {
+	p := unguardedPod(func(p *corev1.Pod) {
+		p.Spec.Volumes = []corev1.Volume{{Name: "share", VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{Server: "filer", Path: "/"}}}}
+	})
+	inventory.TrimForCache(p)
+	if volumes := inventory.VolumesOf(t.Context(), nil, p); len(volumes) != 1 || !volumes[0].Inline {
+		t.Errorf("the trimmed pod has the volumes %+v", volumes)
+	}
+}
+
 // Trimming keeps the indexed fields. The owner index is left out, because it is not used for unguarded pods.
 func TestTrimForCacheKeepsIndexedFields(t *testing.T) {
 	for _, change := range []func(*corev1.Pod){nil, func(p *corev1.Pod) {
