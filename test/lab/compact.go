@@ -81,7 +81,7 @@ defaults
   timeout server 1h
 listen api
   bind %s:%d
-  option httpchk GET /livez/ping
+  option httpchk GET /livez?exclude=etcd
   default-server check check-ssl verify none inter 1s fastinter 500ms fall 2 rise 1 on-marked-down shutdown-sessions
 `
 
