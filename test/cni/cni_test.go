@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
@@ -59,7 +60,7 @@ type stage struct {
 	pod  *corev1.Pod
 }
 
-// newStage isolates the ledger, sees that its probes are then dropped, and lets them through as the manual says.
+// newStage isolates the ledger, sees that its probes are then refused, and lets them through as the manual says.
 func newStage(t *testing.T) *stage {
 	t.Helper()
 	s := &stage{Stage: shared.Stage(t, 6*time.Minute, func(ctx context.Context) (err error) {
@@ -78,7 +79,7 @@ func newStage(t *testing.T) *stage {
 
 	s.Must(s.Apply(s.Ctx, []byte(tenantPolicies)))
 	s.Run("delete", "networkpolicy", "-n", cluster.Namespace, "holdfast-probes", "--ignore-not-found")
-	_, err = s.AwaitGuard(s.Ctx, "probes that the policy drops", func(g *v1alpha1.GuardedStatefulApp) bool {
+	_, err = s.AwaitGuard(s.Ctx, "probes that the policy refuses", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return !cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
 	})
 	s.Must(err)
@@ -99,8 +100,13 @@ func (s *stage) connect() (all []*cluster.Connection) {
 		other = s.Lab.Hosts()[1]
 	}
 	for _, inPod := range []bool{true, false} {
-		c, err := s.Connect(s.Ctx, cluster.ClientSpec{Host: other.Name(), InPod: inPod})
-		s.Must(err)
+		var c *cluster.Connection
+		s.Must(await.Every(s.Ctx, time.Second, "kube-router to admit the client", func() (done bool, err error) {
+			if c, err = s.Connect(s.Ctx, cluster.ClientSpec{Host: other.Name(), InPod: inPod}); errors.Is(err, syscall.ECONNREFUSED) {
+				return false, nil // the policies of the ledger's host do not know a new pod yet
+			}
+			return true, err
+		}))
 		s.T.Cleanup(func() { c.Close() })
 		all = append(all, c)
 	}

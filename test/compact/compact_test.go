@@ -8,6 +8,7 @@ package compact
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -50,22 +51,27 @@ func TestLeaderOfEverythingHangs(t *testing.T) {
 func TestRoleForCSILeasesEnablesNothing(t *testing.T) {
 	s := newStage(t, false, lab.Scheduler)
 	s.place(s.App, s.host)
-	granted, err := s.AwaitGuard(s.Ctx, "a forecast", func(g *v1alpha1.GuardedStatefulApp) bool { return g.Status.IfHostDies != nil })
-	s.Must(err)
+	const onAWorker, takeover, lease = 89, 6, 15 // seconds
+	s.awaitForecast(onAWorker + takeover)
 	s.Run("-n", "kube-system", "delete", "rolebinding", leaders.Role)
 	s.Run("-n", "kube-system", "create", "rolebinding", "csi", "--clusterrole=holdfast-csi-leases", "--serviceaccount=holdfast-system:holdfast-manager")
 	defer func() {
 		s.Run("-n", "kube-system", "delete", "rolebinding", "csi")
 		s.Must(s.Apply(s.Ctx, []byte(cluster.ControlPlaneRights)))
 	}()
-	_, err = s.AwaitGuard(s.Ctx, "a forecast with the Lease's 15 s", func(g *v1alpha1.GuardedStatefulApp) bool {
-		return g.Status.IfHostDies.WithinSeconds == granted.Status.IfHostDies.WithinSeconds+15
-	})
-	s.Must(err)
+	s.awaitForecast(onAWorker + takeover + lease)
 	if leases := s.failOver(s.host.PowerOff).Status.AfterProof.Leases; len(leases) != 1 || !strings.Contains(leases[0].Message, leaders.Role) {
 		t.Errorf("the Leases are %+v, want one that names the missing role", leases)
 	}
 	s.Must(s.BringBack(s.Ctx, s.host))
+}
+
+func (s *stage) awaitForecast(seconds int32) {
+	s.T.Helper()
+	_, err := s.AwaitGuard(s.Ctx, fmt.Sprintf("a forecast of %d s", seconds), func(g *v1alpha1.GuardedStatefulApp) bool {
+		return g.Status.IfHostDies != nil && g.Status.IfHostDies.WithinSeconds == seconds
+	})
+	s.Must(err)
 }
 
 func TestKubeletOfTheLeaderDies(t *testing.T) {
