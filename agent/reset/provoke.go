@@ -7,7 +7,6 @@ package reset
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 )
 
 // connection is a connection as its client sees it. server may be a Service.
@@ -57,8 +55,8 @@ func (t *Table) endInRounds(ctx context.Context, addresses []netip.Addr) (int, e
 
 // connections returns the tracked connections to the addresses, also if the client connected to a Service. A missing
 // one is found in the next round.
-func connections(addresses []netip.Addr) (open []connection, err error) {
-	err = eachFlow(addresses, func(f flow) { open = append(open, connection{client: f.client, server: f.dialed}) })
+func connections(addresses []netip.Addr) (open []flow, err error) {
+	err = eachFlow(addresses, func(f flow) { open = append(open, f) })
 	if err != nil {
 		return nil, err
 	}
@@ -86,92 +84,17 @@ func port(ip net.IP, number uint16) netip.AddrPort {
 }
 
 // endConnections ends connections: sockets of this network namespace directly, and all others by a SYN to the client.
-func endConnections(open []connection) error {
+func endConnections(open []flow) error {
 	here, err := sockets()
 	if err != nil {
 		return err
 	}
-	for _, c := range open {
-		if s, ok := here[c]; ok {
+	for _, f := range open {
+		if s, ok := here[connection{client: f.client, server: f.dialed}]; ok {
 			err = errors.Join(err, destroyRequest{s}.do())
 		} else {
-			err = errors.Join(err, sendSYN(c))
+			err = errors.Join(err, f.provokeClient())
 		}
 	}
 	return err
-}
-
-// sendSYN sends a SYN to the client, with the server's address as its source.
-func sendSYN(c connection) error {
-	family, to := unix.AF_INET, unix.Sockaddr(&unix.SockaddrInet4{Addr: as4(c.client.Addr())})
-	if c.client.Addr().Is6() {
-		family, to = unix.AF_INET6, &unix.SockaddrInet6{Addr: c.client.Addr().As16()}
-	}
-	fd, err := unix.Socket(family, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
-	if err != nil {
-		return fmt.Errorf("raw socket (it needs CAP_NET_RAW): %w", err)
-	}
-	defer func() { _ = unix.Close(fd) }() // nothing is buffered
-	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, mark); err != nil {
-		return fmt.Errorf("mark a raw socket (it needs CAP_NET_ADMIN): %w", err)
-	}
-	if err := unix.Sendto(fd, syn(c.server, c.client), 0, to); err != nil {
-		return fmt.Errorf("send a SYN to %s: %w", c.client, err)
-	}
-	return nil
-}
-
-func as4(a netip.Addr) [4]byte {
-	if a.Is4() {
-		return a.As4()
-	}
-	return [4]byte{}
-}
-
-// Lengths of headers without options.
-const (
-	ipv4Header = 20
-	ipv6Header = 40
-	tcpHeader  = 20
-)
-
-// syn returns a packet with a SYN (RFC 9293, 3.1), with an IPv4 (RFC 791) or IPv6 (RFC 8200) header. The sequence
-// number is arbitrary, since it is ignored in an established connection.
-func syn(from, to netip.AddrPort) []byte {
-	tcp := make([]byte, tcpHeader)
-	binary.BigEndian.PutUint16(tcp[0:], from.Port())
-	binary.BigEndian.PutUint16(tcp[2:], to.Port())
-	tcp[12] = tcpHeader / 4 << 4
-	tcp[13] = 0x02 // SYN
-	pseudo := append(from.Addr().AsSlice(), to.Addr().AsSlice()...)
-	pseudo = append(pseudo, 0, unix.IPPROTO_TCP, 0, tcpHeader)
-	binary.BigEndian.PutUint16(tcp[16:], checksum(append(pseudo, tcp...)))
-	if from.Addr().Is4() {
-		ip := make([]byte, ipv4Header)
-		ip[0] = 4<<4 | ipv4Header/4
-		binary.BigEndian.PutUint16(ip[2:], ipv4Header+tcpHeader)
-		ip[8], ip[9] = 64, unix.IPPROTO_TCP
-		copy(ip[12:], from.Addr().AsSlice())
-		copy(ip[16:], to.Addr().AsSlice())
-		return append(ip, tcp...) // the kernel sets the checksum of this header
-	}
-	ip := make([]byte, ipv6Header)
-	ip[0] = 6 << 4
-	binary.BigEndian.PutUint16(ip[4:], tcpHeader)
-	ip[6], ip[7] = unix.IPPROTO_TCP, 64
-	copy(ip[8:], from.Addr().AsSlice())
-	copy(ip[24:], to.Addr().AsSlice())
-	return append(ip, tcp...)
-}
-
-// checksum returns the checksum of RFC 1071.
-func checksum(b []byte) uint16 {
-	var sum uint32
-	for i := 0; i+1 < len(b); i += 2 {
-		sum += uint32(binary.BigEndian.Uint16(b[i:]))
-	}
-	for sum>>16 != 0 {
-		sum = sum&0xffff + sum>>16
-	}
-	return ^uint16(sum)
 }

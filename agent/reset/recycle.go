@@ -342,9 +342,10 @@ func (t *Table) beginCut(f flow) (again bool, err error) {
 	return true, f.sendSYNs()
 }
 
-// sendSYNs makes both sides send a packet.
+// sendSYNs makes both sides send a packet. A firewall may refuse a SYN because the connection has just ended.
 func (f flow) sendSYNs() error {
-	return errors.Join(sendSYN(connection{client: f.client, server: f.dialed}), sendSYN(connection{client: f.server, server: f.seenClient}))
+	failures := []error{f.provokeClient(), f.provokeServer()}
+	return errors.Join(slices.DeleteFunc(failures, func(err error) bool { return errors.Is(err, errFiltered) })...)
 }
 
 // finishCuts makes both sides send again, even if connection tracking considers a connection over: it does so when one

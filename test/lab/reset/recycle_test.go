@@ -225,6 +225,19 @@ func TestOneSideLearnsAlsoWhereTheOtherOneLearntFirst(t *testing.T) {
 	})
 }
 
+func TestRecycleEndsBothSidesBehindAPolicy(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, w *testNetwork) {
+		server := netip.AddrPortFrom(w.lost, recordedPort)
+		servers := w.serveRecorded(t, server)
+		client := disableKeepAlive(t, dial(t, w.pod, server))
+		w.admitOnlyKnownConnections(t)
+		w.look(t, "1", server)
+		w.recycle(t, "1", 1, 1)
+		awaitReset(t, client)
+		servers.awaitResets(t, 1)
+	})
+}
+
 func TestRecycleServiceClients(t *testing.T) {
 	forEachFamily(t, func(t *testing.T, w *testNetwork) {
 		server := netip.AddrPortFrom(w.lost, port)

@@ -286,6 +286,25 @@ func TestLoseResetsIdleClients(t *testing.T) {
 	})
 }
 
+// admitOnlyKnownConnections does what kube-router does for a client that a NetworkPolicy admits only to its servers.
+func (w *testNetwork) admitOnlyKnownConnections(t testing.TB) {
+	t.Helper()
+	rules := fmt.Sprintf("\n ct state established,related accept\n tcp dport { %d, %d } accept\n meta l4proto tcp reject\n}\n", port, recordedPort)
+	w.nft(t, "table inet tenants {\n chain own { type filter hook output priority 0"+rules+"chain routed { type filter hook forward priority 0"+rules+"}\n")
+}
+
+func TestLoseResetsIdleClientsBehindAPolicy(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, w *testNetwork) {
+		clients := []net.Conn{dial(t, w.pod, netip.AddrPortFrom(w.lost, port)), dial(t, w.pod, w.service)}
+		w.admitOnlyKnownConnections(t)
+		w.takeRemoteDown(t)
+		w.lose(t, time.Minute)
+		for _, c := range clients {
+			awaitReset(t, disableKeepAlive(t, c))
+		}
+	})
+}
+
 func TestLoseResetsSendingClients(t *testing.T) {
 	forEachFamily(t, func(t *testing.T, w *testNetwork) {
 		clients := []net.Conn{dial(t, w.pod, w.service), dial(t, w.host, w.service)}
