@@ -363,7 +363,7 @@ func (s Snapshot) ReportedDeadSince() (since Instant, known bool) {
 // Gossip at a majority of the peers has declared the host dead, and no peer has a sign of life. The agent of this boot
 // has answered a majority of the peers. Nobody has heard the host since, so it is not only the agent that died. The
 // agent of this boot could write its Lease, and reached the API when it was last heard. The Lease was read long enough
-// after gossip declared the host dead, and the next update is overdue. The API server is not slow.
+// after gossip declared the host dead, and the next update is overdue, also if a slow API server delays it.
 func (s Snapshot) AgentLeaseOverdue() bool {
 	in, counts := s.AgentLeaseOverdueIn()
 	return counts && in == 0
@@ -376,7 +376,8 @@ func (s Snapshot) AgentLeaseOverdueIn() (in time.Duration, counts bool) {
 	l, r := s.AgentLease, s.AgentReports.OwnReport
 	known = known && s.PeersReportDead() && s.isMajority(s.peersReachedByAgent()) && s.LastLife() <= since
 	able := l.Read && !l.Missing && s.Host.BootID != "" && l.BootID == s.Host.BootID && r.Heard && r.BootID == s.Host.BootID && r.API == HealthAlive
-	return max(0, AgentLeaseGrace-l.Asked.Sub(since), l.Interval+agentLeaseMargin-l.Age+1), known && able && s.WriteLag == 0
+	due := max(AgentLeaseGrace-l.Asked.Sub(since), l.Interval+agentLeaseMargin-l.Age+1)
+	return max(0, due+s.WriteLag), known && able
 }
 
 // peersReachedByAgent is the number of answering peers that the agent of this boot has answered.
