@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -248,7 +249,7 @@ func (s *Server) handleRestart(w http.ResponseWriter, r *http.Request) *refusal 
 		return no
 	}
 	s.log.Info("Restarting the kubelet", "by", s.actions.Kubelet.String(), "reason", request.Reason)
-	ctx, over := context.WithTimeout(r.Context(), wire.RestartTimeoutMillis*time.Millisecond)
+	ctx, over := context.WithTimeout(r.Context(), restartTimeout(r))
 	defer over()
 	done, err := s.actions.Kubelet.Restart(ctx)
 	if errors.Is(err, wire.ErrFailedPrecondition) {
@@ -263,6 +264,17 @@ func (s *Server) handleRestart(w http.ResponseWriter, r *http.Request) *refusal 
 	}
 	s.log.Info(says, "by", s.actions.Kubelet.String(), "state", state)
 	return s.reply(w, wire.RestartAnswer{Node: self.Node, BootID: self.BootID, State: state, By: s.actions.Kubelet.String()})
+}
+
+// restartTimeout ends the wait for a restart while the caller still listens. A kubelet that hangs may ignore SIGTERM, and
+// systemd then takes much longer.
+func restartTimeout(r *http.Request) time.Duration {
+	const most = wire.RestartTimeoutMillis * time.Millisecond
+	waits, err := strconv.ParseInt(r.Header.Get(wire.HeaderWaitMillis), 10, 32)
+	if err != nil || waits <= 0 {
+		return most
+	}
+	return min(most, time.Duration(waits)*time.Millisecond*4/5)
 }
 
 func parseRestart(r wire.RestartRequest) (window time.Duration, err error) {

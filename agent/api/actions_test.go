@@ -327,6 +327,14 @@ func TestRestartReportsBegun(t *testing.T) {
 	}
 }
 
+func TestRestartIsAnsweredWhileTheCallerWaits(t *testing.T) {
+	for waits, want := range map[string]time.Duration{"2500": 2 * time.Second, "": 20 * time.Second, "-1": 20 * time.Second, "60000": 20 * time.Second} {
+		if got := restartTimeout(&http.Request{Header: http.Header{wire.HeaderWaitMillis: {waits}}}); got != want {
+			t.Errorf("if the caller waits for %q ms, the agent waits for %s, want %s", waits, got, want)
+		}
+	}
+}
+
 func TestRestartOneAtATime(t *testing.T) {
 	f := &fakeKubelet{done: true, entered: make(chan struct{}), release: make(chan struct{})}
 	r := newTestServer(t, withKubelet(f, &atomic.Int64{}))

@@ -246,6 +246,9 @@ func (c *Client) send(ctx context.Context, method string, to url.URL, body []byt
 		return err
 	}
 	request.Header.Set("User-Agent", "holdfast-manager")
+	if deadline, has := ctx.Deadline(); has {
+		request.Header.Set(wire.HeaderWaitMillis, strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))
+	}
 	response, err := c.http.Do(request)
 	if err != nil {
 		return fmt.Errorf("ask the agent of %s: %w", c.node, err)

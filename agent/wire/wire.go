@@ -52,7 +52,10 @@ const (
 	MaxRecycleSeconds   = 5
 	// RecycleTimeoutMillis bounds the handling of a recycle request.
 	RecycleTimeoutMillis = 10000
-	// RestartTimeoutMillis bounds how long the agent waits for the end of a kubelet restart.
+	// HeaderWaitMillis says for how long the caller waits for the answer. It is a header, because earlier agents refuse
+	// unknown fields.
+	HeaderWaitMillis = "Holdfast-Wait-Millis"
+	// RestartTimeoutMillis bounds how long the agent waits for the end of a kubelet restart, if the caller waits longer.
 	RestartTimeoutMillis = 20000
 	// PowerOffTimeoutMillis bounds how long the agent waits until its host has begun to shut down.
 	PowerOffTimeoutMillis = 10000
