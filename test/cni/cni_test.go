@@ -116,11 +116,7 @@ func (s *stage) connect() (all []*cluster.Connection) {
 func TestDeadKubeletMovesNothing(t *testing.T) {
 	s := newStage(t)
 	connections := s.connect()
-	s.Must(s.host.KillKubelet(s.Ctx))
-	_, err := s.AwaitIncident(s.Ctx, s.host.Name(), "the hold", func(i *v1alpha1.HostIncident) bool { return i.Status.Verdict == "KubeletDown" })
-	s.Must(err)
-	_, err = s.AwaitNode(s.Ctx, s.host.Name(), "Kubernetes to miss the kubelet", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-	s.Must(err)
+	s.KillKubeletAndHold(s.host)
 	if said, err := s.Kubectl(s.Ctx, "delete", "pod", "-n", cluster.Namespace, s.pod.Name, "--force"); err == nil || !strings.Contains(said, "holdfast") {
 		t.Fatalf("Holdfast does not refuse a forced deletion: %s", said)
 	}

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/leaders"
@@ -78,10 +77,7 @@ func TestKubeletOfTheLeaderDies(t *testing.T) {
 	s := newStage(t, false, allLeaders...)
 	s.place(s.App, s.host)
 	died := mono.Nanoseconds()
-	s.Must(s.host.KillKubelet(s.Ctx))
-	s.awaitIncident("the hold", func(i *v1alpha1.HostIncident) bool { return i.Status.Verdict == "KubeletDown" })
-	_, err := s.AwaitNode(s.Ctx, s.host.Name(), "Kubernetes to miss the kubelet", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-	s.Must(err)
+	s.KillKubeletAndHold(s.host)
 	s.Must(s.AwaitServed(s.Ctx))
 	s.Must(s.host.StartKubelet(s.Ctx))
 	s.Must(s.AwaitNoOpenIncident(s.Ctx))
@@ -125,7 +121,7 @@ func TestEtcdKeepsItsQuorum(t *testing.T) {
 	s.Must(err)
 	ledger, err := s.ProcessOf(pod, "ledger")
 	s.Must(errors.Join(err, s.host.KillKubelet(s.Ctx), ledger.Signal(unix.SIGSTOP)))
-	s.awaitIncident("the refusal", func(i *v1alpha1.HostIncident) bool {
+	s.OpenIncident(s.host, "the refusal", func(i *v1alpha1.HostIncident) bool {
 		return strings.Contains(i.Status.Next, "etcd would lose its quorum")
 	})
 	s.wantNoPowerLoss(s.host, began)

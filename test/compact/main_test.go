@@ -94,14 +94,7 @@ func (s *stage) failOver(fault func(context.Context) error) *v1alpha1.HostIncide
 	ack, err := s.AwaitAckElsewhere(s.Ctx, s.host.Name(), lost)
 	s.Must(err)
 	s.T.Logf("the ledger serves elsewhere after %s", time.Duration(ack.Mono-lost).Round(100*time.Millisecond))
-	return s.awaitIncident("a proof", func(i *v1alpha1.HostIncident) bool { return i.Status.Proof != nil })
-}
-
-func (s *stage) awaitIncident(what string, reached func(*v1alpha1.HostIncident) bool) *v1alpha1.HostIncident {
-	s.T.Helper()
-	incident, err := s.AwaitIncident(s.Ctx, s.host.Name(), what, func(i *v1alpha1.HostIncident) bool { return !i.Status.Step.Over() && reached(i) })
-	s.Must(err)
-	return incident
+	return s.OpenIncident(s.host, "a proof", func(i *v1alpha1.HostIncident) bool { return i.Status.Proof != nil })
 }
 
 // wantNoPowerLoss fails if a host has lost its power since a moment.

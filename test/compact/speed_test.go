@@ -101,8 +101,7 @@ func (s *stage) measure(l loss) map[string]time.Duration {
 	}
 	s.Must(s.host.PowerOff(s.Ctx))
 	if l.withoutHoldfast {
-		_, err = s.AwaitNode(s.Ctx, s.host.Name(), "Kubernetes to miss the host", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-		s.Must(err)
+		s.AwaitNotReady(s.host)
 		s.Run("taint", "node", s.host.Name(), v1alpha1.TaintOutOfService+"=nodeshutdown:NoExecute")
 	}
 	ack, err := app.AwaitAckElsewhere(s.Ctx, s.host.Name(), lost)

@@ -6,6 +6,11 @@
 package cluster
 
 import (
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/test/lab"
+
 	"context"
 	"testing"
 	"time"
@@ -56,4 +61,27 @@ func (s *Stage) WantOneWriter(app *App) {
 	ledger, err := app.CheckLedger(s.Ctx)
 	s.Must(err)
 	s.Must(ledger.Violation())
+}
+
+// OpenIncident waits until the condition is true for an incident of the host that is not over.
+func (s *Stage) OpenIncident(host *lab.Host, what string, reached func(*v1alpha1.HostIncident) bool) *v1alpha1.HostIncident {
+	s.T.Helper()
+	incident, err := s.AwaitIncident(s.Ctx, host.Name(), what, func(i *v1alpha1.HostIncident) bool { return !i.Status.Step.Over() && reached(i) })
+	s.Must(err)
+	return incident
+}
+
+// KillKubeletAndHold kills the host's kubelet, and waits until Holdfast holds its pods and Kubernetes misses the kubelet.
+func (s *Stage) KillKubeletAndHold(host *lab.Host) {
+	s.T.Helper()
+	s.Must(host.KillKubelet(s.Ctx))
+	s.OpenIncident(host, "the hold", func(i *v1alpha1.HostIncident) bool { return i.Status.Verdict == "KubeletDown" })
+	s.AwaitNotReady(host)
+}
+
+// AwaitNotReady waits until the host's Node is not Ready.
+func (s *Stage) AwaitNotReady(host *lab.Host) {
+	s.T.Helper()
+	_, err := s.AwaitNode(s.Ctx, host.Name(), "Kubernetes to miss "+host.Name(), func(n *corev1.Node) bool { return !NodeReady(n) })
+	s.Must(err)
 }

@@ -97,7 +97,7 @@ func (g Guest) Diagnose(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	console, consoleErr := g.Console()
-	journal, journalErr := g.Run(ctx, "journalctl --no-pager --no-hostname --lines=80 | cut -c 1-400")
+	journal, journalErr := g.Run(ctx, "journalctl --no-pager --no-hostname --lines=1000 | grep -v -e qemu-ga -e '^ ' | tail -n 60 | cut -c 1-400")
 	return fmt.Sprintf("the console in %s:\n%s\nthe journal:\n%s\nerrors of reading them: %v",
 		g.Dir, console[max(0, len(console)-4000):], journal, errors.Join(consoleErr, journalErr))
 }

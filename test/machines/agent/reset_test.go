@@ -64,7 +64,11 @@ func TestIdleConnectionsAreReset(t *testing.T) {
 			}
 			for name := range clients {
 				h.awaitShell("grep -q ended /run/" + name)
-				if said := h.run("cat /run/" + name); !strings.Contains(said, "Connection reset by peer") {
+				want := "Connection reset by peer"
+				if name == "host" {
+					want = "connection abort" // the agent destroys the host's own sockets
+				}
+				if said := h.run("cat /run/" + name); !strings.Contains(said, want) {
 					t.Errorf("the client %s says %q", name, said)
 				}
 			}

@@ -28,9 +28,7 @@ func TestGuardedDatabase(t *testing.T) {
 
 	t.Log("the kubelet dies")
 	pod, host := db.awaitRows()
-	s.Must(host.KillKubelet(s.Ctx))
-	s.awaitIncident(host, "the hold", func(i *v1alpha1.HostIncident) bool { return i.Status.Verdict == "KubeletDown" })
-	s.awaitNotReady(host)
+	s.KillKubeletAndHold(host)
 	if said, err := s.Kubectl(s.Ctx, "delete", "pod", "-n", cluster.Namespace, pod.Name, "--force"); err == nil || !strings.Contains(said, "holdfast") {
 		t.Fatalf("Holdfast does not refuse a forced deletion: %s", said)
 	}
@@ -75,7 +73,7 @@ func TestForcedDeletionDamagesAnUnguardedDatabase(t *testing.T) {
 	db := s.startDatabase("unguarded")
 	pod, host := db.awaitRows()
 	s.Must(host.Hang(s.Ctx, lab.HangDead))
-	s.awaitNotReady(host)
+	s.AwaitNotReady(host)
 	s.Run("delete", "pod", "-n", cluster.Namespace, pod.Name, "--force")
 	s.Run("taint", "node", host.Name(), v1alpha1.TaintOutOfService+"=nodeshutdown:NoExecute")
 	db.awaitRowsBeside(host)

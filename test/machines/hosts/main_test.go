@@ -16,9 +16,6 @@ import (
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
@@ -54,19 +51,6 @@ func newStage(t *testing.T) *stage {
 
 func (s *stage) guests() []*lab.Host {
 	return slices.DeleteFunc(s.Lab.Hosts(), func(h *lab.Host) bool { return !h.IsGuest() })
-}
-
-func (s *stage) awaitIncident(host *lab.Host, what string, reached func(*v1alpha1.HostIncident) bool) *v1alpha1.HostIncident {
-	s.T.Helper()
-	incident, err := s.AwaitIncident(s.Ctx, host.Name(), what, func(i *v1alpha1.HostIncident) bool { return !i.Status.Step.Over() && reached(i) })
-	s.Must(err)
-	return incident
-}
-
-func (s *stage) awaitNotReady(host *lab.Host) {
-	s.T.Helper()
-	_, err := s.AwaitNode(s.Ctx, host.Name(), "Kubernetes to miss "+host.Name(), func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-	s.Must(err)
 }
 
 // offCommands returns how often the host's BMC was told to switch it off during this test.
