@@ -54,7 +54,7 @@ sync
 func (h *Host) IsGuest() bool { return h.entry.Guest }
 
 // Guest returns the virtual machine. After a boot that PowerOn did not begin, call PowerOn to bring BootID up to date.
-func (h *Host) Guest() guest.Guest { return guest.New(h.path()) }
+func (h *Host) Guest() guest.Guest { return guest.New(h.path("guest")) }
 
 func guestKubeletSettings() map[string]any {
 	return map[string]any{
