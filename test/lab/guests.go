@@ -33,13 +33,15 @@ const (
 // guestPrograms are the components that a guest needs. They have the same paths there as on this machine.
 var guestPrograms = []string{"containerd", "containerd-shim-runc-v2", "ctr", "runc", "kubelet", "kube-proxy", "ptp", "loopback", "host-local"}
 
-// loadImages is a program of guests that imports the lab's images that are new or have changed.
+// loadImages is a program of guests that imports the lab's images that are new or have changed. It leaves
+// out those whose pods do not tolerate guests, because an import takes seconds for each megabyte.
 const loadImages = "/usr/local/bin/load-images"
 
 const loadImagesScript = `#!/bin/sh -e
 ` + guest.MountShare + `
 mkdir -p /var/lib/lab-imported
 for tar in /mnt/*.tar; do
+	case $tar in */manager.tar | */ledger.tar) continue ;; esac
 	mark=/var/lib/lab-imported/${tar##*/} version=$(stat -c '%s %y' $tar)
 	[ "$(cat $mark 2>/dev/null)" = "$version" ] && continue
 	ctr -n k8s.io images import --local $tar
@@ -58,7 +60,7 @@ func (h *Host) Guest() guest.Guest { return guest.New(h.path("guest")) }
 
 func guestKubeletSettings() map[string]any {
 	return map[string]any{
-		"cgroupDriver": "systemd", "cgroupRoot": "",
+		"cgroupDriver": "systemd", "cgroupRoot": "", "localStorageCapacityIsolation": false,
 		"registerWithTaints":  []corev1.Taint{{Key: GuestKey, Effect: corev1.TaintEffectNoSchedule}},
 		"shutdownGracePeriod": "20s",
 	}
@@ -88,8 +90,9 @@ func (h *Host) installGuest(ctx context.Context) error {
 			loadImages:             loadImagesScript,
 			"/etc/machine-id":      h.MachineID() + "\n",
 			"/etc/sysctl.d/k.conf": "net.ipv4.ip_forward=1\n",
-			// With Debian's 90 s, the containers that outlive the kubelet would delay each shutdown by that time.
-			"/etc/systemd/system.conf.d/lab.conf": "[Manager]\nDefaultTimeoutStopSec=10s\n",
+			// With Debian's 90 s, the containers that outlive the kubelet would delay each shutdown by that time. The slack
+			// joins the many short timers of Go's runtime, which are costly under emulation.
+			"/etc/systemd/system.conf.d/lab.conf": "[Manager]\nDefaultTimeoutStopSec=10s\nTimerSlackNSec=10ms\n",
 		},
 		Copies: map[string]string{h.path("etc"): h.path("etc"), l.path("pki"): l.path("pki"), "/usr/local/bin/ctr": l.program("ctr")},
 		Units:  map[string]string{},
@@ -115,7 +118,7 @@ func (h *Host) guestUnit(s hostinit.Service) string {
 	case "containerd":
 		options = "Type=notify\nDelegate=yes\nKillMode=process\n"
 	case hostinit.Kubelet:
-		command += " --node-labels=" + GuestKey + "="
+		command += " --housekeeping-interval=10m --node-labels=" + GuestKey + "=" // statistics cost a guest much of its time
 		after += " containerd.service iscsid.service open-iscsi.service"
 		options = "ExecStartPre=" + loadImages + "\nRestartPreventExitStatus=SIGKILL\n"
 	}

@@ -20,7 +20,7 @@ import (
 
 // importTimeout bounds one import into one host, which may still be booting. It allows for a large image on a busy
 // machine.
-const importTimeout = 5 * time.Minute
+const importTimeout = 15 * time.Minute
 
 // LoadImage keeps the image tar (of docker save) for the next boot of every host, and imports it at once into those
 // that have power. It replaces a tar with the same file name.

@@ -105,5 +105,13 @@ func (s *Cluster) loadImages(ctx context.Context) error {
 		s.managerImageChanged = s.managerImageChanged || replaces && name == "manager.tar"
 		s.agentImageChanged = s.agentImageChanged || replaces && name == "witness.tar"
 	}
+	for _, tar := range s.options.Images {
+		if _, err := os.Stat(filepath.Join(s.Lab.StateDir(), "images", filepath.Base(tar))); err == nil {
+			continue
+		}
+		if err := s.Lab.LoadImage(ctx, tar); err != nil {
+			return err
+		}
+	}
 	return nil
 }

@@ -49,6 +49,8 @@ type Options struct {
 	Hosts int
 	// Guests is how many of them are virtual machines.
 	Guests int
+	// Images are files with further images. Guests import them much faster before they run pods.
+	Images []string
 	// APIServers is the number of API servers of a new lab. Default 1.
 	APIServers int
 	// Kubernetes is the version of a new lab, such as "1.35". A running lab must have this version. Default: the newest, or
@@ -60,6 +62,8 @@ type Options struct {
 	Site lab.Site
 	// WithoutHoldfast installs no operator, no policies and no GuardedStatefulApp.
 	WithoutHoldfast bool
+	// OnlyInstalled leaves out the FencingProfile and the bindings of the optional roles.
+	OnlyInstalled bool
 	// WithoutLedger starts no ledger. The Cluster then has no App.
 	WithoutLedger bool
 	// DeadBMC stops every BMC after everything else runs.
@@ -155,7 +159,7 @@ func (s *Cluster) stepEnabled(step string) bool {
 	case "installing Holdfast":
 		return !s.options.WithoutHoldfast
 	case "adding the BMCs":
-		return !s.options.WithoutHoldfast && s.Lab.Site() != lab.CloudSite
+		return !s.options.WithoutHoldfast && !s.options.OnlyInstalled && s.Lab.Site() != lab.CloudSite
 	case "starting the ledger", "starting the ledger's client":
 		return !s.options.WithoutLedger
 	case "guarding the ledger":

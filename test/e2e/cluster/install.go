@@ -43,10 +43,10 @@ func (s *Cluster) installHoldfast(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if len(s.options.Storage) > 0 {
+	if len(s.options.Storage) > 0 && !s.options.OnlyInstalled {
 		yaml = append(yaml, "---"+storageRights...)
 	}
-	if s.Lab.Site() == lab.CompactSite {
+	if s.Lab.Site() == lab.CompactSite && !s.options.OnlyInstalled {
 		yaml = append(yaml, "---"+ControlPlaneRights...)
 	}
 	if _, err := s.kubectl(ctx, yaml, "apply", "--server-side", "-f", "-"); err != nil {

@@ -100,8 +100,8 @@ func (s Setup) write(ctx context.Context, root string) error {
 		// An iSCSI target ends the session of an initiator when another logs in under its name.
 		writeFile(root, "/etc/iscsi/initiatorname.iscsi", "InitiatorName=iqn.2026-01.dev.holdfast:"+s.Name+"\n"),
 		writeFile(root, "/etc/network.batch", "link set eth0 up\n"+strings.Join(s.Network, "\n")+"\n"),
-		// The guest agent ignores SIGTERM while nobody reads its answer, which would hold up a shutdown.
-		writeFile(root, "/etc/systemd/system/qemu-guest-agent.service.d/stop.conf", "[Service]\nKillSignal=SIGKILL\n"),
+		// The guest agent logs every question, and ignores SIGTERM while nobody reads its answer.
+		writeFile(root, "/etc/systemd/system/qemu-guest-agent.service.d/lab.conf", "[Service]\nLogLevelMax=warning\nKillSignal=SIGKILL\n"),
 		writeUnit(root, "network.service", networkUnit),
 	}
 	for path, source := range s.Copies {

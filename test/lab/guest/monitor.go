@@ -16,7 +16,7 @@ import (
 )
 
 // pollInterval is long, because each question costs a guest CPU time.
-const pollInterval = 200 * time.Millisecond
+const pollInterval = 500 * time.Millisecond
 
 // Pause stops the guest's CPU and its clocks. To others it hangs, with its power on. Undo: Resume.
 func (g Guest) Pause(ctx context.Context) error { return g.execute(ctx, "stop", nil, nil) }

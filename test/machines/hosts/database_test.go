@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
@@ -70,15 +72,16 @@ metadata: {name: %[1]s, namespace: shop}
 spec:
   workloadRef: {kind: StatefulSet, name: %[1]s}
   health:
-    probes: [{name: db, postgresql: {port: db}}]
+    startupSeconds: 600
+    probes: [{name: db, postgresql: {port: db}, periodSeconds: 5, timeoutSeconds: 5}]
   onHostLoss: %[2]s
 `
 
 const (
 	// writeInterval leaves a guest time for its kubelet, since each row costs a connection.
-	writeInterval = 300 * time.Millisecond
+	writeInterval = time.Second
 	// rowsThatShowService fill the time in which a failing server might still have answered.
-	rowsThatShowService = 20
+	rowsThatShowService = 8
 )
 
 // database is a PostgreSQL on a disk of its own, with a client outside the hosts that inserts numbered rows.
@@ -120,7 +123,10 @@ func (db *database) guard(onHostLoss string) {
 	s.T.Helper()
 	db.awaitRows()
 	s.Must(s.Apply(s.Ctx, fmt.Appendf(nil, guard, db.Name, onHostLoss)))
-	s.Must(db.AwaitReady(s.Ctx))
+	_, err := db.AwaitGuard(s.Ctx, "a protected database that answers", func(g *v1alpha1.GuardedStatefulApp) bool {
+		return cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionProtected) && cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
+	})
+	s.Must(err)
 }
 
 // write sends each row once, to the pod that Kubernetes names.

@@ -17,7 +17,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab/mkimage"
 )
 
@@ -30,12 +29,8 @@ const (
 
 var asNobody = []string{"setpriv", "--reuid=" + nobody, "--regid=" + nobody, "--clear-groups", "env", "--chdir=/"}
 
-// loadPostgreSQL loads an image with only the server and its libraries, because guests import images slowly.
-func loadPostgreSQL(ctx context.Context, c *cluster.Cluster) error {
-	tar := filepath.Join(c.Lab.Root(), "out", "stage", "postgresql.tar")
-	if _, err := os.Stat(filepath.Join(c.Lab.StateDir(), "images", filepath.Base(tar))); err == nil {
-		return nil
-	}
+// writeImage writes an image with only the server and its libraries, because guests import images slowly.
+func writeImage(ctx context.Context, tar string) error {
 	libraries, err := output(ctx, "ldd", programs+"/postgres")
 	if err != nil {
 		return err
@@ -45,10 +40,7 @@ func loadPostgreSQL(ctx context.Context, c *cluster.Cluster) error {
 		"/usr/lib/postgresql/15/lib/plpgsql.so", "/usr/share/postgresql/15/timezonesets/Default") {
 		server.Files = append(server.Files, mkimage.File{Source: file, Target: file})
 	}
-	if err := server.WriteFile(tar); err != nil {
-		return err
-	}
-	return c.Lab.LoadImage(ctx, tar)
+	return server.WriteFile(tar)
 }
 
 // makeDisk writes a file system with a database that has the empty table orders.

@@ -51,7 +51,6 @@ func TestGuardedDatabase(t *testing.T) {
 	}
 
 	t.Log("the node hangs")
-	s.Must(s.AwaitAgents(s.Ctx))
 	db.awaitRows()
 	s.Must(db.AwaitReady(s.Ctx))
 	_, host = db.awaitRows()
@@ -97,12 +96,11 @@ func TestSelfFenceIsProvenAfterTheReset(t *testing.T) {
 		_, err := h.Guest().Run(s.Ctx, guest.ConfigureSystemd("RebootWatchdogSec=0"))
 		s.Must(err)
 	}
-	s.Run("patch", "guardconfig", v1alpha1.GuardConfigName, "--type=merge", "--patch", `{"spec":{"witness":{"watchdog":{"device":"`+
-		guest.WatchdogDevice+`","identities":["`+guest.WatchdogIdentity+`"],"timeoutSeconds":10}}}}`)
-	s.Run("wait", "-n", manifest.Namespace, "daemonset/"+manifest.Name, "--for=jsonpath={.spec.updateStrategy.type}=OnDelete", "--timeout=2m")
-	s.Run("delete", "pods", "-n", manifest.Namespace, "--all")
 	db := s.startDatabase("self-fenced")
 	db.guard("{minimumProof: SelfFenced}")
+	s.Run("patch", "guardconfig", v1alpha1.GuardConfigName, "--type=merge", "--patch", `{"spec":{"witness":{"enabled":true,"watchdog":{"device":"`+
+		guest.WatchdogDevice+`","identities":["`+guest.WatchdogIdentity+`"],"timeoutSeconds":10}}}}`)
+	s.Run("wait", "guardconfig", v1alpha1.GuardConfigName, "--for=condition=WitnessesReady", "--timeout=5m")
 	_, host := db.awaitRows()
 	s.awaitBound(host)
 

@@ -12,6 +12,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -28,7 +29,8 @@ func TestMain(m *testing.M) {
 	os.Exit(shared.Run("machines", m.Run))
 }
 
-// stage is the shared cluster, with two guests for the databases and two light hosts for the managers.
+// stage is the shared cluster, with two guests for the databases and two light hosts for the managers. It begins without
+// witness agents, which would take half of a guest's time.
 type stage struct {
 	*cluster.Stage
 	began int64
@@ -36,15 +38,15 @@ type stage struct {
 
 func newStage(t *testing.T) *stage {
 	t.Helper()
-	s := &stage{Stage: shared.Stage(t, 15*time.Minute, func(ctx context.Context) (err error) {
-		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Hosts: 4, Guests: 2, Timings: lab.DefaultTimings,
-			Agents: true, WithoutLedger: true, FenceBudget: 50, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
-		if err != nil {
+	s := &stage{Stage: shared.Stage(t, 25*time.Minute, func(ctx context.Context) (err error) {
+		tar := filepath.Join(t.TempDir(), "postgresql.tar")
+		if err := writeImage(ctx, tar); err != nil {
 			return err
 		}
-		return loadPostgreSQL(ctx, shared.Cluster)
+		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Hosts: 4, Guests: 2, Images: []string{tar}, Timings: lab.DefaultTimings,
+			WithoutLedger: true, FenceBudget: 50, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
+		return err
 	})}
-	s.Must(s.AwaitAgents(s.Ctx))
 	s.began = mono.Nanoseconds()
 	return s
 }
