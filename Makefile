@@ -149,6 +149,10 @@ chart: bin/kustomize ## Write the Helm chart to out.
 release: bundle bin/cyclonedx-gomod bin/images ## Write all files of the release VERSION to out/release: manifests, chart, images, plugin, checksums.
 	hack/release $(VERSION)
 
+.PHONY: publish
+publish: bin/cyclonedx-gomod bin/images bin/cosign ## Push and sign the release VERSION, and publish its files on GitHub. The workflow for a tag runs this.
+	MAKE='$(MAKE)' PLATFORMS='$(PLATFORMS)' hack/publish $(VERSION) '$(REGISTRY)'
+
 ##@ Change
 
 .PHONY: deps
@@ -156,7 +160,7 @@ deps: ## Install the Debian packages that the lab and the tests need.
 	hack/debian-packages
 
 .PHONY: tools
-tools: $(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod)) ## Build the tools of hack/tools into bin (15 minutes the first time).
+tools: $(filter-out bin/cosign bin/govulncheck,$(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod))) ## Build the tools of make verify into bin (15 minutes the first time).
 
 .PHONY: components
 components: ## Build Kubernetes and what else the lab consists of (15 minutes the first time).
@@ -280,6 +284,14 @@ test-compact: deps components ## Lose the hosts of a cluster whose three nodes a
 bench-compact: deps components ## Measure failover on such a cluster, with and without its leaders (root; a quiet machine; 25 minutes).
 	@$(alone) go test -count 1 -timeout 2h -v -run TestSpeed ./test/compact $(TESTFLAGS)
 
+.PHONY: test-setup
+test-setup: deps components ## Follow kubectl guard setup on five kinds of cluster, and lose a host on each (root; installs HAProxy and Ceph; 15 minutes).
+	@$(alone) go test -count 1 -timeout 1h -v -skip TestRelease ./test/setup $(TESTFLAGS)
+
+.PHONY: test-release
+test-release: deps components release ## Install Holdfast from the files of make release alone, and lose a host (root; 3 minutes after the release).
+	@$(alone) go test -count 1 -timeout 1h -v -run TestRelease ./test/setup $(TESTFLAGS)
+
 .PHONY: test-cni
 test-cni: deps components ## Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
 	@$(alone) go test -count 1 -timeout 1h -v ./test/cni $(TESTFLAGS)
@@ -355,7 +367,7 @@ lint: bin/golangci-lint ## Run the linters, the import law and the clock law amo
 
 .PHONY: verify
 verify: tools ## Regenerate everything and compare, lint, and break the laws on purpose.
-	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-docs verify-darwin lint verify-laws
+	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-docs verify-workflows verify-darwin lint verify-laws
 
 .PHONY: verify-generated
 verify-generated: ## Regenerate in a copy and compare with the checkout.
@@ -372,6 +384,14 @@ verify-mutants: ## Check that every mutant still applies.
 .PHONY: verify-docs
 verify-docs: ## Check the links of the manual, and the pages that code and manifests name.
 	go test -count 1 -run Docs ./hack/verify
+
+.PHONY: verify-workflows
+verify-workflows: bin/actionlint ## Check the workflows for GitHub.
+	bin/actionlint
+
+.PHONY: vulnerabilities
+vulnerabilities: bin/govulncheck ## Look for known vulnerabilities in the code that the programs reach. It asks vuln.go.dev.
+	bin/govulncheck ./cmd/...
 
 .PHONY: verify-words
 verify-words: verify-docs ## Another name for verify-docs.

@@ -17,7 +17,7 @@ var heldEviction = rule{
 	allow:      "variables.holdfast || variables.held.size() == 0",
 	message: "'evicting ' + variables.pod + ' is refused: it is held by HostIncident ' + variables.incident + ', its host is suspect and it may still " +
 		"be writing there. It is released once the host is back or proven off: kubectl get hi ' + variables.incident" +
-		" + '. An eviction cannot be overridden; a delete can, see docs/spec/admission.md'",
+		" + '. An eviction cannot be overridden; kubectl guard override deletes the pod'",
 }
 
 // removalGradeEviction refuses evictions with grace period 0 in namespaces with guarded apps, because an eviction does

@@ -146,7 +146,7 @@ func TestEveryRuleRefusesSomething(t *testing.T) {
 			expected = append(expected, unlabelledPodPolicy+a.refusedBy)
 		}
 	}
-	expected = append(expected, usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
+	expected = append(expected, attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
 	var there []string
 	for _, o := range objectsOfAllVersions() {
 		policy, ok := o.(*admissionv1.ValidatingAdmissionPolicy)

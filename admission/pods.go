@@ -230,11 +230,11 @@ func podVariables(id Identity, stamp, root string) []variable {
 		{"why", "variables.incident != ''" +
 			" ? 'it is held by HostIncident ' + variables.incident + ', its host ' + variables.node + ' is suspect and it may still be writing there'" +
 			" : 'it is guarded (app ' + variables.app + ') and may still be writing on host ' + variables.node"},
-		{"way", "(variables.incident != ''" +
-			" ? 'It is released once the host is back or proven off: kubectl get hi ' + variables.incident" +
-			" : 'A graceful delete works while its kubelet and its storage do. If the pod does not end, or the host is dead, switch the host off: " +
-			"Holdfast moves the pod safely once the host is proven off: kubectl get hi')" +
-			" + '. To override, annotate the pod with " + v1alpha1.AnnotationOverride + "=<reason>' + (variables.incident != '' ? ', remove its finalizer " + v1alpha1.FinalizerHold + ",' : '') + ' and repeat; it needs the verb override on guardedstatefulapps ' + variables.app"},
+		{"way", "variables.incident != ''" +
+			" ? 'If you know that it has stopped: kubectl guard override ' + variables.home + '/' + variables.name + ' --reason TEXT. " +
+			"Otherwise it is released once the host is back or proven off: kubectl get hi ' + variables.incident" +
+			" : 'Delete it gracefully. If it does not end, or the host is dead, switch the host off, and Holdfast moves it safely: kubectl get hi. " +
+			"To override, annotate the pod with " + v1alpha1.AnnotationOverride + "=<reason> and repeat; it needs the verb override on guardedstatefulapps ' + variables.app"},
 	}
 	vars = append(vars, overrideVariables(mayOverride("variables.home", "variables.app"))...)
 	vars = append(vars, overrideKeyVariables()...)

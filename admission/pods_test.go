@@ -47,7 +47,7 @@ var guardedMessage = []string{"/db-0", "guarded (app db)", "host node-1", "kubec
 
 // heldMessage is part of every refusal for a held pod.
 var heldMessage = []string{"/db-0", "held by HostIncident node-1-boot", "host node-1 is suspect", "kubectl get hi node-1-boot",
-	"guard.holdfast.dev/override", "verb override on guardedstatefulapps db"}
+	"kubectl guard override "}
 
 // sharedKubelet has one certificate for all nodes, as in RKE1. nameMessage is part of its refusals.
 var (
@@ -199,7 +199,7 @@ var evictionAttempts = map[string]attempt{
 	"a held pod cannot be evicted":                             {scenario{heldNames: "db-1=other, db-0=node-1-boot"}, alice, evict(nil), evictions + "HeldEviction", []string{"/db-0", "held by HostIncident node-1-boot", "kubectl get hi node-1-boot", "cannot be overridden"}},
 	"a held pod cannot be evicted with grace 0":                {scenario{heldNames: "db-0=node-1-boot", claims: "db=data-db-*"}, alice, evict(&metav1.DeleteOptions{GracePeriodSeconds: &noGrace}), evictions + "HeldEviction", []string{"held by HostIncident node-1-boot"}},
 	"a held pod whose incident is missing cannot be evicted":   {scenario{heldNames: "db-0"}, alice, evict(nil), evictions + "HeldEviction", nil},
-	"a held pod cannot be evicted with verb and annotation":    {scenario{heldNames: "db-0=node-1-boot", override: "off"}, overrider, evict(nil), evictions + "HeldEviction", []string{"a delete can"}},
+	"a held pod cannot be evicted with verb and annotation":    {scenario{heldNames: "db-0=node-1-boot", override: "off"}, overrider, evict(nil), evictions + "HeldEviction", []string{"kubectl guard override"}},
 	"a pod whose name begins like a held pod's may be evicted": {scenario{heldNames: "db-01=node-1-boot,db=x"}, alice, evict(nil), "", nil},
 	"Holdfast may evict a held pod":                            {scenario{heldNames: "db-0=node-1-boot"}, holdfast, evict(nil), "", nil},
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 14
+const Number = 15
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -94,6 +94,7 @@ func policies(id Identity, stamp string) []policy {
 		drivers(id, stamp),
 		newDrivers(id, stamp),
 		incidents(id, stamp),
+		attestations(),
 		apps(id, stamp),
 		profiles(id, stamp),
 		configs(id, stamp),

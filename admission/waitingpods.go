@@ -50,8 +50,8 @@ var gateRemoval = rule{
 	operations: on(update),
 	allow:      "variables.holdfast || variables.lifted.size() == 0 || variables.overridden",
 	message: "'lifting gate ' + variables.lifted.join(', ') + ' of ' + variables.pod + ' is refused: a pod on another host may still be writing to a claim that " +
-		"it names. Holdfast lifts the gate once it has seen that none is: kubectl get pod ' + variables.name + ' -o yaml, kubectl get gsa, kubectl get hi. " +
-		"To override, annotate the pod with " + v1alpha1.AnnotationOverride + "=<reason> and repeat; it needs the verb override on guardedstatefulapps ' + variables.app",
+		"it names. If you know that none is: kubectl guard override ' + variables.home + '/' + variables.name + ' --reason TEXT. " +
+		"Otherwise Holdfast lifts the gate once it has seen that: kubectl get gsa, kubectl get hi'",
 }
 
 // waitingPods returns the policy for pods that must wait but name their Node. Every API server can enforce it.

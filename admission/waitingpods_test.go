@@ -106,7 +106,7 @@ var waitingPodAttempts = map[string]attempt{
 	"the expected pod may name its node":                                     {guardedClaims, alice, createWaitingPod(expectedPodOnNode), "", nil},
 	"a pod without guarded claims may name its node":                         {scenario{claims: "db=log-*@db-*"}, alice, createWaitingPod(onNode), "", nil},
 	"a pod may not have an unknown gate of Holdfast":                         {guardedClaims, alice, createWaitingPod(withGate("guard.holdfast.dev/other")), newGuardedPods + "BornGuarded", []string{"gate guard.holdfast.dev/other"}},
-	"a user may not remove the gate":                                         {guardedClaims, alice, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", []string{"/backup", "guard.holdfast.dev/newcomer", "may still be writing", "guard.holdfast.dev/override"}},
+	"a user may not remove the gate":                                         {guardedClaims, alice, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", []string{"/backup", "guard.holdfast.dev/newcomer", "may still be writing", "kubectl guard override"}},
 	"the job controller may not remove the gate":                             {guardedClaims, controller("job-controller"), onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
 	"the scheduler may not remove the gate":                                  {guardedClaims, scheduler, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
 	"the gate cannot be removed with the verb alone":                         {guardedClaims, overrider, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},

@@ -3233,7 +3233,7 @@ spec:
         description: |-
           HostAttestation is a person's manual confirmation that a node is dead, so that its pods may start elsewhere. It is
           the last resort when no fence device can prove the loss. If the node still runs, two pods may write to one volume.
-          Without confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
+          Without override, confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
         properties:
           apiVersion:
             description: |-
@@ -3290,6 +3290,26 @@ spec:
                 maxLength: 253
                 minLength: 1
                 type: string
+              override:
+                description: |-
+                  Override makes the attestation count for one incident regardless of minimumProof. You need the verb override on
+                  guardedstatefulapps in all namespaces.
+                properties:
+                  incident:
+                    description: Incident is the name of the open HostIncident.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  user:
+                    description: User is your user name, as kubectl auth whoami prints
+                      it. The API server refuses any other name.
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                required:
+                - incident
+                - user
+                type: object
               reason:
                 description: 'Reason says how you know, for the audit log: who saw
                   what, and what keeps the machine from starting again.'
@@ -4796,6 +4816,7 @@ rules:
 - apiGroups:
   - guard.holdfast.dev
   resources:
+  - guardedstatefulapps
   - hostincidents
   verbs:
   - get
@@ -5277,6 +5298,80 @@ rules:
   - /metrics
   verbs:
   - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/part-of: holdfast
+  name: holdfast-on-call
+rules:
+- apiGroups:
+  - guard.holdfast.dev
+  resources:
+  - fencingprofiles
+  - guardconfigs
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - guard.holdfast.dev
+  resources:
+  - guardedstatefulapps
+  verbs:
+  - get
+  - list
+  - watch
+  - override
+- apiGroups:
+  - guard.holdfast.dev
+  resources:
+  - hostattestations
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+- apiGroups:
+  - guard.holdfast.dev
+  resources:
+  - hostincidents
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - ""
+  resources:
+  - nodes
+  - pods
+  - events
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - get
+- apiGroups:
+  - storage.k8s.io
+  resources:
+  - volumeattachments
+  verbs:
+  - get
+  - list
+- apiGroups:
+  - csiaddons.openshift.io
+  resources:
+  - networkfences
+  verbs:
+  - get
+  - list
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

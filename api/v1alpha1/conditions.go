@@ -115,6 +115,8 @@ const (
 	ReasonStorageDaemonsKeptAway  = "StorageDaemonsKeptAway"
 	ReasonStorageTooOld           = "StorageTooOld"
 	ReasonDriverBanStays          = "DriverBanStays"
+	ReasonRightNotBound           = "RightNotBound"
+	ReasonAlertsOnOnePod          = "AlertsOnOnePod"
 	ReasonFenceErasesVolumes      = "FenceErasesVolumes"
 	ReasonOwnerWaitsForRelease    = "OwnerWaitsForRelease"
 	ReasonStoragePodsPinned       = "StoragePodsPinned"

@@ -31,6 +31,9 @@ type HostAttestationSpec struct {
 	// minimumProof, unless a fence device reads On.
 	// +kubebuilder:validation:MaxLength=64
 	MachineRemoved string `json:"machineRemoved,omitempty"`
+	// Override makes the attestation count for one incident regardless of minimumProof. You need the verb override on
+	// guardedstatefulapps in all namespaces.
+	Override *AttestationOverride `json:"override,omitempty"`
 	// ExpiresInSeconds is how long the attestation is valid after its creation. After that time it has no effect, even
 	// if some of the node's pods are not released yet.
 	// +kubebuilder:default=3600
@@ -39,9 +42,21 @@ type HostAttestationSpec struct {
 	ExpiresInSeconds int32 `json:"expiresInSeconds,omitempty"`
 }
 
+// AttestationOverride says for which incident minimumProof is set aside, and by whom.
+type AttestationOverride struct {
+	// Incident is the name of the open HostIncident.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Incident string `json:"incident"`
+	// User is your user name, as kubectl auth whoami prints it. The API server refuses any other name.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=1024
+	User string `json:"user"`
+}
+
 // HostAttestation is a person's manual confirmation that a node is dead, so that its pods may start elsewhere. It is
 // the last resort when no fence device can prove the loss. If the node still runs, two pods may write to one volume.
-// Without confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
+// Without override, confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:scope=Cluster,shortName=ha,categories=holdfast
 // +kubebuilder:printcolumn:name="Node",type=string,JSONPath=`.spec.nodeName`

@@ -43,7 +43,7 @@ spec:
         description: |-
           HostAttestation is a person's manual confirmation that a node is dead, so that its pods may start elsewhere. It is
           the last resort when no fence device can prove the loss. If the node still runs, two pods may write to one volume.
-          Without confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
+          Without override, confirmsOff or machineRemoved, it counts only where minimumProof is Attested or Detached.
         properties:
           apiVersion:
             description: |-
@@ -100,6 +100,26 @@ spec:
                 maxLength: 253
                 minLength: 1
                 type: string
+              override:
+                description: |-
+                  Override makes the attestation count for one incident regardless of minimumProof. You need the verb override on
+                  guardedstatefulapps in all namespaces.
+                properties:
+                  incident:
+                    description: Incident is the name of the open HostIncident.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  user:
+                    description: User is your user name, as kubectl auth whoami prints
+                      it. The API server refuses any other name.
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                required:
+                - incident
+                - user
+                type: object
               reason:
                 description: 'Reason says how you know, for the audit log: who saw
                   what, and what keeps the machine from starting again.'

@@ -18,6 +18,7 @@ rules:
 - apiGroups:
   - guard.holdfast.dev
   resources:
+  - guardedstatefulapps
   - hostincidents
   verbs:
   - get

@@ -54,6 +54,24 @@ witness:
   # GuardConfig enables them. If you set this to false later, the objects that exist stay.
   enabled: true
 
+# These values bind Holdfast's optional ClusterRoles. kubectl guard setup says which of them your cluster needs.
+bindings:
+  # Lets Holdfast put a node that is proven off on Ceph's blocklist. It needs csi-addons.
+  blocklist: false
+  # The namespaces of the CSI controllers whose Leases Holdfast may end, such as rook-ceph.
+  csiLeases: []
+  # The namespaces in which Holdfast may end the Leases of the control plane. That is kube-system, if guarded pods run on
+  # nodes of the control plane.
+  controlPlaneLeases: []
+  # The namespaces of the BareMetalHosts, for the fence driver metal3.
+  metal3: []
+  # Gives the witness agents OpenShift's security context constraint privileged.
+  witnessSCC: false
+  # The people who may finish an incident, as the subjects of a binding, such as {kind: Group, name: on-call}.
+  onCall: []
+  # Who may read the metrics, such as {kind: ServiceAccount, namespace: monitoring, name: prometheus-k8s}.
+  metricsReaders: []
+
 prometheus:
   # Adds a ServiceMonitor and alerts. It needs the Prometheus operator.
   enabled: false

@@ -68,7 +68,7 @@ spec:
       annotations:
         summary: The incident of host {{ $labels.node }} waits for a human ({{ $labels.reason }}).
         description: HostIncident {{ $labels.incident }} does not go on by itself.
-        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastincidentblocked
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{ $labels.reason | toLower }}
     - alert: HoldfastWritesFail
       # It also fires where no incident can say so: if the incident itself is refused, or a pod is to leave a healthy node.
       expr: sum by (action) (increase(holdfast_failed_writes_total[2m])) > 0
@@ -85,7 +85,7 @@ spec:
       annotations:
         summary: Host {{ $labels.node }} does not come back without a person ({{ $labels.reason }}).
         description: The condition Blocked of HostIncident {{ $labels.incident }} says what to do.
-        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostneedsrepair
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{ $labels.reason | toLower }}
     - alert: HoldfastPodCannotEnd
       expr: max by (namespace, app) (holdfast_pods_cannot_end) > 0
       for: 2m

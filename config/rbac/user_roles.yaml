@@ -22,6 +22,37 @@ rules:
   resources: [guardedstatefulapps, fencingprofiles, hostincidents, hostattestations, guardconfigs]
   verbs: [get, list, watch]
 ---
+# This role has what it takes to finish an incident. It writes no pods, Nodes, apps, profiles or GuardConfig.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: holdfast-on-call
+rules:
+- apiGroups: [guard.holdfast.dev]
+  resources: [fencingprofiles, guardconfigs]
+  verbs: [get, list, watch]
+- apiGroups: [guard.holdfast.dev]
+  resources: [guardedstatefulapps]
+  verbs: [get, list, watch, override]
+- apiGroups: [guard.holdfast.dev]
+  resources: [hostattestations]
+  verbs: [get, list, watch, create]
+- apiGroups: [guard.holdfast.dev]
+  resources: [hostincidents]
+  verbs: [get, list, watch, patch]
+- apiGroups: [""]
+  resources: [nodes, pods, events]
+  verbs: [get, list, watch]
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [get]
+- apiGroups: [storage.k8s.io]
+  resources: [volumeattachments]
+  verbs: [get, list]
+- apiGroups: [csiaddons.openshift.io]
+  resources: [networkfences]
+  verbs: [get, list]
+---
 # This role allows overriding a refusal, for example to delete a held pod. Bind it only to a few named users.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -43,7 +74,7 @@ rules:
   resources: [hostattestations]
   verbs: [get, list, watch, create]
 - apiGroups: [guard.holdfast.dev]
-  resources: [hostincidents]
+  resources: [guardedstatefulapps, hostincidents]
   verbs: [get, list, watch]
 ---
 # This role allows announcing maintenance, during which no failover begins on the host. The user also needs the right to

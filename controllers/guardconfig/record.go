@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -69,6 +71,9 @@ func (r *Reconciler) setStatus(s *state) {
 	case !s.proof.Complete():
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, v1alpha1.ReasonPoliciesNotProven, strings.Join(s.proof.Failures(), "; ")
 	default:
+		if st.PolicyVersion != s.installed.Version.String() { // new rules are in force only from now on
+			meta.RemoveStatusCondition(&st.Conditions, c.Type)
+		}
 		st.PolicyVersion, st.PoliciesProvenAt = s.installed.Version.String(), &now
 		c.Message = fmt.Sprintf("the admission policies refused every test request, on %d API server(s)", len(s.proof.Servers))
 	}

@@ -51,7 +51,7 @@ func (r *round) endLease(ctx context.Context, name string) {
 // deleteLease deletes a Lease that has not changed since it was read, or says why it did not.
 func (r *round) deleteLease(ctx context.Context, lease *coordinationv1.Lease) (failure string) {
 	const unbound = "Holdfast may not end it: bind the ClusterRole %s in namespace %s"
-	role := "holdfast-csi-leases"
+	role := leaders.CSIRole
 	if key := client.ObjectKeyFromObject(lease); leaders.OfControlPlane(key) {
 		role = leaders.Role
 		if may, err := leaders.MayEnd(ctx, r.Client, key); err != nil {

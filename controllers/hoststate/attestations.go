@@ -7,6 +7,10 @@ import (
 	"context"
 	"slices"
 
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/admission"
+
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -34,8 +38,10 @@ func (l *look) gatherAttestations(ctx context.Context) {
 			continue
 		}
 		first := l.Memory.Attestations.Since(memory.UID(a.UID), l.Clock.Instant())
+		override := ptr.Deref(a.Spec.Override, v1alpha1.AttestationOverride{})
 		l.Seen.Attestations = append(l.Seen.Attestations, evidence.Attestation{Name: a.Name, BootID: a.Spec.BootID,
 			ConfirmsOff: a.Spec.ConfirmsOff, MachineRemoved: a.Spec.MachineRemoved, At: at,
+			Overrides: override.Incident, OverrideChecked: override.Incident != "" && admission.CheckedOverride(l.configStatus, a.CreationTimestamp.Time),
 			FirstSeen: first, Valid: !inventory.AttestationExpired(a, l.Clock.Now(), l.Clock.Instant().Sub(first))})
 	}
 }

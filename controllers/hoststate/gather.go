@@ -39,6 +39,8 @@ type look struct {
 	from client.Reader
 	// startedAt is when it began. Nothing in the state was requested earlier.
 	startedAt evidence.Instant
+	// configStatus is that of the GuardConfig.
+	configStatus v1alpha1.GuardConfigStatus
 }
 
 func (r *Reader) newLook(host string, how readMode, from client.Reader) *look {
@@ -129,6 +131,7 @@ func (l *look) gatherPolicy(ctx context.Context) {
 	}); client.IgnoreNotFound(err) != nil {
 		l.Seen.Listed = false // without the settings, nothing may be decided
 	}
+	l.configStatus = config.Status
 	l.gatherProfile(ctx)
 	l.Policy = inventory.PolicyFor(l.Apps, l.profile, config.Spec)
 	if l.Seen.NoMethodReason != "" { // one of the profiles may not allow less

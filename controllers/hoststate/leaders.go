@@ -5,7 +5,6 @@ package hoststate
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -76,19 +75,14 @@ func (l *look) gatherCSILeaders(ctx context.Context, leases []coordinationv1.Lea
 	return nil
 }
 
-var notInLeaseNames = regexp.MustCompile(`[^a-zA-Z0-9-]`)
-
-// sanitized returns a name as the leader election of the CSI sidecars writes it (csi-lib-utils).
-func sanitized(name string) string { return notInLeaseNames.ReplaceAllString(name, "-") }
-
 // isOfCSIController reports whether a Lease has the name that a controller of one of the drivers gives it: the provisioner,
 // the attacher, the resizer, the snapshotter, the sidecar of csi-addons, or ceph-csi's own controller.
 func isOfCSIController(lease *coordinationv1.Lease, drivers []storagev1.CSIDriver) bool {
 	return slices.ContainsFunc(drivers, func(driver storagev1.CSIDriver) bool {
-		name := sanitized(driver.Name)
-		names := []string{name, "external-attacher-leader-" + name, "external-resizer-" + name, "external-snapshotter-leader-" + name,
+		name := leaders.Sanitized(driver.Name)
+		names := []string{name, leaders.AttacherPrefix + name, "external-resizer-" + name, "external-snapshotter-leader-" + name,
 			name + "-csi-addons", name + "-" + lease.Namespace}
-		return slices.Contains(names, sanitized(lease.Name))
+		return slices.Contains(names, leaders.Sanitized(lease.Name))
 	})
 }
 
@@ -98,7 +92,7 @@ func heldOnlyOn(host string, lease *coordinationv1.Lease, pods []corev1.Pod) (he
 	for i := range pods {
 		p := &pods[i]
 		if holder == "" || p.Namespace != lease.Namespace ||
-			!slices.ContainsFunc(identitiesOf(p), func(name string) bool { return sanitized(name) == sanitized(holder) }) {
+			!slices.ContainsFunc(identitiesOf(p), func(name string) bool { return leaders.Sanitized(name) == leaders.Sanitized(holder) }) {
 			continue
 		}
 		if p.Spec.NodeName != host {

@@ -5,6 +5,8 @@
 package leaders
 
 import (
+	"github.com/holdfast-dev/holdfast/engine/forecast"
+
 	"context"
 	"slices"
 	"strings"
@@ -94,9 +96,14 @@ type Reviewer interface {
 // MayEnd reports whether Role is bound for a Lease. It asks for a verb that only this role has, because the role for the Leases
 // of CSI controllers, which is often bound in kube-system, would allow the deletion too.
 func MayEnd(ctx context.Context, c Reviewer, lease types.NamespacedName) (bool, error) {
+	return May(ctx, c, "end", lease)
+}
+
+// May reports whether the caller has a verb for a Lease.
+func May(ctx context.Context, c Reviewer, verb string, lease types.NamespacedName) (bool, error) {
 	review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
 		ResourceAttributes: &authorizationv1.ResourceAttributes{
-			Verb: "end", Group: coordinationv1.GroupName, Resource: "leases", Namespace: lease.Namespace, Name: lease.Name}}}
+			Verb: verb, Group: coordinationv1.GroupName, Resource: "leases", Namespace: lease.Namespace, Name: lease.Name}}}
 	err := c.Create(ctx, review)
 	return review.Status.Allowed, err
 }
@@ -110,7 +117,7 @@ type Wait struct {
 }
 
 // Waits returns the waits for the leaders of the control plane that a failover needs. It leaves out Leases that cannot be read.
-func Waits(ctx context.Context, live client.Reader, c Reviewer) (out []Wait) {
+func Waits(ctx context.Context, live client.Reader, mayEnd func(types.NamespacedName) bool) (out []Wait) {
 	for _, key := range needed {
 		var lease coordinationv1.Lease
 		if live.Get(ctx, key, &lease) != nil {
@@ -119,10 +126,23 @@ func Waits(ctx context.Context, live client.Reader, c Reviewer) (out []Wait) {
 		lasts := time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)) * time.Second
 		// A standby tries within 2.2 times its retry period, which is 2 s of 15 s by default, and 26 s of 137 s on OpenShift.
 		wait := Wait{Lease: key, Takes: (lasts * 42 / 100).Round(time.Second)}
-		if wait.Ended, _ = MayEnd(ctx, c, key); !wait.Ended {
+		if wait.Ended = mayEnd(key); !wait.Ended {
 			wait.Takes += lasts
 		}
 		out = append(out, wait)
 	}
 	return out
+}
+
+// Longest returns the longest of the waits, which run at the same time.
+func Longest(waits []Wait) (term forecast.Term) {
+	for _, w := range waits {
+		if w.Takes <= term.Takes {
+			continue
+		}
+		if term = (forecast.Term{Setting: "the takeover by a standby of " + w.Lease.Name, Takes: w.Takes}); !w.Ended {
+			term.Setting, term.ShortenedBy = "the Lease of "+w.Lease.Name, Role
+		}
+	}
+	return term
 }

@@ -133,6 +133,10 @@ type Attestation struct {
 	// MachineRemoved is the system UUID of the machine that the human says is out of service for good. It is empty if
 	// none is named.
 	MachineRemoved string
+	// Overrides names the incident for which the human sets minimumProof aside, or is empty. OverrideChecked is true if
+	// admission is known to have checked the right to do so.
+	Overrides       string
+	OverrideChecked bool
 	// At is when it was last read.
 	At Instant
 	// Valid is true while the attestation has not expired by any clock.

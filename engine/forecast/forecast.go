@@ -123,6 +123,8 @@ type Result struct {
 type Term struct {
 	Setting string
 	Takes   time.Duration
+	// ShortenedBy names a ClusterRole whose binding would shorten it, or is empty.
+	ShortenedBy string
 }
 
 // Within returns the sum of the terms.

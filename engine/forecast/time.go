@@ -5,6 +5,7 @@ package forecast
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,15 +19,15 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	l := evidence.Lease{Read: true, Duration: leaseDuration}
 	// Another host has to renew its lease after the contrast, and does so once in a quarter of the lease's duration.
 	byLeases := max(h.Policy.LeaseLateIn(l), h.Policy.Contrast(l)+leaseDuration/4).Truncate(time.Second) + 2*time.Second
-	waits := []Term{{"the wait for the hosts' leases", byLeases}}
+	waits := []Term{{Setting: "the wait for the hosts' leases", Takes: byLeases}}
 	if (death == Hang || reason == ReasonDetached) && !byWatchdog { // without a device, a loss of power looks like a hang
-		waits = append(waits, Term{"the host's confirmAfterSeconds", h.Policy.ConfirmAfter})
+		waits = append(waits, Term{Setting: "the host's confirmAfterSeconds", Takes: h.Policy.ConfirmAfter})
 	}
 	if !byWatchdog && !slices.ContainsFunc(h.Policy.ToRelease(seen), func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
-		waits = append(waits, Term{"awaitRebootSeconds", h.Policy.AwaitReboot})
+		waits = append(waits, Term{Setting: "awaitRebootSeconds", Takes: h.Policy.AwaitReboot})
 	}
 	if byWatchdog {
-		waits = append(waits, Term{"onHostLoss.confirmAfterSeconds", h.Policy.Of(p.App).ConfirmAfter}, Term{"the reset by the watchdog", seen.AgentLease.ResetCertainAfter().Round(time.Second) + time.Second})
+		waits = append(waits, Term{Setting: "onHostLoss.confirmAfterSeconds", Takes: h.Policy.Of(p.App).ConfirmAfter}, Term{Setting: "the reset by the watchdog", Takes: seen.AgentLease.ResetCertainAfter().Round(time.Second) + time.Second})
 	}
 	terms := []Term{slices.MaxFunc(waits, func(a, b Term) int { return cmp.Compare(a.Takes, b.Takes) })}
 	// A device that is ready needs at most half its timeout for a call. It is read before and after the command and the
@@ -37,7 +38,7 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	}
 	for _, m := range h.Methods {
 		if m.Problem == "" {
-			terms = append(terms, Term{"the calls to method " + m.Name + " and its settleSeconds", calls*m.Timeout/2 + m.Settle})
+			terms = append(terms, Term{Setting: "the calls to method " + m.Name + " and its settleSeconds", Takes: calls*m.Timeout/2 + m.Settle})
 		}
 	}
 	snapshots := p.SnapshotWithin
@@ -47,7 +48,7 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 		}
 	}
 	if snapshots > 0 {
-		terms = append(terms, Term{"onHostLoss.restorePoint.withinSeconds", snapshots})
+		terms = append(terms, Term{Setting: "onHostLoss.restorePoint.withinSeconds", Takes: snapshots})
 	}
 	if t := storageTerm(p, h.Blocklists && reason != ReasonDetached); t.Takes > 0 {
 		terms = append(terms, t)
@@ -56,7 +57,22 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 		terms = append(terms, h.Leaders)
 	}
 	terms = append(terms, p.refusalTerms()...)
-	return append(terms, Term{"health.startupSeconds", p.StartsWithin})
+	return append(terms, Term{Setting: "health.startupSeconds", Takes: p.StartsWithin})
+}
+
+// cloudControllerLooksAfter is Kubernetes' grace period for a Node, the period of its check, and that of the cloud controller.
+const cloudControllerLooksAfter = (50 + 5 + 5) * time.Second
+
+// OnceGone returns the forecast if the host's instance is terminated, and the cloud controller reports that. trusted is false
+// if such a report is no proof.
+func (h Host) OnceGone(p Pod) (r Result, trusted bool) {
+	r = Result{Outcome: Moves, Terms: []Term{{Setting: "the report of the cloud controller", Takes: cloudControllerLooksAfter}}}
+	if t := storageTerm(p, h.Blocklists); t.Takes > 0 {
+		r.Terms = append(r.Terms, t)
+	}
+	r.Terms = append(r.Terms, Term{Setting: "health.startupSeconds", Takes: p.StartsWithin})
+	r.Message = fmt.Sprintf("the pod serves on another host within %s", r.Within())
+	return r, h.Policy.Trusts(evidence.Host{ProviderID: h.ProviderID})
 }
 
 // storageTerm returns the longest wait for one of the pod's volumes. They wait at the same time.
@@ -67,7 +83,10 @@ func storageTerm(p Pod, blocklisted bool) (longest Term) {
 			s.WaitsFor, s.Wait = "the blocklist", blocklistTakes
 		}
 		if s.Wait > longest.Takes {
-			longest = Term{s.WaitsFor + " in driver " + v.Driver, s.Wait}
+			longest = Term{Setting: s.WaitsFor + " in driver " + v.Driver, Takes: s.Wait}
+			if s.WaitsFor == oldClient {
+				longest.ShortenedBy = "holdfast-blocklist"
+			}
 		}
 	}
 	return longest

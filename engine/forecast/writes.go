@@ -156,9 +156,9 @@ func (h Host) whyDetachIsRefused(p Pod) string {
 func (p Pod) refusalTerms() (terms []Term) {
 	var webhook Term
 	for _, r := range p.Refusals {
-		wait := Term{"the start of " + r.By + " on another host", webhookStart}
+		wait := Term{Setting: "the start of " + r.By + " on another host", Takes: webhookStart}
 		if slices.Contains([]Write{TakeLead, OpenIncident, WriteJournal, KeepAttachment}, r.Write) { // these come before any taint
-			wait = Term{"the eviction of " + r.By + " by Kubernetes, and its start", kubernetesEvicts + webhookStart}
+			wait = Term{Setting: "the eviction of " + r.By + " by Kubernetes, and its start", Takes: kubernetesEvicts + webhookStart}
 		}
 		if !r.lasts() && wait.Takes > webhook.Takes {
 			webhook = wait
@@ -168,7 +168,7 @@ func (p Pod) refusalTerms() (terms []Term) {
 		terms = append(terms, webhook)
 	}
 	if _, found := p.lastingRefusal(TaintOutOfService); found {
-		terms = append(terms, Term{"Kubernetes' wait for an unmount without the out-of-service taint", kubernetesDetaches})
+		terms = append(terms, Term{Setting: "Kubernetes' wait for an unmount without the out-of-service taint", Takes: kubernetesDetaches})
 	}
 	return terms
 }

@@ -52,3 +52,20 @@ func (p Proof) IsConfirmedOff() bool {
 func (p Proof) IsStrongAttestation() bool {
 	return len(p.Parts) == 1 && evidence.IsStrongAttestation(p.Parts[0].Method)
 }
+
+// overrides reports whether an attestation counts whatever minimumProof says.
+func (in *input) overrides(a evidence.Attestation) bool { return in.missingForOverride(a) == "" }
+
+// missingForOverride says why an attestation does not set minimumProof aside. No device could contradict it while the
+// host's fence devices are not known.
+func (in *input) missingForOverride(a evidence.Attestation) string {
+	switch {
+	case a.Overrides == "":
+		return "attest again with --override, or set Attested in the apps that are to move, and in the FencingProfile of the host"
+	case !in.Journal.Open() || a.Overrides != in.Journal.Name:
+		return "it overrides that only for the incident " + a.Overrides
+	case !a.OverrideChecked:
+		return "the admission policies were not proven all the time since it was created: attest again when kubectl get guardconfig shows them as effective"
+	}
+	return in.whyDevicesUnknown()
+}

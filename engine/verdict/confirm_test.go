@@ -50,6 +50,26 @@ func TestDecideConfirmedOff(t *testing.T) {
 	}
 }
 
+// TestDecideOverride takes one part of an attestation with an override away at a time.
+func TestDecideOverride(t *testing.T) {
+	for name, take := range map[string]func(*evidence.Snapshot){
+		"":                                  func(*evidence.Snapshot) {},
+		"it is for another incident":        func(s *evidence.Snapshot) { s.Attestations[0].Overrides = "j" },
+		"admission may not have checked it": func(s *evidence.Snapshot) { s.Attestations[0].OverrideChecked = false },
+		"the host has two profiles":         func(s *evidence.Snapshot) { s.NoMethodReason = "two FencingProfiles" },
+		"it has expired":                    func(s *evidence.Snapshot) { s.Attestations[0].Valid = false },
+		"the device has read On since":      func(s *evidence.Snapshot) { s.Power[0].LastOn = s.At },
+		"the host showed life since":        func(s *evidence.Snapshot) { s.Port.HasAnswer, s.Port.LastAnswer = true, s.At-1 },
+	} {
+		s, p := confirmed()
+		s.Attestations[0].ConfirmsOff, s.Attestations[0].Overrides, s.Attestations[0].OverrideChecked = "", "i", true
+		take(&s)
+		if found := verdict.Decide(s, p); (found.Proof.Fresh && found.Proof.Satisfies(p.Settings)) != (name == "") {
+			t.Errorf("%s: got %s by %s: %s", name, found.Class, found.Rule(), found.MissingForProof)
+		}
+	}
+}
+
 // TestDecideStatusAfterFirstOff: readings half a minute apart begin a new run each, but a status counts from the first
 // of them.
 func TestDecideStatusAfterFirstOff(t *testing.T) {

@@ -129,7 +129,8 @@ func (in *input) proveByAttestation() {
 			in.missingForProof = "attestation " + a.Name + ": the Node does not carry the fenced taint yet"
 			continue
 		}
-		in.proof = Proof{Fresh: true, Silence: silence, Strength: strength, Parts: []Part{{Method: attestationMethod(strength), Attempt: a.Name, Strength: strength}}}
+		in.proof = Proof{Fresh: true, Silence: silence, Strength: strength, Overrides: in.overrides(a),
+			Parts: []Part{{Method: attestationMethod(strength), Attempt: a.Name, Strength: strength}}}
 		return
 	}
 }
@@ -144,8 +145,8 @@ func (in *input) missingForAttestation(a evidence.Attestation, proves evidence.S
 		return "it is of boot " + shortID(a.BootID) + ", and not of the one in question"
 	case !a.Valid:
 		return "it has expired"
-	case in.policy.MinimumProof > proves:
-		return fmt.Sprintf("minimumProof is %s: set Attested in the apps that are to move, and in the FencingProfile of the host", in.policy.MinimumProof)
+	case in.policy.MinimumProof > proves && !in.overrides(a):
+		return fmt.Sprintf("minimumProof is %s: %s", in.policy.MinimumProof, in.missingForOverride(a))
 	case a.At < in.Node.At:
 		return "it was read before the Node"
 	}

@@ -50,7 +50,7 @@ func (in *input) checkReplacement() {
 		if missing == "" {
 			missing = in.missingForAttestation(a, strength)
 		}
-		if missing == "" && in.policy.Any(func(s Settings) bool { return s.MinimumProof > strength }) {
+		if missing == "" && !in.overrides(a) && in.policy.Any(func(s Settings) bool { return s.MinimumProof > strength }) {
 			missing = "it would end the incident for all apps, and one has a higher minimumProof"
 		}
 		if missing == "" {

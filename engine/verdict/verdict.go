@@ -117,11 +117,13 @@ type Proof struct {
 	// Silence is how long the host has been silent, if the proof is the statement of a human, a provider or a watchdog. It is zero for
 	// that of a device.
 	Silence time.Duration
+	// Overrides is true for an attestation that sets the apps' minimumProof aside.
+	Overrides bool
 }
 
 // Satisfies reports whether an app with these settings accepts the proof.
 func (p Proof) Satisfies(s Settings) bool {
-	return p.Strength >= s.MinimumProof && (p.Silence == 0 || p.Silence >= s.ConfirmAfter)
+	return (p.Strength >= s.MinimumProof || p.Overrides) && (p.Silence == 0 || p.Silence >= s.ConfirmAfter)
 }
 
 // Part is what one method contributes to a proof.

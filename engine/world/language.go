@@ -284,6 +284,12 @@ var phrases = append([]Phrase{
 			Name: fmt.Sprintf("word-%d", len(w.Attestations)+1), BootID: a[1], MachineRemoved: a[0]}})
 		return nil
 	}},
+	{"human overrides minimumProof for boot <boot> in <incident>", func(w *World, a []string) error {
+		w.Attestations = append(w.Attestations, Attestation{CreatedAt: w.Now, ValidFor: time.Hour, Attestation: evidence.Attestation{
+			Name: fmt.Sprintf("word-%d", len(w.Attestations)+1), BootID: a[0], OverrideChecked: true,
+			Overrides: strings.Replace(a[1], "this", w.Journal.Name, 1)}})
+		return nil
+	}},
 	{"human confirms <attempt> of boot <boot>", func(w *World, a []string) error {
 		w.Attestations = append(w.Attestations, Attestation{CreatedAt: w.Now, ValidFor: time.Hour, Attestation: evidence.Attestation{
 			Name: fmt.Sprintf("word-%d", len(w.Attestations)+1), BootID: a[1], ConfirmsOff: w.Journal.Name + "/" + a[0]}})

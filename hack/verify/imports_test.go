@@ -93,7 +93,7 @@ var importRules = []struct {
 	{"agent/probe", []string{"agent/probe", "agent/rpc", "agent/wire"}},
 	{"agent", []string{"agent"}},
 	{"controllers", []string{"admission", "agent/authority$", "agent/keyring$", "agent/probe$", "agent/rpc$", "agent/wire$", "api", "controllers", "engine", "fencing"}},
-	{"cmd", []string{"admission", "agent", "api", "cmd", "controllers", "engine", "fencing"}},
+	{"cmd", []string{"admission", "agent", "api", "cmd", "config/prometheus", "controllers", "engine", "fencing"}},
 }
 
 func TestImportsFollowRules(t *testing.T) {

@@ -98,7 +98,11 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 		if !strings.Contains(text, "\n## "+r.Alert+"\n") {
 			t.Errorf("%s has no section %s", runbooks, r.Alert)
 		}
-		if url := r.Annotations["runbook_url"]; !strings.HasSuffix(url, "/"+runbooks+"#"+strings.ToLower(r.Alert)) {
+		want := "/" + runbooks + "#" + strings.ToLower(r.Alert)
+		if strings.Contains(r.Expr, "holdfast_incident_blocked") { // TestRunbookListsBlockReasons knows that each has a section
+			want = "/docs/runbooks/blocked.md#{{ $labels.reason | toLower }}"
+		}
+		if url := r.Annotations["runbook_url"]; !strings.HasSuffix(url, want) {
 			t.Errorf("runbook_url of %s is %s", r.Alert, url)
 		}
 	}

@@ -116,7 +116,7 @@ func render(t *testing.T, namespace string, set values) (objects, error) {
 		return nil, err
 	}
 	result := objects{}
-	result.add(t, files["holdfast/templates/objects.yaml"])
+	result.add(t, files["holdfast/templates/objects.yaml"]+files["holdfast/templates/bindings.yaml"])
 	return result, nil
 }
 
@@ -138,10 +138,16 @@ func TestChartEqualsConfig(t *testing.T) {
 		config  []string
 		without objects
 	}{
-		"default":      {config: []string{"default"}},
-		"fence agents": {set: values{"fenceAgents": values{"enabled": true}}, config: []string{"fence-agents"}},
-		"Prometheus":   {set: values{"prometheus": values{"enabled": true}}, config: []string{"default", "prometheus"}},
-		"no agents":    {set: values{"witness": values{"enabled": false}}, config: []string{"default"}, without: agents},
+		"default":                 {config: []string{"default"}},
+		"fence agents":            {set: values{"fenceAgents": values{"enabled": true}}, config: []string{"fence-agents"}},
+		"Prometheus":              {set: values{"prometheus": values{"enabled": true}}, config: []string{"default", "prometheus"}},
+		"no agents":               {set: values{"witness": values{"enabled": false}}, config: []string{"default"}, without: agents},
+		"no agents, by Kustomize": {set: values{"witness": values{"enabled": false}}, config: []string{"without-witness"}},
+		"bindings": {set: values{"bindings": values{"blocklist": true, "csiLeases": []any{"rook-ceph"}, "controlPlaneLeases": []any{"kube-system"},
+			"metal3": []any{"metal3"}, "witnessSCC": true, "onCall": []any{values{"kind": "Group", "name": "on-call"}},
+			"metricsReaders": []any{values{"kind": "ServiceAccount", "namespace": "monitoring", "name": "prometheus-k8s"}}}},
+			config: []string{"default", "bindings/blocklist", "bindings/csi-leases", "bindings/control-plane-leases", "bindings/metal3",
+				"bindings/witness-scc", "bindings/on-call", "bindings/metrics-reader"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, want := installed(t, c.set), kustomized(t, c.config...)

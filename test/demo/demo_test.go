@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -108,6 +109,20 @@ func startKubelets(ctx context.Context, t *testing.T, name string) {
 	}
 }
 
+func TestWideTableKeepsItsColumns(t *testing.T) {
+	got := narrow([]string{
+		"NAME                NODE     VERDICT   STEP       PROOF            APPS   SINCE   AGE   BLOCKED      HOST-BACK   OBSERVE-ONLY",
+		"host-3-2f0b7f6e-1   host-3   Lost      Resolved   PowerOff (bmc)   1      12s     14s   NotBlocked               ",
+	})
+	want := []string{
+		"NAME                NODE     VERDICT   STEP       PROOF            SINCE   BLOCKED      HOST-BACK   ",
+		"host-3-2f0b7f6e-1   host-3   Lost      Resolved   PowerOff (bmc)   12s     NotBlocked               ",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the table is\n%s", strings.Join(got, "\n"))
+	}
+}
+
 func TestWrap(t *testing.T) {
 	word := strings.Repeat("x", 60)
 	for _, c := range []struct {
@@ -122,18 +137,5 @@ func TestWrap(t *testing.T) {
 		if got := wrap(c.text, "> ", "  "); strings.Join(got, "\n") != strings.Join(c.want, "\n") {
 			t.Errorf("wrap %q: got %q, want %q", c.text, got, c.want)
 		}
-	}
-}
-
-func TestNarrow(t *testing.T) {
-	long := strings.Repeat("n", 50)
-	got := narrow([]string{"NAME" + strings.Repeat(" ", 49) + "KIND" + strings.Repeat(" ", 43) + "AGE   ", long + "   " + strings.Repeat("k", 44) + "   1s"})
-	want := []string{"NAME" + strings.Repeat(" ", 48) + "KIND" + strings.Repeat(" ", 42) + "AGE", long + "  " + strings.Repeat("k", 44) + "  1s"}
-	if strings.Join(got, "\n") != strings.Join(want, "\n") {
-		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
-	table := []string{"A   B", "1   2"}
-	if got := narrow(table); strings.Join(got, "\n") != strings.Join(table, "\n") {
-		t.Errorf("a table that fits was changed: %q", got)
 	}
 }

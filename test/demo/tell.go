@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -95,32 +96,30 @@ func (t *printer) output(text string) {
 	}
 }
 
-// narrow removes spaces between the columns of a table that is too wide.
+// dispensable are the columns that a table loses while it is too wide, in this order.
+var dispensable = []string{"OBSERVE-ONLY", "AGE", "APPS", "WORKLOAD", "SINCE", "HOST-BACK", "PROTECTED"}
+
+var heading = regexp.MustCompile(`[A-Z][A-Z-]* *`)
+
+// narrow makes a table of kubectl fit the width.
 func narrow(table []string) []string {
-	var rows [][]rune
-	widest := 0
-	for _, l := range table {
-		rows = append(rows, []rune(strings.TrimRight(l, " ")))
-		widest = max(widest, len(rows[len(rows)-1])+2)
+	if len(table) < 2 || !strings.HasPrefix(table[0], "NAME ") {
+		return table
 	}
-	empty := func(column int) bool {
-		return !slices.ContainsFunc(rows, func(r []rune) bool { return column < len(r) && r[column] != ' ' })
-	}
-	for column := widest; column >= 2 && widest > width && len(rows) > 1; column-- {
-		if !empty(column) || !empty(column-1) || !empty(column-2) {
-			continue
+	for _, name := range dispensable {
+		if !slices.ContainsFunc(table, func(row string) bool { return len(strings.TrimRight(row, " "))+2 > width }) {
+			break
 		}
-		for i, r := range rows {
-			if column < len(r) {
-				rows[i] = slices.Delete(r, column, column+1)
+		for _, span := range heading.FindAllStringIndex(table[0], -1) {
+			if from, to := span[0], span[1]; strings.TrimSpace(table[0][from:to]) == name {
+				for i, row := range table {
+					table[i] = row[:min(from, len(row))] + row[min(to, len(row)):]
+				}
+				break
 			}
 		}
 	}
-	out := make([]string, 0, len(rows))
-	for _, r := range rows {
-		out = append(out, string(r))
-	}
-	return out
+	return table
 }
 
 // at prints a line of a timeline.

@@ -114,8 +114,7 @@ func repairDevices(w *run) {
 	}
 }
 
-// attest follows docs/runbooks/blocked.md: switch the host off, allow attestations, and create one.
+// attest follows docs/runbooks/blocked.md: switch the host off, and attest that with an override.
 func attest(w *run) {
-	w.Policy.MinimumProof = evidence.StrengthAttested
-	say("host loses power", "human attests the death of boot "+w.IncidentHost.BootID+" for 1h")(w)
+	say("host loses power", "human overrides minimumProof for boot "+w.IncidentHost.BootID+" in this")(w)
 }

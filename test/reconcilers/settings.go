@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/admission"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -66,6 +68,8 @@ func (s *store) renderConfig(c *v1alpha1.GuardConfig) {
 		Witness:   v1alpha1.Witness{Enabled: len(s.Peers) > 0, AwaitKubeletLease: policy.AwaitLease, ResetConnections: &policy.ResetConnections},
 		Providers: &v1alpha1.Providers{Trusted: policy.TrustedProviders, MinNodeAgeSeconds: seconds(policy.MinNodeAge)},
 	}
+	c.Status.PolicyVersion = admission.Current().String()
+	c.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: metav1.ConditionTrue, LastTransitionTime: at(0)}}
 }
 
 func (s *store) drillRequest() string {

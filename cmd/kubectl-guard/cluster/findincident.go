@@ -36,3 +36,13 @@ func (s *State) FindIncident(name string) (*v1alpha1.HostIncident, error) {
 func hasPodOf(h *v1alpha1.HostIncident, app *v1alpha1.GuardedStatefulApp) bool {
 	return slices.ContainsFunc(h.Status.Pods, func(p v1alpha1.IncidentPod) bool { return p.Namespace == app.Namespace && p.App == app.Name })
 }
+
+// RefusesAttestations returns the setting for which a plain attestation does not count in an incident, or nil.
+func RefusesAttestations(h *v1alpha1.HostIncident) *v1alpha1.DecidedSetting {
+	for i, s := range h.Status.Settings {
+		if s.Setting == "onHostLoss.minimumProof" && s.Value != string(v1alpha1.MinimumProofAttested) && s.Value != string(v1alpha1.MinimumProofDetached) {
+			return &h.Status.Settings[i]
+		}
+	}
+	return nil
+}

@@ -66,10 +66,12 @@ func Explain(action string, err error) error {
 // roles has the ClusterRole that allows an action, for actions that holdfast-view does not allow.
 var roles = map[string]string{
 	ActionAdd:      "holdfast-app-admin",
-	ActionAttest:   "holdfast-attester",
+	ActionAttest:   "holdfast-on-call or holdfast-attester",
 	ActionMaintain: "holdfast-maintainer, and one that may patch Nodes",
-	ActionApprove:  "cluster-admin, or one that may patch HostIncidents",
+	ActionApprove:  "holdfast-on-call, or one that may patch HostIncidents",
 	ActionDrill:    "cluster-admin, or one that may patch FencingProfiles",
+	ActionPin:      "cluster-admin, or one that may update FencingProfiles",
+	ActionSetUp:    "cluster-admin",
 	ActionOverride: "holdfast-break-glass, and one that may patch and delete pods",
 	ActionImport:   "cluster-admin, or one that may get FenceAgentsRemediationTemplates",
 	ActionCopy:     "cluster-admin, or one that may get and create Secrets",
@@ -82,6 +84,8 @@ const (
 	ActionMaintain = "announce maintenance"
 	ActionApprove  = "approve an incident"
 	ActionDrill    = "request a drill"
+	ActionPin      = "pin certificates"
+	ActionSetUp    = "look at the cluster"
 	ActionOverride = "override the protection of pods"
 	ActionImport   = "read a template of medik8s"
 	ActionCopy     = "copy Secrets"

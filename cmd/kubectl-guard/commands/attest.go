@@ -11,6 +11,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	authenticationv1 "k8s.io/api/authentication/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -20,9 +23,9 @@ import (
 
 // attestation has the flags of attest.
 type attestation struct {
-	reason, confirmsOff string
-	machineRemoved      bool
-	expires             time.Duration
+	reason, confirmsOff      string
+	machineRemoved, override bool
+	expires                  time.Duration
 }
 
 func newAttest(sh *shell) *cobra.Command {
@@ -33,12 +36,13 @@ func newAttest(sh *shell) *cobra.Command {
 		Long: `State that a host is dead, where no fence device can prove it. If you are wrong, two writers run.
 
 First see for yourself that the machine has no power and will get none. A host that nobody can reach is not dead.`,
-		Example:           `  kubectl guard attest node-3 --reason "Power supply burnt, both cords pulled at 14:05, ticket 4711"`,
+		Example:           `  kubectl guard attest node-3 --override --reason "Power supply burnt, both cords pulled at 14:05, ticket 4711"`,
 		ValidArgsFunction: sh.complete((*cluster.State).Hosts),
 	}
 	cmd.Flags().StringVar(&a.reason, "reason", "", "how you know, in 20 to 1024 characters")
 	cmd.Flags().StringVar(&a.confirmsOff, "confirms-off", "", "an Off command after which you saw the machine off, as kubectl guard explain shows it after confirmsOff")
 	cmd.Flags().BoolVar(&a.machineRemoved, "machine-removed", false, "the machine will never run again: it is scrapped, stolen, or has another mainboard")
+	cmd.Flags().BoolVar(&a.override, "override", false, "count for this incident whatever minimumProof says; needs the verb override, as in the ClusterRole holdfast-on-call")
 	cmd.Flags().DurationVar(&a.expires, "expires", time.Hour, "how long this counts, from 1m to 24h")
 	return sh.newChange(cmd, func(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, name string) (*change, error) {
 		h, err := s.FindIncident(name)
@@ -73,24 +77,36 @@ func (a attestation) plan(c *cluster.Cluster, h *v1alpha1.HostIncident) *change 
 		"These pods then start elsewhere, and if the machine still runs, two writers damage their volumes: " + podsOf(h),
 		"This counts only while the host shows no life, and no fence device reads On.",
 	}
-	if why := a.whyNot(h); why != "" {
+	if why := a.aboutMinimumProof(h); why != "" {
 		says = append(says, why)
 	}
 	return &change{says: says, answer: h.Spec.NodeName, action: cluster.ActionAttest, done: "attested; kubectl guard status shows what follows",
-		do: func(ctx context.Context) error { return c.Create(ctx, a.object(h)) }}
+		do: func(ctx context.Context) error { return a.create(ctx, c, h) }}
 }
 
-// whyNot says which setting keeps the attestation from counting.
-func (a attestation) whyNot(h *v1alpha1.HostIncident) string {
-	if a.machineRemoved || a.confirmsOff != "" {
-		return "" // these count whatever the settings are
+// aboutMinimumProof says what that setting means for the attestation, if it asks for more.
+func (a attestation) aboutMinimumProof(h *v1alpha1.HostIncident) string {
+	switch s := cluster.RefusesAttestations(h); {
+	case s == nil || a.machineRemoved || a.confirmsOff != "": // these count whatever the settings are
+		return ""
+	case a.override:
+		return fmt.Sprintf("For this incident, it overrides minimumProof: %s of %s.", s.Value, strings.Join(s.By, ", "))
+	default:
+		return fmt.Sprintf("It does not count yet: minimumProof is %s, by %s. Add --override, or set Attested in each app that is to move, and in the host's FencingProfile.", s.Value, strings.Join(s.By, ", "))
 	}
-	for _, s := range h.Status.Settings {
-		if s.Setting == "onHostLoss.minimumProof" && s.Value != string(v1alpha1.MinimumProofAttested) && s.Value != string(v1alpha1.MinimumProofDetached) {
-			return fmt.Sprintf("It does not count yet: minimumProof is %s, by %s. Set Attested in each app that is to move, and in the host's FencingProfile.", s.Value, strings.Join(s.By, ", "))
-		}
+}
+
+func (a attestation) create(ctx context.Context, c *cluster.Cluster, h *v1alpha1.HostIncident) error {
+	o := a.object(h)
+	if !a.override {
+		return c.Create(ctx, o)
 	}
-	return ""
+	var self authenticationv1.SelfSubjectReview
+	if err := c.Create(ctx, &self); err != nil {
+		return err
+	}
+	o.Spec.Override = &v1alpha1.AttestationOverride{Incident: h.Name, User: self.Status.UserInfo.Username}
+	return c.Create(ctx, o, client.FieldValidation(metav1.FieldValidationStrict)) // an older definition would drop the field
 }
 
 func (a attestation) object(h *v1alpha1.HostIncident) *v1alpha1.HostAttestation {

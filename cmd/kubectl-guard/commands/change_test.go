@@ -96,10 +96,10 @@ func TestAttest(t *testing.T) {
 
 func TestAttestationThatDoesNotCount(t *testing.T) {
 	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Settings: []v1alpha1.DecidedSetting{{Setting: "onHostLoss.minimumProof", Value: "PowerOff", By: []string{"shop/a"}}}}}
-	if got := (attestation{}).whyNot(h); !strings.Contains(got, "minimumProof is PowerOff, by shop/a") {
+	if got := (attestation{}).aboutMinimumProof(h); !strings.Contains(got, "minimumProof is PowerOff, by shop/a") {
 		t.Errorf("got %q", got)
 	}
-	if got := (attestation{machineRemoved: true}).whyNot(h); got != "" {
+	if got := (attestation{machineRemoved: true}).aboutMinimumProof(h); got != "" {
 		t.Errorf("a removed machine counts always, but: %q", got)
 	}
 }

@@ -33,7 +33,8 @@ type shell struct {
 const help = `Show what Holdfast holds, why, and what you can do.
 
 If pods are held or do not move, begin with: kubectl guard status
-To see what is worth guarding, also before Holdfast is installed: kubectl guard scan`
+To see what is worth guarding, also before Holdfast is installed: kubectl guard scan
+To see what Holdfast needs in this cluster: kubectl guard setup`
 
 // Run carries out a command and returns the exit code. args begins with the name of the program.
 func Run(args []string, streams genericiooptions.IOStreams, connect Connector) int {
@@ -83,8 +84,8 @@ func newRoot(sh *shell) *cobra.Command {
 	}
 	_ = root.RegisterFlagCompletionFunc("context", sh.contexts) // it fails only without the flag
 	for title, commands := range map[string][]*cobra.Command{
-		"Look:": {newStatus(sh), newScan(sh), newExplain(sh), newTimeline(sh), newSimulate(sh), newSupportBundle(sh), newImportTemplate(sh)},
-		"Act:":  {newAdd(sh), newApprove(sh), newAttest(sh), newMaintenance(sh), newDrill(sh), newOverride(sh), newImportSecrets(sh)},
+		"Look:": {newStatus(sh), newSetup(sh), newScan(sh), newExplain(sh), newTimeline(sh), newSimulate(sh), newSupportBundle(sh), newImportTemplate(sh)},
+		"Act:":  {newAdd(sh), newApprove(sh), newAttest(sh), newMaintenance(sh), newDrill(sh), newOverride(sh), newPinCertificates(sh), newImportSecrets(sh)},
 	} {
 		for _, cmd := range commands {
 			cmd.GroupID = title

@@ -62,7 +62,7 @@ var byVerdict = map[string][]string{
 // byReason says how a person can help if the incident is blocked; docs/runbooks/blocked.md explains it.
 var byReason = map[string][]string{
 	v1alpha1.ReasonNoMethod: {"repair the fence device of HOST, its Secret or its FencingProfile, as said above: Holdfast then switches HOST off, and moves its pods",
-		"or look at HOST. If it is off, keep it off, and say so: kubectl guard attest HOST --help"},
+		"or look at HOST. If it is off, keep it off, and say so: ATTEST"},
 	v1alpha1.ReasonUnsettledAttempt:   {"repair the fence device, so that it can be read", "or look at HOST. If it is off, confirm that, with the value that stands above after confirmsOff: kubectl guard attest HOST --confirms-off VALUE --reason TEXT"},
 	v1alpha1.ReasonDeviceContradicted: {"switch HOST off by hand, and repair its fence device, which reads Off while the host lives"},
 	v1alpha1.ReasonActionHold:         {"bring HOST back, or set onHostLoss.action of its apps to FenceAndMigrate"},
@@ -74,7 +74,7 @@ var byReason = map[string][]string{
 	v1alpha1.ReasonAwaitingApproval:   {"look at HOST. If it may be switched off, approve that: kubectl guard approve HOST"},
 	v1alpha1.ReasonBudgetSpent:        {"find out why so many hosts failed", "then raise fenceBudget.count: kubectl edit guardconfig cluster"},
 	v1alpha1.ReasonBlind: {"if the hosts run, repair the API servers or the network to them",
-		"if they have failed, raise blindness.staleHostsPercent: kubectl edit guardconfig cluster", "or make sure that HOST is off, and say so: kubectl guard attest HOST --help"},
+		"if they have failed, raise blindness.staleHostsPercent: kubectl edit guardconfig cluster", "or make sure that HOST is off, and say so: ATTEST"},
 	v1alpha1.ReasonLossNotConfirmed: {"look at HOST. If it runs, repair its network or reboot it", "if it does not, " + switchOff},
 	v1alpha1.ReasonModeNotEnforce:   {"set spec.mode of the apps on HOST to Enforce"},
 	v1alpha1.ReasonEtcdQuorum:       {"repair the other hosts of the control plane, or repair HOST", "do not switch HOST off before that: the cluster would lose its API"},
@@ -119,9 +119,14 @@ func Advice(s *cluster.State, h *v1alpha1.HostIncident) []string {
 			advice = []string{"do what is said above"} // a newer manager has a reason that this plugin does not know
 		}
 	}
+	attest := "kubectl guard attest " + h.Spec.NodeName
+	if cluster.RefusesAttestations(h) != nil {
+		attest += " --override"
+	}
+	fill := strings.NewReplacer("HOST", h.Spec.NodeName, "ATTEST", attest+" --reason TEXT")
 	var out []string
 	for _, line := range advice {
-		out = append(out, strings.ReplaceAll(line, "HOST", h.Spec.NodeName))
+		out = append(out, fill.Replace(line))
 	}
 	for _, d := range h.Status.Settings {
 		// The pods of a machine that is gone move in mode Shadow too.

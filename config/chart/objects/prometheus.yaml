@@ -97,7 +97,8 @@ spec:
     - alert: HoldfastIncidentBlocked
       annotations:
         description: HostIncident {{ $labels.incident }} does not go on by itself.
-        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastincidentblocked
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{
+          $labels.reason | toLower }}
         summary: The incident of host {{ $labels.node }} waits for a human ({{ $labels.reason
           }}).
       expr: max by (incident, node, reason) (holdfast_incident_blocked{reason!~"HostNeedsRepair|HostStaysOff"})
@@ -120,7 +121,8 @@ spec:
       annotations:
         description: The condition Blocked of HostIncident {{ $labels.incident }}
           says what to do.
-        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostneedsrepair
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{
+          $labels.reason | toLower }}
         summary: Host {{ $labels.node }} does not come back without a person ({{ $labels.reason
           }}).
       expr: max by (incident, node, reason) (holdfast_incident_blocked{reason=~"HostNeedsRepair|HostStaysOff"})

@@ -70,6 +70,8 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		s.recoveryFindings(),
 		s.writeFindings(),
 		s.specFindings(),
+		s.rightFindings(),
+		s.alertFindings(),
 		a.stopFindings(ctx, s),
 		a.returnFindings(ctx, s),
 		a.machineFindings(ctx, s),

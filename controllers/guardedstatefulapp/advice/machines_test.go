@@ -67,6 +67,10 @@ func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 		"a monitor without tolerations":    {changes{monitor}, v1alpha1.ReasonStorageDaemonsKeptAway, "pod storage/rook-ceph-monnode-1 from a fenced host", "Fenced"},
 		"ceph-csi bans by itself":          {changes{plugin}, v1alpha1.ReasonDriverBanStays, "NetworkFenceClass", "Fenced"},
 		"and Holdfast can lift that":       {changes{plugin, recorded}, v1alpha1.ReasonDriverBanStays, "", "Fenced"},
+		"Ceph without a blocklist":         {changes{monitor}, v1alpha1.ReasonRightNotBound, "40s for the timeout of the old client in driver rook-ceph.rbd.csi.ceph.com, which Holdfast could end with the ClusterRole holdfast-blocklist", "Fenced"},
+		"storage that does not wait":       {nil, v1alpha1.ReasonRightNotBound, "", "Fenced"},
+		"the only Prometheus":              {changes{func(s *apptest.Cluster) { s.Pod.Labels["app.kubernetes.io/name"] = "prometheus" }}, v1alpha1.ReasonAlertsOnOnePod, "two replicas", "Fenced"},
+		"another app with one pod":         {nil, v1alpha1.ReasonAlertsOnOnePod, "", "Fenced"},
 		"an old Rook": {changes{onRook("app", "rook-ceph-operator", func(p *corev1.PodSpec) {
 			p.Containers = []corev1.Container{{Image: "rook/ceph:v1.15.2"}}
 		})}, v1alpha1.ReasonStorageTooOld, "Rook 1.15.2", "Fenced"},

@@ -5,6 +5,7 @@ package advice_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -80,11 +81,11 @@ func TestStorageFindings(t *testing.T) {
 	}{
 		"Rook's RBD": {func(s *apptest.Cluster) {
 			s.UseDriver("rook-ceph.rbd.csi.ceph.com")
-		}, v1alpha1.ReasonVolumeNotAttached, "driver rook-ceph.rbd.csi.ceph.com enforces nothing"},
+		}, v1alpha1.ReasonRightNotBound + " " + v1alpha1.ReasonVolumeNotAttached, "driver rook-ceph.rbd.csi.ceph.com enforces nothing"},
 		"CephFS for many hosts": {func(s *apptest.Cluster) {
 			s.UseDriver("cephfs.csi.ceph.com")
 			s.Claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
-		}, "", ""},
+		}, v1alpha1.ReasonRightNotBound, "holdfast-blocklist"},
 		"a cloud's disk": {func(s *apptest.Cluster) { s.UseDriver("ebs.csi.aws.com") }, "", ""},
 
 		"Longhorn as it is installed":        {onLonghorn(tolerate(unreachable, limit), tolerate(notReady, limit)), evicted, "only the instance managers"},
@@ -131,7 +132,7 @@ func TestStorageFindings(t *testing.T) {
 			apptest.Must(t, saw.Err)
 			found := saw.App.Status.Findings
 			if !slices.Equal(apptest.Reasons(saw.App), strings.Fields(test.reason)) ||
-				len(found) > 0 && !strings.Contains(found[0].Message+found[0].Fix, test.words) {
+				len(found) > 0 && !strings.Contains(fmt.Sprint(found), test.words) {
 				t.Errorf("findings %+v, want %s with %q", found, test.reason, test.words)
 			}
 		})

@@ -4,6 +4,8 @@
 package forecasts
 
 import (
+	"github.com/holdfast-dev/holdfast/engine/forecast"
+
 	"context"
 	"slices"
 	"strings"
@@ -29,6 +31,8 @@ type SharedCluster struct {
 	last clusterView
 
 	leaders observation.Recent[[]leaders.Wait]
+	// attachers is by CSI driver.
+	attachers observation.Recent[[]forecast.Term]
 }
 
 // clusterView must not be changed.

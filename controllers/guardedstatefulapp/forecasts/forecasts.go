@@ -52,6 +52,8 @@ type Pod struct {
 	// Erases names what a fence of the host may erase, if AtRisk has PersistentVolumes that may be on it.
 	Erases string
 	AtRisk []string
+	// IfAttacherIsLost are further waits if the host also runs the leader of a CSI attacher.
+	IfAttacherIsLost []forecast.Term
 }
 
 // Forecast asks the engine about each pod of the app that has a host.
@@ -81,7 +83,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 		host.DetachRefused = r.Writes.DetachRefused(host)
 		for _, p := range pods {
 			p.Refusals = r.Writes.Refusals(ctx, byUID[p.Name], host, s.Capable.MutatingPolicies)
-			f := Pod{Result: host.Worst(p), Host: name, noOtherHost: p.NoOtherHost, Refusals: p.Refusals}
+			f := Pod{Result: host.Worst(p), Host: name, noOtherHost: p.NoOtherHost, Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
 			if host.OnlyDetaches() {
 				f.Detaching = ptr.To(host.WhyNotDetach(p))
 			}
@@ -122,7 +124,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, name string, in
 	if errors.Join(err, r.Cache.Get(ctx, types.NamespacedName{Name: name}, &node, client.UnsafeDisableDeepCopy)) != nil {
 		return forecast.Host{}, false
 	}
-	host := forecast.Host{Name: name, ProviderID: node.Spec.ProviderID, Leaders: longest(r.leaderWaits(ctx, &node)),
+	host := forecast.Host{Name: name, ProviderID: node.Spec.ProviderID, Leaders: leaders.Longest(r.leaderWaits(ctx, &node)),
 		Budget: journal.BudgetFor(name, s.Config.Spec.FenceBudget, incidents, r.Clock.Now())}
 	profile, err := inventory.ProfileOf(ctx, r.Cache, &node)
 	if err != nil && !errors.Is(err, inventory.ErrNoProfile) {

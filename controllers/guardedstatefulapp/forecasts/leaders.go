@@ -4,13 +4,22 @@
 package forecasts
 
 import (
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
+
 	"context"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/controllers/leaders"
-	"github.com/holdfast-dev/holdfast/engine/forecast"
 )
 
 // leadersMaxAge is how long all apps share what is known of the control plane's Leases.
@@ -21,18 +30,36 @@ func (r *Reader) leaderWaits(ctx context.Context, host *corev1.Node) []leaders.W
 	if !leaders.RunsControlPlane(host) {
 		return nil
 	}
-	return r.Cluster.leaders.Get("", r.Clock.Instant(), leadersMaxAge, func() []leaders.Wait { return leaders.Waits(ctx, r.Live, r.Reviews) })
+	return r.Cluster.leaders.Get("", r.Clock.Instant(), leadersMaxAge, func() []leaders.Wait {
+		return leaders.Waits(ctx, r.Live, func(lease types.NamespacedName) bool {
+			may, _ := leaders.MayEnd(ctx, r.Reviews, lease)
+			return may
+		})
+	})
 }
 
-// longest returns the longest of the waits, which run at the same time.
-func longest(waits []leaders.Wait) (term forecast.Term) {
-	for _, w := range waits {
-		if w.Takes <= term.Takes {
-			continue
-		}
-		if term = (forecast.Term{Setting: "the takeover by a standby of " + w.Lease.Name, Takes: w.Takes}); !w.Ended {
-			term.Setting = "the Lease of " + w.Lease.Name + " without the ClusterRole " + leaders.Role
+// attacherWaits returns the waits for the Leases of the volumes' CSI attachers, where Holdfast may not end them.
+func (r *Reader) attacherWaits(ctx context.Context, volumes []evidence.Volume) (waits []forecast.Term) {
+	for _, v := range volumes {
+		if v.Driver != "" {
+			waits = append(waits, r.Cluster.attachers.Get(v.Driver, r.Clock.Instant(), leadersMaxAge, func() []forecast.Term { return r.attacherWait(ctx, v.Driver) })...)
 		}
 	}
-	return term
+	return waits
+}
+
+func (r *Reader) attacherWait(ctx context.Context, driver string) (waits []forecast.Term) {
+	var leases coordinationv1.LeaseList
+	fromItsCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
+	if r.Live.List(ctx, &leases, fromItsCache, client.MatchingFields{"metadata.name": leaders.AttacherPrefix + leaders.Sanitized(driver)}) != nil {
+		return nil
+	}
+	for i := range leases.Items {
+		lease := &leases.Items[i]
+		if may, err := leaders.May(ctx, r.Reviews, "delete", client.ObjectKeyFromObject(lease)); err == nil && !may {
+			waits = append(waits, forecast.Term{Setting: "the Lease of the attacher of driver " + driver,
+				Takes: seconds(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)), ShortenedBy: leaders.CSIRole})
+		}
+	}
+	return waits
 }

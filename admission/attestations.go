@@ -1,0 +1,45 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package admission
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+)
+
+// attestationOverrideSince is the first Number with the rule AttestationOverride.
+const attestationOverrideSince = 15
+
+// attestationOverride lets only callers with the verb override set minimumProof aside, and only in their own name. It
+// has no exception for Holdfast. The spec is immutable, so it need not look at updates.
+var attestationOverride = rule{
+	name:       "AttestationOverride",
+	operations: on(create),
+	allow:      "object.spec.override.user == request.userInfo.username && variables.mayOverride",
+	message: "'spec.override of this attestation is refused: spec.override.user must be your own name, which is ' + request.userInfo.username + " +
+		"', and you need the verb override on guardedstatefulapps in all namespaces. The ClusterRole holdfast-on-call has it'",
+}
+
+// attestations returns the policy for HostAttestations.
+func attestations() policy {
+	return policy{
+		name:           "holdfast-attestations",
+		match:          ownKinds(on(create), "hostattestations"),
+		matchCondition: "has(object.spec.override)",
+		variables:      []variable{{"mayOverride", mayOverride("", "")}, {"stamp", "''"}},
+		rules:          []rule{attestationOverride},
+	}
+}
+
+// CheckedOverride reports whether the rule for spec.override was proven when an attestation was created, and has been
+// ever since.
+func CheckedOverride(status v1alpha1.GuardConfigStatus, created time.Time) bool {
+	c := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionPoliciesEffective)
+	return c != nil && c.Status == metav1.ConditionTrue && created.After(c.LastTransitionTime.Time) &&
+		ParseVersion(status.PolicyVersion).Number >= attestationOverrideSince
+}

@@ -1,0 +1,147 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package bmclist
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+func nodesNamed(names ...string) (nodes []corev1.Node) {
+	for _, name := range names {
+		nodes = append(nodes, corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name},
+			Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Address: "198.51.100.1"}}}})
+	}
+	return nodes
+}
+
+var (
+	nodes = nodesNamed("node-1", "node-2.example.com", "twin.a.example.com", "twin.b.example.com")
+	want  = []BMC{{"node-1", "192.0.2.11", "fencer", `s3cret,;"x`, ""}, {"node-2.example.com", "bmc-2.example.com", "fencer", "007s3cret", ""}}
+)
+
+// layouts say the same. The separator is written as ¦.
+var layouts = map[string]string{
+	"plain":          "node¦address¦username¦password\nnode-1¦192.0.2.11¦fencer¦\"s3cret,;\"\"x\"\nnode-2.example.com¦bmc-2.example.com¦fencer¦007s3cret\n",
+	"no last ending": "node¦address¦username¦password\nnode-1¦192.0.2.11¦fencer¦\"s3cret,;\"\"x\"\nnode-2¦bmc-2.example.com¦fencer¦007s3cret",
+	"from a CMDB": "Rack¦\"iDRAC Password\"¦IP Address¦iDRAC IP¦Name¦Host Name¦iDRAC user\nZürich¦007s3cret¦198.51.100.1¦BMC-2.Example.com¦Two¦NODE-2¦fencer\n" +
+		"Zürich¦¦198.51.100.9¦n/a¦Printer¦printer¦\nZürich¦\"s3cret,;\"\"x\"¦198.51.100.1¦192.0.2.11/24¦One¦node-1.example.com.¦fencer\n",
+	"with a title and empty cells": "sep=¦\nOur \"BMCs\"¦¦¦¦\n¦¦¦¦\n¦# Node¦BMC¦User¦Pass¦\n¦node-1\u00a0¦192.000.002.011¦fencer¦\"s3cret,;\"\"x\"¦¦\n\n¦¦¦¦\n" +
+		"¦node-2¦bmc-2.example.com¦fencer¦\"=\"\"007s3cret\"\"\"\n¦node-2¦bmc-2.example.com¦fencer¦007s3cret\n",
+}
+
+func TestEveryVariantGivesTheSameList(t *testing.T) {
+	encodings := map[string]encoding.Encoding{
+		"UTF-8": unicode.UTF8, "UTF-8 with BOM": unicode.UTF8BOM, "Windows": charmap.Windows1252,
+		"UTF-16": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), "UTF-16 without BOM": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+		"UTF-16BE": unicode.UTF16(unicode.BigEndian, unicode.UseBOM), "UTF-16BE without BOM": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+	}
+	for layout, text := range layouts {
+		for name, e := range encodings {
+			for _, separator := range []string{",", ";", "\t", "|"} {
+				for _, ending := range []string{"\n", "\r\n", "\r"} {
+					file, err := e.NewEncoder().String(strings.NewReplacer("¦", separator, "\n", ending).Replace(text))
+					if err != nil {
+						t.Fatal(err)
+					}
+					if got, err := Read(strings.NewReader(file), nodes); err != nil || !slices.Equal(got.BMCs, want) {
+						t.Errorf("%s, %s, %q, %q: %+v, %v", layout, name, separator, ending, got, err)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestTypedList(t *testing.T) {
+	got, err := Read(strings.NewReader("node, address, user, password\nnode-1, 192.0.2.11 , fencer, \"s3cret,;\"\"x\"\nnode-2, bmc-2.example.com, fencer, 007s3cret \n"), nodes)
+	if err != nil || !slices.Equal(got.BMCs, want) {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+func TestErrorsNameLineAndCause(t *testing.T) {
+	const head = "node,address,username,password\n"
+	for file, says := range map[string]string{
+		"":                                                               "begin with a line such as",
+		"node-1,192.0.2.11,fencer,s3cret":                                "begin with a line such as",
+		"PK\x03\x04s3cret":                                               "workbook",
+		"node,iLO,BMC IP\n":                                              `both "iLO" and "BMC IP"`,
+		head + "node-9,192.0.2.11,u,s3cret":                              "no row names a Node",
+		head + "twin,192.0.2.11,u,s3cret":                                "line 2: twin may be the Node twin.a.example.com or twin.b.example.com",
+		head + "node-1,192168100101,u,s3cret":                            "line 2: the BMC of node-1 has no valid address",
+		head + "node-1,192.0.2,u,s3cret":                                 "no valid address",
+		head + "node-1,,u,s3cret":                                        "no valid address",
+		head + "node-1,https://u:s3cret@bmc/,u,s3cret":                   "no valid address",
+		head + "node-1,198.51.100.1,u,s3cret":                            "the node itself",
+		head + "node-1,192.0.2.11,u,s3cret,more":                         "line 2: it has more cells",
+		head + "\nnode-1,192.0.2.11,u,s3cret\"":                          "line 3 has a quotation mark",
+		head + "node-1,192.0.2.11,u,s3cret ":                             "begins or ends with a space",
+		head + "node-1,192.0.2.11,u,1.23457E+11":                         "rounded",
+		head + "node-1,192.0.2.11,u,s3cret\xe4":                          "save it as CSV UTF-8",
+		head + "node-1,192.0.2.11,,s3cret":                               "user name is missing",
+		head + "node-1,192.0.2.11,u,s3cret\nnode-2,192.0.2.12,u,":        "line 3: the password is missing",
+		head + "node-1,192.0.2.11,u,s3cret\nnode-1,192.0.2.12,u,s3cret":  "line 3: line 2 says something else about node-1",
+		head + "node-1,192.0.2.11,u,s3cret\nnode-2,192.0.2.011,u,s3cret": "line 3: 192.0.2.11 is also the BMC of node-1 in line 2",
+		"node,bmc,protocol\nnode-1,192.0.2.11,telnet":                    "neither redfish nor ipmi",
+	} {
+		if _, err := Read(strings.NewReader(file), nodes); err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("%q: the error is %v, want %q and no password", file, err, says)
+		}
+	}
+}
+
+// endless is a file without an end.
+type endless struct{}
+
+func (endless) Read(p []byte) (int, error) { return len(p), nil }
+
+func TestLargeFileIsRefusedUnread(t *testing.T) {
+	if _, err := Read(endless{}, nodes); err == nil || !strings.Contains(err.Error(), "larger than 8 MiB") {
+		t.Error(err)
+	}
+}
+
+func listOf(count int) (io.Reader, []corev1.Node) {
+	lines, names := []string{"node;bmc;user;password"}, []string{}
+	for i := range count {
+		names = append(names, fmt.Sprint("node-", i))
+		lines = append(lines, fmt.Sprintf("node-%d;10.0.%d.%d;fencer;s3cret%[1]d", i, i/256, i%256))
+	}
+	return strings.NewReader(strings.Join(lines, "\n")), nodesNamed(names...)
+}
+
+func TestAsManyBMCsAsAProfileTakes(t *testing.T) {
+	if got, err := Read(listOf(MaxBMCs)); err != nil || len(got.BMCs) != MaxBMCs {
+		t.Errorf("%d BMCs, %v", len(got.BMCs), err)
+	}
+	if _, err := Read(listOf(MaxBMCs + 1)); err == nil || !strings.Contains(err.Error(), "split the list") {
+		t.Error(err)
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	for _, text := range layouts {
+		f.Add(strings.ReplaceAll(text, "¦", ";"))
+	}
+	f.Fuzz(func(t *testing.T, file string) {
+		list, _ := Read(strings.NewReader(file), nodes)
+		addresses := map[string]bool{}
+		for _, b := range list.BMCs {
+			if again, valid := cleanAddress(b.Address); !valid || again != b.Address || addresses[b.Address] {
+				t.Errorf("the address %q is taken", b.Address)
+			}
+			addresses[b.Address] = true
+		}
+	})
+}

@@ -1,0 +1,135 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package bmclist
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+)
+
+// column is one of the columns that are read.
+type column string
+
+const (
+	nodeColumn     column = "node"
+	addressColumn  column = "address"
+	userColumn     column = "username"
+	passwordColumn column = "password"
+	driverColumn   column = "driver"
+)
+
+const bmcWord = `(bmc|ipmi|redfish|idrac|drac|ilo|xcc|imm|cimc|irmc|oob|mgmt|management)`
+
+// headings match the heading of each column, in lower case and without punctuation. An earlier pattern wins, because a list
+// may have the address of the node beside that of its BMC.
+var headings = []struct {
+	column   column
+	patterns []*regexp.Regexp
+}{
+	{nodeColumn, whole(`(k8s|kubernetes)?node(name)?`, `host(name)?|fqdn`, `(server|machine|device)(name)?|name`)},
+	{addressColumn, whole(bmcWord+`(ip(v4|v6)?|url)?(address)?`, bmcWord+`(host(name)?|fqdn)`, `address|ip(v4|v6)?(address)?|url`)},
+	{userColumn, whole(bmcWord+`(user(name)?|login|account)`, `user(name)?|login|account`)},
+	{passwordColumn, whole(bmcWord+`(pass(word|wd)?|pwd?)`, `pass(word|wd)?|pwd?`)},
+	{driverColumn, whole(bmcWord + `?(driver|protocol)`)},
+}
+
+func whole(patterns ...string) (all []*regexp.Regexp) {
+	for _, p := range patterns {
+		all = append(all, regexp.MustCompile("^("+p+")$"))
+	}
+	return all
+}
+
+var punctuation = regexp.MustCompile(`[^a-z0-9]`)
+
+// table is a list after its line of headings.
+type table struct {
+	reader  *csv.Reader
+	columns map[column]int
+	width   int
+	// padded is true if spaces follow the separators, as in a list that was typed.
+	padded bool
+}
+
+// headingsWithin is the number of lines among which the headings are looked for, since a title may come first.
+const headingsWithin = 10
+
+// openTable finds the separator and the line of headings.
+func openTable(text string) (*table, error) {
+	for _, separator := range ",;\t|" {
+		t := &table{reader: csv.NewReader(strings.NewReader(text))}
+		t.reader.Comma, t.reader.FieldsPerRecord = separator, -1
+		for range headingsWithin {
+			cells, err := t.reader.Read()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			if found, err := t.readHeadings(cells); found {
+				return t, err
+			}
+		}
+	}
+	return nil, errors.New("no line names a column for the node and one for its BMC: begin with a line such as node,address,username,password")
+}
+
+func (t *table) readHeadings(cells []string) (found bool, ambiguous error) {
+	t.columns, t.width, t.padded = map[column]int{}, len(cells), false
+	for _, h := range headings {
+		for _, pattern := range h.patterns {
+			for i, cell := range cells {
+				if !pattern.MatchString(punctuation.ReplaceAllString(strings.ToLower(cell), "")) {
+					continue
+				}
+				if first, twice := t.columns[h.column]; twice {
+					ambiguous = fmt.Errorf("both %q and %q may be the column %s: remove one of them", cells[first], cell, h.column)
+				}
+				t.columns[h.column], t.padded = i, t.padded || cell != trim(cell)
+			}
+			if t.has(h.column) {
+				break
+			}
+		}
+	}
+	found = t.has(nodeColumn) && t.has(addressColumn)
+	t.reader.TrimLeadingSpace = found && t.padded && t.reader.Comma != '\t'
+	return found, ambiguous
+}
+
+func (t *table) has(c column) bool { _, has := t.columns[c]; return has }
+
+// row is one line of the table.
+type row struct {
+	*table
+	line  int
+	cells []string
+}
+
+// next returns io.EOF after the last row.
+func (t *table) next() (row, error) {
+	cells, err := t.reader.Read()
+	if bad, is := errors.AsType[*csv.ParseError](err); is {
+		return row{}, fmt.Errorf("line %d has a quotation mark in a wrong place: enclose the cell in quotation marks, and double those inside it", bad.StartLine)
+	} else if err != nil {
+		return row{}, err
+	}
+	line, _ := t.reader.FieldPos(0)
+	return row{t, line, cells}, nil
+}
+
+// asText is how programs that write for Excel keep it from changing a cell.
+var asText = regexp.MustCompile(`^="(.*)"$`)
+
+// raw returns a cell with its spaces, or "" if the row or the table lacks it.
+func (r row) raw(c column) string {
+	if i, has := r.columns[c]; has && i < len(r.cells) {
+		return asText.ReplaceAllString(r.cells[i], "$1")
+	}
+	return ""
+}
+
+func (r row) cell(c column) string { return trim(r.raw(c)) }

@@ -1,0 +1,53 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package setup
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+)
+
+const fingerprintOption = "certificateSHA256"
+
+// offered is how the manager names the fingerprint of a certificate that it does not trust. It uses other words for a
+// device that has a fingerprint and shows another certificate, and that needs a person.
+var offered = regexp.MustCompile(`certificate is not trusted: .*? ` + fingerprintOption + ` to ((?:[0-9A-Fa-f]{2}:?){32}) `)
+
+// Certificate is one that a fence device has shown to the manager.
+type Certificate struct {
+	Device, Fingerprint string
+	// Node is empty for a device that serves all nodes.
+	Node    string
+	options *map[string]string
+}
+
+// Pin writes the fingerprint into the profile that Untrusted has got.
+func (c Certificate) Pin() {
+	if *c.options == nil {
+		*c.options = map[string]string{}
+	}
+	(*c.options)[fingerprintOption] = c.Fingerprint
+}
+
+// Untrusted returns the certificates that the status of a profile names, of the devices that its spec lists.
+func Untrusted(profile *v1alpha1.FencingProfile) (found []Certificate) {
+	for _, h := range slices.Concat(profile.Status.Readiness, profile.Status.OtherMethods) {
+		match, device := offered.FindStringSubmatch(h.Message), deviceNamed(profile, h.Method)
+		if match == nil || device == nil {
+			continue
+		}
+		c := Certificate{Device: h.Device, Fingerprint: match[1]}
+		if device.Address != "" {
+			c.Device, c.options = device.Address, &device.Options
+		} else if i := slices.IndexFunc(device.Hosts, func(d v1alpha1.HostDevice) bool { return d.NodeName == h.NodeName }); i >= 0 {
+			c.Node, c.options = h.NodeName, &device.Hosts[i].Options
+		}
+		if c.options != nil && !slices.ContainsFunc(found, func(o Certificate) bool { return o.options == c.options }) {
+			found = append(found, c)
+		}
+	}
+	return found
+}
