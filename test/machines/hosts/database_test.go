@@ -148,9 +148,11 @@ func (db *database) execute(ctx context.Context, pod *corev1.Pod, statement stri
 	return err
 }
 
-func (db *database) checkpoint() {
+// rest ends the writes, and lets the server make a checkpoint, as it would within five minutes.
+func (db *database) rest() {
 	db.stage.T.Helper()
 	pod, _ := db.awaitRows()
+	db.stopClient()
 	db.stage.Must(db.execute(db.stage.Ctx, pod, "checkpoint"))
 }
 

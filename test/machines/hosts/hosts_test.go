@@ -76,7 +76,7 @@ func TestForcedDeletionDamagesAnUnguardedDatabase(t *testing.T) {
 	s.Run("delete", "pod", "-n", cluster.Namespace, pod.Name, "--force")
 	s.Run("taint", "node", host.Name(), v1alpha1.TaintOutOfService+"=nodeshutdown:NoExecute")
 	db.awaitRowsBeside(host)
-	db.checkpoint() // as happens every five minutes
+	db.rest() // the table has one page, which a further write would put right again
 
 	s.Must(host.EndHang(s.Ctx))
 	_, err := host.Guest().Run(s.Ctx, "while grep -q kubernetes.io/iscsi /proc/mounts; do sleep 1; done; hwclock --hctosys")
@@ -116,7 +116,6 @@ func TestSelfFenceIsProvenAfterTheReset(t *testing.T) {
 	}
 	db.awaitRowsBeside(host)
 	s.Must(host.Heal(s.Ctx, fault.All, fault.Both))
-	s.Must(s.BringBack(s.Ctx, host))
 	if state := db.examine(); state.damaged() {
 		t.Error(state)
 	}
