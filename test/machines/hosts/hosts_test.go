@@ -99,7 +99,7 @@ func TestSelfFenceIsProvenAfterTheReset(t *testing.T) {
 	db := s.startDatabase("self-fenced")
 	db.guard("{minimumProof: SelfFenced}")
 	s.Run("patch", "guardconfig", v1alpha1.GuardConfigName, "--type=merge", "--patch", `{"spec":{"witness":{"enabled":true,"watchdog":{"device":"`+
-		guest.WatchdogDevice+`","identities":["`+guest.WatchdogIdentity+`"],"timeoutSeconds":10}}}}`)
+		guest.WatchdogDevice+`","identities":["`+guest.WatchdogIdentity+`"],"timeoutSeconds":20,"contactSeconds":40}}}}`)
 	s.Run("wait", "guardconfig", v1alpha1.GuardConfigName, "--for=condition=WitnessesReady", "--timeout=5m")
 	_, host := db.awaitRows()
 	s.awaitBound(host)
