@@ -73,6 +73,7 @@ func (t *Table) prepare() error {
 		return fmt.Errorf("nftables chain %s of table %s: %w", forward.Name, table, err)
 	}
 	t.recycling.cut4, t.recycling.cut6 = next.cut4, next.cut6
+	t.rejectEarly("recycle_early", cutRule(next.cut4, unix.NFPROTO_IPV4, 12, 4, false), cutRule(next.cut6, unix.NFPROTO_IPV6, 8, 16, false))
 	return nil
 }
 
@@ -372,19 +373,24 @@ func (t *Table) finishCuts(ctx context.Context, cuts []flow) (err error) {
 	return err
 }
 
-// changeElement adds a connection to its set, or removes it. It is no error if that was done before.
+// changeElement adds a connection to its set, before and after the translation of its destination, or removes it. It is no error if that was done before.
 func (t *Table) changeElement(f flow, change func(*nftables.Conn, *nftables.Set, []nftables.SetElement) error) error {
-	set, e := t.recycling.cut4, nftables.SetElement{Timeout: cutTimeout}
+	set := t.recycling.cut4
 	if f.client.Addr().Is6() {
 		set = t.recycling.cut6
 	}
-	for _, side := range []netip.AddrPort{f.client, f.server} {
-		e.Key = append(e.Key, side.Addr().AsSlice()...)
-		e.Key = append(e.Key, byte(side.Port()>>8), byte(side.Port()), 0, 0)
+	var elements []nftables.SetElement
+	for _, server := range slices.Compact([]netip.AddrPort{f.server, f.dialed}) {
+		e := nftables.SetElement{Timeout: cutTimeout}
+		for _, side := range []netip.AddrPort{f.client, server} {
+			e.Key = append(e.Key, side.Addr().AsSlice()...)
+			e.Key = append(e.Key, byte(side.Port()>>8), byte(side.Port()), 0, 0)
+		}
+		elements = append(elements, e)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err := change(t.conn, set, []nftables.SetElement{e}); err != nil {
+	if err := change(t.conn, set, elements); err != nil {
 		return err
 	}
 	if err := t.conn.Flush(); err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EEXIST) {

@@ -84,6 +84,7 @@ func Open() (*Table, error) {
 	if err := conn.Flush(); err != nil {
 		return nil, fmt.Errorf("nftables table %s (it needs CAP_NET_ADMIN): %w", table, err)
 	}
+	t.rejectEarly("prerouting", lostServerRule(t.v4, unix.NFPROTO_IPV4), lostServerRule(t.v6, unix.NFPROTO_IPV6))
 	return t, nil
 }
 

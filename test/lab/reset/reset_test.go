@@ -305,6 +305,43 @@ func TestLoseResetsIdleClientsBehindAPolicy(t *testing.T) {
 	})
 }
 
+// bridgePod moves the pod behind a bridge whose packets pass netfilter, as with flannel and kube-router.
+func (w *testNetwork) bridgePod(t testing.TB) {
+	t.Helper()
+	f := families[0]
+	if w.lost.Is6() {
+		f = families[1]
+	}
+	w.inHost(t, func() error {
+		ip := exec.CommandContext(t.Context(), "ip", "-batch", "-")
+		ip.Stdin = strings.NewReader(fmt.Sprintf("address flush dev host0\nlink add br0 up type bridge\nlink set host0 master br0\naddress add %s/%d dev br0\n", f.gateway, f.bits))
+		if out, err := ip.CombinedOutput(); err != nil {
+			return fmt.Errorf("ip: %w: %s", err, out)
+		}
+		_ = exec.CommandContext(t.Context(), "modprobe", "br_netfilter").Run() // it may be built in
+		return errors.Join(os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-iptables", []byte("1"), 0o644),
+			os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-ip6tables", []byte("1"), 0o644))
+	})
+}
+
+func TestServiceClientsOnABridgeAreReset(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, w *testNetwork) {
+		w.bridgePod(t)
+		recycled := disableKeepAlive(t, dial(t, w.pod, w.service))
+		w.look(t, "1", netip.AddrPortFrom(w.lost, port))
+		w.recycle(t, "1", 1, 1)
+		awaitReset(t, recycled)
+
+		clients := []net.Conn{dial(t, w.pod, netip.AddrPortFrom(w.lost, port)), dial(t, w.pod, w.service)}
+		w.admitOnlyKnownConnections(t)
+		w.takeRemoteDown(t)
+		w.lose(t, time.Minute)
+		for _, c := range clients {
+			awaitReset(t, disableKeepAlive(t, c))
+		}
+	})
+}
+
 func TestLoseResetsSendingClients(t *testing.T) {
 	forEachFamily(t, func(t *testing.T, w *testNetwork) {
 		clients := []net.Conn{dial(t, w.pod, w.service), dial(t, w.host, w.service)}
