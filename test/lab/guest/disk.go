@@ -102,6 +102,8 @@ func (s Setup) write(ctx context.Context, root string) error {
 		writeFile(root, "/etc/network.batch", "link set eth0 up\n"+strings.Join(s.Network, "\n")+"\n"),
 		// The guest agent logs every question, and ignores SIGTERM while nobody reads its answer.
 		writeFile(root, "/etc/systemd/system/qemu-guest-agent.service.d/lab.conf", "[Service]\nLogLevelMax=warning\nKillSignal=SIGKILL\n"),
+		// On a busy machine, udev may need more than systemd's 90 s to announce eth0.
+		writeFile(root, "/etc/systemd/system.conf.d/devices.conf", "[Manager]\nDefaultDeviceTimeoutSec=infinity\n"),
 		writeUnit(root, "network.service", networkUnit),
 	}
 	for path, source := range s.Copies {
