@@ -11,7 +11,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 )
@@ -23,7 +22,7 @@ func readText(r io.Reader) (text string, guessed bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
-	var from encoding.Encoding = unicode.UTF8BOM
+	from := unicode.UTF8BOM
 	switch zero := bytes.IndexByte(raw, 0); {
 	case len(raw) > MaxBytes:
 		return "", false, fmt.Errorf("it is larger than %d MiB: remove the columns that are not about BMCs", MaxBytes>>20)

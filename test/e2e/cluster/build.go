@@ -35,7 +35,7 @@ func (s *Cluster) build(ctx context.Context) error {
 		{storage, "./cmd/ledger-client", s.programs.client},
 		{storage, "./cmd/ledger-check", s.programs.check},
 	} {
-		if b.to == s.programs.agent && !s.options.Agents || b.to == s.programs.fenceAgents && !s.options.FenceAgents {
+		if b.to == s.programs.agent && !s.needs("witness.tar") || b.to == s.programs.fenceAgents && !s.options.FenceAgents {
 			continue
 		}
 		if err := gobuild.Program(ctx, b.dir, b.pkg, b.to); err != nil {
