@@ -6,8 +6,10 @@
 package reset
 
 import (
+	"net/netip"
+	"slices"
+
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 )
 
@@ -18,28 +20,38 @@ import (
 // beforeTranslation is after connection tracking (-200), and before the translation of destinations (-100).
 const beforeTranslation = -150
 
-// rejectEarly adds a chain with these rules before the translation. A kernel before 5.9 cannot reject there, and does
-// without. The caller holds mu, or has the only reference to t.
-func (t *Table) rejectEarly(name string, rules ...[]expr.Any) {
-	early := t.conn.AddChain(&nftables.Chain{Table: t.v4.Table, Name: name, Type: nftables.ChainTypeFilter,
+// rejectEarly adds a chain that rejects the packets of the connections in the sets, before the translation. A kernel before 5.9
+// cannot reject there, and does without. The caller holds mu.
+func (t *Table) rejectEarly() {
+	early := t.conn.AddChain(&nftables.Chain{Table: t.v4.Table, Name: "early", Type: nftables.ChainTypeFilter,
 		Hooknum: nftables.ChainHookPrerouting, Priority: nftables.ChainPriorityRef(beforeTranslation)})
-	for _, rule := range rules {
-		t.conn.AddRule(&nftables.Rule{Table: early.Table, Chain: early, Exprs: rule})
-	}
+	t.conn.AddRule(&nftables.Rule{Table: early.Table, Chain: early, Exprs: cutRule(t.recycling.cut4, unix.NFPROTO_IPV4, 12, 4, false)})
+	t.conn.AddRule(&nftables.Rule{Table: early.Table, Chain: early, Exprs: cutRule(t.recycling.cut6, unix.NFPROTO_IPV6, 8, 16, false)})
 	_ = t.conn.Flush()
 }
 
-// replyDirection is IP_CT_DIR_REPLY. The library writes four bytes, of which the kernel reads the first.
-const replyDirection = 1 << 24
+// maxServiceClients bounds the connections that one request puts into the sets, because each takes a call of the kernel.
+const maxServiceClients = 4096
 
-// lostServerRule rejects the TCP packets of a client whose connection leads to an address in the set.
-func lostServerRule(set *nftables.Set, family byte) []expr.Any {
-	rule := equals(expr.MetaKeyNFPROTO, []byte{family})
-	rule = append(rule, equals(expr.MetaKeyL4PROTO, []byte{unix.IPPROTO_TCP})...)
-	return append(rule,
-		&expr.Ct{Key: expr.CtKeyDIRECTION, Register: 1}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{0}},
-		&expr.Ct{Key: expr.CtKeySRC, Direction: replyDirection, Register: 1},
-		&expr.Lookup{SourceRegister: 1, SetName: set.Name},
-		&expr.Counter{},
-		&expr.Reject{Type: unix.NFT_REJECT_TCP_RST})
+// cutServiceClients puts the connections that reach newly lost addresses through a Service into the sets. That has to come
+// before the addresses are rejected, since connection tracking takes even a RST that its client ignores for the end.
+func (t *Table) cutServiceClients(addresses []netip.Addr) error {
+	var clients []flow
+	err := eachFlow(slices.DeleteFunc(slices.Clone(addresses), t.IsLost), func(f flow) {
+		if f.dialed != f.server && len(clients) < maxServiceClients {
+			clients = append(clients, f)
+		}
+	})
+	if err != nil || len(clients) == 0 {
+		return err
+	}
+	if err := t.prepare(); err != nil {
+		return err
+	}
+	for _, f := range clients {
+		if err := t.changeElement(f, (*nftables.Conn).SetAddElements); err != nil {
+			return err
+		}
+	}
+	return nil
 }

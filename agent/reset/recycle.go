@@ -73,7 +73,7 @@ func (t *Table) prepare() error {
 		return fmt.Errorf("nftables chain %s of table %s: %w", forward.Name, table, err)
 	}
 	t.recycling.cut4, t.recycling.cut6 = next.cut4, next.cut6
-	t.rejectEarly("recycle_early", cutRule(next.cut4, unix.NFPROTO_IPV4, 12, 4, false), cutRule(next.cut6, unix.NFPROTO_IPV6, 8, 16, false))
+	t.rejectEarly()
 	return nil
 }
 
@@ -373,7 +373,8 @@ func (t *Table) finishCuts(ctx context.Context, cuts []flow) (err error) {
 	return err
 }
 
-// changeElement adds a connection to its set, before and after the translation of its destination, or removes it. It is no error if that was done before.
+// changeElement adds a connection to its set, before and after the translation of its destination, or removes it.
+// It is no error if that was done before.
 func (t *Table) changeElement(f flow, change func(*nftables.Conn, *nftables.Set, []nftables.SetElement) error) error {
 	set := t.recycling.cut4
 	if f.client.Addr().Is6() {

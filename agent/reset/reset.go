@@ -84,7 +84,6 @@ func Open() (*Table, error) {
 	if err := conn.Flush(); err != nil {
 		return nil, fmt.Errorf("nftables table %s (it needs CAP_NET_ADMIN): %w", table, err)
 	}
-	t.rejectEarly("prerouting", lostServerRule(t.v4, unix.NFPROTO_IPV4), lostServerRule(t.v6, unix.NFPROTO_IPV6))
 	return t, nil
 }
 
@@ -132,10 +131,12 @@ func (t *Table) ResetConnections(ctx context.Context, addresses []netip.Addr, sp
 			return 0, err
 		}
 	}
+	cutErr := t.cutServiceClients(addresses)
 	if err := t.rejectTraffic(addresses, span); err != nil {
 		return 0, err
 	}
-	return t.endInRounds(ctx, addresses)
+	found, err = t.endInRounds(ctx, addresses)
+	return found, errors.Join(cutErr, err)
 }
 
 // rejectTraffic makes the kernel reject packets to the addresses.

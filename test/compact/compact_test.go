@@ -117,6 +117,9 @@ func TestEtcdKeepsItsQuorum(t *testing.T) {
 	off, began := s.other(), mono.Nanoseconds()
 	s.Run("cordon", off.Name())
 	s.Must(off.PowerOff(s.Ctx))
+	// etcd's election can cost Holdfast its leader. The next one fences nothing for an application that it has never heard.
+	s.AwaitNotReady(off)
+	s.awaitQuickAPI()
 	pod, err := s.App.AwaitPod(s.Ctx, "the ledger", cluster.PodReady)
 	s.Must(err)
 	ledger, err := s.ProcessOf(pod, "ledger")

@@ -78,6 +78,11 @@ func (s *stage) place(app *cluster.App, on *lab.Host) {
 	_, err := s.MoveApps(s.Ctx, on.Name(), app)
 	s.Must(err)
 	s.Must(s.AwaitReady(s.Ctx))
+	s.awaitQuickAPI()
+}
+
+func (s *stage) awaitQuickAPI() {
+	s.T.Helper()
 	s.Must(await.Every(s.Ctx, time.Second, "a short Lease of the managers", func() (bool, error) {
 		var lease coordinationv1.Lease
 		err := s.Client.Get(s.Ctx, client.ObjectKey{Namespace: cluster.HoldfastNamespace, Name: admission.ManagersLease}, &lease)

@@ -339,6 +339,7 @@ func TestServiceClientsOnABridgeAreReset(t *testing.T) {
 		for _, c := range clients {
 			awaitReset(t, disableKeepAlive(t, c))
 		}
+		w.nft(t, "list ruleset") // the kernel takes some rules that crash nft
 	})
 }
 
