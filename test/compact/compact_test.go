@@ -111,7 +111,7 @@ func TestColdStart(t *testing.T) {
 
 // TestEtcdKeepsItsQuorum: one member is off, and the app asks for a fence of a second one, on which it hangs.
 func TestEtcdKeepsItsQuorum(t *testing.T) {
-	s := newStage(t, true)
+	s := newStage(t, false)
 	s.place(s.App, s.host)
 	s.Must(s.PatchGuard(s.Ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Fence"}}}`))
 	off, began := s.other(), mono.Nanoseconds()

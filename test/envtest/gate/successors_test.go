@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
@@ -48,6 +49,9 @@ func TestOperatorsPodStartsAtOnce(t *testing.T) {
 	s.create(s.claim("data"), s.claim("cache"), s.operatorsPod("pg-1", "data"), generated, app)
 	s.schedule("pg-1", s.node("one"))
 	s.awaitGuarded("app=cache,app=data@pg-1", "data")
+	s.await("the label of the pod that is older than its app", func(context.Context) (bool, error) {
+		return s.get("pg-1").Labels[v1alpha1.LabelApp] != "", nil
+	})
 
 	// The name is free only when the predecessor has stopped.
 	if err := cluster.Client.Delete(t.Context(), s.get("pg-1"), client.GracePeriodSeconds(0)); !apierrors.IsForbidden(err) {

@@ -6,6 +6,11 @@
 package runbooks
 
 import (
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+
+	plugin "github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/commands"
+
 	"context"
 	"os"
 	"path/filepath"
@@ -25,6 +30,9 @@ import (
 var cluster *envtest.Cluster
 
 func TestMain(m *testing.M) {
+	if os.Getenv(beThePlugin) != "" {
+		os.Exit(commands.Run(os.Args, genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}, plugin.Connect))
+	}
 	os.Exit(envtest.Main(m, &cluster, "enable-admission-plugins=OwnerReferencesPermissionEnforcement"))
 }
 

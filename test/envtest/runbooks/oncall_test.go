@@ -19,8 +19,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
 	"github.com/holdfast-dev/holdfast/test/envtest"
-	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 )
+
+// beThePlugin is the variable that makes the tests' program act as kubectl guard.
+const beThePlugin = "HOLDFAST_TEST_IS_PLUGIN"
 
 // asOnCall makes kubectl and its plugin act as a user who has only the role, and who confirms every question.
 const asOnCall = `kubectl() {
@@ -38,12 +40,12 @@ var inlineRead = regexp.MustCompile("`(kubectl (?:get|describe) [^`]*[^`w])`")
 func TestOnCallRoleAllowsTheIncidentRunbooks(t *testing.T) {
 	root, err := envtest.Root()
 	must(t, err)
-	plugin := filepath.Join(t.TempDir(), "kubectl-guard")
-	must(t, gobuild.Program(t.Context(), root, "./cmd/kubectl-guard", plugin))
+	self, err := os.Executable()
+	must(t, err)
 	storeIncident(t, installPolicies(t))
 	shell := cluster.Shell(t)
 	run := func(commands string) (string, error) {
-		out, err := shell(strings.ReplaceAll(asOnCall, "PLUGIN", plugin) + commands)
+		out, err := shell(strings.ReplaceAll(asOnCall, "PLUGIN", beThePlugin+"=1 "+self) + commands)
 		return string(out), err
 	}
 	if out, err := shell("kubectl create clusterrolebinding on-call --clusterrole=holdfast-on-call --user=on-call\n" +
