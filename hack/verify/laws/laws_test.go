@@ -170,7 +170,7 @@ func copyCheckout(t *testing.T, root string) string {
 	t.Helper()
 	to := t.TempDir()
 	list := exec.CommandContext(t.Context(), "git", "ls-files", "--cached", "--others", "--exclude-standard", "-z",
-		"*.go", "go.mod", "go.sum", ".golangci.yml", "admission", "agent", "api", "controllers", "engine", "fencing", "cmd")
+		"*.go", "go.mod", "go.sum", ".golangci.yml", "admission", "agent", "api", "controllers", "engine", "fencing", "cmd", "config/prometheus")
 	list.Dir = root
 	names, err := list.Output()
 	if err != nil {

@@ -418,7 +418,7 @@ func TestLookAddsNoRules(t *testing.T) {
 		t.Errorf("no recycling was requested, and the table is\n%s", rules)
 	}
 	w.recycle(t, "1", 1, 1)
-	if rules := w.nft(t, list); strings.Count(rules, "@cut4")+strings.Count(rules, "@cut6") != 4 {
+	if rules := w.nft(t, list); strings.Count(rules, "@cut4")+strings.Count(rules, "@cut6") != 6 { // in each family: both directions, and once before translation
 		t.Errorf("there is\n%s", rules)
 	}
 }
