@@ -8,11 +8,9 @@ import (
 	"slices"
 
 	"k8s.io/utils/ptr"
-
-	"github.com/holdfast-dev/holdfast/admission"
-
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/evidence"

@@ -11,12 +11,10 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/controllers/leaders"
 )
 
@@ -28,9 +26,7 @@ func (l *look) gatherLeaders(ctx context.Context, pods []corev1.Pod) error {
 		return err
 	}
 	var leases coordinationv1.LeaseList
-	notOfHosts := fields.AndSelectors(fields.OneTermNotEqualSelector("metadata.namespace", corev1.NamespaceNodeLease),
-		fields.OneTermNotEqualSelector("metadata.namespace", wire.Namespace))
-	if err := l.Live.List(ctx, &leases, client.MatchingFieldsSelector{Selector: notOfHosts}); err != nil {
+	if err := l.Live.List(ctx, &leases, client.MatchingFieldsSelector{Selector: leaders.NotOfHosts}); err != nil {
 		return err
 	}
 	if controlPlane {

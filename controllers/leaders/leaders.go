@@ -5,8 +5,6 @@
 package leaders
 
 import (
-	"github.com/holdfast-dev/holdfast/engine/forecast"
-
 	"context"
 	"slices"
 	"strings"
@@ -16,13 +14,21 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 )
 
 // Role is the ClusterRole that lets Holdfast end these Leases.
 const Role = "holdfast-control-plane-leases"
+
+// NotOfHosts leaves out the Leases of kubelets and witness agents, of which a large cluster has thousands.
+var NotOfHosts = fields.AndSelectors(fields.OneTermNotEqualSelector("metadata.namespace", corev1.NamespaceNodeLease),
+	fields.OneTermNotEqualSelector("metadata.namespace", wire.Namespace))
 
 // needed are the Leases of the programs without which no pod starts elsewhere.
 var needed = []types.NamespacedName{

@@ -275,24 +275,19 @@ var phrases = append([]Phrase{
 		if err != nil {
 			return fmt.Errorf("human attests: %w", err)
 		}
-		w.Attestations = append(w.Attestations, Attestation{CreatedAt: w.Now, ValidFor: holds,
-			Attestation: evidence.Attestation{Name: fmt.Sprintf("word-%d", len(w.Attestations)+1), BootID: a[0]}})
+		w.attest(evidence.Attestation{BootID: a[0]}, holds)
 		return nil
 	}},
 	{"human attests that machine <machine> of boot <boot> is removed", func(w *World, a []string) error {
-		w.Attestations = append(w.Attestations, Attestation{CreatedAt: w.Now, ValidFor: time.Hour, Attestation: evidence.Attestation{
-			Name: fmt.Sprintf("word-%d", len(w.Attestations)+1), BootID: a[1], MachineRemoved: a[0]}})
+		w.attest(evidence.Attestation{BootID: a[1], MachineRemoved: a[0]}, time.Hour)
 		return nil
 	}},
 	{"human overrides minimumProof for boot <boot> in <incident>", func(w *World, a []string) error {
-		w.Attestations = append(w.Attestations, Attestation{CreatedAt: w.Now, ValidFor: time.Hour, Attestation: evidence.Attestation{
-			Name: fmt.Sprintf("word-%d", len(w.Attestations)+1), BootID: a[0], OverrideChecked: true,
-			Overrides: strings.Replace(a[1], "this", w.Journal.Name, 1)}})
+		w.attest(evidence.Attestation{BootID: a[0], Overrides: strings.Replace(a[1], "this", w.Journal.Name, 1), OverrideChecked: true}, time.Hour)
 		return nil
 	}},
 	{"human confirms <attempt> of boot <boot>", func(w *World, a []string) error {
-		w.Attestations = append(w.Attestations, Attestation{CreatedAt: w.Now, ValidFor: time.Hour, Attestation: evidence.Attestation{
-			Name: fmt.Sprintf("word-%d", len(w.Attestations)+1), BootID: a[1], ConfirmsOff: w.Journal.Name + "/" + a[0]}})
+		w.attest(evidence.Attestation{BootID: a[1], ConfirmsOff: w.Journal.Name + "/" + a[0]}, time.Hour)
 		return nil
 	}},
 	{"maintenance for <span>", withSpan(func(w *World, d time.Duration) { w.MaintenanceEnd = (w.Now + d).Truncate(time.Second) })},
@@ -432,4 +427,10 @@ func match(words, given []string) (args []string, ok bool) {
 		}
 	}
 	return args, true
+}
+
+// attest adds a human's statement, under the next free name.
+func (w *World) attest(a evidence.Attestation, validFor time.Duration) {
+	a.Name = fmt.Sprintf("word-%d", len(w.Attestations)+1)
+	w.Attestations = append(w.Attestations, Attestation{Attestation: a, CreatedAt: w.Now, ValidFor: validFor})
 }

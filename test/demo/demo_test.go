@@ -121,6 +121,10 @@ func TestWideTableKeepsItsColumns(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("the table is\n%s", strings.Join(got, "\n"))
 	}
+	fits := []string{"NAME   AGE", "a      1s"}
+	if got := narrow(slices.Clone(fits)); !slices.Equal(got, fits) {
+		t.Errorf("a table that fits was changed: %q", got)
+	}
 }
 
 func TestWrap(t *testing.T) {

@@ -49,11 +49,11 @@ func playLibvirt(host *lab.Host) http.HandlerFunc {
 func startHypervisor(t *testing.T, l *lab.Lab, host *lab.Host) (key string) {
 	t.Helper()
 	keys, programs := t.TempDir(), t.TempDir()
-	c := container{image: hypervisor, network: l.NetNS("bmc"), mounts: map[string]string{"/root/.ssh": keys, "/usr/local/bin": programs, "/run/sshd": t.TempDir()}}
+	c := container{image: hypervisor, network: l.NetNS("bmc"), mounts: map[string]string{"/run/keys": keys, "/usr/local/bin": programs, "/run/sshd": t.TempDir()}}
 	must(t, os.WriteFile(programs+"/virsh", []byte(virsh), 0o755))
-	must(t, run(c.command(limited(t), "sh", "-c", "cd /root/.ssh && ssh-keygen -q -t ed25519 -N '' -f key && cp key.pub authorized_keys")))
+	must(t, run(c.command(limited(t), "sh", "-c", "cd /run/keys && ssh-keygen -q -t ed25519 -N '' -f key && cp key.pub authorized_keys")))
 	serve(t, listen(t, c.network, "127.0.0.1:16509"), playLibvirt(host))
-	c.start(t, "/usr/sbin/sshd", "-D", "-e", "-o", "UsePAM=no", "-o", "PidFile=none", "-o", "ListenAddress="+host.BMCAddress())
+	c.start(t, "/usr/sbin/sshd", "-D", "-e", "-o", "UsePAM=no", "-o", "PidFile=none", "-o", "AuthorizedKeysFile=/run/keys/authorized_keys", "-o", "ListenAddress="+host.BMCAddress())
 	must(t, await.Until(limited(t), "the SSH server", func() (bool, error) {
 		connection, err := l.Dialer("client")(t.Context(), "tcp", host.BMCAddress()+":22")
 		return err == nil && connection.Close() == nil, nil

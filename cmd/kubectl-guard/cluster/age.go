@@ -52,14 +52,20 @@ func (s *State) Old() string {
 // nobodyLeads reports whether the managers' Lease is given up or has expired. That shows sooner than an old GuardConfig.
 // Without the right to read Leases, and after any other error, only the GuardConfig tells.
 func (c *Cluster) nobodyLeads(ctx context.Context) bool {
-	var leases coordinationv1.LeaseList
-	if err := c.List(ctx, &leases, client.MatchingFields{"metadata.name": admission.ManagersLease}); err != nil {
-		return false
-	}
-	return len(leases.Items) > 0 && !slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
+	leases := c.ManagersLeases(ctx)
+	return len(leases) > 0 && !slices.ContainsFunc(leases, func(l coordinationv1.Lease) bool {
 		lasts := time.Duration(ptr.Deref(l.Spec.LeaseDurationSeconds, 0))*time.Second + clockTolerance
 		return ptr.Deref(l.Spec.HolderIdentity, "") != "" && l.Spec.RenewTime != nil && c.Now().Sub(l.Spec.RenewTime.Time) < lasts
 	})
+}
+
+// ManagersLeases returns the managers' Lease of each namespace that has one, or none if they cannot be read.
+func (c *Cluster) ManagersLeases(ctx context.Context) []coordinationv1.Lease {
+	var leases coordinationv1.LeaseList
+	if err := c.List(ctx, &leases, client.MatchingFields{"metadata.name": admission.ManagersLease}); err != nil {
+		return nil
+	}
+	return leases.Items
 }
 
 // OldApp returns for how long no manager has checked the apps, and nothing while one does. Their status is written only

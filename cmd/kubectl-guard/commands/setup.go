@@ -10,9 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
@@ -80,9 +78,8 @@ func holdfastNamespace(ctx context.Context, c *cluster.Cluster) string {
 	if c.Chosen {
 		return c.Namespace
 	}
-	var leases coordinationv1.LeaseList
-	if c.List(ctx, &leases, client.MatchingFields{"metadata.name": admission.ManagersLease}) == nil && len(leases.Items) == 1 {
-		return leases.Items[0].Namespace
+	if leases := c.ManagersLeases(ctx); len(leases) == 1 {
+		return leases[0].Namespace
 	}
 	return admission.DefaultNamespace
 }

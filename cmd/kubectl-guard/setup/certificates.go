@@ -8,13 +8,12 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/fencing/redfish"
 )
-
-const fingerprintOption = "certificateSHA256"
 
 // offered is how the manager names the fingerprint of a certificate that it does not trust. It uses other words for a
 // device that has a fingerprint and shows another certificate, and that needs a person.
-var offered = regexp.MustCompile(`certificate is not trusted: .*? ` + fingerprintOption + ` to ((?:[0-9A-Fa-f]{2}:?){32}) `)
+var offered = regexp.MustCompile(`certificate is not trusted: .*? ` + redfish.OptionCertificateSHA256 + ` to ((?:[0-9A-Fa-f]{2}:?){32}) `)
 
 // Certificate is one that a fence device has shown to the manager.
 type Certificate struct {
@@ -29,7 +28,7 @@ func (c Certificate) Pin() {
 	if *c.options == nil {
 		*c.options = map[string]string{}
 	}
-	(*c.options)[fingerprintOption] = c.Fingerprint
+	(*c.options)[redfish.OptionCertificateSHA256] = c.Fingerprint
 }
 
 // Untrusted returns the certificates that the status of a profile names, of the devices that its spec lists.

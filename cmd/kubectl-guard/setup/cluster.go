@@ -10,12 +10,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	kfields "k8s.io/apimachinery/pkg/fields"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/leaders"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // Distributions that need something of their own.
@@ -50,10 +50,7 @@ func (p *planner) runs(name string) bool {
 }
 
 // provider returns the scheme of a Node's provider ID, or "".
-func provider(n *corev1.Node) string {
-	scheme, _, _ := strings.Cut(n.Spec.ProviderID, "://")
-	return scheme
-}
+func provider(n *corev1.Node) string { return evidence.Host{ProviderID: n.Spec.ProviderID}.Provider() }
 
 // survey reads what all parts of the plan need.
 func (p *planner) survey() {
@@ -69,6 +66,8 @@ func (p *planner) survey() {
 		p.drivers = append(p.drivers, d.GetName())
 	}
 	p.found("Its CSI drivers are: %s.", cmp.Or(strings.Join(p.drivers, ", "), "none"))
+
+	p.leases, _ = p.list("coordination.k8s.io/v1", "Lease", client.MatchingFieldsSelector{Selector: leaders.NotOfHosts})
 
 	var profiles v1alpha1.FencingProfileList
 	p.read("FencingProfile", p.from.List(p.ctx, &profiles))
@@ -121,13 +120,10 @@ func (p *planner) planControlPlane() {
 		return
 	}
 	p.found("Applications may run on the nodes of the control plane.")
-	leases, _ := p.list("coordination.k8s.io/v1", "Lease", notOfKubelets)
-	for _, namespace := range namespacesOf(leases, func(l *unstructured.Unstructured) bool { return leaders.OfControlPlane(client.ObjectKeyFromObject(l)) }) {
+	for _, namespace := range namespacesOf(p.leases, func(l *unstructured.Unstructured) bool { return leaders.OfControlPlane(client.ObjectKeyFromObject(l)) }) {
 		p.bind("A standby of the control plane takes over at once when its leader's node is proven off.", leaders.Role, namespace, p.manager())
 	}
 }
-
-var notOfKubelets = &client.ListOptions{FieldSelector: kfields.OneTermNotEqualSelector("metadata.namespace", corev1.NamespaceNodeLease)}
 
 // planPeople has the steps that are about people and their applications.
 func (p *planner) planPeople() {

@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/admission"
 )
 
 // fields are those of an object, or of a part of one.
@@ -71,7 +73,7 @@ func account(namespace, name string) fields {
 	return fields{"kind": "ServiceAccount", "namespace": namespace, "name": name}
 }
 
-func (p *planner) manager() fields { return account(p.Namespace, "holdfast-manager") }
+func (p *planner) manager() fields { return account(p.Namespace, admission.DefaultManager) }
 
 // get returns nil for an object that does not exist.
 func (p *planner) get(apiVersion, kind, namespace, name string) *unstructured.Unstructured {

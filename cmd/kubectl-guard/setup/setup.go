@@ -63,6 +63,8 @@ type planner struct {
 	nodes []corev1.Node
 	// drivers are the names of the CSI drivers.
 	drivers []string
+	// leases are those of leader elections.
+	leases []unstructured.Unstructured
 	// profiles are those of the cluster, as they will be once the plan is applied.
 	profiles []v1alpha1.FencingProfile
 	config   v1alpha1.GuardConfig

@@ -4,8 +4,6 @@
 package setup
 
 import (
-	"github.com/holdfast-dev/holdfast/controllers/leaders"
-
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/leaders"
 	"github.com/holdfast-dev/holdfast/controllers/storagepods"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 )
@@ -21,8 +20,7 @@ import (
 const csiAddons = "csiaddons.openshift.io/v1alpha1"
 
 func (p *planner) planStorage() {
-	leases, _ := p.list("coordination.k8s.io/v1", "Lease", notOfKubelets)
-	for _, namespace := range namespacesOf(leases, func(l *unstructured.Unstructured) bool {
+	for _, namespace := range namespacesOf(p.leases, func(l *unstructured.Unstructured) bool {
 		return strings.HasPrefix(l.GetName(), leaders.AttacherPrefix)
 	}) {
 		p.bind("A standby of a CSI controller takes over at once when its leader's node is proven off. The role allows the deletion of any Lease in this namespace.",

@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/admission"
 )
 
 // engines are the policy engines that write their webhook configurations themselves, by the start of those names.
@@ -26,7 +28,7 @@ var engines = []struct {
 
 // planWebhooks exempts the manager from the webhooks that could hold up a failover. Others manage those, so these are steps.
 func (p *planner) planWebhooks() {
-	user := "system:serviceaccount:" + p.Namespace + ":holdfast-manager"
+	user := admission.Identity{Namespace: p.Namespace}.Username()
 	exempt := admissionv1.MatchCondition{Name: "exempt-holdfast", Expression: fmt.Sprintf("request.userInfo.username != %q", user)}
 	asked := map[string]bool{}
 	for _, kind := range []string{"ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"} {

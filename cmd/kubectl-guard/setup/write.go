@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 )
 
-// ApplyCommand applies a plan. The manager has created the GuardConfig, so its fields have to be taken over.
-const ApplyCommand = "kubectl apply --server-side --force-conflicts -f THIS-FILE"
+// applyCommand applies a plan. The manager has created the GuardConfig, so its fields have to be taken over.
+const applyCommand = "kubectl apply --server-side --force-conflicts -f THIS-FILE"
 
 const commentWidth = 116
 
@@ -42,7 +42,7 @@ func (p Plan) Write(to io.Writer) error {
 	steps := p.Before
 	if missing > 0 {
 		steps = append(steps, Step{fmt.Sprintf("Apply this file, or commit it where your cluster syncs from. Of its %d objects, %d are missing or differ.", len(p.Objects), missing),
-			[]string{ApplyCommand}})
+			[]string{applyCommand}})
 	}
 	if steps = append(steps, p.After...); len(steps) > 0 {
 		d.WriteString("\n# What is left to do\n")

@@ -5,7 +5,6 @@ package advice_test
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -132,7 +131,7 @@ func TestStorageFindings(t *testing.T) {
 			apptest.Must(t, saw.Err)
 			found := saw.App.Status.Findings
 			if !slices.Equal(apptest.Reasons(saw.App), strings.Fields(test.reason)) ||
-				len(found) > 0 && !strings.Contains(fmt.Sprint(found), test.words) {
+				len(found) > 0 && !strings.Contains(found[len(found)-1].Message+found[len(found)-1].Fix, test.words) {
 				t.Errorf("findings %+v, want %s with %q", found, test.reason, test.words)
 			}
 		})

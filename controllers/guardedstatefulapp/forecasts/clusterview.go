@@ -4,8 +4,6 @@
 package forecasts
 
 import (
-	"github.com/holdfast-dev/holdfast/engine/forecast"
-
 	"context"
 	"slices"
 	"strings"
@@ -21,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/leaders"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 

@@ -6,14 +6,14 @@
 package cluster
 
 import (
+	"context"
+	"testing"
+	"time"
+
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/lab"
-
-	"context"
-	"testing"
-	"time"
 )
 
 // Stage is the shared cluster in one test. Its own methods fail that test.

@@ -6,11 +6,6 @@
 package runbooks
 
 import (
-	"k8s.io/cli-runtime/pkg/genericiooptions"
-
-	plugin "github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
-	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/commands"
-
 	"context"
 	"os"
 	"path/filepath"
@@ -20,10 +15,13 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
+	plugin "github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/commands"
 	"github.com/holdfast-dev/holdfast/test/envtest"
 )
 

@@ -14,10 +14,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
