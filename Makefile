@@ -299,7 +299,7 @@ test-cni: deps components ## Play both promises on the network of kube-router, w
 .PHONY: test-machines
 test-machines: deps components ## Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 35 minutes).
 	@hack/debian-packages debootstrap qemu-system-x86 tgt postgresql
-	@$(alone) go test -count 1 -p 1 -timeout 2h -v ./test/machines/... $(TESTFLAGS)
+	@$(alone) go test -count 1 -p 1 -timeout 2h -v ./test/machines/hosts ./test/machines/agent $(TESTFLAGS)
 
 .PHONY: test-cloud
 test-cloud: deps components ## Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
