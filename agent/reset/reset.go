@@ -131,6 +131,12 @@ func (t *Table) ResetConnections(ctx context.Context, addresses []netip.Addr, sp
 			return 0, err
 		}
 	}
+	t.mu.Lock()
+	fits := t.hasRoomFor(addresses)
+	t.mu.Unlock()
+	if !fits {
+		return 0, ErrTooManyAddresses
+	}
 	cutErr := t.cutServiceClients(addresses)
 	if err := t.rejectTraffic(addresses, span); err != nil {
 		return 0, err
@@ -139,16 +145,22 @@ func (t *Table) ResetConnections(ctx context.Context, addresses []netip.Addr, sp
 	return found, errors.Join(cutErr, err)
 }
 
+// hasRoomFor reports whether these addresses can be lost too. The caller holds mu.
+func (t *Table) hasRoomFor(addresses []netip.Addr) bool {
+	now := time.Now()
+	maps.DeleteFunc(t.lost, func(_ netip.Addr, until time.Time) bool { return until.Before(now) })
+	more := slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool { _, is := t.lost[a]; return is })
+	return len(t.lost)+len(more) <= MaxAddresses
+}
+
 // rejectTraffic makes the kernel reject packets to the addresses.
 func (t *Table) rejectTraffic(addresses []netip.Addr, span time.Duration) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := time.Now()
-	maps.DeleteFunc(t.lost, func(_ netip.Addr, until time.Time) bool { return until.Before(now) })
-	more := slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool { _, is := t.lost[a]; return is })
-	if len(t.lost)+len(more) > MaxAddresses {
+	if !t.hasRoomFor(addresses) { // another request has taken it
 		return ErrTooManyAddresses
 	}
+	now := time.Now()
 	for _, a := range addresses {
 		set, err := t.set(a)
 		if err != nil {

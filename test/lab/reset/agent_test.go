@@ -158,6 +158,11 @@ func TestLoseLimit(t *testing.T) {
 	if err := lose(reset.MaxAddresses, 1, time.Minute); !errors.Is(err, reset.ErrTooManyAddresses) {
 		t.Errorf("one address more: %v", err)
 	}
+	client := dial(t, w.pod, w.service)
+	if _, err := (hostTable{w}).ResetConnections(t.Context(), []netip.Addr{w.lost}, time.Minute); !errors.Is(err, reset.ErrTooManyAddresses) {
+		t.Errorf("the address of a Service's pod: %v", err)
+	}
+	echo(t, client) // a refused request cuts nothing
 	w.inHost(t, func() error { return w.table.Restore(netip.MustParseAddr("10.3.0.1")) })
 	must(t, lose(reset.MaxAddresses, 1, time.Minute))
 }
