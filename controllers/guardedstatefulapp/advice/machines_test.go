@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -53,6 +54,10 @@ func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 	recorded := func(s *apptest.Cluster) {
 		s.Hosts[0].Annotations = map[string]string{v1alpha1.AnnotationStorageClients: `{"clients":[{"class":"c","address":"192.0.2.1"}]}`}
 	}
+	attacher := func(s *apptest.Cluster) {
+		s.More = append(s.More, &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "external-attacher-leader-csi-example-com"},
+			Spec: coordinationv1.LeaseSpec{LeaseDurationSeconds: new(int32(137))}})
+	}
 	for name, test := range map[string]struct {
 		changes changes
 		// Without words, the finding must be absent.
@@ -68,6 +73,8 @@ func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 		"ceph-csi bans by itself":          {changes{plugin}, v1alpha1.ReasonDriverBanStays, "NetworkFenceClass", "Fenced"},
 		"and Holdfast can lift that":       {changes{plugin, recorded}, v1alpha1.ReasonDriverBanStays, "", "Fenced"},
 		"Ceph without a blocklist":         {changes{monitor}, v1alpha1.ReasonRightNotBound, "40s for the timeout of the old client in driver rook-ceph.rbd.csi.ceph.com, which Holdfast could end with the ClusterRole holdfast-blocklist", "Fenced"},
+		"an attacher's Lease":              {changes{attacher}, v1alpha1.ReasonRightNotBound, "2m17s for the Lease of the attacher of driver csi.example.com, which Holdfast could end with the ClusterRole holdfast-csi-leases", "Fenced"},
+		"and the right to end it":          {changes{attacher, func(s *apptest.Cluster) { s.MayEndLeases = true }}, v1alpha1.ReasonRightNotBound, "", "Fenced"},
 		"storage that does not wait":       {nil, v1alpha1.ReasonRightNotBound, "", "Fenced"},
 		"the only Prometheus":              {changes{func(s *apptest.Cluster) { s.Pod.Labels["app.kubernetes.io/name"] = "prometheus" }}, v1alpha1.ReasonAlertsOnOnePod, "two replicas", "Fenced"},
 		"another app with one pod":         {nil, v1alpha1.ReasonAlertsOnOnePod, "", "Fenced"},

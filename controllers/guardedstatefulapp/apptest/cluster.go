@@ -5,12 +5,15 @@
 package apptest
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -22,6 +25,7 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
@@ -58,7 +62,9 @@ type Cluster struct {
 	ClassesError error
 	// Refused are the requests that a webhook refuses; see [inventorytest.Refusing].
 	Refused []string
-	More    []client.Object
+	// MayEndLeases is the answer to the manager's questions about its rights.
+	MayEndLeases bool
+	More         []client.Object
 }
 
 // NewCluster returns a cluster without findings: a StatefulSet with one replica, and one volume that any host can
@@ -166,10 +172,19 @@ func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 				Conditions: []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: c.Effective, Message: "what the canary found"}}}})
 	}
 	return inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithRESTMapper(mapper).
+		WithIndex(&coordinationv1.Lease{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).
+		WithInterceptorFuncs(interceptor.Funcs{Create: c.answerReviews}).
 		WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}).WithObjects(objects...)).Build()
 }
 
-// TCPProbe only opens a connection.
+func (c *Cluster) answerReviews(ctx context.Context, api client.WithWatch, object client.Object, opts ...client.CreateOption) error {
+	if review, is := object.(*authorizationv1.SelfSubjectAccessReview); is {
+		review.Status.Allowed = c.MayEndLeases
+		return nil
+	}
+	return api.Create(ctx, object, opts...)
+}
+
 // TCPProbe only connects to the database.
 var TCPProbe = v1alpha1.Probe{Name: "tcp", TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromInt32(5432)}, PeriodSeconds: 1,
 	TimeoutSeconds: 1, FailureThreshold: 1}
