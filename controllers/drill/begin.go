@@ -113,8 +113,9 @@ func (r *Reconciler) dueHosts(ctx context.Context, p *v1alpha1.FencingProfile) (
 	if last := p.Status.Drill; last != nil && last.Scheduled && last.Step == v1alpha1.DrillRefused {
 		refused = last.NodeName
 	}
+	selects := inventory.Selector(p)
 	due := slices.DeleteFunc(nodes.Items, func(n corev1.Node) bool {
-		return !inventory.ProfileSelects(p, &n) || !inventory.NodeReady(&n) || n.Name == refused || n.Spec.Unschedulable || lastTest(p, n.Name).After(before)
+		return !selects(&n) || !inventory.NodeReady(&n) || n.Name == refused || n.Spec.Unschedulable || lastTest(p, n.Name).After(before)
 	})
 	slices.SortFunc(due, func(a, b corev1.Node) int {
 		if order := lastTest(p, a.Name).Compare(lastTest(p, b.Name)); order != 0 {

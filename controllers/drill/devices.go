@@ -100,9 +100,10 @@ func (r *Reconciler) gatherStrays(ctx context.Context, s *state) error {
 	var mu sync.Mutex
 	var reading errgroup.Group
 	reading.SetLimit(maxStrayReads)
+	selects := inventory.Selector(s.profile)
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
-		if n.Name == s.host.Node || !inventory.NodeReady(n) || !inventory.ProfileSelects(s.profile, n) {
+		if n.Name == s.host.Node || !inventory.NodeReady(n) || !selects(n) {
 			continue
 		}
 		reading.Go(func() error {

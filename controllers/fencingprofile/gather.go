@@ -85,15 +85,21 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	if err := r.Client.List(ctx, &profiles); err != nil {
 		return nil, err
 	}
+	selects := inventory.Selector(&s.profile)
 	for i := range nodes.Items {
-		n := &nodes.Items[i]
-		if !inventory.ProfileSelects(&s.profile, n) {
+		if selects(&nodes.Items[i]) {
+			s.nodes = append(s.nodes, nodes.Items[i])
+		}
+	}
+	for i := range profiles.Items {
+		other := &profiles.Items[i]
+		if other.Name == s.profile.Name {
 			continue
 		}
-		s.nodes = append(s.nodes, *n)
-		for j := range profiles.Items {
-			if o := &profiles.Items[j]; o.Name != s.profile.Name && inventory.ProfileSelects(o, n) {
-				s.otherProfiles[n.Name] = o.Name
+		alsoSelects := inventory.Selector(other)
+		for j := range s.nodes {
+			if alsoSelects(&s.nodes[j]) {
+				s.otherProfiles[s.nodes[j].Name] = other.Name
 			}
 		}
 	}

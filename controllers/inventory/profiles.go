@@ -48,8 +48,13 @@ func ProfileOf(ctx context.Context, from client.Reader, node *corev1.Node) (*v1a
 
 // ProfileSelects reports whether the profile's selector matches the node. An empty or malformed selector matches none.
 func ProfileSelects(p *v1alpha1.FencingProfile, node *corev1.Node) bool {
+	return Selector(p)(node)
+}
+
+// Selector returns [ProfileSelects] for many nodes. It parses the selector once, which may name thousands of nodes.
+func Selector(p *v1alpha1.FencingProfile) func(*corev1.Node) bool {
 	s, err := metav1.LabelSelectorAsSelector(&p.Spec.NodeSelector)
-	return err == nil && !s.Empty() && s.Matches(labels.Set(node.Labels))
+	return func(node *corev1.Node) bool { return err == nil && !s.Empty() && s.Matches(labels.Set(node.Labels)) }
 }
 
 // DetachDrivers returns the CSI drivers that a method lists, without the spaces that pasting leaves around a name.

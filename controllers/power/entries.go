@@ -109,9 +109,10 @@ func (e *entryIndex) addTemplated(ctx context.Context, cache client.Reader, p *v
 	if err := cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 		return fmt.Errorf("list Nodes: %w", err)
 	}
+	selects := inventory.Selector(p)
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
-		if listed[n.Name] || !inventory.ProfileSelects(p, n) {
+		if listed[n.Name] || !selects(n) {
 			continue
 		}
 		if h, err := hostEntry(m, n); err == nil {

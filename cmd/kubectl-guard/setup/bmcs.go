@@ -32,7 +32,7 @@ func (p *planner) planBMCs() {
 		p.found("Of its rows, %d are left out because another FencingProfile selects their Nodes, and %d because they name no Node.", claimed, p.BMCs.Strangers)
 	}
 	if stored.Name != "" {
-		p.profiles = append(p.profiles, stored)
+		p.addProfile(stored)
 	}
 	if len(bmcs) == 0 {
 		return

@@ -71,7 +71,9 @@ func (p *planner) survey() {
 
 	var profiles v1alpha1.FencingProfileList
 	p.read("FencingProfile", p.from.List(p.ctx, &profiles))
-	p.profiles = profiles.Items
+	for _, profile := range profiles.Items {
+		p.addProfile(profile)
+	}
 	p.installed = p.read("GuardConfig", p.from.Get(p.ctx, client.ObjectKey{Name: v1alpha1.GuardConfigName}, &p.config))
 	if !p.installed {
 		p.Before = append(p.Before, Step{"Install Holdfast, as " + manual("install.md") + " describes, and wait for its manager.",

@@ -95,11 +95,21 @@ func allLinux() metav1.LabelSelector {
 	return metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelOSStable: "linux"}}
 }
 
+// knownProfile is a FencingProfile with its parsed selector.
+type knownProfile struct {
+	v1alpha1.FencingProfile
+	selects func(*corev1.Node) bool
+}
+
+func (p *planner) addProfile(profile v1alpha1.FencingProfile) {
+	p.profiles = append(p.profiles, knownProfile{profile, inventory.Selector(&profile)})
+}
+
 // profileOf returns the first profile that selects a Node, or nil.
 func (p *planner) profileOf(n *corev1.Node) *v1alpha1.FencingProfile {
 	for i := range p.profiles {
-		if inventory.ProfileSelects(&p.profiles[i], n) {
-			return &p.profiles[i]
+		if p.profiles[i].selects(n) {
+			return &p.profiles[i].FencingProfile
 		}
 	}
 	return nil
@@ -107,8 +117,8 @@ func (p *planner) profileOf(n *corev1.Node) *v1alpha1.FencingProfile {
 
 // takeProfile removes a profile that the plan writes itself from those of the cluster, and returns it. It is empty if there is none.
 func (p *planner) takeProfile(name string) (stored v1alpha1.FencingProfile) {
-	if i := slices.IndexFunc(p.profiles, func(o v1alpha1.FencingProfile) bool { return o.Name == name }); i >= 0 {
-		stored = p.profiles[i]
+	if i := slices.IndexFunc(p.profiles, func(o knownProfile) bool { return o.Name == name }); i >= 0 {
+		stored = p.profiles[i].FencingProfile
 		p.profiles = slices.Delete(p.profiles, i, i+1)
 	}
 	return stored
@@ -118,8 +128,9 @@ func (p *planner) takeProfile(name string) (stored v1alpha1.FencingProfile) {
 // whether the profile has yet to be applied.
 func (p *planner) wantProfile(why, name string, spec v1alpha1.FencingProfileSpec) (missing bool) {
 	profile := v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}
+	selects := inventory.Selector(&profile)
 	for i := range p.nodes {
-		if other := p.profileOf(&p.nodes[i]); other != nil && other.Name != name && inventory.ProfileSelects(&profile, &p.nodes[i]) {
+		if other := p.profileOf(&p.nodes[i]); other != nil && other.Name != name && selects(&p.nodes[i]) {
 			p.found("The FencingProfile %s selects %s, so the profile %s is not written.", other.Name, p.nodes[i].Name, name)
 			return false
 		}
@@ -128,13 +139,13 @@ func (p *planner) wantProfile(why, name string, spec v1alpha1.FencingProfileSpec
 	if missing = !p.want(why, newObject(v1alpha1.GroupVersion.String(), "FencingProfile", "", name, fields{"spec": spec})); !missing {
 		profile = stored
 	}
-	p.profiles = append(p.profiles, profile)
+	p.addProfile(profile)
 	return missing
 }
 
 // wantOnce adds a profile as the cluster has it, or else with this spec.
 func (p *planner) wantOnce(why, name string, spec v1alpha1.FencingProfileSpec) {
-	if i := slices.IndexFunc(p.profiles, func(o v1alpha1.FencingProfile) bool { return o.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(p.profiles, func(o knownProfile) bool { return o.Name == name }); i >= 0 {
 		spec = p.profiles[i].Spec
 	}
 	if p.wantProfile(why, name, spec) {

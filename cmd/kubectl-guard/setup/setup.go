@@ -66,7 +66,7 @@ type planner struct {
 	// leases are those of leader elections.
 	leases []unstructured.Unstructured
 	// profiles are those of the cluster, as they will be once the plan is applied.
-	profiles []v1alpha1.FencingProfile
+	profiles []knownProfile
 	config   v1alpha1.GuardConfig
 	// installed is true if Holdfast's manager has run, and blocklists if it will be able to ban a node's storage clients.
 	installed, blocklists bool

@@ -4,11 +4,18 @@
 package setup
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
 )
 
 func TestDefaultsAreThoseOfTheAPI(t *testing.T) {
@@ -39,6 +46,42 @@ func TestTextFromTheClusterStaysAComment(t *testing.T) {
 	for _, line := range strings.FieldsFunc(out.String(), func(r rune) bool { return strings.ContainsRune("\n\r\u2028", r) }) {
 		if !strings.HasPrefix(line, "#") {
 			t.Errorf("this line is no comment: %q", line)
+		}
+	}
+}
+
+// emptyCluster has no objects but those that Make is given.
+type emptyCluster struct{}
+
+func (emptyCluster) Get(context.Context, client.ObjectKey, client.Object, ...client.GetOption) error {
+	return nil
+}
+
+func (emptyCluster) List(context.Context, client.ObjectList, ...client.ListOption) error { return nil }
+
+// BenchmarkLongestList leaves one node out of the list, so that the profile's selector names all others.
+func BenchmarkLongestList(b *testing.B) {
+	nodes := make([]corev1.Node, bmclist.MaxBMCs+1)
+	var rows strings.Builder
+	rows.WriteString("node,bmc,user,password\n")
+	for i := range nodes {
+		name := fmt.Sprint("node-", i)
+		nodes[i].Name, nodes[i].Labels = name, map[string]string{corev1.LabelOSStable: "linux", corev1.LabelHostname: name}
+		if i > 0 {
+			fmt.Fprintf(&rows, "%s,bmc-%[2]d.example.com,fencer,secret-%[2]d\n", name, i)
+		}
+	}
+	for b.Loop() {
+		list, err := bmclist.Read(strings.NewReader(rows.String()), nodes)
+		if err != nil {
+			b.Fatal(err)
+		}
+		plan, err := Make(b.Context(), emptyCluster{}, nodes, Options{BMCs: list, Driver: "redfish"})
+		if err != nil {
+			b.Fatal(err)
+		}
+		if err := plan.Write(io.Discard); err != nil {
+			b.Fatal(err)
 		}
 	}
 }
