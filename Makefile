@@ -297,7 +297,7 @@ test-cni: deps components ## Play both promises on the network of kube-router, w
 	@$(alone) go test -count 1 -timeout 1h -v ./test/cni $(TESTFLAGS)
 
 .PHONY: test-machines
-test-machines: deps components ## Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 35 minutes).
+test-machines: deps components ## Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
 	@hack/debian-packages debootstrap qemu-system-x86 tgt postgresql
 	@$(alone) go test -count 1 -p 1 -timeout 2h -v ./test/machines/hosts ./test/machines/agent $(TESTFLAGS)
 
