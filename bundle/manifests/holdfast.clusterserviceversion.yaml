@@ -1038,7 +1038,7 @@ spec:
                 - name: RELATED_IMAGE_WITNESS
                   value: holdfast.dev/witness:v0.4.0
                 - name: GOGC
-                  value: "50"
+                  value: "30"
                 - name: GOMEMLIMIT
                   value: 450MiB
                 image: holdfast.dev/manager:v0.4.0

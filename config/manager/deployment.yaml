@@ -80,7 +80,7 @@ spec:
         # The image of the witness agents. The manager runs them if the GuardConfig enables them.
         - {name: RELATED_IMAGE_WITNESS, value: "holdfast.dev/witness:dev"}
         # More frequent garbage collection keeps the process smaller. Most of its memory is a cache of the cluster.
-        - {name: GOGC, value: "50"}
+        - {name: GOGC, value: "30"}
         - {name: GOMEMLIMIT, value: 450MiB}
         ports:
         - {name: health, containerPort: 8081}

@@ -81,7 +81,7 @@ spec:
             fieldRef:
               fieldPath: spec.nodeName
         - name: GOGC
-          value: "50"
+          value: "30"
         - name: GOMEMLIMIT
           value: 450MiB
         image: holdfast.dev/manager:dev
