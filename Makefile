@@ -285,7 +285,7 @@ bench-compact: deps components ## Measure failover on such a cluster, with and w
 	@$(alone) go test -count 1 -timeout 2h -v -run TestSpeed ./test/compact $(TESTFLAGS)
 
 .PHONY: test-setup
-test-setup: deps components ## Follow kubectl guard setup on five kinds of cluster, and lose a host on each (root; installs HAProxy and Ceph; 15 minutes).
+test-setup: deps components ## Follow kubectl guard setup on five kinds of cluster, and lose a host on each (root; installs HAProxy and Ceph; 10 minutes).
 	@$(alone) go test -count 1 -timeout 1h -v -skip TestRelease ./test/setup $(TESTFLAGS)
 
 .PHONY: test-release

@@ -31,7 +31,7 @@ func TestCase4LostHost(t *testing.T) {
 		variant{"a lost boot speaks again", false, singleDeviceLimit},
 		variant{"powered on by hand during release", true, poweredOnDuringRelease},
 		variant{"a dead device", false, deadDevice}, // every run of make test has one in the tests of the demo
-		variant{"a dead device, and a person on call", false, onCallAttests},
+		variant{"a person on call attests", false, onCallAttests},
 		variant{"two devices swapped", false, devicesSwapped},
 		variant{"a device with another machine's identity", false, wrongIdentity},
 		variant{"the Node is deleted and made by hand", false, nodeMadeByHand},
