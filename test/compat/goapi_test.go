@@ -24,7 +24,10 @@ import (
 
 // goPackages are the packages that users' programs import: the API, the drivers, and what the tests of a user's own
 // driver need.
-var goPackages = []string{"api/v1alpha1", "fencing", "fencing/agents", "fencing/conformance", "fencing/fake", "fencing/ipmi", "fencing/metal3", "fencing/redfish"}
+var goPackages = []string{
+	"api/v1alpha1", "fencing", "fencing/agents", "fencing/conformance", "fencing/ec2", "fencing/fake", "fencing/ipmi",
+	"fencing/metal3", "fencing/proxmox", "fencing/redfish", "fencing/vsphere",
+}
 
 const module = "github.com/holdfast-dev/holdfast/"
 
