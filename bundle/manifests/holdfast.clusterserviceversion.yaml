@@ -164,7 +164,7 @@ metadata:
       ]
     capabilities: Seamless Upgrades
     categories: Storage, Database
-    containerImage: holdfast.dev/manager:v0.4.0
+    containerImage: holdfast.dev/manager:v0.5.0
     createdAt: "2026-01-01T00:00:00Z"
     description: Moves stateful applications off failed hosts, only when the host
       is proven unable to write.
@@ -192,7 +192,7 @@ metadata:
     operatorframework.io/arch.amd64: supported
     operatorframework.io/arch.arm64: supported
     operatorframework.io/os.linux: supported
-  name: holdfast.v0.4.0
+  name: holdfast.v0.5.0
   namespace: placeholder
 spec:
   apiservicedefinitions: {}
@@ -1037,12 +1037,12 @@ spec:
                     fieldRef:
                       fieldPath: spec.nodeName
                 - name: RELATED_IMAGE_WITNESS
-                  value: holdfast.dev/witness:v0.4.0
+                  value: holdfast.dev/witness:v0.5.0
                 - name: GOGC
                   value: "30"
                 - name: GOMEMLIMIT
                   value: 450MiB
-                image: holdfast.dev/manager:v0.4.0
+                image: holdfast.dev/manager:v0.5.0
                 imagePullPolicy: IfNotPresent
                 livenessProbe:
                   httpGet:
@@ -1128,9 +1128,9 @@ spec:
     name: The Holdfast Authors
     url: https://github.com/holdfast-dev/holdfast
   relatedImages:
-  - image: holdfast.dev/manager:v0.4.0
+  - image: holdfast.dev/manager:v0.5.0
     name: manager
-  - image: holdfast.dev/witness:v0.4.0
+  - image: holdfast.dev/witness:v0.5.0
     name: witness
-  replaces: holdfast.v0.3.0
-  version: 0.4.0
+  replaces: holdfast.v0.4.0
+  version: 0.5.0

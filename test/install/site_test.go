@@ -27,7 +27,7 @@ import (
 const (
 	releasedCommit  = "4637911"
 	releasedVersion = "0.1.0" // of that commit's bundle
-	newVersion      = "0.4.0"
+	newVersion      = "0.5.0"
 )
 
 var helm = pinned.Spec{Name: "helm", Dir: "test/install/helm", Package: "helm.sh/helm/v4/cmd/helm"}
