@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -18,6 +19,7 @@ func newScheduledRack(t *testing.T, outlets [2]string) *rack {
 	t.Helper()
 	s := newRack(t, outlets)
 	s.clock.SetTime(time.Date(2026, 1, 2, 23, 59, 0, 0, time.UTC))
+	*s.Clock = *observation.NewClock(s.clock) // the instants of a process never go back
 	p := s.run(0)
 	p.Annotations, p.Spec.Drills = nil, &v1alpha1.DrillSchedule{EveryDays: 30, FromHour: 0, UntilHour: 4}
 	if err := s.Client.Update(t.Context(), &p); err != nil {

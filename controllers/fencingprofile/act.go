@@ -21,15 +21,13 @@ import (
 // counts.
 const maxConcurrentReads = 16
 
-const notAnsweredYet = "the device has not answered yet"
-
 // act starts reading the devices of every host and returns a channel that is closed when all have answered. Until then
 // the hosts without an answer keep their previous readiness.
 func (r *Reconciler) act(ctx context.Context, s *state) (all <-chan struct{}) {
 	s.answers = make([][]v1alpha1.HostReadiness, len(s.nodes))
 	for i, n := range s.nodes {
 		s.answers[i] = []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonDeviceUnreadable, Power: "Unreadable", Identity: "Unchecked",
-			Message: notAnsweredYet}}
+			Message: power.NotAnsweredYet}}
 		if old := s.previous[n.Name]; old != nil {
 			s.answers[i] = old
 		}
@@ -77,7 +75,7 @@ func (r *Reconciler) checkHost(ctx context.Context, s *state, n *corev1.Node) []
 	if rival := s.otherProfiles[n.Name]; rival != "" {
 		return []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonOverlap, Message: overlapMessage(n.Name, rival)}}
 	}
-	check := power.Check{Every: s.checkEvery(), HostReady: inventory.NodeReady(n)}
+	check := power.Check{Every: s.checkEvery(), HostReady: inventory.NodeReady(n), Previous: s.previous[n.Name]}
 	if check.HostReady && slices.ContainsFunc(s.previous[n.Name], func(h v1alpha1.HostReadiness) bool {
 		return h.Power == evidence.PowerOff.String() || h.Power == evidence.PowerGone.String()
 	}) {

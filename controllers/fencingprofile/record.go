@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
@@ -59,7 +60,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 // that is still being read for the first time does not count.
 func isBroken(st *v1alpha1.FencingProfileStatus) bool {
 	return meta.IsStatusConditionFalse(st.Conditions, v1alpha1.ConditionFencingReady) && st.Hosts == 0 ||
-		slices.ContainsFunc(st.Readiness, func(h v1alpha1.HostReadiness) bool { return !isReady(h) && h.Message != notAnsweredYet })
+		slices.ContainsFunc(st.Readiness, func(h v1alpha1.HostReadiness) bool { return !isReady(h) && h.Message != power.NotAnsweredYet })
 }
 
 func (r *Reconciler) warn(s *state, reason, message string) {

@@ -61,8 +61,11 @@ type Devices struct {
 	ctx     context.Context
 	running sync.WaitGroup
 	// lines has the sessions by the device's address, and records the readings by Device.key.
-	lines    map[string]*line
-	records  map[string]*record
+	lines   map[string]*line
+	records map[string]*record
+	// routine has the open routine sessions, and shared the devices of several hosts that incidents have used, by address.
+	routine  map[*line]routineSession
+	shared   map[string]sharedDevice
 	prunedAt evidence.Instant
 }
 

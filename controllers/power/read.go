@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/drill"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -73,28 +74,40 @@ func (d *Devices) tryRead(ctx context.Context, dev Device, q memory.Query, asked
 	l, r := d.lineOf(dev)
 	l.Asked(now)
 	r.readings.Queried(q)
+	r.queriedUntil = now + evidence.Instant(q.Patience(asksAgainWithin))
+	if q.MaxAge <= plan.MaxAgeSuspected {
+		d.claimShared(dev, q.Patience(asksAgainWithin), 0)
+	}
 	last, has := r.lastAnswer(dev)
 	slow, reading := l.Slow(now, q.Wait), r.evidence(dev, &last)
 	switch {
 	case has && last.urgent && l.Suffices(reading, q, asked, now),
 		has && last.denied(now, deniedPauseUrgent):
 		return reading, nil
+	case l.reads == dev.key():
+		delete(d.routine, l) // if the reading under way is a routine one, it is the incident's now
 	case l.open != nil || l.waiting > 0 || l.PauseLeft(now) > 0:
+		l.wantedUntil = r.queriedUntil
 	case d.ctx == nil:
-		l.open = make(chan struct{})
+		l.openToRead(dev)
 		d.mu.Unlock()
 		last = d.readAndEnd(ctx, l, dev)
 		d.mu.Lock()
 		return r.evidence(dev, &last), nil
 	case d.ctx.Err() == nil:
 		background := logf.IntoContext(d.ctx, logf.FromContext(ctx))
-		l.open = make(chan struct{})
+		l.openToRead(dev)
 		d.running.Go(func() { d.readAndEnd(background, l, dev) })
 	}
 	if l.open != nil && !slow {
 		return evidence.Power{}, l.open
 	}
 	return d.fallbackReading(dev, q), nil
+}
+
+// openToRead opens the session of an incident's reading. Devices.mu must be held.
+func (l *line) openToRead(dev Device) {
+	l.open, l.reads, l.wantedUntil = make(chan struct{}), dev.key(), 0
 }
 
 // denied reports whether the device has refused its credentials within the given time.
@@ -125,7 +138,7 @@ func (d *Devices) readAndEnd(ctx context.Context, l *line, dev Device) answer {
 	return a
 }
 
-// ask reads the device and stores the answer. The caller has a session.
+// ask reads the device and stores the answer, unless an incident has interrupted the reading. The caller has a session.
 func (d *Devices) ask(ctx context.Context, dev Device, urgent bool) (a answer) {
 	a = answer{at: d.Clock.Instant(), urgent: urgent}
 	defer func() {
@@ -133,7 +146,9 @@ func (d *Devices) ask(ctx context.Context, dev Device, urgent bool) (a answer) {
 			a.err = fmt.Errorf("the fence driver panicked: %v", p)
 		}
 		a.took = d.Clock.Instant().Sub(a.at)
-		d.store(dev, a)
+		if !isPutOff(ctx) {
+			d.store(dev, a)
+		}
 	}()
 	call, cancel := context.WithTimeout(ctx, dev.Timeout)
 	defer cancel()
@@ -146,28 +161,38 @@ func (d *Devices) ask(ctx context.Context, dev Device, urgent bool) (a answer) {
 	return a
 }
 
-// readOlderThan returns the last answer if it is young enough. Otherwise it waits for its turn, and reads the device.
-func (d *Devices) readOlderThan(ctx context.Context, dev Device, maxAge func(answer) time.Duration) (a answer, isNew bool) {
-	d.mu.Lock()
-	last, has := d.record(dev).lastAnswer(dev)
-	d.mu.Unlock()
-	if now := d.Clock.Instant(); has && (now.Sub(last.at) < maxAge(last) || last.denied(now, deniedPause)) {
-		return last, false
+// readUnless returns the last answer if that suffices. Otherwise it reads the device in a routine session. The answer's error
+// is errPutOff if that has to give way.
+func (d *Devices) readUnless(ctx context.Context, dev Device, suffices func(answer) bool) (a answer, isNew bool) {
+	needless := func(r *record) (has bool) {
+		a, has = r.lastAnswer(dev)
+		return has && (suffices(a) || a.denied(d.Clock.Instant(), deniedPause))
 	}
-	end, err := d.openSession(ctx, dev)
+	err := d.inRoutineSession(ctx, dev, needless, func(ctx context.Context) bool {
+		d.mu.Lock()
+		d.lines[dev.Address()].reads = dev.key()
+		d.mu.Unlock()
+		a, isNew = d.ask(ctx, dev, false), true
+		return a.err != nil
+	})
 	if err != nil {
 		return answer{err: err}, false
 	}
-	defer func() { end(a.err != nil) }()
-	return d.ask(ctx, dev, false), true
+	return a, isNew
 }
 
-// ReadForDrill waits for a reading that is not older than maxAge.
+// ReadForDrill waits for a reading that is not older than maxAge. While an incident needs the device, that may be the
+// incident's.
 func (d *Devices) ReadForDrill(ctx context.Context, dev Device, maxAge time.Duration) drill.Reading {
 	if dev.Err != nil {
 		return drill.Reading{Problem: dev.Err.Error()}
 	}
-	a, _ := d.readOlderThan(ctx, dev, func(answer) time.Duration { return maxAge })
+	asked := d.Clock.Instant()
+	suffices := func(last answer) bool { return asked.Sub(last.at) < maxAge }
+	a, _ := d.readUnless(ctx, dev, suffices)
+	for errors.Is(a.err, errPutOff) && d.await(ctx, nil, time.Second) == nil {
+		a, _ = d.readUnless(ctx, dev, suffices)
+	}
 	if a.err != nil {
 		return drill.Reading{Problem: a.err.Error(), Foreign: errors.Is(a.err, fencing.ErrIdentity)}
 	}

@@ -41,15 +41,23 @@ type Check struct {
 	// zero.
 	HostReady    bool
 	RenewedAfter evidence.Instant
+	// Previous has the results of the host's last check.
+	Previous []v1alpha1.HostReadiness
 }
 
-// Readiness says whether a fence by the device would work. It reads the device if that is due. again is true if it should
-// be asked after RetryEvery.
+// NotAnsweredYet is the message of a device whose first check has not ended.
+const NotAnsweredYet = "the device has not answered yet"
+
+// Readiness says whether a fence by the device would work. It reads the device if that is due, and repeats the previous result
+// while an incident needs the device. again is true if it should be asked after RetryEvery.
 func (d *Devices) Readiness(ctx context.Context, dev Device, c Check) (h v1alpha1.HostReadiness, again bool) {
 	h = v1alpha1.HostReadiness{NodeName: dev.target.Node, Ready: "False", Method: dev.Method, Device: dev.Address(), Power: "Unreadable", Identity: "Unchecked"}
 	a := answer{err: dev.Err}
 	if dev.Err == nil {
 		a, h.Erases, h.Reboots = d.readForCheck(ctx, dev, c), dev.Erases(), dev.reboots()
+	}
+	if errors.Is(a.err, errPutOff) {
+		return c.previousOr(h), true
 	}
 	d.mu.Lock()
 	r := d.record(dev)
@@ -78,6 +86,17 @@ func (d *Devices) Readiness(ctx context.Context, dev Device, c Check) (h v1alpha
 	return h, a.Power == fencing.PowerOff && c.HostReady
 }
 
+// previousOr returns the last result of the same device, or else one that says that there is none yet.
+func (c Check) previousOr(h v1alpha1.HostReadiness) v1alpha1.HostReadiness {
+	for _, old := range c.Previous {
+		if old.Method == h.Method && old.Device == h.Device {
+			return old
+		}
+	}
+	h.Reason, h.Message = v1alpha1.ReasonDeviceUnreadable, NotAnsweredYet
+	return h
+}
+
 // readForCheck reads the device if that is due, and then asks for the account's rights if that is.
 func (d *Devices) readForCheck(ctx context.Context, dev Device, c Check) answer {
 	d.mu.Lock()
@@ -87,15 +106,15 @@ func (d *Devices) readForCheck(ctx context.Context, dev Device, c Check) answer 
 	if dev.driver.Describe().Heavy {
 		every, retry = max(every, heavyEvery), heavyRetry
 	}
-	a, isNew := d.readOlderThan(ctx, dev, func(last answer) time.Duration {
+	a, isNew := d.readUnless(ctx, dev, func(last answer) bool {
 		age := every
 		if last.err != nil || last.Partly || known.rightsErr != nil && !dev.onPlatform || last.Power != fencing.PowerOn && (c.HostReady || last.Power == fencing.PowerUnreadable) {
 			age = retry
 		}
 		if last.urgent {
-			return max(age, urgentMaxAge)
+			age = max(age, urgentMaxAge)
 		}
-		return age
+		return d.Clock.Instant().Sub(last.at) < age
 	})
 	if isNew && a.err == nil {
 		d.checkRights(ctx, dev)
@@ -115,14 +134,17 @@ func (d *Devices) checkRights(ctx context.Context, dev Device) {
 	if !can || !due {
 		return
 	}
-	end, err := d.openSession(ctx, dev)
-	if err != nil {
-		return
+	var err error
+	ask := func(ctx context.Context) bool {
+		call, cancel := context.WithTimeout(ctx, dev.Timeout)
+		defer cancel()
+		err = driver.CheckRights(call, dev.target)
+		return false
 	}
-	defer end(false)
-	call, cancel := context.WithTimeout(ctx, dev.Timeout)
-	defer cancel()
-	switch err = driver.CheckRights(call, dev.target); {
+	if d.inRoutineSession(ctx, dev, func(*record) bool { return false }, ask) != nil {
+		return // the next reading asks again
+	}
+	switch {
 	case dev.onPlatform && (errors.Is(err, fencing.ErrDenied) || errors.Is(err, fencing.ErrUnsupported)):
 		err = whyNotSwitchedOff(dev.nameSecrets(err))
 	case dev.onPlatform && err != nil:

@@ -20,8 +20,12 @@ type line struct {
 	memory.Sessions
 	// open is closed when the open session ends; nil while none is open.
 	open chan struct{}
-	// waiting counts the callers of openSession. Readings in the background start after them.
+	// reads is the key of the record that the open session reads. It is empty in any other session.
+	reads string
+	// waiting counts the commands that wait for their session. Every reading starts after them.
 	waiting int
+	// wantedUntil is in the future while an incident waits for its turn to read. No routine session starts then.
+	wantedUntil evidence.Instant
 	// callerGaveUp is true when a caller has given up waiting for the open session.
 	callerGaveUp bool
 }
@@ -65,30 +69,45 @@ func (d *Devices) Slow(dev Device, than time.Duration) bool {
 // endSession closes the open session.
 func (d *Devices) endSession(l *line, host string, begun evidence.Instant, failed bool) {
 	d.mu.Lock()
-	l.End(begun, d.Clock.Instant(), failed)
+	now := d.Clock.Instant()
+	l.End(begun, now, failed)
+	if l.wantedUntil > begun { // the incident keeps its turn however long the session has taken
+		l.wantedUntil = max(l.wantedUntil, now+evidence.Instant(memory.SessionPause+asksAgainWithin))
+	}
 	close(l.open)
+	delete(d.routine, l)
 	missed := l.callerGaveUp
-	l.open, l.callerGaveUp = nil, false
+	l.open, l.reads, l.callerGaveUp = nil, "", false
 	d.mu.Unlock()
 	if missed && d.OnAnswer != nil {
 		d.OnAnswer(host)
 	}
 }
 
-// openSession waits until no other session with the device is open and its pause is over. The caller calls end exactly
-// once.
+// openSession opens the session of a command, when no other one is open and the device's pause is over. The caller calls
+// end exactly once.
 func (d *Devices) openSession(ctx context.Context, dev Device) (end func(failed bool), err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l, _ := d.lineOf(dev)
 	l.waiting++
-	defer func() { l.waiting-- }()
+	d.claimShared(dev, 0, +1)
+	defer func() {
+		if l.waiting--; err != nil {
+			d.claimShared(dev, 0, -1)
+		}
+	}()
 	for {
 		now := d.Clock.Instant()
 		free, left := l.open, l.PauseLeft(now)
 		if free == nil && (left == 0 || d.ctx == nil) {
 			l.open = make(chan struct{})
-			return func(failed bool) { d.endSession(l, dev.target.Node, now, failed) }, nil
+			return func(failed bool) {
+				d.mu.Lock()
+				d.claimShared(dev, 0, -1)
+				d.mu.Unlock()
+				d.endSession(l, dev.target.Node, now, failed)
+			}, nil
 		}
 		d.mu.Unlock()
 		err := d.await(ctx, free, left)

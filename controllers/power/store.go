@@ -26,7 +26,7 @@ type answer struct {
 	// at is when the reading began, and took how long the session needed for it.
 	at   evidence.Instant
 	took time.Duration
-	// urgent is true if an incident has asked.
+	// urgent is true if an incident has asked for readings while this one was under way.
 	urgent bool
 }
 
@@ -39,6 +39,11 @@ type record struct {
 	// rightsAt is when the device last said whether its account may command it, and rightsErr what it said.
 	rightsAt  evidence.Instant
 	rightsErr error
+	// queriedUntil is in the future while an incident asks for readings. Those of routine sessions then serve it too.
+	queriedUntil evidence.Instant
+	// putOff is true if routine sessions have given way to incidents since putOffSince.
+	putOff      bool
+	putOffSince evidence.Instant
 
 	// wasOn is true once every part of the device has read On. contradicted is true after it has read Off while the host
 	// ran, until it reads On again.
@@ -72,6 +77,7 @@ func (d *Devices) record(dev Device) *record {
 	now := d.Clock.Instant()
 	if d.records == nil {
 		d.records, d.lines = map[string]*record{}, map[string]*line{}
+		d.routine, d.shared = map[*line]routineSession{}, map[string]sharedDevice{}
 	}
 	if now.Sub(d.prunedAt) >= pruneEvery {
 		d.prunedAt = now
@@ -79,6 +85,7 @@ func (d *Devices) record(dev Device) *record {
 		maps.DeleteFunc(d.lines, func(_ string, l *line) bool {
 			return l.open == nil && l.waiting == 0 && l.IdleFor(now) > memory.ForgetDeviceAfter
 		})
+		maps.DeleteFunc(d.shared, func(_ string, s sharedDevice) bool { return s.commands == 0 && s.neededUntil <= now })
 	}
 	r := d.records[dev.key()]
 	if r == nil {
@@ -102,7 +109,8 @@ func (d *Devices) store(dev Device, a answer) {
 	if now := dev.fingerprint(); now != r.fingerprint {
 		r.fingerprint, r.rightsAt, r.rightsErr = now, 0, nil
 	}
-	r.last = a
+	a.urgent = a.urgent || a.at < r.queriedUntil
+	r.last, r.putOff = a, false
 	switch {
 	case a.err != nil:
 		r.readings.Add(evidence.Power{})

@@ -78,6 +78,11 @@ type Query struct {
 	WriteLag time.Duration
 }
 
+// Patience returns how long after the query its incident has asked again, if it does so within late of a reading being due.
+func (q Query) Patience(late time.Duration) time.Duration {
+	return q.MaxAge + late + writesBetweenReadings*q.WriteLag
+}
+
 // Sessions remembers how fast one fence device answers, and how often it may be asked. Its owner guards it against
 // concurrent use.
 type Sessions struct {
