@@ -34,7 +34,8 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 		return dialer.DialContext(ctx, network, address)
 	})
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = limitUnacknowledged(tcp) // a sandbox such as gVisor may not have the option, and the connection works without it
+		// A sandbox such as gVisor may not have the option, and the connection works without it.
+		return newLimitedConn(tcp, func(limit time.Duration) { _ = limitUnacknowledged(tcp, limit) }), nil
 	}
 	return conn, err
 }

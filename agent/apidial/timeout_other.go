@@ -5,7 +5,10 @@
 
 package apidial
 
-import "syscall"
+import (
+	"syscall"
+	"time"
+)
 
 // limitUnacknowledged does nothing where only developers run the manager.
-func limitUnacknowledged(syscall.Conn) error { return nil }
+func limitUnacknowledged(syscall.Conn, time.Duration) error { return nil }

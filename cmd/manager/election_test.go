@@ -15,12 +15,12 @@ import (
 var elections = flag.Uint64("elections", 30, "how many random histories TestElectionNeverHasTwoLeaders plays")
 
 // testElection runs a test at several moments between two renewals, with a leader and a standby that have run for a
-// while.
+// while. They forget a slow write after slowFor, even if it has ended a leader.
 func testElection(t *testing.T, test func(t *testing.T, s *leaseServer)) {
 	t.Helper()
 	for phase := time.Duration(0); phase < renewEvery+2*retryPeriod; phase += 200 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
-			s := &leaseServer{network: quick}
+			s := &leaseServer{network: quick, waryFor: slowFor}
 			s.startReplica(t, thisRelease)
 			s.startReplica(t, thisRelease)
 			time.Sleep(10*time.Second + phase)
@@ -150,6 +150,51 @@ func TestElectionOnSlowAPI(t *testing.T) {
 	}
 }
 
+// TestElectionOutlastsOneDeadWebhookServer hangs half of all writes for a webhook's default timeout.
+func TestElectionOutlastsOneDeadWebhookServer(t *testing.T) {
+	dice := rand.New(rand.NewPCG(1, 2))
+	testElection(t, func(t *testing.T, s *leaseServer) {
+		s.set(func(from *candidate, write bool) fate {
+			return writesMeet(fate{before: 10 * time.Second})(from, write && dice.IntN(2) == 0)
+		})
+		time.Sleep(10 * time.Minute)
+		s.checkLeads(t, 2)
+	})
+}
+
+// TestElectionOutlastsRecurringStalls stalls all writes for 4 s at a time. A standby notices a stall of etcd's disk, because
+// the last renewal arrives late. Of other stalls, each replica learns when it loses the lead.
+func TestElectionOutlastsRecurringStalls(t *testing.T) {
+	for name, c := range map[string]struct {
+		every   time.Duration
+		meets   func(left time.Duration) fate
+		leaders int
+	}{
+		"a disk, every minute":     {time.Minute, func(left time.Duration) fate { return fate{before: left, outlivesCaller: true} }, 2},
+		"a disk, every 40 minutes": {40 * time.Minute, func(left time.Duration) fate { return fate{before: left, outlivesCaller: true} }, 2},
+		"a webhook":                {time.Minute, func(left time.Duration) fate { return fate{before: left} }, 3},
+		"the answers":              {time.Minute, func(left time.Duration) fate { return fate{after: left} }, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &leaseServer{network: quick}
+				s.startReplica(t, thisRelease)
+				s.startReplica(t, thisRelease)
+				began := time.Now().Add(10 * time.Second)
+				time.Sleep(time.Until(began))
+				s.set(func(from *candidate, write bool) fate {
+					return writesMeet(c.meets(max(0, 4*time.Second-time.Since(began)%c.every)))(from, write)
+				})
+				time.Sleep(max(10*time.Minute, 2*c.every) + 30*time.Second)
+				s.checkLeads(t, c.leaders)
+				s.set(quick)
+				time.Sleep(waryFor)
+				s.checkTakeover(t, 7*time.Second)
+			})
+		})
+	}
+}
+
 // TestElectionBesideRelease030 hands the lead from that version to this one on a slow API server, and back on a quick one.
 func TestElectionBesideRelease030(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -189,7 +234,7 @@ func TestElectionNeverHasTwoLeaders(t *testing.T) {
 	for seed := range *elections {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				random, s := rand.New(rand.NewPCG(seed, 0)), &leaseServer{network: quick}
+				random, s := rand.New(rand.NewPCG(seed, 0)), &leaseServer{network: quick, waryFor: slowFor}
 				versions := []release{thisRelease, thisRelease, release030}
 				for _, i := range random.Perm(len(versions))[:2+random.IntN(2)] {
 					s.startReplica(t, versions[i])

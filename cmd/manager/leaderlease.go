@@ -37,6 +37,11 @@ const (
 	shortLease, longLease = 5 * time.Second, 15 * time.Second
 	// slowFor is how long the API server counts as slow after a write has taken slowAfter.
 	slowFor = evidence.SlowFor
+	// waryFor is how long the Lease stays long after a slow write has cost a leader the lead, and after each further slow write.
+	// A disk that stalls usually does so again.
+	waryFor = time.Hour
+	// lateBy is how much later than the one before a renewal must have arrived to explain the end of its leader.
+	lateBy = 2 * time.Second
 	// renewEvery is how often a leader writes its Lease. client-go renews every retryPeriod, and leaderLease skips the
 	// renewals in between.
 	renewEvery = time.Second
@@ -64,6 +69,10 @@ type leaderLease struct {
 	events record.EventRecorder
 	// exit ends the process and does not return.
 	exit func(why string)
+	// warnNext, if set, tells the process that replaces this one that a slow write has ended it.
+	warnNext func()
+	// waryFor is the constant of that name, except in tests.
+	waryFor time.Duration
 
 	// Only client-go's goroutine uses these two. stored is the Lease as last read or written.
 	stored   *coordinationv1.Lease
@@ -75,6 +84,8 @@ type leaderLease struct {
 	leadsUntil   time.Time
 	expiryTimer  *time.Timer
 	slowUntil    time.Time
+	waryUntil    time.Time
+	openSince    time.Time // start of the renewal that has no answer yet; zero if there is none
 }
 
 // observedLease is the Lease as last read, and when this content was first read.
@@ -82,7 +93,18 @@ type observedLease struct {
 	record resourcelock.LeaderElectionRecord
 	raw    []byte
 	at     time.Time
+	// late is true if this renewal took much longer to arrive than the one before.
+	late bool
 }
+
+// next returns the Lease after a read that has found it changed. It compares intervals, never the clocks of two hosts.
+func (o observedLease) next(record resourcelock.LeaderElectionRecord, raw []byte) observedLease {
+	delay := time.Since(o.at) - record.RenewTime.Sub(o.record.RenewTime.Time)
+	return observedLease{record, raw, time.Now(), record.HolderIdentity != "" && record.HolderIdentity == o.record.HolderIdentity && delay >= lateBy}
+}
+
+// envEndedBySlowWrite is set in the environment of a process that replaces a leader whose renewal had no answer in time.
+const envEndedBySlowWrite = "HOLDFAST_ENDED_BY_SLOW_WRITE"
 
 var (
 	errNotReleased  = errors.New("leader lease not released: actions may still be running; it will expire")
@@ -101,10 +123,15 @@ func newLeaderLease(ctx context.Context, config *rest.Config, namespace string, 
 	if err != nil {
 		return nil, err
 	}
-	return &leaderLease{
+	lease := &leaderLease{
 		leases: client.Leases(namespace), name: types.NamespacedName{Namespace: namespace, Name: admission.ManagersLease},
 		identity: host + "_" + string(uuid.NewUUID()), exit: func(why string) { exit(why, ctx.Err() == nil) },
-	}, nil
+		waryFor: waryFor, warnNext: func() { _ = os.Setenv(envEndedBySlowWrite, "true") }, // it fails only for invalid names
+	}
+	if os.Getenv(envEndedBySlowWrite) != "" {
+		lease.becomeWary()
+	}
+	return lease, os.Unsetenv(envEndedBySlowWrite)
 }
 
 // Identity implements resourcelock.Interface.
@@ -154,7 +181,7 @@ func (t *leaderLease) Get(ctx context.Context) (*resourcelock.LeaderElectionReco
 	}
 	raw, err := json.Marshal(lease.Spec)
 	if !bytes.Equal(raw, t.lastRead.raw) {
-		t.lastRead = observedLease{*record, raw, time.Now()}
+		t.lastRead = t.lastRead.next(*record, raw)
 	}
 	return record, raw, err
 }
@@ -219,8 +246,11 @@ func (t *leaderLease) release(ctx context.Context, record resourcelock.LeaderEle
 func (t *leaderLease) renew(ctx context.Context, over metav1.ObjectMeta, record resourcelock.LeaderElectionRecord) error {
 	sent := time.Now()
 	record.RenewTime = metav1.Time{Time: sent} // client-go's second try has the time of its first, and might change nothing that others see
-	duration, copies := t.beginRenewal(sent)
-	lease, err := firstAnswer(ctx, copies, func(ctx context.Context, isCopy bool) (*coordinationv1.Lease, error) {
+	if t.lastRead.late && t.LeadingFor() == 0 {
+		t.becomeWary() // the last leader's last renewal came too late
+	}
+	duration := t.beginRenewal(sent)
+	lease, err := firstAnswer(ctx, writeCopies, func(ctx context.Context, isCopy bool) (*coordinationv1.Lease, error) {
 		record := record
 		if record.LeaseDurationSeconds = int(duration.Seconds()); isCopy {
 			t.noteSlow()
@@ -228,6 +258,9 @@ func (t *leaderLease) renew(ctx context.Context, over metav1.ObjectMeta, record 
 		}
 		return t.store(ctx, over, record)
 	})
+	t.mu.Lock()
+	t.openSince = time.Time{}
+	t.mu.Unlock()
 	if time.Since(sent) >= slowAfter {
 		t.noteSlow()
 	}
@@ -238,10 +271,10 @@ func (t *leaderLease) renew(ctx context.Context, over metav1.ObjectMeta, record 
 	return t.endRenewal(sent, time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0))*time.Second)
 }
 
-// beginRenewal chooses the duration of a renewal, and how many copies may follow it. A shorter duration counts from now,
-// because others may see it although its answer is lost. A longer one counts only in endRenewal.
-func (t *leaderLease) beginRenewal(sent time.Time) (duration time.Duration, copies int) {
-	if duration = shortLease; t.WritesAreSlow() {
+// beginRenewal chooses the duration of a renewal. A shorter duration counts from now, because others may see it
+// although its answer is lost. A longer one counts only in endRenewal.
+func (t *leaderLease) beginRenewal(sent time.Time) (duration time.Duration) {
+	if duration = shortLease; t.WritesAreSlow() || t.isWary() {
 		duration = longLease
 	}
 	t.mu.Lock()
@@ -249,10 +282,8 @@ func (t *leaderLease) beginRenewal(sent time.Time) (duration time.Duration, copi
 	if end := sent.Add(duration - exitMargin); end.Before(t.leadsUntil) {
 		t.leadUntil(end)
 	}
-	if duration == shortLease || !t.leadingSince.IsZero() && t.leadsUntil.Sub(sent) < shortLease {
-		copies = writeCopies
-	}
-	return duration, copies
+	t.openSince = sent
+	return duration
 }
 
 // endRenewal counts an acknowledged lease from when it was asked for, because others may have seen it from then on.
@@ -278,6 +309,9 @@ func (t *leaderLease) leadUntil(end time.Time) {
 	t.leadsUntil = end
 	t.expiryTimer = time.AfterFunc(time.Until(end), func() {
 		if !t.IsLeader() && t.LeadingFor() > 0 { // neither renewed nor released meanwhile
+			if t.awaitsSlowWrite() && t.warnNext != nil {
+				t.warnNext()
+			}
 			t.exit("the lease could not be renewed in time")
 		}
 	})
@@ -295,7 +329,31 @@ func (t *leaderLease) noteSlow() {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.slowUntil = time.Now().Add(slowFor)
+	if t.slowUntil = time.Now().Add(slowFor); time.Now().Before(t.waryUntil) {
+		t.waryUntil = time.Now().Add(t.waryFor)
+	}
+}
+
+// awaitsSlowWrite reports whether a renewal has been open for long. One to a server that cannot be reached fails sooner.
+func (t *leaderLease) awaitsSlowWrite() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.openSince.IsZero() && time.Since(t.openSince) >= lateBy
+}
+
+func (t *leaderLease) becomeWary() {
+	if !t.isWary() {
+		ctrl.Log.WithName("leader-lease").Info("A slow write has ended the last leader; this process will ask for a longer Lease", "duration", longLease, "for", t.waryFor)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.waryUntil = time.Now().Add(t.waryFor)
+}
+
+func (t *leaderLease) isWary() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Now().Before(t.waryUntil)
 }
 
 // WritesAreSlow reports whether a write of the Lease has recently taken slowAfter or longer.

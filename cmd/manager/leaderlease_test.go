@@ -171,3 +171,17 @@ func TestLeaderLeaseRestartsUnlessAskedToEnd(t *testing.T) {
 		t.Error("a leader that was asked to end becomes a standby")
 	}
 }
+
+// TestLeaderLeaseWarnsOnlyTheNextProcess passes the environment on, as restartAsStandby does.
+func TestLeaderLeaseWarnsOnlyTheNextProcess(t *testing.T) {
+	t.Setenv(envEndedBySlowWrite, "")
+	for process, warned := range []bool{false, true, false} {
+		lease, err := newLeaderLease(t.Context(), &rest.Config{Host: "https://127.0.0.1:6443"}, "holdfast-system", nil)
+		if err != nil || lease.isWary() != warned {
+			t.Fatalf("process %d is wary: %v, %v", process, lease.isWary(), err)
+		}
+		if process == 0 {
+			lease.warnNext()
+		}
+	}
+}

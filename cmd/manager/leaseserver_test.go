@@ -50,6 +50,8 @@ type leaseServer struct {
 	mu      sync.Mutex
 	network network
 	lease   *coordinationv1.Lease
+	// waryFor, if set, replaces the hour for which its replicas keep the Lease long.
+	waryFor time.Duration
 	// writes counts those that were stored.
 	writes int
 	// leaders are the replicas that have led, in order.
@@ -87,6 +89,8 @@ type candidate struct {
 	timeout time.Duration
 	// stop ends the process in order.
 	stop context.CancelFunc
+	// warned is true if the replica's process before this one has warned of slow writes, and warns if this one has.
+	warned, warns bool
 	// led is when the replica became the leader, ended when its process ended; zero until then.
 	led, ended time.Time
 }
@@ -157,7 +161,10 @@ func (c *candidate) kill() {
 type release func(c *candidate, identity string) leaderelection.LeaderElectionConfig
 
 func thisRelease(c *candidate, identity string) leaderelection.LeaderElectionConfig {
-	lease := &leaderLease{leases: c, identity: identity, exit: func(string) { c.kill() }}
+	lease := &leaderLease{leases: c, identity: identity, waryFor: cmp.Or(c.server.waryFor, waryFor), exit: func(string) { c.kill() }}
+	if lease.warnNext = func() { c.server.locked(func() { c.warns = true }) }; c.warned {
+		lease.becomeWary()
+	}
 	set := managerOptions(options{}, nil, lease, nil)
 	return leaderelection.LeaderElectionConfig{Lock: lease, ReleaseOnCancel: set.LeaderElectionReleaseOnCancel,
 		LeaseDuration: *set.LeaseDuration, RenewDeadline: *set.RenewDeadline, RetryPeriod: *set.RetryPeriod}
@@ -215,14 +222,19 @@ func (s *leaseServer) start(ctx context.Context, version release, onEnd func()) 
 // startReplica starts a process that is restarted as a standby whenever it ends. It returns the first process a second later.
 func (s *leaseServer) startReplica(t *testing.T, version release) *candidate {
 	t.Cleanup(func() { time.Sleep(never) }) // pending requests time out
+	var last *candidate
+	inherits := func(c *candidate, identity string) leaderelection.LeaderElectionConfig {
+		s.locked(func() { c.warned, last = last != nil && last.warns, c })
+		return version(c, identity)
+	}
 	var restart func()
 	restart = func() {
 		if pass(t.Context(), time.Second) == nil {
-			s.start(t.Context(), version, restart)
+			s.start(t.Context(), inherits, restart)
 		}
 	}
 	defer time.Sleep(time.Second)
-	return s.start(t.Context(), version, restart)
+	return s.start(t.Context(), inherits, restart)
 }
 
 // terms returns a copy of leaders, after it has checked that each had time to exit before the next began.
