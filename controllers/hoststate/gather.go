@@ -6,6 +6,7 @@ package hoststate
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -81,7 +82,10 @@ func (r *Reader) gather(ctx context.Context, host string, how readMode, unsent m
 // gatherForIncident reads what only an open incident needs. It comes after the Node, so that statements about the host are
 // newer than the Node's status.
 func (l *look) gatherForIncident(ctx context.Context) {
-	reads := []func(context.Context){l.gatherAgentLease, l.gatherAttestations, l.gatherMachine, l.findDevices, l.gatherPlaces}
+	// These run at the same time. Each writes fields that no other one reads, and none may copy the snapshot.
+	writers, guarded := slices.Clone(l.Seen.Writers), l.Seen.Guarded()
+	reads := []func(context.Context){l.gatherAgentLease, l.gatherAttestations, l.findDevices,
+		func(ctx context.Context) { l.gatherMachine(ctx, guarded) }, func(ctx context.Context) { l.gatherPlaces(ctx, writers) }}
 	if l.observeOnly {
 		l.Seen.Asked.RestorePoints = true // mode Observe takes none
 	} else {
@@ -92,6 +96,7 @@ func (l *look) gatherForIncident(ctx context.Context) {
 		all.Go(func() { read(ctx) })
 	}
 	all.Wait()
+	l.Seen.Writers = writers
 	l.gatherErasure(ctx)
 	l.gatherAttachedOnly(ctx)
 	if !l.observeOnly {

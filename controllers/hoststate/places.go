@@ -28,13 +28,13 @@ type place struct {
 }
 
 // gatherPlaces finds out whether a fence would move anything. That counts for a silent host, and for every detach.
-func (l *look) gatherPlaces(ctx context.Context) {
+func (l *look) gatherPlaces(ctx context.Context, writers []evidence.Writer) {
 	answers := func(a evidence.App) bool { return a.Exclusive && a.Serving == evidence.ServingYes && a.Answered > 0 }
 	lives := l.Seen.Port.Answer.Rank() > evidence.RankRefused || slices.ContainsFunc(l.Seen.Apps, answers)
 	if l.profile == nil || (lives || l.Seen.Journal.ProofRecorded) && len(l.detachMethods()) == 0 {
 		return
 	}
-	l.findPlaces(ctx)
+	l.findPlaces(ctx, writers)
 }
 
 // gatherErasure finds out what a fence that erases disks would move, and what it may destroy.
@@ -42,15 +42,15 @@ func (l *look) gatherErasure(ctx context.Context) {
 	if !slices.ContainsFunc(l.devices, func(d power.Device) bool { return d.Erases() != "" }) {
 		return
 	}
-	l.findPlaces(ctx)
+	l.findPlaces(ctx, l.Seen.Writers)
 	local, err := inventory.LocalVolumesOn(ctx, l.Cache, l.Node)
 	l.Seen.Machine.NoLocalVolume, l.Seen.Machine.LocalVolume = err == nil && len(local) == 0, cmp.Or(local...)
 }
 
 // findPlaces stops at the first pod that has another host to go to.
-func (l *look) findPlaces(ctx context.Context) {
-	for i := range l.Seen.Writers {
-		writer := &l.Seen.Writers[i]
+func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
+	for i := range writers {
+		writer := &writers[i]
 		if writer.Finished || l.Policy.Stays(writer.App) {
 			continue
 		}

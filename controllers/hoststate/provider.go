@@ -31,13 +31,13 @@ var nodeClaimList = schema.GroupVersionKind{Group: "karpenter.sh", Version: "v1"
 
 // gatherMachine finds out who owns the machine of a host with an incident, and whether its provider reports it as gone. The
 // admission policies let only the provider's accounts make either report.
-func (l *look) gatherMachine(ctx context.Context) {
+func (l *look) gatherMachine(ctx context.Context, guarded bool) {
 	n, m := l.Node, &l.Seen.Machine
 	if l.Seen.Asked.Machine = true; n == nil {
 		return
 	}
 	m.Owner = inventory.OwnerOf(n, l.Policy.Trusts(l.Seen.Host))
-	if n.Spec.ProviderID == "" || !l.Seen.Guarded() {
+	if n.Spec.ProviderID == "" || !guarded {
 		return
 	}
 	by, at := "Karpenter", l.Clock.Now()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -304,10 +305,11 @@ func TestGateBindsSecondReplicaToFirstHost(t *testing.T) {
 
 // concurrentWrites changes a pod just before its condition is patched, the given number of times.
 func (s *testNamespace) concurrentWrites(often int) interceptor.Funcs {
+	var made atomic.Int32 // the gate patches several pods at a time
 	return interceptor.Funcs{SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
-		if often--; often >= 0 {
+		if n := int(made.Add(1)); n <= often {
 			now := s.pod(o.GetName())
-			metav1.SetMetaDataAnnotation(&now.ObjectMeta, "written", strconv.Itoa(often))
+			metav1.SetMetaDataAnnotation(&now.ObjectMeta, "written", strconv.Itoa(n))
 			if err := s.api.Update(ctx, now); err != nil {
 				return err
 			}
