@@ -46,7 +46,7 @@ type IncidentRetention struct {
 	// +kubebuilder:validation:Maximum=1000
 	PerNode int32 `json:"perNode,omitempty"`
 	// MaxAgeSeconds is how long a closed incident is kept at most, counted from its status.lastObserved. The default is
-	// 30 days.
+	// 30 days. An expired HostAttestation is kept as long, and until the boot that it names is over.
 	// +kubebuilder:default=2592000
 	// +kubebuilder:validation:Minimum=3600
 	// +kubebuilder:validation:Maximum=315360000

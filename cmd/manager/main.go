@@ -62,6 +62,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/controllers/power/drivers"
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
+	"github.com/holdfast-dev/holdfast/controllers/retention"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/controllers/witness"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
@@ -339,7 +340,9 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	collector := metrics.New(mgr.GetCache(), clock.RealClock{}, prober.UnreachableHosts)
 	hosts := &hostincident.Reconciler{Hosts: states, Client: mgr.GetClient(), Events: queue, Devices: devices, Agents: agents, Resetter: resetter,
 		LockRecords: deletionGuard.Lock, OnRequest: observing.Wake, OnFailedWrite: collector.CountFailedWrite}
-	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), observing.SetupWithManager(mgr), mgr.Add(resetter), mgr.Add(devices), mgr.Add(queue)); err != nil {
+	cleaner := &retention.Cleaner{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Namespace: o.namespace, Elected: mgr.Elected(),
+		Memories: []retention.Memory{states, observing.Memory()}}
+	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), observing.SetupWithManager(mgr), mgr.Add(resetter), mgr.Add(devices), mgr.Add(queue), mgr.Add(cleaner)); err != nil {
 		return err
 	}
 	refusals := mgr.GetEventRecorder("holdfast") // not the queue, where repeated ones would delay the events of incidents

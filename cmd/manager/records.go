@@ -39,7 +39,7 @@ func setupProber(mgr ctrl.Manager, o options, direct client.Client, clock *obser
 		return out, nil
 	}
 	if o.host != "" { // outside the cluster, no other manager shares this one's view
-		store := leaseStore{direct, types.NamespacedName{Namespace: o.namespace, Name: "heard-from-" + o.host}}
+		store := leaseStore{direct, types.NamespacedName{Namespace: o.namespace, Name: observation.RecordsLeasePrefix + o.host}}
 		prober.Records = observation.NewRecords(clock, leases, prober)
 		prober.Records.OwnHost = o.host
 		prober.Records.Load, prober.Records.Save, prober.Records.Log = store.load, store.save, ctrl.Log.WithName("records")

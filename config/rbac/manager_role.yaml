@@ -12,6 +12,10 @@ rules:
 - apiGroups: [guard.holdfast.dev]
   resources: [fencingprofiles, hostattestations]
   verbs: [get, list, watch]
+# The manager deletes manual confirmations that expired long ago.
+- apiGroups: [guard.holdfast.dev]
+  resources: [hostattestations]
+  verbs: [delete]
 # For a drill, a test of a node's fence devices, the manager sets a finalizer and records on the profile that it has
 # accepted the request. See docs/runbooks/drill.md#stop-a-drill.
 - apiGroups: [guard.holdfast.dev]

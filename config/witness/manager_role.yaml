@@ -16,6 +16,10 @@ rules:
   resources: [configmaps]
   resourceNames: [holdfast-witness]
   verbs: [create, patch]
+# The manager deletes the Lease of a witness agent whose node has been removed.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -119,6 +119,9 @@ func (r *Reader) ForObserver() *Reader {
 // StartObserving lets the silence of hosts count from now.
 func (r *Reader) StartObserving() { r.memory.Start(r.Clock.Instant()) }
 
+// Hosts returns the names of the hosts that it remembers. A name may occur twice.
+func (r *Reader) Hosts() []string { return append(r.Leases.Hosts(), r.memory.Hosts()...) }
+
 // Forget drops what is known of a host that has been removed, so that a new Node of its name starts without history.
 func (r *Reader) Forget(host string) {
 	r.Leases.Forget(host)

@@ -18,7 +18,12 @@ const clockSkew = time.Minute
 // process has watched it for its full duration, whichever is first: setting the clock back does not prolong it. An
 // attestation from the future, beyond clockSkew, counts as expired.
 func AttestationExpired(a *v1alpha1.HostAttestation, now time.Time, watched time.Duration) bool {
-	span := seconds(cmp.Or(a.Spec.ExpiresInSeconds, 3600))
+	span := AttestationLasts(a)
 	age := now.Sub(a.CreationTimestamp.Time)
 	return age >= span || age < -clockSkew || watched >= span
+}
+
+// AttestationLasts returns how long after its creation an attestation expires.
+func AttestationLasts(a *v1alpha1.HostAttestation) time.Duration {
+	return seconds(cmp.Or(a.Spec.ExpiresInSeconds, 3600))
 }

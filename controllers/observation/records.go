@@ -41,6 +41,9 @@ type Records struct {
 	hosts map[string]hostRecord
 }
 
+// RecordsLeasePrefix, followed by the name of a Node, names the Lease that has the records of the managers on that node.
+const RecordsLeasePrefix = "heard-from-"
+
 // hostRecord is the record of one host. Its JSON names are a stored format: docs/contributing/architecture.md#the-record-of-answers.
 type hostRecord struct {
 	// Renewed is when the kubelet had last renewed its lease when this was written, by the kubelet's own clock. It is

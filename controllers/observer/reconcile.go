@@ -53,6 +53,9 @@ func New(beside *hoststate.Reader, incidents Incidents) *Reconciler {
 	return &Reconciler{hosts: beside.ForObserver(), incidents: incidents}
 }
 
+// Memory returns the reader that has what it remembers of hosts.
+func (r *Reconciler) Memory() *hoststate.Reader { return r.hosts }
+
 // Reconcile checks one host.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	state := r.hosts.Cached(ctx, req.Name)

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -27,12 +26,15 @@ const notArmed = "the watchdog is not armed, so it proves nothing: read the agen
 // limitations returns a message with the limitations that agents report in their Leases, grouped by limitation.
 func (r *Reconciler) limitations(ctx context.Context, s *state) (string, error) {
 	var leases coordinationv1.LeaseList
-	if err := r.Client.List(ctx, &leases, client.InNamespace(manifest.Namespace)); err != nil {
+	if err := r.Client.List(ctx, &leases, client.InNamespace(manifest.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return "", fmt.Errorf("list the agents' Leases: %w", err)
 	}
-	hosts := map[string][]string{}
+	hosts, exists := map[string][]string{}, map[string]bool{}
+	for i := range s.nodes {
+		exists[s.nodes[i].Name] = true
+	}
 	for _, l := range leases.Items {
-		if !slices.ContainsFunc(s.nodes, func(n corev1.Node) bool { return n.Name == l.Name }) {
+		if !exists[l.Name] {
 			continue
 		}
 		why := l.Annotations[wire.AnnotationUnable]

@@ -5,6 +5,8 @@ package memory
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -161,6 +163,13 @@ func (l *Leases) RenewedAt(host string) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.of(host).renewal.value
+}
+
+// Hosts returns the names of the hosts of which something is known.
+func (l *Leases) Hosts() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.hosts))
 }
 
 // Forget drops all that is known of a host that has been removed.

@@ -4,6 +4,8 @@
 package memory
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -54,6 +56,13 @@ func (o *Observer) Host(name string) *Host {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return entry(&o.hosts, name)
+}
+
+// Hosts returns the names of the hosts that it remembers.
+func (o *Observer) Hosts() []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Keys(o.hosts))
 }
 
 // Forget drops a host that has been removed.

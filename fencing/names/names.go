@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"sync"
@@ -20,6 +21,8 @@ const (
 	lookupTimeout = 15 * time.Second
 	// lookupWait is how long a call waits for a name that has resolved before. For another it waits half of its time.
 	lookupWait = 250 * time.Millisecond
+	// keptFor is how long the addresses of a name are kept that nobody asks for.
+	keptFor = 24 * time.Hour
 )
 
 // Resolver resolves names, and keeps the addresses that each resolved to last. They are used while the name does not
@@ -28,8 +31,14 @@ type Resolver struct {
 	lookupHost func(ctx context.Context, name string) ([]string, error)
 
 	mu      sync.Mutex
-	last    map[string][]string
+	last    map[string]resolved
 	running map[string]*lookup
+}
+
+// resolved has the addresses of a name, and when they were last asked for.
+type resolved struct {
+	addresses []string
+	used      time.Time
 }
 
 // lookup is one question to the DNS; done is closed when it is answered or has failed.
@@ -53,7 +62,7 @@ func Resolve(ctx context.Context, name string) error {
 
 // New returns a Resolver that asks lookupHost.
 func New(lookupHost func(ctx context.Context, name string) ([]string, error)) *Resolver {
-	return &Resolver{lookupHost: lookupHost, last: map[string][]string{}, running: map[string]*lookup{}}
+	return &Resolver{lookupHost: lookupHost, last: map[string]resolved{}, running: map[string]*lookup{}}
 }
 
 // Addresses returns the addresses of host, which may be an address itself. It leaves at least half of the time until
@@ -95,7 +104,11 @@ func (n *Resolver) ask(name string) (question *lookup, last []string) {
 		n.running[name] = question
 		go n.answer(name, question)
 	}
-	return question, n.last[name]
+	known, has := n.last[name]
+	if has {
+		n.last[name] = resolved{known.addresses, time.Now()}
+	}
+	return question, known.addresses
 }
 
 func (n *Resolver) answer(name string, question *lookup) {
@@ -108,7 +121,10 @@ func (n *Resolver) answer(name string, question *lookup) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if question.err == nil {
-		n.last[name] = question.addresses
+		if _, has := n.last[name]; !has {
+			maps.DeleteFunc(n.last, func(_ string, r resolved) bool { return time.Since(r.used) > keptFor })
+		}
+		n.last[name] = resolved{question.addresses, time.Now()}
 	}
 	delete(n.running, name)
 	close(question.done)

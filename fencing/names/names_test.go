@@ -5,8 +5,10 @@ package names_test
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing/names"
@@ -38,4 +40,27 @@ func TestAddressIsNotLookedUp(t *testing.T) {
 			t.Errorf("%s: got %v, %v; looked up: %v", address, got, err, asked.Load())
 		}
 	}
+}
+
+// TestUnusedNamesAreForgotten keeps a name that is asked for, however long it has not resolved.
+func TestUnusedNamesAreForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var resolves atomic.Value
+		n := names.New(func(_ context.Context, name string) ([]string, error) {
+			if name != resolves.Load() {
+				return nil, errors.New("no such host")
+			}
+			return []string{"192.0.2.1"}, nil
+		})
+		known := func(name string) bool { _, err := n.Addresses(t.Context(), name); return err == nil }
+		for _, name := range []string{"used", "removed", "new", "newer"} {
+			if resolves.Store(name); !known(name) || !known("used") {
+				t.Fatalf("%s or the name in use is unknown", name)
+			}
+			time.Sleep(13 * time.Hour)
+		}
+		if known("removed") {
+			t.Error("the name of a removed device is still known")
+		}
+	})
 }

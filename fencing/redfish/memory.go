@@ -6,6 +6,7 @@ package redfish
 import (
 	"crypto/sha256"
 	"errors"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
 )
@@ -17,7 +18,11 @@ type memory struct {
 	scheme scheme
 	// refused is the digest of the credentials that the last call was refused with, or zero.
 	refused [sha256.Size]byte
+	stored  time.Time
 }
+
+// memoryLasts is how long a memory is kept that no call renews.
+const memoryLasts = 24 * time.Hour
 
 // memoryKey names a host at a device.
 type memoryKey struct{ address, identity string }
@@ -54,7 +59,21 @@ func (d Driver) remember(c *connection, identity string) {
 	case !c.accepted || c.refusal != nil:
 		return
 	}
-	d.memories.Store(memoryKey{c.address, identity}, next)
+	d.keep(memoryKey{c.address, identity}, next)
+}
+
+// keep stores a memory. That of a new host makes room by dropping those of hosts that are gone.
+func (d Driver) keep(key memoryKey, next memory) {
+	next.stored = time.Now()
+	if _, known := d.memories.Swap(key, next); known {
+		return
+	}
+	d.memories.Range(func(other, old any) bool {
+		if time.Since(old.(memory).stored) > memoryLasts {
+			d.memories.CompareAndDelete(other, old)
+		}
+		return true
+	})
 }
 
 func (c *connection) digest() [sha256.Size]byte {
