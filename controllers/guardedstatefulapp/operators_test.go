@@ -195,6 +195,8 @@ func TestRoles(t *testing.T) {
 		"one of two replicas":                {"role", "replica", false, true, inventory.Role{}},
 		"a label of the template":            {"runs", "db", false, true, inventory.Role{}},
 		"a revision":                         {appsv1.ControllerRevisionHashLabelKey, "a", false, true, inventory.Role{}},
+		"a zone":                             {corev1.LabelTopologyZone, "a", false, true, inventory.Role{}},
+		"a region":                           {corev1.LabelTopologyRegion, "north", false, true, inventory.Role{}},
 		"an operator's deposed primary":      {"instanceRole", "primary", true, true, inventory.Role{Label: "instanceRole=primary", TakenBy: "db-1"}},
 		"a label of all pods of an operator": {"podRole", "instance", true, true, inventory.Role{}},
 	} {

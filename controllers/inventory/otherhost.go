@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
+	resourcev1 "k8s.io/api/resource/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -244,11 +245,21 @@ func (o OtherHosts) unfitBeside(ctx context.Context, host string, pod *corev1.Po
 		}
 	}
 	for name, wanted := range wants {
+		if listed := has.allocatable[name]; listed.IsZero() && fromDeviceClass(pod, name) {
+			continue // the scheduler looks for the device in the host's ResourceSlices
+		}
 		if left := free[name]; wanted.Sign() > 0 && left.Cmp(wanted) < 0 {
 			return "has too little " + string(name), nil
 		}
 	}
 	return "", nil
+}
+
+// fromDeviceClass reports whether dynamic resource allocation supplies an extended resource of the pod.
+func fromDeviceClass(pod *corev1.Pod, name corev1.ResourceName) bool {
+	claim := ptr.Deref(pod.Status.ExtendedResourceClaimStatus, corev1.PodExtendedResourceClaimStatus{})
+	return strings.HasPrefix(string(name), resourcev1.ResourceDeviceClassPrefix) ||
+		slices.ContainsFunc(claim.RequestMappings, func(m corev1.ContainerExtendedResourceRequest) bool { return m.ResourceName == string(name) })
 }
 
 // keepsAway reports whether a rule of the pod forbids the other pod on its host. Rules over zones are left to the

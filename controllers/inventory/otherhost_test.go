@@ -52,6 +52,13 @@ func TestWhyNoOtherHost(t *testing.T) {
 		{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{"a"}}}}}}
 	full := func(c *cluster) { c.neighbour.Spec.Containers[0].Resources.Requests = memory("3Gi") }
 	pinned := func(c *cluster) { c.pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "a"} }
+	wants := func(c *cluster, device corev1.ResourceName) {
+		c.pod.Spec.Containers[0].Resources.Requests[device] = resource.MustParse("2")
+	}
+	gpuByClass := func(c *cluster) {
+		wants(c, "example.org/gpu")
+		c.pod.Status.ExtendedResourceClaimStatus = &corev1.PodExtendedResourceClaimStatus{RequestMappings: []corev1.ContainerExtendedResourceRequest{{ResourceName: "example.org/gpu"}}}
+	}
 	for name, test := range map[string]struct {
 		change func(*cluster)
 		want   string
@@ -69,9 +76,16 @@ func TestWhyNoOtherHost(t *testing.T) {
 			pinned(c)
 			c.pod.Status.Conditions = []corev1.PodCondition{{Type: v1alpha1.ConditionLetIn, Status: corev1.ConditionTrue}}
 		}, ""},
-		"full":                     {full, "b has too little memory"},
-		"full of a finished pod":   {func(c *cluster) { full(c); c.neighbour.Status.Phase = corev1.PodSucceeded }, ""},
-		"full of a lower priority": {func(c *cluster) { full(c); c.pod.Spec.Priority = ptr.To[int32](10) }, ""},
+		"full":                      {full, "b has too little memory"},
+		"full of a finished pod":    {func(c *cluster) { full(c); c.neighbour.Status.Phase = corev1.PodSucceeded }, ""},
+		"full of a lower priority":  {func(c *cluster) { full(c); c.pod.Spec.Priority = ptr.To[int32](10) }, ""},
+		"a device of a plugin":      {func(c *cluster) { wants(c, "example.org/gpu") }, "b has too little example.org/gpu"},
+		"a device of a DeviceClass": {gpuByClass, ""},
+		"a DeviceClass by its name": {func(c *cluster) { wants(c, "deviceclass.resource.kubernetes.io/gpu") }, ""},
+		"a device that b has a plugin for": {func(c *cluster) {
+			gpuByClass(c)
+			c.b.Status.Allocatable["example.org/gpu"] = resource.MustParse("1")
+		}, "b has too little example.org/gpu"},
 		"a replica that it shuns": {func(c *cluster) {
 			c.pod.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{
 				{TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: c.pod.Labels}}}}}

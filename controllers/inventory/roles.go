@@ -37,7 +37,8 @@ var (
 	// soleRoles tell a role from other labels where no pod template is known.
 	soleRoles = regexp.MustCompile(`(?i)(primary|master|leader|active)(=true)?$`)
 	// controllerLabels are those that Kubernetes adds to the labels of a template.
-	controllerLabels = []string{appsv1.DefaultDeploymentUniqueLabelKey, appsv1.ControllerRevisionHashLabelKey, appsv1.StatefulSetPodNameLabel, appsv1.PodIndexLabel}
+	controllerLabels = []string{appsv1.DefaultDeploymentUniqueLabelKey, appsv1.ControllerRevisionHashLabelKey, appsv1.StatefulSetPodNameLabel, appsv1.PodIndexLabel,
+		corev1.LabelTopologyZone, corev1.LabelTopologyRegion}
 )
 
 // RoleOf returns the role of a pod. If it has several, one that is taken comes first.
