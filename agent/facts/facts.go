@@ -190,6 +190,18 @@ func (l *Collector) SetSelfFence(bound time.Duration) {
 	l.config.OnChange(l.facts)
 }
 
+// SetRestartsRuntime sets whether a restart of the kubelet also starts the container runtime.
+func (l *Collector) SetRestartsRuntime(does bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.facts.RestartsRuntime == does {
+		return
+	}
+	l.facts.RestartsRuntime = does
+	l.facts.Revision++
+	l.config.OnChange(l.facts)
+}
+
 // SetShutdowns sets whether the agent is notified of shutdowns of the host.
 func (l *Collector) SetShutdowns(pulse wire.Health) {
 	l.set(check{health: func(f *wire.Facts) *wire.Health { return &f.Shutdowns }}, pulse)

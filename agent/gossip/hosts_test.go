@@ -230,7 +230,7 @@ func TestPackRoundTrip(t *testing.T) {
 	}
 	for combination := range 2187 { // 3^7
 		facts := factsOf("b", "2f8a4c1e-6a39-4ad8-9a3e-0a7f5e0b7c11")
-		facts.Revision, facts.SelfFenceSeconds = 1<<63, 140
+		facts.Revision, facts.SelfFenceSeconds, facts.RestartsRuntime = 1<<63, 140, combination%2 == 0
 		for _, health := range healths(&facts) {
 			*health = []wire.Health{wire.Unread, wire.Alive, wire.Dead}[combination%3]
 			combination /= 3

@@ -14,17 +14,18 @@ import (
 // encodedFacts is the wire format of facts: JSON with short keys. The name is not in it, since memberlist has it.
 // Unknown fields are skipped and missing ones are allowed, so that agents of two versions understand each other.
 type encodedFacts struct {
-	BootID     string `json:"b"`
-	SystemUUID string `json:"u,omitempty"`
-	Kubelet    string `json:"k,omitempty"`
-	Runtime    string `json:"r,omitempty"`
-	API        string `json:"a,omitempty"`
-	Storage    string `json:"s,omitempty"`
-	Memory     string `json:"m,omitempty"`
-	IO         string `json:"i,omitempty"`
-	Shutdowns  string `json:"d,omitempty"`
-	SelfFence  int64  `json:"w,omitempty"`
-	Revision   uint64 `json:"n"`
+	BootID          string `json:"b"`
+	SystemUUID      string `json:"u,omitempty"`
+	Kubelet         string `json:"k,omitempty"`
+	Runtime         string `json:"r,omitempty"`
+	API             string `json:"a,omitempty"`
+	Storage         string `json:"s,omitempty"`
+	Memory          string `json:"m,omitempty"`
+	IO              string `json:"i,omitempty"`
+	Shutdowns       string `json:"d,omitempty"`
+	SelfFence       int64  `json:"w,omitempty"`
+	RestartsRuntime bool   `json:"c,omitempty"`
+	Revision        uint64 `json:"n"`
 }
 
 // letters encode wire.Health.
@@ -42,7 +43,7 @@ var (
 
 // pack is the inverse of unpack. It refuses facts that do not fit, since truncated ones would be wrong.
 func pack(f wire.Facts) ([]byte, error) {
-	p := encodedFacts{BootID: f.BootID, SystemUUID: f.SystemUUID, SelfFence: f.SelfFenceSeconds, Revision: f.Revision}
+	p := encodedFacts{BootID: f.BootID, SystemUUID: f.SystemUUID, SelfFence: f.SelfFenceSeconds, RestartsRuntime: f.RestartsRuntime, Revision: f.Revision}
 	for _, field := range []struct {
 		letter *string
 		of     wire.Health
@@ -84,7 +85,7 @@ func unpack(node string, raw []byte) (wire.Facts, error) {
 	if p.SelfFence < 0 || p.SelfFence > wire.MaxSelfFenceSeconds {
 		return wire.Facts{}, fmt.Errorf("%w: it fences itself after %d s, which should be 0 to %d", errGarbled, p.SelfFence, wire.MaxSelfFenceSeconds)
 	}
-	f := wire.Facts{Node: node, BootID: p.BootID, SystemUUID: p.SystemUUID, SelfFenceSeconds: p.SelfFence, Revision: p.Revision}
+	f := wire.Facts{Node: node, BootID: p.BootID, SystemUUID: p.SystemUUID, SelfFenceSeconds: p.SelfFence, RestartsRuntime: p.RestartsRuntime, Revision: p.Revision}
 	for _, field := range []struct {
 		of     *wire.Health
 		letter string

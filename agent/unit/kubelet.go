@@ -43,6 +43,8 @@ type Kubelet struct {
 
 	mu    sync.Mutex
 	found *Unit
+	// startsRuntime is the result of the last check that has passed.
+	startsRuntime bool
 }
 
 // NewKubelet returns the kubelet of the configured unit. If that is not active, it is the known unit that is.
@@ -73,6 +75,13 @@ func (k *Kubelet) Check(ctx context.Context) error {
 	return u.checkStartable(ctx, conn)
 }
 
+// StartsRuntime reports whether Check has found a unit that also starts the container runtime, as on the agent nodes of k3s.
+func (k *Kubelet) StartsRuntime() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.startsRuntime
+}
+
 // Restart restarts the unit.
 func (k *Kubelet) Restart(ctx context.Context) (done bool, err error) {
 	u, err := k.check(ctx)
@@ -98,9 +107,11 @@ func (k *Kubelet) check(ctx context.Context) (Unit, error) {
 	} else if u, err = k.find(ctx, conn); err != nil {
 		return Unit{}, err
 	}
-	if err := u.checkRunsOnlyKubelet(ctx, conn); err != nil {
+	startsRuntime, err := u.checkRunsOnlyKubelet(ctx, conn)
+	if err != nil {
 		return Unit{}, fmt.Errorf("%s: %w", u, err)
 	}
+	k.startsRuntime = startsRuntime
 	return u, nil
 }
 
@@ -142,11 +153,11 @@ func (u Unit) active(ctx context.Context, conn *dbus.Conn) (bool, error) {
 	return slices.Contains([]string{"active", "activating", "reloading"}, state), err
 }
 
-// checkRunsOnlyKubelet returns an error if a restart of the unit would end more than the kubelet.
-func (u Unit) checkRunsOnlyKubelet(ctx context.Context, conn *dbus.Conn) error {
+// checkRunsOnlyKubelet returns an error if a restart of the unit would end more than the kubelet and its container runtime.
+func (u Unit) checkRunsOnlyKubelet(ctx context.Context, conn *dbus.Conn) (startsRuntime bool, err error) {
 	var start any
 	if err := u.read(ctx, conn, field{"Service", "ExecStart", &start}); err != nil {
-		return err
+		return false, err
 	}
 	words := command(start)
 	for at, word := range words {
@@ -156,16 +167,22 @@ func (u Unit) checkRunsOnlyKubelet(ctx context.Context, conn *dbus.Conn) error {
 		}
 		rest := slices.DeleteFunc(slices.Clone(words[at+1:]), isFlag)
 		if len(rest) == 0 || rest[0] != worker {
-			return ErrControlPlane
+			return false, ErrControlPlane
 		}
 		var kill string
 		err := u.read(ctx, conn, field{"Service", "KillMode", &kill})
 		if err == nil && kill != "process" && kill != "none" {
-			return ErrEndsContainers
+			return false, ErrEndsContainers
 		}
-		return err
+		return !slices.ContainsFunc(words[at+1:], namesOtherRuntime), err
 	}
-	return nil
+	return false, nil
+}
+
+// namesOtherRuntime reports whether an argument makes a bundled kubelet use a runtime that it does not start.
+func namesOtherRuntime(word string) bool {
+	flag, _, _ := strings.Cut(word, "=")
+	return slices.Contains([]string{"--container-runtime-endpoint", "--docker", "--cri-socket"}, flag)
 }
 
 func isFlag(word string) bool { return strings.HasPrefix(word, "-") }

@@ -116,6 +116,21 @@ func TestKubeletRestartsFailedUnit(t *testing.T) {
 	}
 }
 
+func TestKubeletTellsWhetherItsUnitStartsTheRuntime(t *testing.T) {
+	for command, want := range map[string]bool{
+		"/usr/bin/kubelet":          false,
+		"/usr/local/bin/k3s|agent":  true,
+		"/usr/local/bin/rke2|agent": true,
+		"/usr/local/bin/k3s|server": false,
+		"/usr/local/bin/k3s|agent|--container-runtime-endpoint=unix:///run/crio/crio.sock": false,
+	} {
+		k := unit.NewKubelet(newUnit(t, "kubelet.service", serve(t, &host{units: map[string]service{"kubelet.service": {"active", command, "process"}}})))
+		if err := k.Check(t.Context()); k.StartsRuntime() != want {
+			t.Errorf("%s starts the runtime: %v (%v)", command, k.StartsRuntime(), err)
+		}
+	}
+}
+
 func TestKubeletCheckWithoutUnit(t *testing.T) {
 	k := unit.NewKubelet(newUnit(t, "kubelet.service", serve(t, &host{})))
 	if err := k.Check(t.Context()); !errors.Is(err, unit.ErrUnknown) {

@@ -103,6 +103,8 @@ type Facts struct {
 	IO     Health `json:"io,omitempty"`
 	// Shutdowns is Alive if systemd-logind notifies the agent of shutdowns, and Dead if the host has no logind.
 	Shutdowns Health `json:"shutdowns,omitempty"`
+	// RestartsRuntime is true if the agent may restart the kubelet's unit, and that unit also starts the container runtime.
+	RestartsRuntime bool `json:"restartsRuntime,omitempty"`
 	// SelfFenceSeconds is the maximum time between the start of the last answered request and the reset of the host by
 	// a hardware watchdog. The API must have answered, or if so configured a majority of agents. 0 means that no
 	// such time is known. It proves nothing, unlike the host's Lease: docs/adr/0015-a-host-that-fences-itself.md.

@@ -42,12 +42,18 @@ func (c connections) LocalAddresses(ctx context.Context) ([]netip.Addr, error) {
 // checkTimeout bounds the checks of the host when the agent starts.
 const checkTimeout = 2 * time.Second
 
+// checkAgainAfter is the interval of checks while systemd does not answer.
+const checkAgainAfter = 30 * time.Second
+
 // capabilities are the actions that the agent is configured for and that its host supports.
 type capabilities struct {
 	api.Actions
 	// unavailable lists the actions that the agent is configured for and that the host does not support, each with the
 	// remedy. The agent works without them.
 	unavailable []string
+	// unit is Actions.Kubelet, or nil. unitUnknown is true if systemd has not answered yet.
+	unit        *unit.Kubelet
+	unitUnknown bool
 	// cleanup removes the agent's nftables table and closes the watchdog.
 	cleanup func() error
 }
@@ -70,12 +76,13 @@ func (o options) detectCapabilities(ctx context.Context, runtime *facts.Runtime,
 		return capabilities{}, fmt.Errorf("--kubelet-restart: %w", err)
 	}
 	if kubelet != nil {
-		e.Kubelet = kubelet
+		e.Kubelet, e.unit = kubelet, kubelet
 		switch err := kubelet.Check(ctx); {
-		case errors.Is(err, wire.ErrFailedPrecondition) && !errors.Is(err, unit.ErrStopping): // a stop may be part of a restart
+		case isLasting(err):
 			e.addUnavailable(log, fmt.Errorf("its kubelet is not restarted: %w", err))
-		case err != nil: // each restart looks for it again
-			log.Error(err, "The unit that runs the kubelet is not found yet; each restart looks for it again")
+		case err != nil:
+			e.unitUnknown = true
+			log.Error(err, "The unit that runs the kubelet is not found yet; the agent looks for it again")
 		default:
 			log.Info("Found the unit that runs the kubelet", "unit", kubelet.String())
 		}
@@ -87,6 +94,30 @@ func (o options) detectCapabilities(ctx context.Context, runtime *facts.Runtime,
 		e.enableResets(reset.Open, runtime, log)
 	}
 	return e, nil
+}
+
+// isLasting reports whether an error of the kubelet's unit stays until somebody acts. A stop may be part of a restart.
+func isLasting(err error) bool {
+	return errors.Is(err, wire.ErrFailedPrecondition) && !errors.Is(err, unit.ErrStopping)
+}
+
+// reportUnit reports whether a restart of the kubelet's unit starts the container runtime, as soon as systemd has answered.
+func (e *capabilities) reportUnit(ctx context.Context, startsRuntime func(bool)) {
+	if e.unit == nil {
+		return
+	}
+	for unknown := e.unitUnknown; unknown; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(checkAgainAfter):
+		}
+		check, over := context.WithTimeout(ctx, checkTimeout)
+		err := e.unit.Check(check)
+		over()
+		unknown = err != nil && !isLasting(err)
+	}
+	startsRuntime(e.unit.StartsRuntime())
 }
 
 // enableResets enables resets of connections, if the host's kernel supports them.

@@ -187,6 +187,7 @@ func run(o options) error {
 	tasks.Go(func() error { return agent.serveAPI(life) })
 	tasks.Go(func() error { agent.renewLease(life); return nil })
 	tasks.Go(func() error { agent.announceShutdowns(life, local.SetShutdowns); return nil })
+	tasks.Go(func() error { able.reportUnit(life, local.SetRestartsRuntime); return nil })
 	tasks.Go(func() error { return agent.serveHealth(life) })
 	if feeder != nil {
 		tasks.Go(func() error { feeder.Run(life); return nil })

@@ -213,7 +213,7 @@ func (v *peer) updateReport(s *hostView, h wire.Host, asked, arrived evidence.In
 	}
 	was := s.report
 	s.report = evidence.Report{LifeSign: sign, BootID: observation.ValidBootID(h.BootID), Kubelet: pulses[h.Kubelet], Runtime: pulses[h.Runtime], API: pulses[h.API],
-		Storage: pulses[h.Storage], Memory: pulses[h.Memory], IO: pulses[h.IO], Logind: pulses[h.Shutdowns]}
+		Storage: pulses[h.Storage], Memory: pulses[h.Memory], IO: pulses[h.IO], Logind: pulses[h.Shutdowns], RestartsRuntime: h.RestartsRuntime}
 	now := s.report
 	was.LifeSign, now.LifeSign = evidence.LifeSign{}, evidence.LifeSign{}
 	return was != now && was.BootID != ""

@@ -128,6 +128,8 @@ type Report struct {
 	LifeSign
 	BootID                string
 	Kubelet, Runtime, API Health
+	// RestartsRuntime is true if a restart of the kubelet also starts the runtime. Agents before 0.5.0 never say so.
+	RestartsRuntime bool
 	// Storage says whether the devices under the pods' volumes complete requests. Memory and IO say whether processes
 	// make progress. No rule depends on them: they help the reader of a verdict to find the cause.
 	Storage, Memory, IO Health

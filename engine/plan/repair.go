@@ -85,20 +85,25 @@ var repairGrace = []check{
 }
 
 // restartHelps reports whether a restart of the kubelet would help, and why. The host's own agent must report, now and
-// for this boot, that the API can be reached and the runtime answers. Without them no kubelet can work.
+// for this boot, that the API can be reached, and that the runtime answers or is started by the restart. Without them no
+// kubelet can work.
 func (p *planner) restartHelps() (because string, cures bool) {
 	report, ok := p.seen.CurrentReport()
-	if !p.restartAllowedBy(func(verdict.Settings) bool { return true }) || p.found.Class != verdict.KubeletDown || !ok || report.API != evidence.HealthAlive || report.Runtime != evidence.HealthAlive {
+	if !p.restartAllowedBy(func(verdict.Settings) bool { return true }) || p.found.Class != verdict.KubeletDown || !ok || report.API != evidence.HealthAlive {
 		return "", false
 	}
 	lease := p.seen.Lease.Age.Round(100 * time.Millisecond)
-	switch report.Kubelet {
-	case evidence.HealthAlive:
-		return fmt.Sprintf("the node's agent reports that kubelet and API answer, but the lease is %s old: the kubelet's connection hangs", lease), true
-	case evidence.HealthDead:
-		return fmt.Sprintf("the node's agent reports that the kubelet is dead, and that runtime and API answer; the lease is %s old", lease), true
-	default:
+	switch {
+	case report.Kubelet == evidence.HealthUnread:
 		return "", false
+	case report.Runtime != evidence.HealthAlive && report.RestartsRuntime:
+		return fmt.Sprintf("the node's agent reports that the API answers and the runtime does not, and that the kubelet's unit starts the runtime; the lease is %s old", lease), true
+	case report.Runtime != evidence.HealthAlive:
+		return "", false
+	case report.Kubelet == evidence.HealthAlive:
+		return fmt.Sprintf("the node's agent reports that kubelet and API answer, but the lease is %s old: the kubelet's connection hangs", lease), true
+	default:
+		return fmt.Sprintf("the node's agent reports that the kubelet is dead, and that runtime and API answer; the lease is %s old", lease), true
 	}
 }
 

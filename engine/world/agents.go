@@ -88,7 +88,7 @@ func (w *World) gossip() {
 			continue
 		}
 		x.Heard, w.LastGossip = w.Now, w.Now
-		x.Report = evidence.Report{BootID: h.Boot, Kubelet: healthOf(h.Kubelet), API: healthOf(h.reachesAPI && !w.Cluster.APISilent)}
+		x.Report = evidence.Report{BootID: h.Boot, Kubelet: healthOf(h.Kubelet), API: healthOf(h.reachesAPI && !w.Cluster.APISilent), RestartsRuntime: h.unitStartsRuntime}
 		if !h.runtimeUnread {
 			x.Report.Runtime = healthOf(!h.RuntimeDown)
 		}

@@ -123,7 +123,7 @@ func (w *World) RestartKubelet() bool {
 	if w.Logf("the agent restarts the kubelet"); !h.beyondRepair {
 		w.Schedule(kubeletStartTime, func() {
 			if h.Powered && h.Userspace && h.Boot == boot {
-				h.Kubelet, h.apiConnectionHangs = true, false
+				h.Kubelet, h.apiConnectionHangs, h.RuntimeDown = true, false, h.RuntimeDown && !h.unitStartsRuntime
 				w.postStatus()
 			}
 		})

@@ -22,6 +22,7 @@ type Host struct {
 	apiConnectionHangs, beyondRepair     bool // the kubelet's connection to the API hangs; no restart brings the kubelet back
 	reachesAPI, Reachable                bool
 	RuntimeDown, ShuttingDown            bool
+	unitStartsRuntime                    bool // as on the agent nodes of k3s and RKE2
 	hangsInShutdown                      bool
 	kubeletSilentOnShutdown              bool // the kubelet does not say that the host shuts down
 	Notice                               ShutdownNotice

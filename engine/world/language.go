@@ -77,6 +77,7 @@ var phrases = append([]Phrase{
 	{"kubelet's connection hangs", noArgs(func(w *World) { w.Host.apiConnectionHangs = true })},
 	{"kubelet's connection goes on", noArgs(func(w *World) { w.Host.apiConnectionHangs = false; w.postStatus() })},
 	{"kubelet comes back by no restart", noArgs(func(w *World) { w.Host.beyondRepair = true })},
+	{"kubelet's unit starts the runtime", noArgs(func(w *World) { w.Host.unitStartsRuntime = true })},
 	{"another host's kubelet is restarted", noArgs(func(w *World) {
 		w.incidentElsewhere("another", func(j *journal.Journal) { j.IntendRestart("", w.Moment()) })
 	})},
