@@ -57,6 +57,28 @@ spec:
         description: Repair the kubelet of their node, or give the app mode Enforce and onKubeletFailure.traffic Keep.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpodwithouttraffic
     # Is an application affected now? Only if a node fails.
+    - alert: HoldfastAppNotProtected
+      expr: max by (namespace, app) (holdfast_app_condition{mode="Enforce",condition="Protected",status!="True"})
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: App {{ $labels.namespace }}/{{ $labels.app }} is in mode Enforce, but is not protected.
+        description: Its pods may get a second writer, or not move when their node dies. Its condition Protected says why.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnotprotected
+    # Is an application affected now? Yes.
+    - alert: HoldfastAppNotHealthy
+      # An app that is scaled to zero is Ready. HoldfastAppNotProtected has the app whose workload is gone.
+      expr: >-
+        max by (namespace, app) (holdfast_app_condition{mode="Enforce",condition="ApplicationHealthy",status!="True"})
+        unless on (namespace, app) holdfast_app_condition{condition="Ready",status="True"}
+        unless on (namespace, app) holdfast_app_condition{condition="Accepted",reason="WorkloadMissing"}
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: App {{ $labels.namespace }}/{{ $labels.app }} has not been healthy for ten minutes.
+        description: A pod fails its probes, or does not start. The app's condition ApplicationHealthy says more.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnothealthy
+    # Is an application affected now? Only if a node fails.
     - alert: HoldfastAppWouldStayDown
       # Maintenance, action Hold and a manual approval are somebody's choice.
       expr: max by (namespace, app, reason) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"}) > 0

@@ -154,6 +154,8 @@ func (r *Reconciler) setProtected(s *state, set setter) {
 	}
 	effective := meta.FindStatusCondition(s.Config.Status.Conditions, v1alpha1.ConditionPoliciesEffective)
 	switch {
+	case s.refused != nil && s.refused.reason == v1alpha1.ReasonWorkloadMissing && inventory.Guards(&s.App):
+		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the workload is gone, and one that replaces it under another kind or name is not guarded: see condition Accepted")
 	case s.refused != nil && inventory.Guards(&s.App):
 		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the app is no longer accepted, but its pods are still held if their node fails: see condition Accepted")
 	case s.refused != nil:

@@ -394,3 +394,10 @@ func TestEphemeralVolumeBesideClaim(t *testing.T) {
 		t.Errorf("the guarded claims are %v", claims)
 	}
 }
+
+// TestAppWhoseWorkloadIsGonePromisesNothing follows a chart that turns its Deployment into a StatefulSet.
+func TestAppWhoseWorkloadIsGonePromisesNothing(t *testing.T) {
+	s := apptest.NewCluster()
+	s.App.Spec.WorkloadRef.Kind, s.App.Finalizers = "Deployment", []string{v1alpha1.FinalizerApp}
+	s.Reconcile(t).ExpectCondition(v1alpha1.ConditionProtected, metav1.ConditionFalse, v1alpha1.ReasonWorkloadMissing, "the workload is gone", "is not guarded")
+}

@@ -48,6 +48,9 @@ var (
 	dryRunsRefused = describe("dry_runs_refused",
 		"1 while the app has the finding WriteRefused, because the API server refuses a write of its failover. Absent otherwise.",
 		"namespace", "app", "mode")
+	appCondition = describe("app_condition",
+		"Always 1. There is a series for each condition of the app. An app that has no status yet has Protected with the status Unknown.",
+		"namespace", "app", "mode", "condition", "status", "reason")
 	ifHostDies = describe("if_host_dies",
 		"Always 1. The outcome says what would happen to the app if the worst of its nodes died now: Moves, RestartsInPlace or StaysHeld.",
 		"namespace", "app", "mode", "outcome", "reason")

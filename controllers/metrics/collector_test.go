@@ -62,6 +62,8 @@ func cluster() []client.Object {
 			Spec:   v1alpha1.GuardConfigSpec{FenceBudget: v1alpha1.FenceBudget{Count: 2, WindowSeconds: 3600}},
 			Status: v1alpha1.GuardConfigStatus{LastObserved: at(10 * time.Second), PoliciesProvenAt: at(100 * time.Second)}},
 		&v1alpha1.GuardedStatefulApp{ObjectMeta: in("shop", "ledger"), Status: v1alpha1.GuardedStatefulAppStatus{
+			Conditions: []metav1.Condition{{Type: v1alpha1.ConditionProtected, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoliciesEffective},
+				{Type: v1alpha1.ConditionApplicationHealthy, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonProbesFail}},
 			Findings: []v1alpha1.Finding{{Reason: v1alpha1.ReasonPodCannotEnd}, {Reason: v1alpha1.ReasonWriteRefused}},
 			Members:  []v1alpha1.Member{{Pod: "ledger-0", Held: "host-3-a-1"}, {Pod: "ledger-1", Healthy: "False"}, {Pod: "ledger-2", Held: "host-3-a-1", Healthy: "False"}}}},
 		&v1alpha1.GuardedStatefulApp{ObjectMeta: in("shop", "queue")},

@@ -34,6 +34,7 @@ func (o *objects) config(send sender, now time.Time) {
 func (o *objects) apps(send sender) {
 	for i := range o.guardedApps.Items {
 		app := &o.guardedApps.Items[i]
+		sendConditions(send, app)
 		held, down, withheld := 0, 0, 0
 		for _, m := range app.Status.Members {
 			if m.Held == "" {
@@ -67,6 +68,17 @@ func (o *objects) apps(send sender) {
 		if stuck > 0 {
 			send(podsCannotEnd, float64(stuck), app.Namespace, app.Name)
 		}
+	}
+}
+
+// sendConditions also reports an app whose status cannot be written, because absence would look like health.
+func sendConditions(send sender, app *v1alpha1.GuardedStatefulApp) {
+	conditions := app.Status.Conditions
+	if len(conditions) == 0 {
+		conditions = []metav1.Condition{{Type: v1alpha1.ConditionProtected, Status: metav1.ConditionUnknown, Reason: v1alpha1.ReasonPending}}
+	}
+	for _, c := range conditions {
+		send(appCondition, 1, app.Namespace, app.Name, string(app.Spec.Mode), c.Type, string(c.Status), c.Reason)
 	}
 }
 
