@@ -22,14 +22,14 @@ const (
 	//
 	// Remedy: Give the pods a scheduling rule that spreads them over nodes. If they have one, delete one of the pods,
 	// so that the scheduler places it again. If their volumes keep the replicas where they are, one of them needs a new
-	// volume elsewhere.
+	// volume elsewhere. Copy its data first, because deleting a claim normally erases its volume.
 	ReasonReplicasOnOneHost = "ReplicasOnOneHost"
 
 	// As a finding: All replicas run in one zone, although another zone would take them.
 	//
 	// Remedy: Give the pods a scheduling rule that spreads them over zones. If they have one, delete one of the pods,
 	// so that the scheduler places it again. If their volumes keep the replicas where they are, one of them needs a new
-	// volume elsewhere.
+	// volume elsewhere. Copy its data first, because deleting a claim normally erases its volume.
 	ReasonReplicasInOneZone = "ReplicasInOneZone"
 
 	// As a finding: Several replicas use one `ReadWriteOnce` or `ReadWriteOncePod` claim.
@@ -46,8 +46,8 @@ const (
 
 	// As a finding: Other workloads write to a guarded `ReadWriteMany` claim.
 	//
-	// Remedy: If that is intended, exclude the claim with `excludeClaims`. Under guard, all its writers must run on one
-	// node. See docs/workloads/guard.md#claims-that-are-not-guarded.
+	// Remedy: If that is intended, exclude the claim with `excludeClaims`, or delete the app if it guards no other claim.
+	// Under guard, all its writers must run on one node. See docs/workloads/guard.md#claims-that-are-not-guarded.
 	ReasonClaimShared = "ClaimShared"
 
 	// As a finding: `excludeClaims` names only some claims of a StatefulSet's template, which has no effect.
@@ -91,8 +91,8 @@ const (
 	// As a finding: A volume exists on one node only, and the app has no replica on another node. This is also reported
 	// for a `hostPath` volume that is not tied to a node, because the pod would start elsewhere without its data.
 	//
-	// Remedy: Run a replica on another node, or use storage that other nodes can reach. Replace a `hostPath` volume
-	// with a `local` volume, which names its node.
+	// Remedy: Run a replica on another node, or use storage that other nodes can reach. Copy the data of a `hostPath`
+	// volume to a `local` volume, which names its node.
 	ReasonVolumeOnOneHost = "VolumeOnOneHost"
 
 	// As a finding: A claim is `ReadWriteOnce` or `ReadWriteOncePod`, but Kubernetes cannot keep other nodes from
@@ -175,6 +175,15 @@ const (
 	//
 	// Remedy: Run two replicas on different nodes, or have a system outside the cluster report when the alerts stop.
 	ReasonAlertsOnOnePod = "AlertsOnOnePod"
+
+	// As a finding: The app has `onKubeletFailure.whenNotServing: Hold`, the default, where that costs most. If a node
+	// lives, and neither its kubelet nor the application works, the pod stays held until somebody repairs the node.
+	// Kubernetes alone would start a Deployment on a share elsewhere. And on k3s and RKE2 the container runtime ends
+	// with the kubelet, after which an application that logs freezes.
+	//
+	// Remedy: Set `whenNotServing` to `Fence` in all apps on the node. Holdfast then also powers off a node whose
+	// kubelet's unit somebody has stopped, once no application on it serves, so announce maintenance before such work.
+	ReasonHeldWhenNotServing = "HeldWhenNotServing"
 
 	// As a finding: A fence of one of the app's nodes may erase local PersistentVolumes.
 	//

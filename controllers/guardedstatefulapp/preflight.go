@@ -65,7 +65,7 @@ func (r *Reconciler) preflight(ctx context.Context, s *state) (*refusal, error) 
 // noPodMessage says that a selector or an operator's resource has no pod, and which resources have one.
 func (s *state) noPodMessage() string {
 	if s.App.Spec.WorkloadRef == nil {
-		return "spec.podSelector selects no pod with a PersistentVolumeClaim: start the workload, or correct the selector"
+		return "spec.podSelector selects no pod with a PersistentVolumeClaim: start the workload, or delete this GuardedStatefulApp and create one with the right selector"
 	}
 	message := s.workloadName() + " owns no pod with a PersistentVolumeClaim: start the workload, or delete this GuardedStatefulApp and create one with the right spec.workloadRef"
 	if n := len(s.otherOwners); n > 0 {
@@ -119,7 +119,8 @@ func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
 func templateProblem(w *inventory.Workload) string {
 	pod := w.Template.Spec
 	if grace := pod.TerminationGracePeriodSeconds; grace != nil && *grace == 0 {
-		return "terminationGracePeriodSeconds is 0 in the pod template: every delete would remove a pod while it may still write; set at least 1"
+		return "terminationGracePeriodSeconds is 0 in the pod template: every delete would remove a pod while it may still write; set at least 1, " +
+			"and delete each old pod with --grace-period=1"
 	}
 	for _, t := range pod.Tolerations {
 		if t.Key == "" && t.Operator == corev1.TolerationOpExists {

@@ -174,9 +174,9 @@ func (r *record) whyNotReady(dev Device, a answer) (reason, message string) {
 	case a.Partly:
 		return v1alpha1.ReasonPartlyOn, a.Detail + ", in the order of the method: switch the power supply on, or correct the device that reads Off"
 	case dev.onPlatform && a.Power == fencing.PowerGone:
-		return v1alpha1.ReasonMachineUnknown, "the machine is gone (" + a.Detail + "): if the node runs, delete its Node object and restart its kubelet, so that it registers with its own spec.providerID"
+		return v1alpha1.ReasonMachineUnknown, "the machine is gone (" + a.Detail + "): if the node runs, drain it, delete its Node object and restart its kubelet, so that it registers with its own spec.providerID"
 	case dev.onPlatform && r.identity(dev, a) == evidence.IdentityNeverOn:
-		return v1alpha1.ReasonDeviceReadsOff, "machine " + dev.SystemUUID + " is not known to run in this boot of the node (" + a.Detail + "): if the node runs, its spec.providerID names another machine, so delete the Node and restart its kubelet"
+		return v1alpha1.ReasonDeviceReadsOff, "machine " + dev.SystemUUID + " is not known to run in this boot of the node (" + a.Detail + "): if the node runs, its spec.providerID names another machine, so drain the node, delete its Node and restart its kubelet"
 	case a.Power != fencing.PowerOn && a.Power != fencing.PowerOff:
 		return v1alpha1.ReasonDeviceUnreadable, "the device answers " + a.Power.String() + ": " + a.Detail
 	case r.contradicted:

@@ -51,9 +51,9 @@ func providerIDAdvice(id string) string {
 	case scheme == "aws" && strings.Contains(rest, "/fargate-"):
 		return "a Node of Fargate is no instance that could be stopped, so " + leaveOut
 	case scheme == "k3s", scheme == "rke2":
-		return "the built-in cloud controller of " + scheme + " has set this ID for good, so start the node with the kubelet's argument provider-id, delete its Node and let it register again, or " + leaveOut
+		return "the built-in cloud controller of " + scheme + " has set this ID for good, so start the node with the kubelet's argument provider-id, drain it, delete its Node and let it register again, or " + leaveOut
 	default:
-		return "if the node runs on EC2, delete its Node and let it register again with that ID, or else " + leaveOut
+		return "if the node runs on EC2, drain it, delete its Node and let it register again with that ID, or else " + leaveOut
 	}
 }
 

@@ -47,6 +47,8 @@ type subject struct {
 	*appstate.State
 	forecasts map[types.UID]forecasts.Pod
 	source    inventory.Source // who writes the pod template
+	// looseClaim is on a directory of whichever node its pod has, so a restart may lose its data. It is "" if there is none.
+	looseClaim string
 }
 
 // answerMaxAge is how long all apps share what was read past the cache. A failure is kept too, so that a missing permission
@@ -59,7 +61,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 	if s.Guarded.Workload == nil {
 		return nil
 	}
-	s.source = a.templateSource(ctx, s)
+	s.source, s.looseClaim = a.templateSource(ctx, s), a.looseClaim(ctx, s)
 	out := slices.Concat(
 		a.stuckFindings(ctx, s),
 		s.claimFindings(),
@@ -76,6 +78,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		a.returnFindings(ctx, s),
 		a.machineFindings(ctx, s),
 		a.deviceFindings(ctx, s),
+		a.notServingFindings(ctx, s),
 	)
 	usable := slices.Clone(s.App.Spec.Health.Probes)
 	for i := range s.Guarded.Pods {

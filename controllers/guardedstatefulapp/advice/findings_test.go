@@ -39,7 +39,7 @@ var findingCases = map[string]struct {
 	"a directory of the host": {func(s *apptest.Cluster) {
 		s.SetVolumeSource(corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{}})
 	}, []string{"claim data is on a directory of whichever node the pod has (pv-1): on another node it starts without its data; " +
-		"use a local volume, which names its node"}},
+		"copy its data to a local volume, which names its node"}},
 	"a volume of one host, by its name": {func(s *apptest.Cluster) {
 		s.RestrictVolume(corev1.LabelHostname, corev1.NodeSelectorOpIn, "node-1")
 	}, []string{oneHost}},
@@ -99,6 +99,7 @@ var findingCases = map[string]struct {
 	"replicas share a claim for many hosts": {func(s *apptest.Cluster) {
 		s.UseDeployment(2, appsv1.RecreateDeploymentStrategyType)
 		s.Claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
+		s.App.Spec.OnKubeletFailure.WhenNotServing = v1alpha1.NotServingFence
 	}, nil},
 	"replicas have a claim each": {func(s *apptest.Cluster) {
 		s.StatefulSet().Spec.Replicas = ptr.To[int32](2)
@@ -109,6 +110,7 @@ var findingCases = map[string]struct {
 	"replicas without anti-affinity or spread constraints": {func(s *apptest.Cluster) {
 		s.UseDeployment(2, appsv1.RecreateDeploymentStrategyType).Spec.Template.Spec.TopologySpreadConstraints = nil
 		s.Claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
+		s.App.Spec.OnKubeletFailure.WhenNotServing = v1alpha1.NotServingFence
 	}, []string{noSpread}},
 	"the only probe opens a connection": {func(s *apptest.Cluster) {
 		s.App.Spec.Health.Probes = []v1alpha1.Probe{apptest.TCPProbe}

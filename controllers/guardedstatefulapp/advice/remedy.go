@@ -89,6 +89,9 @@ func (a *Adviser) templateSource(ctx context.Context, s *subject) inventory.Sour
 // patchWorkload returns a change of the spec of the StatefulSet or Deployment. Without a patch it has no command.
 func (s *subject) patchWorkload(change string, spec map[string]any) remedy {
 	w := s.Guarded.Workload
+	if _, restarts := spec["template"]; restarts && s.looseClaim != "" {
+		spec, change = nil, fmt.Sprintf("%s, but first move the data of claim %s, which a pod that restarts on another node would lack", change, s.looseClaim)
+	}
 	r := remedy{object: "the pod template", source: s.source, change: change}
 	if s.hasTemplate() {
 		r.object = w.Kind + " " + w.Name

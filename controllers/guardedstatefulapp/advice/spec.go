@@ -42,11 +42,15 @@ func (s *subject) sharedClaimFindings() (out []v1alpha1.Finding) {
 			if p.Namespace != s.App.Namespace || placement.Finished(p) || !s.Guarded.Claims[claim] || !s.Claims.ManyHosts(p.Namespace+"/"+claim) {
 				continue
 			}
+			const shared = "other workloads write to claim %s too, and under guard all its writers must run on one node: "
+			if len(s.Guarded.ClaimEntries()) == 1 { // an app without a claim is not accepted
+				out = append(out, finding(v1alpha1.ReasonClaimShared, "", shared+"delete this GuardedStatefulApp if several may write at once, because it guards no other claim", claim))
+				continue
+			}
 			exclude := s.changeApp("add "+claim+" to spec.excludeClaims", "merge",
 				map[string]any{"spec": map[string]any{"excludeClaims": append(slices.Clone(s.App.Spec.ExcludeClaims), claim)}})
 			out = append(out, exclude.finding(v1alpha1.ReasonClaimShared,
-				"other workloads write to claim %s too, and under guard all its writers must run on one node: "+
-					"add it to spec.excludeClaims if several may write at once", claim))
+				shared+"add it to spec.excludeClaims if several may write at once", claim))
 		}
 	}
 	return out

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 	"k8s.io/apimachinery/pkg/types"
@@ -79,11 +80,11 @@ func (a *Adviser) spreadFindings(ctx context.Context, s *subject) []v1alpha1.Fin
 	return nil
 }
 
-// runningReplicas returns the replicas, if each has a host. It returns none while a replica is missing or ends, because
-// the next one may get another host.
+// runningReplicas returns the replicas, if each has a host. It returns none while a replica is missing, ends or is held,
+// because the next one may get another host.
 func (s *subject) runningReplicas() (out []*corev1.Pod) {
 	for _, p := range s.replicas() {
-		if p.DeletionTimestamp != nil || p.Spec.NodeName == "" {
+		if p.DeletionTimestamp != nil || p.Spec.NodeName == "" || p.Labels[v1alpha1.LabelHold] != "" {
 			return nil
 		}
 		out = append(out, p)
@@ -134,12 +135,14 @@ func (s *subject) spreadNow(reason, topologyKey string, movable bool, message st
 	w := s.Guarded.Workload
 	f := finding(reason, "", "%s", message)
 	switch {
-	case !movable:
-		f.Message += "; their volumes keep them there, so one of them needs a new volume elsewhere"
+	case !movable || s.looseClaim != "":
+		f.Message += "; their volumes keep them there, so one of them needs a new volume elsewhere: copy its data first, because deleting a claim normally erases its volume"
 	case !hasSpreadRule(w.Template.Spec, topologyKey):
 		f = s.spread(topologyKey).finding(reason, "%s", message)
 	case s.hasTemplate() && s.source.Name == "":
 		f.Fix = fmt.Sprintf("kubectl -n %s rollout restart %s %s", s.App.Namespace, strings.ToLower(w.Kind), w.Name)
+	case slices.ContainsFunc(s.LivePods(), func(p *corev1.Pod) bool { return metav1.GetControllerOfNoCopy(p) == nil }):
+		f.Message += "; save the manifest of one of the pods, delete it, and create it again without its nodeName"
 	default: // a restart of the rollout is a patch too
 		f.Message += "; delete one of the pods, so that the scheduler places it again"
 	}

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -23,13 +24,13 @@ const preStopSeconds = 5
 // would have needed, and a pod that ends sooner loses nothing.
 const graceFactor = 4
 
+func (s *subject) graceSeconds() int64 {
+	return ptr.Deref(s.Guarded.Workload.Template.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
+}
+
 // stopFindings tells what goes wrong when a pod is stopped in order.
 func (a *Adviser) stopFindings(ctx context.Context, s *subject) (out []v1alpha1.Finding) {
-	pod := s.Guarded.Workload.Template.Spec
-	given := int64(corev1.DefaultTerminationGracePeriodSeconds)
-	if pod.TerminationGracePeriodSeconds != nil {
-		given = *pod.TerminationGracePeriodSeconds
-	}
+	given := s.graceSeconds()
 	if k := s.App.Status.Killed; k != nil && k.GraceSeconds == given {
 		longer := s.patchPodSpec(fmt.Sprintf("set the pods' terminationGracePeriodSeconds to %d", graceFactor*given),
 			map[string]any{"terminationGracePeriodSeconds": graceFactor * given})
@@ -53,8 +54,15 @@ func (a *Adviser) preStopFindings(ctx context.Context, s *subject) []v1alpha1.Fi
 	if service == "" {
 		return nil
 	}
-	delay := s.patchContainer(fmt.Sprintf("set lifecycle.preStop.sleep.seconds of container %s to %d", serving[0].Name, preStopSeconds),
-		serving[0].Name, "lifecycle", map[string]any{"preStop": map[string]any{"sleep": map[string]any{"seconds": preStopSeconds}}})
+	change := fmt.Sprintf("set lifecycle.preStop.sleep.seconds of container %s to %d", serving[0].Name, preStopSeconds)
+	spec := map[string]any{"containers": []any{map[string]any{"name": serving[0].Name,
+		"lifecycle": map[string]any{"preStop": map[string]any{"sleep": map[string]any{"seconds": preStopSeconds}}}}}}
+	// The sleep is taken from the grace period, and the API server refuses one that is longer.
+	if given := s.graceSeconds(); given < corev1.DefaultTerminationGracePeriodSeconds {
+		change += fmt.Sprintf(", and terminationGracePeriodSeconds to %d", given+preStopSeconds)
+		spec["terminationGracePeriodSeconds"] = given + preStopSeconds
+	}
+	delay := s.patchPodSpec(change, spec)
 	return []v1alpha1.Finding{delay.finding(v1alpha1.ReasonPreStopMissing,
 		"no container has a preStop delay: when a pod stops, clients of Service %s are refused until every node knows it", service)}
 }

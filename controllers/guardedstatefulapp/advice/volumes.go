@@ -5,6 +5,7 @@ package advice
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -28,10 +29,10 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 			continue // not bound yet
 		}
 		switch local := a.onOneNode(ctx, pv); {
-		case pv.Spec.HostPath != nil && pv.Spec.NodeAffinity == nil:
+		case isLoose(pv):
 			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "",
 				"claim %s is on a directory of whichever node the pod has (%s): on another node it starts without its data; "+
-					"use a local volume, which names its node", claim, pv.Name))
+					"copy its data to a local volume, which names its node", claim, pv.Name))
 		case local && !s.runsOnSeveralHosts():
 			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "",
 				"claim %s is on a volume of one node (%s): if that node is lost, the app cannot start elsewhere", claim, pv.Name))
@@ -48,6 +49,21 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 		}
 	}
 	return out
+}
+
+// isLoose reports whether a volume is a directory of whichever node its pod has.
+func isLoose(pv *corev1.PersistentVolume) bool {
+	return pv.Spec.HostPath != nil && pv.Spec.NodeAffinity == nil
+}
+
+// looseClaim returns the first claim with such a volume, if the cluster has another node.
+func (a *Adviser) looseClaim(ctx context.Context, s *subject) string {
+	for _, claim := range slices.Sorted(maps.Keys(s.Guarded.Claims)) {
+		if pv, err := inventory.VolumeOf(ctx, a.Cache, s.App.Namespace, claim); err == nil && isLoose(pv) && len(a.twoNodes(ctx, labels.Everything())) > 1 {
+			return claim
+		}
+	}
+	return ""
 }
 
 func (s *subject) onlyHoldfastRemedy() string {

@@ -53,7 +53,7 @@ func Machine(t fencing.Target, scheme string) (string, error) {
 	if uuid := cmp.Or(UUID(t.Identity), inProviderID); uuid != "" {
 		return uuid, nil
 	}
-	return "", fmt.Errorf("%w: neither status.nodeInfo.systemUUID (%q) nor spec.providerID (%q) of Node %s has the UUID of a VM: give the VM a UUID and restart it, or leave the Node out of nodeSelector",
+	return "", fmt.Errorf("%w: neither status.nodeInfo.systemUUID (%q) nor spec.providerID (%q) of Node %s has the UUID of a VM: drain the node, give the VM a UUID and restart it, or leave the Node out of nodeSelector",
 		fencing.ErrInvalidTarget, t.Identity, t.ProviderID, t.Node)
 }
 

@@ -1,0 +1,74 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package advice
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
+)
+
+// bundledRuntimes are the distributions whose kubelet and container runtime end together, by the mark in the kubelet's version.
+var bundledRuntimes = []struct{ mark, name string }{{"+k3s", "k3s"}, {"+rke2", "RKE2"}}
+
+// notServingFindings proposes whenNotServing Fence where the default costs most. An app that never moves has chosen to wait.
+func (a *Adviser) notServingFindings(ctx context.Context, s *subject) []v1alpha1.Finding {
+	if own := inventory.SettingsOf(&s.App); own.OnNotServing == verdict.Act || own.OnLoss != verdict.Act {
+		return nil
+	}
+	var costs []string
+	if claim := a.shareOfDeployment(ctx, s); claim != "" {
+		costs = append(costs, fmt.Sprintf("Kubernetes alone would start this Deployment elsewhere after about six minutes, because claim %s is on a share", claim))
+	}
+	if name := a.bundledRuntime(ctx, s); name != "" {
+		costs = append(costs, fmt.Sprintf("on %s the container runtime ends with the kubelet, and an application that logs then freezes", name))
+	}
+	if len(costs) == 0 {
+		return nil
+	}
+	fence := s.setInApp("onKubeletFailure", "whenNotServing", v1alpha1.NotServingFence)
+	return []v1alpha1.Finding{fence.finding(v1alpha1.ReasonHeldWhenNotServing,
+		"if a node lives and neither its kubelet nor the application works, the pod stays held until somebody repairs the node; %s. "+
+			"With onKubeletFailure.whenNotServing: Fence in all its apps, Holdfast powers such a node off and moves the pod, "+
+			"also if somebody has stopped the kubelet's unit on purpose without announcing maintenance", strings.Join(costs, "; "))}
+}
+
+// shareOfDeployment returns a claim of a Deployment that another node could mount at once, or "".
+func (a *Adviser) shareOfDeployment(ctx context.Context, s *subject) string {
+	if s.Guarded.Workload.Kind != inventory.KindDeployment {
+		return ""
+	}
+	for _, claim := range slices.Sorted(maps.Keys(s.Guarded.Claims)) {
+		pv, err := inventory.VolumeOf(ctx, a.Cache, s.App.Namespace, claim)
+		if err == nil && !a.onOneNode(ctx, pv) && (s.Claims.ManyHosts(s.App.Namespace+"/"+claim) || !a.needsAttach(ctx, pv)) {
+			return claim
+		}
+	}
+	return ""
+}
+
+// bundledRuntime returns the distribution of one of the app's nodes if it is among bundledRuntimes, or "".
+func (a *Adviser) bundledRuntime(ctx context.Context, s *subject) string {
+	for _, p := range s.LivePods() {
+		var node corev1.Node
+		if a.Cache.Get(ctx, client.ObjectKey{Name: p.Spec.NodeName}, &node, client.UnsafeDisableDeepCopy) != nil {
+			continue
+		}
+		for _, d := range bundledRuntimes {
+			if strings.Contains(node.Status.NodeInfo.KubeletVersion, d.mark) {
+				return d.name
+			}
+		}
+	}
+	return ""
+}
