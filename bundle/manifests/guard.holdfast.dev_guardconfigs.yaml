@@ -131,7 +131,7 @@ spec:
                     default: 2592000
                     description: |-
                       MaxAgeSeconds is how long a closed incident is kept at most, counted from its status.lastObserved. The default is
-                      30 days.
+                      30 days. An expired HostAttestation is kept as long, and until the boot that it names is over.
                     format: int32
                     maximum: 315360000
                     minimum: 3600

@@ -747,7 +747,7 @@ spec:
                     description: |-
                       Repair set to RestartKubelet allows the node's witness agent to restart a kubelet whose Lease has expired, at
                       most once in ten minutes. The GuardConfig must set witness.kubeletUnit, and the witness agent must reach the
-                      container runtime and the API server. One app on the node with this setting is enough.
+                      API server, and the container runtime unless that unit starts it. One app on the node with this setting is enough.
                     enum:
                     - None
                     - RestartKubelet

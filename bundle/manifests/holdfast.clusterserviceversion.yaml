@@ -664,6 +664,12 @@ spec:
         - apiGroups:
           - guard.holdfast.dev
           resources:
+          - hostattestations
+          verbs:
+          - delete
+        - apiGroups:
+          - guard.holdfast.dev
+          resources:
           - fencingprofiles
           verbs:
           - patch

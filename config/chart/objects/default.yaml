@@ -1388,7 +1388,7 @@ spec:
                     default: 2592000
                     description: |-
                       MaxAgeSeconds is how long a closed incident is kept at most, counted from its status.lastObserved. The default is
-                      30 days.
+                      30 days. An expired HostAttestation is kept as long, and until the boot that it names is over.
                     format: int32
                     maximum: 315360000
                     minimum: 3600
@@ -2461,7 +2461,7 @@ spec:
                     description: |-
                       Repair set to RestartKubelet allows the node's witness agent to restart a kubelet whose Lease has expired, at
                       most once in ten minutes. The GuardConfig must set witness.kubeletUnit, and the witness agent must reach the
-                      container runtime and the API server. One app on the node with this setting is enough.
+                      API server, and the container runtime unless that unit starts it. One app on the node with this setting is enough.
                     enum:
                     - None
                     - RestartKubelet
@@ -4665,6 +4665,7 @@ rules:
   - create
   - update
   - patch
+  - delete
 - apiGroups:
   - ""
   resources:
@@ -4775,6 +4776,12 @@ rules:
   verbs:
   - create
   - patch
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - delete
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -4960,6 +4967,12 @@ rules:
   - get
   - list
   - watch
+- apiGroups:
+  - guard.holdfast.dev
+  resources:
+  - hostattestations
+  verbs:
+  - delete
 - apiGroups:
   - guard.holdfast.dev
   resources:

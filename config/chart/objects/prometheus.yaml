@@ -83,6 +83,30 @@ spec:
       for: 1m
       labels:
         severity: critical
+    - alert: HoldfastAppNotProtected
+      annotations:
+        description: Its pods may get a second writer, or not move when their node
+          dies. Its condition Protected says why.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnotprotected
+        summary: App {{ $labels.namespace }}/{{ $labels.app }} is in mode Enforce,
+          but is not protected.
+      expr: max by (namespace, app) (holdfast_app_condition{mode="Enforce",condition="Protected",status!="True"})
+      for: 10m
+      labels:
+        severity: warning
+    - alert: HoldfastAppNotHealthy
+      annotations:
+        description: A pod fails its probes, or does not start. The app's condition
+          ApplicationHealthy says more.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnothealthy
+        summary: App {{ $labels.namespace }}/{{ $labels.app }} has not been healthy
+          for ten minutes.
+      expr: max by (namespace, app) (holdfast_app_condition{mode="Enforce",condition="ApplicationHealthy",status!="True"})
+        unless on (namespace, app) holdfast_app_condition{condition="Ready",status="True"}
+        unless on (namespace, app) holdfast_app_condition{condition="Accepted",reason="WorkloadMissing"}
+      for: 10m
+      labels:
+        severity: warning
     - alert: HoldfastAppWouldStayDown
       annotations:
         description: The field status.ifHostDies of the app says why.
