@@ -134,15 +134,16 @@ func stillListed(list, key string) string {
 // attachmentDelete: The VolumeAttachment of a guarded volume cannot be deleted, because the volume's pod may still
 // write.
 //
-// Remedy: Kubernetes' attach/detach controller is exempt. Delete the pod gracefully, and Kubernetes detaches the
-// volume.
+// Remedy: Kubernetes' attach/detach controller is exempt, unless the attachment is held. Delete the pod gracefully, and
+// Kubernetes detaches the volume.
 //
-// Implementation: The attach/detach controller only detaches by force if no pod wants the volume, and the other rules
-// keep the guarded pod.
+// Implementation: The attach/detach controller only detaches by force if no pod wants the volume. The other rules keep
+// the guarded pod, and the attachment is held if that pod has ended.
 var attachmentDelete = rule{
 	name:       "AttachmentDelete",
 	operations: on(remove),
-	allow:      "variables.holdfast || " + requestedBy(attachDetachController) + " || variables.overridden",
+	allow: "variables.holdfast || variables.overridden || " + requestedBy(attachDetachController) +
+		" && (" + valueOf("oldObject", "labels", v1alpha1.LabelHold) + " == '' || has(oldObject.metadata.deletionTimestamp))",
 	message: "'deleting ' + variables.subject + ' is refused: it attaches a guarded volume, and its writer may still be writing. Delete the pod " +
 		"gracefully and Kubernetes detaches the volume; if the host is dead, Holdfast releases it once the host is proven off: kubectl get hi. ' + variables.way",
 }

@@ -237,6 +237,7 @@ var nodeAttempts = map[string]clusterAttempt{
 var attachmentAttempts = map[string]clusterAttempt{
 	"the attachment of a guarded volume cannot be deleted":                                 {volumeAttachment(volume, nil), alice, remove, attachmentPolicy + "AttachmentDelete", []string{"volumeattachment x-", "attaches a guarded volume", "kubectl get hi"}},
 	"the attach/detach controller may delete the attachment":                               {volumeAttachment(volume, nil), attachDetachController, remove, "", nil},
+	"the attach/detach controller may not delete a held attachment":                        {volumeAttachment(heldVolume, nil), attachDetachController, remove, attachmentPolicy + "AttachmentDelete", nil},
 	"Holdfast may delete the attachment":                                                   {volumeAttachment(volume, nil), holdfast, remove, "", nil},
 	"the attacher may set its finalizer":                                                   {volumeAttachment(volume, nil), attacher, change(driverFinalizer), "", nil},
 	"the attacher may report":                                                              {volumeAttachment(volume, nil), attacher, changeStatus(attached), "", nil},
@@ -255,6 +256,8 @@ var attachmentAttempts = map[string]clusterAttempt{
 	"an attachment cannot be created guarded":                                              {volumeAttachment(nil, nil), attachDetachController, createOther(volumeAttachment(volume, nil)), attachmentPolicy + "AttachmentKeys", nil},
 	"an attachment's override cannot be set without the verb":                              {volumeAttachment(volume, nil), alice, change(withOverride), attachmentPolicy + "OverrideKey", nil},
 }
+
+var heldVolume = map[string]string{v1alpha1.LabelGuardedVolume: "true", v1alpha1.LabelHold: incident}
 
 // namespaceAttempts are requests on namespaces.
 var namespaceAttempts = map[string]clusterAttempt{

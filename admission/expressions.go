@@ -16,12 +16,12 @@ const prefix = "guard.holdfast.dev/"
 // nodeController is the controller of Kubernetes that monitors the leases of Nodes.
 const nodeController = "system:serviceaccount:kube-system:node-controller"
 
-// hostControllers are the controllers of Kubernetes that delete pods because of their host's state.
+// hostControllers are the controllers of Kubernetes that delete pods because of their host's state. The one that evicts for
+// the taint of a device is not among them: that taint says nothing about the host, and its deletion is an ordinary one.
 var hostControllers = []string{
 	nodeController,
 	"system:serviceaccount:kube-system:taint-eviction-controller",
 	"system:serviceaccount:kube-system:pod-garbage-collector",
-	"system:serviceaccount:kube-system:device-taint-eviction-controller",
 }
 
 // attachDetachController is the controller of Kubernetes that attaches and detaches volumes.

@@ -70,6 +70,7 @@ var (
 	pretendedKubelet       = identity{user: "system:node:" + hostName}
 	taintManager           = controller("node-controller")
 	newTaintManager        = controller("taint-eviction-controller")
+	deviceTaintManager     = controller("device-taint-eviction-controller")
 	podGC                  = controller("pod-garbage-collector")
 	statefulSets           = controller("statefulset-controller")
 	namespaceController    = controller("namespace-controller")

@@ -37,7 +37,7 @@ var removalGradeDelete = rule{
 	message: "'removing ' + variables.pod + ' at once is refused: ' + variables.why + '. ' + variables.way" + ifFromKubelet,
 }
 
-// controllerDelete: Kubernetes' node controller, taint eviction controllers and pod garbage collector cannot delete a
+// controllerDelete: Kubernetes' node controller, taint eviction controller and pod garbage collector cannot delete a
 // guarded pod. These controllers act on a node's state, and do not know whether the pod has stopped.
 //
 // Remedy: These controllers may delete an evictable pod with a grace period. Holdfast itself deletes a pod that a taint

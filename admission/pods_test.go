@@ -95,6 +95,8 @@ var guardedPodAttempts = map[string]attempt{
 	"the taint manager may not delete a guarded pod gracefully": {notHeld, taintManager, deletePod, guardedPods + "ControllerDelete",
 		append([]string{"node-controller"}, guardedMessage...)},
 	"the taint manager may not either under its newer name": {notHeld, newTaintManager, deletePod, guardedPods + "ControllerDelete", guardedMessage},
+	"a device's taint evicts a guarded pod":                 {notHeld, deviceTaintManager, deletePod, "", nil},
+	"a device's taint evicts no held pod":                   {scenario{held: true}, deviceTaintManager, deletePod, heldPods + "HeldDelete", nil},
 	"pod GC may not delete a guarded pod gracefully":        {notHeld, podGC, deletePod, guardedPods + "ControllerDelete", guardedMessage},
 	// status that means that a pod has stopped
 	"pod GC may not fail the pod":                                       {notHeld, podGC, patchStatus(failed), guardedPods + "TerminalPhase", append([]string{"phase Failed"}, guardedMessage...)},

@@ -139,6 +139,13 @@ const (
 	// powers the node off itself. See docs/workloads/failures.md#when-a-pod-cannot-end.
 	ReasonPodCannotEnd = "PodCannotEnd"
 
+	// As a finding: A pod of a StatefulSet has ended for good, and has not been replaced for a minute. The StatefulSet has
+	// to delete it first, which a policy or a webhook may refuse. A kubelet fails the pods that it finds on a fenced node
+	// after a boot.
+	//
+	// Remedy: Delete the pod. If that is refused, let the policy that refuses it allow the deletion.
+	ReasonEndedPodStays = "EndedPodStays"
+
 	// As a finding: Kubernetes would evict Longhorn's own pods from a node with held pods.
 	//
 	// Remedy: Let only Longhorn's instance managers tolerate the taints in the message without limit. See

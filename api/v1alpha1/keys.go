@@ -11,8 +11,9 @@ const (
 	// policies for guarded pods select by it.
 	LabelApp = "guard.holdfast.dev/app"
 	// LabelHold marks a held pod, whose host is suspect; the value is the HostIncident's name. The admission policies
-	// for held pods select by it. While an incident is open, the GuardConfig and Holdfast's CRDs have it too, with the
-	// value "armed". This protects them from deletion.
+	// for held pods select by it. A VolumeAttachment has it while its pods have ended and its volume may still be mounted
+	// on such a host. While an incident is open, the GuardConfig and Holdfast's CRDs have it too, with the value "armed".
+	// This protects them from deletion.
 	LabelHold = "guard.holdfast.dev/hold"
 	// LabelTraffic marks a guarded pod whose endpoint is to be kept; the value is TrafficKeep. While no manager leads,
 	// such a pod is not taken out of its Services because its host is silent.

@@ -141,6 +141,8 @@ func (r *round) runReversible(ctx context.Context, action plan.Action) error {
 		return r.addHold(ctx, action)
 	case plan.DisarmHold:
 		return r.writePod(ctx, action, r.removeHold)
+	case plan.HoldAttachment, plan.FreeAttachment:
+		return r.setAttachmentHold(ctx, action)
 	case plan.AllowEviction, plan.RefuseEviction:
 		return r.setEvictable(ctx, action)
 	case plan.KeepServing, plan.StopServing:

@@ -49,3 +49,20 @@ func (r *Reconciler) removeHold(ctx context.Context, p *corev1.Pod) error {
 		controllerutil.RemoveFinalizer(p, v1alpha1.FinalizerHold)
 	}))
 }
+
+// setAttachmentHold puts the hold's label on a VolumeAttachment, or removes it. It needs no lock: a lost race leaves a label
+// that the next reconcile corrects.
+func (r *round) setAttachmentHold(ctx context.Context, action plan.Action) error {
+	base, tell := r.attachment(action.Target), r.teller()
+	a := base.DeepCopy()
+	if delete(a.Labels, v1alpha1.LabelHold); action.Kind == plan.HoldAttachment {
+		metav1.SetMetaDataLabel(&a.ObjectMeta, v1alpha1.LabelHold, r.Journal.Name())
+	}
+	return r.writeBeside(ctx, action.Key(), func(ctx context.Context) error {
+		err := r.Client.Patch(ctx, a, client.MergeFrom(base))
+		if err == nil && action.Kind == plan.HoldAttachment {
+			tell("Warning", "Held", "VolumeAttachment %s is held on node %s: %s", a.Name, a.Spec.NodeName, action.Because)
+		}
+		return client.IgnoreNotFound(err)
+	})
+}

@@ -5,6 +5,7 @@ package hostincident
 
 import (
 	"context"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,7 +14,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/hoststate"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
@@ -26,17 +29,17 @@ func (r *round) markNode(ctx context.Context) error {
 		return nil
 	}
 	labelled, kept := metav1.HasLabel(n.ObjectMeta, v1alpha1.LabelCarries), controllerutil.ContainsFinalizer(n, v1alpha1.FinalizerNode)
-	label, keep := r.HasGuardedPod || labelled && r.Seen.Journal.AwaitsDetach(), r.needsFinalizer(kept)
+	label, keep := r.needsLabel(labelled), r.needsFinalizer(kept)
 	if label == labelled && keep == kept {
 		return nil
 	}
 	if plan.Rests(&r.Seen, markWrite) {
 		return errUnderway
 	}
-	if !r.HasGuardedPod {
+	if !r.HasGuardedPod && (labelled && !label || kept && !keep) {
 		var pods corev1.PodList
 		err := r.Hosts.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: n.Name}, client.HasLabels{v1alpha1.LabelApp})
-		if err != nil || len(pods.Items) > 0 {
+		if err != nil || slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return hoststate.NeedsNodeKept(&p) }) {
 			return err
 		}
 	}
@@ -50,6 +53,14 @@ func (r *round) markNode(ctx context.Context) error {
 	return r.writeBeside(ctx, markWrite, func(ctx context.Context) error {
 		return client.IgnoreNotFound(r.Client.Patch(ctx, n, client.StrategicMergeFrom(base))) // it leaves the finalizers of others alone
 	})
+}
+
+// needsLabel reports whether the Node must neither be deleted nor tainted out of service. labelled is true if it has the label now.
+func (r *round) needsLabel(labelled bool) bool {
+	mountedByEndedPod := slices.ContainsFunc(r.Seen.Attachments, func(a evidence.Attachment) bool {
+		return r.Seen.LeftMounted(a) && (a.Held || slices.ContainsFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.Uses(a) }))
+	})
+	return r.HasGuardedPod || mountedByEndedPod || labelled && r.Seen.Journal.AwaitsDetach()
 }
 
 // needsFinalizer reports whether the Node has to stay if it is deleted. kept is true if it has the finalizer now. An override

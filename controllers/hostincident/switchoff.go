@@ -36,7 +36,13 @@ var errNoMethod = errors.New("the method is no longer configured")
 // device, journal the answer (invariants I2, I5, I6, I9). All after the budget runs in the background.
 func (r *round) switchOff(ctx context.Context, action plan.Action) error {
 	if r.TriesTaintFirst(action) {
-		if err := r.write(ctx, action.Key(), r.tryTaint); err != nil {
+		try := func(ctx context.Context) error {
+			if err := r.tryTaint(ctx); err != nil {
+				return err
+			}
+			return r.tryDeletions(ctx, r.DeletionsToTryFirst(action))
+		}
+		if err := r.write(ctx, action.Key(), try); err != nil {
 			return err
 		}
 	}

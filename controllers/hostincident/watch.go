@@ -120,7 +120,7 @@ func nodeFingerprint(n *corev1.Node) string {
 			ready = string(c.Status) + c.Reason
 		}
 	}
-	return fmt.Sprint(ready, n.Status.NodeInfo.BootID, n.Spec.Taints, n.Labels,
+	return fmt.Sprint(ready, n.Status.NodeInfo.BootID, n.Spec.Taints, n.Labels, n.Status.VolumesInUse,
 		n.Annotations[v1alpha1.AnnotationMaintenance], n.DeletionTimestamp != nil,
 		n.Finalizers, n.Annotations[v1alpha1.AnnotationOverride])
 }

@@ -6,7 +6,9 @@ package hoststate
 import (
 	"context"
 	"slices"
+	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -54,10 +56,19 @@ func (l *look) gatherAttachments(ctx context.Context, guards inventory.GuardingA
 		marked := a.Labels[v1alpha1.LabelGuardedVolume] != "" || slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach)
 		if guardedBy != "" || marked { // nobody may guard it any more
 			seen := inventory.DescribeAttachment(ctx, l.Cache, a)
-			seen.App = guardedBy
+			seen.App, seen.Held, seen.Unmounted = guardedBy, a.Labels[v1alpha1.LabelHold] != "", l.unmounted(seen)
 			l.Seen.Attachments = append(l.Seen.Attachments, seen)
 		}
 	}
+}
+
+// unmounted reports whether the Node lacks a volume among those in use. A kubelet lists a volume before it mounts it. Without
+// a handle, any volume of the same driver may be this one.
+func (l *look) unmounted(a evidence.Attachment) bool {
+	name := "kubernetes.io/csi/" + a.Driver + "^" + a.Handle
+	return l.Node != nil && !slices.ContainsFunc(l.Node.Status.VolumesInUse, func(used corev1.UniqueVolumeName) bool {
+		return string(used) == name || a.Handle == "" && strings.HasPrefix(string(used), name)
+	})
 }
 
 // detachMethods returns the methods of the host's profile that detach, without a reading.

@@ -177,6 +177,7 @@ func simulatedObjects() []client.Object {
 
 	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "vol-db-0"}}
 	volume.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "csi.example.org", VolumeHandle: volume.Name}
+	node.Status.VolumesInUse = []corev1.UniqueVolumeName{corev1.UniqueVolumeName("kubernetes.io/csi/csi.example.org^" + volume.Name)}
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data-db-0"}}
 	claim.Spec.VolumeName, volume.Spec.ClaimRef = volume.Name, &corev1.ObjectReference{Namespace: "shop", Name: claim.Name}
 	attachment := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "att-db-0",

@@ -64,7 +64,7 @@ func fillNode(seen *evidence.Node, node *corev1.Node) {
 		seen.RuntimeDown = c.Status == corev1.ConditionFalse && runtimeDown(c.Message)
 		seen.ShuttingDown = c.Status == corev1.ConditionFalse && announcesShutdown(c.Message)
 	}
-	seen.RebootPlanned = inventory.RebootPlanned(node)
+	seen.RebootPlanned, seen.Cordoned = inventory.RebootPlanned(node), node.Spec.Unschedulable
 	seen.FencedTaint = slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool {
 		return t.Key == v1alpha1.TaintFenced && t.Effect == corev1.TaintEffectNoExecute
 	})

@@ -65,7 +65,7 @@ func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 func (l *look) findPlace(ctx context.Context, writer *evidence.Writer) place {
 	ctx, done := context.WithTimeout(ctx, liveread.Timeout)
 	defer done()
-	others := inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.InForce}
+	others := inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway}
 	whyNot, err := others.WhyNone(ctx, l.Pods[writer.UID], l.workloadOf(writer.App))
 	if errors.Is(err, inventory.ErrNoVolume) {
 		return place{fits: evidence.Yes} // the pod cannot start again where it is, so nothing is gained by waiting for its host

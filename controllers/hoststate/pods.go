@@ -54,7 +54,7 @@ func (l *look) gatherGuarded(ctx context.Context) {
 func (l *look) gatherWriters(ctx context.Context, pods []corev1.Pod, guards inventory.GuardingApps, concerned map[string]inventory.App) {
 	for i := range pods {
 		p := &pods[i]
-		l.HasGuardedPod = l.HasGuardedPod || p.Labels[v1alpha1.LabelApp] != ""
+		l.HasGuardedPod = l.HasGuardedPod || NeedsNodeKept(p)
 		guarding := guards.OfPod(p)
 		for _, app := range guarding {
 			concerned[app.Key()] = *app
@@ -66,6 +66,11 @@ func (l *look) gatherWriters(ctx context.Context, pods []corev1.Pod, guards inve
 			l.addWriter(ctx, p, p.Namespace+"/"+p.Labels[v1alpha1.LabelApp])
 		}
 	}
+}
+
+// NeedsNodeKept reports whether a pod has the label of an app, and is held or has not finished.
+func NeedsNodeKept(p *corev1.Pod) bool {
+	return p.Labels[v1alpha1.LabelApp] != "" && (p.Labels[v1alpha1.LabelHold] != "" || !placement.Finished(p))
 }
 
 // appOfWriter returns the app that a pod is counted to: the one in its label if that guards it, else the first that
@@ -89,10 +94,11 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string) {
 		Evictable:   admission.Evictable(p),
 		Terminating: p.DeletionTimestamp != nil,
 		Removed: p.DeletionTimestamp != nil && p.DeletionGracePeriodSeconds != nil && *p.DeletionGracePeriodSeconds == 0 &&
-			!slices.Contains(p.Finalizers, v1alpha1.FinalizerHold),
+			!slices.Contains(p.Finalizers, v1alpha1.FinalizerHold) && placement.TerminalPhase(p),
 		Labelled:       p.Labels[v1alpha1.LabelApp] != "" || p.Labels[v1alpha1.LabelHold] != "",
 		KeptOutByTaint: !inventory.ToleratesFence(p),
-		Finished:       placement.TerminalPhase(p),
+		Finished:       placement.Finished(p),
+		InService:      p.DeletionTimestamp == nil && inventory.PodConditionTrue(p, corev1.PodReady),
 		Addresses:      ownAddresses(p),
 		Running:        slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }),
 	})

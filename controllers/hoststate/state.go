@@ -44,7 +44,7 @@ type State struct {
 	// Pods has the writers on the host, by UID. Observed has the UIDs of those whose app is in mode Observe.
 	Pods     map[string]*corev1.Pod
 	Observed map[string]bool
-	// HasGuardedPod is true if a pod on the host has the label of an app.
+	// HasGuardedPod is true if a pod on the host passes [NeedsNodeKept].
 	HasGuardedPod bool
 	// Attached has all attachments of the host. They must not be changed.
 	Attached []storagev1.VolumeAttachment

@@ -36,7 +36,7 @@ func TrimForCache(o client.Object) {
 			trimUnguardedPod(o)
 		}
 	case *corev1.Node:
-		o.Status.Images, o.Status.VolumesInUse, o.Status.VolumesAttached, o.Status.Capacity, o.Status.Allocatable = nil, nil, nil, nil, nil
+		o.Status.Images, o.Status.VolumesAttached, o.Status.Capacity, o.Status.Allocatable = nil, nil, nil, nil
 	case *metav1.PartialObjectMetadata:
 		o.Labels, o.Annotations = nil, nil
 	case *corev1.Service:

@@ -90,13 +90,6 @@ func (s Snapshot) ToDetach(drivers []string) []Attachment {
 	})
 }
 
-// InUse reports whether a pod on the host that has not finished uses the attachment's volume.
-func (s Snapshot) InUse(a Attachment) bool {
-	return slices.ContainsFunc(s.Writers, func(w Writer) bool {
-		return !w.Finished && slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.attachedBy(a) })
-	})
-}
-
 // DetachCoversHost reports whether detaching takes every volume from the host, guarded or not.
 func (s Snapshot) DetachCoversHost() bool {
 	covered := func(driver string) bool {

@@ -8,7 +8,6 @@
 package evidence
 
 import (
-	"slices"
 	"time"
 )
 
@@ -180,6 +179,8 @@ type Node struct {
 	ShuttingDown bool
 	// RebootPlanned is true while a tool that reboots hosts, such as kured, says that it is at work on this one.
 	RebootPlanned bool
+	// Cordoned is true while the Node accepts no new pods, as during and after a drain.
+	Cordoned bool
 	// FencedTaint is true while Holdfast's NoExecute taint is on the Node.
 	FencedTaint bool
 	// FencedTaintOutdated is true when Holdfast's taint is of an incident of another boot, whose journal was deleted.
@@ -373,11 +374,13 @@ type Writer struct {
 	Labelled bool
 	// Terminating is true when the object has a deletionTimestamp.
 	Terminating bool
-	// Removed is true when a delete with grace period 0 was accepted and the hold's finalizer is off. Only finalizers
-	// of others then keep the object.
+	// Removed is true when a delete with grace period 0 was accepted, the hold's finalizer is off, and the phase is
+	// Failed or Succeeded. Only finalizers of others then keep the object.
 	Removed bool
-	// Finished is true when the pod is in phase Succeeded or Failed.
+	// Finished is true when the pod's own kubelet has reported that it has ended for good.
 	Finished bool
+	// InService is true while the pod's Services send it traffic: it is Ready, and not terminating.
+	InService bool
 	// Addresses are the pod's own IP addresses. It has none on its host's network.
 	Addresses []string
 	// FitsElsewhere says whether the pod's successor could run on another host, and NoOtherHost why not.
@@ -408,6 +411,9 @@ type Expulsion struct {
 	In time.Duration
 }
 
+// Over reports whether the toleration has ended.
+func (e Expulsion) Over() bool { return e.Taint != "" && e.In <= 0 }
+
 // TaintNotReady is the key of the taint that Kubernetes gives a Node whose kubelet reports that it is not Ready.
 const TaintNotReady = "node.kubernetes.io/not-ready"
 
@@ -429,6 +435,10 @@ type Attachment struct {
 	// DriverFinalizer is true while the object has the finalizer of the driver's attacher. Without it, deleting the object
 	// does not reach the driver. OwnFinalizer is true while it has Holdfast's.
 	DriverFinalizer, OwnFinalizer bool
+	// Unmounted is true if the host's kubelet has reported that it no longer uses the volume.
+	Unmounted bool
+	// Held is true while the object has the label of a hold, which keeps Kubernetes from detaching the volume by force.
+	Held bool
 	// DetachError is the driver's message if its last try to detach the volume has failed.
 	DetachError string
 }
@@ -465,39 +475,5 @@ func (s Snapshot) OtherMachine() bool {
 	return s.Node.Read && !s.Node.Missing && s.Node.SystemUUID != s.Host.SystemUUID && !s.Unreported()
 }
 
-// Unreleased returns the writers whose pods have not finished. If there are none, it returns the volumes that ended
-// pods have left attached. Kubernetes detaches them from a silent host only after six minutes, or once the Node has the
-// out-of-service taint.
-func (s Snapshot) Unreleased() []Writer { return s.UnreleasedOf(func(string) bool { return true }) }
-
-// UnreleasedOf is Unreleased for the apps that count.
-func (s Snapshot) UnreleasedOf(counts func(app string) bool) []Writer {
-	var out []Writer
-	for _, w := range s.Writers {
-		if !w.Finished && counts(w.App) {
-			out = append(out, w)
-		}
-	}
-	if len(out) > 0 || !s.Node.Read || s.Node.Missing || s.Node.OutOfService {
-		return out
-	}
-	for _, a := range s.Attachments {
-		if a.App != "" && counts(a.App) {
-			out = append(out, Writer{App: a.App, Name: a.Volume, Volumes: []Volume{{Claim: a.Volume, Driver: a.Driver}}, Removed: true,
-				FitsElsewhere: Yes}) // no pod is left to ask about, and its successor may already wait
-		}
-	}
-	return out
-}
-
-// Guarded reports whether a guarded pod is on the host, or a volume that one has left attached.
-func (s Snapshot) Guarded() bool { return len(s.Writers) > 0 || len(s.Attachments) > 0 }
-
 // FenceStarted reports whether an Off command was recorded for the host, or proof of its loss.
 func (s Snapshot) FenceStarted() bool { return len(s.Journal.Attempts) > 0 || s.Journal.ProofRecorded }
-
-// WithoutWriter returns the snapshot as it is once a pod is gone.
-func (s Snapshot) WithoutWriter(uid string) Snapshot {
-	s.Writers = slices.DeleteFunc(slices.Clone(s.Writers), func(w Writer) bool { return w.UID == uid })
-	return s
-}

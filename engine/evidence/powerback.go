@@ -47,4 +47,6 @@ type RebootCommand struct {
 	// Ago may be derived from stored times, so no writer is released by it.
 	Ago     time.Duration
 	Message string
+	// Earlier names another incident in which the machine was rebooted within RepeatedFenceWindow, if this one has no command.
+	Earlier string
 }

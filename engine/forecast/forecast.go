@@ -171,7 +171,7 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	own, proof := h.Policy.Of(p.App), todo.LastAction().Kind
 	detaches := todo.LastAction().Detach
 	switch veto, setting := Veto(own); {
-	case veto != "" && !own.Paused && death == Hang && proof == plan.SwitchOff && !detaches && !h.Policy.StayOff:
+	case veto != "" && death == Hang && proof == plan.SwitchOff && !detaches && !h.Policy.StayOff:
 		return Result{Outcome: RestartsInPlace, Reason: veto, Message: "the pod is replaced when the node has been switched off and on for another app, because its app has " + setting}
 	case proof == plan.Reboot:
 		return Result{Outcome: RestartsInPlace, Reason: ReasonWouldErase, Message: "the pod starts again when Holdfast has rebooted the node, " +

@@ -121,24 +121,14 @@ func (h Host) After(death Death, p Pod) Result {
 	if r, found := p.lastingRefusal(TakeLead); found && r.Cause.DiesWithHost() { // otherwise the present leader gets through
 		return held(plan.BlockWriteRefused, r.String())
 	}
-	if r, found := p.lastingRefusal(DeletePod); found {
-		return h.undeletable(death, result, r)
+	if r, found := p.lastingRefusal(DeletePod); found { // after a fence, the kubelet fails the pod, and it has to be deleted too
+		return held(plan.BlockWriteRefused, r.String())
 	}
 	if r, found := p.lastingRefusal(AdmitPod, RemoveGate); found {
 		return Result{Outcome: StaysHeld, Reason: plan.BlockWriteRefused, Message: "the pod's replacement does not start, because " + r.String()}
 	}
 	result.Message += ", although " + p.Refusals[0].String()
 	return result
-}
-
-// undeletable returns the forecast for a pod that cannot be deleted. It goes on in the next boot of its host.
-func (h Host) undeletable(death Death, otherwise Result, r Refusal) Result {
-	reboots := otherwise.Outcome == RestartsInPlace || otherwise.Reason == ReasonFenced && !h.Policy.StayOff
-	if death == PowerLoss || !reboots {
-		return held(plan.BlockWriteRefused, r.String())
-	}
-	return Result{Outcome: RestartsInPlace, Reason: plan.BlockWriteRefused,
-		Message: "the pod starts again when the node has been switched off and on, because " + r.String()}
 }
 
 // whyDetachIsRefused explains to the app of a pod why not all guarded volumes of the host can be detached, or returns "".

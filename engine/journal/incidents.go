@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // Incidents are those of all hosts, including the ones that are over. Nobody changes them.
@@ -28,6 +29,13 @@ func (all Incidents) Open(host string, observeOnly bool) *v1alpha1.HostIncident 
 
 // InForce reports whether a host has an open incident that Holdfast acts on.
 func (all Incidents) InForce(host string) bool { return all.Open(host, false) != nil }
+
+// KeepsPodsAway reports whether a host has an incident that makes it no place for other pods. One that has seen its host recover
+// without a fence only waits for a write, perhaps to the pod of a single tenant.
+func (all Incidents) KeepsPodsAway(host string) bool {
+	h := all.Open(host, false)
+	return h != nil && (h.Status.Verdict != verdict.Healthy.String() || len(h.Status.Attempts) > 0 || h.Status.Proof != nil)
+}
 
 // AnyOfBoot reports whether Holdfast has acted on an incident of this boot.
 func (all Incidents) AnyOfBoot(host evidence.Host) bool {

@@ -35,6 +35,7 @@ func (j *Journal) notePods(seen *evidence.Snapshot) {
 	}
 	for _, w := range seen.Writers {
 		switch known := j.pod(w.UID); {
+		case known == nil && w.Gone():
 		case known == nil:
 			_, app, _ := strings.Cut(w.App, "/")
 			j.status.Pods = append(j.status.Pods, v1alpha1.IncidentPod{Namespace: w.Namespace,

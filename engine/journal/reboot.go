@@ -31,7 +31,20 @@ func (j *Journal) addAnswerToReboot() {
 func (j *Journal) reboot(around Surroundings, now Moment) evidence.RebootCommand {
 	r := j.status.Reboot
 	if r == nil || around.Unsent == RebootCommand {
-		return evidence.RebootCommand{}
+		return evidence.RebootCommand{Earlier: j.earlierReboot(around.Incidents, now)}
 	}
 	return evidence.RebootCommand{Method: r.Method, State: attemptStates.seen(r.State), Ago: now.since(r.IntendedAt), Message: r.Message}
+}
+
+// earlierReboot returns the name of another incident in which this machine was or may have been rebooted within the last day.
+func (j *Journal) earlierReboot(all Incidents, now Moment) string {
+	ours := &j.incident.Spec
+	for i := range all {
+		h := &all[i]
+		if r := h.Status.Reboot; r != nil && r.State != v1alpha1.AttemptFailed && now.since(r.IntendedAt) < evidence.RepeatedFenceWindow &&
+			h.Name != j.Name() && h.Spec.NodeName == ours.NodeName && h.Spec.SystemUUID == ours.SystemUUID {
+			return h.Name
+		}
+	}
+	return ""
 }

@@ -185,10 +185,16 @@ func TerminalPhase(p *corev1.Pod) bool {
 	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 }
 
-// Finished reports whether a pod has stopped, as its own kubelet reported. Only the kubelet can write the phase of a
-// guarded pod. The pod garbage collector can write that of other pods, so their container statuses must agree.
+// ReasonReleased is the reason of the conditions of a pod that Holdfast has released and given the phase Failed.
+const ReasonReleased = "HoldfastReleased"
+
+// Finished reports whether a pod has stopped, as its own kubelet reported. Only the kubelet and Holdfast can write the phase
+// of a guarded pod. The pod garbage collector can write that of other pods, so their container statuses must agree.
 func Finished(p *corev1.Pod) bool {
-	if !TerminalPhase(p) {
+	byHoldfast := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.ContainersReady && c.Reason == ReasonReleased // a kubelet replaces this condition with its next report
+	})
+	if !TerminalPhase(p) || byHoldfast {
 		return false
 	}
 	statuses := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses)

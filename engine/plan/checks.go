@@ -303,7 +303,11 @@ var beforeRelease = []check{
 	{name: "RestorePoint", when: (*planner).awaitedSnapshot, onRefusal: (*planner).takeRestorePoints},
 }
 
+// blockedByFinalizer asks for help once the owner of a finalizer has had time to remove it, as the Job controller does.
 func (p *planner) blockedByFinalizer() {
+	if p.seen.Journal.StepFor < evidence.FailingAfter {
+		return
+	}
 	p.block(BlockForeignFinalizer, "pods of the lost node are deleted but kept by finalizers that are not Holdfast's: "+
 		"find out who set them, and have them removed")
 }

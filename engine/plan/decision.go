@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -50,7 +51,7 @@ func (a Action) Step() evidence.IncidentStep {
 // open incident, remains of a deleted one, or a pod to evict.
 func (d *Decision) NeedsLiveLook() bool {
 	kept := slices.ContainsFunc(d.Seen.Attachments, func(a evidence.Attachment) bool { return a.OwnFinalizer })
-	return d.Seen.Journal.Open() || d.Found.Policy.Orphaned(d.Seen) || kept || d.Plan.LastAction().Kind == EvictPod ||
+	return d.Seen.Journal.Open() || d.Found.Policy.Orphaned(d.Seen) || kept || len(d.Plan.Only(EvictPod, DisarmHold, FreeAttachment)) > 0 ||
 		d.Seen.Guarded() && d.Found.Class != verdict.Healthy
 }
 
@@ -95,4 +96,19 @@ func (d *Decision) StillPermitsOff(now evidence.Snapshot) error {
 // a running host would lose its power for nothing, and not get it back.
 func (d *Decision) TriesTaintFirst(off Action) bool {
 	return !off.Detach && !d.Seen.Node.FencedTaint && !d.Found.ProofRefuted && d.Seen.PowerOf(off.Target) == evidence.PowerOn
+}
+
+// TryDeletionsWithin limits the dry runs of [Decision.DeletionsToTryFirst] together. One that takes longer counts as passed.
+const TryDeletionsWithin = 500 * time.Millisecond
+
+// DeletionsToTryFirst returns the pods whose deletion is tried as a dry run before an Off command. The command is not sent if the
+// API server refuses every one: no pod would move, and the kubelet of the next boot would fail them all for the taint. A host
+// that has not come back within AwaitReboot is fenced nevertheless, because that cures a hang.
+func (d *Decision) DeletionsToTryFirst(off Action) []evidence.Writer {
+	writers := d.Found.Policy.ToRelease(d.Seen)
+	mayComeBack := d.Seen.Journal.OpenFor < d.Found.Policy.AwaitReboot && d.Found.LossStatedBy == ""
+	if !d.TriesTaintFirst(off) || !mayComeBack || slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.Removed }) {
+		return nil
+	}
+	return writers
 }

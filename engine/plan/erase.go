@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -19,6 +20,13 @@ import (
 //
 // Implementation: Holdfast does not ask for help meanwhile.
 const Rebooting = "Rebooting"
+
+// MayBeBooting: An Off command would erase the node's disks, so Holdfast can only reboot the node. That moves no pod, and
+// the node may already be booting.
+//
+// What ends it: The node is back, another method can be used, or `awaitRebootSeconds` have passed. See
+// docs/concepts/fencing.md#fences-that-erase-disks.
+const MayBeBooting = "MayBeBooting"
 
 // retryRebootAfter is the pause after a reboot that the device did not take.
 const retryRebootAfter = time.Minute
@@ -52,16 +60,18 @@ func (p *planner) onlyErases(device evidence.Power) bool {
 // rebootInstead returns the reboot that takes the place of an Off command which would erase data. It ends a hang, and the pods
 // then start where they are. The incident has no usable method, and so is blocked unless a reboot is due or under way.
 func (p *planner) rebootInstead(because string) (Action, bool) {
-	i := slices.IndexFunc(p.seen.Power, func(device evidence.Power) bool {
-		return device.Reboots && device.SaysOn() && !device.Stopping && p.onlyErases(device)
-	})
+	i := slices.IndexFunc(p.seen.Power, p.canOnlyReboot)
 	if i < 0 || p.seen.Machine.Owner.Removes {
 		return Action{}, false
 	}
 	last, blockedBy, words := p.seen.Journal.Reboot, p.out.BlockedBy, p.out.Blocked
 	p.block("", "")
 	switch {
-	case p.refused("Fence", afterReboot):
+	case last.Earlier != "": // the reset that follows such a command would otherwise be the reason for the next
+		p.blockAgain(blockedBy, fmt.Sprintf("%s. Holdfast has rebooted the node less than %.0f hours ago, in incident %s, and does not do so again",
+			words, evidence.RepeatedFenceWindow.Hours(), last.Earlier))
+		return Action{}, false
+	case p.refused("Fence", aroundReboot):
 		return Action{}, false
 	case last.State == evidence.AttemptAccepted: // another one would do no better
 		p.blockAgain(blockedBy, words+". The node has not come back from its reboot by "+last.Method)
@@ -74,6 +84,11 @@ func (p *planner) rebootInstead(because string) (Action, bool) {
 	return Action{Kind: Reboot, Target: p.method.Method, Because: because + "; " + p.whyNotErase(p.method)}, true
 }
 
+// canOnlyReboot reports whether a method can reboot the host, and could switch it off if that erased nothing.
+func (p *planner) canOnlyReboot(device evidence.Power) bool {
+	return device.Reboots && device.SaysOn() && !device.Stopping && p.onlyErases(device)
+}
+
 // blockAgain restores a block. There was none while a device is being read.
 func (p *planner) blockAgain(by, words string) {
 	if by != "" {
@@ -81,8 +96,19 @@ func (p *planner) blockAgain(by, words string) {
 	}
 }
 
-// afterReboot waits for the effect of a reboot that the device may have taken.
-var afterReboot = []check{awaitingReboot(Rebooting, (*planner).sinceRebootCommand)}
+// aroundReboot waits for a host that may be booting by itself, and for the effect of a reboot that the device may have taken.
+var aroundReboot = []check{
+	awaitingReboot(MayBeBooting, (*planner).sinceSilentBeforeReboot),
+	awaitingReboot(Rebooting, (*planner).sinceRebootCommand),
+}
+
+// sinceSilentBeforeReboot counts from the kubelet's last report, because the kernel of a host that boots answers long before it.
+func (p *planner) sinceSilentBeforeReboot() (string, time.Duration) {
+	last := p.seen.Journal.Reboot
+	noKubelet := p.leaseLate() && p.seen.PortRank() <= evidence.RankRefused // one that holds its port is of the old boot
+	due := last.Method == "" && last.Earlier == "" && noKubelet && slices.ContainsFunc(p.seen.Power, p.canOnlyReboot)
+	return reasonIf(due, "only a reboot keeps the node's disks, and the node may be booting already"), p.seen.Lease.Age
+}
 
 func (p *planner) sinceRebootCommand() (string, time.Duration) {
 	last := p.seen.Journal.Reboot

@@ -33,7 +33,8 @@ func (p *planner) evictForOperator() {
 // evictByTaint does for a guarded pod what the admission policies keep Kubernetes from doing: it deletes the pod gracefully when
 // its toleration of somebody else's NoExecute taint has run out. The kubelet must work, because only it can end the pod.
 func (p *planner) evictByTaint() {
-	if p.seen.Journal.Open() || p.out.Has(Action{Kind: OpenIncident}) {
+	// An incident that only waits to end the hold of another pod is no reason to wait.
+	if p.seen.Journal.Open() && !p.closesIncident() || p.out.Has(Action{Kind: OpenIncident}) {
 		return
 	}
 	var due []evidence.Writer
@@ -56,7 +57,7 @@ func (p *planner) evictByTaint() {
 func (p *planner) staysNotReady() bool {
 	j := p.seen.Journal
 	return len(j.Attempts) == 0 && !j.ProofRecorded && !p.seen.Node.FencedTaint && p.kubeletEndsPods() &&
-		slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool { return w.Expulsion.Taint != "" && w.Expulsion.In <= 0 })
+		slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool { return w.Expulsion.Over() })
 }
 
 // kubeletEndsPods reports whether this observer has seen the kubelet work, whether or not it calls its Node Ready.

@@ -136,10 +136,12 @@ func (p *planner) objectOf(key evidence.WriteKey) string {
 		}
 	}
 	switch {
-	case key.Action == OpenIncident.String():
+	case isOneOf(key, OpenIncident):
 		return "a new HostIncident"
-	case key.Action == Detach.String(), key.Action == LetAttachmentEnd.String():
+	case isOneOf(key, Detach, LetAttachmentEnd, HoldAttachment, FreeAttachment):
 		return "VolumeAttachment " + key.Target
+	case isOneOf(key, SwitchOff):
+		return "Node " + p.seen.Host.Node + " or its pods"
 	case key == WriteJournal:
 		return "the HostIncident"
 	case key == KeepAttachments:
@@ -173,10 +175,14 @@ func (p *planner) blockOnFailures() {
 
 // waitsForWrite reports whether a failing write is what keeps the incident at its step. One to a pod that is only held does not.
 func (p *planner) waitsForWrite() bool {
-	ofHolding := []Kind{ArmHold, KeepServing, StopServing, AllowEviction, RefuseEviction, EvictPod}
 	return slices.ContainsFunc(p.out.Failing, func(f Failure) bool {
-		return !slices.ContainsFunc(ofHolding, func(k Kind) bool { return k.String() == f.Action })
+		return !isOneOf(f.WriteKey, ArmHold, HoldAttachment, KeepServing, StopServing, AllowEviction, RefuseEviction, EvictPod)
 	})
+}
+
+// isOneOf reports whether a write is that of an action of one of these kinds.
+func isOneOf(key evidence.WriteKey, kinds ...Kind) bool {
+	return slices.ContainsFunc(kinds, func(k Kind) bool { return k.String() == key.Action })
 }
 
 // mayBeDetached reports whether an attachment is deleted, or no try to delete it has failed.

@@ -77,7 +77,7 @@ func (p *planner) limitPassed(own verdict.Settings) bool {
 // cannotFence reports whether this plan wants an Off command that no device may give.
 func (p *planner) cannotFence() bool {
 	r, _ := p.refusalOf("Fence")
-	return r.By == "ModeShadow" || r.By == Rebooting || slices.Contains([]string{BlockNoMethod, BlockUnsettledAttempt, BlockBudgetSpent}, p.out.BlockedBy)
+	return r.By == "ModeShadow" || r.By == MayBeBooting || r.By == Rebooting || slices.Contains([]string{BlockNoMethod, BlockUnsettledAttempt, BlockBudgetSpent}, p.out.BlockedBy)
 }
 
 // awaitsReboot reports whether this plan gives the host time to come back by itself.

@@ -31,6 +31,10 @@ const (
 	ArmHold
 	// DisarmHold removes them.
 	DisarmHold
+	// HoldAttachment puts the hold's label on the VolumeAttachment Target, whose pods have ended, and FreeAttachment
+	// removes it.
+	HoldAttachment
+	FreeAttachment
 	// KeepServing patches the pod Target (a UID) Ready: its probes pass, and its kubelet cannot report that.
 	KeepServing
 	// StopServing patches the pod Target (a UID) not Ready.
@@ -87,7 +91,7 @@ const (
 	SwitchOff
 	// TaintOutOfService makes Kubernetes detach the host's volumes at once.
 	TaintOutOfService
-	// DeletePod removes the pod object Target (a UID) with grace 0.
+	// DeletePod removes the pod object Target (a UID) with grace 0. If a finalizer keeps it, it gets the phase Failed.
 	DeletePod
 	// RestartKubelet has the host's agent restart the kubelet.
 	RestartKubelet
@@ -101,7 +105,8 @@ const (
 
 // String returns the name used in status and scenarios. SwitchOff is "Isolate" there, as in the events of that reason.
 func (k Kind) String() string {
-	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
+	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "HoldAttachment", "FreeAttachment",
+		"KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
 		"Taint", "Detach", "LetAttachmentEnd", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
 		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp",
 		"EndLease", "IntendBan", "RequestBan", "LiftBan", "MarkNotReady", "AllowEviction", "RefuseEviction",
@@ -201,23 +206,9 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	p.endOutOfService()
 	p.liftStaleBans()
 	p.endWaits()
-	switch found.Class {
-	case verdict.Healthy, verdict.AppDown: // a failed application is no fault of its host
-		if !p.fencedBecauseStuck() {
-			p.planHealthy()
-		}
-	case verdict.KubeletDown, verdict.Hung, verdict.RuntimeDown:
-		p.planLiving(p.policy.OnNotServing, "the node lives, its kubelet or runtime does not, and no application on it serves (onKubeletFailure.whenNotServing: Fence)")
-	case verdict.Isolated:
-		p.planLiving(p.policy.OnIsolation, "the node lives and is cut off, and no application on it answers (onIsolation.whenNotServing: Fence)")
-	case verdict.Silent, verdict.Blind, verdict.Unknown:
-		p.planSilent()
-	case verdict.Lost:
-		p.planLost()
-	default:
-		panic(fmt.Sprintf("plan: verdict %s has no plan", found.Class))
-	}
+	p.planVerdict()
 	p.refuseUnlessAsked()
+	p.followEndedPods()
 	p.letAttachmentsEnd()
 	p.markNotReady()
 	p.evictForOperator()
@@ -235,6 +226,31 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 		p.out.Next = min(p.out.Next, found.ProvableIn)
 	}
 	return p.out
+}
+
+// planVerdict takes the steps that follow from the class of the verdict.
+func (p *planner) planVerdict() {
+	if p.nothingLeftToGuard() {
+		p.out.Next = nextHealthy
+		p.closeIncident("no guarded pod or mounted volume is left on the node")
+		return
+	}
+	switch p.found.Class {
+	case verdict.Healthy, verdict.AppDown: // a failed application is no fault of its host
+		if !p.fencedBecauseStuck() {
+			p.planHealthy()
+		}
+	case verdict.KubeletDown, verdict.Hung, verdict.RuntimeDown:
+		p.planLiving(p.policy.OnNotServing, "the node lives, its kubelet or runtime does not, and no application on it serves (onKubeletFailure.whenNotServing: Fence)")
+	case verdict.Isolated:
+		p.planLiving(p.policy.OnIsolation, "the node lives and is cut off, and no application on it answers (onIsolation.whenNotServing: Fence)")
+	case verdict.Silent, verdict.Blind, verdict.Unknown:
+		p.planSilent()
+	case verdict.Lost:
+		p.planLost()
+	default:
+		panic(fmt.Sprintf("plan: verdict %s has no plan", p.found.Class))
+	}
 }
 
 type planner struct {

@@ -721,9 +721,20 @@ func (s situation) inShadow(found verdict.Result) bool {
 	return s.policy.Shadow && !gone
 }
 
-// endsHoldOfNode reports whether a plan removes a hold, other than with the incident of a Node or a machine that is gone.
-func endsHoldOfNode(p plan.Plan) bool {
-	return hasAction(p, plan.DisarmHold) && !p.Has(plan.Action{Kind: plan.Advance, Target: string(evidence.StepRetired)})
+// endsHoldOfLivingPod reports whether a plan removes the hold of a pod that has not finished, other than with the incident
+// of a Node or a machine that is gone.
+func (s situation) endsHoldOfLivingPod(p plan.Plan) bool {
+	return !p.Has(plan.Action{Kind: plan.Advance, Target: string(evidence.StepRetired)}) &&
+		slices.ContainsFunc(s.seen.Writers, func(w evidence.Writer) bool {
+			return !w.Finished && p.Has(plan.Action{Kind: plan.DisarmHold, Target: w.UID})
+		})
+}
+
+// isEmpty reports whether the host is known to have only pods that have finished, and no volume that it could still write to.
+func (s situation) isEmpty() bool {
+	mounted := func(a evidence.Attachment) bool { return a.App != "" && !a.Unmounted && !s.seen.Node.OutOfService }
+	return s.seen.Listed && !slices.ContainsFunc(s.seen.Writers, func(w evidence.Writer) bool { return !w.Finished }) &&
+		!slices.ContainsFunc(s.seen.Attachments, mounted)
 }
 
 // TestI5BudgetAndModes checks the limits that people set.
@@ -735,7 +746,7 @@ func TestI5BudgetAndModes(t *testing.T) {
 			t.Fatalf("acted in mode Shadow: %v", p.Actions)
 		}
 		if s.policy.Paused && hasAction(p, plan.SwitchOff, plan.Taint, plan.TaintOutOfService, plan.DeletePod, plan.KeepServing, plan.StopServing, plan.EvictPod) ||
-			s.policy.Paused && endsHoldOfNode(p) {
+			s.policy.Paused && s.endsHoldOfLivingPod(p) {
 			t.Fatalf("acted in mode Paused: %v", p.Actions)
 		}
 		for _, step := range p.Actions {
@@ -849,7 +860,7 @@ func lessRead(t *rapid.T, s evidence.Snapshot) evidence.Snapshot {
 }
 
 // TestI8ReturnGate checks when an incident ends: this observer has heard a healthy kubelet, or another boot has
-// replaced an old one to which nothing was done. Taints are removed only for another boot, with nothing left of the old
+// replaced an old one to which nothing was done, or nothing is left on the host. Taints are removed only for another boot, with nothing left of the old
 // one and no command under way.
 func TestI8ReturnGate(t *testing.T) {
 	checkProperty(t, func(t *rapid.T, s situation) {
@@ -867,7 +878,7 @@ func TestI8ReturnGate(t *testing.T) {
 		if hasAction(p, plan.Untaint) && (!newBoot || unsettled || (released && !heard && !failsWithPod)) {
 			t.Fatalf("untainted too early: %v", p.Actions)
 		}
-		if hasAction(p, plan.Close) && (unsettled || (!heard && !newBoot)) {
+		if hasAction(p, plan.Close) && (unsettled || (!heard && !newBoot && !s.isEmpty())) {
 			t.Fatalf("closed too early: %v", p.Actions)
 		}
 		if hasAction(p, plan.Close) && s.seen.Journal.ProofRecorded && !newBoot {
@@ -1143,7 +1154,7 @@ func TestI9OneIrreversibleActionLast(t *testing.T) {
 				t.Fatalf("%s is not last: %v", step.Kind, p.Actions)
 			}
 		}
-		if in := s.policy.LeaseLateIn(s.seen.Lease); in > 0 && len(s.seen.Writers) > 0 && p.Next > in {
+		if in := s.policy.LeaseLateIn(s.seen.Lease); in > 0 && s.seen.Guarded() && p.Next > in {
 			t.Fatalf("next look in %s, and the lease is late in %s: %s %v", p.Next, in, s.seen.Journal.Step, p)
 		}
 		if p.Next <= 0 || p.Next > 10*time.Second {
@@ -1172,7 +1183,7 @@ func TestFreshObserverWaits(t *testing.T) {
 			s.seen.Apps[i].HasAnswer, s.seen.Apps[i].HasUnexpectedAnswer, s.seen.Apps[i].FailingFor = false, false, min(young, s.seen.Apps[i].FailingFor)
 		}
 		found, p := s.decide()
-		if hasAction(p, plan.Untaint, plan.Close) || endsHoldOfNode(p) {
+		if hasAction(p, plan.Untaint) || hasAction(p, plan.Close) && !s.isEmpty() || s.endsHoldOfLivingPod(p) {
 			t.Fatalf("a new observer removes holds or taints: %v", p.Actions)
 		}
 		if hasAction(p, plan.SwitchOff) && !found.ProofRefuted && len(found.ReadsOff) == 0 {

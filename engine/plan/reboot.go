@@ -35,6 +35,12 @@ const (
 	// What ends it: One of the pods could run elsewhere, the node is back, the wait ends, or a manual confirmation or a
 	// watchdog shows that the node is down.
 	NoOtherHost = "NoOtherHost"
+	// Drained: The Node is cordoned and its guarded pods have ended, so somebody probably reboots it on purpose. A
+	// guarded volume is still attached to it.
+	//
+	// What ends it: The node is back, the wait ends, or a manual confirmation or a watchdog shows that the node is
+	// down.
+	Drained = "Drained"
 )
 
 // duringReboot refuses the first Off command to a host that gets Policy.AwaitReboot to come back by itself.
@@ -42,6 +48,7 @@ var duringReboot = []check{
 	awaitingReboot(ShutdownAnnounced, (*planner).sinceShutdown),
 	awaitingReboot(CommonOutage, (*planner).sinceOutage),
 	awaitingReboot(NoOtherHost, (*planner).sinceSilentWithoutPlace),
+	awaitingReboot(Drained, (*planner).sinceSilentAfterDrain),
 }
 
 // rebootWait returns why a host gets time to come back, and how much of that time it has had. The reason is empty if the
@@ -93,6 +100,14 @@ func (p *planner) sinceSilentWithoutPlace() (string, time.Duration) {
 	return fmt.Sprintf("a fence would move nothing, because pod %s/%s can run on no other node (%s). The node is silent", w.Namespace, w.Name, w.NoOtherHost), p.seen.SilentFor()
 }
 
+// sinceSilentAfterDrain applies to a cordoned host on which only volumes are left. A drain does not wait until they are detached.
+func (p *planner) sinceSilentAfterDrain() (string, time.Duration) {
+	writers := p.seen.Unreleased()
+	drained := p.seen.Node.Cordoned && len(writers) > 0 && writers[0].UID == ""
+	return reasonIf(drained && p.found.Class == verdict.Silent && p.found.LossStatedBy == "", "the node was drained, so it probably reboots"),
+		p.seen.SilentFor()
+}
+
 // primaryIsOff reports whether the host reads Off, and one of the writers has a role. The role can move, but the pod's
 // operator may hang in a request to it until the release resets that connection.
 func (p *planner) primaryIsOff(writers []evidence.Writer) bool {
@@ -110,7 +125,7 @@ func (p *planner) readsHostOff(device evidence.Power) bool {
 // during the wait. waited is false if there was none.
 func (p *planner) sinceRebootWait() (ago time.Duration, waited bool) {
 	for _, wait := range []rebootWait{(*planner).sinceShutdown, (*planner).sinceOutage, (*planner).sinceSilentWithoutPlace,
-		(*planner).sinceRebootCommand} {
+		(*planner).sinceSilentAfterDrain, (*planner).sinceSilentBeforeReboot, (*planner).sinceRebootCommand} {
 		if reason, had := wait(p); reason != "" && (!waited || had-p.policy.AwaitReboot < ago) {
 			ago, waited = had-p.policy.AwaitReboot, true
 		}

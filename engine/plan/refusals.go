@@ -27,8 +27,8 @@ var checkGroups = []struct {
 	what   string
 	checks *[]check
 }{
-	// **The node may come back by itself.** With `ShutdownAnnounced`, `CommonOutage` and `NoOtherHost`, the node gets
-	// time to come back: `awaitRebootSeconds` of its FencingProfile, by default ten minutes. See
+	// **The node may come back by itself.** With `ShutdownAnnounced`, `CommonOutage`, `NoOtherHost` and `Drained`, the node
+	// gets time to come back: `awaitRebootSeconds` of its FencingProfile, by default ten minutes. See
 	// docs/concepts/fencing.md#a-node-that-gets-time-to-come-back. That wait ends early in three cases:
 	//
 	//   - The node's fence device has read Off for 30 s.
@@ -51,7 +51,7 @@ var checkGroups = []struct {
 	// If two Off commands in a row have failed on one fence device, Holdfast waits for `settleSeconds` of that device's
 	// method in the FencingProfile before it tries that device again.
 	{"Fence", &beforeOff},
-	{"Fence", &afterReboot},
+	{"Fence", &aroundReboot},
 	{"Fence", &beforeOffByMethod},
 	// These checks keep a pod on its node although there is a proof. Holdfast runs them for each pod, with the settings
 	// of the pod's own app.

@@ -188,7 +188,7 @@ func describeAttached(attached []evidence.Attachment) string {
 // followRecovery waits until the volumes are detached, and then for the successors.
 func (p *planner) followRecovery() {
 	if slices.ContainsFunc(p.toMove(), p.seen.Undeletable) {
-		p.block(BlockWriteRefused, "the pods that could not be deleted start again when their node has booted. If it does not, repair it and boot it")
+		p.block(BlockWriteRefused, "the pods that could not be deleted stay until their node has booted. If it does not, repair it and boot it")
 		p.tellUndeletable()
 		p.out.Next = nextHeld
 		return

@@ -4,6 +4,8 @@
 package plan
 
 import (
+	"time"
+
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
@@ -31,6 +33,26 @@ func (p *planner) planTraffic() {
 		}
 		p.add(step)
 	}
+	p.endTrafficOfEvicted()
+}
+
+// probesKnownAfter is how long a new leader may need until its probes say whether an application serves.
+const probesKnownAfter = 30 * time.Second
+
+// endTrafficOfEvicted takes a pod out of its Services when Kubernetes would have evicted it, unless it is known to serve. The
+// admission policies refuse that eviction in mode Shadow too.
+func (p *planner) endTrafficOfEvicted() {
+	if p.kubeletEndsPods() {
+		return
+	}
+	for _, w := range p.seen.Writers {
+		evicted := w.EvictionDue || w.Expulsion.Over()
+		probed := p.seen.Journal.OpenFor >= probesKnownAfter || p.anyProbe(w, func(a evidence.App) bool { return a.Serving != evidence.ServingUnread })
+		stop := Action{Kind: StopServing, Target: w.UID, Because: "Kubernetes would have evicted the pod by now, and it is not known to serve"}
+		if evicted && probed && w.InService && !p.anyProbe(w, p.appServes) && !p.policy.Of(w.App).Paused && !p.out.Has(stop) {
+			p.add(stop)
+		}
+	}
 }
 
 // keepsEndpoint reports whether the endpoint of an application that serves is put back: either no kubelet can report
@@ -41,7 +63,7 @@ func (p *planner) keepsEndpoint(a evidence.App) bool {
 		return false
 	}
 	switch p.found.Class {
-	case verdict.KubeletDown, verdict.Blind, verdict.Isolated:
+	case verdict.KubeletDown, verdict.RuntimeDown, verdict.Blind, verdict.Isolated:
 		return a.WasReady
 	case verdict.Healthy:
 		return a.EndpointShouldBeReady
@@ -82,5 +104,5 @@ func (p *planner) leaseLate() bool { return p.policy.LeaseLate(p.seen.Lease) }
 
 func (p *planner) stopsTraffic() bool {
 	c := p.found.Class
-	return c == verdict.Silent || c == verdict.Hung || c == verdict.KubeletDown
+	return c == verdict.Silent || c == verdict.Hung || c == verdict.KubeletDown || c == verdict.RuntimeDown
 }

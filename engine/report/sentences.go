@@ -21,6 +21,8 @@ var doing = map[plan.Kind]string{
 	plan.Advance:                 "moving to step %s",
 	plan.ArmHold:                 "holding a pod",
 	plan.DisarmHold:              "ending a hold",
+	plan.HoldAttachment:          "holding a volume whose pod has ended",
+	plan.FreeAttachment:          "ending the hold of a volume",
 	plan.KeepServing:             "keeping a pod in traffic",
 	plan.StopServing:             "taking a pod out of traffic",
 	plan.CloseAttempt:            "recording the effect of Off command %s",
@@ -141,6 +143,6 @@ var stepMeanings = map[v1alpha1.IncidentStep]string{
 	v1alpha1.StepReleasing:  "pods are deleted, volumes detached",
 	v1alpha1.StepRecovering: "replacements start and recover",
 	v1alpha1.StepResolved:   "replacements serve; the node is not back yet",
-	v1alpha1.StepClosed:     "the node is back",
+	v1alpha1.StepClosed:     "the node is back, or nothing guarded is left on it",
 	v1alpha1.StepRetired:    "the Node is deleted, or its machine is gone",
 }

@@ -80,6 +80,8 @@ func (r *round) runReversible(action plan.Action) error {
 		})
 	case plan.DisarmHold:
 		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.HeldBy, p.Evictable = "", false; r.EndHold(p) })
+	case plan.HoldAttachment, plan.FreeAttachment:
+		return r.writeAttachment("update", action, func(a *evidence.Attachment) { a.Held = action.Kind == plan.HoldAttachment })
 	case plan.AllowEviction, plan.RefuseEviction:
 		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.Evictable = action.Kind == plan.AllowEviction })
 	case plan.KeepServing, plan.StopServing:
@@ -156,10 +158,14 @@ func (r *round) runIrreversible(action plan.Action) error {
 func (r *round) release(action plan.Action) error {
 	p := r.Pod(action.Target)
 	err := r.writeBeside(action, func() error {
-		if err := r.apply("delete", "Pod", p.Name, func() { r.Release(p) }); err != nil || !p.HoldFinalizer {
-			return err
+		err := r.apply("delete", "Pod", p.Name, func() { r.Release(p) })
+		if err == nil && p.HoldFinalizer {
+			err = r.apply("update", "Pod", p.Name, func() { r.EndHold(p) })
 		}
-		return r.apply("update", "Pod", p.Name, func() { r.EndHold(p) })
+		if err == nil && p.HasForeignFinalizer() && !p.HasEnded() {
+			err = r.apply("update", "Pod/status", p.Name, func() { r.Fail(p) })
+		}
+		return err
 	})
 	if err != nil {
 		return err

@@ -4,7 +4,9 @@
 package scenario
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,7 +42,7 @@ func (r *round) send(id memory.Command, action plan.Action, command func(fresh *
 
 func (r *round) switchOff(action plan.Action) error {
 	if r.TriesTaintFirst(action) {
-		if err := r.write(action.Key(), r.nodeWrite(), world.WriteTimeout, func() {}); err != nil {
+		if err := r.tryBeforeOff(action); err != nil {
 			return err
 		}
 	}
@@ -67,6 +69,28 @@ func (r *round) switchOff(action plan.Action) error {
 		}
 	})
 	return nil
+}
+
+// tryBeforeOff sends the dry runs that come before an Off command.
+func (r *round) tryBeforeOff(action plan.Action) error {
+	r.remembered().Writes.Begin(action.Key(), r.now())
+	err := r.admit(r.nodeWrite(), world.WriteTimeout)
+	if err == nil {
+		err = r.tryDeletions(r.DeletionsToTryFirst(action))
+	}
+	r.end(action.Key(), err)
+	return err
+}
+
+func (r *round) tryDeletions(writers []evidence.Writer) (refusal error) {
+	for _, w := range writers {
+		err := r.admit(world.Write{Verb: "delete", Kind: "Pod", Name: w.Name}, plan.TryDeletionsWithin)
+		if !errors.Is(err, world.ErrRefused) {
+			return nil
+		}
+		refusal = cmp.Or(refusal, fmt.Errorf("pod %s/%s could not be deleted: %w", w.Namespace, w.Name, err))
+	}
+	return refusal
 }
 
 func (r *round) permit(d *world.Device, deadline time.Duration) error {

@@ -80,7 +80,7 @@ func (r *round) gatherPods() {
 
 func (r *round) addWriter(p *world.Pod) {
 	writer := p.Writer
-	writer.NoOtherHost, writer.Labelled = "", p.Protected()
+	writer.NoOtherHost, writer.Labelled, writer.InService, writer.Removed = "", p.Protected(), p.InServices(), p.Removed && p.HasEnded()
 	writer.Held = p.HeldBy != "" && p.HeldBy == r.Journal.Name
 	writer.EvictionDue = r.hasNode() && r.EvictionDue() && p.KeptOutByTaint
 	r.Seen.Writers = append(r.Seen.Writers, writer)

@@ -89,7 +89,7 @@ func (m *direct) glance(isLive bool) (s evidence.Snapshot) {
 	}
 	if s.Node.Read, s.Node.Missing = true, h.Node.Missing; !h.Node.Missing {
 		s.Host, s.Node = remembered.Identify(m.CurrentHost()), h.Node
-		s.Node.At = m.now()
+		s.Node.At, s.Node.Cordoned = m.now(), m.Unschedulable()
 		s.Node.StatusSeen, s.Node.StatusNotBefore = m.leases.LastStatus(h.Name)
 		if m.MaintenanceEnd > 0 {
 			s.Maintenance = evidence.Maintenance{Set: true, Left: m.MaintenanceEnd - m.Now}

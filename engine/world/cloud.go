@@ -12,10 +12,8 @@ import (
 
 // What the controllers that own machines do, with and without Holdfast. test/cloud runs the real ones.
 const (
-	// orphanedAfter is how long the pod garbage collector leaves the pods of a missing Node, and forceDetachAfter how long
-	// the attach/detach controller then waits for their volumes to be unmounted.
-	orphanedAfter    = 40 * time.Second
-	forceDetachAfter = 6 * time.Minute
+	// orphanedAfter is how long the pod garbage collector leaves the pods of a missing Node.
+	orphanedAfter = 40 * time.Second
 	// terminationTime is how long a cloud needs to terminate an instance.
 	terminationTime = 20 * time.Second
 	// Karpenter and ClusterAPI are the owners of machines.
@@ -102,6 +100,11 @@ func (w *World) runCloud() {
 	}
 }
 
+// Unschedulable reports whether somebody has cordoned the Node. Cluster API does so before it drains.
+func (w *World) Unschedulable() bool {
+	return w.Host.Cordoned || w.Cloud.Owner == ClusterAPI && w.Cloud.Removes
+}
+
 func (w *World) beginRemoval() {
 	if c := &w.Cloud; c.Owner != "" && !c.Removes {
 		w.Logf("%s begins to remove the machine", c.Owner)
@@ -113,7 +116,7 @@ func (w *World) beginRemoval() {
 // skips the terminating pods of an unreachable Node, and Karpenter those that are a minute late.
 func (w *World) removeMachine() {
 	c, waits := &w.Cloud, false
-	for _, p := range w.AllPods() {
+	for _, p := range slices.Clone(w.AllPods()) {
 		if w.mayEvict(p) {
 			w.DeleteGracefully(p)
 		}
@@ -145,17 +148,16 @@ func (w *World) mayEvict(p *Pod) bool { return p.HeldBy == "" || p.Evictable }
 func (w *World) keepsNode() bool {
 	j := w.Journal
 	j.StepFor = w.Now - w.StepSince
-	return !w.Alone && (len(w.Pods) > 0 || j.AwaitsDetach() || w.Cloud.Owner == Karpenter && len(w.Attached) > 0)
+	carries := slices.ContainsFunc(w.Pods, func(p *Pod) bool { return !p.Finished || p.HeldBy != "" }) ||
+		slices.ContainsFunc(w.Attached, func(a evidence.Attachment) bool { return a.Held && !a.Ending })
+	return !w.Alone && (carries || j.AwaitsDetach() || w.Cloud.Owner == Karpenter && len(w.Attached) > 0)
 }
 
 // collectOrphans is the pod garbage collector for a missing Node.
 func (w *World) collectOrphans() {
 	for _, p := range slices.Clone(w.AllPods()) {
-		if w.Now-w.Cloud.MissingSince >= orphanedAfter && (w.Alone || p.Unguarded) && !p.Removed && w.mayDelete(p) {
-			w.deletePod(p)
-			if n := len(w.Replacements); n > 0 && w.Replacements[n-1].Pod == p {
-				w.Replacements[n-1].detachAt += forceDetachAfter
-			}
+		if w.Now-w.Cloud.MissingSince >= orphanedAfter && w.mayCollect(p) {
+			w.collect(p)
 		}
 	}
 }

@@ -36,7 +36,7 @@ var detachPhrases = []Phrase{
 func onAttachment(change func(*evidence.Attachment)) func(*World, []string) error {
 	return onPod(func(w *World, p *Pod) {
 		for i := range w.Attached {
-			if w.Attached[i].Name == "att-"+p.Name {
+			if w.Attached[i].Name == p.attachmentName() {
 				change(&w.Attached[i])
 			}
 		}
@@ -82,7 +82,7 @@ func (w *World) DeleteAttachment(a *evidence.Attachment) {
 // runAttacher detaches the volumes whose attachments were deleted as a fence, and confirms that.
 func (w *World) runAttacher() {
 	for _, p := range w.Pods { // a detach that has failed is tried again, also while the pod stays
-		if a := w.Attachment("att-" + p.Name); a != nil && a.DetachError != "" && w.Storage.detachAt == 0 && !w.StuckVolumes {
+		if a := w.Attachment(p.attachmentName()); a != nil && a.DetachError != "" && w.Storage.detachAt == 0 && !w.StuckVolumes {
 			w.removeAttachment(p)
 		}
 	}
@@ -94,8 +94,8 @@ func (w *World) runAttacher() {
 		default:
 			w.Logf("the driver confirms that %s is detached", a.Volume)
 			a.Attached, a.DriverFinalizer, a.DetachError, w.Changed = w.Storage.losesStatus, false, "", true
-			for _, p := range slices.Concat(w.Pods, w.endedPods) {
-				if a.Name == "att-"+p.Name && !w.Storage.enforcesNothing {
+			for _, p := range w.Pods {
+				if a.Name == p.attachmentName() && !w.Storage.enforcesNothing {
 					p.detached = true
 				}
 			}
@@ -111,7 +111,7 @@ func (w *World) LetAttachmentEnd(name string) {
 		return
 	}
 	for _, p := range w.Pods {
-		if name == "att-"+p.Name {
+		if name == p.attachmentName() && !p.HasEnded() {
 			a.Ending, a.Attached, a.DriverFinalizer, p.detached = false, true, true, false
 			return
 		}
@@ -121,14 +121,14 @@ func (w *World) LetAttachmentEnd(name string) {
 
 // attachAgain gives a pod that starts a new attachment, if the last one was deleted while the pod stayed on the host.
 func (w *World) attachAgain(p *Pod) {
-	if a := w.Attachment("att-" + p.Name); a != nil && a.DriverFinalizer && !a.OwnFinalizer && !w.StuckVolumes {
+	if a := w.Attachment(p.attachmentName()); a != nil && a.DriverFinalizer && !a.OwnFinalizer && !w.StuckVolumes {
 		a.Ending = false
 	}
 }
 
 // keepsAttachment reports whether Holdfast's finalizer keeps Kubernetes from attaching the pod's volume elsewhere.
 func (w *World) keepsAttachment(p *Pod) bool {
-	return slices.ContainsFunc(w.Attached, func(a evidence.Attachment) bool { return a.Name == "att-"+p.Name && a.OwnFinalizer })
+	return slices.ContainsFunc(w.Attached, func(a evidence.Attachment) bool { return a.Name == p.attachmentName() && a.OwnFinalizer })
 }
 
 // detachedByKubernetes reports whether the volume of a pod that nobody guards is really taken from the host before its
@@ -144,6 +144,6 @@ const FileShareDriver = "file.csi.example.org"
 
 // AttachedOnly reports whether only the attached host can write to each volume of a pod.
 func (w *World) AttachedOnly(p *Pod) bool {
-	a := w.Attachment("att-" + p.Name)
+	a := w.Attachment(p.attachmentName())
 	return (a == nil || a.OneHost) && !slices.ContainsFunc(p.Volumes, func(v evidence.Volume) bool { return v.Inline || v.Driver == FileShareDriver })
 }

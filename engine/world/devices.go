@@ -98,6 +98,7 @@ func (w *World) applyOff(d *Device, unnoticed bool) {
 		w.Logf("the node's power goes off by command")
 		w.losePower()
 		w.Host.SwitchedOff, w.Host.OffUnnoticed = true, unnoticed
+		w.Host.Interruptions++
 	}
 }
 

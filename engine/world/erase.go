@@ -33,7 +33,9 @@ func (w *World) checkErasure(d *Device) {
 	if d.Erases == "" || !w.Host.Powered || w.Journal.ProofRecorded {
 		return
 	}
-	w.never(!slices.ContainsFunc(w.Pods, func(p *Pod) bool { return p.NoOtherHost == "" }), "the local disks are erased, and no pod can move")
+	moves := slices.ContainsFunc(w.Pods, func(p *Pod) bool { return p.NoOtherHost == "" }) ||
+		slices.ContainsFunc(w.Replacements, func(r *Replacement) bool { return r.NoOtherHost == "" })
+	w.never(!moves, "the local disks are erased, and no pod can move")
 	w.never(w.Policy.KeepLocalVolumes && w.LocalVolume() != "", "a local volume is erased although eraseLocalVolumes is Deny")
 }
 
@@ -54,6 +56,7 @@ func (w *World) CommandReboot(d *Device, permit func() error) memory.Answer {
 		w.Schedule(resetAfter, func() {
 			if w.Host.Powered && w.Host.Boot == boot {
 				w.Logf("the node is reset by command")
+				w.Host.Interruptions++
 				w.Reboot()
 			}
 		})

@@ -47,6 +47,8 @@ type Host struct {
 	NoNetworkPlugin bool
 	// commandedUntil is when the session of the last Off command ends.
 	commandedUntil time.Duration
+	// Interruptions counts the commands of Holdfast that have cut the host's power or reset it.
+	Interruptions int
 	// BootTime is how long the host needs until its kubelet reports.
 	BootTime time.Duration
 	// SwitchedOff is true while the host is off because of Holdfast's command.

@@ -4,14 +4,13 @@
 package world
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// What Kubernetes does by itself, with and without Holdfast. TestModelMatchesLab compares it with the lab's baselines.
+// What Kubernetes does by itself, with and without Holdfast. test/laws compares it with what the lab has recorded.
 const (
 	// EvictAfter is how long a pod tolerates a Node that is not Ready, by default.
 	EvictAfter = 5 * time.Minute
@@ -27,30 +26,17 @@ const (
 	successorTime = 3 * time.Second
 )
 
-// Replacement is a pod that has left the host, and whose successor has no host yet.
-type Replacement struct {
-	*Pod
-	// detachAt is when the driver can have detached its volume.
-	detachAt time.Duration
-	detached bool
-}
-
 // runKubernetes lets the controllers of Kubernetes and the host's kubelet work.
 func (w *World) runKubernetes() {
 	w.watchNode()
 	for _, p := range slices.Clone(w.AllPods()) {
 		w.evictByTaint(p)
 		w.runPod(p)
+		w.runController(p)
 	}
 	w.collectPods()
 	w.moveWebhook()
 	w.runAttacher()
-	if w.Host.Node.OutOfService || w.KubeletReports() && !w.Host.ShuttingDown && !w.Host.NoStorage {
-		for _, p := range w.endedPods {
-			w.failOver(p)
-		}
-		w.endedPods = nil
-	}
 	w.Replacements = slices.DeleteFunc(w.Replacements, w.replace)
 }
 
@@ -76,17 +62,21 @@ func (w *World) MarkNotReady(reason string) {
 }
 
 // evictByTaint is the taint eviction controller. Holdfast's admission policies refuse it for a guarded pod that is not
-// evictable.
+// evictable, unless it has ended and is not held.
 func (w *World) evictByTaint(p *Pod) {
 	n := w.Host.Node
-	if p.KeptOutByTaint && w.mayDelete(p) && (w.Alone || !p.Protected() || p.Evictable) &&
-		(n.FencedTaint || n.OutOfService || w.EvictionDue() || w.Host.TaintedAt > 0 && w.Now-w.Host.TaintedAt >= p.ToleratesFor) {
+	admitted := w.Alone || !p.Protected() || p.Evictable && !p.HasEnded() || p.HasEnded() && p.HeldBy == ""
+	due := n.FencedTaint || n.OutOfService || w.EvictionDue() || w.Host.TaintedAt > 0 && w.Now-w.Host.TaintedAt >= p.ToleratesFor
+	if p.KeptOutByTaint && due && admitted && w.mayDelete(p) {
 		w.DeleteGracefully(p)
 	}
 }
 
-// DeleteGracefully makes a pod terminating.
+// DeleteGracefully makes a pod terminating. The API server gives no grace period to one that has ended.
 func (w *World) DeleteGracefully(p *Pod) {
+	if !p.Terminating && p.HasEnded() {
+		w.deletePod(p)
+	}
 	if !p.Terminating {
 		p.Terminating, p.DeletedAt = true, w.Now
 		p.setReady(false)
@@ -101,31 +91,6 @@ func (w *World) DeleteGracefully(p *Pod) {
 	}
 }
 
-// runPod is the kubelet: it ends a terminating pod, and starts the others after a boot unless the fenced taint prevents
-// that. A process that waits for lost storage cannot be ended.
-func (w *World) runPod(p *Pod) {
-	h := &w.Host
-	if !h.Kubelet {
-		p.endingSince = 0 // the next kubelet begins the grace period anew
-	}
-	switch {
-	case !w.KubeletReports() || h.RuntimeDown || h.ShuttingDown || p.Finished || p.Forced:
-	case p.Terminating:
-		p.Serves, p.endingSince = false, cmp.Or(p.endingSince, w.Now)
-		if ended := w.Now-p.endingSince >= min(cmp.Or(p.endsIn, endTime), p.Grace()); ended && !h.NoStorage || p.Boot != h.Boot {
-			p.Boot = ""
-			w.deletePod(p)
-		}
-	case p.Boot == h.Boot || h.Node.FencedTaint && p.KeptOutByTaint:
-	case p.startsAt == 0:
-		w.attach(p)
-		p.startsAt = w.Now + StartTime
-	case w.Now >= p.startsAt:
-		p.Serves, p.Boot, p.startsAt = true, h.Boot, 0
-		w.attachAgain(p)
-	}
-}
-
 // collectPods is the pod garbage collector: it removes the terminating pods of a Node that is out of service and not
 // Ready.
 func (w *World) collectPods() {
@@ -135,11 +100,34 @@ func (w *World) collectPods() {
 	}
 	c.collectedAt = w.Now
 	for _, p := range slices.Clone(w.AllPods()) {
-		if n.OutOfService && n.Ready != evidence.ReadyTrue && p.Terminating && !p.Forced && w.mayDelete(p) && (w.Alone || !p.Protected()) {
-			w.never(!w.Alone && !p.Unguarded && n.OwnOutOfService() && !w.SettingsOf(p.App).Moves(),
+		if n.OutOfService && n.Ready != evidence.ReadyTrue && p.Terminating && w.mayCollect(p) {
+			w.never(!w.Alone && !p.Unguarded && !p.HasEnded() && n.OwnOutOfService() && !w.SettingsOf(p.App).Moves(),
 				"Kubernetes removes pod "+p.Name+", whose app does not want to move")
-			w.deletePod(p)
+			w.collect(p)
 		}
+	}
+}
+
+// mayCollect reports whether the pod garbage collector has anything left to do for a pod, and the API server lets it.
+func (w *World) mayCollect(p *Pod) bool {
+	admitted := w.Alone || !p.Protected() || p.HasEnded() && p.HeldBy == ""
+	return admitted && (!p.Forced || !p.HasEnded()) && w.mayDelete(p)
+}
+
+// collect gives a pod the phase Failed, and deletes it.
+func (w *World) collect(p *Pod) {
+	p.Failed = !p.Finished
+	w.deletePod(p)
+	w.failOver(p)
+}
+
+// Fail is the manager's patch that gives a pod the phase Failed.
+func (w *World) Fail(p *Pod) {
+	if !p.HasEnded() {
+		w.never(!p.Forced, "pod "+p.Name+" gets the phase Failed before it is released")
+		p.Failed = true
+		p.setReady(false)
+		w.failOver(p)
 	}
 }
 
@@ -151,11 +139,13 @@ func (w *World) deletePod(p *Pod) {
 }
 
 func (w *World) removePod(p *Pod) {
-	if p.Removed = !p.HoldFinalizer; p.Finalizer || p.HoldFinalizer {
+	if p.Removed = !p.HoldFinalizer; p.HasForeignFinalizer() || p.HoldFinalizer {
 		return
 	}
-	w.Pods = slices.DeleteFunc(w.Pods, func(x *Pod) bool { return x == p })
-	w.Unguarded = slices.DeleteFunc(w.Unguarded, func(x *Pod) bool { return x == p })
+	if !w.exists(p) {
+		return
+	}
+	w.forget(p)
 	if !p.Unguarded && w.Journal.Open() {
 		for _, ip := range p.Addresses {
 			w.Addresses = append(w.Addresses, &Address{IP: ip, User: p.User, pod: p.Name, releasedAt: w.Now})
@@ -164,60 +154,10 @@ func (w *World) removePod(p *Pod) {
 	w.failOver(p)
 }
 
-// failOver has the volume of a pod that is gone detached, and a successor started.
-func (w *World) failOver(p *Pod) {
-	w.Replacements = append(w.Replacements, &Replacement{Pod: p, detachAt: w.Now + DetachTime})
-}
-
-// replace is the attach/detach controller, the workload's controller and the scheduler. It reports whether the successor
-// has got a host.
-func (w *World) replace(r *Replacement) bool {
-	if !r.detached && (w.StuckVolumes || w.Now < r.detachAt || w.keepsAttachment(r.Pod)) {
-		return false
-	}
-	if !r.detached {
-		r.detached = true
-		w.removeAttachment(r.Pod)
-	}
-	n := w.Host.Node
-	switch {
-	case w.Cluster.down:
-		return false
-	case !w.NoSuccessors && r.NoOtherHost == "":
-		w.startElsewhere(r.Pod)
-	case w.KubeletReports() && n.Ready == evidence.ReadyTrue && !n.FencedTaint && !n.OutOfService && !n.Missing && !w.Host.Cordoned &&
-		w.Host.TaintedAt == 0 && !w.Cloud.Removes:
-		w.Logf("%s starts on this node again", r.Name)
-		next := *r.Pod
-		next.Evictable, next.detached, next.Forced, next.endingSince = false, false, false, 0
-		next.UID, next.Boot, next.Serves, next.HeldBy, next.Terminating, next.Removed = r.UID+"+", "", false, "", false, false
-		next.setReady(false)
-		w.placePod(&next)
-	default:
-		return false
-	}
-	return true
-}
-
-func (w *World) startElsewhere(p *Pod) {
-	w.Logf("%s starts on another node", p.Name)
-	w.Successors = append(w.Successors, evidence.Successor{App: p.App, Pod: p.Name, Host: "another"})
-	n := len(w.Successors) - 1
-	w.Schedule(successorTime, func() {
-		w.Logf("%s serves on another node", p.Name)
-		w.Successors[n].Serving = evidence.ServingYes
-	})
-}
-
-// removeAttachment detaches the pod's volume from the host.
-func (w *World) removeAttachment(p *Pod) {
-	w.Attached = slices.DeleteFunc(w.Attached, func(a evidence.Attachment) bool { return a.Name == "att-"+p.Name })
-}
-
 // SuccessorObstacle returns what the API says about a guarded pod that the scheduler cannot place.
 func (w *World) SuccessorObstacle() string {
 	for _, r := range w.Replacements {
-		if r.detached && !r.Unguarded {
+		if r.volumeFree && !r.Unguarded && !w.awaitsOldPod(r) {
 			return "the scheduler finds no node for pod " + r.Name
 		}
 	}
@@ -226,17 +166,29 @@ func (w *World) SuccessorObstacle() string {
 
 // Serves reports the truth: clients of the app's Service get answers, from this host or from another.
 func (w *World) Serves(app string) bool {
-	h := &w.Host
-	if h.Powered && h.Kernel && h.Userspace && h.Reachable && !h.NoStorage && len(w.cutBy) == 0 {
-		for _, p := range w.AllPods() {
-			if p.App == app && p.Serves && p.Ready && !p.detached && p.Boot == h.Boot {
-				return true
-			}
-		}
+	here := slices.ContainsFunc(w.AllPods(), func(p *Pod) bool { return p.App == app && p.Ready && w.answers(p) && !p.detached })
+	if here && w.Host.Reachable && !w.Host.NoStorage && len(w.cutBy) == 0 {
+		return true
 	}
 	return !w.Cluster.down && slices.ContainsFunc(w.Successors, func(s evidence.Successor) bool {
 		return s.App == app && s.Serving == evidence.ServingYes
 	})
+}
+
+// Endpoint reports the truth: whether the app's Service sends clients to a pod on the host, and whether that pod is dead.
+func (w *World) Endpoint(app string) (ready, dead bool) {
+	for _, p := range w.AllPods() {
+		if p.App == app && p.InServices() {
+			return true, !w.answers(p)
+		}
+	}
+	return false, false
+}
+
+// answers reports whether a client that reaches the host gets an answer from the pod's application.
+func (w *World) answers(p *Pod) bool {
+	h := &w.Host
+	return h.Powered && h.Kernel && h.Userspace && p.Serves && p.Boot == h.Boot
 }
 
 // EvictionDue reports whether the Node has not been Ready for as long as pods tolerate that.
@@ -245,4 +197,14 @@ func (w *World) EvictionDue() bool { return w.Now-w.Cluster.TolerantSince >= Evi
 // mayDelete reports whether the cluster's own policies let a controller delete the pod.
 func (w *World) mayDelete(p *Pod) bool {
 	return !w.Fails("delete", "Pod", p.Name)
+}
+
+// drain cordons the Node, and evicts the pods that may be evicted now. It does not wait for them.
+func (w *World) drain() {
+	w.Host.Cordoned = true
+	for _, p := range slices.Clone(w.AllPods()) {
+		if w.mayEvict(p) {
+			w.DeleteGracefully(p)
+		}
+	}
 }

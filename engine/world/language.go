@@ -59,6 +59,7 @@ var phrases = append([]Phrase{
 	{"machine is destroyed", noArgs((*World).destroy)},
 	{"host shuts down in order", noArgs(func(w *World) { w.shutDown(false) })},
 	{"host shuts down in order, and its kubelet does not say so", noArgs(func(w *World) { w.shutDown(true) })},
+	{"host shuts down in order, and its kubelet ends the pods", noArgs(func(w *World) { w.shutDown(false); w.endPodsForShutdown() })},
 	{"shutdown is called off", noArgs(func(w *World) { w.Host.ShuttingDown = false; w.announceShutdown(false); w.postStatus() })},
 	{"host boots as <boot>", func(w *World, a []string) error { w.bootAs(a[0]); return nil }},
 	{"host reboots", noArgs((*World).Reboot)},
@@ -73,6 +74,12 @@ var phrases = append([]Phrase{
 	{"host thaws", noArgs(func(w *World) { w.Host.Kernel, w.Host.Userspace = w.Host.Powered, w.Host.Powered })},
 	{"userspace freezes", noArgs(func(w *World) { w.Host.Userspace = false })},
 	{"kubelet dies", noArgs(func(w *World) { w.Host.Kubelet = false })},
+	{"kubelet dies with its runtime", noArgs(func(w *World) { w.Host.Kubelet, w.Host.RuntimeDown = false, true })},
+	{"kubelet dies with its containers", noArgs(func(w *World) { w.Host.Kubelet = false; w.killContainers() })},
+	{"kubelet returns with its runtime", noArgs(func(w *World) {
+		w.Host.Kubelet, w.Host.RuntimeDown = w.Host.Powered, false
+		w.postStatus()
+	})},
 	{"kubelet returns", noArgs(func(w *World) { w.Host.Kubelet, w.Host.apiConnectionHangs = w.Host.Powered, false; w.postStatus() })},
 	{"kubelet's connection hangs", noArgs(func(w *World) { w.Host.apiConnectionHangs = true })},
 	{"kubelet's connection goes on", noArgs(func(w *World) { w.Host.apiConnectionHangs = false; w.postStatus() })},
@@ -115,6 +122,7 @@ var phrases = append([]Phrase{
 	{"Node loses that taint", noArgs(func(w *World) { w.Host.TaintedAt = 0 })},
 	{"network plugin fails", noArgs(func(w *World) { w.Host.NoNetworkPlugin = true; w.postStatus() })},
 	{"Node is cordoned", noArgs(func(w *World) { w.Host.Cordoned = true })},
+	{"Node is drained", noArgs((*World).drain)},
 	{"Node is uncordoned", noArgs(func(w *World) { w.Host.Cordoned = false })},
 	{"Node is created anew", noArgs(func(w *World) { w.Host.Node.UID = "node-uid-2" })},
 	{"Node is created by hand", noArgs(func(w *World) { w.Host.Node, w.Host.FencedBy = evidence.Node{Read: true, UID: "node-uid-3"}, "" })},
@@ -122,8 +130,12 @@ var phrases = append([]Phrase{
 	{"lease is deleted", noArgs(func(w *World) { w.Host.LeaseDeleted = true })},
 
 	// The pods.
+	{"app <pod> belongs to a Deployment", onPod(func(_ *World, p *Pod) { p.Controller = Deployment })},
+	{"job <name> uses the volume of <pod>", func(w *World, a []string) error {
+		return onPod(func(w *World, p *Pod) { w.addJob(a[0], p) })(w, a[1:])
+	}},
 	{"app <pod> stops serving", onPod(func(_ *World, p *Pod) { p.Serves = false })},
-	{"app <pod> serves", onPod(func(_ *World, p *Pod) { p.Serves = true })},
+	{"app <pod> serves", onPod(func(w *World, p *Pod) { p.Serves = !p.Finished && p.Boot == w.Host.Boot })},
 	{"app <pod> can run on no other host", onPod(func(_ *World, p *Pod) { p.NoOtherHost = "its volume is local" })},
 	{"app <pod> is run by an operator", onPod(func(_ *World, p *Pod) { p.OfOperator = true })}, // it fails over once the pod terminates
 	{"app <pod> is the primary", onPod(func(_ *World, p *Pod) { p.Role, p.RoleTakenBy = "role=primary", "" })},
@@ -156,7 +168,8 @@ var phrases = append([]Phrase{
 		}
 	})},
 	{"app <pod> follows another and is not Ready", onPod(func(_ *World, p *Pod) { p.isFollower = true })},
-	{"app <pod> finishes", onPod(func(w *World, p *Pod) { p.Serves, p.Finished = false, true; w.removeAttachment(p) })},
+	{"app <pod> finishes", onPod(func(w *World, p *Pod) { w.removeAttachment(p); w.finish(p) })},
+	{"app <pod> finishes and its volume stays mounted", onPod((*World).finish)},
 	{"app <pod> ends and its volume stays attached", onPod(func(w *World, p *Pod) { w.endPodKeepVolume(p) })},
 	{"app <pod> appears", func(w *World, a []string) error {
 		w.AddPod(a[0], "csi.example.org")

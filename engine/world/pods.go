@@ -13,9 +13,29 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
+// Controller is the kind of controller that owns a pod.
+type Controller uint8
+
+const (
+	// StatefulSet deletes a pod that has finished, and replaces a pod once its object is gone.
+	StatefulSet Controller = iota
+	// Deployment replaces a pod as soon as it is terminating or has finished.
+	Deployment
+	// Job has a podFailurePolicy, and so keeps its finalizer on a pod until the phase is Failed or Succeeded. Its pod uses the
+	// volume of an app, serves nobody, and is not followed further.
+	Job
+)
+
 // Pod is the true state of a pod on the host.
 type Pod struct {
 	evidence.Writer
+	Controller Controller
+	// Failed: somebody else than its kubelet has given it the phase Failed.
+	Failed bool
+	// rejected: the kubelet has refused it for a taint, and is about to report that. replaced: it has a Replacement.
+	rejected, replaced bool
+	// jobDone: the Job controller has removed its finalizer.
+	jobDone bool
 	// Boot is the boot in which the pod last started. Holdfast cannot observe it.
 	Boot           string
 	Serves, Probed bool
@@ -51,6 +71,17 @@ type Pod struct {
 	startsAt, DeletedAt time.Duration
 }
 
+// HasEnded reports whether the pod's phase is Failed or Succeeded, whoever says so.
+func (p *Pod) HasEnded() bool { return p.Finished || p.Failed }
+
+// OnShare reports whether the pod's first volume needs no attachment.
+func (p *Pod) OnShare() bool { return p.Volumes[0].Driver == FileShareDriver }
+
+// attachmentName returns the name of the attachment of the pod's first volume.
+func (p *Pod) attachmentName() string {
+	return "att-" + strings.TrimPrefix(p.Volumes[0].Claim, "data-")
+}
+
 // setReady reports the pod's readiness as its kubelet does.
 func (p *Pod) setReady(ready bool) { p.ContainersReady, p.Ready, p.Stopped = ready, ready, false }
 
@@ -79,6 +110,17 @@ func (w *World) AddPod(name string, drivers ...string) {
 			Addresses: []string{fmt.Sprintf("10.1.0.%d", len(w.Workloads)+1)}}})
 }
 
+// addJob starts the pod of a Job on the volume of another pod.
+func (w *World) addJob(name string, beside *Pod) {
+	if w.Pod("uid-"+name) != nil || w.Journal.Open() || !w.answers(beside) { // it would wait at the gate
+		return
+	}
+	w.Pods = append(w.Pods, &Pod{Controller: Job, Boot: w.Host.Boot, Writer: evidence.Writer{
+		App: beside.App, Namespace: beside.Namespace, Name: name, UID: "uid-" + name, Volumes: beside.Volumes, Running: true, KeptOutByTaint: true,
+		Addresses: []string{fmt.Sprintf("10.1.1.%d", len(w.Pods)+1)}}})
+	w.sortPods()
+}
+
 // AppOf returns the name of a simulated pod's app. Each pod has an app of its own.
 func AppOf(pod string) string { return "shop/" + pod }
 
@@ -93,17 +135,21 @@ func (w *World) placePod(p *Pod) {
 		return
 	}
 	w.Pods = append(w.Pods, p)
-	// An API server lists objects by name.
-	slices.SortStableFunc(w.Pods, func(a, b *Pod) int { return strings.Compare(a.Name, b.Name) })
+	w.sortPods()
 	w.attach(p)
+}
+
+// sortPods orders the guarded pods by name, as an API server lists them.
+func (w *World) sortPods() {
+	slices.SortStableFunc(w.Pods, func(a, b *Pod) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // attach attaches the first volume of a guarded pod to the host, unless it is.
 func (w *World) attach(p *Pod) {
-	if p.Unguarded || w.Attachment("att-"+p.Name) != nil {
+	if p.Unguarded || p.OnShare() || p.Controller == Job || w.Attachment(p.attachmentName()) != nil {
 		return
 	}
-	w.Attached = append(w.Attached, evidence.Attachment{Name: "att-" + p.Name, Volume: "vol-" + p.Name,
+	w.Attached = append(w.Attached, evidence.Attachment{Name: p.attachmentName(), Volume: "vol-" + p.Name,
 		Driver: p.Volumes[0].Driver, Handle: p.Volumes[0].Handle,
 		App: p.App, Attached: true, OneHost: true, DriverFinalizer: true})
 	slices.SortStableFunc(w.Attached, func(a, b evidence.Attachment) int { return strings.Compare(a.Name, b.Name) })
@@ -156,8 +202,8 @@ func (w *World) checkCannotWrite(p *Pod, what string) {
 
 // endPodKeepVolume removes a pod that has ended, as its kubelet reports. Its volume stays attached.
 func (w *World) endPodKeepVolume(p *Pod) {
-	w.Pods = slices.DeleteFunc(w.Pods, func(x *Pod) bool { return x == p })
-	w.endedPods = append(w.endedPods, p)
+	w.finish(p)
+	w.forget(p)
 }
 
 // Grace returns the pod's grace period.
@@ -165,3 +211,9 @@ func (p *Pod) Grace() time.Duration { return cmp.Or(p.gracePeriod, defaultGrace)
 
 // Protected reports whether Holdfast's admission policies find the pod, which they do by its labels.
 func (p *Pod) Protected() bool { return !p.Unguarded && (!p.Unlabelled || p.HeldBy != "") }
+
+// InServices reports whether the pod's endpoint is ready.
+func (p *Pod) InServices() bool { return p.Ready && !p.Terminating }
+
+// HasForeignFinalizer reports whether the pod has the finalizer of another controller than Holdfast.
+func (p *Pod) HasForeignFinalizer() bool { return p.Finalizer || p.Controller == Job && !p.jobDone }

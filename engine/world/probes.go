@@ -33,7 +33,11 @@ type probes struct {
 func (w *World) Probe() {
 	w.probePort()
 	for _, p := range w.Pods {
-		w.probeApp(p)
+		if p.Controller == Job || p.HasEnded() {
+			delete(w.probes.apps, p.UID)
+		} else {
+			w.probeApp(p)
+		}
 	}
 	for _, x := range w.Peers {
 		w.askPeer(x)

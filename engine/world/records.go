@@ -60,6 +60,11 @@ func (w *World) readJournal(h *v1alpha1.HostIncident) {
 	if w.Journal.Step != before.Step {
 		w.StepSince = w.Now
 	}
+	if w.Journal.ProofRecorded && !before.ProofRecorded {
+		for _, a := range w.Addresses { // of pods that have ended before
+			a.releasedAt = w.Now
+		}
+	}
 	back := w.Journal.PowerBack
 	w.hadPowerBack = back.SeenOn || w.hadPowerBack && back.State == evidence.PowerBackIntended
 	w.checkRestorePoints(h)

@@ -57,15 +57,16 @@ type World struct {
 	Cluster Cluster
 	Cloud   Cloud
 	Drill   Drill
-	// Pods are the guarded pods on the host, and Unguarded the others that have a volume. endedPods have ended and left their
-	// volumes attached.
-	Pods, Unguarded, endedPods []*Pod
+	// Pods are the guarded pods on the host, and Unguarded the others that have a volume.
+	Pods, Unguarded []*Pod
 	// Workloads has the latest pod on the host of every app that has had one.
 	Workloads []*Pod
-	// Replacements are the pods that have left the host, until their successors have a host.
+	// Replacements are the pods that have ended or left the host, until their successors have a host.
 	Replacements []*Replacement
 	Successors   []evidence.Successor
 	NoSuccessors bool
+	// MovedOnTimeout is true once Kubernetes has given a volume to another pod only because the kubelet did not report in time.
+	MovedOnTimeout bool
 	// Addresses are those of the pods that the incident has released.
 	Addresses []*Address
 
@@ -193,12 +194,13 @@ func (w *World) Pass(d time.Duration) {
 		h.LastRenewal = w.Now
 		h.renewals++
 		h.Renewed = w.Now
-		if h.Node.Ready == evidence.ReadyUnknown {
+		if h.Node.Ready == evidence.ReadyUnknown || h.Node.RuntimeDown != h.RuntimeDown {
 			w.postStatus()
 		}
 		for _, p := range w.AllPods() {
-			if !returns { // a kubelet that returns reports its pods with its next renewal
-				p.setReady(p.Serves && !h.RuntimeDown && !p.isFollower && !p.Terminating)
+			// A kubelet that returns reports its pods with its next renewal. One without a runtime reports nothing about them.
+			if !returns && !h.RuntimeDown {
+				p.setReady(p.Serves && !p.isFollower && !p.Terminating)
 			}
 		}
 	}

@@ -23,6 +23,11 @@ const (
 	// giveUpAfter is how long after the last fault an incident must have ended or be blocked.
 	giveUpAfter = 30 * time.Minute
 	maxRemedies = 12
+	// probesTake is how long probes may need to see that an application has failed, in the steps of the simulation.
+	probesTake = 15 * time.Second
+	// maxInterruptions is how often Holdfast may cut a host's power or reset it after the last fault: once for the boot that
+	// has failed, and once for a boot that had begun by then.
+	maxInterruptions = 2
 )
 
 // comparison plays one sequence twice, side by side: with Holdfast, and with Kubernetes alone.
@@ -42,6 +47,8 @@ type comparison struct {
 	worseSince          map[string]time.Duration
 	quietStall          time.Duration
 	blockedSince        time.Duration
+	// interruptedBefore is how often Holdfast had interrupted the host at the last fault or remedy.
+	interruptedBefore int
 
 	// broken is the first violation. excused has the exceptions without which there would have been one, and blocked the
 	// reasons for which a person had to help.
@@ -67,6 +74,8 @@ func compare(s sequence, choice int, start scenario.Start) *comparison {
 			c.look()
 			c.checkApps()
 			c.checkPower()
+			c.checkEndpoints()
+			c.checkCommands()
 			if c.isOver() && !c.help() {
 				break
 			}
@@ -97,7 +106,7 @@ func (c *comparison) executeDue() {
 				c.apps = append(c.apps, p.App)
 			}
 		}
-		c.todo, c.lastEvent, c.lastNews = c.todo[1:], c.with.Now, c.with.Now
+		c.todo, c.lastEvent, c.lastNews, c.interruptedBefore = c.todo[1:], c.with.Now, c.with.Now, c.with.Host.Interruptions
 	}
 }
 
@@ -195,7 +204,7 @@ func SecondLaw(start scenario.Start, seed, number uint64) (told string, trace *s
 }
 
 // lastsTooLong reports whether a bad state has lasted for longer than the limit without an exception that explains it.
-func (c *comparison) lastsTooLong(what string, bad bool, limit time.Duration) bool {
+func (c *comparison) lastsTooLong(what string, bad bool, limit time.Duration, exceptions []exception) bool {
 	now := c.with.Now
 	if !bad {
 		delete(c.worseSince, what)
@@ -221,7 +230,7 @@ func (c *comparison) checkApps() {
 	comparable := len(c.helped) == 0 && len(c.alone.Violations) == 0 && c.with.Drill.Requests == 0
 	for _, app := range c.apps {
 		if c.lastsTooLong(app, comparable && c.with.hasDefaultSettings(app) && c.alone.Serves(app) && !c.with.Serves(app),
-			c.with.Host.BootTime+allowance) {
+			c.with.Host.BootTime+allowance, exceptions) {
 			c.breaks("%s serves with Kubernetes alone, and not with Holdfast", app)
 		}
 	}
@@ -232,8 +241,28 @@ func (c *comparison) checkPower() {
 	w := c.with
 	asked := w.Policy.StayOff || w.Policy.Paused || w.Policy.Shadow || w.Policy.OnLoss != world.DefaultPolicy.OnLoss ||
 		w.MaintenanceEnd > w.Now || w.Cloud.Removes || w.Cloud.MissingSince > 0
-	if c.lastsTooLong("power", w.Host.SwitchedOff && !asked && w.Journal.PowerBack.EarlierFence == "", allowance) {
+	if c.lastsTooLong("power", w.Host.SwitchedOff && !asked && w.Journal.PowerBack.EarlierFence == "", allowance, exceptions) {
 		c.breaks("the host stays off")
+	}
+}
+
+// checkEndpoints is the fourth clause: a dead endpoint goes no later than with Kubernetes alone.
+func (c *comparison) checkEndpoints() {
+	for _, app := range c.apps {
+		_, dead := c.with.Endpoint(app)
+		keptAlone, _ := c.alone.Endpoint(app)
+		comparable := len(c.helped) == 0 && c.with.Host.Boot == c.alone.Host.Boot // otherwise a fence has changed what fails
+		worse := comparable && !c.with.SettingsOf(app).Paused && dead && !keptAlone
+		if c.lastsTooLong("endpoint of "+app, worse, probesTake, endpointExceptions) {
+			c.breaks("%s has a dead endpoint with Holdfast, and not with Kubernetes alone", app)
+		}
+	}
+}
+
+// checkCommands is the fifth clause: one fault never leads to an endless series of commands.
+func (c *comparison) checkCommands() {
+	if n := c.with.Host.Interruptions - c.interruptedBefore; n > maxInterruptions {
+		c.breaks("the host was switched off or reset %d times since the last fault", n)
 	}
 }
 
@@ -302,6 +331,7 @@ func (c *comparison) help() bool {
 	}
 	r := offered[(c.choice+len(c.helped))%len(offered)]
 	r.play(w)
+	c.interruptedBefore = w.Host.Interruptions
 	c.helped, c.lastEvent, c.lastNews, c.blockedSince = append(c.helped, played(r)), w.Now, w.Now, 0
 	return true
 }

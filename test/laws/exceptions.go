@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/drill"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
@@ -21,12 +22,24 @@ type exception struct {
 }
 
 var exceptions = []exception{
+	{"LivingNodeHeld", func(w, alone *run) bool {
+		return alone.MovedOnTimeout && w.Host.Powered && w.Host.Kernel && w.Journal.Step == evidence.StepHolding
+	}},
+	{"RebootAwaited", func(w, alone *run) bool {
+		waits := []string{plan.ShutdownAnnounced, plan.CommonOutage, plan.Drained, plan.MayBeBooting, plan.Rebooting}
+		return alone.MovedOnTimeout && slices.ContainsFunc(w.Last.Plan.Refusals, func(r plan.Refusal) bool { return slices.Contains(waits, r.By) })
+	}},
+	{"LossNotProven", func(w, alone *run) bool {
+		return alone.MovedOnTimeout && !w.Journal.ProofRecorded && w.Last.Plan.Blocked != ""
+	}},
 	{"NotEvicted", func(w, alone *run) bool {
 		h := w.Host
 		return slices.ContainsFunc(w.Pods, func(p *world.Pod) bool {
 			moved := slices.ContainsFunc(alone.Successors, func(s evidence.Successor) bool { return s.App == p.App }) ||
 				slices.ContainsFunc(alone.Pods, func(now *world.Pod) bool { return now.App == p.App && now.UID != p.UID })
-			return moved && !h.SwitchedOff && !w.losesMachine() && (!w.KubeletReports() || h.RuntimeDown || !h.Reachable || h.NoStorage || !p.Serves)
+			cameBack := !alone.MovedOnTimeout || w.KubeletReports()
+			broken := !w.KubeletReports() || h.RuntimeDown || !h.Reachable || h.NoStorage || !p.Serves
+			return moved && cameBack && broken && !p.Finished && !h.SwitchedOff && !w.losesMachine()
 		})
 	}},
 	{"ProviderNotBelieved", func(w, _ *run) bool {
@@ -79,7 +92,9 @@ var exceptions = []exception{
 			(w.Fails("update", "Node", w.Host.Name) || w.Fails("create", "HostIncident", "") || w.Fails("update", "HostIncident/status", ""))
 	}},
 	{"DeletionRefused", func(w, _ *run) bool {
-		return w.fenceHasBegun() && w.Cloud.Removes && slices.ContainsFunc(w.Pods, func(p *world.Pod) bool { return w.Fails("delete", "Pod", p.Name) })
+		return slices.ContainsFunc(w.Pods, func(p *world.Pod) bool {
+			return w.Fails("delete", "Pod", p.Name) && (w.fenceHasBegun() && w.Cloud.Removes || p.Finished)
+		})
 	}},
 	{"RefusedAfterHold", func(w, _ *run) bool {
 		return slices.ContainsFunc(w.Pods, func(p *world.Pod) bool {
@@ -116,4 +131,17 @@ func (w *run) hasExecuted(texts ...string) bool {
 func works(d *world.Device) bool {
 	return d.OnCommand == nil && d.Identity == evidence.IdentityMatches && d.OnRead(evidence.PowerOn) == evidence.PowerOn &&
 		d.OnRead(evidence.PowerOff) == evidence.PowerOff
+}
+
+// endpointExceptions are the states in which a dead endpoint stays for longer than with Kubernetes alone.
+var endpointExceptions = []exception{
+	{"ReadinessNotWritten", func(w, _ *run) bool {
+		h := w.Host
+		return w.Cluster.APISilent || h.ListsUnread || slices.ContainsFunc(w.Pods, func(p *world.Pod) bool { return w.Fails("update", "Pod/status", p.Name) })
+	}},
+	{"ProbesCannotTell", func(w, _ *run) bool {
+		unnoticed := !w.Host.Kubelet || w.Leader.Number > 1 // the manager has not seen the kubelet's port fall mute
+		frozen := w.Host.Kernel && !w.Host.Userspace && unnoticed
+		return slices.ContainsFunc(w.Pods, func(p *world.Pod) bool { return p.TCPOnly && frozen || p.ProbesBlocked && w.hasExecuted("is drained") })
+	}},
 }

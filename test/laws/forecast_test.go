@@ -182,7 +182,7 @@ func checkForecast(sentences []string, death string, reasons map[string]bool) st
 		p.Refusals = refusalsOf(p.Name, sentences)
 		said := h.After(deaths[death], p)
 		reasons[said.Reason] = true
-		if !cameTrue(w, p.App, said, moved[p.App], back[p.App]) {
+		if !cameTrue(w, said, moved[p.App], back[p.App]) {
 			return fmt.Sprintf("forecast for %s: %s, %s: %s. It served elsewhere after %s, and anywhere after %s (0 is never)",
 				p.Name, said.Outcome, said.Reason, said.Message, moved[p.App], back[p.App])
 		}
@@ -190,14 +190,14 @@ func checkForecast(sentences []string, death string, reasons map[string]bool) st
 	return ""
 }
 
-func cameTrue(w *run, app string, said forecast.Result, moved, back time.Duration) bool {
+func cameTrue(w *run, said forecast.Result, moved, back time.Duration) bool {
 	rebooted := w.Host.Boot != w.FirstBoot
 	byItself := rebooted && w.Host.Watchdog.Exists() // then a pod may be back sooner than Holdfast could have moved it
 	switch within := said.Within(); {
 	case said.Outcome == forecast.Moves:
 		return back > 0 && back <= within && (moved > 0 || byItself)
 	case said.Outcome == forecast.StaysHeld:
-		return back == 0 || moved == 0 && rebooted && w.SettingsOf(app).Paused || byItself
+		return back == 0 || byItself
 	case said.Reason != plan.NoOtherHost:
 		return back > 0 && rebooted
 	default:

@@ -31,6 +31,8 @@ var (
 		"kubelet's connection hangs", "kubelet's connection goes on", "maintenance for 30s", "maintenance for 5m", "maintenance ends",
 		"API accepts all writes", "API accepts all writes", "app db-1 tolerates every taint", "app db-1 is deleted", "Node is cordoned",
 		"host shuts down in order", "shutdown is called off", "host shuts down in order, and its kubelet does not say so",
+		"host shuts down in order, and its kubelet ends the pods", "kubelet dies with its containers", "Node is drained",
+		"Node gets a NoExecute taint", "app db-0 belongs to a Deployment", "job backup uses the volume of db-1",
 	}
 	writeFaults = []string{
 		"API refuses to update Pod db-0", "API refuses to delete Pod db-0",

@@ -49,12 +49,14 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 	return ordinary, odd
 }
 
-// waitsForEveryPod reports the two cases in which one tenant does delay the others, as docs/limits.md says. A proof by detaching
-// needs every attachment, and the owner of a machine drains every pod before it destroys the machine.
+// waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/limits.md says. A proof by detaching
+// needs every attachment, the owner of a machine drains every pod before it destroys the machine, and a profile may keep every
+// local volume.
 func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 	told, about := s.String(), func(text string) bool { return strings.Contains(oddity, text) }
 	return strings.Contains(told, "profile detaches") && about("VolumeAttachment") ||
-		strings.Contains(told, "owns the machine") && about("update Pod ") && at > 0
+		strings.Contains(told, "owns the machine") && about("update Pod ") && at > 0 ||
+		strings.Contains(told, "eraseLocalVolumes=Deny") && about("no other host")
 }
 
 // outcome has, for each app that serves in the end, the time since which it does.

@@ -31,7 +31,7 @@ var (
 // maxReported limits the violations that are printed for one source of sequences.
 const maxReported = 3
 
-// TestSecondLaw checks that nobody is worse off with Holdfast than with Kubernetes alone. comparison.go has the three
+// TestSecondLaw checks that nobody is worse off with Holdfast than with Kubernetes alone. comparison.go has the five
 // clauses, exceptions.go the exceptions, and remedies.go what a person does.
 func TestSecondLaw(t *testing.T) {
 	excused, blocked := map[string]bool{}, map[string]bool{}
@@ -80,7 +80,7 @@ func TestSecondLaw(t *testing.T) {
 	if t.Failed() || ran < len(generators)+2 {
 		return
 	}
-	for _, e := range exceptions {
+	for _, e := range slices.Concat(exceptions, endpointExceptions) {
 		if !excused[e.name] {
 			t.Errorf("no sequence needs the exception %s: remove it", e.name)
 		}
@@ -103,7 +103,7 @@ func TestLimitsListExceptions(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|").FindAllStringSubmatch(string(text), -1) {
 		told = append(told, row[1])
 	}
-	for _, e := range exceptions {
+	for _, e := range slices.Concat(exceptions, endpointExceptions) {
 		known = append(known, e.name)
 	}
 	if !slices.Equal(slices.Sorted(slices.Values(told)), slices.Sorted(slices.Values(known))) {

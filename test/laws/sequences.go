@@ -76,7 +76,7 @@ var mends = map[string]string{
 func (s *sequence) add(at, lasts time.Duration, faults ...string) {
 	for _, fault := range faults {
 		s.sentences = append(s.sentences, world.TimedSentence{At: at, Sentence: fault})
-		if mend, ok := mends[fault]; ok && lasts > 0 {
+		if mend := cmp.Or(mends[fault], everydayMends[fault]); mend != "" && lasts > 0 {
 			s.sentences = append(s.sentences, world.TimedSentence{At: at + lasts, Sentence: mend})
 		}
 	}
@@ -88,7 +88,10 @@ var generators = []struct {
 	name     string
 	percent  uint64
 	sequence func(seed, number uint64) sequence
-}{{"random", 100, randomSequence}, {"clouds", 10, cloudSequence}, {"detach", 10, detachSequence}, {"writes", 10, refusedSequence}}
+}{
+	{"random", 100, randomSequence}, {"clouds", 10, cloudSequence}, {"detach", 10, detachSequence}, {"writes", 10, refusedSequence},
+	{"everyday", 20, everydaySequence},
+}
 
 func seeded(seed, number uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, number)) } //nolint:gosec // it has to repeat
 
@@ -157,6 +160,54 @@ func cloudSequence(seed, number uint64) sequence {
 		s.add(begin+time.Duration(r.IntN(240))*time.Second, 30*time.Second,
 			chooseOne(r, "machine is destroyed", "owner replaces the machine", "leader changes", "API falls silent",
 				"others fall silent", "1 other hosts fall silent", "witnesses fall silent", "volumes stay attached")...)
+	}
+	return s
+}
+
+// everydayMends is like mends, for the faults that only everydaySequence draws.
+var everydayMends = map[string]string{
+	"kubelet dies with its runtime":                           "kubelet returns with its runtime",
+	"kubelet dies with its containers":                        "kubelet returns",
+	"host shuts down in order, and its kubelet ends the pods": "host reboots",
+	"Node is drained":                                         "Node is uncordoned",
+	"Node gets a NoExecute taint":                             "Node loses that taint",
+}
+
+// bySetup are the clusters that kubectl guard setup leaves behind: with BMCs, with Ceph beside them, on a control plane of three
+// nodes, on AWS, and on another cloud.
+var bySetup = []string{
+	"device ipmi", "device ipmi; 3 witnesses watch", "device ipmi; 3 witnesses watch; storage has a blocklist; attacher leads on the host",
+	"device ipmi; 3 witnesses watch; host is one of 3 of the control plane; scheduler leads on the host",
+	awsBySetup, awsBySetup + "; host has a local volume", "host is an instance of gce; 3 witnesses watch",
+}
+
+const awsBySetup = "host is an instance of aws; device ec2; device ec2 erases the local disks; device ec2 can reboot the host; " +
+	"policy eraseLocalVolumes=Deny; policy afterRelease=StayOff; 3 witnesses watch"
+
+// everydaySequence has any kind of workload on any kind of storage, in a cluster as setup leaves it. Planned work and the
+// failures of single services come before, with or after a fault of the host.
+func everydaySequence(seed, number uint64) sequence {
+	r, s := seeded(seed, number), sequence{boot: "b1"}
+	lasts := func() time.Duration {
+		return time.Duration([]int{0, 0, 0, 20, 40, 90, 240, 720}[r.IntN(8)]) * time.Second
+	}
+	s.add(0, 0, slices.Concat(
+		chooseOne(r, "app db-0", "app db-0 on driver "+world.FileShareDriver),
+		chooseOne(r, "", "app db-0 belongs to a Deployment"),
+		chooseOne(r, "", "", "job backup uses the volume of db-0", "app db-1", "unguarded app web-0"),
+		chooseOne(r, bySetup...),
+		chooseOne(r, "", "host needs 45s to boot", "host needs 4m to boot", "host needs 12m to boot"),
+		chooseOne(r, "", "", "", "", "firewall drops port 10250", "app db-0 lets no probe in", "app db-0 needs 20s of a grace period of 30s"),
+	)...)
+	at := world.WarmUp + world.Tick*time.Duration(r.IntN(40))
+	for range 1 + r.IntN(3) {
+		s.add(at, lasts(), chooseOne(r, "host reboots", "host reboots", "host hangs", "host loses power", "host cannot be reached",
+			"host shuts down in order, and its kubelet ends the pods", "host shuts down in order, and its kubelet ends the pods",
+			"Node is drained", "Node is drained", "Node gets a NoExecute taint", "app db-0 is deleted",
+			"app db-0 finishes and its volume stays mounted", "app backup finishes and its volume stays mounted", "volumes stay attached",
+			"kubelet dies", "kubelet dies with its runtime", "kubelet dies with its containers", "runtime dies", "host loses the API",
+			"runtime dies; app db-0 stops serving", "app db-0 stops serving", "leader changes")...)
+		at += time.Duration([]int{0, 1, 3, 10, 30, 70, 400}[r.IntN(7)]) * time.Second
 	}
 	return s
 }

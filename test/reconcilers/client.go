@@ -186,7 +186,9 @@ func (a api) Delete(ctx context.Context, o client.Object, opts ...client.DeleteO
 		if only := options.Preconditions; only != nil && (*only.UID != old.GetUID() || *only.ResourceVersion != old.GetResourceVersion()) {
 			return conflict(o)
 		}
-		a.deleted(old, options)
+		if len(options.DryRun) == 0 {
+			a.deleted(old, options)
+		}
 		return nil
 	})
 }

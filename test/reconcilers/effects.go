@@ -77,9 +77,10 @@ func (s *store) updated(object runtime.Object) {
 	case *v1alpha1.FencingProfile:
 		s.updatedProfile(o)
 	case *storagev1.VolumeAttachment:
-		if slices.Contains(o.Finalizers, v1alpha1.FinalizerDetach) {
-			s.Attachment(o.Name).OwnFinalizer = true
-		} else {
+		a := s.Attachment(o.Name)
+		if a.Held = o.Labels[v1alpha1.LabelHold] != ""; slices.Contains(o.Finalizers, v1alpha1.FinalizerDetach) {
+			a.OwnFinalizer = true
+		} else if a.OwnFinalizer {
 			s.LetAttachmentEnd(o.Name)
 		}
 	case *unstructured.Unstructured:
@@ -94,6 +95,9 @@ func (s *store) updatedPod(o *corev1.Pod) {
 	p.HeldBy, p.Evictable = o.Labels[v1alpha1.LabelHold], admission.Evictable(o)
 	p.Ready, p.ContainersReady = inventory.PodConditionTrue(o, corev1.PodReady), inventory.PodConditionTrue(o, corev1.ContainersReady)
 	p.Stopped = slices.ContainsFunc(o.Status.Conditions, func(c corev1.PodCondition) bool { return c.Reason == hoststate.ReasonStopsServing })
+	if o.Status.Phase == corev1.PodFailed {
+		s.Fail(p)
+	}
 	if p.HoldFinalizer = slices.Contains(o.Finalizers, v1alpha1.FinalizerHold); !p.HoldFinalizer {
 		s.EndHold(p)
 	}

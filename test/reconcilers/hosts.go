@@ -38,7 +38,7 @@ func (s *store) renderHosts() {
 	}
 	s.group("node", s.renderNode, h.Node, h.Statuses, h.FencedBy, h.Cordoned, h.TaintedAt,
 		cloud.ProviderID, cloud.NodeAge, cloud.Owner, cloud.InPool, cloud.Removes, cloud.Done,
-		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Cluster.ControlPlane, len(s.Attached), s.evictsSince())
+		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Cluster.ControlPlane, len(s.Attached), s.volumesInUse(), s.evictsSince())
 	s.group("lease", func() {
 		if !h.LeaseDeleted {
 			s.putKubeletLease(h.Name, h.Renewed)
@@ -74,7 +74,7 @@ func (s *store) renderNode() {
 				Finalizers: when(s.Cloud.Owner == world.Karpenter, []string{v1alpha1.FinalizerNode})}}
 		}
 		n.Status.NodeInfo.BootID, n.Status.NodeInfo.SystemUUID = h.Node.BootID, h.Node.SystemUUID
-		n.Status.VolumesAttached = make([]corev1.AttachedVolume, len(s.Attached))
+		n.Status.VolumesAttached, n.Status.VolumesInUse = make([]corev1.AttachedVolume, len(s.Attached)), s.volumesInUse()
 		set(&n.Labels, controlPlaneLabel, when(s.Cluster.ControlPlane > 0, "true"))
 		set(&n.Annotations, "weave.works/kured-reboot-in-progress", when(h.Node.RebootPlanned, "true"))
 		set(&n.Annotations, v1alpha1.AnnotationMaintenance, when(s.MaintenanceEnd > 0, at(s.MaintenanceEnd).Format(time.RFC3339)))
@@ -85,6 +85,15 @@ func (s *store) renderNode() {
 		s.renderOwner(n)
 		s.renderTaints(n)
 	})
+}
+
+func (s *store) volumesInUse() (names []corev1.UniqueVolumeName) {
+	for _, a := range s.Attached {
+		if !a.Unmounted {
+			names = append(names, corev1.UniqueVolumeName("kubernetes.io/csi/"+a.Driver+"^"+a.Handle))
+		}
+	}
+	return names
 }
 
 func (s *store) renderReady(n *corev1.Node) {
@@ -104,7 +113,7 @@ func (s *store) renderOwner(n *corev1.Node) {
 	cloud := &s.Cloud
 	karpenter, clusterAPI := cloud.Owner == world.Karpenter, cloud.Owner == world.ClusterAPI
 	n.Spec.ProviderID, n.CreationTimestamp = cloud.ProviderID, at(-cloud.NodeAge)
-	n.Spec.Unschedulable = s.Host.Cordoned || clusterAPI && cloud.Removes
+	n.Spec.Unschedulable = s.Unschedulable()
 	set(&n.Labels, "karpenter.sh/nodepool", when(karpenter, "default"))
 	set(&n.Labels, "cloud.google.com/gke-nodepool", when(cloud.InPool, "default"))
 	set(&n.Annotations, "cluster.x-k8s.io/machine", when(clusterAPI, "machine"))

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/hoststate"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
@@ -92,6 +93,7 @@ func (s *store) putAttachment(a evidence.Attachment) {
 			Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &a.Volume}}
 		o.Status.Attached, o.Status.DetachError = a.Attached, when(a.DetachError != "", &storagev1.VolumeError{Message: a.DetachError})
 		o.DeletionTimestamp = when(a.Ending, ptr.To(at(0)))
+		set(&o.Labels, v1alpha1.LabelHold, when(a.Held, "held"))
 		setFinalizer(o, "external-attacher/"+a.Driver, a.DriverFinalizer)
 		setFinalizer(o, v1alpha1.FinalizerDetach, a.OwnFinalizer)
 	})
@@ -107,12 +109,12 @@ func (s *store) putPod(p *world.Pod) {
 		owner := metav1.OwnerReference{APIVersion: cmp.Or(when(p.OfOperator, "example.org/v1"), "apps/v1"),
 			Kind: "StatefulSet", Name: p.Name, Controller: ptr.To(true)}
 		o.UID, o.OwnerReferences, o.DeletionTimestamp, o.DeletionGracePeriodSeconds = types.UID(p.UID), []metav1.OwnerReference{owner}, nil, nil
-		set(&o.Labels, v1alpha1.LabelApp, when(!p.Unguarded && !p.Unlabelled, p.Name))
+		set(&o.Labels, v1alpha1.LabelApp, when(!p.Unguarded && !p.Unlabelled, path.Base(p.App)))
 		set(&o.Labels, v1alpha1.LabelHold, p.HeldBy)
 		set(&o.Labels, roleLabel(p), when(p.Role != "", "primary"))
 		set(&o.Annotations, v1alpha1.AnnotationEvictable, when(p.Evictable, p.HeldBy))
 		setFinalizer(o, v1alpha1.FinalizerHold, p.HoldFinalizer)
-		setFinalizer(o, "example.org/other", p.Finalizer)
+		setFinalizer(o, "example.org/other", p.HasForeignFinalizer())
 		if grace := when(!p.Forced, p.Grace()); p.Terminating {
 			o.DeletionTimestamp, o.DeletionGracePeriodSeconds = ptr.To(at(p.DeletedAt+grace)), ptr.To(int64(grace.Seconds()))
 		}
@@ -139,12 +141,14 @@ func tolerations(p *world.Pod) []corev1.Toleration {
 func podStatus(p *world.Pod) corev1.PodStatus {
 	condition := func(kind corev1.PodConditionType, so bool) corev1.PodCondition {
 		status := cmp.Or(when(so, corev1.ConditionTrue), corev1.ConditionFalse)
-		return corev1.PodCondition{Type: kind, Status: status, Reason: when(p.Stopped, hoststate.ReasonStopsServing)}
+		reason := cmp.Or(when(p.Failed && !p.Finished, placement.ReasonReleased), when(p.Stopped, hoststate.ReasonStopsServing))
+		return corev1.PodCondition{Type: kind, Status: status, Reason: reason}
 	}
 	return corev1.PodStatus{
-		Phase: cmp.Or(when(p.Finished, corev1.PodSucceeded), corev1.PodRunning), PodIP: cmp.Or(cmp.Or(p.Addresses...), world.StorageAddress),
+		Phase:             cmp.Or(when(p.Finished, corev1.PodSucceeded), when(p.Failed, corev1.PodFailed), corev1.PodRunning),
+		PodIP:             cmp.Or(cmp.Or(p.Addresses...), world.StorageAddress),
 		Conditions:        []corev1.PodCondition{condition(corev1.ContainersReady, p.ContainersReady), condition(corev1.PodReady, p.Ready)},
-		ContainerStatuses: when(p.Running, []corev1.ContainerStatus{{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}),
+		ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Running: when(p.Running, &corev1.ContainerStateRunning{})}}},
 	}
 }
 

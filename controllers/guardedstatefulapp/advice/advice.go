@@ -64,6 +64,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 	s.source, s.looseClaim = a.templateSource(ctx, s), a.looseClaim(ctx, s)
 	out := slices.Concat(
 		a.stuckFindings(ctx, s),
+		a.endedPodFindings(s),
 		s.claimFindings(),
 		s.gateFindings(),
 		a.spreadRuleFindings(ctx, s),

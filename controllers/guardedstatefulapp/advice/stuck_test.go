@@ -52,3 +52,17 @@ func TestReturningKubeletGetsItsTime(t *testing.T) {
 		})
 	}
 }
+
+func TestEndedPodThatStaysIsReported(t *testing.T) {
+	for endedAgo, reported := range map[time.Duration]bool{time.Second: false, 2 * verdict.StuckAfter: true} {
+		c := apptest.NewCluster()
+		c.StartPod()
+		c.Pod.Status = corev1.PodStatus{Phase: corev1.PodFailed, ContainerStatuses: []corev1.ContainerStatus{{}},
+			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, LastTransitionTime: metav1.NewTime(apptest.Now.Add(-endedAgo))}}}
+		saw := c.Reconcile(t)
+		apptest.Must(t, saw.Err)
+		if found := apptest.Reasons(saw.App); slices.Contains(found, v1alpha1.ReasonEndedPodStays) != reported {
+			t.Errorf("%s after the pod's end, the findings are %v", endedAgo, found)
+		}
+	}
+}

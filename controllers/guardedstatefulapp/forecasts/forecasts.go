@@ -61,9 +61,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 	out := map[types.UID]Pod{}
 	cluster := r.Cluster.view(ctx, r)
 	others := inventory.OtherHosts{Cache: r.Cache, Live: r.Live, Nodes: cluster.nodes, Rooms: cluster.rooms,
-		HasIncident: func(host string) bool {
-			return slices.ContainsFunc(incidents, func(h v1alpha1.HostIncident) bool { return h.Spec.NodeName == host && h.InForce() })
-		}}
+		HasIncident: journal.Incidents(incidents).KeepsPodsAway}
 	byHost, byUID := map[string][]forecast.Pod{}, map[string]*corev1.Pod{}
 	for i := range s.Guarded.Pods {
 		if p := &s.Guarded.Pods[i]; p.Spec.NodeName != "" && !placement.Finished(p) {

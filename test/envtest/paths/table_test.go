@@ -89,7 +89,7 @@ const (
 	onCreationOnly = "takes effect when a pod is created or scheduled; a running pod does not change"
 	isConfig       = "is data that pods read"
 	noDriver       = "without a CSIDriver volumes are attached as before; one in its place that does not attach is refused (rule DriverAttach)"
-	isDevice       = "concerns devices, not volumes; a controller that deletes pods for it (device-taint-eviction-controller) is refused at pods"
+	isDevice       = "concerns devices, not volumes; a controller that deletes pods for it (device-taint-eviction-controller) is refused at held pods"
 	viaKubelet     = "goes through the pod's kubelet to its container, on the host that the pod is on"
 	isLimit        = "can only refuse requests; Holdfast's own among them, which costs a release, not a hold"
 )

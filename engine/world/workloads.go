@@ -1,0 +1,160 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+// What the controllers of workloads, the attach/detach controller and the scheduler do when a pod ends.
+
+// forceDetachAfter is how long the attach/detach controller waits for the kubelet of a Node that is not Ready to unmount a volume.
+const forceDetachAfter = 6 * time.Minute
+
+// Replacement is a pod that has ended or left the host, and whose successor has no host yet.
+type Replacement struct {
+	*Pod
+	// unwantedAt is since when no pod wants its volume on the host, and detachAt when the driver can have detached it.
+	unwantedAt, detachAt time.Duration
+	volumeFree           bool
+}
+
+// runController is the controller that owns a pod.
+func (w *World) runController(p *Pod) {
+	switch {
+	case p.Controller == StatefulSet && p.HasEnded() && !p.Terminating && p.HeldBy == "" && w.mayDelete(p):
+		w.deletePod(p)
+	case p.Controller == Deployment && p.Terminating && p.OnShare() && w.isUngated(p):
+		if !p.replaced {
+			w.checkCannotWrite(p, "its replacement starts")
+			w.MovedOnTimeout = true
+		}
+		w.failOver(p)
+	case p.Controller == Job && p.HasEnded() && !p.jobDone && !w.Fails("update", "Pod", p.Name):
+		if p.jobDone = true; p.Forced {
+			w.removePod(p)
+		}
+	}
+}
+
+// isUngated reports whether a new pod on the same volume starts without asking Holdfast.
+func (w *World) isUngated(p *Pod) bool { return w.Alone || p.Unguarded }
+
+// failOver has the volume of a pod detached, and a successor started, as soon as each is possible.
+func (w *World) failOver(p *Pod) {
+	if !p.replaced && p.Controller != Job {
+		r := &Replacement{Pod: p}
+		p.replaced, r.volumeFree, w.Replacements = true, w.freeVolume(r), append(w.Replacements, r)
+	}
+}
+
+// replace frees the volume of a pod, and finds a host for its successor. It reports whether it has found one.
+func (w *World) replace(r *Replacement) bool {
+	if r.volumeFree = r.volumeFree || w.freeVolume(r); !r.volumeFree || w.awaitsOldPod(r) || w.Cluster.down {
+		return false
+	}
+	switch {
+	case !w.NoSuccessors && r.NoOtherHost == "":
+		w.startElsewhere(r.Pod)
+	case w.takesPods() && (r.Gone() || !w.exists(r.Pod)):
+		w.startHere(r.Pod)
+	default:
+		return false
+	}
+	return true
+}
+
+func (w *World) exists(p *Pod) bool { return slices.Contains(w.AllPods(), p) }
+
+// awaitsOldPod reports whether the successor cannot be created yet, or waits at Holdfast's gate.
+func (w *World) awaitsOldPod(r *Replacement) bool {
+	return slices.ContainsFunc(w.AllPods(), func(p *Pod) bool {
+		sameName := p == r.Pod && p.Controller == StatefulSet
+		return sameName || p.App == r.App && !p.Finished && !w.isUngated(p)
+	})
+}
+
+// freeVolume is the attach/detach controller. It reports whether another host can use the pod's volume.
+func (w *World) freeVolume(r *Replacement) bool {
+	if r.OnShare() {
+		return true
+	}
+	if slices.ContainsFunc(w.AllPods(), func(p *Pod) bool { return p.App == r.App && !p.HasEnded() }) {
+		return false
+	}
+	if r.unwantedAt == 0 {
+		r.unwantedAt = w.Now
+	}
+	if a := w.Attachment(r.attachmentName()); a != nil && !a.Unmounted && w.hasUnmounted(r) {
+		a.Unmounted, w.Changed = true, true
+	}
+	if r.detachAt == 0 && w.beginsToDetach(r) {
+		r.detachAt = w.Now + DetachTime
+	}
+	if r.detachAt == 0 || w.Now < r.detachAt || w.StuckVolumes || w.keepsAttachment(r.Pod) {
+		return false
+	}
+	w.removeAttachment(r.Pod)
+	return true
+}
+
+// beginsToDetach reports whether the attachment of a volume that no pod wants is deleted now, or has been.
+func (w *World) beginsToDetach(r *Replacement) bool {
+	n, a := w.Host.Node, w.Attachment(r.attachmentName())
+	forced := n.Ready != evidence.ReadyTrue && w.Now-r.unwantedAt >= forceDetachAfter
+	switch {
+	case r.Unguarded:
+		return w.hasUnmounted(r) || forced || n.OutOfService
+	case a == nil || a.Ending:
+		return true
+	case a.Held: // Holdfast's admission policies refuse the deletion
+		return false
+	}
+	w.MovedOnTimeout = w.MovedOnTimeout || forced && !a.Unmounted && !n.Missing
+	a.Ending = (a.Unmounted || forced) && !w.Fails("delete", "VolumeAttachment", a.Name)
+	return a.Unmounted || forced || n.OutOfService
+}
+
+// takesPods reports whether the scheduler places pods on the host.
+func (w *World) takesPods() bool {
+	n := w.Host.Node
+	tainted := n.FencedTaint || n.OutOfService || w.Host.TaintedAt > 0
+	return w.KubeletReports() && n.Ready == evidence.ReadyTrue && !n.Missing && !tainted && !w.Host.Cordoned && !w.Cloud.Removes
+}
+
+// startHere places the successor of a pod on the host. It has the same name, so a Deployment's finished pod is forgotten.
+func (w *World) startHere(p *Pod) {
+	w.Logf("%s starts on this node again", p.Name)
+	w.forget(p)
+	next := *p
+	next.UID, next.Boot, next.HeldBy, next.endingSince, next.startsAt = p.UID+"+", "", "", 0, 0
+	next.Serves, next.Terminating, next.Forced, next.Removed, next.Evictable, next.detached = false, false, false, false, false, false
+	next.Finished, next.Failed, next.rejected, next.replaced, next.Running = false, false, false, false, true
+	next.setReady(false)
+	w.placePod(&next)
+}
+
+func (w *World) startElsewhere(p *Pod) {
+	w.Logf("%s starts on another node", p.Name)
+	w.Successors = append(w.Successors, evidence.Successor{App: p.App, Pod: p.Name, Host: "another"})
+	n := len(w.Successors) - 1
+	w.Schedule(successorTime, func() {
+		w.Logf("%s serves on another node", p.Name)
+		w.Successors[n].Serving = evidence.ServingYes
+	})
+}
+
+// forget takes a pod from the host's lists.
+func (w *World) forget(p *Pod) {
+	w.Pods = slices.DeleteFunc(w.Pods, func(x *Pod) bool { return x == p })
+	w.Unguarded = slices.DeleteFunc(w.Unguarded, func(x *Pod) bool { return x == p })
+}
+
+// removeAttachment detaches the pod's volume from the host.
+func (w *World) removeAttachment(p *Pod) {
+	w.Attached = slices.DeleteFunc(w.Attached, func(a evidence.Attachment) bool { return a.Name == p.attachmentName() })
+}
