@@ -139,3 +139,26 @@ func TestAdmissionsRoundTrip(t *testing.T) {
 		t.Errorf("written %q, read %v", text, got)
 	}
 }
+
+func TestFinished(t *testing.T) {
+	running := []corev1.ContainerStatus{{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}
+	readiness := func(reason string) []corev1.PodCondition {
+		return []corev1.PodCondition{{Type: corev1.ContainersReady, Reason: reason}}
+	}
+	for name, test := range map[string]struct {
+		status   corev1.PodStatus
+		finished bool
+	}{
+		"its kubelet has rejected it":        {corev1.PodStatus{Phase: corev1.PodFailed}, true},
+		"its kubelet has ended it":           {corev1.PodStatus{Phase: corev1.PodSucceeded, Conditions: readiness("PodCompleted")}, true},
+		"a container still runs":             {corev1.PodStatus{Phase: corev1.PodFailed, ContainerStatuses: running}, false},
+		"Holdfast has given it the phase":    {corev1.PodStatus{Phase: corev1.PodFailed, Conditions: readiness(placement.ReasonReleased)}, false},
+		"its containers are about to return": {corev1.PodStatus{Phase: corev1.PodRunning}, false},
+	} {
+		pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: "node-1"}, Status: test.status}
+		pod.Labels = map[string]string{v1alpha1.LabelApp: "db"}
+		if placement.Finished(pod) != test.finished {
+			t.Errorf("%s: Finished is not %t", name, test.finished)
+		}
+	}
+}
