@@ -38,7 +38,7 @@ func (s *store) renderHosts() {
 	}
 	s.group("node", s.renderNode, h.Node, h.Statuses, h.FencedBy, h.Cordoned, h.TaintedAt,
 		cloud.ProviderID, cloud.NodeAge, cloud.Owner, cloud.InPool, cloud.Removes, cloud.Done,
-		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Cluster.ControlPlane, len(s.Attached), s.volumesInUse(), s.evictsSince())
+		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Cluster.ControlPlane, s.countAttached(), s.volumesInUse(), s.evictsSince())
 	s.group("lease", func() {
 		if !h.LeaseDeleted {
 			s.putKubeletLease(h.Name, h.Renewed)
@@ -74,7 +74,7 @@ func (s *store) renderNode() {
 				Finalizers: when(s.Cloud.Owner == world.Karpenter, []string{v1alpha1.FinalizerNode})}}
 		}
 		n.Status.NodeInfo.BootID, n.Status.NodeInfo.SystemUUID = h.Node.BootID, h.Node.SystemUUID
-		n.Status.VolumesAttached, n.Status.VolumesInUse = make([]corev1.AttachedVolume, len(s.Attached)), s.volumesInUse()
+		n.Status.VolumesAttached, n.Status.VolumesInUse = make([]corev1.AttachedVolume, s.countAttached()), s.volumesInUse()
 		set(&n.Labels, controlPlaneLabel, when(s.Cluster.ControlPlane > 0, "true"))
 		set(&n.Annotations, "weave.works/kured-reboot-in-progress", when(h.Node.RebootPlanned, "true"))
 		set(&n.Annotations, v1alpha1.AnnotationMaintenance, when(s.MaintenanceEnd > 0, at(s.MaintenanceEnd).Format(time.RFC3339)))
@@ -86,6 +86,10 @@ func (s *store) renderNode() {
 		s.renderTaints(n)
 	})
 }
+
+// countAttached returns how many volumes the Node lists as attached. Only a drill reads that. Outside of one, the list would
+// change within the manager's own writes, which a real Node does not.
+func (s *store) countAttached() int { return when(s.Drill.Requests > 0, len(s.Attached)) }
 
 func (s *store) volumesInUse() (names []corev1.UniqueVolumeName) {
 	for _, a := range s.Attached {
