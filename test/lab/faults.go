@@ -20,21 +20,24 @@ import (
 
 // Names of faults in events/faults.jsonl, with the names of their Args.
 const (
-	faultPower      = "power-off"
-	faultShutdown   = "shutdown"
-	faultReboot     = "reboot"
-	faultReset      = "reset"
-	faultTerminate  = "terminate"
-	faultReplace    = "replace"
-	faultHide       = "hide"
-	faultKubelet    = "kill-kubelet"
-	faultHang       = "hang"    // Args: kind
-	faultCut        = "net-cut" // Args: plane, direction
-	faultConnection = "hang-connection"
-	faultFirewall   = "close-firewall"
-	faultBMC        = "bmc"      // Args: mode
-	faultDetach     = "detach"   // Target: the volume; Args: mode
-	faultAPI        = "api-stop" // Target: the API server, for example kube-apiserver-1
+	faultPower       = "power-off"
+	faultShutdown    = "shutdown"
+	faultReboot      = "reboot"
+	faultReset       = "reset"
+	faultTerminate   = "terminate"
+	faultReplace     = "replace"
+	faultHide        = "hide"
+	faultKubelet     = "kill-kubelet"
+	faultRuntime     = "kill-runtime"
+	faultRuntimeHang = "hang-runtime"
+	faultContainers  = "kill-containers"
+	faultHang        = "hang"    // Args: kind
+	faultCut         = "net-cut" // Args: plane, direction
+	faultConnection  = "hang-connection"
+	faultFirewall    = "close-firewall"
+	faultBMC         = "bmc"      // Args: mode
+	faultDetach      = "detach"   // Target: the volume; Args: mode
+	faultAPI         = "api-stop" // Target: the API server, for example kube-apiserver-1
 )
 
 func (l *Lab) faults() fault.Journal { return fault.JournalOf(l.dir) }

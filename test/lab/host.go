@@ -257,12 +257,12 @@ func (h *Host) locked(ctx context.Context, do func(context.Context) error) error
 // KillKubelet kills the host's kubelet with SIGKILL, and prevents its restart. Containers keep running. It is
 // idempotent.
 func (h *Host) KillKubelet(ctx context.Context) error {
-	return h.lab.faults().Apply(h.record(faultKubelet), func() error { return h.switchKubelet(ctx, "stop-kubelet", false) })
+	return h.lab.faults().Apply(h.record(faultKubelet), func() error { return h.switchKubelet(ctx, false) })
 }
 
 // StartKubelet starts the kubelet after KillKubelet. It is idempotent.
 func (h *Host) StartKubelet(ctx context.Context) error {
-	return h.lab.faults().Undo(h.record(faultKubelet), func() error { return h.switchKubelet(ctx, "start-kubelet", true) })
+	return h.lab.faults().Undo(h.record(faultKubelet), func() error { return h.switchKubelet(ctx, true) })
 }
 
 // ReconfigureKubelet restarts the kubelet of a host with power, with other fields of KubeletConfiguration than the
@@ -275,27 +275,36 @@ func (h *Host) ReconfigureKubelet(ctx context.Context, fields map[string]any) er
 	if err := h.configureKubelet(fields); err != nil {
 		return err
 	}
-	if err := h.switchKubelet(ctx, "stop-kubelet", false); err != nil {
+	if err := h.switchKubelet(ctx, false); err != nil {
 		return err
 	}
-	return h.switchKubelet(ctx, "start-kubelet", true)
+	return h.switchKubelet(ctx, true)
 }
 
-func (h *Host) switchKubelet(ctx context.Context, op string, running bool) error {
+func (h *Host) switchKubelet(ctx context.Context, running bool) error {
+	if h.entry.Guest && h.Powered() {
+		return h.switchGuestKubelet(ctx, running)
+	}
+	return h.switchService(ctx, hostinit.Kubelet, running)
+}
+
+// switchService starts a service, or kills it and keeps it down, and returns when that has happened.
+func (h *Host) switchService(ctx context.Context, service string, running bool) error {
 	if !h.Powered() {
 		return h.offError()
 	}
-	if h.entry.Guest {
-		return h.switchGuestKubelet(ctx, running)
+	op := "stop"
+	if running {
+		op = "start"
 	}
-	if _, err := h.ask(ctx, hostinit.Request{Op: op}); err != nil {
+	if _, err := h.ask(ctx, hostinit.Request{Op: op, Service: service}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, powerTimeout)
 	defer cancel()
-	return await.Until(ctx, fmt.Sprintf("kubelet of %s (%s)", h.entry.Name, op), func() (bool, error) {
+	return await.Until(ctx, fmt.Sprintf("%s of %s to %s", service, h.entry.Name, op), func() (bool, error) {
 		status, err := h.ask(ctx, hostinit.Request{Op: "status"})
-		return status.Services[hostinit.Kubelet].Running == running, err
+		return status.Services[service].Running == running, err
 	})
 }
 

@@ -101,7 +101,7 @@ func (h *Host) initConfig() hostinit.Config {
 
 func (h *Host) services() []hostinit.Service {
 	services := []hostinit.Service{
-		{Name: "containerd", Args: []string{"containerd", "--config", h.path("etc/containerd.toml")}},
+		{Name: hostinit.Runtime, Args: []string{"containerd", "--config", h.path("etc/containerd.toml")}},
 		{Name: "kube-proxy", Args: []string{"kube-proxy", "--config=" + h.path("etc/kube-proxy.json")}},
 		{
 			Name: hostinit.Kubelet, StaysKilled: true, NeedsImages: true,

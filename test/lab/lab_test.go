@@ -128,6 +128,8 @@ func TestTwoLabsAtOnce(t *testing.T) {
 		{"a pod answers clients and hosts", checkPodReachable},
 		{"hosts are themselves", checkIdentity},
 		{"a killed kubelet leaves its containers running", checkKillKubelet},
+		{"containers outlive their runtime, and start again when they are killed", checkRuntimeFaults},
+		{"a volume outlives its claim", checkVolumeAgain},
 		{"a host that loses power is gone and comes back as another boot", checkPowerCycle},
 		{"the BMC switches the host", checkBMCPower},
 		{"rights are separate", checkRights},
@@ -328,6 +330,65 @@ func checkKillKubelet(t *testing.T, l *Lab, pod *corev1.Pod) {
 	}
 }
 
+func checkRuntimeFaults(t *testing.T, l *Lab, pod *corev1.Pod) {
+	h, err := l.Host("host-1")
+	must(t, err)
+	twice := func(verb string) {
+		t.Helper()
+		for range 2 {
+			if out, err := runCommand(t, "host", verb, h.Name(), "--lab", l.Name()); err != nil {
+				t.Fatalf("%s: %v: %s", verb, err, out)
+			}
+		}
+	}
+	runtime, err := h.runtime(t.Context())
+	must(t, err)
+	twice("hang-runtime")
+	if !runtime.Stopped() {
+		t.Error("a runtime that hangs is not stopped")
+	}
+	twice("thaw-runtime")
+	if runtime.Stopped() {
+		t.Error("a runtime that was thawed is stopped")
+	}
+	twice("kill-runtime")
+	if _, err := h.runtime(t.Context()); err == nil {
+		t.Error("a runtime that was killed has a pid")
+	}
+	must(t, get(t, l, clientNS, pod.Status.PodIP+":8080"))
+	twice("kill-containers")
+	if pids := l.cgroups.Pids(filepath.Join(h.Cgroup(), "kubepods")); len(pids) > 0 {
+		t.Errorf("the processes %v of pods are left", pids)
+	}
+	twice("start-runtime")
+	client, err := l.Client()
+	must(t, err)
+	*pod = *awaitRestart(t, client, pod) // it has another address now
+}
+
+func awaitRestart(t *testing.T, client kubernetes.Interface, before *corev1.Pod) *corev1.Pod {
+	t.Helper()
+	return awaitPod(t, client, func(p *corev1.Pod) bool {
+		return podReady(p) && p.Status.ContainerStatuses[0].RestartCount > before.Status.ContainerStatuses[0].RestartCount
+	})
+}
+
+func checkVolumeAgain(t *testing.T, l *Lab, _ *corev1.Pod) {
+	ctx := within(t, time.Minute)
+	client, err := l.Client()
+	must(t, err)
+	must(t, l.CreateVolume(ctx, Volume{Name: "again"}))
+	must(t, client.CoreV1().PersistentVolumeClaims("default").Delete(ctx, "again", metav1.DeleteOptions{}))
+	must(t, untilAPI(ctx, "the volume to be released", func() (bool, error) {
+		volume, err := client.CoreV1().PersistentVolumes().Get(ctx, "again", metav1.GetOptions{})
+		return err == nil && volume.Status.Phase == corev1.VolumeReleased, err
+	}))
+	if err := l.CreateVolume(ctx, Volume{Name: "again", Claim: "other"}); err == nil || !strings.Contains(err.Error(), "claim default/again") {
+		t.Errorf("the volume of another claim: %v, want an error that names that claim", err)
+	}
+	must(t, l.CreateVolume(ctx, Volume{Name: "again"}))
+}
+
 func checkPowerCycle(t *testing.T, l *Lab, pod *corev1.Pod) {
 	h, err := l.Host("host-1")
 	must(t, err)
@@ -361,7 +422,7 @@ func checkPowerCycle(t *testing.T, l *Lab, pod *corev1.Pod) {
 	if before == after {
 		t.Error("the boot ID is that of the boot before")
 	}
-	now := awaitPod(t, client, func(p *corev1.Pod) bool { return podReady(p) && p.Status.ContainerStatuses[0].RestartCount > 0 })
+	now := awaitRestart(t, client, pod)
 	must(t, get(t, l, clientNS, now.Status.PodIP+":8080"))
 }
 

@@ -38,6 +38,18 @@ func (h *Host) ShutDown(ctx context.Context) error {
 	})
 }
 
+// ShutDownUntold is ShutDown of a host whose kubelet has no shutdownGracePeriod, which is Kubernetes' default. The kubelet
+// ends first, so the API learns nothing of the shutdown, or of the end of the containers.
+func (h *Host) ShutDownUntold(ctx context.Context) error {
+	if !h.Powered() {
+		return nil
+	}
+	if err := h.switchService(ctx, hostinit.Kubelet, false); err != nil {
+		return err
+	}
+	return h.ShutDown(ctx)
+}
+
 // Reboot shuts the host down in order and boots it again. It returns when the new boot begins. WaitReady waits for its
 // Node.
 func (h *Host) Reboot(ctx context.Context) error {

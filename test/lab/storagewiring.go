@@ -20,6 +20,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/holdfast-dev/holdfast/test/lab/await"
@@ -134,7 +135,7 @@ func (v Volume) complete() (Volume, error) {
 }
 
 // CreateVolume creates a volume, a PersistentVolume for it, and a claim that is bound to it. It is
-// idempotent.
+// idempotent. If that claim was deleted meanwhile, the new claim gets the old volume with its data.
 func (l *Lab) CreateVolume(ctx context.Context, v Volume) error {
 	v, err := v.complete()
 	if err != nil {
@@ -188,7 +189,10 @@ func (v Volume) createObjects(ctx context.Context, client kubernetes.Interface) 
 		},
 	}}
 	_, err := client.CoreV1().PersistentVolumes().Create(ctx, volume, metav1.CreateOptions{})
-	if err != nil && !apierrors.IsAlreadyExists(err) {
+	if apierrors.IsAlreadyExists(err) {
+		err = v.reserveAgain(ctx, client)
+	}
+	if err != nil {
 		return err
 	}
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: v.Claim}, Spec: corev1.PersistentVolumeClaimSpec{
@@ -200,6 +204,30 @@ func (v Volume) createObjects(ctx context.Context, client kubernetes.Interface) 
 		return err
 	}
 	return nil
+}
+
+// reserveAgain lets the claim bind to a PersistentVolume that exists already. Kubernetes never binds a volume that still
+// has the UID of a deleted claim.
+func (v Volume) reserveAgain(ctx context.Context, client kubernetes.Interface) error {
+	volume, err := client.CoreV1().PersistentVolumes().Get(ctx, v.Name, metav1.GetOptions{})
+	if err != nil || volume.Spec.ClaimRef == nil {
+		return err
+	}
+	ref := volume.Spec.ClaimRef
+	if ref.Namespace != v.Namespace || ref.Name != v.Claim || volume.Spec.StorageClassName != v.Class {
+		return fmt.Errorf("its PersistentVolume exists already, in the class %s and for the claim %s/%s; choose another name",
+			volume.Spec.StorageClassName, ref.Namespace, ref.Name)
+	}
+	claim, err := client.CoreV1().PersistentVolumeClaims(v.Namespace).Get(ctx, v.Claim, metav1.GetOptions{})
+	switch {
+	case err != nil && !apierrors.IsNotFound(err):
+		return err
+	case ref.UID == "", err == nil && claim.UID == ref.UID:
+		return nil
+	}
+	forget := []byte(`{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}`)
+	_, err = client.CoreV1().PersistentVolumes().Patch(ctx, v.Name, types.MergePatchType, forget, metav1.PatchOptions{})
+	return err
 }
 
 func ensureNamespace(ctx context.Context, client kubernetes.Interface, name string) error {

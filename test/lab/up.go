@@ -234,6 +234,10 @@ func (l *Lab) prepareMachine() error {
 	if err := l.cgroups.Make(l.cgroupName("control")); err != nil {
 		return err
 	}
+	// With the share of a single host, the control plane of a large lab would not start in time.
+	if err := l.cgroups.SetWeight(l.cgroupName("control"), max(1, len(l.Hosts())/3)); err != nil {
+		return err
+	}
 	if err := l.makeNetwork(); err != nil {
 		return err
 	}

@@ -163,6 +163,15 @@ func (h Hierarchy) inherit(parent, path string) error {
 	return nil
 }
 
+// SetWeight gives the cgroup a multiple of the usual share of the CPUs, for the times at which they are all busy.
+func (t Tree) SetWeight(name string, times int) error {
+	paths := t.Paths(name)
+	if path, v1 := paths["cpu"]; v1 {
+		return writeExisting(filepath.Join(path, "cpu.shares"), strconv.Itoa(1024*times))
+	}
+	return writeExisting(filepath.Join(paths[""], "cpu.weight"), strconv.Itoa(100*times))
+}
+
 // Join moves the calling process into the cgroup.
 func (t Tree) Join(name string) error {
 	for _, h := range t.Hierarchies {

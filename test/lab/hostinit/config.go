@@ -7,8 +7,13 @@
 // processes, and answers on a socket. Killing this process cuts the host's power.
 package hostinit
 
-// Kubelet is the name of the service that is not restarted after SIGKILL.
-const Kubelet = "kubelet"
+// Names of services.
+const (
+	// Kubelet is not restarted after SIGKILL.
+	Kubelet = "kubelet"
+	// Runtime is the container runtime. Its containers outlive it.
+	Runtime = "containerd"
+)
 
 // Config is the host's configuration, which PID 1 reads from a JSON file.
 type Config struct {

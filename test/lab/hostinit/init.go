@@ -162,8 +162,10 @@ func lookPath(name string, env []string) (string, error) {
 
 // Request is what a client of the socket asks for.
 type Request struct {
-	// Op is status, start-kubelet, stop-kubelet, load-image or shut-down.
+	// Op is status, start, stop, load-image or shut-down.
 	Op string `json:"op"`
+	// Service is the service to start or stop.
+	Service string `json:"service,omitempty"`
 	// Action is what follows shut-down: PowerOff or Reboot.
 	Action string `json:"action,omitempty"`
 	// Image is the tar to load.
@@ -208,16 +210,16 @@ func (h *host) handle(request Request) error {
 	switch request.Op {
 	case "status":
 		return nil
-	case "start-kubelet":
-		return h.supervisor.start(Kubelet)
-	case "stop-kubelet":
-		return h.supervisor.stop(Kubelet)
+	case "start":
+		return h.supervisor.start(request.Service)
+	case "stop":
+		return h.supervisor.stop(request.Service)
 	case "load-image":
 		return h.load(request.Image)
 	case "shut-down":
 		return h.shutDown(request.Action)
 	}
-	return fmt.Errorf("unknown op %q; ops are status, start-kubelet, stop-kubelet, load-image, shut-down", request.Op)
+	return fmt.Errorf("unknown op %q; ops are status, start, stop, load-image, shut-down", request.Op)
 }
 
 // Ask sends one request to the PID 1 that listens on the socket.

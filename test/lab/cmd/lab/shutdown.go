@@ -21,14 +21,17 @@ func init() {
 }
 
 func newShutdown() *cobra.Command {
-	var reboot bool
+	var reboot, untold bool
 	cmd := &cobra.Command{
 		Use:   "shutdown HOST",
 		Short: "Shut the host down in order (undo: power-on)",
 		Long: `Shut the host down in order (undo: power-on).
 
 Its logind announces the shutdown and waits until the inhibitor locks are released, 30 s at most. The kubelet has one, and
-ends the pods. Then every process gets SIGTERM, and the host is off.`,
+ends the pods. Then every process gets SIGTERM, and the host is off.
+
+With --untold, the kubelet ends first. It then neither reports the shutdown nor ends the pods, like a kubelet without
+shutdownGracePeriod.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			h, err := openHost(cmd, args)
@@ -39,6 +42,9 @@ ends the pods. Then every process gets SIGTERM, and the host is off.`,
 			if reboot {
 				do, done = h.Reboot, "boots again"
 			}
+			if untold {
+				do = h.ShutDownUntold
+			}
 			if err := do(cmd.Context()); err != nil {
 				return err
 			}
@@ -46,6 +52,8 @@ ends the pods. Then every process gets SIGTERM, and the host is off.`,
 		},
 	}
 	cmd.Flags().BoolVar(&reboot, "reboot", false, "boot again afterwards; the command returns when the new boot begins")
+	cmd.Flags().BoolVar(&untold, "untold", false, "the kubelet does not report the shutdown, and ends no pod")
+	cmd.MarkFlagsMutuallyExclusive("reboot", "untold")
 	return cmd
 }
 
