@@ -27,6 +27,8 @@ DEMOFLAGS ?=
 BENCHFLAGS ?=
 # What the measurement of big clusters may be told, such as SCALEFLAGS='-hosts 100 -steps guard,rest'; make scale SCALEFLAGS=-help lists it.
 SCALEFLAGS ?=
+# Which faults to record, such as RECORDFLAGS='-faults drain,reset'; none named means all.
+RECORDFLAGS ?=
 # Which numbered cases and from which seed, such as E2EFLAGS='-cases 1,3/killed -seed 2'.
 E2EFLAGS ?=
 # Which mutants, by the names of their patches; none named means all.
@@ -352,6 +354,11 @@ bench-peers: deps components ## Compare Holdfast with medik8s' NHC and FAR: NHC=
 chaos: deps components ## Break hosts with N faults drawn from SEED, and compare verdicts with the matrix (root; hours; goes on where rows are missing).
 	@mkdir -p out && go build -trimpath -o out/chaos ./test/chaos
 	@$(alone) out/chaos -seed $(or $(SEED),1) -n $(or $(N),200) $(CHAOSFLAGS)
+
+.PHONY: record-kubernetes
+record-kubernetes: deps components ## Record what Kubernetes does without Holdfast under each fault, which the model has to match (root; a quiet machine; 50 minutes).
+	@mkdir -p out && go build -trimpath -o out/record ./test/alone/record
+	@$(alone) out/record $(RECORDFLAGS)
 
 .PHONY: scale
 scale: deps components ## Measure what the manager costs and how fast it acts with 100, 1,000 and 2,500 hosts (root; a quiet machine).
