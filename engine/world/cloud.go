@@ -12,8 +12,6 @@ import (
 
 // What the controllers that own machines do, with and without Holdfast. test/cloud runs the real ones.
 const (
-	// orphanedAfter is how long the pod garbage collector leaves the pods of a missing Node.
-	orphanedAfter = 40 * time.Second
 	// terminationTime is how long a cloud needs to terminate an instance.
 	terminationTime = 20 * time.Second
 	// Karpenter and ClusterAPI are the owners of machines.
@@ -75,7 +73,6 @@ func (w *World) runCloud() {
 		c.readySince = w.Now
 	}
 	if c.MissingSince > 0 {
-		w.collectOrphans()
 		return
 	}
 	if c.repairAfter > 0 && w.Now-c.readySince >= c.repairAfter {
@@ -151,13 +148,4 @@ func (w *World) keepsNode() bool {
 	carries := slices.ContainsFunc(w.Pods, func(p *Pod) bool { return !p.Finished || p.HeldBy != "" }) ||
 		slices.ContainsFunc(w.Attached, func(a evidence.Attachment) bool { return a.Held && !a.Ending })
 	return !w.Alone && (carries || j.AwaitsDetach() || w.Cloud.Owner == Karpenter && len(w.Attached) > 0)
-}
-
-// collectOrphans is the pod garbage collector for a missing Node.
-func (w *World) collectOrphans() {
-	for _, p := range slices.Clone(w.AllPods()) {
-		if w.Now-w.Cloud.MissingSince >= orphanedAfter && w.mayCollect(p) {
-			w.collect(p)
-		}
-	}
 }

@@ -123,8 +123,8 @@ func (w *World) RestartKubelet() bool {
 	if w.Logf("the agent restarts the kubelet"); !h.beyondRepair {
 		w.Schedule(kubeletStartTime, func() {
 			if h.Powered && h.Userspace && h.Boot == boot {
-				h.Kubelet, h.apiConnectionHangs, h.RuntimeDown = true, false, h.RuntimeDown && !h.unitStartsRuntime
-				w.postStatus()
+				h.Kubelet, h.RuntimeDown = false, h.RuntimeDown && !h.unitStartsRuntime
+				w.startKubelet()
 			}
 		})
 	}

@@ -45,6 +45,8 @@ type Host struct {
 	// TaintedAt is when an administrator gave the Node ForeignTaint. NoNetworkPlugin: the kubelet reports that, and is not Ready.
 	TaintedAt       time.Duration
 	NoNetworkPlugin bool
+	// runtimeNoticedAt is when the kubelet notices that its runtime hangs. nodeSeenAt is when its Node last existed.
+	runtimeNoticedAt, nodeSeenAt time.Duration
 	// commandedUntil is when the session of the last Off command ends.
 	commandedUntil time.Duration
 	// Interruptions counts the commands of Holdfast that have cut the host's power or reset it.
@@ -78,7 +80,7 @@ func (w *World) postStatus() {
 	}
 	h.Statuses++
 	h.Node.BootID, h.Node.SystemUUID = h.Boot, h.Machine
-	h.Node.RuntimeDown, h.Node.ShuttingDown = h.RuntimeDown, h.ShuttingDown && !h.kubeletSilentOnShutdown
+	h.Node.RuntimeDown, h.Node.ShuttingDown = w.knowsRuntimeDown(), h.ShuttingDown && !h.kubeletSilentOnShutdown
 	h.Node.Ready, h.Node.ReadyReason = evidence.ReadyTrue, "KubeletReady"
 	if h.Node.RuntimeDown || h.Node.ShuttingDown || h.NoNetworkPlugin {
 		h.Node.Ready, h.Node.ReadyReason = evidence.ReadyFalse, "KubeletNotReady"

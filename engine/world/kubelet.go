@@ -41,13 +41,18 @@ func (w *World) runPod(p *Pod) {
 
 // admit is the kubelet's first look at a pod.
 func (w *World) admit(p *Pod) {
-	h := &w.Host
-	if p.rejected = p.KeptOutByTaint && (h.Node.FencedTaint || h.Node.OutOfService || h.TaintedAt > 0 && p.ToleratesFor == 0); p.rejected {
+	if p.rejected = w.isRejected(p); p.rejected {
 		p.startsAt = w.Now + endTime
 		return
 	}
 	w.attach(p)
 	p.startsAt = w.Now + StartTime
+}
+
+// isRejected reports whether the Node has a NoExecute taint that the pod does not tolerate at all.
+func (w *World) isRejected(p *Pod) bool {
+	h := &w.Host
+	return p.KeptOutByTaint && (h.Node.FencedTaint || h.Node.OutOfService || h.TaintedAt > 0 && p.ToleratesFor == 0)
 }
 
 func (p *Pod) timeToEnd() time.Duration { return min(cmp.Or(p.endsIn, endTime), p.Grace()) }
@@ -74,11 +79,39 @@ func (w *World) endPodsForShutdown() {
 	}
 }
 
-// killContainers ends the processes of all pods, and no kubelet notices.
-func (w *World) killContainers() {
+// kill ends the pod's processes. A kubelet that works starts them again.
+func (p *Pod) kill() { p.Serves, p.Boot, p.startsAt = false, "", 0 }
+
+// startKubelet lets the kubelet work again. One that starts anew looks at its running pods as after a boot.
+func (w *World) startKubelet() {
+	h := &w.Host
 	for _, p := range w.AllPods() {
-		p.Serves, p.Boot, p.startsAt = false, "", 0
+		if !h.Kubelet && h.Powered && h.reachesAPI && w.isRejected(p) {
+			p.ranWhenRejected = p.Boot == h.Boot
+			p.kill()
+		}
 	}
+	h.Kubelet, h.apiConnectionHangs = h.Powered, false
+	w.postStatus()
+}
+
+// runtimeHangsFor is how long a kubelet needs to notice that its runtime hangs.
+const runtimeHangsFor = 2 * time.Minute
+
+func (w *World) hangRuntime() {
+	if h := &w.Host; !h.RuntimeDown {
+		h.RuntimeDown, h.runtimeNoticedAt = true, w.Now+runtimeHangsFor
+	}
+}
+
+func (w *World) mendRuntime() {
+	w.Host.RuntimeDown, w.Host.runtimeNoticedAt = false, 0
+	w.postStatus()
+}
+
+// knowsRuntimeDown reports whether the kubelet has noticed that its runtime does not answer.
+func (w *World) knowsRuntimeDown() bool {
+	return w.Host.RuntimeDown && w.Now >= w.Host.runtimeNoticedAt
 }
 
 // unmountTime is how long a kubelet needs to unmount a volume, and to leave it out of its next status.

@@ -16,6 +16,8 @@ const (
 	EvictAfter = 5 * time.Minute
 	// CollectEvery is the period of the pod garbage collector.
 	CollectEvery = 20 * time.Second
+	// orphanedAfter is how long it leaves the pods of a missing Node.
+	orphanedAfter = 40 * time.Second
 	// defaultGrace is the default of terminationGracePeriodSeconds, and endTime what a pod needs of it.
 	defaultGrace = 30 * time.Second
 	endTime      = 2 * time.Second
@@ -44,7 +46,10 @@ func (w *World) runKubernetes() {
 func (w *World) watchNode() {
 	h, c := &w.Host, &w.Cluster
 	if w.Now-h.LastRenewal > MonitorGrace && h.Node.Ready != evidence.ReadyUnknown {
-		w.MarkNotReady("NodeStatusUnknown")
+		w.markNode("NodeStatusUnknown", h.Node.Ready == evidence.ReadyTrue) // it leaves the pods of a Node that was not Ready before
+	}
+	if !h.Node.Missing {
+		h.nodeSeenAt = w.Now
 	}
 	if h.Node.Ready == evidence.ReadyTrue || c.othersSilent || c.down { // nothing is evicted while no Node is Ready
 		c.TolerantSince = w.Now
@@ -52,11 +57,13 @@ func (w *World) watchNode() {
 }
 
 // MarkNotReady marks the Node and its pods as not ready.
-func (w *World) MarkNotReady(reason string) {
+func (w *World) MarkNotReady(reason string) { w.markNode(reason, true) }
+
+func (w *World) markNode(reason string, withPods bool) {
 	n := &w.Host.Node
 	n.Ready, n.ReadyReason, n.ShuttingDown = evidence.ReadyUnknown, reason, false
 	for _, p := range w.AllPods() {
-		p.Ready = false
+		p.Ready = p.Ready && !withPods
 	}
 	w.Changed = true
 }
@@ -92,7 +99,7 @@ func (w *World) DeleteGracefully(p *Pod) {
 }
 
 // collectPods is the pod garbage collector: it removes the terminating pods of a Node that is out of service and not
-// Ready.
+// Ready, and all pods of a Node that is gone.
 func (w *World) collectPods() {
 	c, n := &w.Cluster, w.Host.Node
 	if w.Now-c.collectedAt < CollectEvery {
@@ -100,7 +107,9 @@ func (w *World) collectPods() {
 	}
 	c.collectedAt = w.Now
 	for _, p := range slices.Clone(w.AllPods()) {
-		if n.OutOfService && n.Ready != evidence.ReadyTrue && p.Terminating && w.mayCollect(p) {
+		orphaned, outOfService := w.Now-w.Host.nodeSeenAt >= orphanedAfter, n.OutOfService && n.Ready != evidence.ReadyTrue && p.Terminating
+		if (orphaned || outOfService) && w.mayCollect(p) {
+			w.MovedOnTimeout = w.MovedOnTimeout || orphaned && w.Cloud.MissingSince == 0
 			w.never(!w.Alone && !p.Unguarded && !p.HasEnded() && n.OwnOutOfService() && !w.SettingsOf(p.App).Moves(),
 				"Kubernetes removes pod "+p.Name+", whose app does not want to move")
 			w.collect(p)

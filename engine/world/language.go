@@ -57,9 +57,9 @@ var phrases = append([]Phrase{
 	// The host.
 	{"host loses power", noArgs(func(w *World) { w.losePower() })},
 	{"machine is destroyed", noArgs((*World).destroy)},
-	{"host shuts down in order", noArgs(func(w *World) { w.shutDown(false) })},
+	{"host shuts down in order, and its pods do not end in time", noArgs(func(w *World) { w.shutDown(false) })},
 	{"host shuts down in order, and its kubelet does not say so", noArgs(func(w *World) { w.shutDown(true) })},
-	{"host shuts down in order, and its kubelet ends the pods", noArgs(func(w *World) { w.shutDown(false); w.endPodsForShutdown() })},
+	{"host shuts down in order", noArgs(func(w *World) { w.shutDown(false); w.endPodsForShutdown() })},
 	{"shutdown is called off", noArgs(func(w *World) { w.Host.ShuttingDown = false; w.announceShutdown(false); w.postStatus() })},
 	{"host boots as <boot>", func(w *World, a []string) error { w.bootAs(a[0]); return nil }},
 	{"host reboots", noArgs((*World).Reboot)},
@@ -74,13 +74,7 @@ var phrases = append([]Phrase{
 	{"host thaws", noArgs(func(w *World) { w.Host.Kernel, w.Host.Userspace = w.Host.Powered, w.Host.Powered })},
 	{"userspace freezes", noArgs(func(w *World) { w.Host.Userspace = false })},
 	{"kubelet dies", noArgs(func(w *World) { w.Host.Kubelet = false })},
-	{"kubelet dies with its runtime", noArgs(func(w *World) { w.Host.Kubelet, w.Host.RuntimeDown = false, true })},
-	{"kubelet dies with its containers", noArgs(func(w *World) { w.Host.Kubelet = false; w.killContainers() })},
-	{"kubelet returns with its runtime", noArgs(func(w *World) {
-		w.Host.Kubelet, w.Host.RuntimeDown = w.Host.Powered, false
-		w.postStatus()
-	})},
-	{"kubelet returns", noArgs(func(w *World) { w.Host.Kubelet, w.Host.apiConnectionHangs = w.Host.Powered, false; w.postStatus() })},
+	{"kubelet returns", noArgs((*World).startKubelet)},
 	{"kubelet's connection hangs", noArgs(func(w *World) { w.Host.apiConnectionHangs = true })},
 	{"kubelet's connection goes on", noArgs(func(w *World) { w.Host.apiConnectionHangs = false; w.postStatus() })},
 	{"kubelet comes back by no restart", noArgs(func(w *World) { w.Host.beyondRepair = true })},
@@ -90,7 +84,14 @@ var phrases = append([]Phrase{
 	})},
 	{"kubelet posts its status", noArgs(func(w *World) { w.postStatus() })},
 	{"runtime dies", noArgs(func(w *World) { w.Host.RuntimeDown = true; w.postStatus() })},
-	{"runtime returns", noArgs(func(w *World) { w.Host.RuntimeDown = false; w.postStatus() })},
+	{"runtime returns", noArgs((*World).mendRuntime)},
+	{"runtime hangs", noArgs((*World).hangRuntime)},
+	{"runtime thaws", noArgs((*World).mendRuntime)},
+	{"containers die", noArgs(func(w *World) {
+		for _, p := range w.AllPods() {
+			p.kill()
+		}
+	})},
 	{"runtime cannot be read", noArgs(func(w *World) { w.Host.runtimeUnread = true })},
 	{"host loses its storage", noArgs(func(w *World) { w.Host.NoStorage = true })},
 	{"all hosts lose their storage", noArgs(func(w *World) { w.Host.NoStorage, w.Storage.FailsElsewhere = true, "shop/another" })},
@@ -153,6 +154,8 @@ var phrases = append([]Phrase{
 		return errors.Join(err, onPod(func(_ *World, p *Pod) { p.ToleratesFor = span })(w, a))
 	}},
 	{"app <pod> is deleted", onPod((*World).DeleteGracefully)},
+	{"app <pod> is deleted by force", onPod((*World).deletePod)},
+	{"app <pod> dies", onPod(func(_ *World, p *Pod) { p.kill() })},
 	{"app <pod> is not probed", onPod(func(_ *World, p *Pod) { p.Probed = false })},
 	{"app <pod> shares its address", onPod(func(_ *World, p *Pod) { p.User = "shop/another" })},
 	{"app <pod> lets no probe in", onPod(func(_ *World, p *Pod) { p.ProbesBlocked = true })},

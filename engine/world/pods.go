@@ -34,6 +34,8 @@ type Pod struct {
 	Failed bool
 	// rejected: the kubelet has refused it for a taint, and is about to report that. replaced: it has a Replacement.
 	rejected, replaced bool
+	// ranWhenRejected: the kubelet has ended it for that taint, after a restart of its own.
+	ranWhenRejected bool
 	// jobDone: the Job controller has removed its finalizer.
 	jobDone bool
 	// Boot is the boot in which the pod last started. Holdfast cannot observe it.
@@ -217,3 +219,15 @@ func (p *Pod) InServices() bool { return p.Ready && !p.Terminating }
 
 // HasForeignFinalizer reports whether the pod has the finalizer of another controller than Holdfast.
 func (p *Pod) HasForeignFinalizer() bool { return p.Finalizer || p.Controller == Job && !p.jobDone }
+
+// Phase returns the pod's phase. The simulated application exits with 0 when it is asked to end.
+func (p *Pod) Phase() string {
+	switch {
+	case p.Failed || p.Finished && p.rejected && !p.ranWhenRejected:
+		return "Failed"
+	case p.Finished:
+		return "Succeeded"
+	default:
+		return "Running"
+	}
+}

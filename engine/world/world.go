@@ -194,13 +194,13 @@ func (w *World) Pass(d time.Duration) {
 		h.LastRenewal = w.Now
 		h.renewals++
 		h.Renewed = w.Now
-		if h.Node.Ready == evidence.ReadyUnknown || h.Node.RuntimeDown != h.RuntimeDown {
+		if h.Node.Ready == evidence.ReadyUnknown || h.Node.RuntimeDown != w.knowsRuntimeDown() {
 			w.postStatus()
 		}
 		for _, p := range w.AllPods() {
 			// A kubelet that returns reports its pods with its next renewal. One without a runtime reports nothing about them.
-			if !returns && !h.RuntimeDown {
-				p.setReady(p.Serves && !p.isFollower && !p.Terminating)
+			if !returns && !w.knowsRuntimeDown() {
+				p.setReady(p.Serves && !h.NoStorage && !p.isFollower && !p.Terminating)
 			}
 		}
 	}

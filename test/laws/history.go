@@ -30,8 +30,8 @@ var (
 		"port is not asked", "leader changes", "leader changes", "leader dies before its next call", "human approves", "boot",
 		"kubelet's connection hangs", "kubelet's connection goes on", "maintenance for 30s", "maintenance for 5m", "maintenance ends",
 		"API accepts all writes", "API accepts all writes", "app db-1 tolerates every taint", "app db-1 is deleted", "Node is cordoned",
-		"host shuts down in order", "shutdown is called off", "host shuts down in order, and its kubelet does not say so",
-		"host shuts down in order, and its kubelet ends the pods", "kubelet dies with its containers", "Node is drained",
+		"host shuts down in order, and its pods do not end in time", "shutdown is called off", "host shuts down in order, and its kubelet does not say so",
+		"host shuts down in order", "containers die", "runtime hangs", "Node is drained",
 		"Node gets a NoExecute taint", "app db-0 belongs to a Deployment", "job backup uses the volume of db-1",
 	}
 	writeFaults = []string{

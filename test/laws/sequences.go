@@ -40,11 +40,11 @@ func (s sequence) String() string {
 
 // mends has the sentence that ends a fault.
 var mends = map[string]string{
-	"host hangs":                       "host thaws",
-	"userspace freezes":                "host thaws",
-	"host loses power":                 "host is switched on by hand",
-	"room loses power":                 "room has power again",
-	"host shuts down in order":         "host reboots",
+	"host hangs":        "host thaws",
+	"userspace freezes": "host thaws",
+	"host loses power":  "host is switched on by hand",
+	"room loses power":  "room has power again",
+	"host shuts down in order, and its pods do not end in time": "host reboots",
 	"kubelet dies":                     "kubelet returns",
 	"kubelet's connection hangs":       "kubelet's connection goes on",
 	"runtime dies":                     "runtime returns",
@@ -116,7 +116,7 @@ func randomSequence(seed, number uint64) sequence {
 	)...)
 	begin := world.WarmUp + 3*time.Minute*time.Duration(r.IntN(5)/4) + world.Tick*time.Duration(r.IntN(40))
 	first := oneOf("host hangs", "host hangs", "host hangs", "host pauses for 16s", "host loses power",
-		"room loses power", "host shuts down in order", "kubelet dies", "userspace freezes",
+		"room loses power", "host shuts down in order, and its pods do not end in time", "kubelet dies", "userspace freezes",
 		"host loses the API; host cannot be reached; host is cut from the witnesses",
 		"host hangs; 2 other hosts fall silent", "host loses power; 1 other hosts fall silent")
 	s.add(begin, lasts(), first...)
@@ -154,7 +154,7 @@ func cloudSequence(seed, number uint64) sequence {
 	begin := world.WarmUp + world.Tick*time.Duration(r.IntN(40))
 	s.add(begin, time.Duration([]int{0, 0, 0, 40, 240}[r.IntN(5)])*time.Second,
 		chooseOne(r, "machine is destroyed", "machine is destroyed", "host hangs", "host loses power", "userspace freezes",
-			"kubelet dies", "host shuts down in order", "owner replaces the machine",
+			"kubelet dies", "host shuts down in order, and its pods do not end in time", "owner replaces the machine",
 			"host loses the API; host cannot be reached; host is cut from the witnesses")...)
 	for range r.IntN(3) {
 		s.add(begin+time.Duration(r.IntN(240))*time.Second, 30*time.Second,
@@ -166,11 +166,10 @@ func cloudSequence(seed, number uint64) sequence {
 
 // everydayMends is like mends, for the faults that only everydaySequence draws.
 var everydayMends = map[string]string{
-	"kubelet dies with its runtime":                           "kubelet returns with its runtime",
-	"kubelet dies with its containers":                        "kubelet returns",
-	"host shuts down in order, and its kubelet ends the pods": "host reboots",
-	"Node is drained":                                         "Node is uncordoned",
-	"Node gets a NoExecute taint":                             "Node loses that taint",
+	"runtime hangs":               "runtime thaws",
+	"host shuts down in order":    "host reboots",
+	"Node is drained":             "Node is uncordoned",
+	"Node gets a NoExecute taint": "Node loses that taint",
 }
 
 // bySetup are the clusters that kubectl guard setup leaves behind: with BMCs, with Ceph beside them, on a control plane of three
@@ -202,11 +201,11 @@ func everydaySequence(seed, number uint64) sequence {
 	at := world.WarmUp + world.Tick*time.Duration(r.IntN(40))
 	for range 1 + r.IntN(3) {
 		s.add(at, lasts(), chooseOne(r, "host reboots", "host reboots", "host hangs", "host loses power", "host cannot be reached",
-			"host shuts down in order, and its kubelet ends the pods", "host shuts down in order, and its kubelet ends the pods",
+			"host shuts down in order", "host shuts down in order",
 			"Node is drained", "Node is drained", "Node gets a NoExecute taint", "app db-0 is deleted",
 			"app db-0 finishes and its volume stays mounted", "app backup finishes and its volume stays mounted", "volumes stay attached",
-			"kubelet dies", "kubelet dies with its runtime", "kubelet dies with its containers", "runtime dies", "host loses the API",
-			"runtime dies; app db-0 stops serving", "app db-0 stops serving", "leader changes")...)
+			"kubelet dies", "kubelet dies; runtime dies", "kubelet dies; containers die", "runtime hangs", "host loses the API",
+			"runtime dies; app db-0 dies", "app db-0 stops serving", "leader changes")...)
 		at += time.Duration([]int{0, 1, 3, 10, 30, 70, 400}[r.IntN(7)]) * time.Second
 	}
 	return s

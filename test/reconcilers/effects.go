@@ -95,7 +95,7 @@ func (s *store) updatedPod(o *corev1.Pod) {
 	p.HeldBy, p.Evictable = o.Labels[v1alpha1.LabelHold], admission.Evictable(o)
 	p.Ready, p.ContainersReady = inventory.PodConditionTrue(o, corev1.PodReady), inventory.PodConditionTrue(o, corev1.ContainersReady)
 	p.Stopped = slices.ContainsFunc(o.Status.Conditions, func(c corev1.PodCondition) bool { return c.Reason == hoststate.ReasonStopsServing })
-	if o.Status.Phase == corev1.PodFailed {
+	if o.Status.Phase == corev1.PodFailed && !p.HasEnded() {
 		s.Fail(p)
 	}
 	if p.HoldFinalizer = slices.Contains(o.Finalizers, v1alpha1.FinalizerHold); !p.HoldFinalizer {

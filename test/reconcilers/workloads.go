@@ -145,7 +145,7 @@ func podStatus(p *world.Pod) corev1.PodStatus {
 		return corev1.PodCondition{Type: kind, Status: status, Reason: reason}
 	}
 	return corev1.PodStatus{
-		Phase:             cmp.Or(when(p.Finished, corev1.PodSucceeded), when(p.Failed, corev1.PodFailed), corev1.PodRunning),
+		Phase:             corev1.PodPhase(p.Phase()),
 		PodIP:             cmp.Or(cmp.Or(p.Addresses...), world.StorageAddress),
 		Conditions:        []corev1.PodCondition{condition(corev1.ContainersReady, p.ContainersReady), condition(corev1.PodReady, p.Ready)},
 		ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Running: when(p.Running, &corev1.ContainerStateRunning{})}}},
