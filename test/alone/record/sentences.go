@@ -69,9 +69,6 @@ var sentences = map[string]action{
 
 	"successors do not start":       func(r *run, ctx context.Context) error { return r.labelSpares(ctx, "-") },
 	"API refuses to delete any Pod": (*run).refuseDeletions,
-	"API accepts all writes": func(r *run, ctx context.Context) error {
-		return r.kubectl(ctx, "delete", "validatingadmissionpolicybinding", r.fault.Name)
-	},
 }
 
 func onHost(do func(*lab.Host, context.Context) error) action {
