@@ -18,7 +18,7 @@ import (
 
 // certificates are the certificates of the control plane.
 type certificates struct {
-	ca, apiServer, kubeletClient, serviceAccounts pki.Pair
+	CA, APIServer, KubeletClient, ServiceAccounts pki.Pair
 }
 
 // etcdURL is only reachable from the namespace of its member.
@@ -46,15 +46,15 @@ func (l *Lab) apiServerArgs(n int, address string) []string {
 		"kube-apiserver",
 		"--etcd-servers=" + etcdURL,
 		"--bind-address=" + address, "--advertise-address=" + address, "--secure-port=" + strconv.Itoa(apiPort),
-		"--tls-cert-file=" + l.certificates.apiServer.Cert, "--tls-private-key-file=" + l.certificates.apiServer.Key,
-		"--client-ca-file=" + l.certificates.ca.Cert,
-		"--kubelet-certificate-authority=" + l.certificates.ca.Cert,
-		"--kubelet-client-certificate=" + l.certificates.kubeletClient.Cert, "--kubelet-client-key=" + l.certificates.kubeletClient.Key,
+		"--tls-cert-file=" + l.state.Certificates.APIServer.Cert, "--tls-private-key-file=" + l.state.Certificates.APIServer.Key,
+		"--client-ca-file=" + l.state.Certificates.CA.Cert,
+		"--kubelet-certificate-authority=" + l.state.Certificates.CA.Cert,
+		"--kubelet-client-certificate=" + l.state.Certificates.KubeletClient.Cert, "--kubelet-client-key=" + l.state.Certificates.KubeletClient.Key,
 		"--kubelet-preferred-address-types=InternalIP",
 		"--service-cluster-ip-range=" + serviceRange,
 		"--service-account-issuer=https://kubernetes.default.svc",
-		"--service-account-key-file=" + l.certificates.serviceAccounts.Cert,
-		"--service-account-signing-key-file=" + l.certificates.serviceAccounts.Key,
+		"--service-account-key-file=" + l.state.Certificates.ServiceAccounts.Cert,
+		"--service-account-signing-key-file=" + l.state.Certificates.ServiceAccounts.Key,
 		"--authorization-mode=Node,RBAC",
 		"--enable-admission-plugins=NodeRestriction",
 		// The control plane has no kube-proxy, so webhooks are called at their pods' addresses.
@@ -77,9 +77,9 @@ func (l *Lab) controllerManagerArgs() []string {
 		"kube-controller-manager",
 		"--kubeconfig=" + kubeconfig, "--authentication-kubeconfig=" + kubeconfig, "--authorization-kubeconfig=" + kubeconfig,
 		"--use-service-account-credentials=true",
-		"--service-account-private-key-file=" + l.certificates.serviceAccounts.Key,
-		"--root-ca-file=" + l.certificates.ca.Cert,
-		"--cluster-signing-cert-file=" + l.certificates.ca.Cert, "--cluster-signing-key-file=" + l.certificates.ca.Key,
+		"--service-account-private-key-file=" + l.state.Certificates.ServiceAccounts.Key,
+		"--root-ca-file=" + l.state.Certificates.CA.Cert,
+		"--cluster-signing-cert-file=" + l.state.Certificates.CA.Cert, "--cluster-signing-key-file=" + l.state.Certificates.CA.Key,
 		"--leader-elect=" + strconv.FormatBool(l.compact()),
 		"--bind-address=127.0.0.1",
 		"--profiling=false",

@@ -22,14 +22,14 @@ func (l *Lab) issueCertificates() (certificates, error) {
 	if err != nil {
 		return certificates{}, err
 	}
-	ids := certificates{ca: authority.CA()}
-	if ids.apiServer, err = authority.Issue(apiCertificate()); err != nil {
+	ids := certificates{CA: authority.CA()}
+	if ids.APIServer, err = authority.Issue(apiCertificate()); err != nil {
 		return ids, err
 	}
-	if ids.kubeletClient, err = authority.Issue(pki.Subject{File: "apiserver-kubelet-client", User: kubeletClientUser}); err != nil {
+	if ids.KubeletClient, err = authority.Issue(pki.Subject{File: "apiserver-kubelet-client", User: kubeletClientUser}); err != nil {
 		return ids, err
 	}
-	if ids.serviceAccounts, err = authority.KeyPair("service-accounts"); err != nil {
+	if ids.ServiceAccounts, err = authority.KeyPair("service-accounts"); err != nil {
 		return ids, err
 	}
 	bmcs := pki.Subject{File: "bmc"}

@@ -145,7 +145,6 @@ func (h *Host) kubeletConfig() map[string]any {
 		"containerRuntimeEndpoint": "unix://" + containerdSocket,
 		"cgroupDriver":             "cgroupfs",
 		"cgroupRoot":               "/" + h.cgroupName(),
-		"failCgroupV1":             false,
 		"failSwapOn":               false,
 		"enforceNodeAllocatable":   []string{},
 		"makeIPTablesUtilChains":   false,
@@ -161,6 +160,9 @@ func (h *Host) kubeletConfig() map[string]any {
 		// In an orderly shutdown, pods get 8 s to end, and critical ones 2 s after that.
 		"shutdownGracePeriod":             "10s",
 		"shutdownGracePeriodCriticalPods": "2s",
+	}
+	if h.lab.atLeast("1.31") {
+		config["failCgroupV1"] = false
 	}
 	if h.entry.Guest {
 		maps.Copy(config, guestKubeletSettings())
@@ -186,7 +188,7 @@ func (h *Host) kubeletListens() string {
 }
 
 func (l *Lab) proxyConfig(node, address string) map[string]any {
-	return map[string]any{
+	config := map[string]any{
 		"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
 		"mode": "nftables", "hostnameOverride": node, "bindAddress": address,
 		"clientConnection":   map[string]any{"kubeconfig": l.path("pki", "kube-proxy.kubeconfig")},
@@ -199,6 +201,10 @@ func (l *Lab) proxyConfig(node, address string) map[string]any {
 		},
 		"nftables": map[string]any{"minSyncPeriod": "100ms"},
 	}
+	if !l.atLeast("1.31") {
+		config["featureGates"] = map[string]bool{"NFTablesProxyMode": true}
+	}
+	return config
 }
 
 func (h *Host) networkConfig() map[string]any {

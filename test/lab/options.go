@@ -65,9 +65,12 @@ type Options struct {
 	Guests int
 	// APIServers is the number of API servers, which share one etcd, 1 or 2. Default 1.
 	APIServers int
-	// Kubernetes is a version that components.Releases has, such as "1.35". Default: the newest.
+	// Kubernetes is a version that components.Releases has, such as "1.35", or the path of a directory with its programs.
+	// Default: the newest.
 	Kubernetes string
-	Timings    Timings
+	// EmulatedVersion is an older version, such as "1.35", that API servers, controller manager and scheduler emulate.
+	EmulatedVersion string
+	Timings         Timings
 	// Site is plain, hardened, cloud, compact or kube-router. Default plain.
 	Site Site
 	// Snapshots adds VolumeSnapshots, with their real controllers. The first time, these are built.
@@ -83,6 +86,9 @@ type Options struct {
 	Root string
 	// Binary is the path of the lab command. Default: it is built from the checkout.
 	Binary string
+
+	// release is that of Kubernetes.
+	release components.Release
 }
 
 var labName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,22}[a-z0-9])?$`)
@@ -120,14 +126,19 @@ func (o Options) complete() (Options, error) {
 		return o, fmt.Errorf("site %q: use plain, hardened, cloud, compact or kube-router", o.Site)
 	case o.Guests < 0 || o.Guests > o.Hosts || o.Guests > 0 && o.Site != PlainSite:
 		return o, fmt.Errorf("guests %d: use 0 to %d, and the site plain", o.Guests, o.Hosts)
+	case o.Site == CompactSite && o.EmulatedVersion != "":
+		return o, errors.New("site compact emulates no other version: leave out emulated-version")
 	case o.Site == CompactSite && (o.Hosts < members || o.APIServers != 1):
 		return o, fmt.Errorf("site compact has its API servers on the first %d hosts: use at least as many hosts, and leave out apiservers", members)
 	}
-	release, err := components.FindRelease(o.Kubernetes)
+	err := checkEmulatedVersion(o.EmulatedVersion)
 	if err != nil {
 		return o, err
 	}
-	o.Kubernetes = release.Version
+	if o.release, err = components.FindRelease(o.Kubernetes); err != nil {
+		return o, err
+	}
+	o.Kubernetes = o.release.Version
 	if o.Storage, err = completeStorage(o.Storage); err != nil {
 		return o, err
 	}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,16 +25,12 @@ import (
 // installPrograms fills the lab's bin directory with links to the components and copies of the checkout's programs.
 // They are copies so that a later build does not change a running lab.
 func (l *Lab) installPrograms(ctx context.Context, o Options) error {
-	release, err := components.FindRelease(o.Kubernetes)
-	if err != nil {
-		return err
-	}
 	if packages := l.debianPackages(o); len(packages) > 0 {
 		if err := installDebian(ctx, o.Root, packages...); err != nil {
 			return err
 		}
 	}
-	specs := release.Specs()
+	specs := o.release.Specs()
 	if o.Snapshots {
 		specs = append(specs, components.SnapshotSpecs()...)
 	}
@@ -50,6 +47,7 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	maps.Copy(paths, o.release.Programs())
 	if err := l.linkPrograms(paths); err != nil {
 		return err
 	}
@@ -122,7 +120,7 @@ func (l *Lab) buildStorage(ctx context.Context, root string) error {
 func checkProgramPath(path string) error {
 	for _, hidden := range hostinit.PrivateDirs {
 		if rel, err := filepath.Rel(hidden, path); err == nil && filepath.IsLocal(rel) {
-			return fmt.Errorf("component %s: hosts have a %s of their own; set XDG_CACHE_HOME to a directory elsewhere", path, hidden)
+			return fmt.Errorf("component %s: hosts have a %s of their own; keep it elsewhere, which for built components means setting XDG_CACHE_HOME", path, hidden)
 		}
 	}
 	return nil

@@ -40,6 +40,8 @@ type Process struct {
 	Files []*os.File
 	// Log is the file for its output. Default logs/<name>.log.
 	Log string
+	// hostname is set in a UTS namespace of the process's own. Empty means the machine's.
+	hostname string
 	// isInit makes the process PID 1 of new PID, mount and UTS namespaces.
 	isInit bool
 }
@@ -95,6 +97,9 @@ func (l *Lab) shim(p Process, status *os.File) (*exec.Cmd, error) {
 	if p.Cgroup != "" {
 		args = append(args, "--cgroup", p.Cgroup)
 	}
+	if p.hostname != "" {
+		args = append(args, "--hostname", p.hostname)
+	}
 	cmd := exec.Command(l.program("lab"), append(append(args, "--"), p.Args...)...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir = log, log, "/"
 	cmd.Env = []string{"PATH=" + l.searchPath(), "HOME=" + os.Getenv("HOME"), "HOLDFAST_LAB_HOME=" + filepath.Dir(l.dir)}
@@ -117,7 +122,7 @@ type Shim struct {
 	// Journal is the file in which the process is recorded as Name. Empty means that the parent waits for the process,
 	// and no record is needed.
 	Journal, Name, KernelBoot string
-	NetNS, Cgroup             string
+	NetNS, Cgroup, Hostname   string
 	Args                      []string
 }
 
@@ -164,6 +169,14 @@ func (s Shim) execProgram() error {
 	if s.NetNS != "" {
 		if err := netns.Enter(s.NetNS); err != nil {
 			return err
+		}
+	}
+	if s.Hostname != "" {
+		if err := unix.Unshare(unix.CLONE_NEWUTS); err != nil {
+			return fmt.Errorf("create a UTS namespace: %w", err)
+		}
+		if err := unix.Sethostname([]byte(s.Hostname)); err != nil {
+			return fmt.Errorf("set the hostname %s: %w", s.Hostname, err)
 		}
 	}
 	return fmt.Errorf("execute %s: %w", path, syscall.Exec(path, s.Args, os.Environ()))

@@ -46,6 +46,9 @@ type description struct {
 	AddOns     bool        `json:"addOns"`
 	// Classes are those besides the array's.
 	Classes []string `json:"classes,omitempty"`
+	// EmulatedVersion is the version with which the control plane was started, if it emulates one.
+	EmulatedVersion string       `json:"emulatedVersion,omitempty"`
+	Certificates    certificates `json:"certificates"`
 }
 
 // apiServer has the Address of an API server inside the lab. On the machine it is 127.0.0.1:Port.
@@ -63,12 +66,10 @@ type hostEntry struct {
 
 // Lab is a lab that Up created, in this process or another.
 type Lab struct {
-	// certificates are known only while Up runs.
-	certificates certificates
-	dir          string
-	state        description
-	cgroups      cgroup.Tree
-	progress     io.Writer
+	dir      string
+	state    description
+	cgroups  cgroup.Tree
+	progress io.Writer
 }
 
 // Open returns the lab with that name. It must be up.

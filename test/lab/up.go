@@ -95,7 +95,7 @@ func (l *Lab) describe(o Options) error {
 	}
 	l.state = description{
 		Name: o.Name, Phase: phaseStarting, Kubernetes: o.Kubernetes, Timings: o.Timings, Site: o.Site, Root: o.Root, KernelBoot: boot, Storage: true,
-		AddOns: o.AddOns, Classes: o.Storage,
+		AddOns: o.AddOns, Classes: o.Storage, EmulatedVersion: o.EmulatedVersion,
 	}
 	for n := 1; n <= o.APIServers; n++ {
 		l.state.APIServers = append(l.state.APIServers, apiServer{Address: apiAddress(n)})
@@ -132,7 +132,7 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 		return err
 	}
 	err := l.step("certificates and access", func() (err error) {
-		l.certificates, err = l.setUpAccess(ctx)
+		l.state.Certificates, err = l.setUpAccess(ctx)
 		return err
 	})
 	if err != nil {
@@ -289,17 +289,12 @@ func (l *Lab) startOutside(ctx context.Context) error {
 		return err
 	}
 	for n := range l.state.APIServers {
-		name := fmt.Sprintf("kube-apiserver-%d", n+1)
-		id, err := l.spawnControl(ctx, name, l.apiServerArgs(n+1, apiAddress(n+1)))
-		if err != nil {
-			return err
-		}
-		if err := l.awaitAPI(ctx, n+1, name, id); err != nil {
+		if err := l.spawnAPI(ctx, n+1, l.state.EmulatedVersion); err != nil {
 			return err
 		}
 	}
 	for _, args := range [][]string{l.controllerManagerArgs(), l.schedulerArgs()} {
-		if _, err := l.spawnControl(ctx, args[0], args); err != nil {
+		if _, err := l.spawnControl(ctx, args[0], emulating(args, l.state.EmulatedVersion)); err != nil {
 			return err
 		}
 	}

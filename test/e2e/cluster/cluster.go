@@ -53,9 +53,11 @@ type Options struct {
 	Images []string
 	// APIServers is the number of API servers of a new lab. Default 1.
 	APIServers int
-	// Kubernetes is the version of a new lab, such as "1.35". A running lab must have this version. Default: the newest, or
-	// the running lab's version.
+	// Kubernetes is the version of a new lab, such as "1.35", or the path of a directory with its programs. A running lab must
+	// have this version. Default: the newest, or the running lab's version.
 	Kubernetes string
+	// EmulatedVersion is the version that the control plane of a new lab emulates. Default: none.
+	EmulatedVersion string
 	// Timings of a new lab. Default fast.
 	Timings lab.Timings
 	// Site of a new lab. A running lab must have this site. Default: plain, or the running lab's site.
@@ -184,7 +186,7 @@ func (s *Cluster) openLab(ctx context.Context) error {
 		lines := &lineWriter{to: s.options.Progress}
 		l, err = lab.Up(ctx, lab.Options{Name: s.options.Lab, Hosts: s.options.Hosts, Guests: s.options.Guests, APIServers: s.options.APIServers,
 			Kubernetes: s.options.Kubernetes, Timings: s.options.Timings, Site: s.options.Site, Snapshots: s.options.Snapshots, Storage: s.options.Storage,
-			Progress: lines})
+			EmulatedVersion: s.options.EmulatedVersion, Progress: lines})
 	}
 	if err != nil {
 		return err

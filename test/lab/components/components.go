@@ -6,16 +6,23 @@
 // conflict.
 package components
 
-import "github.com/holdfast-dev/holdfast/hack/pinned"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/hack/pinned"
+)
 
 const containerdVersion = "v2.4.2"
 
 // Specs returns the components with the default release of Kubernetes.
 func Specs() []pinned.Spec { return DefaultRelease().Specs() }
 
-// Specs returns the components. kube-apiserver and etcd come first: the rest of the module shares most of their code.
+// Specs returns the components that are built. kube-apiserver and etcd come first: the rest of the module shares most of their code.
 // etcd and kubectl are those of the default release.
 func (r Release) Specs() []pinned.Spec {
+	if r.directory != "" {
+		return slices.DeleteFunc(Specs(), func(s pinned.Spec) bool { return slices.Contains(servers, s.Name) })
+	}
 	return []pinned.Spec{
 		r.command("kube-apiserver"),
 		{Name: "etcd", Dir: DefaultRelease().dir(), Package: "go.etcd.io/etcd/server/v3"},

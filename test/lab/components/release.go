@@ -19,23 +19,29 @@ type Release struct {
 	tagged string
 	// module is the name of the pinned module below this directory.
 	module string
+	// directory has the programs, if they are not built from a module.
+	directory string
 }
 
 // Releases are all releases, the oldest first. The last one is the default, and the only one that "make components"
 // builds.
 var Releases = []Release{
-	{"v1.35.12", "2026-12-08T22:10:19Z", "kubernetes-1.35"},
-	{"v1.36.8", "2026-12-08T22:09:26Z", "kubernetes-1.36"},
-	{"v1.37.1", "2026-09-23T17:06:22Z", "kubernetes"},
+	{Version: "v1.35.12", tagged: "2026-12-08T22:10:19Z", module: "kubernetes-1.35"},
+	{Version: "v1.36.8", tagged: "2026-12-08T22:09:26Z", module: "kubernetes-1.36"},
+	{Version: "v1.37.1", tagged: "2026-09-23T17:06:22Z", module: "kubernetes"},
 }
 
 // DefaultRelease returns the release that the lab runs unless told otherwise.
 func DefaultRelease() Release { return Releases[len(Releases)-1] }
 
-// FindRelease returns the release with a version such as "1.35" or "1.35.12". An empty one stands for the default.
+// FindRelease returns the release with a version such as "1.35" or "1.35.12". An empty one stands for the default. A
+// path, which has a slash, names a directory with programs that were built elsewhere.
 func FindRelease(version string) (Release, error) {
 	if version == "" {
 		return DefaultRelease(), nil
+	}
+	if strings.Contains(version, "/") {
+		return releaseIn(version)
 	}
 	wanted := "v" + strings.TrimPrefix(version, "v")
 	i := slices.IndexFunc(Releases, func(r Release) bool { return wanted == r.Version || wanted == r.minor() })
@@ -44,7 +50,7 @@ func FindRelease(version string) (Release, error) {
 		for _, r := range Releases {
 			known = append(known, strings.TrimPrefix(r.Version, "v"))
 		}
-		return Release{}, fmt.Errorf("kubernetes %q: use one of %s, or only its first two numbers", version, strings.Join(known, ", "))
+		return Release{}, fmt.Errorf("kubernetes %q: use one of %s, or only its first two numbers, or the path of a directory with the programs", version, strings.Join(known, ", "))
 	}
 	return Releases[i], nil
 }

@@ -19,10 +19,11 @@ import (
 func init() { register(newAPI) }
 
 func newAPI() *cobra.Command {
-	api := &cobra.Command{Use: "api", Short: "Stop API servers, or hang connections to them"}
+	api := &cobra.Command{Use: "api", Short: "Stop or restart API servers, or hang connections to them"}
 	api.AddCommand(
 		newAPISwitch("stop", "Stop API servers: they accept connections and never answer (undo: api start)", (*lab.Lab).StopAPI),
 		newAPISwitch("start", "Let API servers go on (undo of api stop)", (*lab.Lab).StartAPI),
+		newAPIRestart(),
 		newHangConnection(),
 		newResumeConnection(),
 	)
@@ -60,6 +61,32 @@ func newAPISwitch(verb, short string, do func(*lab.Lab, context.Context, int) er
 		},
 	}
 	cmd.Flags().IntVar(&server, "server", 0, "one API server, counted from 1 (default all)")
+	return cmd
+}
+
+func newAPIRestart() *cobra.Command {
+	var (
+		server  int
+		version string
+	)
+	cmd := &cobra.Command{
+		Use:   "restart",
+		Short: "Restart one API server as another version of Kubernetes, as an upgrade does",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			l, err := openLab(cmd)
+			if err != nil {
+				return err
+			}
+			if err := l.RestartAPI(cmd.Context(), server, version); err != nil {
+				return err
+			}
+			target := "API server " + strconv.Itoa(server)
+			return printResult(cmd, faultResult{Target: target, Done: "api restart"}, target+": ready")
+		},
+	}
+	cmd.Flags().IntVar(&server, "server", 1, "the API server, counted from 1")
+	cmd.Flags().StringVar(&version, "emulated-version", "", "the version that it emulates from now on, such as 1.36 (default none)")
 	return cmd
 }
 

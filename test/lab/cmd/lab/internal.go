@@ -48,6 +48,7 @@ func newSpawn() *cobra.Command {
 	cmd.Flags().StringVar(&shim.KernelBoot, "kernel-boot", "", "boot ID of the machine")
 	cmd.Flags().StringVar(&shim.NetNS, "netns", "", "path of the network namespace to enter")
 	cmd.Flags().StringVar(&shim.Cgroup, "cgroup", "", "cgroup to join")
+	cmd.Flags().StringVar(&shim.Hostname, "hostname", "", "hostname in a new UTS namespace")
 	return cmd
 }
 

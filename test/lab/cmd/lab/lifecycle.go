@@ -53,7 +53,8 @@ after 20 s instead of 300 s.`,
 	}
 	cmd.Flags().IntVar(&o.Hosts, "hosts", 3, "how many hosts, 1 to 50")
 	cmd.Flags().IntVar(&o.APIServers, "apiservers", 1, "how many API servers, 1 or 2")
-	cmd.Flags().StringVar(&o.Kubernetes, "kubernetes", "", "version of Kubernetes, such as 1.35 (default the newest; others are built when first used)")
+	cmd.Flags().StringVar(&o.Kubernetes, "kubernetes", "", "version of Kubernetes, such as 1.35, or the path of a directory with its programs (default the newest; other versions are built when first used)")
+	cmd.Flags().StringVar(&o.EmulatedVersion, "emulated-version", "", "an older version that the control plane emulates, such as 1.35")
 	cmd.Flags().StringVar((*string)(&o.Timings), "timings", string(lab.DefaultTimings), "how soon Kubernetes notices a lost host: default or fast")
 	cmd.Flags().StringVar((*string)(&o.Site), "site", string(lab.PlainSite), "how the cluster is set up: plain, hardened, cloud, compact or kube-router (docs/contributing/lab.md)")
 	cmd.Flags().StringSliceVar(&o.Storage, "storage", nil, "further classes of volumes: ceph (installs Debian's Ceph), hosted (its attacher runs on hosts)")
