@@ -25,19 +25,26 @@ const attestationOverrideSince = 15
 var attestationOverride = rule{
 	name:       "AttestationOverride",
 	operations: on(create),
-	allow:      "object.spec.override.user == request.userInfo.username && variables.mayOverride",
+	allow:      "variables.user == request.userInfo.username && variables.mayOverride",
 	message: "'spec.override of this attestation is refused: spec.override.user must be your own name, which is ' + request.userInfo.username + " +
 		"', and you need the verb override on guardedstatefulapps in all namespaces. The ClusterRole holdfast-on-call has it'",
 }
 
-// attestations returns the policy for HostAttestations.
-func attestations() policy {
+// attestations returns the policy for HostAttestations. It takes one canary pod for an override in its creator's own name, so
+// that a proof shows the rule to be in force on each API server.
+func attestations(id Identity, stamp string) policy {
+	const canary = "request.resource.resource == 'pods'"
 	return policy{
 		name:           "holdfast-attestations",
 		match:          ownKinds(on(create), "hostattestations"),
-		matchCondition: "has(object.spec.override)",
-		variables:      []variable{{"mayOverride", mayOverride("", "")}, {"stamp", "''"}},
-		rules:          []rule{attestationOverride},
+		alsoCanary:     canaryAttestation,
+		matchCondition: canary + " ? request.namespace == " + quote(id.withDefaults().Namespace) + " : has(dyn(object).spec.override)",
+		variables: []variable{
+			{"user", canary + " ? request.userInfo.username : string(dyn(object).spec.override.user)"},
+			{"mayOverride", mayOverride("", "")},
+			{"stamp", versionSuffixIf(canary, stamp)},
+		},
+		rules: []rule{attestationOverride},
 	}
 }
 

@@ -25,6 +25,8 @@ const (
 	canaryUnlabelled = canaryPrefix + "unlabelled" // this and the next only on API servers without MutatingAdmissionPolicy
 	canaryWriter     = canaryPrefix + "writer"
 	canaryNew        = canaryPrefix + "new" // only created in dry runs
+	// canaryAttestation stands in for a HostAttestation, which no account of Holdfast may create. It too is only created in dry runs.
+	canaryAttestation = canaryPrefix + "attestation"
 
 	canaryApp      = "holdfast-canary"
 	canaryIncident = "holdfast-canary"

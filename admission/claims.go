@@ -20,9 +20,12 @@ var claimProtected = rule{
 	operations: on(update),
 	allow:      "variables.holdfast || " + requestedBy(pvcProtectionController) + " || variables.guards.size() == 0 || " + finalizerKept("kubernetes.io/pvc-protection") + " || variables.overridden",
 	message: "'taking the finalizer kubernetes.io/pvc-protection off ' + variables.subject + ' is refused: app ' + variables.app + ' guards the claim, and a pod may still be " +
-		"writing to it. Kubernetes takes it off once no pod uses the claim. To override, annotate the claim with " + v1alpha1.AnnotationOverride +
+		"writing to it. Kubernetes takes it off once no pod uses the claim. " + deletesData + ". To override, annotate the claim with " + v1alpha1.AnnotationOverride +
 		"=<reason> and repeat; it needs the verb override on guardedstatefulapps ' + variables.app",
 }
+
+// deletesData belongs into every message after which somebody may delete a claim. Delete is the default of dynamic volumes.
+const deletesData = "With the reclaim policy Delete, deleting the claim destroys the data on its volume"
 
 // claimOverrideKey allows only callers with the verb override to set the annotation.
 var claimOverrideKey = rule{
@@ -41,19 +44,22 @@ var volumeProtected = rule{
 	operations: on(update),
 	allow:      "variables.holdfast || " + requestedBy(pvProtectionController) + " || " + finalizerKept("kubernetes.io/pv-protection") + " || variables.overridden",
 	message: "'taking the finalizer kubernetes.io/pv-protection off ' + variables.subject + ' is refused: a guarded claim is bound to it, and a pod may still " +
-		"be writing. Kubernetes takes it off once the claim is gone. ' + variables.way",
+		"be writing. Kubernetes takes it off once the claim is gone. " + deletesData + ". ' + variables.way",
 }
 
 // volumeBinding: The `claimRef` of a guarded PersistentVolume cannot be changed or removed. A second pod could write to
 // the volume through another claim.
 //
-// Remedy: Kubernetes' volume binder is exempt. Delete the claim first.
+// Remedy: Kubernetes' volume binder is exempt. Stop the pods that use the volume, set `spec.mode` of their app to `Observe`,
+// and repeat the change. Keep the old claim until the volume is bound to the new one: with the reclaim policy `Delete`,
+// deleting a bound claim destroys the data. See docs/workloads/shared-volumes.md#move-a-volume-to-another-claim.
 var volumeBinding = rule{
 	name:       "VolumeBinding",
 	operations: on(update),
 	allow:      "variables.holdfast || " + requestedBy(pvBinderController) + " || " + claimRef("object") + " == " + claimRef("oldObject") + " || variables.overridden",
 	message: "'binding ' + variables.subject + ' to another claim, or to none, is refused: a guarded claim is bound to it, and through another one a second pod could " +
-		"write. Delete the claim first. ' + variables.way",
+		"write. Stop the pods that use it, set spec.mode of their GuardedStatefulApp to Observe, in Git if it is applied from there, and repeat. " +
+		"Keep the old claim until then. " + deletesData + ". ' + variables.way",
 }
 
 // driverAttach: A CSIDriver with `attachRequired: false` cannot be created while guarded volumes of that driver are

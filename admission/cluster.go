@@ -188,15 +188,15 @@ var namespaceKeys = keysRule("NamespaceKeys").tolerating(copiedLists)
 // namespaceFinalize: The finalizers in the `spec` of a namespace with guarded claims or held pods cannot be removed.
 // The other rules read that namespace's annotations.
 //
-// Remedy: Kubernetes' namespace controller is exempt. Delete the namespace as usual. It disappears once its pods have
-// stopped, or once Holdfast has released them.
+// Remedy: Kubernetes' namespace controller is exempt. Leave the finalizers. A namespace that is being deleted disappears
+// once its pods have stopped, or once Holdfast has released them.
 var namespaceFinalize = rule{
 	name:       "NamespaceFinalize",
 	operations: on(update),
 	allow: "variables.holdfast || " + requestedBy(namespaceController) + " || !variables.listed || (has(oldObject.spec) && has(oldObject.spec.finalizers)" +
 		" ? oldObject.spec.finalizers.all(f, has(object.spec) && has(object.spec.finalizers) && f in object.spec.finalizers) : true)",
 	message: "'taking finalizers off the spec of ' + variables.subject + ' is refused: it has guarded pods, and their protection needs the namespace. " +
-		"Delete the namespace; it ends once its pods have stopped or Holdfast has released them: kubectl get hi'",
+		"Leave them: a namespace that is being deleted ends by itself once its pods have stopped or Holdfast has released them: kubectl get hi'",
 }
 
 // clusterOverrideKey is the rule OverrideKey for cluster-scoped objects.
@@ -219,7 +219,10 @@ func keysRule(name string) rule {
 }
 
 const keysMessage = "'changing guard.holdfast.dev keys of ' + variables.subject + ' (' + variables.changed.join(', ') + ') is refused: " +
-	"they are for Holdfast to set and remove'"
+	"they are for Holdfast to set and remove. " + leaveKeys + "'"
+
+// leaveKeys is the remedy for a tool that writes a whole object from its manifest. No override lifts these rules.
+const leaveKeys = "Leave them as they are: patch or apply the object instead of replacing it"
 
 // nodes returns the policy for Nodes with guarded pods.
 func nodes(id Identity, stamp string) policy {

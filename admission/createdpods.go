@@ -33,7 +33,7 @@ var claimStillUsed = rule{
 	message: "'creating ' + variables.pod + ' is refused: it names claim ' + variables.common[0] + ', and pod ' + params.metadata.name + ' on host ' + " +
 		"(has(params.spec.nodeName) ? params.spec.nodeName : '') + ' may still be writing to it: ' + " +
 		"(variables.holder != '' ? 'it is held by HostIncident ' + variables.holder : 'it is terminating') + '. " +
-		"Controllers try again by themselves. If you create the pod by hand, do so once pod ' + params.metadata.name + ' is gone, or released: kubectl get hi. ' + " + birthOverride,
+		"Controllers try again by themselves. If you create the pod by hand, do so once pod ' + params.metadata.name + ' is gone, or released: ' + " + whereToLook + " + '. ' + " + birthOverride,
 }
 
 // claimUnwatched: Before Kubernetes 1.36, a pod that has to wait for a guarded volume cannot be created once the
@@ -50,7 +50,8 @@ var claimUnwatched = rule{
 		"first see that the managers run, and that their clocks are right: kubectl get pods -n ' + variables.managers + '. ' + " + birthOverride,
 }
 
-const birthOverride = "'To override, create the pod with the annotation " + v1alpha1.AnnotationOverride + "=<reason>; it needs the verb override on guardedstatefulapps ' + variables.expected"
+// birthOverride warns of templates: no controller has the verb, so the rule OverrideKey would refuse all their pods from then on.
+const birthOverride = "'To override, create the pod yourself, not from a template, with the annotation " + v1alpha1.AnnotationOverride + "=<reason>; it needs the verb override on guardedstatefulapps ' + variables.expected"
 
 // contestedVariables returns these variables, for a new pod:
 //

@@ -21,7 +21,7 @@ var heldEviction = rule{
 	allow:      "variables.holdfast || variables.held.size() == 0",
 	message: "'evicting ' + variables.pod + ' is refused: it is held by HostIncident ' + variables.incident + ', its host is suspect and it may still " +
 		"be writing there. It is released once the host is back or proven off: kubectl get hi ' + variables.incident" +
-		" + '. An eviction cannot be overridden; kubectl guard override deletes the pod'",
+		" + '. An eviction cannot be overridden. Only if you know that the pod has stopped, kubectl guard override deletes it'",
 }
 
 // removalGradeEviction: No pod in a namespace with guarded claims can be evicted with a grace period of 0. The rule

@@ -13,32 +13,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
-
-// Capabilities are optional features of the API server.
-type Capabilities struct {
-	// MutatingPolicies is true if MutatingAdmissionPolicy is served as admissionregistration.k8s.io/v1. Without it the
-	// manager labels pods after their creation, and pods that would have to wait at a gate are refused.
-	MutatingPolicies bool
-}
-
-// Discover returns the capabilities of the API server.
-func Discover(mapper meta.RESTMapper) (Capabilities, error) {
-	_, err := mapper.RESTMapping(schema.GroupKind{Group: admissionv1.GroupName, Kind: "MutatingAdmissionPolicy"}, "v1")
-	if meta.IsNoMatchError(err) {
-		return Capabilities{}, nil
-	}
-	if err != nil {
-		return Capabilities{}, fmt.Errorf("check whether the API server has MutatingAdmissionPolicy: %w", err)
-	}
-	return Capabilities{MutatingPolicies: true}, nil
-}
 
 // Installed is the result of Install. The lists contain "kind/name".
 type Installed struct {
@@ -54,11 +34,26 @@ type Installed struct {
 	Held bool
 }
 
-// Install creates or updates the policies and their bindings. It never replaces a newer version, and deletes nothing:
-// during an upgrade to Kubernetes 1.36, older API servers still need their policies. While pods are held, it only writes
-// a newer number or reverts manual changes. The client must not read from a cache. A conflict with another writer is an
-// error, and the caller should retry.
+// Install creates or updates the policies and their bindings. It never replaces a newer version, and deletes nothing: a
+// policy that an API server cannot obey is rewritten so that this server ignores it. While pods are held, it only writes a
+// newer number, follows the capabilities, or reverts manual changes. The client must not read from a cache. A conflict
+// with another writer is an error, and the caller should retry.
 func Install(ctx context.Context, c client.Client, id Identity, caps Capabilities) (Installed, error) {
+	at, err := readStage(ctx, c, caps)
+	if err != nil {
+		return Installed{}, err
+	}
+	return installAll(ctx, c, id, stamped(build(id, Current().String(), at)))
+}
+
+// InstallMutating installs only the mutating policies. It precedes the first Install with that capability, because an API
+// server that read the rules BornUnguarded and UngatedNewcomer first would refuse guarded pods until it has read these.
+func InstallMutating(ctx context.Context, c client.Client, id Identity) error {
+	_, err := installAll(ctx, c, id, stamped(mutatingObjects(id)))
+	return err
+}
+
+func installAll(ctx context.Context, c client.Client, id Identity, objects []client.Object) (Installed, error) {
 	held, err := anythingHeld(ctx, c, id)
 	if err != nil {
 		return Installed{}, fmt.Errorf("list held pods before installing admission policies: %w", err)
@@ -66,7 +61,10 @@ func Install(ctx context.Context, c client.Client, id Identity, caps Capabilitie
 	in := Installed{Held: held}
 	owners := crdOwners(ctx, c)
 	var failed []error
-	for _, want := range Objects(id, caps) {
+	for _, want := range objects {
+		if len(failed) > 0 && isIdle(want) {
+			continue // the policies that take its place may be missing
+		}
 		want.SetOwnerReferences(owners)
 		if err := in.install(ctx, c, want); err != nil {
 			failed = append(failed, fmt.Errorf("install %s: %w", kindAndName(want), err))

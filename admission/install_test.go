@@ -72,15 +72,25 @@ func TestInstallSetsCRDsAsOwners(t *testing.T) {
 	owners(len(admission.OwnResources))
 }
 
-func TestDiscover(t *testing.T) {
-	withPolicies(t)
-	caps, err := admission.Discover(cluster.Client.RESTMapper())
-	if err != nil || caps != allCapabilities {
-		t.Fatalf("capabilities of a 1.37 server: %+v, %v", caps, err)
-	}
+func TestRecordedCapabilitiesCountBeforeThoseOfOneServer(t *testing.T) {
 	old := meta.NewDefaultRESTMapper([]schema.GroupVersion{admissionv1.SchemeGroupVersion})
-	if caps, err := admission.Discover(old); err != nil || caps.MutatingPolicies {
-		t.Fatalf("capabilities of a server without MutatingAdmissionPolicy: %+v, %v", caps, err)
+	for says, c := range map[string]struct {
+		recorded metav1.ConditionStatus
+		server   meta.RESTMapper
+		want     bool
+	}{
+		"no record, a newer server":                       {"", cluster.Client.RESTMapper(), true},
+		"no record, an older server":                      {"", old, false},
+		"another server lacks the kind":                   {metav1.ConditionFalse, cluster.Client.RESTMapper(), false},
+		"the server has been upgraded since it was asked": {metav1.ConditionTrue, old, true},
+	} {
+		var status v1alpha1.GuardConfigStatus
+		if c.recorded != "" {
+			status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionMutatingPolicies, Status: c.recorded}}
+		}
+		if caps, err := admission.CapabilitiesOf(status, c.server); err != nil || caps.MutatingPolicies != c.want {
+			t.Errorf("%s: %+v, %v", says, caps, err)
+		}
 	}
 }
 

@@ -31,14 +31,14 @@ var incidentBirth = rule{
 	name:       "IncidentBirth",
 	operations: on(create),
 	allow:      "variables.holdfast",
-	message:    "'creating ' + variables.subject + ' is refused: Holdfast opens the journal of a host itself. To have a host fenced, see docs/spec/exits.md'",
+	message:    "'creating ' + variables.subject + ' is refused: Holdfast opens the journal of a host itself. To have a host fenced, see docs/runbooks/held.md'",
 }
 
 // journal: The status of a HostIncident cannot be written.
 //
 // Remedy: Only Holdfast writes that status. To approve a fence, annotate the incident. See docs/runbooks/blocked.md#awaitingapproval.
 var journal = statusRule("Journal", "it is the journal of what was seen and done, and Holdfast acts by it. To approve a fence, annotate the incident with "+
-	v1alpha1.AnnotationApproved)
+	v1alpha1.AnnotationApproved+"=<its spec.bootID>")
 
 // incidentKeys: Holdfast's keys on a HostIncident cannot be added, changed or removed. The reason and the remedy are
 // those of `PodKeys`.
@@ -60,7 +60,7 @@ var appKeys = rule{
 	name:       "AppKeys",
 	operations: on(update),
 	allow:      "variables.holdfast || variables.changed.size() == 0 || (variables.overridden && variables.added.size() == 0)",
-	message:    keysMessage + " + '. ' + variables.way",
+	message:    keysMessage + " + (variables.added.size() == 0 ? '. ' + variables.way : '')",
 }
 
 // appOverrideKey allows only callers with the verb override to set the annotation.

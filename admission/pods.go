@@ -25,8 +25,9 @@ var ifFromKubelet = " + (has(oldObject.metadata.deletionTimestamp) || request.us
 // removalGradeDelete: A guarded pod cannot be deleted with a grace period of 0, as by `kubectl delete --force`. Its
 // replacement would start while its containers may still write.
 //
-// Remedy: The pod's own kubelet is exempt. Delete the pod gracefully. If its node is dead, power the node off, and
-// Holdfast moves the pod.
+// Remedy: The pod's own kubelet is exempt. Delete the pod gracefully. If it has `terminationGracePeriodSeconds: 0`, that
+// takes `--grace-period=1`, and its controller cannot delete it until you raise the value in the template. If its node is
+// dead, power the node off, and Holdfast moves the pod.
 //
 // Implementation: Admission sees the effective grace period. It is absent if that of the stored object is 0 already.
 var removalGradeDelete = rule{
@@ -34,8 +35,13 @@ var removalGradeDelete = rule{
 	operations: on(remove),
 	allow: "variables.holdfast || variables.ownKubelet || variables.neverRan || variables.stopped || !variables.removalGrade" +
 		" || variables.overridden",
-	message: "'removing ' + variables.pod + ' at once is refused: ' + variables.why + '. ' + variables.way" + ifFromKubelet,
+	message: "'removing ' + variables.pod + ' at once is refused: ' + variables.why + '. ' + " + ifWithoutGrace + " + variables.way" + ifFromKubelet,
 }
+
+// ifWithoutGrace is the remedy for a pod that even a plain delete would remove at once.
+const ifWithoutGrace = "(variables.incident == '' && has(oldObject.spec.terminationGracePeriodSeconds) && oldObject.spec.terminationGracePeriodSeconds == 0" +
+	" ? 'It has terminationGracePeriodSeconds: 0, so set at least 1 in its template, and for this pod run: kubectl delete pod -n ' + variables.home + ' ' + " +
+	"variables.name + ' --grace-period=1. ' : '')"
 
 // controllerDelete: Kubernetes' node controller, taint eviction controller and pod garbage collector cannot delete a
 // guarded pod. These controllers act on a node's state, and do not know whether the pod has stopped.
@@ -103,7 +109,7 @@ var podAddress = rule{
 	operations: on(update),
 	allow:      "variables.holdfast || variables.ownKubelet || variables.neverRan || " + sameAddress("podIPs") + " && " + sameAddress("hostIPs"),
 	message: "'changing the address of ' + variables.pod + ' is refused: only its own kubelet knows it, and Holdfast asks the application there " +
-		"whether it lives; ' + variables.why + '. ' + variables.way + " + kubeletName("variables.node"),
+		"whether it lives; ' + variables.why + " + kubeletName("variables.node"),
 }
 
 // sameAddress returns an expression that is true if a list of addresses in the status does not change. The API server
@@ -118,7 +124,7 @@ func sameAddress(list string) string {
 // podKeys: Labels, annotations and finalizers under `guard.holdfast.dev/` cannot be added, changed or removed on a pod,
 // because the other rules rely on them.
 //
-// Remedy: Holdfast removes its keys by itself. You may set the annotations that are meant for people: `approved`,
+// Remedy: Patch or apply the object instead of replacing it. Holdfast removes its keys by itself. You may set the annotations that are meant for people: `approved`,
 // `maintenance`, `drill` and `override`. See docs/concepts/hold.md#labels-annotations-and-finalizers-that-holdfast-writes.
 //
 // Implementation: An override may remove a hold, because otherwise pods would stay held forever if Holdfast is gone.
@@ -130,7 +136,8 @@ var podKeys = rule{
 		"(variables.overridden && variables.removed.all(k, k.startsWith(" + quote("label "+v1alpha1.LabelHold+"=") + ")" +
 		" || k == " + quote("finalizer "+v1alpha1.FinalizerHold) + "))))",
 	message: "'changing guard.holdfast.dev keys of ' + variables.pod + ' (' + variables.changed.join(', ') + ') is refused: '" +
-		" + 'they are for Holdfast to set and remove; ' + variables.why + '. ' + variables.way",
+		" + 'they are for Holdfast to set and remove; ' + variables.why + '. ' + (variables.incident != '' ? variables.way : '" + leaveKeys +
+		". To end the guard, set spec.mode of the app to Observe')",
 }
 
 // podOverrideKey: The annotation `guard.holdfast.dev/override` cannot be set or changed without a separate RBAC
@@ -249,6 +256,12 @@ func newHeldPods(id Identity, stamp string) policy {
 	}
 }
 
+// The commands in the refusals for pods name the namespace, because whoever gets such a refusal may have rights only there.
+const (
+	overrideCommand = "'kubectl guard override ' + variables.home + '/' + variables.name + ' --reason TEXT -n ' + variables.home + ', which needs the verb override on guardedstatefulapps'"
+	whereToLook     = "'kubectl describe gsa -n ' + variables.home + ', or with rights in the whole cluster kubectl get hi'"
+)
+
 // podVariables returns the variables of the rules for pods. root is the pod to check: the stored one, or the new one on
 // creation.
 func podVariables(id Identity, stamp, root string) []variable {
@@ -274,9 +287,9 @@ func podVariables(id Identity, stamp, root string) []variable {
 			" ? 'it is held by HostIncident ' + variables.incident + ', its host ' + variables.node + ' is suspect and it may still be writing there'" +
 			" : 'it is guarded (app ' + variables.app + ') and may still be writing on host ' + variables.node"},
 		{"way", "variables.incident != ''" +
-			" ? 'If you know that it has stopped: kubectl guard override ' + variables.home + '/' + variables.name + ' --reason TEXT. " +
-			"Otherwise it is released once the host is back or proven off: kubectl get hi ' + variables.incident" +
-			" : 'Delete it gracefully. If it does not end, or the host is dead, switch the host off, and Holdfast moves it safely: kubectl get hi. " +
+			" ? 'If you know that it has stopped: ' + " + overrideCommand + " + '. " +
+			"Otherwise it is released once the host is back or proven off: ' + " + whereToLook + " + ' ' + variables.incident" +
+			" : 'Delete it gracefully. If it does not end, or the host is dead, switch the host off, and Holdfast moves it safely: ' + " + whereToLook + " + '. " +
 			"To override, annotate the pod with " + v1alpha1.AnnotationOverride + "=<reason> and repeat; it needs the verb override on guardedstatefulapps ' + variables.app"},
 	}
 	vars = append(vars, overrideVariables(mayOverride("variables.home", "variables.app"))...)

@@ -45,6 +45,9 @@ const (
 // guardedMessage is part of every refusal for a guarded pod that is not held.
 var guardedMessage = []string{"/db-0", "guarded (app db)", "host node-1", "kubectl get hi", "guard.holdfast.dev/override"}
 
+// keysMessage are texts that a refusal of changed keys contains. No override lifts it.
+var keysMessage = []string{"/db-0", "guarded (app db)", "instead of replacing it", "Observe"}
+
 // heldMessage is part of every refusal for a held pod.
 var heldMessage = []string{"/db-0", "held by HostIncident node-1-boot", "host node-1 is suspect", "kubectl get hi node-1-boot",
 	"kubectl guard override "}
@@ -107,14 +110,14 @@ var guardedPodAttempts = map[string]attempt{
 	"a user may not declare containers waiting":                         {notHeld, alice, patchStatus(waiting), guardedPods + "StoppedContainers", guardedMessage},
 	"a user may not empty the container statuses":                       {notHeld, alice, patchStatus(noContainers), guardedPods + "StoppedContainers", guardedMessage},
 	"another kubelet may not declare containers stopped":                {notHeld, otherKubelet, patchStatus(terminated), guardedPods + "StoppedContainers", guardedMessage},
-	"a user may not change the address of a guarded pod":                {notHeld, alice, patchStatus(otherAddress), guardedPods + "PodAddress", guardedMessage},
-	"another kubelet may not change the address":                        {notHeld, otherKubelet, patchStatus(otherAddress), guardedPods + "PodAddress", guardedMessage},
+	"a user may not change the address of a guarded pod":                {notHeld, alice, patchStatus(otherAddress), guardedPods + "PodAddress", []string{"/db-0", "guarded (app db)", "only its own kubelet"}},
+	"another kubelet may not change the address":                        {notHeld, otherKubelet, patchStatus(otherAddress), guardedPods + "PodAddress", []string{"/db-0", "guarded (app db)", "only its own kubelet"}},
 	"the own kubelet may change the address":                            {notHeld, ownKubelet, patchStatus(otherAddress), "", nil},
 	// keys
-	"the label cannot be stripped":                         {notHeld, alice, patchPod(withoutApp), guardedPods + "PodKeys", append([]string{"- label guard.holdfast.dev/app=db"}, guardedMessage...)},
-	"the label cannot be stripped through pods/status":     {notHeld, alice, patchStatus(withoutApp), guardedPods + "PodKeys", guardedMessage},
-	"the own kubelet cannot strip the label":               {notHeld, ownKubelet, patchStatus(withoutApp), guardedPods + "PodKeys", guardedMessage},
-	"the label cannot be changed":                          {notHeld, alice, patchPod(otherApp), guardedPods + "PodKeys", guardedMessage},
+	"the label cannot be stripped":                         {notHeld, alice, patchPod(withoutApp), guardedPods + "PodKeys", append([]string{"- label guard.holdfast.dev/app=db"}, keysMessage...)},
+	"the label cannot be stripped through pods/status":     {notHeld, alice, patchStatus(withoutApp), guardedPods + "PodKeys", keysMessage},
+	"the own kubelet cannot strip the label":               {notHeld, ownKubelet, patchStatus(withoutApp), guardedPods + "PodKeys", keysMessage},
+	"the label cannot be changed":                          {notHeld, alice, patchPod(otherApp), guardedPods + "PodKeys", keysMessage},
 	"another pod cannot be made guarded":                   {scenario{unguarded: true}, alice, patchPod(withApp), guardedPods + "PodKeys", []string{"+ label guard.holdfast.dev/app=db"}},
 	"a guarded pod cannot be given other keys of Holdfast": {notHeld, alice, patchPod(withOurs), guardedPods + "PodKeys", []string{"+ annotation guard.holdfast.dev/anything=x"}},
 	// override

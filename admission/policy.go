@@ -18,6 +18,8 @@ type policy struct {
 	match match
 	// alsoGroup is a second API group with the same resources, and namespace the only one that is matched. Both may be empty.
 	alsoGroup, namespace string
+	// alsoCanary names a canary pod whose creation is matched too. It may be empty.
+	alsoCanary string
 	// matchCondition is an expression that selects among the matching requests. It cannot use variables. Empty selects
 	// all.
 	matchCondition string
@@ -85,6 +87,11 @@ func (p policy) object() *admissionv1.ValidatingAdmissionPolicy {
 	}
 	if rule := &spec.MatchConstraints.ResourceRules[0]; p.alsoGroup != "" {
 		rule.APIGroups = append(rule.APIGroups, p.alsoGroup)
+	}
+	if p.alsoCanary != "" {
+		canary := match{"", "v1", []string{"pods"}, on(create), ""}.object().ResourceRules[0]
+		canary.ResourceNames = []string{p.alsoCanary}
+		spec.MatchConstraints.ResourceRules = append(spec.MatchConstraints.ResourceRules, canary)
 	}
 	if p.namespace != "" {
 		spec.MatchConstraints.NamespaceSelector.MatchLabels = map[string]string{corev1.LabelMetadataName: p.namespace}

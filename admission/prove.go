@@ -188,6 +188,8 @@ func (c Canary) try(ctx context.Context, probe client.Client, p check) string {
 		return ""
 	}
 	switch {
+	case errors.Is(err, errGated):
+		return ""
 	case err == nil:
 		return "was allowed: install the policies again, and check that their bindings exist"
 	case !apierrors.IsForbidden(err):
@@ -250,6 +252,9 @@ func (c Canary) checks() []check {
 			pod.Spec.SchedulingGates, pod.Spec.NodeName = nil, canaryNew
 			return p.Create(ctx, pod, client.DryRunAll)
 		}},
+		{"attestation's override without the verb", attestationOverride, func(ctx context.Context, p client.Client) error {
+			return p.Create(ctx, c.pod(canaryAttestation, nil), client.DryRunAll)
+		}},
 		{"born held", bornHeld, func(ctx context.Context, p client.Client) error {
 			return p.Create(ctx, c.pod(canaryNew, map[string]string{v1alpha1.LabelHold: canaryIncident}), client.DryRunAll)
 		}},
@@ -262,8 +267,19 @@ func (c Canary) checks() []check {
 			return p.Status().Patch(ctx, c.pod(canaryUnlabelled, nil), merge(`{"status":{"phase":"Failed"}}`), client.DryRunAll)
 		}},
 		check{"waiting pod beside a guarded pod", claimStillUsed, func(ctx context.Context, p client.Client) error {
-			return p.Create(ctx, c.podOnClaim(canaryNew, nil), client.DryRunAll)
+			pod := c.podOnClaim(canaryNew, nil)
+			if err := p.Create(ctx, pod, client.DryRunAll); err != nil || !hasGate(pod) {
+				return err
+			}
+			return errGated
 		}})
+}
+
+// errGated is the answer of a newer API server in a mixed control plane. It is as good as a refusal.
+var errGated = errors.New("the pod has got the gate")
+
+func hasGate(pod *corev1.Pod) bool {
+	return slices.Contains(pod.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: v1alpha1.GateNewcomer})
 }
 
 // checkLabelAndGate creates a pod on the canary's claim in a dry run, and checks that it gets label and gate. No pod is
@@ -277,7 +293,7 @@ func (c Canary) checkLabelAndGate(ctx context.Context, probe client.Client) erro
 		return fmt.Errorf("a new pod on a guarded claim got label %s=%q instead of %q; install the policy %s again",
 			v1alpha1.LabelApp, got, canaryApp, labellingName)
 	}
-	if !slices.Contains(pod.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: v1alpha1.GateNewcomer}) {
+	if !hasGate(pod) {
 		return fmt.Errorf("a new pod that must wait for a guarded claim got no gate %s; install the policy %s again",
 			v1alpha1.GateNewcomer, labellingName)
 	}
@@ -287,8 +303,12 @@ func (c Canary) checkLabelAndGate(ctx context.Context, probe client.Client) erro
 // compareStored compares the stored policies with the expected ones. A difference within one version is a manual
 // change.
 func (c Canary) compareStored(ctx context.Context) ([]Unproven, error) {
+	at, err := readStage(ctx, c.Holdfast, c.Capabilities)
+	if err != nil {
+		return nil, err
+	}
 	var differ []Unproven
-	for _, want := range Objects(c.Identity, c.Capabilities) {
+	for _, want := range build(c.Identity, Current().String(), at) {
 		found := want.DeepCopyObject().(client.Object)
 		err := c.Holdfast.Get(ctx, client.ObjectKeyFromObject(want), found)
 		switch {

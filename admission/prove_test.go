@@ -83,7 +83,8 @@ func TestProveOtherVersionFails(t *testing.T) {
 
 func TestProveAsOverriderFails(t *testing.T) {
 	ctx := withPolicies(t)
-	if got := prove(ctx, t, overrider, admission.Version{}).Failures(); len(got) != 1 || !strings.HasPrefix(got[0], "one: override without the verb: was allowed") {
+	if got := prove(ctx, t, overrider, admission.Version{}).Failures(); len(got) != 2 ||
+		!strings.HasPrefix(got[0], "one: override without the verb: was allowed") || !strings.HasPrefix(got[1], "one: attestation's override without the verb: was allowed") {
 		t.Fatal(got)
 	}
 }
@@ -91,7 +92,7 @@ func TestProveAsOverriderFails(t *testing.T) {
 func TestProveAsHoldfastFails(t *testing.T) {
 	ctx := withPolicies(t)
 	proof := prove(ctx, t, holdfast, admission.Version{})
-	if got := proof.Servers[0].Proven; !slices.Equal(got, []string{"waiting pod on a node", "label and gate at birth"}) { // these two rules apply to Holdfast too
+	if got := proof.Servers[0].Proven; !slices.Equal(got, []string{"waiting pod on a node", "attestation's override without the verb", "label and gate at birth"}) { // these rules apply to Holdfast too
 		t.Fatalf("proven as Holdfast: %q", got)
 	}
 	var pod corev1.Pod // the canary was deleted by the cleanup, not by a check

@@ -41,7 +41,7 @@ var nodeFinalizers = rule{
 	allow: "variables.holdfast || !" + hasFinalizer("oldObject", v1alpha1.FinalizerNode) + " || (" + hasFinalizer("object", v1alpha1.FinalizerNode) +
 		" ? variables.provider || " + finalizerKept(KarpenterFinalizer) + " : variables.overridden)",
 	message: "'taking finalizers off ' + variables.subject + ' is refused: guarded pods or volumes are left on it, and only Karpenter can tell that its machine is gone. " +
-		listAccount + ". ' + variables.way",
+		listAccount + ". ' + variables.way + ', and works only if the request also takes off " + v1alpha1.FinalizerNode + "'",
 }
 
 // providerEvents returns the policy for the Events of cloud controllers. Both API groups serve the same Events.

@@ -19,7 +19,8 @@ var shutdownMessage = rule{
 	operations: on(update),
 	allow:      "variables.holdfast || variables.ownKubelet || " + isShuttingDown("oldObject"),
 	message: "'writing that ' + variables.subject + ' is shutting down is refused: only its own kubelet can tell, and Holdfast does not fence the host while it waits for a reboot. " +
-		"To work on the host, announce maintenance: kubectl annotate node ' + variables.name + ' " + v1alpha1.AnnotationMaintenance + "=30m'",
+		"To work on the host, announce maintenance: kubectl annotate node ' + variables.name + ' " + v1alpha1.AnnotationMaintenance +
+		"=30m --overwrite, which needs the ClusterRole holdfast-maintainer'",
 }
 
 // shutdowns returns the policy for shutdown messages in a Node's status. Requests of the host's own kubelet, which are

@@ -33,7 +33,7 @@ type Version struct {
 
 // Current is the version of the policies in this package. It does not depend on the identity.
 var Current = sync.OnceValue(func() Version {
-	content, err := json.Marshal(append(build(Identity{}, "", Capabilities{MutatingPolicies: true}), build(Identity{}, "", Capabilities{})...))
+	content, err := json.Marshal(ofAllStages())
 	if err != nil {
 		panic(fmt.Sprintf("admission: policies of this package cannot be encoded: %v", err))
 	}
@@ -54,14 +54,16 @@ func ParseVersion(s string) Version {
 	return Version{Number: n, Hash: hash}
 }
 
-// Objects returns the policies and their bindings for an identity, each policy before its binding. Policies that the
-// API server does not support are left out. Backups leave them all out: in a cluster of another version, some would
-// refuse every guarded pod.
+// Objects returns the policies and their bindings for a cluster that has none yet, each policy before its binding.
 func Objects(id Identity, caps Capabilities) []client.Object {
-	version := Current().String()
-	objects := build(id, version, caps)
+	return stamped(build(id, Current().String(), firstStage(caps)))
+}
+
+// stamped gives the objects their version and labels. Backups leave them all out: in a cluster of another version, some
+// would refuse every guarded pod.
+func stamped(objects []client.Object) []client.Object {
 	for _, o := range objects {
-		o.SetAnnotations(map[string]string{AnnotationVersion: version})
+		o.SetAnnotations(map[string]string{AnnotationVersion: Current().String()})
 		o.SetLabels(map[string]string{"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/component": "admission", v1alpha1.LabelNoBackup: "true"})
 	}
 	return objects
@@ -71,7 +73,7 @@ func Objects(id Identity, caps Capabilities) []client.Object {
 func IsOwnPolicy(name string) bool { return slices.Contains(ownNames(), name) }
 
 var ownNames = sync.OnceValue(func() (names []string) {
-	for _, o := range append(build(Identity{}, "", Capabilities{}), build(Identity{}, "", Capabilities{MutatingPolicies: true})...) {
+	for _, o := range ofAllStages() {
 		names = append(names, o.GetName())
 	}
 	return names
@@ -94,15 +96,15 @@ func policies(id Identity, stamp string) []policy {
 		drivers(id, stamp),
 		newDrivers(id, stamp),
 		incidents(id, stamp),
-		attestations(),
+		attestations(id, stamp),
 		apps(id, stamp),
 		profiles(id, stamp),
 		configs(id, stamp),
 		kinds(id, stamp),
-		gatedWaitingPods(id, stamp),
 		unwatchedClaims(id, stamp),
 		usedClaims(id, stamp),
 		unlabelledPods(id, stamp),
+		gatedWaitingPods(id, stamp), // after the three that take its place
 		waitingPods(id, stamp),
 		gates(id, stamp),
 		newGuardedPods(id, stamp),
@@ -114,17 +116,27 @@ func policies(id Identity, stamp string) []policy {
 	}
 }
 
-func build(id Identity, stamp string, caps Capabilities) []client.Object {
+func build(id Identity, stamp string, s stage) []client.Object {
 	var objects []client.Object
 	for _, p := range policies(id, stamp) {
-		if caps.MutatingPolicies && p.replacesMutatingPolicies || !caps.MutatingPolicies && p.needsMutatingPolicies {
-			continue
+		if p, wanted := p.at(s); wanted {
+			objects = append(objects, p.object(), p.binding())
 		}
-		objects = append(objects, p.object(), p.binding())
 	}
-	if caps.MutatingPolicies {
-		objects = append(objects, keeping(id), mutatingBinding(keepingName))
-		objects = append(objects, dropping(id), mutatingBinding(droppingName), labelling(id), mutatingBinding(labellingName))
+	if s.mutates() {
+		objects = append(objects, mutatingObjects(id)...)
+	}
+	return objects
+}
+
+func mutatingObjects(id Identity) []client.Object {
+	return []client.Object{keeping(id), mutatingBinding(keepingName), dropping(id), mutatingBinding(droppingName), labelling(id), mutatingBinding(labellingName)}
+}
+
+// ofAllStages returns every form of every object, for the default identity and without a version.
+func ofAllStages() (objects []client.Object) {
+	for _, s := range stages {
+		objects = append(objects, build(Identity{}, "", s)...)
 	}
 	return objects
 }

@@ -16,7 +16,8 @@ const waitReason = "it names a claim that app ' + variables.expected + ' guards,
 // waitingPodOnNode: A pod that has to wait for a guarded volume, such as a backup Job's pod, cannot be created with
 // `spec.nodeName`. Such a pod bypasses the scheduler, so no scheduling gate could stop it.
 //
-// Remedy: Use a `nodeSelector` instead of `spec.nodeName`. See docs/concepts/hold.md#pods-that-have-to-wait.
+// Remedy: Use a `nodeSelector` instead of `spec.nodeName`. For a tool that sets the field itself, see
+// docs/workloads/shared-volumes.md#tools-that-choose-the-node-themselves.
 //
 // Implementation: The API server also refuses gates on such pods.
 var waitingPodOnNode = rule{
@@ -70,8 +71,8 @@ var gateRemoval = rule{
 	operations: on(update),
 	allow:      "variables.holdfast || variables.lifted.size() == 0 || variables.overridden",
 	message: "'lifting gate ' + variables.lifted.join(', ') + ' of ' + variables.pod + ' is refused: a pod on another host may still be writing to a claim that " +
-		"it names. If you know that none is: kubectl guard override ' + variables.home + '/' + variables.name + ' --reason TEXT. " +
-		"Otherwise Holdfast lifts the gate once it has seen that: kubectl get gsa, kubectl get hi'",
+		"it names. If you know that none is: ' + " + overrideCommand + " + '. " +
+		"Otherwise Holdfast lifts the gate once it has seen that: ' + " + whereToLook,
 }
 
 // waitingPods returns the policy for pods that must wait but name their Node. Every API server can enforce it.
@@ -86,10 +87,13 @@ func waitingPods(id Identity, stamp string) policy {
 	}
 }
 
-// gatedWaitingPods returns the policy for pods without label and gate. It needs an API server that adds both.
+const gatedWaitingPodsName = "holdfast-gated-newcomers"
+
+// gatedWaitingPods returns the policy for pods without label and gate. It needs an API server that adds both. In an upgraded
+// cluster it fails open. That admits no further pod: the mutating policy computes the same variables, and fails closed.
 func gatedWaitingPods(id Identity, stamp string) policy {
 	return policy{
-		name:      "holdfast-gated-newcomers",
+		name:      gatedWaitingPodsName,
 		match:     match{"", "v1", []string{"pods"}, on(create), ""},
 		variables: append(podVariables(id, stamp, "object"), claimVariables()...),
 		rules: []rule{

@@ -258,7 +258,7 @@ func startEmulating(t *testing.T, minor uint) server {
 	} {
 		must(t, us.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations}}))
 	}
-	caps, err := admission.Discover(us.RESTMapper())
+	caps, err := admission.CapabilitiesOf(v1alpha1.GuardConfigStatus{}, us.RESTMapper())
 	must(t, err)
 	if caps != capabilities(minor) {
 		t.Fatalf("capabilities of an API server of 1.%d: %+v, want %+v", minor, caps, capabilities(minor))

@@ -106,6 +106,10 @@ const (
 	// On the GuardConfig: True if the admission policies refused all forbidden requests in the last test.
 	ConditionPoliciesEffective = "PoliciesEffective"
 
+	// On the GuardConfig: True if all API servers have MutatingAdmissionPolicy, as they do from Kubernetes 1.36 on. Only
+	// then can Holdfast make every new pod wait for a guarded volume. The condition does not affect `Ready`.
+	ConditionMutatingPolicies = "MutatingPolicies"
+
 	// On the GuardConfig: True if a witness agent runs on every node, as the GuardConfig asks. The condition does not
 	// affect `Ready`.
 	ConditionWitnessesReady = "WitnessesReady"

@@ -19,6 +19,23 @@ const (
 	// requests the resources of a manager. See docs/concepts/hold.md#installation-and-test-of-the-policies.
 	ReasonCanaryRefused = "CanaryRefused"
 
+	// On the GuardConfig, with MutatingPolicies=True: All API servers have shown MutatingAdmissionPolicy, and none has
+	// lacked it since.
+	ReasonServedByAll = "ServedByAll"
+
+	// On the GuardConfig, with MutatingPolicies=False: An API server lacks MutatingAdmissionPolicy, so the protection is that
+	// of Kubernetes 1.35. The message names the server's address.
+	//
+	// Remedy: For the full protection, upgrade all API servers to 1.36 or later. See docs/upgrade.md#upgrading-kubernetes.
+	ReasonNotServed = "NotServed"
+
+	// On the GuardConfig, with MutatingPolicies=False: The API servers that answer have MutatingAdmissionPolicy, but one is
+	// silent, or they have not all had it for a minute yet. The message names the silent server.
+	//
+	// Remedy: Wait. If the manager can never reach that address, allow the connection, or list addresses that it can reach
+	// in the manager's flag `--api-servers`. See docs/upgrade.md#upgrading-kubernetes.
+	ReasonAwaitingServers = "AwaitingServers"
+
 	// On the GuardConfig, with Ready=False: The GuardConfig was deleted, and all its settings are lost. Holdfast does
 	// not power off running nodes until you set `fenceBudget`.
 	//

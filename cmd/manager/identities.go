@@ -90,7 +90,7 @@ func serverName(host string) string {
 // servers returns the API servers for the canary: those in list, or the one that the manager uses. API servers behind a
 // load balancer cannot be discovered and must be listed in --api-servers.
 func (i serviceAccounts) servers(list string) ([]admission.Server, error) {
-	addresses := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+	addresses := addressList(list)
 	if len(addresses) == 0 {
 		addresses = []string{""}
 	}
@@ -107,6 +107,11 @@ func (i serviceAccounts) servers(list string) ([]admission.Server, error) {
 		out = append(out, admission.Server{Name: name, Probe: c})
 	}
 	return out, nil
+}
+
+// addressList splits the value of --api-servers.
+func addressList(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
 // token is the token of one account. It is renewed when half of its lifetime is over.

@@ -41,6 +41,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/agentclient"
+	"github.com/holdfast-dev/holdfast/controllers/apiservers"
 	"github.com/holdfast-dev/holdfast/controllers/blocklist"
 	"github.com/holdfast-dev/holdfast/controllers/certificate"
 	"github.com/holdfast-dev/holdfast/controllers/drill"
@@ -97,7 +98,7 @@ func main() {
 	flag.BoolVar(&o.metricsSecure, "metrics-secure", false, "Serve /metrics over HTTPS, and only to users whom RBAC allows to read it.")
 	flag.BoolVar(&o.verbose, "verbose", false, "Log debug messages too.")
 	flag.StringVar(&o.apiServers, "api-servers", "",
-		"HOST:PORT of each API server, separated by commas. The admission policies are tested on each. By default they are tested on the one that the manager uses.")
+		"HOST:PORT of each API server, separated by commas. The admission policies are tested on each, and each is asked for its capabilities. By default the policies are tested on the one that the manager uses, and the endpoints of the Service kubernetes are asked.")
 	flag.StringVar(&o.namespace, "namespace", envOr("POD_NAMESPACE", admission.DefaultNamespace),
 		"The namespace of Holdfast and of the Secrets of fence devices. POD_NAMESPACE replaces the default.")
 	flag.StringVar(&o.name, "name", envOr("POD_NAME", "manager"), "The name of this replica in status fields. POD_NAME replaces the default.")
@@ -388,8 +389,12 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err != nil {
 		return err
 	}
+	survey, err := apiservers.NewSurvey(config, direct, addressList(o.apiServers))
+	if err != nil {
+		return err
+	}
 	if err := (&guardconfig.Reconciler{Client: mgr.GetClient(), Direct: direct, Clock: steady, Self: self, Pod: o.name, DeletionGuard: deletionGuard,
-		Identity: admission.Identity{Namespace: o.namespace}, Servers: servers}).SetupWithManager(mgr); err != nil {
+		Identity: admission.Identity{Namespace: o.namespace}, Servers: servers, Survey: survey}).SetupWithManager(mgr); err != nil {
 		return err
 	}
 	return errors.Join(setupAgentControllers(mgr, o, direct, authority), setupMetrics(mgr, o, collector))

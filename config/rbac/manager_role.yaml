@@ -157,7 +157,8 @@ rules:
   resources: [serviceaccounts]
   resourceNames: [node-controller, pod-garbage-collector, attachdetach-controller]
   verbs: [get]
-# The manager watches the Leases of kubelets, witness agents and CSI controllers.
+# The manager watches the Leases of kubelets, witness agents and CSI controllers. After an upgrade of Kubernetes, it reads
+# those of the API servers.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [get, list, watch]
@@ -177,7 +178,7 @@ rules:
   resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations]
   verbs: [list]
 # The manager finds out whether all servers of such a webhook run on one node. It lists only the slices of that webhook's
-# Service.
+# Service, and that of the Service `kubernetes`, which has the addresses of the API servers.
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [list]

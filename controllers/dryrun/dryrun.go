@@ -107,11 +107,7 @@ func (t *Tester) idle() bool {
 func (t *Tester) ReadConfig(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readEvery/2)
 	defer cancel()
-	capable, err := admission.Discover(t.api.RESTMapper())
-	if err != nil {
-		return err
-	}
-	reader := webhooks.Reader{Cache: t.cache, Live: t.api, Verbs: slices.Collect(maps.Values(verbs)), Mutations: capable.MutatingPolicies}
+	reader := webhooks.Reader{Cache: t.cache, Live: t.api, Verbs: slices.Collect(maps.Values(verbs))}
 	config, err := reader.Read(ctx)
 	if err != nil {
 		return err

@@ -30,21 +30,22 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// act deletes old incidents, and installs and proves the admission policies unless that was done recently.
+// act deletes old incidents, and installs and proves the admission policies unless that was done recently, for the same
+// capabilities.
 func (r *Reconciler) act(ctx context.Context, s *state) {
 	if err := r.deleteOldIncidents(ctx, s.config.Spec); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot delete old HostIncidents, retrying")
 	}
+	id, caps := r.Identity, s.capability.capabilities()
+	id.Providers = providerAccounts(s.config.Spec)
+	if s.capability.imminent {
+		if err := admission.InstallMutating(ctx, r.Direct, id); err != nil {
+			logf.FromContext(ctx).Error(err, "Cannot install the mutating admission policies ahead of their use, retrying")
+		}
+	}
 	if s.proven {
 		return
 	}
-	caps, err := admission.Discover(r.Client.RESTMapper())
-	if err != nil {
-		s.err = err
-		return
-	}
-	id := r.Identity
-	id.Providers = providerAccounts(s.config.Spec)
 	if s.installed, s.err = admission.Install(ctx, r.Direct, id, caps); s.err != nil {
 		return
 	}
@@ -53,7 +54,7 @@ func (r *Reconciler) act(ctx context.Context, s *state) {
 		return
 	}
 	proof, err := admission.Prove(ctx, canary)
-	s.proof, s.err, r.accounts = &proof, err, id.Providers
+	s.proof, s.err, r.accounts, r.capable = &proof, err, id.Providers, caps
 }
 
 // providerAccounts returns the user names that may report a machine as gone.

@@ -20,11 +20,12 @@ import (
 
 // state is what one reconcile has read.
 type state struct {
-	config    v1alpha1.GuardConfig
-	proven    bool // the policies were proven recently, in the installed version
-	installed admission.Installed
-	proof     *admission.Proof
-	err       error
+	config     v1alpha1.GuardConfig
+	capability capability
+	proven     bool // the policies were proven recently, in the installed version
+	installed  admission.Installed
+	proof      *admission.Proof
+	err        error
 }
 
 func (s *state) effective() bool {
@@ -50,10 +51,11 @@ func (r *Reconciler) gather(ctx context.Context) (*state, error) {
 	}
 	r.lastSpec = s.config.Spec.DeepCopy()
 	st := s.config.Status
+	s.capability = r.gatherCapability(ctx, st)
 	// A new leader proves the policies again, because they may have changed while no manager led.
 	s.proven = meta.IsStatusConditionTrue(st.Conditions, v1alpha1.ConditionPoliciesEffective) && st.Leader == r.Self &&
 		st.PoliciesProvenAt != nil && r.Clock.Since(st.PoliciesProvenAt.Time) < proveEvery && st.PolicyVersion == admission.Current().String() &&
-		slices.Equal(r.accounts, providerAccounts(s.config.Spec))
+		slices.Equal(r.accounts, providerAccounts(s.config.Spec)) && r.capable == s.capability.capabilities()
 	return s, nil
 }
 

@@ -27,6 +27,8 @@ type Reconciler struct {
 	Identity admission.Identity
 	// Servers are the API servers that can be addressed one by one, with clients that use the canary's identity.
 	Servers []admission.Server
+	// Survey asks all API servers for their capabilities. If it is nil, only the server behind Direct is asked.
+	Survey Survey
 	// Self is the identity of this process. Pod is the name of its pod, if it runs in one.
 	Self, Pod string
 	// DeletionGuard is synchronized in every reconcile.
@@ -35,8 +37,10 @@ type Reconciler struct {
 	// lastSpec is the spec of the GuardConfig when it was last read.
 	lastSpec        *v1alpha1.GuardConfigSpec
 	statusWrittenAt evidence.Instant
-	// accounts are the providers' accounts in the policies that this process has installed.
-	accounts []string
+	// accounts and capable are the providers' accounts and the capabilities in the policies that this process has installed.
+	accounts  []string
+	capable   admission.Capabilities
+	unanimity unanimity
 }
 
 const (

@@ -86,4 +86,7 @@ func (r *Reconciler) setStatus(s *state) {
 		ready.Message = "the GuardConfig was deleted and its settings are unknown: no node is switched off until spec.fenceBudget is set"
 	}
 	report.SetCondition(&st.Conditions, ready)
+	mutating := s.capability.condition()
+	mutating.ObservedGeneration, mutating.LastTransitionTime = s.config.Generation, now
+	report.SetCondition(&st.Conditions, mutating)
 }

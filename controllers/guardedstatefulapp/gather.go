@@ -84,7 +84,11 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	if s.OtherPods, err = r.findOtherPods(ctx, s); err != nil {
 		return nil, err
 	}
-	if s.Capable, err = admission.Discover(r.Client.RESTMapper()); err != nil {
+	err = r.Client.Get(ctx, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &s.Config)
+	if client.IgnoreNotFound(err) != nil {
+		return nil, err
+	}
+	if s.Capable, err = admission.CapabilitiesOf(s.Config.Status, r.Client.RESTMapper()); err != nil {
 		return nil, err
 	}
 	if s.refused, err = r.preflight(ctx, s); err != nil {
@@ -100,10 +104,6 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 			s.Incidents[h.Spec.NodeName] = h
 		}
 		s.restorePoints = append(s.restorePoints, restorePointsOf(&s.App, h)...)
-	}
-	err = r.Client.Get(ctx, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &s.Config)
-	if client.IgnoreNotFound(err) != nil {
-		return nil, err
 	}
 	if s.unprotected, err = r.unprotected(ctx); err != nil {
 		return nil, err

@@ -20,6 +20,7 @@
   - test/envtest/requests
   - test/envtest/restore
   - test/envtest/runbooks
+  - test/envtest/upgrade
   reads: [config, test/lab/components]
 - packages: [test/compat/stored, test/crash]
   reads: [test/compat/testdata]

@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
@@ -114,9 +113,9 @@ func (s *scenario) checkWaitingPods() {
 
 // canGatePods reports whether the API server can make new pods wait, which it does since Kubernetes 1.36.
 func (s *scenario) canGatePods() bool {
-	capable, err := admission.Discover(s.Client.RESTMapper())
-	s.must(err)
-	return capable.MutatingPolicies
+	var config v1alpha1.GuardConfig
+	s.must(s.Client.Get(s.ctx, client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config))
+	return cluster.ConditionTrue(config.Status.Conditions, v1alpha1.ConditionMutatingPolicies)
 }
 
 // otherPod returns a pod that would write to the app's volume, into another file than the ledger's, on another host.

@@ -79,13 +79,8 @@ func Start(ctx context.Context, flags ...string) (*Cluster, error) {
 	if err := findBinaries(ctx, root, env); err != nil {
 		return nil, err
 	}
-	args := env.ControlPlane.GetAPIServer().Configure()
-	for _, flag := range flags {
-		name, value, ok := strings.Cut(flag, "=")
-		if !ok {
-			return nil, fmt.Errorf("flag %q of kube-apiserver: write it as name=value", flag)
-		}
-		args.Append(strings.TrimLeft(name, "-"), value)
+	if err := setFlags(env.ControlPlane.GetAPIServer(), flags); err != nil {
+		return nil, err
 	}
 	config, err := env.Start()
 	if err != nil {
@@ -100,6 +95,38 @@ func Start(ctx context.Context, flags ...string) (*Cluster, error) {
 
 // Stop stops the processes and removes their files.
 func (c *Cluster) Stop() error { return c.env.Stop() }
+
+// Join starts a further API server on the cluster's etcd and with its certificates, which runs until the end of the test. It
+// returns the server's address as HOST:PORT. flags are its flags as "name=value".
+func (c *Cluster) Join(t *testing.T, flags ...string) string {
+	t.Helper()
+	first := c.env.ControlPlane.GetAPIServer()
+	server := &envtest.APIServer{Path: first.Path, EtcdURL: first.EtcdURL, CertDir: first.CertDir, StartTimeout: startTimeout, StopTimeout: startTimeout}
+	server.Authn = first.Authn
+	if err := setFlags(server, flags); err != nil {
+		t.Fatal(err)
+	}
+	if err := server.Start(); err != nil {
+		t.Fatalf("starting a further API server: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := server.Stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	return server.HostPort()
+}
+
+func setFlags(server *envtest.APIServer, flags []string) error {
+	for _, flag := range flags {
+		name, value, ok := strings.Cut(flag, "=")
+		if !ok {
+			return fmt.Errorf("flag %q of kube-apiserver: write it as name=value", flag)
+		}
+		server.Configure().Append(strings.TrimLeft(name, "-"), value)
+	}
+	return nil
+}
 
 // As returns a configuration that authenticates as the given user with a client certificate.
 func (c *Cluster) As(user string, groups ...string) (*rest.Config, error) {

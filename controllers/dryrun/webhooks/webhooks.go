@@ -66,8 +66,6 @@ type Reader struct {
 	Cache, Live client.Reader
 	// Verbs are those for whose webhooks the servers are looked up.
 	Verbs []Verb
-	// Mutations is true if the API server has MutatingAdmissionPolicies.
-	Mutations bool
 }
 
 // Named returns how messages call a webhook.
@@ -82,12 +80,15 @@ func (r Reader) Read(ctx context.Context) (c Config, err error) {
 		bindings   admissionv1.MutatingAdmissionPolicyBindingList
 	)
 	lists := []client.ObjectList{&validating, &mutating, namesOf("ValidatingAdmissionPolicy"), namesOf("ValidatingAdmissionPolicyBinding")}
-	if r.Mutations {
-		lists = append(lists, &policies, &bindings)
-	}
 	if c.Version, err = r.listAll(ctx, lists); err != nil {
 		return Config{}, err
 	}
+	// An API server without these kinds runs no such policy, and the manager's next connection may be to one.
+	mutations, err := r.listAll(ctx, []client.ObjectList{&policies, &bindings})
+	if client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err) {
+		return Config{}, err
+	}
+	c.Version += ";" + mutations
 	var all []Webhook
 	for _, configuration := range validating.Items {
 		for _, w := range configuration.Webhooks {

@@ -54,7 +54,7 @@ type Cluster struct {
 	Accounts []string
 	// Effective is the status of the GuardConfig's condition PoliciesEffective; empty if there is no GuardConfig.
 	Effective metav1.ConditionStatus
-	// NoMutatingPolicies is true for an API server without MutatingAdmissionPolicy.
+	// NoMutatingPolicies is true if an API server lacks MutatingAdmissionPolicy. If there is a GuardConfig, only that tells of it.
 	NoMutatingPolicies bool
 	// AccountsUnreadable makes reads of service accounts fail.
 	AccountsUnreadable bool
@@ -137,7 +137,7 @@ func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 	}
 	mapper := meta.NewDefaultRESTMapper(nil)
 	mapper.Add(admissionv1.SchemeGroupVersion.WithKind("ValidatingAdmissionPolicy"), meta.RESTScopeRoot)
-	if !c.NoMutatingPolicies {
+	if !c.NoMutatingPolicies || c.Effective != "" {
 		mapper.Add(admissionv1.SchemeGroupVersion.WithKind("MutatingAdmissionPolicy"), meta.RESTScopeRoot)
 	}
 	objects := []client.Object{c.App, c.Claim, c.Volume, c.Driver, c.Pod, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}}
@@ -167,9 +167,13 @@ func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 		objects = append(objects, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: name}})
 	}
 	if c.Effective != "" {
+		mutating := metav1.Condition{Type: v1alpha1.ConditionMutatingPolicies, Status: metav1.ConditionTrue}
+		if c.NoMutatingPolicies {
+			mutating.Status = metav1.ConditionFalse
+		}
 		objects = append(objects, &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName},
 			Spec: v1alpha1.GuardConfigSpec{LeaseStaleSeconds: c.LeaseStaleSeconds, FenceBudget: c.Budget}, Status: v1alpha1.GuardConfigStatus{
-				Conditions: []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: c.Effective, Message: "what the canary found"}}}})
+				Conditions: []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: c.Effective, Message: "what the canary found"}, mutating}}})
 	}
 	return inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithRESTMapper(mapper).
 		WithIndex(&coordinationv1.Lease{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).

@@ -193,6 +193,7 @@ func TestRestore(t *testing.T) {
 	}
 	each("the same cluster", (*site).testSameCluster)
 	each("keys that no app accounts for", (*site).testKeysWithoutApp)
+	each("a volume moves to another claim", (*site).testOtherClaim)
 
 	patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"fenceBudget":{"count":0},"witness":{"enabled":true}}}`))
 	must(t, older.Client.Patch(t.Context(), older.reconcileConfig(t), patch))
