@@ -35,6 +35,8 @@ E2EFLAGS ?=
 MUTANTS ?=
 # The program moto_server. make test-ec2 installs it here if it is missing.
 MOTO ?= $(CURDIR)/out/moto/bin/moto_server
+# A directory with the programs of the oldest Kubernetes that Holdfast supports. make test-versions installs them here if they are missing.
+OLDEST_KUBERNETES ?= $(CURDIR)/out/kubernetes-1.30/bin
 
 # If only IMG is given, the other images are beside it: x/manager:v1 gives x/witness:v1, and x/y:v1 gives x/y:v1-witness.
 beside_img = $(if $(findstring /manager:,$(IMG)),$(subst /manager:,/$(1):,$(IMG)),$(IMG)-$(1))
@@ -299,6 +301,11 @@ test-release: deps components release ## Install Holdfast from the files of make
 .PHONY: test-cni
 test-cni: deps components ## Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
 	@$(alone) go test -count 1 -timeout 1h -v ./test/cni $(TESTFLAGS)
+
+.PHONY: test-versions
+test-versions: deps components ## Play both promises on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
+	@test -x "$(OLDEST_KUBERNETES)/kube-apiserver" || micromamba create -y -q -p $(CURDIR)/out/kubernetes-1.30 -c conda-forge kubernetes-server=1.30.3
+	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
 
 .PHONY: test-machines
 test-machines: deps components ## Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
