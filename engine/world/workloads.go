@@ -126,14 +126,15 @@ func (w *World) takesPods() bool {
 	return w.KubeletReports() && n.Ready == evidence.ReadyTrue && !n.Missing && !tainted && !w.Host.Cordoned && !w.Cloud.Removes
 }
 
-// startHere places the successor of a pod on the host. It has the same name, so a Deployment's finished pod is forgotten.
+// startHere places the successor of a pod on the host. It takes over the name, also from a Deployment's pod that has finished
+// and stays.
 func (w *World) startHere(p *Pod) {
 	w.Logf("%s starts on this node again", p.Name)
-	w.forget(p)
 	next := *p
+	p.Name += "-ended"
 	next.UID, next.Boot, next.HeldBy, next.endingSince, next.startsAt = p.UID+"+", "", "", 0, 0
 	next.Serves, next.Terminating, next.Forced, next.Removed, next.Evictable, next.detached = false, false, false, false, false, false
-	next.Finished, next.Failed, next.rejected, next.replaced, next.Running = false, false, false, false, true
+	next.Finished, next.Failed, next.rejected, next.ranWhenRejected, next.replaced, next.Running = false, false, false, false, false, true
 	next.setReady(false)
 	w.placePod(&next)
 }
