@@ -358,7 +358,7 @@ bench-peers: deps components ## Compare Holdfast with medik8s' NHC and FAR: NHC=
 	@$(alone) out/bench peers -nhc "$(NHC)" -far "$(FAR)" $(BENCHFLAGS)
 
 .PHONY: chaos
-chaos: deps components ## Break hosts with N faults drawn from SEED, and compare verdicts with the matrix (root; hours; goes on where rows are missing).
+chaos: deps components ## Break hosts with N faults drawn from SEED, between everyday work, and check verdicts, recovery and data races (root; hours; goes on where rows are missing).
 	@mkdir -p out && go build -trimpath -o out/chaos ./test/chaos
 	@$(alone) out/chaos -seed $(or $(SEED),1) -n $(or $(N),200) $(CHAOSFLAGS)
 

@@ -3,9 +3,10 @@
 
 //go:build linux
 
-// Command chaos applies random faults to the host of a guarded ledger. It compares Holdfast's verdict at the deadline
-// with test/scenario/matrix.csv, which was written independently of the code. Rows are appended as they are measured,
-// and a repeated run only runs the missing cases. docs/results/chaos/README.md has the method. It needs root.
+// Command chaos applies random faults to the host of a guarded ledger, between everyday work, under managers that keep
+// running. It compares Holdfast's verdict at the deadline with test/scenario/matrix.csv, which was written independently
+// of the code, and checks that the ledger comes back. Rows are appended as they are measured, and a repeated run only
+// runs the missing cases. docs/results/chaos/README.md has the method. It needs root.
 package main
 
 import (
@@ -15,7 +16,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 
 	"github.com/holdfast-dev/holdfast/test/campaign"
@@ -31,9 +31,8 @@ const hosts = 5
 // fenceBudget is the maximum of a GuardConfig. A case uses one command, and few take less than a minute.
 const fenceBudget = 100
 
-// casesPerLab is the number of cases per lab. The ledger and the array's log grow with every case, and the log is
-// checked after each. After 176 cases the ledger's volume was full.
-const casesPerLab = 50
+// ledger writes slowly. Its file and the array's log grow with every case, and its volume has room for about 500 cases.
+var ledger = cluster.AppSpec{Name: cluster.LedgerName, Kind: "StatefulSet", Class: "enforcing", Interval: "100ms"}
 
 // options are the flags.
 type options struct {
@@ -99,14 +98,8 @@ func run(ctx context.Context, o options) error {
 	}
 	campaign.Logf("seed %d: %d cases, %d of them without a row of %s", o.seed, o.n, len(missing), commit)
 	p := &runner{o: o, table: table, commit: commit}
-	share := casesPerLab
-	if o.Keep {
-		share = len(missing) // a lab that is to be kept runs them all
-	}
-	for cases := range slices.Chunk(missing, share) {
-		if err := p.runOnLab(ctx, cases); err != nil {
-			return err
-		}
+	if err := p.runOnLab(ctx, missing); err != nil {
+		return err
 	}
 	if p.failed > 0 {
 		return fmt.Errorf("%d of %d cases failed: %s", p.failed, len(missing), o.rows())
@@ -117,15 +110,17 @@ func run(ctx context.Context, o options) error {
 // runOnLab runs cases on the running lab, or on a new one.
 func (p *runner) runOnLab(ctx context.Context, cases []uint64) (err error) {
 	s, err := cluster.SetUp(ctx, cluster.Options{Lab: p.o.Lab, Hosts: hosts, Timings: lab.Timings(p.o.Timings), Agents: true, FenceBudget: fenceBudget,
-		Progress: func(line string) { campaign.Logf("%s", line) }})
+		WithoutLedger: true, RaceDetector: true, Progress: func(line string) { campaign.Logf("%s", line) }})
 	defer func() { err = errors.Join(err, p.o.CleanUp(s)) }()
 	if err != nil {
 		return err
 	}
 	p.cluster = s
-	if err := p.runAll(ctx, cases); err != nil {
-		campaign.Logf("%s", s.Diagnose(ctx))
-		return err
+	if s.App, err = s.StartApp(ctx, ledger); err == nil {
+		err = p.runAll(ctx, cases)
 	}
-	return nil
+	if err != nil {
+		campaign.Logf("%s", s.Diagnose(ctx))
+	}
+	return err
 }

@@ -23,9 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/bmc"
-	"github.com/holdfast-dev/holdfast/test/lab/fault"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
-	"github.com/holdfast-dev/holdfast/test/lab/process"
 	"github.com/holdfast-dev/holdfast/test/matrix"
 )
 
@@ -46,23 +44,47 @@ type runner struct {
 	table   matrix.Matrix
 	commit  string
 	failed  int
+	// managers are those that ran at the end of the last case.
+	managers managers
+	// races are the reports of the race detector that have failed a case.
+	races []string
 }
 
-func (p *runner) runAll(ctx context.Context, cases []uint64) error {
+// errUnhealthy ends a run after the row of its case, because no further case can begin.
+var errUnhealthy = errors.New("the cluster does not become healthy again")
+
+func (p *runner) runAll(ctx context.Context, cases []uint64) (err error) {
+	if err := errors.Join(p.awaitHealthy(ctx), p.cluster.Apply(ctx, []byte(metricsReader))); err != nil {
+		return err
+	}
+	if p.managers, err = p.readManagers(ctx); err != nil {
+		return err
+	}
+	first := p.managers
+	campaign.Logf("at the start: %s", first)
+	defer func() { campaign.Logf("at the start: %s; at the end: %s", first, p.managers) }()
 	for _, n := range cases {
-		r, err := p.runCase(ctx, n)
+		r := row{commit: p.commit, seed: p.o.seed, number: n}
+		err := p.runCase(ctx, &r)
+		if err == nil || errors.Is(err, errUnhealthy) && ctx.Err() == nil {
+			if err != nil {
+				r.fail("%v", errUnhealthy)
+			}
+			err = errors.Join(err, p.checkManagers(ctx, &r), p.finish(&r))
+		}
 		if err != nil {
 			return fmt.Errorf("case %d of seed %d: %w", n, p.o.seed, err)
 		}
-		if err := r.append(p.o.rows()); err != nil {
-			return err
-		}
-		if r.outcome != passed {
-			p.failed++
-		}
-		campaign.Logf("%s", r.String())
 	}
 	return nil
+}
+
+func (p *runner) finish(r *row) error {
+	if r.outcome() != passed {
+		p.failed++
+	}
+	campaign.Logf("%s", r.String())
+	return r.append(p.o.rows())
 }
 
 // expected returns the verdicts that the matrix allows after the faults: those of all possible states of the host, with
@@ -79,33 +101,53 @@ func (p *runner) expected(f draw.Faults) (verdicts []string, by time.Duration, e
 	return slices.Compact(verdicts), by + statusDelay, nil
 }
 
-// runCase runs a case. It returns an error if the lab cannot continue. Errors of Holdfast are in the row.
-func (p *runner) runCase(ctx context.Context, n uint64) (row, error) {
-	f := draw.Case(p.o.seed, n)
-	want, by, err := p.expected(f)
-	if err != nil {
-		return row{}, err
-	}
-	host, pod, err := p.prepare(ctx, rand.New(rand.NewPCG(p.o.seed, n))) //nolint:gosec // not security-relevant
-	if err != nil {
-		return row{}, fmt.Errorf("before the fault: %w", err)
-	}
+// runCase runs a case: everyday work, and then faults. It returns an error if the lab cannot continue. Errors of Holdfast
+// are in the row.
+func (p *runner) runCase(ctx context.Context, r *row) error {
+	random := rand.New(rand.NewPCG(p.o.seed, r.number)) //nolint:gosec // not security-relevant
+	r.routine = draw.RoutineOf(p.o.seed, r.number)
 	before, err := p.cluster.CheckLedger(ctx)
 	if err != nil {
-		return row{}, err
+		return err
+	}
+	if err := p.work(ctx, r); err != nil {
+		return fmt.Errorf("%s: %w", r.routine.Work, err)
+	}
+	host, pod, err := p.prepare(ctx, random)
+	if err != nil {
+		return fmt.Errorf("before the fault: %w", err)
+	}
+	err = p.breakAndHeal(ctx, r, &activeFaults{cluster: p.cluster, host: host, pod: pod})
+	if err != nil && !errors.Is(err, errUnhealthy) {
+		return err
+	}
+	after, unread := p.cluster.CheckLedger(ctx)
+	if unread != nil {
+		return unread
+	}
+	r.check(len(after.Interleavings)-len(before.Interleavings), len(after.LostAcks)-len(before.LostAcks))
+	return err
+}
+
+// breakAndHeal applies the case's faults, observes the verdict and the ledger, and undoes the faults.
+func (p *runner) breakAndHeal(ctx context.Context, r *row, active *activeFaults) (err error) {
+	f, host := draw.Case(p.o.seed, r.number), active.host
+	r.host, r.faults = host.Name(), f.String()
+	if r.want, r.by, err = p.expected(f); err != nil {
+		return err
 	}
 	boot, err := host.BootID()
 	if err != nil {
-		return row{}, err
+		return err
 	}
-	r := row{commit: p.commit, seed: p.o.seed, number: n, host: host.Name(), faults: f.String(), want: want, by: by}
-	active := &activeFaults{cluster: p.cluster, host: host, pod: pod}
 	began := mono.Nanoseconds()
-	if err := active.apply(ctx, f); err != nil {
-		return row{}, errors.Join(err, active.healAll(ctx))
+	if err = active.apply(ctx, f); err == nil {
+		r.seen, err = p.followVerdicts(ctx, host.Name(), boot, began, r.by)
 	}
-	r.seen, err = p.followVerdicts(ctx, host.Name(), boot, began, by)
-	err = errors.Join(err, active.healAll(ctx))
+	if err == nil {
+		err = p.checkRecovery(ctx, r, f)
+	}
+	err = errors.Join(err, p.setWhenNotServing(ctx, v1alpha1.NotServingHold), active.healAll(ctx))
 	if err == nil && f.Device == bmc.LieOff {
 		err = p.rebootAfterLie(ctx, host, boot)
 	}
@@ -113,14 +155,9 @@ func (p *runner) runCase(ctx context.Context, n uint64) (row, error) {
 		err = p.awaitHealthy(ctx)
 	}
 	if err != nil {
-		return row{}, fmt.Errorf("after %s: %w", f, err)
+		return fmt.Errorf("after %s: %w", f, err)
 	}
-	after, err := p.cluster.CheckLedger(ctx)
-	if err != nil {
-		return row{}, err
-	}
-	r.check(len(after.Interleavings)-len(before.Interleavings), len(after.LostAcks)-len(before.LostAcks))
-	return r, nil
+	return nil
 }
 
 // rebootAfterLie reboots the host by hand. An incident asks for that if a running boot was commanded off because of a
@@ -142,18 +179,13 @@ func (p *runner) rebootAfterLie(ctx context.Context, host *lab.Host, boot string
 	})
 }
 
-// prepare moves the ledger to a host without a manager, and waits until everything was healthy for a while plus a
+// prepare moves the ledger to a random host without a manager, and waits until everything was healthy for a while plus a
 // random time.
 func (p *runner) prepare(ctx context.Context, random *rand.Rand) (*lab.Host, *corev1.Pod, error) {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	if err := p.awaitHealthy(ctx); err != nil {
-		return nil, nil, err
-	}
-	name, err := p.cluster.FreeHost(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
+	free := p.managers.hostsWithout(p.cluster.Lab.Hosts())
+	name := free[random.IntN(len(free))]
 	placed, err := p.cluster.MoveApps(ctx, name, p.cluster.App)
 	if err != nil {
 		return nil, nil, err
@@ -180,10 +212,13 @@ func (p *runner) awaitHealthy(ctx context.Context) error {
 		if _, err := p.cluster.AwaitNode(ctx, h.Name(), h.Name()+" to be Ready and without taints", func(n *corev1.Node) bool {
 			return cluster.NodeReady(n) && len(n.Spec.Taints) == 0
 		}); err != nil {
-			return err
+			return errors.Join(errUnhealthy, err)
 		}
 	}
-	return errors.Join(p.cluster.AwaitNoOpenIncident(ctx), p.cluster.AwaitAgents(ctx), p.cluster.AwaitReady(ctx), p.cluster.AwaitServed(ctx))
+	if err := errors.Join(p.cluster.AwaitNoOpenIncident(ctx), p.cluster.AwaitAgents(ctx), p.cluster.AwaitReady(ctx), p.cluster.AwaitServed(ctx)); err != nil {
+		return errors.Join(errUnhealthy, err)
+	}
+	return nil
 }
 
 // verdictChange is a verdict with the time after the fault at which it was first seen.
@@ -248,115 +283,4 @@ func (p *runner) incident(ctx context.Context, host, boot string) (v1alpha1.Host
 		}
 	}
 	return v1alpha1.HostIncident{}, err
-}
-
-// activeFaults are the faults that are not undone yet.
-type activeFaults struct {
-	cluster *cluster.Cluster
-	host    *lab.Host
-	pod     *corev1.Pod
-	stopped []process.ID
-}
-
-// apply applies the faults. The device comes first, so that it gives no true reading after the others.
-func (x *activeFaults) apply(ctx context.Context, f draw.Faults) error {
-	err := x.host.SetBMCMode(ctx, f.Device)
-	if f.App { // before the storage is cut: a process that waits for its volume does not stop
-		err = errors.Join(err, x.stop(ctx, x.pod, "ledger"))
-	}
-	if f.Storage {
-		err = errors.Join(err, x.host.Cut(ctx, fault.Storage, fault.Both))
-	}
-	for plane, direction := range map[fault.NetworkPath]fault.Direction{fault.API: f.API, fault.Peers: f.Peers} {
-		if direction != 0 {
-			err = errors.Join(err, x.host.Cut(ctx, plane, direction))
-		}
-	}
-	for _, entry := range []struct {
-		selected bool
-		apply    func(context.Context) error
-	}{
-		{f.Agent, x.stopAgent},
-		{f.Kubelet, x.host.KillKubelet},
-		{f.Runtime, x.stopRuntime},
-		{f.Host == draw.PowerLost, x.host.PowerOff},
-		{f.Host == draw.HangUserspace, func(ctx context.Context) error { return x.host.Hang(ctx, lab.HangUserspace) }},
-		{f.Host == draw.HangDead, func(ctx context.Context) error { return x.host.Hang(ctx, lab.HangDead) }},
-	} {
-		if entry.selected {
-			err = errors.Join(err, entry.apply(ctx))
-		}
-	}
-	return err
-}
-
-func (x *activeFaults) stop(ctx context.Context, pod *corev1.Pod, command string) error {
-	id, err := x.cluster.ProcessOf(pod, command)
-	if err != nil {
-		return err
-	}
-	x.stopped = append(x.stopped, id)
-	return id.Stop(ctx)
-}
-
-func (x *activeFaults) stopAgent(ctx context.Context) error {
-	pod, err := x.cluster.AgentPod(ctx, x.host.Name())
-	if err != nil {
-		return err
-	}
-	return x.stop(ctx, pod, "witness")
-}
-
-func (x *activeFaults) stopRuntime(ctx context.Context) error {
-	pid, err := x.host.ServicePID(ctx, "containerd")
-	if err != nil {
-		return err
-	}
-	id, err := process.Find(pid)
-	if err != nil {
-		return err
-	}
-	x.stopped = append(x.stopped, id)
-	return id.Stop(ctx)
-}
-
-// healAll undoes every fault. Processes that ended with their host need nothing.
-func (x *activeFaults) healAll(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), waitTimeout)
-	defer cancel()
-	h := x.host
-	err := errors.Join(h.SetBMCMode(ctx, bmc.Clear), h.Heal(ctx, fault.All, fault.Both), h.EndHang(ctx))
-	for _, id := range x.stopped {
-		if !id.Alive() {
-			continue
-		}
-		if wrong := id.Continue(ctx); id.Alive() {
-			err = errors.Join(err, wrong)
-		}
-	}
-	return errors.Join(err, x.ensureRunning(ctx))
-}
-
-// ensureRunning waits until the host runs with its kubelet. Holdfast may have sent Off while the device ignored it, and
-// may repeat it. If the host is switched off meanwhile, this starts again.
-func (x *activeFaults) ensureRunning(ctx context.Context) error {
-	again := time.NewTicker(time.Second)
-	defer again.Stop()
-	for {
-		var err error
-		if !x.host.Powered() {
-			err = x.host.PowerOn(ctx)
-		}
-		if err == nil {
-			err = x.host.StartKubelet(ctx)
-		}
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%s does not come up: %w", x.host.Name(), errors.Join(ctx.Err(), err))
-		}
-	}
 }

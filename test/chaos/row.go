@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/test/chaos/draw"
 	"github.com/holdfast-dev/holdfast/test/results"
 )
 
@@ -24,32 +25,46 @@ const (
 // row is the result of one case. want has the allowed verdicts, and by the deadline for them after the fault. seen has
 // every verdict, and the column "since" says from when an allowed one stood for good.
 type row struct {
-	commit          string
-	seed, number    uint64
-	host, faults    string
-	want            []string
-	by              time.Duration
-	seen            []verdictChange
-	outcome, reason string
+	commit       string
+	seed, number uint64
+	host, faults string
+	want         []string
+	by           time.Duration
+	seen         []verdictChange
+	// why has the reasons for which the case has failed.
+	why []string
+	// routine has the everyday work before the faults, and the setting under which the ledger had to come back.
+	routine draw.Routine
+	// recovery says whether the ledger served while the faults lasted: "serves", or "down" and the reason for which it may be.
+	recovery string
+	// leader is what the leading manager used at the end of the case.
+	leader usage
 }
 
-var header = []string{"commit", "seed", "case", "host", "faults", "want", "by", "verdict", "since", "seen", "outcome", "why"}
+var header = []string{"commit", "seed", "case", "host", "faults", "want", "by", "verdict", "since", "seen", "outcome", "why",
+	"work", "when_not_serving", "recovery", "goroutines", "heap_bytes"}
 
-// check sets the outcome of the case, from the verdict at the deadline and the writers in the array's log.
+func (r *row) fail(format string, args ...any) { r.why = append(r.why, fmt.Sprintf(format, args...)) }
+
+func (r *row) outcome() string {
+	if len(r.why) > 0 {
+		return failed
+	}
+	return passed
+}
+
+func (r *row) reason() string { return strings.Join(r.why, "; ") }
+
+// check judges the verdict at the deadline, and the writers in the array's log.
 func (r *row) check(interleavings, lost int) {
-	var why []string
 	if v := r.last().verdict; !slices.Contains(r.want, v) {
-		why = append(why, fmt.Sprintf("%s is not what the matrix allows", v))
+		r.fail("%s is not what the matrix allows", v)
 	}
 	if interleavings > 0 {
-		why = append(why, fmt.Sprintf("%d times a writer wrote after its successor", interleavings))
+		r.fail("%d times a writer wrote after its successor", interleavings)
 	}
 	if lost > 0 {
-		why = append(why, fmt.Sprintf("%d acknowledged lines are lost", lost))
-	}
-	r.outcome, r.reason = passed, strings.Join(why, "; ")
-	if r.reason != "" {
-		r.outcome = failed
+		r.fail("%d acknowledged lines are lost", lost)
 	}
 }
 
@@ -73,7 +88,8 @@ func (r *row) correctSince() (d time.Duration, ok bool) {
 }
 
 func (r *row) String() string {
-	return fmt.Sprintf("case %d on %s: %s: %s, want %s by %.0fs: %s %s", r.number, r.host, r.faults, r.history(), strings.Join(r.want, "|"), r.by.Seconds(), r.outcome, r.reason)
+	return fmt.Sprintf("case %d: %s; then on %s: %s: %s, want %s by %.0fs; with %s the ledger: %s; leader: %s: %s %s", r.number, r.routine.Work,
+		r.host, r.faults, r.history(), strings.Join(r.want, "|"), r.by.Seconds(), r.routine.WhenNotServing, r.recovery, r.leader, r.outcome(), r.reason())
 }
 
 func (r *row) history() string {
@@ -90,7 +106,8 @@ func (r *row) append(path string) error {
 		since = seconds(d)
 	}
 	return results.Append(path, header, []string{r.commit, strconv.FormatUint(r.seed, 10), strconv.FormatUint(r.number, 10), r.host, r.faults,
-		strings.Join(r.want, "|"), seconds(r.by), r.last().verdict, since, r.history(), r.outcome, r.reason})
+		strings.Join(r.want, "|"), seconds(r.by), r.last().verdict, since, r.history(), r.outcome(), r.reason(),
+		string(r.routine.Work), string(r.routine.WhenNotServing), r.recovery, strconv.Itoa(r.leader.goroutines), strconv.Itoa(r.leader.heap)})
 }
 
 func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', 1, 64) }

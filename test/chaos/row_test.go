@@ -38,8 +38,8 @@ func TestRowCheck(t *testing.T) {
 			r.seen = append(r.seen, verdictChange{v, time.Duration(i) * time.Second})
 		}
 		r.check(c.interleavings, c.lost)
-		if (r.outcome == passed) != (c.why == "") || !strings.Contains(r.reason, c.why) {
-			t.Errorf("%s: %s, because %q", name, r.outcome, r.reason)
+		if (r.outcome() == passed) != (c.why == "") || !strings.Contains(r.reason(), c.why) {
+			t.Errorf("%s: %s, because %q", name, r.outcome(), r.reason())
 		}
 		if since, ok := r.correctSince(); ok != (c.since >= 0) || ok && since != c.since {
 			t.Errorf("%s: since %v, %v", name, since, ok)

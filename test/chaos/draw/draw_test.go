@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/lab/bmc"
 	"github.com/holdfast-dev/holdfast/test/lab/fault"
 	"github.com/holdfast-dev/holdfast/test/matrix"
@@ -91,5 +92,39 @@ func TestStates(t *testing.T) {
 		if got = slices.Compact(got); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.f, got, c.want)
 		}
+	}
+}
+
+func TestExcuse(t *testing.T) {
+	const hold, fence = v1alpha1.NotServingHold, v1alpha1.NotServingFence
+	for name, c := range map[string]struct {
+		f       Faults
+		verdict string
+		setting v1alpha1.WhenNotServing
+		want    Excuse
+	}{
+		"a lost host's application moves":            {Faults{Host: PowerLost, Device: bmc.Ignore}, "Lost", hold, NoExcuse},
+		"a silent host is fenced":                    {Faults{Host: HangDead, Device: bmc.Clear}, "Silent", hold, NoExcuse},
+		"an unharmed application needs no device":    {Faults{Kubelet: true, Device: bmc.Dead}, "KubeletDown", hold, NoExcuse},
+		"a hung host is fenced on request":           {Faults{Host: HangUserspace, Device: bmc.Clear}, "Hung", fence, NoExcuse},
+		"a hung host is held by default":             {Faults{Host: HangUserspace, Device: bmc.Clear}, "Hung", hold, SettingHolds},
+		"nothing is proven without a device":         {Faults{Host: PowerLost, Device: bmc.Dead}, "Silent", fence, DeviceFails},
+		"a device that lies fences nothing":          {Faults{Host: HangUserspace, Device: bmc.LieOff}, "Hung", fence, DeviceFails},
+		"an application fails on a healthy node":     {Faults{App: true, Device: bmc.Clear}, "AppDown", fence, NodeIsHealthy},
+		"doubt holds also where the app would fence": {Faults{API: fault.In, Peers: fault.Both, Device: bmc.Clear}, "Unknown", fence, InDoubt},
+	} {
+		if got := c.f.Excuse(c.verdict, c.setting); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestEveryRoutineIsDrawn(t *testing.T) {
+	met := map[Routine]bool{}
+	for n := range uint64(200) {
+		met[RoutineOf(7, n)] = true
+	}
+	if len(met) != 2*len(works) {
+		t.Errorf("only these are drawn: %v", met)
 	}
 }

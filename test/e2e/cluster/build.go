@@ -38,7 +38,13 @@ func (s *Cluster) build(ctx context.Context) error {
 		if b.to == s.programs.agent && !s.needs("witness.tar") || b.to == s.programs.fenceAgents && !s.options.FenceAgents {
 			continue
 		}
-		if err := gobuild.Program(ctx, b.dir, b.pkg, b.to); err != nil {
+		var err error
+		if b.to == s.programs.manager && s.options.RaceDetector {
+			err = gobuild.WithRaceDetector(ctx, b.dir, b.pkg, b.to)
+		} else {
+			err = gobuild.Program(ctx, b.dir, b.pkg, b.to)
+		}
+		if err != nil {
 			return err
 		}
 	}

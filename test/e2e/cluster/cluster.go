@@ -74,6 +74,8 @@ type Options struct {
 	Agents bool
 	// FenceAgents installs Holdfast with the container for fence agents.
 	FenceAgents bool
+	// RaceDetector builds the manager with Go's race detector, which reports to the manager's log.
+	RaceDetector bool
 	// FenceBudget is the number of Off commands that Holdfast may send per hour. Default: Holdfast's own.
 	FenceBudget int32
 	// Snapshots gives a new lab VolumeSnapshots.

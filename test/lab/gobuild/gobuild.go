@@ -24,7 +24,18 @@ func Command(ctx context.Context, dir, pkg, output string, flags ...string) *exe
 
 // Program runs [Command]. Its error has the compiler's messages.
 func Program(ctx context.Context, dir, pkg, output string, flags ...string) error {
-	if text, err := Command(ctx, dir, pkg, output, flags...).CombinedOutput(); err != nil {
+	return run(Command(ctx, dir, pkg, output, flags...), pkg)
+}
+
+// WithRaceDetector is [Program] with the race detector. That needs a C compiler, which links the program statically.
+func WithRaceDetector(ctx context.Context, dir, pkg, output string) error {
+	cmd := Command(ctx, dir, pkg, output, "-race", "-tags=netgo,osusergo", "-ldflags=-linkmode=external -extldflags=-static")
+	cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
+	return run(cmd, pkg)
+}
+
+func run(cmd *exec.Cmd, pkg string) error {
+	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", pkg, err, text)
 	}
 	return nil
