@@ -102,7 +102,10 @@ func (p *planner) roleUnheard(a evidence.App) bool {
 
 func (p *planner) leaseLate() bool { return p.policy.LeaseLate(p.seen.Lease) }
 
+// stopsTraffic reports whether failing probes take a pod out of its Services. A manager that doubts its own view does so
+// only where Kubernetes would have done it too, so that it never keeps an endpoint that it put back earlier.
 func (p *planner) stopsTraffic() bool {
 	c := p.found.Class
-	return c == verdict.Silent || c == verdict.Hung || c == verdict.KubeletDown || c == verdict.RuntimeDown
+	return c == verdict.Silent || c == verdict.Hung || c == verdict.KubeletDown || c == verdict.RuntimeDown ||
+		c == verdict.Blind && p.seen.Node.Ready == evidence.ReadyUnknown
 }
