@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -31,6 +32,9 @@ const startTimeout = 3 * time.Minute
 // Replicas is the number of managers in the Deployment of config/default.
 const Replicas = 2
 
+// memoryLimit finds the containers' limits in the output of kustomize.
+var memoryLimit = regexp.MustCompile(`(limits:\s+memory: )\w+`)
+
 // installHoldfast applies config/default and waits until the manager has proven the admission policies.
 func (s *Cluster) installHoldfast(ctx context.Context) error {
 	config := "config/default"
@@ -43,6 +47,9 @@ func (s *Cluster) installHoldfast(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+	if s.options.RaceDetector { // it needs several times the memory
+		yaml = memoryLimit.ReplaceAll(yaml, []byte("${1}2Gi"))
+	}
 	if len(s.options.Storage) > 0 && !s.options.OnlyInstalled {
 		yaml = append(yaml, "---"+storageRights...)
 	}
