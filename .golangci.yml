@@ -104,6 +104,7 @@ linters:
           - github.com/holdfast-dev/holdfast/engine/memory
           - github.com/holdfast-dev/holdfast/engine/report
           - github.com/holdfast-dev/holdfast/api
+          - github.com/holdfast-dev/holdfast/internal/foreign
           - k8s.io/apimachinery/pkg/apis/meta/v1$
           deny: *pure
         drill:
@@ -134,6 +135,7 @@ linters:
           - $gostd
           - github.com/holdfast-dev/holdfast/engine
           - github.com/holdfast-dev/holdfast/api
+          - github.com/holdfast-dev/holdfast/internal/foreign
           - k8s.io/apimachinery/pkg/apis/meta/v1$
           deny: *pure
         # world is what surrounds a manager. It stores incidents as an API server does, and so sees the API's types.
@@ -164,18 +166,24 @@ linters:
         fencing:
           list-mode: lax
           files: ["${config-path}/fencing/**", "!$test"]
-          allow: [github.com/holdfast-dev/holdfast/fencing]
+          allow: [github.com/holdfast-dev/holdfast/fencing, github.com/holdfast-dev/holdfast/internal/foreign]
           deny:
-          - {pkg: github.com/holdfast-dev/holdfast, desc: "fencing imports nothing of ours but itself"}
+          - {pkg: github.com/holdfast-dev/holdfast, desc: "fencing imports nothing of ours but itself and internal/foreign"}
           - {pkg: k8s.io, desc: "drivers know hosts and devices, not Kubernetes"}
           - {pkg: sigs.k8s.io, desc: "drivers know hosts and devices, not Kubernetes"}
         agent:
           list-mode: lax
           files: ["${config-path}/agent/**", "!$test"]
-          allow: [github.com/holdfast-dev/holdfast/agent]
+          allow: [github.com/holdfast-dev/holdfast/agent, github.com/holdfast-dev/holdfast/internal/foreign]
           deny:
-          - {pkg: github.com/holdfast-dev/holdfast, desc: "the agent imports nothing of ours but itself"}
+          - {pkg: github.com/holdfast-dev/holdfast, desc: "the agent imports nothing of ours but itself and internal/foreign"}
           - {pkg: sigs.k8s.io/controller-runtime, desc: "the agent is no controller"}
+        # Every part imports foreign, the engine too.
+        foreign:
+          list-mode: strict
+          files: ["${config-path}/internal/foreign/**", "!$test"]
+          allow: [$gostd]
+          deny: *pure
         wire:
           list-mode: strict
           files: ["${config-path}/agent/wire/**", "!$test"]
@@ -195,6 +203,7 @@ linters:
           - github.com/holdfast-dev/holdfast/controllers
           - github.com/holdfast-dev/holdfast/engine
           - github.com/holdfast-dev/holdfast/fencing$
+          - github.com/holdfast-dev/holdfast/internal/foreign
           - github.com/holdfast-dev/holdfast/agent/authority$
           - github.com/holdfast-dev/holdfast/agent/keyring$
           - github.com/holdfast-dev/holdfast/agent/probe$

@@ -2,12 +2,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package fencing is the contract between Holdfast and the things that can isolate a host:
-// observe, isolate, release. It decides nothing and imports nothing of ours.
+// observe, isolate, release. It decides nothing, and knows nothing of the manager.
 //
 // A driver is given one Target at a time and keeps nothing that a restart would lose. Its calls end when
 // their context does; it never retries by itself, never waits for an effect, and never cycles power.
 // What it is told to do is journalled by the caller before the call (invariant I2), and what it answers is
 // not believed: the effect is seen by a reading that began after the command, in the Receipt or by a later Observe.
+//
+// A driver reads every answer with a limit. One that exceeds it is no reading, and leaves it unclear whether a command
+// was taken. What a driver quotes of an answer is short, printable and without the credentials.
 //
 // The manager sends its commands in controllers/power.
 package fencing

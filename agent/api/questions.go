@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/probe"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // decodeStrict reads one JSON request and refuses unknown fields.
@@ -123,7 +124,7 @@ func (s *Server) probeOne(ctx context.Context, q wire.Question) wire.Answer {
 		answer, err = probe.Ask(ctx, s.dialWithTimeout, q)
 	}
 	if err != nil {
-		answer.BootID, answer.Why = "", shorten(err.Error())
+		answer.BootID, answer.Why = "", foreign.Text(err.Error())
 	}
 	return answer
 }

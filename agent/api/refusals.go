@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // RefusalKind is a kind of refused request or failure that the server counts.
@@ -56,11 +58,7 @@ type refusalLog struct {
 	logged map[RefusalKind]time.Time
 }
 
-const (
-	logEvery = time.Minute
-	// maxEchoBytes bounds how much of a caller's text is logged or sent back.
-	maxEchoBytes = 400
-)
+const logEvery = time.Minute
 
 func (r *refusalLog) record(kind RefusalKind, from, why string) {
 	r.mu.Lock()
@@ -73,7 +71,7 @@ func (r *refusalLog) record(kind RefusalKind, from, why string) {
 	}
 	r.mu.Unlock()
 	if loud {
-		r.log.Info("Refused a request", "kind", kind, "from", from, "why", why, "countOfThisKind", count)
+		r.log.Info("Refused a request", "kind", kind, "from", from, "why", foreign.Text(why), "countOfThisKind", count)
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/identity"
 	"github.com/holdfast-dev/holdfast/agent/probe"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // View is the agent's view of the other hosts, and its way to ask their agents. Its methods are safe for concurrent
@@ -201,7 +202,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if no == nil {
 		return
 	}
-	why := shorten(no.why)
+	why := foreign.Text(no.why)
 	if no.kind != "" {
 		s.refusals.record(no.kind, strings.TrimSpace(name+" "+r.RemoteAddr), why)
 	}
@@ -347,12 +348,4 @@ func (s *Server) reply(w http.ResponseWriter, what any) *refusal {
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(body) // an error means that the caller has left
 	return nil
-}
-
-// shorten bounds text that is sent back or logged, and that came from a caller or from a probed address.
-func shorten(why string) string {
-	if len(why) <= maxEchoBytes {
-		return why
-	}
-	return strings.ToValidUTF8(why[:maxEchoBytes], "") + "…"
 }

@@ -13,17 +13,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/identity"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Identity is the caller's certificate, and the authorities of the agents' certificates: an [identity.Source] or
@@ -112,14 +111,13 @@ func (c *Client) view(ctx context.Context, address, query string, wait time.Dura
 	if err := c.send(ctx, http.MethodGet, url.URL{Host: address, Path: wire.PathView, RawQuery: query}, nil, &view); err != nil {
 		return wire.View{}, err
 	}
-	err := c.checkSender(view.Node, view.BootID)
+	if err := c.checkSender(view.Node, view.BootID); err != nil {
+		return wire.View{}, err
+	}
 	for _, h := range view.Hosts {
 		if h.StateAge < 0 || h.HeardAge != nil && *h.HeardAge < 0 {
-			err = errors.Join(err, fmt.Errorf("the agent of %s reports a negative age for %q", c.node, h.Node))
+			return wire.View{}, fmt.Errorf("the agent of %s reports a negative age for %q", c.node, foreign.Text(h.Node))
 		}
-	}
-	if err != nil {
-		return wire.View{}, err
 	}
 	return view, nil
 }
@@ -177,11 +175,12 @@ func (c *Client) Restart(ctx context.Context, address string, request wire.Resta
 		err = c.checkSender(answer.Node, answer.BootID)
 	}
 	if err == nil && answer.BootID != request.BootID {
-		err = fmt.Errorf("the agent of %s restarted its kubelet in boot %q instead of boot %q", c.node, answer.BootID, request.BootID)
+		err = fmt.Errorf("the agent of %s restarted its kubelet in boot %q instead of boot %q", c.node, foreign.Text(answer.BootID), request.BootID)
 	}
 	if err != nil {
 		return wire.RestartAnswer{}, err
 	}
+	answer.State, answer.By = wire.RestartState(foreign.Text(string(answer.State))), foreign.Text(answer.By)
 	return answer, nil
 }
 
@@ -214,7 +213,7 @@ func (c *Client) checkAnswers(questions []wire.Question, answers []wire.Answer) 
 	}
 	for n, a := range answers {
 		if a.Name != questions[n].Name {
-			return fmt.Errorf("the agent of %s answers %q where %q was asked", c.node, a.Name, questions[n].Name)
+			return fmt.Errorf("the agent of %s answers %q where %q was asked", c.node, foreign.Text(a.Name), questions[n].Name)
 		}
 		if a.Age < 0 {
 			return fmt.Errorf("the agent of %s reports a negative age for its answer to %q", c.node, a.Name)
@@ -227,7 +226,7 @@ func (c *Client) checkAnswers(questions []wire.Question, answers []wire.Answer) 
 // the certificate.
 func (c *Client) checkSender(node, boot string) error {
 	if node != c.node {
-		return fmt.Errorf("the agent of %s answers in the name of %q", c.node, node)
+		return fmt.Errorf("the agent of %s answers in the name of %q", c.node, foreign.Text(node))
 	}
 	if boot == "" {
 		return fmt.Errorf("the agent of %s does not say in which boot it answers", c.node)
@@ -251,26 +250,24 @@ func (c *Client) send(ctx context.Context, method string, to url.URL, body []byt
 	}
 	response, err := c.http.Do(request)
 	if err != nil {
-		return fmt.Errorf("ask the agent of %s: %w", c.node, err)
+		return fmt.Errorf("ask the agent of %s: %w", c.node, foreign.Error(err))
 	}
 	defer response.Body.Close()
 	if err := c.verify(*response.TLS); err != nil {
 		c.Close()
 		return fmt.Errorf("ask the agent of %s: %w", c.node, err)
 	}
-	text, err := io.ReadAll(io.LimitReader(response.Body, answerBytes+1))
+	text, err := foreign.ReadJSON(response.Body, answerBytes)
 	switch {
 	case err != nil:
-		return fmt.Errorf("read the answer of the agent of %s: %w", c.node, err)
-	case len(text) > answerBytes:
-		return fmt.Errorf("the answer of the agent of %s is larger than %d bytes", c.node, answerBytes)
+		return fmt.Errorf("read the answer of the agent of %s: %w", c.node, foreign.Error(err))
 	case response.StatusCode != http.StatusOK:
 		seconds, _ := strconv.Atoi(response.Header.Get("Retry-After")) // the header is optional
-		why := strings.TrimSpace(string(text[:min(len(text), 1000)]))
+		why := foreign.Text(string(text))
 		return fmt.Errorf("ask the agent of %s: %w", c.node, &RefusedError{Status: response.StatusCode, Why: why, RetryAfter: time.Duration(seconds) * time.Second})
 	}
 	if err := json.Unmarshal(text, into); err != nil { // fields of a newer agent are ignored
-		return fmt.Errorf("read the answer of the agent of %s: %w", c.node, err)
+		return fmt.Errorf("read the answer of the agent of %s: %w", c.node, foreign.Error(err))
 	}
 	return nil
 }

@@ -320,6 +320,8 @@ func TestClientRefusesInvalidAnswers(t *testing.T) {
 		"an answer to another question": {answer("a", wire.Answer{Name: "y"}), true, `answers "y"`},
 		"a negative age":                {answer("a", wire.Answer{Name: "x", Age: -1}), true, "a negative age"},
 		"too many answers":              {answer("a", wire.Answer{Name: "x"}, wire.Answer{Name: "x"}), true, "2 answers to 1"},
+		"countless hosts":               {map[string]any{"node": "a", "bootID": "b", "hosts": make([]struct{}, 60_000)}, false, "a list of more than"},
+		"a long name":                   {wire.View{Node: strings.Repeat("x", 1<<20)}, false, "x…x"},
 		"too large":                     {strings.Repeat("x", 9<<20), false, "larger than"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	"syscall"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // reply is the result of one check.
@@ -45,6 +47,7 @@ func newHTTPTarget(url string, tlsConfig *tls.Config, disableKeepAlives bool) ht
 		Transport: &http.Transport{
 			// HTTP/1.1 only: a request that is given up closes its connection, so the next request uses a new one.
 			TLSClientConfig: tlsConfig, ForceAttemptHTTP2: false, DisableKeepAlives: disableKeepAlives, MaxIdleConnsPerHost: 1,
+			MaxResponseHeaderBytes: foreign.MaxHeader,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}

@@ -455,3 +455,20 @@ func TestPodAddressesFailsWhenRuntimeNotReady(t *testing.T) {
 		t.Errorf("%v, %v", pods, err)
 	}
 }
+
+func TestOversizedAnswerOfTheKubeletIsNoSilence(t *testing.T) {
+	for want, answer := range map[reply]http.HandlerFunc{
+		unclear: func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Server", strings.Repeat("x", 1<<20)) },
+		answered: func(w http.ResponseWriter, _ *http.Request) {
+			for err := error(nil); err == nil; {
+				_, err = w.Write(make([]byte, 64<<10))
+			}
+		},
+	} {
+		server := httptest.NewServer(answer)
+		if got := newHTTPTarget(server.URL, nil, withoutKeepAlive).ask(t.Context()); got != want {
+			t.Errorf("the reply is %d, want %d", got, want)
+		}
+		server.Close()
+	}
+}

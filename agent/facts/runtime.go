@@ -15,6 +15,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/holdfast-dev/holdfast/agent/rpc"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // askCRI returns a check that asks a container runtime for its version.
@@ -62,13 +63,13 @@ func PodAddresses(ctx context.Context, socket string) ([]netip.Addr, error) {
 	defer end()
 	running, err := sandboxes(ctx, client)
 	if err != nil {
-		return nil, fmt.Errorf("ask the container runtime for its pods: %w", err)
+		return nil, fmt.Errorf("ask the container runtime for its pods: %w", foreign.Error(err))
 	}
 	var pods []netip.Addr
 	for _, pod := range running {
 		its, err := addresses(ctx, client, pod.GetId())
 		if err != nil {
-			return nil, fmt.Errorf("ask the container runtime for the addresses of the pod %q: %w", pod.GetId(), err)
+			return nil, fmt.Errorf("ask the container runtime for the addresses of the pod %q: %w", foreign.Text(pod.GetId()), foreign.Error(err))
 		}
 		pods = append(pods, its...)
 	}

@@ -5,6 +5,7 @@ package gossip
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -32,6 +33,17 @@ func (e delegate) GetBroadcasts(int, int) [][]byte { return nil }
 // LocalState and MergeRemoteState add nothing to what memberlist exchanges.
 func (e delegate) LocalState(bool) []byte        { return nil }
 func (e delegate) MergeRemoteState([]byte, bool) {}
+
+// maxName is the length of the longest name of a Node.
+const maxName = 253
+
+// NotifyAlive keeps a name that no Node can have out of the view, which would otherwise grow too large for the manager.
+func (e delegate) NotifyAlive(node *memberlist.Node) error {
+	if len(node.Name) > maxName {
+		return fmt.Errorf("its name has more than %d bytes", maxName)
+	}
+	return nil
+}
 
 // NotifyJoin is called when gossip considers a host alive, for the first time or again.
 func (e delegate) NotifyJoin(node *memberlist.Node) { e.m.hosts.joined(e.facts(node), node.Address()) }

@@ -175,7 +175,7 @@ func (m *Member) memberlistConfig(transport memberlist.Transport, logger *log.Lo
 	c.Transport, c.Logger, c.Keyring = transport, logger, m.ring
 	c.BindPort, c.AdvertiseAddr, c.AdvertisePort = m.port, m.config.AdvertiseAddress, m.port
 	callbacks := delegate{m}
-	c.Delegate, c.Events, c.Conflict, c.Ping = callbacks, callbacks, callbacks, callbacks
+	c.Delegate, c.Events, c.Conflict, c.Ping, c.Alive = callbacks, callbacks, callbacks, callbacks, callbacks
 	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = probeInterval, probeTimeout, gossipInterval
 	// A suspicion lasts equally long whether or not other hosts confirm it. Otherwise it would last six times as long
 	// where few hosts are left.

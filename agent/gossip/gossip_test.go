@@ -663,3 +663,15 @@ func TestPingOfWrongHostTimesOut(t *testing.T) {
 		t.Fatalf("answered %q, %v", boot, err)
 	}
 }
+
+func TestNameThatNoNodeCanHaveStaysOutOfTheView(t *testing.T) {
+	c := newCluster(t)
+	a := c.start("a", "a1")
+	longest := strings.Repeat("n", maxName)
+	c.send(a.at, c.seal(aliveFrom(a, longest+"n", `{"b":"b1"}`)))
+	c.send(a.at, c.seal(aliveFrom(a, longest, `{"b":"b1"}`)))
+	c.await("a knows one name and has refused one", func() bool { return hostIn(a.View(), longest).Node != "" && a.problems.totals().Other > 0 })
+	if hosts := a.View().Hosts; len(hosts) != 2 {
+		t.Errorf("the view has %d hosts", len(hosts))
+	}
+}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/utils/clock"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Counts are the problems since the start, by kind.
@@ -118,7 +120,7 @@ func (j *problemLog) Write(line []byte) (int, error) {
 		j.onSuspect(string(found[1]))
 	}
 	level, text, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
-	text = strings.TrimPrefix(text, "memberlist: ")
+	text = foreign.Text(strings.TrimPrefix(text, "memberlist: "))
 	switch {
 	case level == "[DEBUG]":
 		j.log.V(2).Info(text)

@@ -10,8 +10,11 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Layout of an encrypted packet in the one version that agents use: a version byte, the nonce, and the output of
@@ -147,7 +150,7 @@ func (g *filter) forwardStreams() {
 				_ = conn.Close()
 				continue
 			}
-			bounded := &stream{Conn: conn, rest: io.LimitReader(conn, streamBytes), filter: g}
+			bounded := newStream(conn, func() { g.open.Add(-1) })
 			select {
 			case g.streams <- bounded:
 			case <-g.closed:
@@ -160,17 +163,29 @@ func (g *filter) forwardStreams() {
 	}
 }
 
-// stream is a connection that ends after streamBytes.
+// DialAddressTimeout opens a stream to another agent. memberlist opens all of them so.
+func (g *filter) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	conn, err := g.NodeAwareTransport.DialAddressTimeout(to, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return newStream(conn, func() {}), nil
+}
+
+// stream is a connection that fails after streamBytes.
 type stream struct {
 	net.Conn
-	rest   io.Reader
-	filter *filter
-	once   sync.Once
+	rest    io.Reader
+	onClose func()
+}
+
+func newStream(conn net.Conn, onClose func()) *stream {
+	return &stream{conn, foreign.Reader(conn, streamBytes), sync.OnceFunc(onClose)}
 }
 
 func (s *stream) Read(p []byte) (int, error) { return s.rest.Read(p) }
 
 func (s *stream) Close() error {
-	s.once.Do(func() { s.filter.open.Add(-1) })
+	s.onClose()
 	return s.Conn.Close()
 }

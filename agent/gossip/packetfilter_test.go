@@ -16,6 +16,8 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/hashicorp/memberlist"
 	"k8s.io/utils/clock"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // newTestFilter returns a filter, the cluster whose key it uses, and its address.
@@ -117,5 +119,22 @@ func TestFilterLimitsStreams(t *testing.T) {
 	taken()
 	if _, err := dial().Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Fatalf("a stream over the limit: read returns %v", err)
+	}
+}
+
+func TestFilterLimitsTheAnswerOnItsOwnStream(t *testing.T) {
+	g, _, address := newTestFilter(t)
+	conn, err := g.DialAddressTimeout(memberlist.Address{Addr: address}, time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	go func() {
+		other := <-g.StreamCh()
+		defer other.Close()
+		_, _ = other.Write(make([]byte, 2*streamBytes)) // the reader leaves
+	}()
+	if n, err := io.Copy(io.Discard, conn); n != streamBytes || !errors.Is(err, foreign.ErrTooLarge) {
+		t.Errorf("%d bytes were read (%v)", n, err)
 	}
 }

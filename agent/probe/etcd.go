@@ -10,6 +10,7 @@ import (
 	"net"
 	"strings"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -30,7 +31,7 @@ func checkEtcd(ctx context.Context, conn net.Conn) (said wire.ServerAnswer, err 
 	}
 	defer client.Close()
 	var answer emptypb.Empty // keeps all fields as unknown ones
-	if err := client.Invoke(ctx, "/etcdserverpb.Maintenance/Status", &emptypb.Empty{}, &answer); err != nil {
+	if err := client.Invoke(ctx, "/etcdserverpb.Maintenance/Status", &emptypb.Empty{}, &answer, grpc.MaxCallRecvMsgSize(maxMessage)); err != nil {
 		switch code := status.Code(err); code {
 		case codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated: // it wants a user
 			return answered(wire.ServerRefusesOnlyUs, code.String()), nil

@@ -13,6 +13,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/rpc"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 func newHTTPRequest(q wire.Question) (*http.Request, error) {
@@ -52,6 +54,19 @@ func newHTTPRequest(q wire.Question) (*http.Request, error) {
 	return request, nil
 }
 
+// credentialsOf returns the values of the question's headers that a server must not repeat into a status or a log.
+func credentialsOf(q wire.Question) (values []string) {
+	for line := range strings.Lines(q.Headers) {
+		name, value, _ := strings.Cut(line, ":")
+		if words := strings.Fields(value); len(words) > 0 && secretHeader.MatchString(name) {
+			values = append(values, strings.TrimSpace(value), words[len(words)-1]) // also without a scheme such as Bearer
+		}
+	}
+	return values
+}
+
+var secretHeader = regexp.MustCompile(`(?i)auth|cookie|key|password|secret|token`)
+
 func checkHTTP(request *http.Request, conn net.Conn) (wire.ServerAnswer, error) {
 	next := rpc.SingleUse(conn)
 	dial := func(context.Context, string, string) (net.Conn, error) {
@@ -72,7 +87,7 @@ func checkHTTP(request *http.Request, conn net.Conn) (wire.ServerAnswer, error) 
 		DialContext:            dial,
 		DialTLSContext:         dial,
 		DisableKeepAlives:      true, // each probe opens a new connection, as a new client would
-		MaxResponseHeaderBytes: 1 << 16,
+		MaxResponseHeaderBytes: foreign.MaxHeader,
 	}
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	response, err := client.Do(request)
@@ -81,7 +96,7 @@ func checkHTTP(request *http.Request, conn net.Conn) (wire.ServerAnswer, error) 
 	}
 	defer response.Body.Close()
 	// The body is read, so that the application sees no broken connection.
-	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 1<<16))
+	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, maxMessage))
 	said := wire.ServerAnswer{State: wire.ServerAnswers, Code: strconv.Itoa(response.StatusCode)}
 	if response.StatusCode < 200 || response.StatusCode >= 400 {
 		return said, fmt.Errorf("status %d", response.StatusCode)

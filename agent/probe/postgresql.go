@@ -57,9 +57,6 @@ func checkPostgreSQL(conn net.Conn) (said wire.ServerAnswer, err error) {
 	}
 }
 
-// maxMessage is more than any server says before a login.
-const maxMessage = 1 << 16
-
 // readPostgreSQL reads one message.
 func readPostgreSQL(r io.Reader) (kind byte, body []byte, err error) {
 	head := make([]byte, 5)

@@ -15,12 +15,14 @@ import (
 	"strconv"
 	"syscall"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	health "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/holdfast-dev/holdfast/agent/rpc"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // ErrNoReply is wrapped if the connection was accepted and no answer came in time. Then only the host's kernel is known
@@ -58,7 +60,7 @@ func connect(ctx context.Context, dial Dial, q wire.Question) (*recorder, wire.A
 	if err != nil {
 		return nil, wire.Answer{Name: q.Name, Outcome: Outcome(err), ServerAnswer: unconnected[Outcome(err)]}, err
 	}
-	return &recorder{Conn: conn}, wire.Answer{}, nil
+	return &recorder{Conn: conn, limited: foreign.Reader(conn, maxConversation)}, wire.Answer{}, nil
 }
 
 // converse runs a check on a connection, and closes it.
@@ -72,10 +74,10 @@ func converse(ctx context.Context, received *recorder, q wire.Question, ask chec
 		answer.ServerAnswer, err = answered(wire.ServerAnswers, wire.CodeUnexpected), other
 	}
 	answer.ServerAnswer = received.complete(answer.ServerAnswer, err)
-	if isTimeout(err) {
+	if isTimeout(err) && !received.oversized() {
 		err = fmt.Errorf("%w: %w", ErrNoReply, err)
 	}
-	return answer, err
+	return answer, foreign.Error(err, credentialsOf(q)...)
 }
 
 // Outcome classifies the error of an attempt to connect. ENETUNREACH is NotAsked: without a route the question did not
@@ -158,7 +160,7 @@ func checkGRPC(ctx context.Context, conn net.Conn, service string) (wire.ServerA
 		return wire.ServerAnswer{}, err
 	}
 	defer client.Close()
-	answer, err := health.NewHealthClient(client).Check(ctx, &health.HealthCheckRequest{Service: service})
+	answer, err := health.NewHealthClient(client).Check(ctx, &health.HealthCheckRequest{Service: service}, grpc.MaxCallRecvMsgSize(maxMessage))
 	if err != nil {
 		return grpcError(ctx, err)
 	}

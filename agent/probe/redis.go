@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // redisStates has the states that Redis and Valkey tell by the first word of an error. With any other error they serve.
@@ -29,7 +30,7 @@ func checkRedis(conn net.Conn) (said wire.ServerAnswer, err error) {
 	if _, err := io.WriteString(conn, "PING\r\n"); err != nil {
 		return said, err
 	}
-	line, err := bufio.NewReader(io.LimitReader(conn, maxMessage)).ReadString('\n')
+	line, err := bufio.NewReader(foreign.Reader(conn, maxMessage)).ReadString('\n')
 	if err != nil {
 		return said, err
 	}
@@ -39,7 +40,7 @@ func checkRedis(conn net.Conn) (said wire.ServerAnswer, err error) {
 	case line == "+PONG":
 		return answered(wire.ServerAnswers, ""), nil
 	case !failed:
-		return said, fmt.Errorf("%w: it answers %q to PING", errOtherProtocol, line)
+		return said, fmt.Errorf("%w: it answers %q to PING", errOtherProtocol, foreign.Text(line))
 	}
 	code, words, _ := strings.Cut(failure, " ")
 	state, known := redisStates[code]

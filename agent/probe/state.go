@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // unconnected has the state of a server that accepted no connection. Without an outcome nothing is known.
@@ -22,9 +23,19 @@ var unconnected = map[wire.Outcome]wire.ServerAnswer{
 	wire.Unreachable: {State: wire.ServerSilent, Code: wire.CodeNoConnection},
 }
 
-// recorder keeps the first bytes that the server sent.
+const (
+	// maxMessage is more than any server says before a login.
+	maxMessage = 64 << 10
+	// maxConversation limits all that a probe reads, whatever its protocol. It has room for certificates, headers and a body.
+	maxConversation = 4 * maxMessage
+)
+
+// recorder limits what is read from a server, and keeps its first bytes.
 type recorder struct {
 	net.Conn
+	limited  io.Reader
+	received atomic.Int64
+
 	mu    sync.Mutex
 	first []byte
 	// expired is set if the server showed an expired certificate.
@@ -33,7 +44,8 @@ type recorder struct {
 
 func (r *recorder) Read(into []byte) (int, error) {
 	const enough = 32
-	n, err := r.Conn.Read(into)
+	n, err := r.limited.Read(into)
+	r.received.Add(int64(n))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.first = append(r.first, into[:min(n, enough-len(r.first))]...)
@@ -46,6 +58,9 @@ func (r *recorder) heard() []byte {
 	return r.first
 }
 
+// oversized reports whether the server has sent more than any answer has. It is not silent then, however the probe ends.
+func (r *recorder) oversized() bool { return r.received.Load() > maxMessage }
+
 // validCode matches the codes that may be shown. They come from whatever process has the port.
 var validCode = regexp.MustCompile(`^[A-Za-z0-9_]{0,40}$`)
 
@@ -55,6 +70,8 @@ func (r *recorder) complete(said wire.ServerAnswer, err error) wire.ServerAnswer
 	case err == nil && r.expired.Load() && said.State != wire.ServerFull:
 		said.Code = wire.CodeCertificateExpired
 	case said.State != "":
+	case r.oversized(), errors.Is(err, foreign.ErrTooLarge):
+		said = wire.ServerAnswer{State: wire.ServerAnswers, Code: wire.CodeUnexpected}
 	case isTimeout(err):
 		said.State = wire.ServerSilent
 	case len(r.heard()) == 0, isClosed(err):

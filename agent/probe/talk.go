@@ -45,7 +45,7 @@ func awaitText(conn net.Conn, expect []byte) (wire.ServerAnswer, error) {
 		case err != nil && len(answer) == 0:
 			return wire.ServerAnswer{}, err
 		case err != nil || len(answer) > maxMessage:
-			const shown = 80
+			const shown = 80 // as bytes, because the protocol may be a binary one
 			return answered(wire.ServerAnswers, wire.CodeUnexpected), fmt.Errorf("the answer %q does not have the expected %q", answer[:min(shown, len(answer))], expect)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Over returns a client for one connection, which it closes with the client. It never opens another one, so that an
@@ -19,6 +21,7 @@ func Over(conn net.Conn, authority string) (*grpc.ClientConn, error) {
 	next := SingleUse(conn)
 	return grpc.NewClient("passthrough:///"+authority,
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithUserAgent("holdfast"), grpc.WithDisableRetry(), grpc.WithDisableServiceConfig(),
+		grpc.WithMaxHeaderListSize(foreign.MaxHeader),
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return next() }))
 }
 

@@ -66,6 +66,7 @@ func (i serviceAccounts) configFor(account, address string) *rest.Config {
 		config.Host = "https://" + address
 	}
 	t := i.tokenFor(account)
+	config.Wrap(cutRefusals) // the anonymous copy has lost it
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return &bearer{token: t, next: next} })
 	return config
 }

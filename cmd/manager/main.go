@@ -197,6 +197,7 @@ func run(o options) error {
 	config.QPS, config.Burst = 500, 1000 // fair queuing in the API server limits the rate; this limit catches a request loop
 	config.DisableCompression = true     // compressing large lists takes longer than sending them within a cluster
 	config.Dial = apidial.Dial
+	config.Wrap(cutRefusals)
 	if err := awaitAPI(ctx, config, o.health); ctx.Err() != nil {
 		return nil
 	} else if err != nil {
@@ -346,14 +347,14 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), observing.SetupWithManager(mgr), mgr.Add(resetter), mgr.Add(devices), mgr.Add(queue), mgr.Add(cleaner)); err != nil {
 		return err
 	}
-	refusals := mgr.GetEventRecorder("holdfast") // not the queue, where repeated ones would delay the events of incidents
-	if err := mgr.Add(blocklist.Recorder{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: refusals, Clock: clock.RealClock{}}); err != nil {
+	recorder := eventqueue.Direct{Recorder: mgr.GetEventRecorder("holdfast")} // not the queue, where repeated refusals would delay the events of incidents
+	if err := mgr.Add(blocklist.Recorder{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder, Clock: clock.RealClock{}}); err != nil {
 		return err
 	}
-	if err := (&heldlist.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: refusals}).SetupWithManager(mgr); err != nil {
+	if err := (&heldlist.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder}).SetupWithManager(mgr); err != nil {
 		return err
 	}
-	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("holdfast"), Clock: steady}
+	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder, Clock: steady}
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Prober: prober, Self: self,
 		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds, GateRefusal: gate.Refusal}
 	if apps.DryRuns, err = dryrun.New(mgr, steady, o.namespace); err != nil {
@@ -362,22 +363,22 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler), mgr.Add(apps.DryRuns)); err != nil {
 		return err
 	}
-	if err := (sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: refusals}).SetupWithManager(mgr); err != nil {
+	if err := (sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder}).SetupWithManager(mgr); err != nil {
 		return err
 	}
-	if err := (&maintenance.Reconciler{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("holdfast"), Clock: steady}).SetupWithManager(mgr); err != nil {
+	if err := (&maintenance.Reconciler{Client: mgr.GetClient(), Events: recorder, Clock: steady}).SetupWithManager(mgr); err != nil {
 		return err
 	}
-	remediations := &remediation.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: refusals, Clock: steady}
+	remediations := &remediation.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder, Clock: steady}
 	if err := remediations.SetupWithManager(mgr); err != nil {
 		return err
 	}
 	if err := gate.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	profiles := &fencingprofile.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Leases: leases, Devices: devices, Prober: prober, Events: mgr.GetEventRecorder("holdfast"), CallDeadline: callDeadline,
+	profiles := &fencingprofile.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Leases: leases, Devices: devices, Prober: prober, Events: recorder, CallDeadline: callDeadline,
 		Agents: agents.Reports}
-	drills := &drill.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Devices: devices, Agents: agents, Clock: steady, Leases: leases, Events: mgr.GetEventRecorder("holdfast")}
+	drills := &drill.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Devices: devices, Agents: agents, Clock: steady, Leases: leases, Events: recorder}
 	if err := drills.SetupWithManager(mgr); err != nil {
 		return err
 	}

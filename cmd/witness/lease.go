@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/lease"
 	"github.com/holdfast-dev/holdfast/agent/watchdog"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // leaseClient writes the agent's Lease. One server-side apply creates or renews it, without a read.
@@ -139,7 +140,7 @@ func (l *leaseClient) noteAnswer(version string, code int, text []byte) error {
 		l.version = "" // somebody else has written or deleted it: the next renewal is written without a bound
 	}
 	if code/100 != 2 {
-		return fmt.Errorf("the API server answers %d %s: %.200q", code, http.StatusText(code), text)
+		return fmt.Errorf("the API server answers %d %s: %q", code, http.StatusText(code), foreign.Text(string(text)))
 	}
 	var taken leaseApply
 	if err := json.Unmarshal(text, &taken); err != nil {

@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/credential"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 const (
@@ -110,7 +112,7 @@ func (r requests) Get(ctx context.Context, name string) (credential.RequestStatu
 	}
 	for _, c := range seen.Status.Conditions {
 		if c.Type == "Denied" || c.Type == "Failed" {
-			return credential.RequestStatus{Refused: fmt.Sprintf("%s, %s: %s", c.Type, c.Reason, c.Message)}, nil
+			return credential.RequestStatus{Refused: foreign.Text(c.Type + ", " + c.Reason + ": " + c.Message)}, nil
 		}
 	}
 	return credential.RequestStatus{Certificate: seen.Status.Certificate}, nil
@@ -139,10 +141,10 @@ func (r requests) ask(ctx context.Context, method, name string, body io.Reader) 
 func apiError(code int, text []byte) error {
 	var says struct{ Kind, Reason, Message string }
 	if err := json.Unmarshal(text, &says); err != nil || says.Kind != "Status" {
-		return fmt.Errorf("HTTP status %d: %q", code, text[:min(len(text), 200)])
+		return fmt.Errorf("HTTP status %d: %q", code, foreign.Text(string(text)))
 	}
 	if says.Reason == "NotFound" || says.Reason == "Forbidden" {
-		return fmt.Errorf("%w: %s", credential.ErrRequestGone, says.Message)
+		return fmt.Errorf("%w: %s", credential.ErrRequestGone, foreign.Text(says.Message))
 	}
-	return fmt.Errorf("%s: %s", says.Reason, says.Message)
+	return errors.New(foreign.Text(says.Reason + ": " + says.Message))
 }

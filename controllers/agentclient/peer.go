@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // peer is an agent that is or was polled, with its answers. Agents.mu guards its fields.
@@ -153,7 +154,7 @@ func checkDuplicates(view wire.View) error {
 	known := make(map[string]bool, len(view.Hosts))
 	for _, h := range view.Hosts {
 		if known[h.Node] {
-			return fmt.Errorf("the view names host %.80q more than once", h.Node)
+			return fmt.Errorf("the view names host %q more than once", foreign.Text(h.Node))
 		}
 		known[h.Node] = true
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/workers"
 )
 
@@ -30,7 +31,7 @@ func (r Recorder) liftLeftovers(ctx context.Context, nodes []corev1.Node, failin
 		o := &all.Items[i]
 		host, boot, ours := strings.Cut(o.GetAnnotations()[v1alpha1.AnnotationBannedBoot], "/")
 		mayRun := slices.ContainsFunc(nodes, func(n corev1.Node) bool {
-			return n.Name == host && (n.Status.NodeInfo.BootID == boot || n.Status.NodeInfo.BootID == "")
+			return n.Name == host && (observation.BootID(&n) == boot || observation.BootID(&n) == "")
 		})
 		if ours && !failing[host] && !mayRun {
 			left = append(left, o)

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 const (
@@ -106,7 +107,7 @@ func (f Fences) lift(ctx context.Context, o *unstructured.Unstructured) (bool, e
 func confirms(o *unstructured.Unstructured, state string) (bool, error) {
 	result, message := field(o, "status", "result"), field(o, "status", "message")
 	if result == "Failed" {
-		return false, errors.New("csi-addons reports: " + message)
+		return false, errors.New("csi-addons reports: " + foreign.Text(message))
 	}
 	return result == "Succeeded" && message == confirmations[state], nil
 }

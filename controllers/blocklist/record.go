@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 )
 
 // Record is the value of v1alpha1.AnnotationStorageClients.
@@ -63,7 +64,7 @@ const refreshedWithin = 65 * time.Minute
 // date. So an address of the boot before counts only if the Node has it too, or once csi-addons must have asked again.
 func nextRecord(n *corev1.Node, reported []Client, now time.Time) Record {
 	old := RecordOf(n)
-	next := Record{BootID: n.Status.NodeInfo.BootID, Since: old.Since}
+	next := Record{BootID: observation.BootID(n), Since: old.Since}
 	if old.BootID != next.BootID {
 		next.Since = metav1.NewTime(now)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/drill"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -116,11 +117,10 @@ func (r *Reconciler) gatherHost(ctx context.Context, s *state) error {
 	case s.node == nil:
 		s.node = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: d.NodeName}}
 	}
-	info := s.node.Status.NodeInfo
-	s.host = evidence.Host{Node: d.NodeName, BootID: cmp.Or(d.BootID, info.BootID), SystemUUID: cmp.Or(d.SystemUUID, info.SystemUUID), ProviderID: s.node.Spec.ProviderID}
+	s.host = evidence.Host{Node: d.NodeName, BootID: cmp.Or(d.BootID, observation.BootID(s.node)), SystemUUID: cmp.Or(d.SystemUUID, observation.SystemUUID(s.node)), ProviderID: s.node.Spec.ProviderID}
 	maintenance, _, _ := v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now()) // a wrong value is none
 	s.drill = drill.Snapshot{Host: d.NodeName, Step: drill.Step(d.Step), StepFor: r.Clock.Since(d.StepAt.Time), StepSeenFor: s.steps.For(d.Step, r.Clock.Instant()),
-		Scheduled: d.Scheduled, Withdrawn: s.whyWithdrawn(), NodeMissing: missing, Ready: inventory.NodeReady(node), OtherBoot: !missing && info.BootID != s.host.BootID,
+		Scheduled: d.Scheduled, Withdrawn: s.whyWithdrawn(), NodeMissing: missing, Ready: inventory.NodeReady(node), OtherBoot: !missing && observation.BootID(s.node) != s.host.BootID,
 		InMaintenance: maintenance > 0, HasAgent: r.Agents.Knows(d.NodeName), Shutdown: r.lastCall(s, drill.ShutDown, "")}
 	if missing && d.Step == "" {
 		return nil

@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/dryrun/webhooks"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/journal"
@@ -97,7 +98,7 @@ func (t *Tester) objectOf(ctx context.Context, of target) (client.Object, error)
 		var node corev1.Node
 		_, err := get("", &node)
 		host := evidence.Host{Node: node.Name, NodeUID: string(node.UID), ProviderID: node.Spec.ProviderID,
-			BootID: node.Status.NodeInfo.BootID, SystemUUID: node.Status.NodeInfo.SystemUUID}
+			BootID: observation.BootID(&node), SystemUUID: observation.SystemUUID(&node)}
 		return journal.Incidents{}.Next(&evidence.Snapshot{Host: host}, "", false), err
 	case forecast.LabelNode, forecast.TaintFenced, forecast.TaintOutOfService:
 		return get("", &corev1.Node{})

@@ -7,7 +7,6 @@ package eventqueue
 
 import (
 	"context"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -43,8 +42,8 @@ func New(recorder events.EventRecorder, scheme *runtime.Scheme) *Queue {
 }
 
 // Eventf implements events.EventRecorder.
-func (q *Queue) Eventf(regarding, related runtime.Object, kind, reason, action, note string, args ...any) {
-	e := event{kind: kind, reason: reason, action: action, message: fmt.Sprintf(note, args...)}
+func (q *Queue) Eventf(regarding, related runtime.Object, kind, reason, action, format string, args ...any) {
+	e := event{kind: kind, reason: reason, action: action, message: note(format, args...)}
 	var err error
 	if e.regarding, err = reference.GetReference(q.scheme, regarding); err != nil {
 		logf.Log.Error(err, "Cannot send an event", "reason", reason, "message", e.message)

@@ -13,11 +13,7 @@ import (
 	"k8s.io/client-go/tools/events"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/journal"
 )
-
-// maxNoteBytes is the longest message of an Event that the API server accepts.
-const maxNoteBytes = 1024
 
 // IsRefusal reports whether a write has failed for another reason than that its object had changed or gone.
 func IsRefusal(err error) bool {
@@ -27,7 +23,7 @@ func IsRefusal(err error) bool {
 // TellRefusal sends a warning about an object if the error is a refusal. The recorder may be nil.
 func TellRefusal(to events.EventRecorder, about runtime.Object, err error) {
 	if to != nil && IsRefusal(err) {
-		note := journal.Truncate("a request of Holdfast fails, and is tried again: "+err.Error(), maxNoteBytes)
-		to.Eventf(about, nil, corev1.EventTypeWarning, v1alpha1.ReasonWriteRefused, "Write", "%s", note)
+		to.Eventf(about, nil, corev1.EventTypeWarning, v1alpha1.ReasonWriteRefused, "Write", "%s",
+			note("a request of Holdfast fails, and is tried again: %v", err))
 	}
 }

@@ -20,7 +20,7 @@ import (
 func (r *Reconciler) shutdownsCondition(s *state) metav1.Condition {
 	var unknown, none []string
 	for i := range s.nodes {
-		switch n := &s.nodes[i]; r.hearsShutdowns(n.Name, n.Status.NodeInfo.BootID) {
+		switch n := &s.nodes[i]; r.hearsShutdowns(n.Name, observation.BootID(n)) {
 		case evidence.HealthAlive:
 		case evidence.HealthDead:
 			none = append(none, n.Name)

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 )
 
 // SetupWithManager registers the controller. Changes of any profile's spec, results of drills, and a Node's labels or
@@ -60,7 +61,7 @@ func hostChanged() predicate.Predicate {
 		delete(labels, v1alpha1.LabelCarries)
 		return labels
 	}
-	boot := func(o client.Object) string { return o.(*corev1.Node).Status.NodeInfo.BootID }
+	boot := func(o client.Object) string { return observation.BootID(o.(*corev1.Node)) }
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		return boot(e.ObjectOld) != boot(e.ObjectNew) || !maps.Equal(others(e.ObjectOld), others(e.ObjectNew))
 	}}

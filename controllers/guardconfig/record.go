@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // record writes the status if it changed, and otherwise every writeStatusEvery.
@@ -76,9 +77,7 @@ func (r *Reconciler) setStatus(s *state) {
 		st.PolicyVersion, st.PoliciesProvenAt = s.installed.Version.String(), &now
 		c.Message = fmt.Sprintf("the admission policies refused every test request, on %d API server(s)", len(s.proof.Servers))
 	}
-	if len(c.Message) > 4000 {
-		c.Message = strings.ToValidUTF8(c.Message[:4000], "") // no partial character
-	}
+	c.Message = foreign.Cut(c.Message, 4000)
 	report.SetCondition(&st.Conditions, c)
 	ready := metav1.Condition{Type: v1alpha1.ConditionReady, Status: c.Status, Reason: c.Reason, Message: c.Message, ObservedGeneration: s.config.Generation, LastTransitionTime: now}
 	if budgetUnknown(&s.config) {

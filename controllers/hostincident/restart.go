@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // restartKubelet has the host's agent restart the kubelet: journal the intent, read the state again, plan again, ask
@@ -29,7 +30,7 @@ func (r *round) restartKubelet(ctx context.Context, action plan.Action) error {
 	defer done()
 	logf.FromContext(ctx).Info("Asking the agent to restart the kubelet", "host", r.Seen.Host.Node,
 		"boot", r.Seen.Host.BootID, "because", action.Because)
-	request := wire.RestartRequest{BootID: r.Seen.Host.BootID, Reason: journal.Truncate(action.Because, wire.MaxReasonBytes),
+	request := wire.RestartRequest{BootID: r.Seen.Host.BootID, Reason: foreign.Cut(action.Because, wire.MaxReasonBytes),
 		WindowMillis: (plan.RepairWindow - restartWindowMargin).Milliseconds()}
 	answer, err := r.Agents.Restart(call, r.Seen.Host.Node, request)
 	switch {

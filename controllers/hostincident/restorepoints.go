@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/liveread"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
@@ -18,6 +19,12 @@ import (
 // snapshot can never be taken, it is missed, and otherwise the next reconcile tries again.
 func (r *round) takeRestorePoint(ctx context.Context, claim string) {
 	want := r.RestorePoints[claim]
+	if len(r.Journal.Incident().Status.RestorePoints) == 0 {
+		if _, leftOut := r.Journal.SplitByRoom(r.RestorePoints); len(leftOut) > 0 {
+			r.event("Warning", "RestorePointMissed", "%d claims on node %s get no restore point, because an incident takes at most %d: ask for fewer, or spread the pods",
+				len(leftOut), r.Seen.Host.Node, journal.MaxRestorePoints)
+		}
+	}
 	object := inventory.VolumeSnapshot(want.Namespace, r.Journal.AskRestorePoint(want, r.Hosts.Now()))
 	if r.restorePointFailed {
 		return // a slow API server must not be waited for once for each claim

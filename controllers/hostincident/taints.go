@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/hoststate"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
@@ -89,7 +90,7 @@ func (r *round) taintBeforeOff(ctx context.Context, because string) error {
 		if err := r.Hosts.Live.Get(ctx, types.NamespacedName{Name: r.Seen.Host.Node}, &now); err != nil {
 			return err
 		}
-		if host := r.Seen.Host; string(now.UID) != host.NodeUID || now.Status.NodeInfo.BootID != host.BootID {
+		if host := r.Seen.Host; string(now.UID) != host.NodeUID || observation.BootID(&now) != host.BootID {
 			return errPlanChanged
 		}
 		r.Node = &now

@@ -26,6 +26,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 )
 
 // workers is how many hosts are reconciled at the same time. It is high so that dead devices do not delay other hosts
@@ -120,7 +121,7 @@ func nodeFingerprint(n *corev1.Node) string {
 			ready = string(c.Status) + c.Reason
 		}
 	}
-	return fmt.Sprint(ready, n.Status.NodeInfo.BootID, n.Spec.Taints, n.Labels, n.Status.VolumesInUse,
+	return fmt.Sprint(ready, observation.BootID(n), n.Spec.Taints, n.Labels, n.Status.VolumesInUse,
 		n.Annotations[v1alpha1.AnnotationMaintenance], n.DeletionTimestamp != nil,
 		n.Finalizers, n.Annotations[v1alpha1.AnnotationOverride])
 }

@@ -15,9 +15,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // writeWithin is longer than the 30 s that a webhook may take, so that the API server's answer arrives and names it.
@@ -51,7 +51,7 @@ func (r *round) begin(key evidence.WriteKey, write func(context.Context) error) 
 			}
 		}()
 		if err, failure = write(ctx), (memory.Failure{}); err != nil {
-			failure = memory.Failure{Message: journal.Truncate(err.Error(), journal.MaxMessageBytes), Conflict: isOutdated(err)}
+			failure = memory.Failure{Message: foreign.Text(err.Error()), Conflict: isOutdated(err)}
 		}
 		return err
 	}, writes.Begin(key, clock.Instant())

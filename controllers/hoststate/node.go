@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 func (l *look) gatherNode(ctx context.Context) {
@@ -52,12 +53,12 @@ func (l *look) gatherNode(ctx context.Context) {
 }
 
 func fillNode(seen *evidence.Node, node *corev1.Node) {
-	seen.UID, seen.BootID, seen.SystemUUID = string(node.UID), node.Status.NodeInfo.BootID, node.Status.NodeInfo.SystemUUID
+	seen.UID, seen.BootID, seen.SystemUUID = string(node.UID), observation.BootID(node), observation.SystemUUID(node)
 	for _, c := range node.Status.Conditions {
 		if c.Type != corev1.NodeReady {
 			continue
 		}
-		seen.ReadyReason = c.Reason
+		seen.ReadyReason = foreign.Text(c.Reason)
 		seen.Ready = map[corev1.ConditionStatus]evidence.Ready{
 			corev1.ConditionTrue: evidence.ReadyTrue, corev1.ConditionFalse: evidence.ReadyFalse, corev1.ConditionUnknown: evidence.ReadyUnknown,
 		}[c.Status]

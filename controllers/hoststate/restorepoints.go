@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/liveread"
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // gatherRestorePoints finds the claims of the host's pods whose apps want restore points, and reads how far their snapshots
@@ -47,7 +48,8 @@ func readSnapshot(ctx context.Context, api client.Reader, point v1alpha1.Inciden
 	if _, err := request(ctx, func(c context.Context) error { return api.Get(c, client.ObjectKeyFromObject(object), object) }); err != nil {
 		return journal.VolumeSnapshot{Missing: apierrors.IsNotFound(err)}
 	}
-	seen.Failure, _, _ = unstructured.NestedString(object.Object, "status", "error", "message")
+	failure, _, _ := unstructured.NestedString(object.Object, "status", "error", "message")
+	seen.Failure = foreign.Text(failure)
 	cut, _, _ := unstructured.NestedString(object.Object, "status", "creationTime")
 	seen.CutAt, _ = time.Parse(time.RFC3339, cut) // it is zero until the snapshot has that field
 	return seen

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // DescribeAttachment returns an attachment as the engine sees it, without its app. If its PersistentVolume cannot be read or
@@ -30,7 +31,7 @@ func DescribeAttachment(ctx context.Context, c client.Reader, a *storagev1.Volum
 		OwnFinalizer:    slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach),
 	}
 	if a.Status.DetachError != nil {
-		seen.DetachError = a.Status.DetachError.Message
+		seen.DetachError = foreign.Text(a.Status.DetachError.Message)
 	}
 	var pv corev1.PersistentVolume
 	if err := c.Get(ctx, client.ObjectKey{Name: seen.Volume}, &pv, client.UnsafeDisableDeepCopy); err == nil && pv.Spec.CSI != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // An expected pod is one that must run again after a pod is lost. Its name is "namespace/app/pod". Pods of a
@@ -98,9 +99,9 @@ func (a App) SuccessorObstacle(lost []string) string {
 			switch {
 			case c.Status != corev1.ConditionFalse:
 			case c.Type == v1alpha1.ConditionLetIn:
-				return fmt.Sprintf("pod %s/%s waits at Holdfast's scheduling gate: %s", p.Namespace, p.Name, c.Message)
+				return fmt.Sprintf("pod %s/%s waits at Holdfast's scheduling gate: %s", p.Namespace, p.Name, foreign.Cut(c.Message, foreign.MaxMessage))
 			case c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable:
-				return fmt.Sprintf("the scheduler finds no node for pod %s/%s: %s", p.Namespace, p.Name, strings.TrimSuffix(c.Message, "."))
+				return fmt.Sprintf("the scheduler finds no node for pod %s/%s: %s", p.Namespace, p.Name, strings.TrimSuffix(foreign.Cut(c.Message, foreign.MaxMessage), "."))
 			}
 		}
 	}

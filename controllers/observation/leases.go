@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Leases gives the Leases and Nodes of the API to the engine's memory, with the instants of this process.
@@ -63,7 +64,7 @@ func (l *Leases) ObserveAgentLease(lease *coordinationv1.Lease, asked evidence.I
 func (l *Leases) ObserveNode(node *corev1.Node, asked evidence.Instant, live bool) {
 	for _, c := range node.Status.Conditions {
 		if c.Type == corev1.NodeReady {
-			status := memory.Status{BootID: node.Status.NodeInfo.BootID, Heartbeat: c.LastHeartbeatTime.Time, Unknown: c.Status == corev1.ConditionUnknown}
+			status := memory.Status{BootID: BootID(node), Heartbeat: c.LastHeartbeatTime.Time, Unknown: c.Status == corev1.ConditionUnknown}
 			l.ObserveStatus(node.Name, status, memory.Read{Asked: asked, Live: live})
 		}
 	}
@@ -71,7 +72,7 @@ func (l *Leases) ObserveNode(node *corev1.Node, asked evidence.Instant, live boo
 
 // ObserveBoot takes a Node from a watch, and notes if its host has rebooted.
 func (l *Leases) ObserveBoot(node *corev1.Node) {
-	l.ObserveBootID(node.Name, node.Status.NodeInfo.BootID, l.clock.Instant())
+	l.ObserveBootID(node.Name, BootID(node), l.clock.Instant())
 }
 
 // Watched takes a Lease or a Node when a watch delivers it. Ages then count from the write, not from the next reconcile.
@@ -132,12 +133,9 @@ func (l *Leases) ReadLive(ctx context.Context, api client.Reader, host string) (
 	return l.Lease(host, true, apierrors.IsNotFound(err)), client.IgnoreNotFound(err)
 }
 
-// maxBootIDBytes is an upper limit: a boot ID is shorter.
-const maxBootIDBytes = 64
-
 // ValidBootID returns the given boot ID, or an empty string if it is too long to be one.
 func ValidBootID(said string) string {
-	if len(said) > maxBootIDBytes {
+	if len(said) > foreign.MaxID {
 		return ""
 	}
 	return said

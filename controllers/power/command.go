@@ -66,7 +66,7 @@ func (d *Devices) SwitchOff(ctx context.Context, dev Device, o OffOrder) Result 
 		}
 		// A slow device proves the host's end without a second session. A reading of On only shows that the command needs time.
 		if err == nil && powerStates[receipt.After.Power].OffOrGone() {
-			d.store(dev, answer{Reading: receipt.After, at: ended - evidence.Instant(receipt.After.Took), took: receipt.After.Took, urgent: true})
+			d.store(dev, answer{Reading: dev.cutReading(receipt.After), at: ended - evidence.Instant(receipt.After.Took), took: receipt.After.Took, urgent: true})
 		}
 		return receipt, err
 	})
@@ -127,7 +127,7 @@ func (d *Devices) commandAsLeader(ctx context.Context, dev Device, what string, 
 		return do(call)
 	})
 	if errors.Is(err, ErrNotCommanded) {
-		out.Called, out.Message = false, Withdrawn+strings.TrimPrefix(err.Error(), ErrNotCommanded.Error()+": ")
+		out.Called, out.Message = false, Withdrawn+strings.TrimPrefix(dev.cut(err.Error()), ErrNotCommanded.Error()+": ")
 	}
 	return out
 }
@@ -150,10 +150,10 @@ func (d *Devices) command(ctx context.Context, dev Device, what string, do func(
 	failed = err != nil && !errors.Is(err, ErrNotCommanded)
 	switch {
 	case err == nil:
-		return Answered(evidence.AttemptAccepted, fmt.Sprintf("accepted in %s; %s", receipt.Took.Round(time.Millisecond), receipt.Detail)), nil
+		return Answered(evidence.AttemptAccepted, dev.cut(fmt.Sprintf("accepted in %s; %s", receipt.Took.Round(time.Millisecond), receipt.Detail))), nil
 	case errors.Is(err, fencing.ErrUnclear):
-		return Answered(evidence.AttemptUnclear, err.Error()), err
+		return Answered(evidence.AttemptUnclear, dev.cut(err.Error())), err
 	default:
-		return Answered(evidence.AttemptFailed, err.Error()), err
+		return Answered(evidence.AttemptFailed, dev.cut(err.Error())), err
 	}
 }

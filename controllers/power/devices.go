@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Errors of a device that is looked up. Each is a reason of the condition FencingReady.
@@ -153,7 +154,7 @@ func (d *Devices) ForDrill(ctx context.Context, profile *v1alpha1.FencingProfile
 
 // HostOf returns the boot and the machine that a Node shows.
 func HostOf(n *corev1.Node) evidence.Host {
-	return evidence.Host{Node: n.Name, BootID: n.Status.NodeInfo.BootID, SystemUUID: n.Status.NodeInfo.SystemUUID, ProviderID: n.Spec.ProviderID}
+	return evidence.Host{Node: n.Name, BootID: observation.BootID(n), SystemUUID: observation.SystemUUID(n), ProviderID: n.Spec.ProviderID}
 }
 
 func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host, drill bool) []Device {
@@ -184,7 +185,7 @@ func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, 
 				}
 			}
 			if dev.Err != nil {
-				dev.Err = fmt.Errorf("method %s: %w", m.Name, dev.Err)
+				dev.Err = foreign.Error(fmt.Errorf("method %s: %w", m.Name, dev.Err))
 			}
 			out = append(out, dev)
 		}

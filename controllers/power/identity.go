@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -27,6 +28,10 @@ var (
 // checkIdentity returns nil if a device that reports this identity belongs to the host. The error names the field to
 // correct.
 func (d Device) checkIdentity(identity string) error {
+	return d.cutError(d.compareIdentity(shortIdentity(identity)))
+}
+
+func (d Device) compareIdentity(identity string) error {
 	differs := fencing.SameMachine(identity, d.SystemUUID)
 	if differs == nil {
 		return nil
@@ -142,7 +147,7 @@ func (d *Devices) otherHostsWith(ctx context.Context, node, identity string) ([]
 
 // MachineIndex is the index of the manager's cache that finds Nodes by their system UUID, whatever its byte order.
 var MachineIndex = inventory.CacheIndex{Object: &corev1.Node{}, Name: "machine", Values: func(o client.Object) []string {
-	if key := fencing.MachineKey(o.(*corev1.Node).Status.NodeInfo.SystemUUID); key != "" {
+	if key := fencing.MachineKey(observation.SystemUUID(o.(*corev1.Node))); key != "" {
 		return []string{key}
 	}
 	return nil

@@ -134,18 +134,28 @@ func completeEntry(m v1alpha1.DeviceMethod, h v1alpha1.HostDevice) (entry, error
 	return entry{HostDevice: h, port: port}, err
 }
 
+// maxNodeField limits what a Node adds to the address of its device. The journal has that address with each command.
+const maxNodeField = 1024
+
 // expand replaces the fields of the Node in a value of a template.
 func expand(field, value string, node *corev1.Node) (string, error) {
-	var missing string
+	inAddress := field == "address" || field == "options."+fencing.OptionPlug // another option may be a certificate
+	var missing, long string
 	out := os.Expand(value, func(path string) string {
 		found := nodeField(path, node)
 		if found == "" {
 			missing = path
 		}
+		if inAddress && len(found) > maxNodeField {
+			long = path
+		}
 		return found
 	})
 	if missing != "" {
 		return "", fmt.Errorf("%w: hostTemplate.%s needs ${%s}, which Node %s does not have: correct it, or add the Node to hosts", fencing.ErrInvalidTarget, field, missing, node.Name)
+	}
+	if long != "" {
+		return "", fmt.Errorf("%w: hostTemplate.%s needs ${%s}, which has more than %d bytes on Node %s: correct it, or add the Node to hosts", fencing.ErrInvalidTarget, field, long, maxNodeField, node.Name)
 	}
 	return out, nil
 }

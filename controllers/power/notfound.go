@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -71,7 +72,7 @@ func (d *Devices) readsOnIn(ctx context.Context, dev Device, neighbour v1alpha1.
 		return false
 	}
 	t := dev.target
-	t.Node, t.ProviderID, t.Identity = node.Name, node.Spec.ProviderID, node.Status.NodeInfo.SystemUUID
+	t.Node, t.ProviderID, t.Identity = node.Name, node.Spec.ProviderID, observation.SystemUUID(&node)
 	r, err := dev.driver.Observe(ctx, t)
 	return err == nil && r.Power == fencing.PowerOn && r.Account == account
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Errors of clouds and hypervisors. Each is a reason of the condition FencingReady.
@@ -29,7 +30,7 @@ func isPlatform(driver string) bool {
 
 // machineName tells a Node's machine from the others at the address of their platform.
 func machineName(node *corev1.Node) string {
-	return cmp.Or(nodeField("spec.providerID.last", node), node.Status.NodeInfo.SystemUUID, node.Name)
+	return foreign.ID(cmp.Or(nodeField("spec.providerID.last", node), node.Status.NodeInfo.SystemUUID, node.Name), maxNodeField)
 }
 
 // NodeOf returns the Node as it was for the host's machine. A replacement may have taken its name since, and the devices of

@@ -145,7 +145,7 @@ func (d *Devices) ask(ctx context.Context, dev Device, urgent bool) (a answer) {
 		if p := recover(); p != nil {
 			a.err = fmt.Errorf("the fence driver panicked: %v", p)
 		}
-		a.took = d.Clock.Instant().Sub(a.at)
+		a.Reading, a.err, a.took = dev.cutReading(a.Reading), dev.cutError(a.err), d.Clock.Instant().Sub(a.at)
 		if !isPutOff(ctx) {
 			d.store(dev, a)
 		}

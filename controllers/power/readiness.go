@@ -154,7 +154,7 @@ func (d *Devices) checkRights(ctx context.Context, dev Device) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	r.rightsAt, r.rightsErr = d.Clock.Instant()+1, dev.nameSecrets(err)
+	r.rightsAt, r.rightsErr = d.Clock.Instant()+1, dev.cutError(dev.nameSecrets(err))
 }
 
 // whyNotReady returns reason and message for a device by which a fence would not work. They are empty if it would.

@@ -169,7 +169,7 @@ func (c *Cleaner) deleteAttestations(ctx context.Context, incidents []v1alpha1.H
 		}
 		var node corev1.Node
 		err := c.Live.Get(ctx, client.ObjectKey{Name: a.Spec.NodeName}, &node)
-		if apierrors.IsNotFound(err) || (err == nil && node.Status.NodeInfo.BootID != a.Spec.BootID) {
+		if apierrors.IsNotFound(err) || (err == nil && observation.BootID(&node) != a.Spec.BootID) {
 			err = c.deleteExactly(ctx, a)
 		}
 		failed = append(failed, err)

@@ -6,7 +6,6 @@ package witness
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
 	"github.com/holdfast-dev/holdfast/engine/report"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // record updates the condition WitnessesReady of the GuardConfig. settled is false while the agents are not as wanted
@@ -30,9 +30,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) (settled bool, err er
 		c.Status = metav1.ConditionTrue
 	}
 	settled = c.Reason == v1alpha1.ReasonWitnessesReady || c.Reason == v1alpha1.ReasonWitnessesDisabled
-	if len(c.Message) > 4000 {
-		c.Message = strings.ToValidUTF8(c.Message[:4000], "") // no partial character
-	}
+	c.Message = foreign.Cut(c.Message, 4000)
 	old := meta.FindStatusCondition(s.config.Status.Conditions, c.Type)
 	if old != nil && old.Reason == c.Reason && old.Message == c.Message && old.ObservedGeneration == c.ObservedGeneration {
 		return settled, nil

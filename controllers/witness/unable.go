@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // maxNamedHosts limits how many hosts are named for one limitation.
@@ -42,6 +43,7 @@ func (r *Reconciler) limitations(ctx context.Context, s *state) (string, error) 
 			hosts[notArmed] = append(hosts[notArmed], l.Name)
 		}
 		if why != "" {
+			why = foreign.Cut(why, foreign.MaxMessage)
 			hosts[why] = append(hosts[why], l.Name)
 		}
 	}

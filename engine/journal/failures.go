@@ -20,7 +20,7 @@ func (j *Journal) NoteFailures(failing []plan.Failure, now Moment) {
 	before := j.status.FailedActions
 	j.status.FailedActions = nil
 	for _, f := range failing[:min(len(failing), maxFailedActions)] {
-		entry := v1alpha1.FailedAction{Action: f.Action, Target: f.Target, Object: f.Object, Message: Truncate(f.Message, MaxMessageBytes),
+		entry := v1alpha1.FailedAction{Action: f.Action, Target: f.Target, Object: f.Object, Message: f.Message,
 			Since: metav1.NewTime(now.Wall.Add(-f.For))}
 		if known := find(before, func(a *v1alpha1.FailedAction) bool { return a.Action == f.Action && a.Target == f.Target }); known != nil {
 			entry.Since = known.Since

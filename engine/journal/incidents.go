@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Incidents are those of all hosts, including the ones that are over. Nobody changes them.
@@ -74,9 +75,12 @@ func (all Incidents) Next(seen *evidence.Snapshot, fencedBy string, observeOnly 
 	return &v1alpha1.HostIncident{
 		ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(prefix, last+1), Labels: map[string]string{v1alpha1.LabelNoBackup: "true"}},
 		Spec: v1alpha1.HostIncidentSpec{NodeName: host.Node, NodeUID: host.NodeUID, BootID: host.BootID, SystemUUID: host.SystemUUID,
-			ProviderID: host.ProviderID, Episode: last + 1, ObserveOnly: observeOnly},
+			ProviderID: foreign.ID(host.ProviderID, maxProviderID), Episode: last + 1, ObserveOnly: observeOnly},
 	}
 }
+
+// maxProviderID is the limit of the schema. The digest of a longer ID names no machine, so nothing is commanded by it.
+const maxProviderID = 1024
 
 // NamesBoot reports whether a name is that of an incident of this host and boot.
 func NamesBoot(name string, host evidence.Host) bool { return episodeOf(name, host) > 0 }

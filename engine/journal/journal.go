@@ -119,17 +119,6 @@ func (j *Journal) Apply(action plan.Action, now Moment) bool {
 	return true
 }
 
-// MaxMessageBytes limits how much of somebody else's answer is stored.
-const MaxMessageBytes = 400
-
-// Truncate cuts words to at most this many bytes.
-func Truncate(words string, most int) string {
-	if len(words) <= most {
-		return words
-	}
-	return strings.ToValidUTF8(words[:most-len("…")], "") + "…"
-}
-
 // find returns the first element that passes the test, or nil.
 func find[T any](list []T, test func(*T) bool) *T {
 	for i := range list {

@@ -24,6 +24,7 @@ func (j *Journal) Observe(d *plan.Decision, wall report.WallClock, now Moment) *
 	j.status.Step = steps.stored(observedStep(j.Step(), d))
 	j.notePods(&d.Seen)
 	report.UpdateObserved(j.status, d.Seen, d.Found, d.Plan, wall)
+	fit(j.status)
 	if last := j.stored.LastObserved; last != nil {
 		if EqualStatus(j.stored, j.status) && now.since(*last) < SavedInterval {
 			return nil

@@ -24,7 +24,7 @@ func (j *Journal) IntendReboot(method string, now Moment) (undo func()) {
 func (j *Journal) addAnswerToReboot() {
 	answer, came := j.memory.Calls.Answer(RebootCommand)
 	if r := j.status.Reboot; came && r != nil && r.State == v1alpha1.AttemptIntended {
-		r.State, r.Message = attemptStates.stored(answer.State), Truncate(answer.Message, MaxMessageBytes)
+		r.State, r.Message = attemptStates.stored(answer.State), answer.Message
 	}
 }
 

@@ -69,6 +69,6 @@ func (j *Journal) NoteReset(address string, hosts, done, connections int) {
 // EndReset notes that connections to the address are no longer reset.
 func (j *Journal) EndReset(address, because string, now Moment) {
 	if c := j.reset(address); c != nil && c.EndedAt == nil {
-		c.EndedAt, c.Ended = now.stamp(), Truncate(because, MaxMessageBytes)
+		c.EndedAt, c.Ended = now.stamp(), because
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // maxRepairs is how many kubelet restarts a journal keeps. There are at least ten minutes between two completed ones.
@@ -31,7 +32,7 @@ func (j *Journal) IntendRestart(because string, now Moment) memory.Command {
 // AnswerRestart notes the result of a restart, and returns the words as they are kept. If that is never stored, the restart
 // stays Intended and counts as done.
 func (j *Journal) AnswerRestart(id memory.Command, state v1alpha1.RepairState, words string, now Moment) string {
-	words = Truncate(words, MaxMessageBytes)
+	words = foreign.Text(words)
 	if restart := find(j.status.Repairs, func(r *v1alpha1.Repair) bool { return r.ID == string(id) }); restart != nil {
 		restart.State, restart.Message, restart.AnsweredAt = state, words, now.stamp()
 	}

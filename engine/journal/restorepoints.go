@@ -69,13 +69,37 @@ func (j *Journal) RestorePoints(
 		}
 		out = append(out, seen)
 	}
-	for claim, want := range wanted {
-		if j.restorePoint(claim) == nil {
-			out = append(out, evidence.RestorePoint{Claim: claim, Within: seconds(want.WithinSeconds)})
-		}
+	fitting, _ := j.SplitByRoom(wanted)
+	for _, claim := range fitting {
+		out = append(out, evidence.RestorePoint{Claim: claim, Within: seconds(wanted[claim].WithinSeconds)})
 	}
 	slices.SortFunc(out, func(a, b evidence.RestorePoint) int { return strings.Compare(a.Claim, b.Claim) })
 	return out
+}
+
+// MaxRestorePoints is how many a journal may have. With more, one app could make it too large for the node's other apps.
+const MaxRestorePoints = 1000
+
+// SplitByRoom returns the wanted claims that are not in the journal: those for which it has room, and the others. The
+// namespaces that want the fewest come first.
+func (j *Journal) SplitByRoom(wanted map[string]WantedRestorePoint) (fitting, leftOut []string) {
+	listed, inNamespace := map[string]bool{}, map[string]int{}
+	for i := range j.status.RestorePoints {
+		listed[claimOf(&j.status.RestorePoints[i])] = true
+		inNamespace[j.status.RestorePoints[i].Namespace]++
+	}
+	var claims []string
+	for claim, want := range wanted {
+		if !listed[claim] {
+			claims = append(claims, claim)
+			inNamespace[want.Namespace]++
+		}
+	}
+	slices.SortFunc(claims, func(a, b string) int {
+		return cmp.Or(inNamespace[wanted[a].Namespace]-inNamespace[wanted[b].Namespace], strings.Compare(a, b))
+	})
+	room := min(len(claims), max(0, MaxRestorePoints-len(listed)))
+	return claims[:room], claims[room:]
 }
 
 // AskRestorePoint notes that a snapshot is asked for, unless it was before, and returns the name of its VolumeSnapshot.

@@ -79,8 +79,13 @@ type Comparison func(a, b *v1alpha1.HostIncidentStatus) bool
 
 // ToStore returns a copy of the incident for the API server, or nil if the stored status is alike and recent.
 func (j *Journal) ToStore(alike Comparison, now Moment) *v1alpha1.HostIncident {
-	if last := j.stored.LastObserved; last != nil && now.Wall.Sub(last.Time).Abs() < statusInterval && alike(j.stored, j.status) {
+	last := j.stored.LastObserved
+	recent := last != nil && now.Wall.Sub(last.Time).Abs() < statusInterval
+	if recent && alike(j.stored, j.status) {
 		return nil
+	}
+	if gaveUp := fit(j.status); gaveUp && recent && alike(j.stored, j.status) {
+		return nil // the stored status has given up the same
 	}
 	j.status.LastObserved = now.stamp()
 	return j.incident.DeepCopy()

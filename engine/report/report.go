@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // WallClock converts an instant of the observer into the time of day.
@@ -230,7 +231,7 @@ func SetCondition(list *[]metav1.Condition, c metav1.Condition) {
 		c.Message = c.Reason
 	}
 	const maxMessage = 32768 // the API server refuses the whole status for a longer one
-	c.Message = strings.ToValidUTF8(c.Message[:min(len(c.Message), maxMessage)], "")
+	c.Message = foreign.Cut(c.Message, maxMessage)
 	for i := range *list {
 		old := &(*list)[i]
 		if old.Type != c.Type {

@@ -4,9 +4,12 @@
 package agents
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // says reports whether one of the lines on standard output is this one.
@@ -15,22 +18,12 @@ func (r Result) says(line string) bool {
 }
 
 // words returns the output on one line.
-func (r Result) words() string { return strings.Join(strings.Fields(r.Output), " ") }
+func (r Result) words() string { return foreign.Text(r.Output) }
 
 // failure describes an unusable answer.
 func (r Result) failure(c Call) string {
-	words := r.words()
-	if r.Errors != "" {
-		words = strings.Join(strings.Fields(words+" "+r.Errors), " ")
-	}
-	const most = 300
-	if len(words) > most {
-		words = "…" + strings.ToValidUTF8(words[len(words)-most:], "")
-	}
-	if words == "" {
-		words = "nothing"
-	}
-	if strings.Contains(words, "Unable to connect/login") { // agents give the cause only together with the password
+	words := cmp.Or(foreign.Text(r.Output+"\n"+r.Errors), "nothing")
+	if strings.Contains(r.Output+r.Errors, "Unable to connect/login") { // agents give the cause only together with the password
 		words += " (check the address, the Secret, and that the device's certificate or SSH host key is trusted: docs/guides/fence-agents.md)"
 	}
 	return fmt.Sprintf("%s %s ended with exit code %d and said: %s", c.Agent, c.Action, r.Exit, words)

@@ -13,6 +13,7 @@ import (
 	"net/http"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Socket implements Runner by the container of the fence agents, which listens on a socket.
@@ -40,7 +41,7 @@ var kinds = map[string]error{
 func AnswerOf(r Result, err error) Answer {
 	a := Answer{Result: r}
 	if err != nil {
-		a.Kind, a.Error = "Unclear", err.Error()
+		a.Kind, a.Error = "Unclear", foreign.Cut(err.Error(), foreign.MaxMessage)
 	}
 	for name, kind := range kinds {
 		if errors.Is(err, kind) {
@@ -82,15 +83,18 @@ func (s Socket) Run(ctx context.Context, c Call) (Result, error) {
 	case err != nil:
 		return Result{}, err
 	case answer.Error != "":
-		return answer.Result, remoteError{answer.Error, kinds[answer.Kind]}
+		return answer.Result, remoteError{foreign.Cut(answer.Error, foreign.MaxMessage), kinds[answer.Kind]}
 	}
 	return answer.Result, nil
 }
 
+// maxAnswer limits the container's answer. It has room for all that the runner keeps of an agent's output, as JSON.
+const maxAnswer = 1 << 20
+
 // send uses one connection for each request, so that a request is never sent twice.
 func (s Socket) send(request *http.Request) (Answer, error) {
 	var dialer net.Dialer
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: foreign.MaxHeader, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return dialer.DialContext(ctx, "unix", s.Path)
 	}}
 	response, err := (&http.Client{Transport: transport}).Do(request)
@@ -99,12 +103,16 @@ func (s Socket) send(request *http.Request) (Answer, error) {
 		return Answer{}, fmt.Errorf("%w: the manager's container fence-agents does not listen: see its log (%w)", fencing.ErrUnreachable, dial.Err)
 	}
 	if err != nil {
-		return Answer{}, fmt.Errorf("the container fence-agents did not answer: %w", err)
+		return Answer{}, fmt.Errorf("the container fence-agents did not answer: %w", foreign.Error(err))
 	}
 	defer response.Body.Close()
 	var a Answer
-	if err := json.NewDecoder(response.Body).Decode(&a); err != nil {
-		return Answer{}, fmt.Errorf("the container fence-agents answered %s: %w", response.Status, err)
+	text, err := foreign.ReadAll(response.Body, maxAnswer)
+	if err == nil {
+		err = json.Unmarshal(text, &a)
+	}
+	if err != nil {
+		return Answer{}, fmt.Errorf("the container fence-agents answered with status %d: %w", response.StatusCode, foreign.Error(err))
 	}
 	return a, nil
 }

@@ -65,6 +65,9 @@ var clauses = []struct {
 	{"a machine that the platform does not list is not found, and nothing is commanded", ofPlatform(unlisted)},
 	{"not found is never said of a machine that is listed", ofPlatform(neverUnlisted)},
 	{"a machine that is stopping reads on, and says so", stopping},
+	{"an endless, huge or garbled answer is worth no more than a lost one", ofRelay(noiseIsNoReading)},
+	{"a command whose answer is endless, huge or garbled does not count as refused", ofRelay(noiseIsNoRefusal)},
+	{"whatever a device says in any field, the words about it are short and without credentials", ofRelay(swollenFields)},
 }
 
 func describes(b *bench) {

@@ -23,6 +23,9 @@ type Rig struct {
 	// FenceAgent means that the driver runs a fence agent. Such a driver knows no identity, sends no Off to a host that reads off, and
 	// cannot tell why a call failed. Its errors then say that the command may have been taken.
 	FenceAgent bool
+	// Protocol says how the driver reaches the Address and Port of a target. The suite then puts a relay in between, which
+	// makes the device's answers endless, huge and garbled. Without a protocol those clauses test nothing.
+	Protocol Protocol
 }
 
 // Host is one host with its device.
@@ -116,6 +119,7 @@ type bench struct {
 	fault     Fault
 	began     Commands
 	agent     bool
+	protocol  Protocol
 }
 
 // slackFactor is how many times the wait limit an honest device gets, so that a busy machine fails no test.
@@ -124,7 +128,7 @@ const slackFactor = 20
 // bench puts the host into order: no fault, on, counters remembered; and again afterwards.
 func (r Rig) bench(t *testing.T, host int) *bench {
 	t.Helper()
-	b := &bench{TB: t, driver: r.Driver, host: r.Hosts[host], waitLimit: r.WaitLimit, agent: r.FenceAgent}
+	b := &bench{TB: t, driver: r.Driver, host: r.Hosts[host], waitLimit: r.WaitLimit, agent: r.FenceAgent, protocol: r.Protocol}
 	if b.waitLimit == 0 {
 		b.waitLimit = 500 * time.Millisecond
 	}

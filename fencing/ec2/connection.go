@@ -10,7 +10,6 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/internal/https"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 const (
@@ -75,7 +75,8 @@ func (c *connection) describe(ctx context.Context) (instance, error) {
 		return instance{}, fmt.Errorf("%w: the answer to %s does not have exactly one instance", fencing.ErrUnreachable, action)
 	default:
 		out := all.Items[0].Instances[0]
-		out.owner, c.operator = all.Items[0].Owner, out.Operator
+		out.ID, out.owner = foreign.ID(out.ID, foreign.MaxID), foreign.ID(all.Items[0].Owner, foreign.MaxID)
+		out.words, c.operator = c.quote(out.State), operator{out.Operator.Managed, c.quote(out.Operator.Principal)}
 		return out.instance, nil
 	}
 }
@@ -98,7 +99,7 @@ type refusal struct {
 	status  int
 }
 
-func (r *refusal) Error() string { return fmt.Sprintf("EC2 answers %.60s: %.300q", r.Code, r.Message) }
+func (r *refusal) Error() string { return fmt.Sprintf("EC2 answers %s: %q", r.Code, r.Message) }
 
 // classify wraps the error of a call in one of the contract's. open is for errors that do not say whether the call had an effect.
 func (c *connection) classify(action string, err, open error) error {
@@ -152,12 +153,12 @@ func (c *connection) call(ctx context.Context, action string, parameters url.Val
 	}
 	response, err := c.client.Do(request)
 	if err != nil {
-		return https.Explain(err)
+		return https.Explain(err, c.secrets()...)
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	body, err := foreign.ReadXML(response.Body, maxAnswer)
 	if err != nil {
-		return err
+		return https.Explain(err, c.secrets()...)
 	}
 	return c.decode(action, response.StatusCode, body, out)
 }
@@ -169,10 +170,17 @@ func (c *connection) decode(action string, status int, body []byte, out any) err
 	}
 	switch err := xml.Unmarshal(body, &root); {
 	case err == nil && status == http.StatusOK && root.XMLName.Local == action+"Response":
-		return xml.Unmarshal(body, out)
+		return foreign.Error(xml.Unmarshal(body, out), c.secrets()...)
 	case err == nil && status != http.StatusOK && root.Code != "":
-		return &refusal{Code: root.Code, Message: strings.ReplaceAll(root.Message, c.credentials.AccessKeyID, "[hidden]"), status: status}
+		return &refusal{Code: c.quote(root.Code), Message: c.quote(root.Message), status: status}
 	default:
 		return fmt.Errorf("the answer, with HTTP status %d, is not one of EC2: correct the address", status)
 	}
 }
+
+func (c *connection) secrets() []string {
+	return []string{c.credentials.AccessKeyID, c.credentials.SecretAccessKey, c.credentials.SessionToken}
+}
+
+// quote returns EC2's words for a message.
+func (c *connection) quote(words string) string { return foreign.Text(words, c.secrets()...) }

@@ -4,9 +4,11 @@
 package ec2
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -15,9 +17,13 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 const (
@@ -38,10 +44,10 @@ func (d *Driver) credentials(ctx context.Context, t fencing.Target, region strin
 	}
 	out, err := provider.Retrieve(ctx)
 	if answer, ok := errors.AsType[*awshttp.ResponseError](err); ok && answer.HTTPStatusCode() == http.StatusForbidden {
-		return out, fmt.Errorf("%w: the manager's pod may not assume its role: correct the role's trust policy: %w", fencing.ErrDenied, err)
+		return out, fmt.Errorf("%w: the manager's pod may not assume its role: correct the role's trust policy: %w", fencing.ErrDenied, foreign.Error(err))
 	}
 	if err != nil {
-		return out, fmt.Errorf("%w: the manager's pod gets no credentials: %w", fencing.ErrUnreachable, err)
+		return out, fmt.Errorf("%w: the manager's pod gets no credentials: %w", fencing.ErrUnreachable, foreign.Error(err))
 	}
 	return out, nil
 }
@@ -60,10 +66,13 @@ func (p *podIdentity) provider(ctx context.Context, region string) (aws.Credenti
 	if known := p.providers[region]; known != nil {
 		return known, nil
 	}
+	client := awshttp.NewBuildableClient().WithTimeout(exchangeTimeout).
+		WithTransportOptions(func(t *http.Transport) { t.MaxResponseHeaderBytes = foreign.MaxHeader })
 	loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(region),
 		config.WithEC2IMDSClientEnableState(imds.ClientDisabled), config.WithDefaultsMode(aws.DefaultsModeStandard),
 		config.WithRetryer(func() aws.Retryer { return aws.NopRetryer{} }),
-		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(exchangeTimeout)),
+		config.WithHTTPClient(client), config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = client }),
+		config.WithAPIOptions([]func(*middleware.Stack) error{limitAnswers}),
 		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }))
 	if err != nil {
 		return nil, fmt.Errorf("%w: correct the AWS variables in the environment of the manager's pod: %w", fencing.ErrInvalidTarget, err)
@@ -76,4 +85,20 @@ func (p *podIdentity) provider(ctx context.Context, region string) (aws.Credenti
 	}
 	p.providers[region] = loaded.Credentials
 	return loaded.Credentials, nil
+}
+
+// limitAnswers limits what the SDK reads of an answer with credentials. An HTTP client of our own cannot do that, because the
+// SDK adds AWS_CA_BUNDLE only to its own kind.
+func limitAnswers(stack *middleware.Stack) error {
+	limit := func(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (middleware.DeserializeOutput, middleware.Metadata, error) {
+		out, metadata, err := next.HandleDeserialize(ctx, in)
+		if response, ok := out.RawResponse.(*smithyhttp.Response); ok && err == nil {
+			defer response.Body.Close()
+			var text []byte
+			text, err = foreign.ReadAll(response.Body, maxAnswer)
+			response.Body = io.NopCloser(bytes.NewReader(text))
+		}
+		return out, metadata, err
+	}
+	return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("LimitAnswers", limit), middleware.After)
 }

@@ -5,10 +5,12 @@ package ec2_test
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -98,4 +100,24 @@ func TestTheRoleOfTheHostIsNeverUsed(t *testing.T) {
 	if asked.Load() != 0 {
 		t.Error("the played metadata service was asked")
 	}
+}
+
+func TestEndlessCredentialsAreNotRead(t *testing.T) {
+	endless := func(w http.ResponseWriter, _ *http.Request) {
+		for range 1024 {
+			if _, err := io.WriteString(w, strings.Repeat(" ", 64<<10)); err != nil {
+				return
+			}
+		}
+		t.Error("64 MiB were read")
+	}
+	t.Run("web identity", func(t *testing.T) {
+		webIdentity(t, endless)
+		wantError(t, "observe", observeAsPod(t), fencing.ErrUnreachable, "is larger than")
+	})
+	t.Run("pod identity", func(t *testing.T) {
+		url, _ := serve(t, endless)
+		t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", url)
+		wantError(t, "observe", observeAsPod(t), fencing.ErrUnreachable, "is larger than")
+	})
 }

@@ -20,7 +20,7 @@ import (
 
 func TestConformance(t *testing.T) {
 	rig := (&front.Front{EC2: &played{states: map[string]string{}}}).Rig(t)
-	rig.WaitLimit = 200 * time.Millisecond
+	rig.WaitLimit, rig.Protocol = 200*time.Millisecond, conformance.HTTPS
 	conformance.Run(t, rig)
 }
 

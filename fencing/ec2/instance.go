@@ -33,6 +33,8 @@ type instance struct {
 	Tags        []string `xml:"tagSet>item>key"`
 	// owner is the AWS account.
 	owner string
+	// words is State for messages.
+	words string
 }
 
 // mayHibernate reports whether a stopped instance may resume its old boot. The reason of the state alone cannot tell,
@@ -42,7 +44,7 @@ func (i instance) mayHibernate() bool {
 }
 
 func (i instance) reading(p place) fencing.Reading {
-	out := fencing.Reading{Power: fencing.PowerUnreadable, Identity: i.ID, Detail: fmt.Sprintf("%s is %.40q", p, i.State)}
+	out := fencing.Reading{Power: fencing.PowerUnreadable, Identity: i.ID, Detail: fmt.Sprintf("%s is %q", p, i.words)}
 	if i.owner != "" {
 		out.Account = i.owner + "/" + p.region
 	}

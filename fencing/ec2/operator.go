@@ -22,7 +22,7 @@ func (o operator) forbids() error {
 	if !o.Managed {
 		return nil
 	}
-	return fmt.Errorf("%w: AWS manages the instance (operator %.60q), as in EKS Auto Mode, and no IAM policy or option lets the account stop or terminate it: leave the Node out of the nodeSelector",
+	return fmt.Errorf("%w: AWS manages the instance (operator %q), as in EKS Auto Mode, and no IAM policy or option lets the account stop or terminate it: leave the Node out of the nodeSelector",
 		fencing.ErrUnsupported, o.Principal)
 }
 

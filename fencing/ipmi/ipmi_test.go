@@ -31,6 +31,7 @@ func TestConformance(t *testing.T) {
 		Driver:    New(),
 		Hosts:     []conformance.Host{{Target: a.target(), Truth: a}, {Target: b.target(), Truth: b}},
 		WaitLimit: waitLimit,
+		Protocol:  conformance.UDP,
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // API is the Kubernetes API with the BareMetalHosts.
@@ -108,7 +109,7 @@ func (a API) call(ctx context.Context, method, path string, patch, out any) erro
 		return fmt.Errorf("%w: the Kubernetes API: %w", fencing.ErrUnreachable, err)
 	}
 	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
+	text, err := foreign.ReadAll(answer.Body, maxAnswer)
 	if err != nil {
 		return fmt.Errorf("%w: the Kubernetes API: %w", fencing.ErrUnreachable, err)
 	}
@@ -131,7 +132,7 @@ var errNotFound = fmt.Errorf("%w: not found: correct the address", fencing.ErrIn
 func refusal(answer *http.Response, text []byte) error {
 	var status struct{ Message string }
 	_ = json.Unmarshal(text, &status) // without a message, the HTTP status has to do
-	said := cmp.Or(status.Message, answer.Status)
+	said := foreign.Text(cmp.Or(status.Message, answer.Status))
 	switch answer.StatusCode {
 	case http.StatusNotFound:
 		return fmt.Errorf("%w: %s", errNotFound, said)

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/ipmi"
 	"github.com/holdfast-dev/holdfast/fencing/redfish"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // bareMetalHost is the part of a BareMetalHost that fencing needs.
@@ -69,7 +70,7 @@ func (d Driver) findBMC(ctx context.Context, t fencing.Target) (bmc, error) {
 	found := bmc{host: key, target: fencing.Target{Node: t.Node, Identity: t.Identity, Options: maps.Clone(t.Options)}}
 	d.redfish.TrustsAnyCertificate = h.Spec.BMC.DisableCertificateVerification
 	if found.driver, err = found.setAddress(h.Spec.BMC.Address, d.redfish); err != nil {
-		return bmc{}, fmt.Errorf("%w: spec.bmc.address %q: %w", fencing.ErrUnsupported, h.Spec.BMC.Address, err)
+		return bmc{}, fmt.Errorf("%w: spec.bmc.address %q: %w", fencing.ErrUnsupported, foreign.Text(h.Spec.BMC.Address), foreign.Error(err))
 	}
 	found.target.Credentials, err = d.api.credentials(ctx, objectKey{namespace: key.namespace, name: h.Spec.BMC.CredentialsName})
 	return found, err
@@ -81,7 +82,7 @@ func (h bareMetalHost) checkStaysOff() error {
 	case h.Spec.DisablePowerOff:
 		return fmt.Errorf("%w: spec.disablePowerOff is set, so the baremetal-operator restarts the node instead of keeping it off: remove it", fencing.ErrUnsupported)
 	case state != "provisioned" && state != "externally provisioned":
-		return fmt.Errorf("%w: it is %q, and only provisioned hosts are kept off", fencing.ErrUnsupported, state)
+		return fmt.Errorf("%w: it is %q, and only provisioned hosts are kept off", fencing.ErrUnsupported, foreign.Text(state))
 	}
 	return nil
 }

@@ -11,14 +11,17 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
+	"github.com/holdfast-dev/holdfast/fencing/metal3"
 	"github.com/holdfast-dev/holdfast/test/lab/redfish/redfishtest"
 )
 
@@ -252,5 +255,19 @@ func TestHostsThatCannotBeKeptOff(t *testing.T) {
 				t.Errorf("the host is on: %t, with the annotations %v; want nothing changed", h.machine.On(t), h.annotations)
 			}
 		})
+	}
+}
+
+func TestLongAnswersOfTheAPI(t *testing.T) {
+	for status, size := range map[int]int{http.StatusForbidden: 900_000, http.StatusOK: 5 << 20} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			fmt.Fprintf(w, `{"message":%q}`, strings.Repeat("x", size))
+		}))
+		r, err := metal3.New(metal3.API{URL: server.URL, Client: server.Client()}).Observe(t.Context(), fencing.Target{Address: "machines/node-1"})
+		if r.Power != fencing.PowerUnreadable || err == nil || len(err.Error()) > 1000 {
+			t.Errorf("status %d: the reading is %v (%.1200v)", status, r.Power, err)
+		}
+		server.Close()
 	}
 }

@@ -41,8 +41,11 @@ func (s *session) Find(ctx context.Context) (vm hypervisor.VM, err error) {
 func (s *session) find(ctx context.Context) (hypervisor.VM, error) {
 	began := time.Now()
 	var guests []guest
-	if err := s.get(ctx, "/cluster/resources?type=vm", &guests); err != nil {
+	if err := s.get(ctx, pathGuests, &guests); err != nil {
 		return hypervisor.VM{}, err
+	}
+	if slices.ContainsFunc(guests, func(g guest) bool { return len(g.Node) > hypervisor.MaxName }) {
+		return hypervisor.VM{}, failure(errNotProxmox)
 	}
 	if parts := providerIDPattern.FindStringSubmatch(s.target.ProviderID); parts != nil {
 		return s.findByID(ctx, guests, parts[1], began)

@@ -28,7 +28,7 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	c, d := pve.New(t, nil), proxmox.New()
 	unknown := c.Target(machineUnknown, pve.Token)
-	conformance.Run(t, conformance.Rig{Driver: d, Hosts: []conformance.Host{
+	conformance.Run(t, conformance.Rig{Driver: d, Protocol: conformance.HTTPS, Hosts: []conformance.Host{
 		h.Host(d, c.AddVM(100, machineA, nil), unknown), h.Host(d, c.AddVM(101, machineB, nil), unknown)}})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/internal/hypervisor"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // quorum says whose word about a VM counts. A host without quorum answers from its last copy of the cluster's
@@ -97,7 +98,7 @@ func (q quorum) doubt(host string) string {
 	case q.lacking != "":
 		return q.lacking
 	default:
-		return fmt.Sprintf("the Proxmox host %q is not among those with quorum: let it rejoin its cluster", host)
+		return fmt.Sprintf("the Proxmox host %q is not among those with quorum: let it rejoin its cluster", foreign.Text(host))
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/internal/https"
 	"github.com/holdfast-dev/holdfast/fencing/internal/hypervisor"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // session implements hypervisor.Session. An API token needs no login.
@@ -69,8 +69,11 @@ func refusesParameter(err error, name string) bool {
 	return ok && r.status == http.StatusBadRequest && r.parameters[name] != ""
 }
 
-// maxAnswer limits the bytes that are read of an answer. The list of VMs has about 400 for each.
-const maxAnswer = 16 << 20
+const (
+	// maxAnswer limits the bytes of an answer, and maxGuests those of the list at pathGuests, which has about 400 for each VM.
+	maxAnswer, maxGuests = 1 << 20, 16 << 20
+	pathGuests           = "/cluster/resources?type=vm"
+)
 
 var errNotProxmox = errors.New("the answer is not one of Proxmox VE: check address and port")
 
@@ -90,12 +93,16 @@ func (s *session) request(ctx context.Context, path string, form url.Values, out
 	}
 	response, err := s.client.Do(q)
 	if err != nil {
-		return https.Explain(err)
+		return https.Explain(err, s.token.Password, s.token.Username)
 	}
 	defer response.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	most := maxAnswer
+	if path == pathGuests {
+		most = maxGuests
+	}
+	text, err := foreign.ReadJSON(response.Body, most)
 	if err != nil {
-		return err
+		return https.Explain(err, s.token.Password, s.token.Username)
 	}
 	var said struct {
 		Data   json.RawMessage
@@ -142,5 +149,5 @@ func grantAdvice(privilege string) string {
 }
 
 func (s *session) quote(words string) string {
-	return hypervisor.Quote(words, s.token.Password, s.token.Username)
+	return foreign.Text(words, s.token.Password, s.token.Username)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/internal/hypervisor"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // path returns the path of a VM at its host. Whichever host gets a request for it passes that on.
@@ -23,7 +24,7 @@ type config struct{ SMBIOS1, Lock, VMState string }
 func (c config) uuid() string {
 	for field := range strings.SplitSeq(c.SMBIOS1, ",") {
 		if uuid, is := strings.CutPrefix(field, "uuid="); is {
-			return uuid
+			return foreign.ID(uuid, hypervisor.MaxName)
 		}
 	}
 	return ""

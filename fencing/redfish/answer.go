@@ -5,12 +5,14 @@ package redfish
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptrace"
-	"strings"
 	"sync/atomic"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // post sends a command. sent reports whether any part of it may have left this machine.
@@ -21,10 +23,16 @@ func (c *connection) post(ctx context.Context, path string, body any) (a answer,
 	return a, began.Load(), err
 }
 
-// maxReason limits what is quoted of a device's answer.
-const maxReason = 200
+// secrets returns what a device may repeat of a request.
+func (c *connection) secrets() []string {
+	basic := base64.StdEncoding.EncodeToString([]byte(c.credentials.Username + ":" + c.credentials.Password))
+	return []string{c.credentials.Username, c.credentials.Password, basic, c.token}
+}
 
-// reason returns the status of an answer and the device's first message. A message with the credentials is left out.
+// quote returns the device's words for a message.
+func (c *connection) quote(words string) string { return foreign.Text(words, c.secrets()...) }
+
+// reason returns the status of an answer and the device's first message.
 func (c *connection) reason(a answer) string {
 	var said struct {
 		Error struct {
@@ -40,11 +48,8 @@ func (c *connection) reason(a answer) string {
 	if len(said.Error.Info) > 0 && said.Error.Info[0].Message != "" {
 		words = said.Error.Info[0].Message
 	}
-	if words == "" || strings.Contains(words, c.credentials.Username) || strings.Contains(words, c.credentials.Password) {
+	if words == "" {
 		return status
 	}
-	if runes := []rune(words); len(runes) > maxReason {
-		words = string(runes[:maxReason]) + "…"
-	}
-	return fmt.Sprintf("%s: %s", status, words)
+	return status + ": " + c.quote(words)
 }

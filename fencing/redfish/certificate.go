@@ -41,8 +41,8 @@ func tlsConfig(options map[string]string) (*tls.Config, error) {
 }
 
 // explain shortens an error of net/http, and says what to do about a handshake that has failed.
-func explain(err error) error {
-	err = https.Explain(err)
+func (c *connection) explain(err error) error {
+	err = https.Explain(err, c.secrets()...)
 	if strings.HasSuffix(err.Error(), "tls: handshake failure") { // the type of a peer's alert is not exported
 		return fmt.Errorf(`%w: the device shares no cipher suite with Holdfast: enable ECDHE on it, or set option %s to "true"`, err, OptionRSAKeyExchange)
 	}

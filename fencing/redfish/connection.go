@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/internal/https"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // connection is an HTTPS connection to one device.
@@ -68,8 +69,8 @@ func (c *connection) close() {
 	_, _ = c.send(ctx, http.MethodDelete, c.session, nil) // an idle session ends by itself
 }
 
-// maxAnswer limits the bytes that are read of an answer.
-const maxAnswer = 1 << 20
+// maxAnswer limits the bytes of an answer, and maxPath those of a path that the device names.
+const maxAnswer, maxPath = 1 << 20, 1024
 
 // answer is a device's answer to a request.
 type answer struct {
@@ -121,12 +122,12 @@ func (c *connection) exchange(ctx context.Context, method, path string, body any
 		}
 		content = bytes.NewReader(text)
 	}
-	if !strings.HasPrefix(path, "/") { // it would become a part of the host name
-		return answer{}, fmt.Errorf("%q is no path", path)
+	if !strings.HasPrefix(path, "/") || len(path) > maxPath { // without the slash it would become a part of the host name
+		return answer{}, fmt.Errorf("%q is no path", c.quote(path))
 	}
 	q, err := http.NewRequestWithContext(ctx, method, "https://"+c.address+path, content)
 	if err != nil {
-		return answer{}, err
+		return answer{}, c.explain(err)
 	}
 	q.Header.Set("Accept", "application/json")
 	q.Header.Set("OData-Version", "4.0")
@@ -140,11 +141,11 @@ func (c *connection) exchange(ctx context.Context, method, path string, body any
 	}
 	response, err := c.client.Do(q)
 	if err != nil {
-		return answer{}, explain(err)
+		return answer{}, c.explain(err)
 	}
 	defer response.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
-	return answer{status: response.StatusCode, header: response.Header, body: text, path: path}, err
+	text, err := foreign.ReadJSON(response.Body, maxAnswer)
+	return answer{status: response.StatusCode, header: response.Header, body: text, path: path}, foreign.Error(err, c.secrets()...)
 }
 
 // get reads a resource into out.
@@ -164,20 +165,20 @@ func (c *connection) locate(ctx context.Context, path string, out any) (string, 
 	case a.status == http.StatusForbidden:
 		return "", c.denied(a)
 	case a.status != http.StatusOK:
-		return "", fmt.Errorf("%w: it answers %s to GET %s%s", fencing.ErrUnreachable, c.reason(a), path, redirectAdvice(a))
+		return "", fmt.Errorf("%w: it answers %s to GET %s%s", fencing.ErrUnreachable, c.reason(a), c.quote(path), c.redirectAdvice(a))
 	}
 	c.accepted = true
 	if err := json.Unmarshal(a.body, out); err != nil {
-		return "", fmt.Errorf("%w: the answer to GET %s is not Redfish: %w", fencing.ErrUnreachable, path, err)
+		return "", fmt.Errorf("%w: the answer to GET %s is not Redfish: %w", fencing.ErrUnreachable, c.quote(path), foreign.Error(err))
 	}
 	return a.path, nil
 }
 
 // redirectAdvice says where a redirect leads that was not followed.
-func redirectAdvice(a answer) string {
+func (c *connection) redirectAdvice(a answer) string {
 	to, err := url.Parse(a.header.Get("Location"))
 	if err != nil || a.status/100 != 3 {
 		return ""
 	}
-	return fmt.Sprintf(", which leads to %.200q. Only one redirect is followed, and none to another host or port: set the address and port of the device itself", to.Host+to.Path)
+	return fmt.Sprintf(", which leads to %q. Only one redirect is followed, and none to another host or port: set the address and port of the device itself", c.quote(to.Host+to.Path))
 }

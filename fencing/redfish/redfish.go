@@ -61,7 +61,7 @@ func (d Driver) Observe(ctx context.Context, t fencing.Target) (fencing.Reading,
 		if err != nil {
 			return err
 		}
-		reading.Identity, reading.Power, reading.Detail = s.UUID, s.power(), s.describe(c.address)
+		reading.Identity, reading.Power, reading.Detail = s.UUID, s.power(), c.describe(s)
 		return nil
 	})
 	reading.Took = time.Since(began)
@@ -101,7 +101,7 @@ func (d Driver) command(ctx context.Context, t fencing.Target, kind resetType, p
 		after, done := context.WithTimeout(ctx, maxReadAfter)
 		defer done()
 		if now, err := c.readSystem(after, s.ID); err == nil {
-			receipt.After = fencing.Reading{Power: now.power(), Identity: now.UUID, Detail: now.describe(c.address), Took: time.Since(accepted)}
+			receipt.After = fencing.Reading{Power: now.power(), Identity: now.UUID, Detail: c.describe(now), Took: time.Since(accepted)}
 		}
 		return nil
 	})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // maxAccounts limits the accounts that are read. Some devices have one for each of their slots.
@@ -27,7 +28,7 @@ func (d Driver) CheckRights(ctx context.Context, t fencing.Target) error {
 			return nil
 		}
 		return fmt.Errorf("%w: the account may read the power, but not switch it: it has the role %s with the privileges %s. Give it the role Operator",
-			fencing.ErrDenied, r.ID, strings.Join(r.AssignedPrivileges, ", "))
+			fencing.ErrDenied, foreign.Text(r.ID, c.credentials.Password), foreign.Text(strings.Join(r.AssignedPrivileges, ", "), c.credentials.Password))
 	})
 }
 

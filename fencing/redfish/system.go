@@ -6,6 +6,7 @@ package redfish
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // system is the part of a ComputerSystem that fencing needs.
@@ -40,9 +42,9 @@ func (s system) power() fencing.Power {
 	}
 }
 
-func (s system) describe(address string) string {
+func (c *connection) describe(s system) string {
 	if s.power() == fencing.PowerUnreadable {
-		return fmt.Sprintf("%s: %s has the PowerState %q", address, s.ID, s.PowerState)
+		return fmt.Sprintf("%s: %s has the PowerState %q", c.address, c.quote(s.ID), c.quote(s.PowerState))
 	}
 	return "PowerState " + s.PowerState
 }
@@ -62,7 +64,8 @@ func (c *connection) findSystem(ctx context.Context, identity string) (system, e
 	if err := c.get(ctx, "/redfish/v1/Systems", &list); err != nil {
 		return system{}, err
 	}
-	var hosts []system
+	var other system // the last of those that may be the host's, whose UUIDs are in others
+	var others []string
 	var unread error
 	for _, m := range list.Members {
 		s, err := c.readSystem(ctx, m.ID)
@@ -75,22 +78,18 @@ func (c *connection) findSystem(ctx context.Context, identity string) (system, e
 			return s, nil
 		}
 		if s.Actions.Reset != nil || len(list.Members) == 1 {
-			hosts = append(hosts, s)
+			other, others = s, append(others, strconv.Quote(c.quote(s.UUID)))
 		}
 	}
 	switch {
 	case unread != nil: // it may be the host's, and then another must not be taken for it
 		return system{}, unread
-	case len(hosts) == 1:
-		return hosts[0], nil // the caller checks its identity
-	case len(hosts) == 0:
+	case len(others) == 1:
+		return other, nil // the caller checks its identity
+	case len(others) == 0:
 		return system{}, fmt.Errorf("%w: it lists no system that can be switched", fencing.ErrUnsupported)
 	default:
-		var uuids []string
-		for _, s := range hosts {
-			uuids = append(uuids, strconv.Quote(s.UUID))
-		}
-		return system{}, fmt.Errorf("%w: pinnedSystemUUID: the device has the systems %s, and none is the node's %q", fencing.ErrInvalidTarget, strings.Join(uuids, ", "), identity)
+		return system{}, fmt.Errorf("%w: pinnedSystemUUID: the device has the systems %s, and none is the node's %q", fencing.ErrInvalidTarget, foreign.Text(strings.Join(others, ", ")), identity)
 	}
 }
 
@@ -122,19 +121,19 @@ func (s system) takes(kind resetType) bool {
 func (c *connection) reset(ctx context.Context, s system, kind resetType) (string, error) {
 	action := s.Actions.Reset
 	if action == nil {
-		return "", fmt.Errorf("%w: %s has no action Reset", fencing.ErrUnsupported, s.ID)
+		return "", fmt.Errorf("%w: %s has no action Reset", fencing.ErrUnsupported, c.quote(s.ID))
 	}
 	if !s.takes(kind) {
-		return "", fmt.Errorf("%w: %s offers the reset types %v, not %s", fencing.ErrUnsupported, s.ID, action.Types, kind)
+		return "", fmt.Errorf("%w: %s offers the reset types %v, not %s", fencing.ErrUnsupported, c.quote(s.ID), c.quote(fmt.Sprint(action.Types)), kind)
 	}
 	a, sent, err := c.post(ctx, action.Target, map[string]resetType{"ResetType": kind})
 	switch {
+	case a.status/100 == 2 && (err == nil || errors.Is(err, foreign.ErrTooLarge)): // the status says all
+		return string(kind) + " accepted", nil
 	case err != nil && !sent:
 		return "", fmt.Errorf("%w: %w", fencing.ErrUnreachable, err)
 	case err != nil:
 		return "", fmt.Errorf("%w: %w", fencing.ErrUnclear, err)
-	case a.status/100 == 2:
-		return string(kind) + " accepted", nil
 	case a.status == http.StatusUnauthorized || a.status == http.StatusForbidden:
 		return "", fmt.Errorf("%w: the account may read the power, but not switch it: %s", fencing.ErrDenied, c.reason(a))
 	case a.status == http.StatusNotFound || a.status == http.StatusMethodNotAllowed:

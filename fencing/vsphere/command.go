@@ -41,7 +41,7 @@ func (s *session) Switch(ctx context.Context, vm hypervisor.VM, on bool) error {
 	case types.BaseNoPermission, types.BaseInvalidState, types.BaseTaskInProgress, *types.ManagedObjectNotFound, *types.MethodDisabled, *types.RestrictedVersion:
 		return s.failure(err)
 	case nil:
-		return fmt.Errorf("%w: %s", fencing.ErrUnclear, s.quote(https.Explain(err).Error()))
+		return fmt.Errorf("%w: %s", fencing.ErrUnclear, s.quote(https.Explain(err, s.target.Credentials.Password).Error()))
 	default: // vCenter may have passed the command on before it lost the ESXi host
 		return fmt.Errorf("%w: it answers %s", fencing.ErrUnclear, faultName(fault))
 	}

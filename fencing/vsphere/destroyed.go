@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/internal/hypervisor"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 const (
@@ -52,7 +53,7 @@ func (s *session) deleted(ctx context.Context, vm hypervisor.VM, since time.Time
 		}
 		if slices.ContainsFunc(page.Returnval, func(t types.TaskInfo) bool {
 			return t.DescriptionId == "VirtualMachine.destroy" && t.State == types.TaskInfoStateSuccess &&
-				t.Entity != nil && t.Entity.Value == vm.ID && t.EntityName == vm.Name
+				t.Entity != nil && t.Entity.Value == vm.ID && foreign.ID(t.EntityName, hypervisor.MaxName) == vm.Name
 		}) {
 			return true
 		}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"reflect"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/internal/https"
 	"github.com/holdfast-dev/holdfast/fencing/internal/hypervisor"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // session implements hypervisor.Session.
@@ -48,7 +50,7 @@ func newSession(t fencing.Target, memory *hypervisor.Memory) (*session, string, 
 	}
 	s := &session{target: t, memory: memory, key: hypervisor.Key{Platform: address, UUID: uuid}}
 	s.client = soap.NewClient(&url.URL{Scheme: "https", Host: address, Path: vim25.Path}, false)
-	client.Jar = s.client.Jar
+	client.Jar, client.Transport = s.client.Jar, limited{client.Transport.(*http.Transport)}
 	s.client.Client, s.client.UserAgent = *client, "holdfast"
 	s.client.Namespace, s.client.Version = "urn:"+vim25.Namespace, vim25.Version
 	return s, address, nil
@@ -137,7 +139,7 @@ func (s *session) failure(err error) error {
 		if soap.IsSoapFault(err) {
 			return fmt.Errorf("%w: it answers %s", fencing.ErrUnreachable, s.quote(err.Error()))
 		}
-		return fmt.Errorf("%w: %w", fencing.ErrUnreachable, https.Explain(err))
+		return fmt.Errorf("%w: %w", fencing.ErrUnreachable, https.Explain(err, s.target.Credentials.Password, s.target.Credentials.Username))
 	case *types.InvalidLogin, *types.PasswordExpired:
 		return fmt.Errorf("%w: correct username, with its domain as in NAME@vsphere.local, and password; or unlock the account", fencing.ErrDenied)
 	case *types.NoPermission:
@@ -150,5 +152,5 @@ func (s *session) failure(err error) error {
 func faultName(fault types.BaseMethodFault) string { return reflect.TypeOf(fault).Elem().Name() }
 
 func (s *session) quote(words string) string {
-	return hypervisor.Quote(words, s.target.Credentials.Password, s.target.Credentials.Username)
+	return foreign.Text(words, s.target.Credentials.Password, s.target.Credentials.Username)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/internal/hypervisor"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 func reference(id string) types.ManagedObjectReference {
@@ -57,6 +58,9 @@ func (s *session) search(ctx context.Context) ([]string, error) {
 			return nil, err
 		}
 		for _, vm := range found.Returnval {
+			if len(vm.Value) > hypervisor.MaxName {
+				return nil, errEmpty
+			}
 			ids = append(ids, vm.Value)
 		}
 	}
@@ -74,9 +78,9 @@ func (s *session) read(ctx context.Context, id string) (hypervisor.VM, error) {
 	if err != nil {
 		return hypervisor.VM{}, err
 	}
-	vm := hypervisor.VM{ID: id, Power: fencing.PowerUnreadable}
-	vm.Name, _ = p["name"].(string)
-	vm.UUID, _ = p["config.uuid"].(string)
+	name, _ := p["name"].(string)
+	uuid, _ := p["config.uuid"].(string)
+	vm := hypervisor.VM{ID: id, Name: foreign.ID(name, hypervisor.MaxName), UUID: foreign.ID(uuid, hypervisor.MaxName), Power: fencing.PowerUnreadable}
 	power, _ := p["runtime.powerState"].(types.VirtualMachinePowerState)
 	connection, _ := p["runtime.connectionState"].(types.VirtualMachineConnectionState)
 	vm.SavedMemory = power == types.VirtualMachinePowerStateSuspended

@@ -31,7 +31,7 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	c, d := vcenter.New(t, nil), vsphere.New()
 	unknown := c.Target(machineUnknown, vcenter.Account)
-	conformance.Run(t, conformance.Rig{Driver: d, Hosts: []conformance.Host{
+	conformance.Run(t, conformance.Rig{Driver: d, Protocol: conformance.HTTPS, Hosts: []conformance.Host{
 		h.Host(d, c.AddVM(t, machineA, nil), unknown), h.Host(d, c.AddVM(t, machineB, nil), unknown)}})
 }
 

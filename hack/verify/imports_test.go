@@ -71,29 +71,30 @@ var importRules = []struct {
 	may  []string
 }{
 	{"api", []string{"api"}},
+	{"internal/foreign", []string{"internal/foreign"}},
 	{"engine/evidence", []string{"engine/evidence"}},
 	{"engine/verdict", []string{"engine/evidence", "engine/verdict"}},
 	{"engine/plan", []string{"engine/evidence", "engine/verdict", "engine/plan"}},
 	{"engine/memory", []string{"engine/evidence", "engine/verdict", "engine/memory"}},
-	{"engine/journal", []string{"engine", "api"}},
+	{"engine/journal", []string{"engine", "api", "internal/foreign"}},
 	{"engine/drill", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/drill"}},
 	{"engine/apprepair", []string{"engine/apprepair"}},
 	{"engine/recycle", []string{"engine/recycle"}},
 	{"engine/placement", []string{"engine/placement", "api"}},
 	{"engine/forecast", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/forecast", "api"}},
-	{"engine/report", []string{"engine", "api"}},
-	{"engine/world", []string{"engine", "api"}},
-	{"engine/scenario", []string{"engine", "api"}},
-	{"fencing", []string{"fencing"}},
+	{"engine/report", []string{"engine", "api", "internal/foreign"}},
+	{"engine/world", []string{"engine", "api", "internal/foreign"}},
+	{"engine/scenario", []string{"engine", "api", "internal/foreign"}},
+	{"fencing", []string{"fencing", "internal/foreign"}},
 	{"admission", []string{"admission", "api"}},
 	{"agent/wire", []string{"agent/wire"}},
 	{"agent/keyring", []string{"agent/keyring"}},
 	{"agent/apidial", []string{"agent/apidial"}},
-	{"agent/rpc", []string{"agent/rpc"}},
-	{"agent/probe", []string{"agent/probe", "agent/rpc", "agent/wire"}},
-	{"agent", []string{"agent"}},
-	{"controllers", []string{"admission", "agent/authority$", "agent/keyring$", "agent/probe$", "agent/rpc$", "agent/wire$", "api", "controllers", "engine", "fencing"}},
-	{"cmd", []string{"admission", "agent", "api", "cmd", "config/prometheus", "controllers", "engine", "fencing"}},
+	{"agent/rpc", []string{"agent/rpc", "internal/foreign"}},
+	{"agent/probe", []string{"agent/probe", "agent/rpc", "agent/wire", "internal/foreign"}},
+	{"agent", []string{"agent", "internal/foreign"}},
+	{"controllers", []string{"admission", "agent/authority$", "agent/keyring$", "agent/probe$", "agent/rpc$", "agent/wire$", "api", "controllers", "engine", "fencing", "internal/foreign"}},
+	{"cmd", []string{"admission", "agent", "api", "cmd", "config/prometheus", "controllers", "engine", "fencing", "internal/foreign"}},
 }
 
 func TestImportsFollowRules(t *testing.T) {
@@ -132,7 +133,7 @@ func TestImportsOfEngine(t *testing.T) {
 		case within(path, module+"engine/report", module+"engine/journal", module+"engine/placement",
 			module+"engine/world", module+"engine/scenario"):
 			for _, direct := range p.Imports {
-				if !packages[direct].Standard && !within(direct, module+"engine", module+"api", "k8s.io/api/core/v1$", "k8s.io/apimachinery/pkg/apis/meta/v1$", "k8s.io/apimachinery/pkg/types$") {
+				if !packages[direct].Standard && !within(direct, module+"engine", module+"api", module+"internal/foreign", "k8s.io/api/core/v1$", "k8s.io/apimachinery/pkg/apis/meta/v1$", "k8s.io/apimachinery/pkg/types$") {
 					t.Errorf("%s imports %s; only the API may stand between it and Kubernetes", path, direct)
 				}
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // specFindings returns what follows from guarding the workload as the app's spec says, and may not be wanted.
@@ -98,7 +99,7 @@ func (s *subject) gateFindings() (out []v1alpha1.Finding) {
 		why := s.Facts[p.UID].GateRefusal
 		for _, c := range p.Status.Conditions {
 			if c.Type == v1alpha1.ConditionLetIn && c.Status == corev1.ConditionFalse {
-				why = cmp.Or(why, c.Message)
+				why = cmp.Or(why, foreign.Cut(c.Message, foreign.MaxMessage))
 			}
 		}
 		if why != "" && placement.Gated(p) {

@@ -90,7 +90,7 @@ func (v clusterView) canBan(host string) bool {
 		return false
 	}
 	record := blocklist.RecordOf(&v.nodes[i])
-	return len(record.Clients) > 0 && record.BootID == v.nodes[i].Status.NodeInfo.BootID &&
+	return len(record.Clients) > 0 && record.BootID == observation.BootID(&v.nodes[i]) &&
 		!slices.ContainsFunc(record.Clients, func(c blocklist.Client) bool {
 			return c.Inherited || blocklist.OtherUser(c.Address, host, v.nodes) != ""
 		})

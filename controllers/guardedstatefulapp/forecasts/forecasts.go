@@ -145,7 +145,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, name string, in
 	host.Maintenance.Set = err == nil
 	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !s.Config.Spec.Witness.Enabled || r.Prober.Leases == nil {
 		host.Unobservable = len(unreachable) > 0 && !answers
-	} else if l := r.Prober.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == node.Status.NodeInfo.BootID {
+	} else if l := r.Prober.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == observation.BootID(&node) {
 		host.ResetWithin = l.ResetWithin
 	}
 	return host, true

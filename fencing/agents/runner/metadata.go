@@ -4,7 +4,6 @@
 package runner
 
 import (
-	"bytes"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/agents"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // metadata is what an agent says about itself.
@@ -47,15 +47,15 @@ func (r *Runner) metadataOf(ctx context.Context, agent string) (metadata, error)
 	if ok {
 		return known, nil
 	}
-	var out bytes.Buffer
-	err := r.start(ctx, agent, []string{"-o", "metadata"}, "", &out, nil)
+	out := &foreign.Tail{Most: maxMetadata}
+	err := errors.Join(r.start(ctx, agent, []string{"-o", "metadata"}, "", out, nil), out.Err())
 	switch {
 	case errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist):
 		return metadata{}, fmt.Errorf("%w: there is no fence agent %s in the image of the fence agents: correct options.agent, or add the agent to the image", fencing.ErrInvalidTarget, agent)
 	case err != nil:
 		return metadata{}, fmt.Errorf("%w: %s cannot describe its parameters: %w", fencing.ErrUnreachable, agent, err)
 	}
-	m, err := parseMetadata(agent, out.Bytes())
+	m, err := parseMetadata(agent, []byte(out.String()))
 	if err != nil {
 		return metadata{}, err
 	}

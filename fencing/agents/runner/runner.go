@@ -9,7 +9,6 @@
 package runner
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/agents"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Secrets reads a Secret of Holdfast's namespace.
@@ -43,6 +43,9 @@ var _ agents.Runner = (*Runner)(nil)
 
 // maxAtOnce limits the agents that run at the same time: each takes some 40 MiB.
 const maxAtOnce = 6
+
+// maxOutput limits what is kept of an agent's standard output, and of its standard error. maxMetadata limits its description.
+const maxOutput, maxMetadata = 64 << 10, 1 << 20
 
 var slots = make(chan struct{}, maxAtOnce)
 
@@ -66,9 +69,13 @@ func (r *Runner) Run(ctx context.Context, c agents.Call) (agents.Result, error) 
 	if err := context.Cause(ctx); err != nil {
 		return agents.Result{}, fmt.Errorf("%w: %w", fencing.ErrUnreachable, err)
 	}
-	var out, errs bytes.Buffer
-	err = r.start(ctx, c.Agent, nil, lines, &out, &errs)
-	result := agents.Result{Output: hide(out.String(), secret), Errors: hide(errs.String(), secret)}
+	hidden := valuesToHide(secret)
+	out, errs := &foreign.Tail{Most: maxOutput, Secrets: hidden}, &foreign.Tail{Most: maxOutput, Secrets: hidden}
+	err = r.start(ctx, c.Agent, nil, lines, out, errs)
+	if err := out.Err(); err != nil { // its last lines are not its answer; standard error only explains one
+		return agents.Result{Errors: errs.String()}, fmt.Errorf("read the output of %s: %w", c.Agent, err)
+	}
+	result := agents.Result{Output: out.String(), Errors: errs.String()}
 	var ended *exec.ExitError
 	if ctx.Err() == nil && errors.As(err, &ended) && ended.Exited() {
 		result.Exit, err = ended.ExitCode(), nil
@@ -112,12 +119,7 @@ func (r *Runner) start(ctx context.Context, agent string, args []string, input s
 	return errors.Join(err, killMarked(mark))
 }
 
-// hide replaces the values of a Secret, and the credentials in the environment.
-func hide(text string, secret map[string]string) string {
-	for _, value := range slices.AppendSeq(credentialsInEnvironment(), maps.Values(secret)) {
-		if len(value) > 2 {
-			text = strings.ReplaceAll(text, value, "[hidden]")
-		}
-	}
-	return text
+// valuesToHide returns the values of a Secret, and the credentials in the environment.
+func valuesToHide(secret map[string]string) []string {
+	return slices.DeleteFunc(slices.AppendSeq(credentialsInEnvironment(), maps.Values(secret)), func(value string) bool { return len(value) <= 2 })
 }

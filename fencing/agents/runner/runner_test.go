@@ -9,6 +9,8 @@ package runner_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -227,5 +229,55 @@ func TestSocket(t *testing.T) {
 		if _, err := s.Run(within(t, time.Minute), agents.Call{Agent: "fence_x"}); !errors.Is(err, want) {
 			t.Errorf("error %v, want %v", err, want)
 		}
+	}
+}
+
+// overSocket returns the manager's end of a socket that the handler serves.
+func overSocket(t *testing.T, handler http.Handler) agents.Socket {
+	listener, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: handler}
+	go func() { _ = server.Serve(listener) }() // ends with Close
+	t.Cleanup(func() { _ = server.Close() })
+	return agents.Socket{Path: listener.Addr().String(), Token: func(context.Context) (string, error) { return "", nil }}
+}
+
+func TestOnlyTheEndOfLongErrorsIsKept(t *testing.T) {
+	r := newRunner(t, map[string]string{"fence_x": described + `yes "login with QWERTZ" | head -n 500000 >&2; echo "the cause" >&2; exit 1`}, map[string]string{"password": "QWERTZ"})
+	for _, by := range []agents.Runner{r, overSocket(t, r)} {
+		got, err := by.Run(within(t, time.Minute), agents.Call{Agent: "fence_x", Action: "status", Secret: "device"})
+		if err != nil || got.Exit != 1 || len(got.Errors) > 80<<10 || !strings.HasSuffix(got.Errors, "the cause\n") || strings.ContainsAny(got.Errors, "QWERTZ") {
+			t.Errorf("%T: exit code %d with %d bytes, %v: %.80q", by, got.Exit, len(got.Errors), err, got.Errors)
+		}
+	}
+}
+
+func TestOversizedOutputIsNeitherOffNorARefusal(t *testing.T) {
+	program := described + `yes | head -n 100000; if grep -q action=status; then echo "Status: OFF"; exit 2; fi; echo "Success: Powered OFF"`
+	r := newRunner(t, map[string]string{"fence_ipmilan": program}, nil)
+	endless := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, err := io.WriteString(w, `{"result":{"exit":2,"output":"Status: OFF"},"kind":"Unreachable"}`)
+		for err == nil {
+			_, err = io.WriteString(w, strings.Repeat(" ", 64<<10))
+		}
+	})
+	target := fencing.Target{Address: "bmc", Options: map[string]string{"agent": "fence_ipmilan"}}
+	for name, by := range map[string]agents.Runner{"agent": r, "agent behind the socket": overSocket(t, r), "container": overSocket(t, endless)} {
+		reading, err := agents.New(by).Observe(within(t, time.Minute), target)
+		if reading.Power != fencing.PowerUnreadable || !strings.Contains(fmt.Sprint(err), "is larger than") {
+			t.Errorf("%s: the reading is %v (%v)", name, reading.Power, err)
+		}
+		if _, err := agents.New(by).Isolate(within(t, time.Minute), target, func(string) error { return nil }); !errors.Is(err, fencing.ErrUnclear) {
+			t.Errorf("%s: the command ends with %v", name, err)
+		}
+	}
+}
+
+func TestOversizedDescriptionStartsNothing(t *testing.T) {
+	r := newRunner(t, map[string]string{"fence_x": "#!/bin/sh\nyes | head -n 1000000\n" + described}, nil)
+	if _, err := r.Run(within(t, time.Minute), agents.Call{Agent: "fence_x", Action: "off"}); !errors.Is(err, fencing.ErrUnreachable) || !strings.Contains(err.Error(), "is larger than") {
+		t.Errorf("the call ends with %v", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // The options that say how a certificate is verified.
@@ -75,14 +76,15 @@ func fingerprint(c *x509.Certificate) string {
 
 var errCertificate = errors.New("the device has another certificate")
 
-// Explain shortens an error of net/http, and says what to do about a certificate that is not trusted.
-func Explain(err error) error {
+// Explain shortens an error of net/http, and says what to do about a certificate that is not trusted. Such an error
+// may quote what the device has sent.
+func Explain(err error, secrets ...string) error {
 	if request, ok := errors.AsType[*url.Error](err); ok {
 		err = request.Err // the URL has the address, which the caller adds
 	}
 	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(refused.UnverifiedCertificates) > 0 {
 		return fmt.Errorf("the device's certificate is not trusted: set %s for its authority, or %s to %s if that is the device's: %w",
-			OptionCertificateAuthority, OptionCertificateSHA256, fingerprint(refused.UnverifiedCertificates[0]), refused.Err)
+			OptionCertificateAuthority, OptionCertificateSHA256, fingerprint(refused.UnverifiedCertificates[0]), foreign.Error(refused.Err))
 	}
-	return err
+	return foreign.Error(err, secrets...)
 }

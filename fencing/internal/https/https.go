@@ -11,13 +11,14 @@ import (
 	"net/http"
 
 	"github.com/holdfast-dev/holdfast/fencing/names"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
-// Client returns a client for one call of a driver. It uses no proxy and follows no redirect. The caller ends with
-// CloseIdleConnections.
+// Client returns a client for one call of a driver. It uses no proxy and follows no redirect. The caller limits
+// the body of each answer, and ends with CloseIdleConnections.
 func Client(config *tls.Config) *http.Client {
 	return &http.Client{
-		Transport:     &http.Transport{TLSClientConfig: config, DialContext: dial, MaxConnsPerHost: 1, DisableCompression: true},
+		Transport:     &http.Transport{TLSClientConfig: config, DialContext: dial, MaxConnsPerHost: 1, DisableCompression: true, MaxResponseHeaderBytes: foreign.MaxHeader},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

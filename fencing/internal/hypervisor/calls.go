@@ -11,7 +11,11 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
+
+// MaxName limits the IDs and names that are kept of a VM.
+const MaxName = 256
 
 // VM is what a platform says of a virtual machine.
 type VM struct {
@@ -94,7 +98,7 @@ func (open Open) Release(ctx context.Context, t fencing.Target) (fencing.Receipt
 		case vm.Power == fencing.PowerGone:
 			return fmt.Errorf("%w: VM %s %s", fencing.ErrUnsupported, vm.ID, vm.State)
 		case vm.Foreign:
-			return fmt.Errorf("%w: VM %s has the UUID %q, which is not the node's, so it is not started", fencing.ErrIdentity, vm.ID, vm.UUID)
+			return fmt.Errorf("%w: VM %s has the UUID %q, which is not the node's, so it is not started", fencing.ErrIdentity, vm.ID, foreign.Text(vm.UUID))
 		case vm.SavedMemory:
 			return fmt.Errorf("%w: VM %s would resume its old pods, so it is not started: discard its saved memory, and start it", fencing.ErrUnsupported, vm.ID)
 		}

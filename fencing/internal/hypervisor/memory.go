@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 const (
@@ -87,7 +88,7 @@ func (m *Memory) Note(key Key, seen Observation, complete bool) VM {
 func (m *Memory) Several(key Key, ids []string) error {
 	m.change(key, func(r *record) { *r = record{copied: true} })
 	return fmt.Errorf("%w: the VMs %s all have the UUID %s, as after a clone, a restore or a replication: give the copies new UUIDs, or let the account read only the node's VM",
-		fencing.ErrIdentity, strings.Join(ids, " and "), key.UUID)
+		fencing.ErrIdentity, foreign.Text(strings.Join(ids, " and ")), key.UUID)
 }
 
 // Last returns the last reading of a host's VM, if that is recent and found it on or off.

@@ -64,20 +64,3 @@ func ForeignAdvice(t fencing.Target, scheme string) string {
 	}
 	return fmt.Sprintf(". spec.providerID of Node %s is %q: if it runs on another platform, leave it out of nodeSelector", t.Node, t.ProviderID)
 }
-
-// maxQuote limits what is quoted of a platform's answer.
-const maxQuote = 200
-
-// Quote returns a platform's words for a message: on one line, short, and without the secrets.
-func Quote(words string, secrets ...string) string {
-	for _, secret := range secrets {
-		if secret != "" {
-			words = strings.ReplaceAll(words, secret, "[hidden]")
-		}
-	}
-	words = strings.Join(strings.Fields(words), " ")
-	if runes := []rune(words); len(runes) > maxQuote {
-		return string(runes[:maxQuote]) + "…"
-	}
-	return words
-}

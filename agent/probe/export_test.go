@@ -1,0 +1,6 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+var Databases = databases
