@@ -19,8 +19,10 @@ import (
 const (
 	// MaxBytes limits the file.
 	MaxBytes = 8 << 20
-	// MaxBMCs is the number of hosts that a method of a FencingProfile takes.
+	// MaxBMCs is the number of nodes that Kubernetes supports.
 	MaxBMCs = 5000
+	// maxColumns limits the line of headings, and maxCell the bytes of a cell that is read.
+	maxColumns, maxCell = 1000, 1024
 	// maxProblems is how many rows an error names.
 	maxProblems = 10
 )
@@ -65,7 +67,7 @@ func Read(r io.Reader, nodes []corev1.Node) (List, error) {
 	case len(c.byNode) == 0:
 		return List{}, errors.New("no row names a Node of this cluster: use the names that kubectl get nodes shows")
 	case len(c.byNode) > MaxBMCs:
-		return List{}, fmt.Errorf("it has %d Nodes, and a FencingProfile takes %d: split the list", len(c.byNode), MaxBMCs)
+		return List{}, fmt.Errorf("it has %d Nodes, and the limit is %d: split the list", len(c.byNode), MaxBMCs)
 	}
 	list := List{Strangers: c.strangers}
 	for _, node := range slices.Sorted(maps.Keys(c.byNode)) {

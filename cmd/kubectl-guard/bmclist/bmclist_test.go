@@ -121,7 +121,23 @@ func listOf(count int) (io.Reader, []corev1.Node) {
 	return strings.NewReader(strings.Join(lines, "\n")), nodesNamed(names...)
 }
 
-func TestAsManyBMCsAsAProfileTakes(t *testing.T) {
+func TestLongLinesAndCellsAreRefused(t *testing.T) {
+	node := nodes[0].Name
+	for text, want := range map[string]string{
+		strings.Repeat("0.12345,", 1_000_000):                                          "1000001 columns, and the limit is 1000",
+		strings.Repeat("-", 8_000_000):                                                 "no line names a column",
+		"node,bmc,user,password\n" + node + ",bmc-1,me," + strings.Repeat("s", 2000):   "the password has 2000 bytes, and the limit is 1024",
+		"node,bmc\n" + node + ",https://bmc-1.example.com/" + strings.Repeat("p", 300): "no valid address",
+	} {
+		var err error
+		allocations := testing.AllocsPerRun(1, func() { _, err = Read(strings.NewReader(text), nodes) })
+		if err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 300 || allocations > 10_000 {
+			t.Errorf("%.30s: %.300v, after %.0f allocations", text, err, allocations)
+		}
+	}
+}
+
+func TestAsManyBMCsAsAClusterHasNodes(t *testing.T) {
 	if got, err := Read(listOf(MaxBMCs)); err != nil || len(got.BMCs) != MaxBMCs {
 		t.Errorf("%d BMCs, %v", len(got.BMCs), err)
 	}

@@ -24,13 +24,18 @@ func (r row) bmcOf(node *corev1.Node, guessedEncoding bool) (BMC, error) {
 	if len(r.cells) > r.width && trim(strings.Join(r.cells[r.width:], "")) != "" {
 		return BMC{}, errors.New("it has more cells than there are headings: enclose a cell that contains the separator in quotation marks")
 	}
+	for _, h := range headings {
+		if i, has := r.columns[h.column]; has && i < len(r.cells) && len(r.cells[i]) > maxCell {
+			return BMC{}, fmt.Errorf("the %s has %d bytes, and the limit is %d: correct the cell", h.column, len(r.cells[i]), maxCell)
+		}
+	}
 	bmc := BMC{Node: node.Name, Username: r.cell(userColumn), Password: r.raw(passwordColumn), Driver: strings.ToLower(r.cell(driverColumn))}
 	if r.padded {
 		bmc.Password = trim(bmc.Password)
 	}
 	var valid bool
 	switch bmc.Address, valid = cleanAddress(r.cell(addressColumn)); {
-	case !valid: // not quoted, since the columns may have slipped
+	case !valid || len(bmc.Address) > validation.DNS1123SubdomainMaxLength: // not quoted, since the columns may have slipped
 		return BMC{}, fmt.Errorf("the BMC of %s has no valid address: write an IP address, a DNS name or a URL without credentials, in a cell that is formatted as text", node.Name)
 	case slices.ContainsFunc(node.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == bmc.Address }):
 		return BMC{}, fmt.Errorf("%s is the address of the node itself: name the column with the BMCs' addresses \"BMC address\"", bmc.Address)

@@ -61,6 +61,7 @@ const headingsWithin = 10
 
 // openTable finds the separator and the line of headings.
 func openTable(text string) (*table, error) {
+	missing := errors.New("no line names a column for the node and one for its BMC: begin with a line such as node,address,username,password")
 	for _, separator := range ",;\t|" {
 		t := &table{reader: csv.NewReader(strings.NewReader(text))}
 		t.reader.Comma, t.reader.FieldsPerRecord = separator, -1
@@ -69,20 +70,28 @@ func openTable(text string) (*table, error) {
 			if errors.Is(err, io.EOF) {
 				break
 			}
-			if found, err := t.readHeadings(cells); found {
+			if len(cells) > maxColumns {
+				missing = fmt.Errorf("a line has %d columns, and the limit is %d: remove those that are not about BMCs", len(cells), maxColumns)
+			} else if found, err := t.readHeadings(cells); found {
 				return t, err
 			}
 		}
 	}
-	return nil, errors.New("no line names a column for the node and one for its BMC: begin with a line such as node,address,username,password")
+	return nil, missing
 }
 
 func (t *table) readHeadings(cells []string) (found bool, ambiguous error) {
 	t.columns, t.width, t.padded = map[column]int{}, len(cells), false
+	words := make([]string, len(cells))
+	for i, cell := range cells {
+		if len(cell) <= maxCell {
+			words[i] = punctuation.ReplaceAllString(strings.ToLower(cell), "")
+		}
+	}
 	for _, h := range headings {
 		for _, pattern := range h.patterns {
 			for i, cell := range cells {
-				if !pattern.MatchString(punctuation.ReplaceAllString(strings.ToLower(cell), "")) {
+				if !pattern.MatchString(words[i]) {
 					continue
 				}
 				if first, twice := t.columns[h.column]; twice {

@@ -7,6 +7,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -66,13 +67,16 @@ func (sh *shell) carryOut(ctx context.Context, ch *change, confirmed bool) error
 	return err
 }
 
+// maxAnswer is the length of a line of a terminal.
+const maxAnswer = 4096
+
 // ask returns an error unless a person types the answer on a terminal.
 func (sh *shell) ask(answer string) error {
 	if !sh.terminal {
 		return cluster.Problemf(cluster.CodeNotConfirmed, "nothing was changed, as there is no terminal to ask on: add --yes if you are sure")
 	}
 	_, _ = fmt.Fprintf(sh.Out, "Type %s to do this: ", show.Escape(answer))
-	line, _ := bufio.NewReader(sh.In).ReadString('\n') // without a whole line nothing was confirmed
+	line, _ := bufio.NewReader(io.LimitReader(sh.In, maxAnswer)).ReadString('\n') // without a whole line nothing was confirmed
 	if strings.TrimSpace(line) != answer {
 		return cluster.Problemf(cluster.CodeNotConfirmed, "nothing was changed")
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +19,9 @@ import (
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
+
+// maxReason is the length that a HostAttestation allows too.
+const maxReason = 1024
 
 func newOverride(sh *shell) *cobra.Command {
 	var reason string
@@ -36,6 +40,9 @@ is damaged. Where you know that the node is dead, kubectl guard attest is the sa
 		reason = strings.TrimSpace(reason)
 		if reason == "" {
 			return nil, cluster.Problemf(cluster.CodeUsage, "--reason is missing: say how you know that the old pod has stopped")
+		}
+		if n := utf8.RuneCountInString(reason); n > maxReason {
+			return nil, cluster.Problemf(cluster.CodeUsage, "--reason has %d characters, and the limit is %d: shorten it", n, maxReason)
 		}
 		pod, err := findPod(cmd.Context(), c, s, name)
 		if err != nil {

@@ -4,6 +4,7 @@
 package commands
 
 import (
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -33,6 +34,7 @@ func TestOverrideHeldPod(t *testing.T) {
 		p.Labels, p.Finalizers = map[string]string{v1alpha1.LabelHold: recorded.IncidentName}, []string{v1alpha1.FinalizerHold}
 	})
 	b.expect(cluster.CodeUsage, "override orders-db-0 --yes", "--reason is missing")
+	b.expect(cluster.CodeUsage, "override orders-db-0 --yes --reason "+strings.Repeat("x", 1025), "the limit is 1024")
 	b.expect(cluster.CodeNotFound, "override shop/orders-db-7 --reason off --yes", "cannot get pod shop/orders-db-7")
 	b.typed = "yes\n"
 	b.expect(cluster.CodeNotConfirmed, "override orders-db-0 --reason unplugged", "held on node node-3", "the node is", "two writers", "Type orders-db-0 to do this")
