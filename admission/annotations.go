@@ -82,7 +82,12 @@ func AppOf(annotation string, claimNames []string) string {
 // must, unless it is the expected pod in every entry that covers one of its claims. A pod without a name yet is never
 // the expected one. The policies compute the same.
 func MustWait(annotation, podName string, claimNames []string) bool {
-	for _, c := range ParseClaims(annotation) {
+	return MustWaitBy(ParseClaims(annotation), podName, claimNames...)
+}
+
+// MustWaitBy is [MustWait] for a list that is parsed.
+func MustWaitBy(list []Claim, podName string, claimNames ...string) bool {
+	for _, c := range list {
 		for _, name := range claimNames {
 			if digits, covers := c.covers(name); covers && !c.expects(podName, digits) {
 				return true

@@ -19,7 +19,7 @@ import (
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 16
+const Number = 17
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -101,6 +101,7 @@ func policies(id Identity, stamp string) []policy {
 		profiles(id, stamp),
 		configs(id, stamp),
 		kinds(id, stamp),
+		sizes(id),
 		unwatchedClaims(id, stamp),
 		usedClaims(id, stamp),
 		unlabelledPods(id, stamp),

@@ -26,6 +26,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -265,11 +266,21 @@ func managerOptions(o options, scheme *runtime.Scheme, leader *leaderLease, othe
 		// Standbys fill the same caches as the leader, so that they can take over at once. Observations only count as
 		// evidence on the leader.
 		Controller: ctrlconfig.Controller{EnableWarmup: &warm},
-		Cache: cache.Options{DefaultTransform: trim, NewInformer: others.NewInformer, ByObject: map[client.Object]cache.ByObject{
+		Cache: cache.Options{DefaultTransform: trim, NewInformer: informers(others), ByObject: map[client.Object]cache.ByObject{
 			&coordinationv1.Lease{}: {Namespaces: map[string]cache.Config{corev1.NamespaceNodeLease: {}, manifest.Namespace: {}}},
 			// Only certificate requests for the agents' signer.
 			&certificatesv1.CertificateSigningRequest{}: {Field: fields.OneTermEqualSelector("spec.signerName", wire.Signer)},
 		}},
+	}
+}
+
+// informers returns the constructor of the cache's informers. They never hold all pods, or all apps before they are trimmed.
+func informers(others *podcache.UncachedPods) func(toolscache.ListerWatcher, runtime.Object, time.Duration, toolscache.Indexers) toolscache.SharedIndexInformer {
+	return func(from toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+		if _, ofApps := example.(*v1alpha1.GuardedStatefulApp); ofApps {
+			from = inventory.PagedApps(toolscache.ToListerWatcherWithContext(from))
+		}
+		return others.NewInformer(from, example, resync, indexers)
 	}
 }
 

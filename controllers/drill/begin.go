@@ -70,9 +70,20 @@ func (s *state) whyWithdrawn() string {
 		return "the request was changed or withdrawn before the node was shut down"
 	case d.Step == "" && !d.Scheduled && (taken(s.profile) || s.stored.Drill == nil && taken(s.node)):
 		return "Holdfast has acted on this request before the profile was restored or created again. For another drill, change the text of the annotation"
+	case d.Step == "" && lastTest(s.profile, d.NodeName).IsZero() && isFull(s.profile):
+		return "the FencingProfile is too large to keep the result of one more node: split the profile"
 	default:
 		return ""
 	}
+}
+
+// isFull reports whether further results of drills would take the place of the shortest entries in status.readiness.
+func isFull(p *v1alpha1.FencingProfile) bool {
+	room := inventory.RoomForReadiness(p)
+	for _, h := range p.Status.Readiness {
+		room -= len(h.NodeName) + len(`{"nodeName":"","ready":"False","reason":"DeviceUnreadable"},`)
+	}
+	return room < 0
 }
 
 // beginScheduled begins the drill of the host whose devices were not tested for the longest time, if one is due. After
@@ -113,9 +124,10 @@ func (r *Reconciler) dueHosts(ctx context.Context, p *v1alpha1.FencingProfile) (
 	if last := p.Status.Drill; last != nil && last.Scheduled && last.Step == v1alpha1.DrillRefused {
 		refused = last.NodeName
 	}
-	selects := inventory.Selector(p)
+	selects, full := inventory.Selector(p), isFull(p)
 	due := slices.DeleteFunc(nodes.Items, func(n corev1.Node) bool {
-		return !selects(&n) || !inventory.NodeReady(&n) || n.Name == refused || n.Spec.Unschedulable || lastTest(p, n.Name).After(before)
+		last := lastTest(p, n.Name)
+		return !selects(&n) || !inventory.NodeReady(&n) || n.Name == refused || n.Spec.Unschedulable || last.After(before) || last.IsZero() && full
 	})
 	slices.SortFunc(due, func(a, b corev1.Node) int {
 		if order := lastTest(p, a.Name).Compare(lastTest(p, b.Name)); order != 0 {

@@ -94,3 +94,9 @@ func TestDrillWaitsForADeviceThatCannotBeRead(t *testing.T) {
 	s.powers["a"].SetFault(fake.FaultNone)
 	s.pass()
 }
+
+func TestDrillIsRefusedIfItsResultHasNoRoom(t *testing.T) {
+	s := newRack(t, [2]string{"pdu-a", "pdu-b"})
+	s.edit(func(p *v1alpha1.FencingProfile) { p.Annotations["note"] = strings.Repeat("x", 1500<<10) })
+	s.expect(s.run(time.Minute), v1alpha1.DrillRefused, "split the profile")
+}

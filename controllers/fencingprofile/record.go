@@ -13,7 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -24,9 +26,10 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	st := &s.profile.Status
 	wasBroken := isBroken(st)
 	st.ObservedGeneration = s.profile.Generation
-	st.Readiness, st.OtherMethods = s.readiness, s.otherMethods
 	st.Hosts, st.Unready = int32(len(s.readiness)), int32(s.unready()) //nolint:gosec // at most 5000 hosts
 	st.Ready = st.Hosts - st.Unready
+	var whole bool
+	st.Readiness, st.OtherMethods, whole = fit(s.readiness, s.otherMethods, inventory.RoomForReadiness(&s.profile))
 	now := metav1.Time{Time: r.Clock.Now()}
 	set := func(kind string, yes bool, reasons [2]string, message string) {
 		c := metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: reasons[1], Message: message, ObservedGeneration: s.profile.Generation, LastTransitionTime: now}
@@ -36,6 +39,12 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 		report.SetCondition(&st.Conditions, c)
 	}
 	message := s.summary()
+	if !whole {
+		message += ". The status is shortened, because the profile is too large for one object: split the profile"
+	}
+	for _, excess := range admission.Excesses(&s.profile) {
+		message += ". " + excess
+	}
 	well := st.Hosts > 0 && st.Unready == 0
 	set(v1alpha1.ConditionFencingReady, well, [2]string{v1alpha1.ReasonHostsReady, v1alpha1.ReasonHostsUnready}, message)
 	set(v1alpha1.ConditionConflicted, len(s.otherProfiles) > 0, [2]string{v1alpha1.ReasonOverlap, v1alpha1.ReasonNoneNeeded}, s.conflict())
@@ -44,6 +53,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	announced := r.shutdownsCondition(s)
 	announced.ObservedGeneration, announced.LastTransitionTime = s.profile.Generation, now
 	report.SetCondition(&st.Conditions, announced)
+	s.profile.ManagedFields = nil // the API server keeps its own, and they would double the request
 	if err := r.Client.Status().Update(ctx, &s.profile, client.FieldOwner("holdfast-readiness")); err != nil {
 		return err
 	}
@@ -57,10 +67,12 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 }
 
 // isBroken reports whether the status says that the profile selects no host, or that a host cannot be fenced. A device
-// that is still being read for the first time does not count.
+// that is still being read for the first time does not count, nor does an entry that was shortened.
 func isBroken(st *v1alpha1.FencingProfileStatus) bool {
 	return meta.IsStatusConditionFalse(st.Conditions, v1alpha1.ConditionFencingReady) && st.Hosts == 0 ||
-		slices.ContainsFunc(st.Readiness, func(h v1alpha1.HostReadiness) bool { return !isReady(h) && h.Message != power.NotAnsweredYet })
+		slices.ContainsFunc(st.Readiness, func(h v1alpha1.HostReadiness) bool {
+			return !isReady(h) && h.Message != power.NotAnsweredYet && h.Message != ""
+		})
 }
 
 func (r *Reconciler) warn(s *state, reason, message string) {
@@ -72,6 +84,9 @@ func (r *Reconciler) warn(s *state, reason, message string) {
 // summary says how many hosts are ready, and names the first problem.
 func (s *state) summary() string {
 	st := &s.profile.Status
+	if err := inventory.CheckSelector(&s.profile.Spec.NodeSelector); err != nil {
+		return fmt.Sprintf("spec.nodeSelector matches no Node, because it is invalid (%v): correct it", err)
+	}
 	if st.Hosts == 0 {
 		return "spec.nodeSelector matches no Node: correct it, or label the Nodes"
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
 
 // state is what one reconcile has read.
@@ -85,8 +86,8 @@ func (r *Reconciler) createConfig(ctx context.Context) error {
 
 // inUse reports whether any app was ever accepted or any incident opened. In that case a GuardConfig has existed.
 func (r *Reconciler) inUse(ctx context.Context) (bool, error) {
-	var apps v1alpha1.GuardedStatefulAppList
-	if err := r.Direct.List(ctx, &apps); err != nil {
+	apps, err := inventory.ListApps(ctx, r.Direct)
+	if err != nil {
 		return false, err
 	}
 	for i := range apps.Items {

@@ -58,12 +58,9 @@ func (r *Reconciler) act(ctx context.Context, s *state) error {
 		return errors.Join(r.guard(ctx, s), r.manageBudget(ctx, s))
 	}
 	r.setProbeTargets(ctx, s) // before any write, which may be slow or refused
-	if app := s.App.DeepCopy(); controllerutil.AddFinalizer(app, v1alpha1.FinalizerApp) {
-		if err := r.Client.Update(ctx, app); err != nil {
-			s.unguarded = fmt.Errorf("add the finalizer of the app: %w", err)
-			return s.unguarded
-		}
-		s.App = *app
+	if err := r.addFinalizer(ctx, s); err != nil {
+		s.unguarded = fmt.Errorf("add the finalizer of the app: %w", err)
+		return s.unguarded
 	}
 	err := errors.Join(r.guard(ctx, s), r.manageBudget(ctx, s), r.listRestorePoints(ctx, s), r.recycle(ctx, s))
 	if !s.claimsListed { // a move relies on that

@@ -202,6 +202,14 @@ func (s *state) withExpectedPods(entries, listed []admission.Claim) []admission.
 	if kind := s.Guarded.Workload.Kind; kind == inventory.KindStatefulSet || kind == inventory.KindDeployment {
 		return entries
 	}
+	usersOf := map[string][]*corev1.Pod{}
+	for _, p := range s.AllPods() {
+		for _, claim := range s.claimsTakenBy(p) {
+			if p.Namespace == s.App.Namespace && !slices.Contains(usersOf[claim], p) { // two volumes may name one claim
+				usersOf[claim] = append(usersOf[claim], p)
+			}
+		}
+	}
 	for i := range entries {
 		e := &entries[i]
 		if e.ExpectedPod != "" { // from a StatefulSet of the operator
@@ -210,10 +218,7 @@ func (s *state) withExpectedPods(entries, listed []admission.Claim) []admission.
 		if at := slices.IndexFunc(listed, func(l admission.Claim) bool { return l.Name == e.Name && l.ExpectedPod != "" }); at >= 0 {
 			e.ExpectedPod = listed[at].ExpectedPod
 		}
-		users := slices.DeleteFunc(s.AllPods(), func(p *corev1.Pod) bool {
-			return p.Namespace != s.App.Namespace || !slices.Contains(s.claimsTakenBy(p), e.Name)
-		})
-		if len(users) == 1 && !slices.Contains(s.OtherPods, users[0]) && keepsName(users[0]) {
+		if users := usersOf[e.Name]; len(users) == 1 && !slices.Contains(s.OtherPods, users[0]) && keepsName(users[0]) {
 			e.ExpectedPod = users[0].Name
 		}
 	}
@@ -264,11 +269,10 @@ func (s *state) sharedClaims() (out []admission.Claim) {
 // takenClaims returns entries without an expected pod, for claims that another of these pods uses, or that a pod is
 // admitted to use. While such an entry exists, the expected pod waits at the gate too. Package podgate waits for it.
 func (s *state) takenClaims(ns *corev1.Namespace, entries []admission.Claim, pods []*corev1.Pod) (out []admission.Claim) {
-	list := admission.FormatClaims(entries)
 	taken := map[string]bool{} // keys are "namespace/claim"
 	for _, p := range pods {
 		for _, claim := range s.claimsTakenBy(p) {
-			if p.Namespace != ns.Name || !covers(entries, claim) || admission.MustWait(list, p.Name, []string{claim}) {
+			if p.Namespace != ns.Name || !covers(entries, claim) || admission.MustWaitBy(entries, p.Name, claim) {
 				taken[p.Namespace+"/"+claim] = true
 			}
 		}

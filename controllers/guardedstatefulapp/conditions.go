@@ -263,7 +263,7 @@ func (r *Reconciler) fencingProblem(ctx context.Context, s *state, name string) 
 		if h.Ready == "True" {
 			return "", ""
 		}
-		return h.Reason, h.Message
+		return h.Reason, cmp.Or(h.Message, "its fence device is not ready, and FencingProfile "+profile.Name+" is too large to say more")
 	}
 	return v1alpha1.ReasonPending, "its fence device has not been read yet"
 }

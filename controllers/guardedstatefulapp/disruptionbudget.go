@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
@@ -29,6 +30,9 @@ func (r *Reconciler) manageBudget(ctx context.Context, s *state) error {
 		return nil // it may come back
 	case !asked || len(s.Budgets.Others) > 0:
 		return r.deleteBudget(ctx, s)
+	case w.Selector == nil:
+		return fmt.Errorf("spec.selector of %s %s has more than %d bytes, so Holdfast does not copy it: create the PodDisruptionBudget yourself, "+
+			"and set objectives.disruptionBudget to None", w.Kind, w.Name, admission.MaxPodSelector)
 	case is == nil:
 		return r.createBudget(ctx, s)
 	}

@@ -35,11 +35,13 @@ import (
 // state is what one reconcile has read and decided about one app.
 type state struct {
 	appstate.State
-	gone        bool // deleted, and no pod of it is held
-	refused     *refusal
-	unprotected string // what the policies cannot protect on this cluster
-	findings    []v1alpha1.Finding
-	forecasts   map[types.UID]forecasts.Pod
+	gone    bool // deleted, and no pod of it is held
+	refused *refusal
+	// invalidSelector is the first error of spec.podSelector.
+	invalidSelector error
+	unprotected     string // what the policies cannot protect on this cluster
+	findings        []v1alpha1.Finding
+	forecasts       map[types.UID]forecasts.Pod
 	// keptForecasts are those of an earlier leader that still count, by pod UID.
 	keptForecasts map[string]*v1alpha1.Forecast
 	// owners are the custom resources through which an operator's resource owns pods. otherOwners describes those in the
@@ -66,16 +68,22 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 		if apierrors.IsNotFound(err) {
 			r.Prober.SetTargets(req.String(), nil)
 			r.DryRuns.Forget(req.NamespacedName)
+			r.selections.Delete(req.String())
 		}
 		return nil, client.IgnoreNotFound(err)
 	}
+	inventory.TrimForCache(&s.App) // as the cache does
+	s.findings = s.sizeFindings()
 	err := r.gatherOwners(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	withOwners := s.App
-	withOwners.Status.Owners = s.owners
-	if s.Guarded, err = inventory.ResolveApp(ctx, r.Client, withOwners); err != nil {
+	current := s.App
+	current.Status.Owners = s.owners
+	if current.Status.Members, err = r.gatherSelection(ctx, s); err != nil {
+		return nil, err
+	}
+	if s.Guarded, err = inventory.ResolveApp(ctx, r.Client, current); err != nil {
 		return nil, err
 	}
 	if s.Claims, err = inventory.ReadClaimIndex(ctx, r.Client, s.Guarded.ClaimKeys()); err != nil {

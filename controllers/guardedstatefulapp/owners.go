@@ -4,6 +4,7 @@
 package guardedstatefulapp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -25,8 +26,9 @@ import (
 // ownerChains finds the custom resources between an operator's resource and its pods, such as the VirtualMachineInstance of
 // a VirtualMachine. They are not in the cache, so it remembers what it has read. The zero value is ready to use.
 type ownerChains struct {
-	mu   sync.Mutex
-	read map[types.UID]readOwners
+	mu       sync.Mutex
+	read     map[types.UID]readOwners
+	prunedAt evidence.Instant
 }
 
 type readOwners struct {
@@ -39,6 +41,8 @@ const (
 	ownersMaxAge = 5 * time.Minute
 	// maxOwnerDepth ends a search in references that form a circle.
 	maxOwnerDepth = 4
+	// maxOwnerReads is how many custom resources one reconcile reads. The next one goes on with the others.
+	maxOwnerReads = 200
 )
 
 // gatherOwners finds what becomes status.owners of an app that names an operator's resource.
@@ -52,13 +56,14 @@ func (r *Reconciler) gatherOwners(ctx context.Context, s *state) error {
 		return err
 	}
 	var owners []v1alpha1.Owner
+	search := ownerSearch{chains: &r.owners, live: r.Live, now: r.Clock.Instant(), namespace: s.App.Namespace, top: v1alpha1.Owner(*ref)}
 	for _, d := range direct {
 		if inventory.Names(v1alpha1.Owner(*ref), d) || strings.EqualFold(d.Kind, ref.Kind) {
 			s.otherOwners = append(s.otherOwners, d.Kind+" "+d.Name)
 			continue
 		}
 		owner := v1alpha1.Owner{APIVersion: d.APIVersion, Kind: d.Kind, Name: d.Name}
-		switch below, forbidden, err := r.isBelow(ctx, s.App.Namespace, d, v1alpha1.Owner(*ref), maxOwnerDepth); {
+		switch below, forbidden, err := search.isBelow(ctx, d, maxOwnerDepth); {
 		case below, (forbidden || err != nil) && slices.Contains(s.App.Status.Owners, owner): // in doubt, pods stay guarded
 			owners = append(owners, owner)
 		case forbidden:
@@ -71,40 +76,59 @@ func (r *Reconciler) gatherOwners(ctx context.Context, s *state) error {
 	return nil
 }
 
+// ownerSearch is the search of one reconcile for what top owns.
+type ownerSearch struct {
+	chains    *ownerChains
+	live      client.Reader
+	now       evidence.Instant
+	namespace string
+	top       v1alpha1.Owner
+	reads     int
+}
+
+var errTooManyOwners = errors.New("too many custom resources own pods in this namespace")
+
 // isBelow reports whether top owns a custom resource, directly or not. forbidden is true if a right was missing to tell.
-func (r *Reconciler) isBelow(ctx context.Context, namespace string, of metav1.OwnerReference, top v1alpha1.Owner, depth int) (below, forbidden bool, err error) {
-	read, err := r.owners.of(ctx, r.Live, namespace, of, r.Clock.Instant())
+func (s *ownerSearch) isBelow(ctx context.Context, of metav1.OwnerReference, depth int) (below, forbidden bool, err error) {
+	read, err := s.ownersOf(ctx, of)
 	if err != nil || read.forbidden || depth == 0 {
 		return false, read.forbidden, err
 	}
-	if slices.ContainsFunc(read.owners, func(o metav1.OwnerReference) bool { return inventory.Names(top, o) }) {
+	if slices.ContainsFunc(read.owners, func(o metav1.OwnerReference) bool { return inventory.Names(s.top, o) }) {
 		return true, false, nil
 	}
 	for _, o := range read.owners {
-		below, hidden, failed := r.isBelow(ctx, namespace, o, top, depth-1)
+		below, hidden, failed := s.isBelow(ctx, o, depth-1)
 		if below {
 			return true, false, nil
 		}
-		forbidden, err = forbidden || hidden, errors.Join(err, failed)
+		forbidden, err = forbidden || hidden, cmp.Or(err, failed)
 	}
 	return false, forbidden, err
 }
 
-// of returns the owners of the object of a reference.
-func (c *ownerChains) of(ctx context.Context, live client.Reader, namespace string, ref metav1.OwnerReference, now evidence.Instant) (readOwners, error) {
+// ownersOf returns the owners of the object of a reference.
+func (s *ownerSearch) ownersOf(ctx context.Context, ref metav1.OwnerReference) (readOwners, error) {
+	c, expired := s.chains, func(r readOwners) bool { return s.now.Sub(r.at) > ownersMaxAge }
 	c.mu.Lock()
-	maps.DeleteFunc(c.read, func(_ types.UID, r readOwners) bool { return now.Sub(r.at) > ownersMaxAge })
+	if s.now.Sub(c.prunedAt) > ownersMaxAge {
+		maps.DeleteFunc(c.read, func(_ types.UID, r readOwners) bool { return expired(r) })
+		c.prunedAt = s.now
+	}
 	read, known := c.read[ref.UID]
 	c.mu.Unlock()
-	if known {
+	if known && !expired(read) {
 		return read, nil
 	}
-	o := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: ref.APIVersion, Kind: ref.Kind}}
-	err := live.Get(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name}, o)
-	if err != nil && !apierrors.IsForbidden(err) {
-		return read, err
+	if s.reads++; s.reads > maxOwnerReads {
+		return readOwners{}, errTooManyOwners
 	}
-	read = readOwners{o.OwnerReferences, err != nil, now}
+	o := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: ref.APIVersion, Kind: ref.Kind}}
+	err := s.live.Get(ctx, types.NamespacedName{Namespace: s.namespace, Name: ref.Name}, o)
+	if err != nil && !apierrors.IsForbidden(err) {
+		return readOwners{}, err
+	}
+	read = readOwners{inventory.FewOwners(o.OwnerReferences), err != nil, s.now}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.read == nil {

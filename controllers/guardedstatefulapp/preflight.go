@@ -7,11 +7,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -24,9 +22,9 @@ import (
 // preflight refuses apps that cannot be guarded.
 func (r *Reconciler) preflight(ctx context.Context, s *state) (*refusal, error) {
 	g, w := &s.App, s.Guarded.Workload
-	if _, err := metav1.LabelSelectorAsSelector(g.Spec.PodSelector); err != nil {
+	if s.invalidSelector != nil {
 		const remedy = "delete this GuardedStatefulApp, and create one with a correct selector"
-		return &refusal{v1alpha1.ReasonPreflightFailed, fmt.Sprintf("spec.podSelector is invalid (%v): %s", err, remedy)}, nil
+		return &refusal{v1alpha1.ReasonPreflightFailed, fmt.Sprintf("spec.podSelector is invalid (%v): %s", s.invalidSelector, remedy)}, nil
 	}
 	if w == nil {
 		ref := g.Spec.WorkloadRef
@@ -90,29 +88,16 @@ func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
 	if err := r.Client.List(ctx, &list, client.InNamespace(g.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return "", err
 	}
-	for _, o := range list.Items {
+	var before []*v1alpha1.GuardedStatefulApp
+	for i := range list.Items {
+		o := &list.Items[i]
 		older := o.CreationTimestamp.Before(&g.CreationTimestamp) || (o.CreationTimestamp.Equal(&g.CreationTimestamp) && o.Name < g.Name)
 		observes, weObserve := o.Spec.Mode == v1alpha1.ModeObserve, g.Spec.Mode == v1alpha1.ModeObserve
-		if first := weObserve && !observes || weObserve == observes && older; o.UID == g.UID || !first {
-			continue
-		}
-		if !inventory.MayOverlap(&o, g) {
-			continue
-		}
-		if inventory.BuiltInKind(o.Spec.WorkloadRef) != inventory.KindPods && inventory.BuiltInKind(g.Spec.WorkloadRef) != inventory.KindPods {
-			return o.Name, nil
-		}
-		other, err := inventory.ResolveApp(ctx, r.Client, o)
-		if err != nil {
-			return "", err
-		}
-		for _, p := range other.Pods {
-			if slices.ContainsFunc(s.Guarded.Pods, func(ours corev1.Pod) bool { return ours.UID == p.UID }) {
-				return o.Name, nil
-			}
+		if first := weObserve && !observes || weObserve == observes && older; o.UID != g.UID && first {
+			before = append(before, o)
 		}
 	}
-	return "", nil
+	return s.Guarded.FirstRival(ctx, r.Client, before)
 }
 
 // templateProblem returns a message if the pod template would let a pod bypass the guard.

@@ -53,6 +53,7 @@ type Reconciler struct {
 	kubeletPorts kubeletPorts
 	cluster      forecasts.SharedCluster
 	owners       ownerChains
+	selections   selections
 	adviceReads  advice.SharedReads
 	// movesMu lets one app at a time begin a repair for a fault of a host.
 	movesMu sync.Mutex

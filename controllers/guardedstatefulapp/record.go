@@ -43,6 +43,7 @@ func (r *Reconciler) record(ctx context.Context, s *state, acted error) error {
 	r.setRoundProgress(s)
 	r.setVerdict(s)
 	r.setConditions(ctx, s, acted)
+	fitStatus(st)
 	if !s.statusChanged && reflect.DeepEqual(before, st) && st.LastObserved != nil {
 		return r.statuses.checkRead(&s.App, r.Clock)
 	}

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
 )
 
@@ -45,6 +46,7 @@ func (r *Reconciler) release(ctx context.Context, s *state) error {
 	if err := r.Client.Patch(ctx, &now, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); client.IgnoreNotFound(err) != nil {
 		return err
 	}
+	inventory.TrimForCache(&now)
 	s.App = now
 	return nil
 }
@@ -52,20 +54,24 @@ func (r *Reconciler) release(ctx context.Context, s *state) error {
 // hasOpenIncident reports whether a pod of the app is held or on the host of an open incident. It reads from the API
 // server, because the cache may not show a new hold yet.
 func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error) {
-	var pods corev1.PodList
-	if err := r.Live.List(ctx, &pods, client.HasLabels{v1alpha1.LabelApp}); err != nil {
-		return false, err
+	mine, namespaces := map[types.UID]bool{}, map[string]bool{s.App.Namespace: true}
+	for _, p := range s.AllPods() {
+		mine[p.UID], namespaces[p.Namespace] = true, true
+	}
+	var pods []corev1.Pod
+	for namespace := range namespaces {
+		var list corev1.PodList
+		if err := r.Live.List(ctx, &list, client.InNamespace(namespace), client.HasLabels{v1alpha1.LabelApp}); err != nil {
+			return false, err
+		}
+		pods = append(pods, list.Items...)
 	}
 	var incidents v1alpha1.HostIncidentList
 	if err := r.Live.List(ctx, &incidents); err != nil {
 		return false, err
 	}
 	on := map[string]bool{}
-	mine := map[types.UID]bool{}
-	for _, p := range s.AllPods() {
-		mine[p.UID] = true
-	}
-	for _, p := range pods.Items {
+	for _, p := range pods {
 		if !mine[p.UID] && (p.Namespace != s.App.Namespace || p.Labels[v1alpha1.LabelApp] != s.App.Name) {
 			continue
 		}

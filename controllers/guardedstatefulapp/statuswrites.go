@@ -29,7 +29,7 @@ type writtenStatus struct {
 
 // updateStatus writes the status of an app.
 func (r *Reconciler) updateStatus(ctx context.Context, app *v1alpha1.GuardedStatefulApp) error {
-	if err := r.Client.Status().Update(ctx, app); err != nil {
+	if err := r.sendStatus(ctx, app); err != nil {
 		eventqueue.TellRefusal(r.Events, app, fmt.Errorf("write the status of the app: %w", err))
 		return err
 	}

@@ -108,6 +108,7 @@ func AppsOn(ctx context.Context, c client.Reader, host string, test func(*v1alph
 // ResolveApp finds the workload, pods and claims of an app. If the workload does not exist, the app keeps the pods that
 // carry its label.
 func ResolveApp(ctx context.Context, c client.Reader, g v1alpha1.GuardedStatefulApp) (App, error) {
+	trimApp(&g) // if it was read past the cache
 	app := App{GuardedStatefulApp: g, Claims: map[string]bool{}}
 	var err error
 	if app.Workload, err = WorkloadOf(ctx, c, &g); err != nil {
@@ -178,9 +179,7 @@ func (a App) podQueries() []client.ListOption {
 	out := []client.ListOption{client.MatchingFields{IndexPodApp: a.Name}}
 	switch w := a.Workload; {
 	case w == nil:
-	case w.selector != nil:
-		out = append(out, client.MatchingLabelsSelector{Selector: w.selector})
-	case w.owners != nil:
+	case w.selects != nil, w.owners != nil:
 		out = append(out, client.MatchingLabelsSelector{Selector: labels.Everything()})
 	default:
 		out = append(out, client.MatchingFields{IndexPodOwner: string(w.uid)})
@@ -198,15 +197,18 @@ func (a App) isUsedBy(p *corev1.Pod) bool {
 
 // findPods adds to known the pods that match any of the searches and concern the app, each pod once, and sorts them by name.
 func (a App) findPods(ctx context.Context, c client.Reader, known []corev1.Pod, searches ...client.ListOption) ([]corev1.Pod, error) {
-	out := known
+	out, seen := known, map[string]bool{}
+	for i := range known {
+		seen[known[i].Name] = true
+	}
 	for _, search := range searches {
 		var found corev1.PodList
 		if err := c.List(ctx, &found, client.InNamespace(a.Namespace), client.UnsafeDisableDeepCopy, search); err != nil {
 			return nil, err
 		}
 		for i := range found.Items {
-			if p := &found.Items[i]; (a.owns(p) || a.isUsedBy(p)) && !slices.ContainsFunc(out, func(known corev1.Pod) bool { return known.Name == p.Name }) {
-				out = append(out, *p.DeepCopy())
+			if p := &found.Items[i]; !seen[p.Name] && (a.owns(p) || a.isUsedBy(p)) {
+				out, seen[p.Name] = append(out, *p.DeepCopy()), true
 			}
 		}
 	}
@@ -220,7 +222,7 @@ func (a App) owns(p *corev1.Pod) bool {
 	if w := a.Workload; w != nil && w.owns(p) {
 		return slices.ContainsFunc(ClaimsOf(p), func(claim string) bool { return w.Kind != KindPods || !Excludes(&a.GuardedStatefulApp, claim) })
 	}
-	left := metav1.GetControllerOf(p) == nil || a.Workload == nil
+	left := metav1.GetControllerOfNoCopy(p) == nil || a.Workload == nil
 	return left && p.Labels[v1alpha1.LabelApp] == a.Name && looksOwnedBy(a.Spec.WorkloadRef, p.Name)
 }
 
@@ -254,9 +256,10 @@ func (a App) addClaims(ctx context.Context, c client.Reader) error {
 // ClaimEntries returns the app's entries for the namespace's list of guarded claims: the claims that its workload
 // names, and every other claim that it guards. The admission policies use the list while no Holdfast process runs.
 func (a App) ClaimEntries() []admission.Claim {
-	out := a.workloadEntries()
+	named := a.workloadEntries()
+	out := named
 	for _, claim := range slices.Sorted(maps.Keys(a.Claims)) {
-		if !slices.ContainsFunc(out, func(e admission.Claim) bool { return e.Covers(claim) }) {
+		if !slices.ContainsFunc(named, func(e admission.Claim) bool { return e.Covers(claim) }) {
 			out = append(out, admission.Claim{App: a.Name, Name: claim})
 		}
 	}

@@ -99,6 +99,7 @@ func (s *guardSearch) addGuard(ctx context.Context, claim, namespace, name strin
 			return fmt.Errorf("get GuardedStatefulApp %s: %w", key, err)
 		}
 		if err == nil && Guards(&g) {
+			trimApp(&g) // if it was read past the cache
 			app = &App{GuardedStatefulApp: g, Claims: map[string]bool{}}
 		}
 		s.apps[key] = app

@@ -14,6 +14,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -22,12 +23,17 @@ import (
 // operated returns the workload of an app that names an operator's resource. The resource itself is never read: its pods
 // and workloads name it as their owner, so Holdfast needs no rights for the kinds of operators.
 func operated(ctx context.Context, c client.Reader, g *v1alpha1.GuardedStatefulApp) (*Workload, error) {
-	ref := g.Spec.WorkloadRef
-	w := &Workload{Kind: KindPods, Name: ref.Name, Replicas: 1, Controlled: true, owners: append([]v1alpha1.Owner{v1alpha1.Owner(*ref)}, g.Status.Owners...)}
-	owned, err := workloadsIn(ctx, c, g.Namespace)
+	all, err := workloadsIn(ctx, c, g.Namespace)
 	if err != nil {
 		return nil, err
 	}
+	return operatedAmong(ctx, c, g, all)
+}
+
+// operatedAmong looks for the parts of the workload only among these StatefulSets and Deployments.
+func operatedAmong(ctx context.Context, c client.Reader, g *v1alpha1.GuardedStatefulApp, owned []client.Object) (*Workload, error) {
+	ref := g.Spec.WorkloadRef
+	w := &Workload{Kind: KindPods, Name: ref.Name, Replicas: 1, Controlled: true, owners: append([]v1alpha1.Owner{v1alpha1.Owner(*ref)}, g.Status.Owners...)}
 	for _, o := range owned {
 		if !w.isOwnerOf(o) {
 			continue
@@ -81,7 +87,7 @@ func (w *Workload) isOwnerOf(o client.Object) bool {
 // Names reports whether an owner is the custom resource of a reference. Versions are not compared, and an owner without
 // APIVersion may be of any group.
 func Names(owner v1alpha1.Owner, ref metav1.OwnerReference) bool {
-	return isCustom(ref.APIVersion) && owner.Name == ref.Name && strings.EqualFold(owner.Kind, ref.Kind) && (owner.APIVersion == "" || groupOf(owner.APIVersion) == groupOf(ref.APIVersion))
+	return owner.Name == ref.Name && isCustom(ref.APIVersion) && strings.EqualFold(owner.Kind, ref.Kind) && (owner.APIVersion == "" || groupOf(owner.APIVersion) == groupOf(ref.APIVersion))
 }
 
 // CustomOwners returns the custom resources that directly own a pod or a workload with claims in a namespace, each once.
@@ -96,10 +102,11 @@ func CustomOwners(ctx context.Context, c client.Reader, namespace string) (out [
 			owned = append(owned, &pods.Items[i])
 		}
 	}
+	seen := map[types.UID]bool{}
 	for _, o := range owned {
-		for _, ref := range o.GetOwnerReferences() {
-			if isCustom(ref.APIVersion) && !slices.ContainsFunc(out, func(known metav1.OwnerReference) bool { return known.UID == ref.UID }) {
-				out = append(out, ref)
+		for _, ref := range FewOwners(o.GetOwnerReferences()) {
+			if isCustom(ref.APIVersion) && !seen[ref.UID] {
+				out, seen[ref.UID] = append(out, ref), true
 			}
 		}
 	}

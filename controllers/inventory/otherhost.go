@@ -15,8 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-helpers/resource"
 	scheduling "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
@@ -64,6 +62,10 @@ func (o OtherHosts) roomOf(ctx context.Context, host string) (room, error) {
 	var pods corev1.PodList
 	if err := errors.Join(o.Live.Get(ctx, client.ObjectKey{Name: host}, &n), o.Live.List(ctx, &pods, client.MatchingFields{IndexPodNode: host})); err != nil {
 		return room{}, err
+	}
+	for i := range pods.Items {
+		pods.Items[i].ManagedFields = nil
+		shrinkIfLarge(&pods.Items[i])
 	}
 	found := room{n.Status.Allocatable, pods.Items}
 	rooms.byHost.Store(host, found)
@@ -269,8 +271,7 @@ func keepsAway(pod, other *corev1.Pod) bool {
 		return false
 	}
 	for _, term := range pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-		selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
-		if term.TopologyKey == corev1.LabelHostname && err == nil && selector.Matches(labels.Set(other.Labels)) {
+		if term.TopologyKey == corev1.LabelHostname && Selects(term.LabelSelector, other.Labels) && CheckSelector(term.LabelSelector) == nil {
 			return true
 		}
 	}

@@ -10,10 +10,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
@@ -48,13 +47,26 @@ func ProfileOf(ctx context.Context, from client.Reader, node *corev1.Node) (*v1a
 
 // ProfileSelects reports whether the profile's selector matches the node. An empty or malformed selector matches none.
 func ProfileSelects(p *v1alpha1.FencingProfile, node *corev1.Node) bool {
-	return Selector(p)(node)
+	s := &p.Spec.NodeSelector
+	return len(s.MatchLabels)+len(s.MatchExpressions) > 0 && Selects(s, node.Labels) && CheckSelector(s) == nil
 }
 
-// Selector returns [ProfileSelects] for many nodes. It parses the selector once, which may name thousands of nodes.
+// Selector returns [ProfileSelects] for many nodes. It checks the selector once, which may name thousands of nodes.
 func Selector(p *v1alpha1.FencingProfile) func(*corev1.Node) bool {
-	s, err := metav1.LabelSelectorAsSelector(&p.Spec.NodeSelector)
-	return func(node *corev1.Node) bool { return err == nil && !s.Empty() && s.Matches(labels.Set(node.Labels)) }
+	s := p.Spec.NodeSelector
+	valid := len(s.MatchLabels)+len(s.MatchExpressions) > 0 && CheckSelector(&s) == nil
+	return func(node *corev1.Node) bool { return valid && Selects(&s, node.Labels) }
+}
+
+// maxProfile is the size in bytes that a profile may reach. It is etcd's default limit, less room for conditions and a drill's
+// journal. The API server itself drops the managedFields of an object that would be too large with them.
+const maxProfile = 1536<<10 - 96<<10
+
+// RoomForReadiness returns the bytes that a profile has left for status.readiness and status.otherMethods.
+func RoomForReadiness(p *v1alpha1.FencingProfile) int {
+	rest := *p
+	rest.ManagedFields, rest.Status = nil, v1alpha1.FencingProfileStatus{Verified: p.Status.Verified, Refuted: p.Status.Refuted}
+	return maxProfile - admission.JSONSize(&rest)
 }
 
 // DetachDrivers returns the CSI drivers that a method lists, without the spaces that pasting leaves around a name.

@@ -45,6 +45,12 @@ var toolsByManager = map[string]string{
 
 // SourceOf returns who writes an object. An operator comes first, because it may copy the marks of its own resource.
 func SourceOf(o metav1.Object) Source {
+	source := sourceOf(o)
+	source.Name = short(source.Name)
+	return source
+}
+
+func sourceOf(o metav1.Object) Source {
 	labels, annotations := o.GetLabels(), o.GetAnnotations()
 	if name := annotations[cachedOperator]; name != "" {
 		return Source{name, true}

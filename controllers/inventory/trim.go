@@ -17,14 +17,13 @@ import (
 
 // TrimForCache removes from an object, before it is cached, all that no controller reads. Most objects of a large
 // cluster are not guarded. A trimmed object may be patched, but not updated. Labels and annotations of patched objects
-// are kept complete, because a merge patch that removes the last known one would remove all.
+// are kept complete, because a merge patch that removes the last known one would remove all. Large objects lose more.
+// Trimming an object again does not change it.
 func TrimForCache(o client.Object) {
-	if len(o.GetManagedFields()) == 0 {
-		return // already trimmed, and others may be reading it
-	}
 	var source Source
-	switch o.(type) {
+	switch o := o.(type) {
 	case *v1alpha1.GuardedStatefulApp:
+		trimApp(o)
 		return // its field managers tell its source
 	case *policyv1.PodDisruptionBudget, *appsv1.Deployment, *appsv1.StatefulSet:
 		source = SourceOf(o)
@@ -52,6 +51,7 @@ func TrimForCache(o client.Object) {
 		o.Labels, o.Annotations, o.Status = nil, source.annotations(), appsv1.StatefulSetStatus{}
 		trimPodSpec(&o.Spec.Template.Spec)
 	}
+	shrinkIfLarge(o)
 }
 
 // trimUnguardedPod keeps, of a pod that uses a claim but is not marked as guarded, what shows whether it is guarded and
@@ -59,11 +59,15 @@ func TrimForCache(o client.Object) {
 func trimUnguardedPod(p *corev1.Pod) {
 	whole := p.Spec.Containers
 	trimPodSpec(&p.Spec)
+	kept := map[string]bool{}
+	for _, v := range p.Spec.Volumes {
+		kept[v.Name] = true
+	}
 	for i, c := range whole {
 		left := &p.Spec.Containers[i]
 		left.LivenessProbe, left.StartupProbe, left.VolumeDevices = c.LivenessProbe, c.StartupProbe, c.VolumeDevices
 		for _, m := range c.VolumeMounts {
-			if slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name }) {
+			if kept[m.Name] {
 				left.VolumeMounts = append(left.VolumeMounts, m)
 			}
 		}

@@ -14,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
@@ -52,12 +51,13 @@ type Workload struct {
 	Terminating bool
 	// Controlled is true if another object controls it, such as that of an operator, which would undo changes.
 	Controlled bool
-	// Selector selects its pods. It is nil for pods found by spec.podSelector.
+	// Selector selects its pods. It is nil for pods found by spec.podSelector, and if it is too large for the cache.
 	Selector *metav1.LabelSelector
 
 	uid         types.UID
 	replicaSets map[types.UID]bool // ReplicaSets of a Deployment
-	selector    labels.Selector
+	// selects tells the pods of spec.podSelector.
+	selects func(*corev1.Pod) bool
 	// owners are an operator's resource and the custom resources below it. parts are the workloads that they own.
 	owners []v1alpha1.Owner
 	parts  []*Workload
@@ -83,11 +83,10 @@ func MayOverlap(a, b *v1alpha1.GuardedStatefulApp) bool {
 func WorkloadOf(ctx context.Context, c client.Reader, g *v1alpha1.GuardedStatefulApp) (*Workload, error) {
 	ref := g.Spec.WorkloadRef
 	if ref == nil {
-		selector, err := metav1.LabelSelectorAsSelector(g.Spec.PodSelector)
-		if err != nil {
-			selector = labels.Nothing() // the app is refused for it; an error would reach everybody who reads several apps
+		if CheckSelector(g.Spec.PodSelector) != nil { // the app is refused for it; an error would reach everybody who reads several apps
+			return &Workload{Kind: KindPods, Name: g.Name, Replicas: 1, selects: func(*corev1.Pod) bool { return false }}, nil
 		}
-		return &Workload{Kind: KindPods, Name: g.Name, Replicas: 1, selector: selector}, nil
+		return selected(g), nil
 	}
 	name := types.NamespacedName{Namespace: g.Namespace, Name: ref.Name}
 	var w *Workload
@@ -107,6 +106,20 @@ func WorkloadOf(ctx context.Context, c client.Reader, g *v1alpha1.GuardedStatefu
 		return nil, fmt.Errorf("get %s %s: %w", ref.Kind, name, err)
 	}
 	return w, nil
+}
+
+// selected returns the workload of an app with spec.podSelector, and does not check the selector.
+func selected(g *v1alpha1.GuardedStatefulApp) *Workload {
+	selector := g.Spec.PodSelector
+	w := &Workload{Kind: KindPods, Name: g.Name, Replicas: 1, selects: func(p *corev1.Pod) bool { return Selects(selector, p.Labels) }}
+	if LacksSelector(g) {
+		members := map[string]bool{}
+		for _, m := range g.Status.Members {
+			members[m.PodUID] = true
+		}
+		w.selects = func(p *corev1.Pod) bool { return members[string(p.UID)] }
+	}
+	return w
 }
 
 func statefulSet(ctx context.Context, c client.Reader, name types.NamespacedName) (*Workload, error) {
@@ -138,8 +151,7 @@ func deployment(ctx context.Context, c client.Reader, name types.NamespacedName)
 		n, _ := intstr.GetScaledValueFromIntOrPercent(unavailable, w.Replicas, false) // the API server has validated it
 		w.KeepsOldPods = n == 0 && (update == nil || update.MaxSurge == nil || update.MaxSurge.String() != "0" && update.MaxSurge.String() != "0%")
 	}
-	sets := &metav1.PartialObjectMetadataList{}
-	sets.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("ReplicaSetList"))
+	sets := replicaSetList()
 	if err := c.List(ctx, sets, client.InNamespace(name.Namespace), client.MatchingFields{IndexReplicaSetOwner: string(d.UID)}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
@@ -147,6 +159,12 @@ func deployment(ctx context.Context, c client.Reader, name types.NamespacedName)
 		w.replicaSets[sets.Items[i].UID] = true
 	}
 	return w, nil
+}
+
+func replicaSetList() *metav1.PartialObjectMetadataList {
+	sets := &metav1.PartialObjectMetadataList{}
+	sets.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("ReplicaSetList"))
+	return sets
 }
 
 func replicas(n *int32) int {
@@ -167,13 +185,13 @@ func (w *Workload) RunsByOperator(p *corev1.Pod) bool {
 
 // owns reports whether the pod is one of the workload's own.
 func (w *Workload) owns(p *corev1.Pod) bool {
-	if w.selector != nil {
-		return w.selector.Matches(labels.Set(p.Labels))
+	if w.selects != nil {
+		return w.selects(p)
 	}
 	if w.owners != nil {
 		return w.isOwnerOf(p) || slices.ContainsFunc(w.parts, func(part *Workload) bool { return part.owns(p) })
 	}
-	owner := metav1.GetControllerOf(p)
+	owner := metav1.GetControllerOfNoCopy(p)
 	return owner != nil && (owner.UID == w.uid || w.replicaSets[owner.UID])
 }
 

@@ -57,8 +57,8 @@ func (s Sweeper) liveApps(ctx context.Context, claims []string) ([]string, error
 		return nil, err
 	}
 	for _, namespace := range namespacesOf(claims) {
-		var all v1alpha1.GuardedStatefulAppList
-		if err := s.Live.List(ctx, &all, client.InNamespace(namespace)); err != nil {
+		all, err := inventory.ListApps(ctx, s.Live, client.InNamespace(namespace))
+		if err != nil {
 			return nil, fmt.Errorf("list the apps of namespace %s: %w", namespace, err)
 		}
 		for i := range all.Items {

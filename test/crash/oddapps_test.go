@@ -4,6 +4,9 @@
 package crash
 
 import (
+	"maps"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,5 +63,43 @@ func TestUnreadablePortIsRefused(t *testing.T) {
 			!strings.Contains(err.Error(), "a port is a number") {
 			t.Errorf("%s: %v", kind, err)
 		}
+	}
+}
+
+// TestLargeAppThatWasStoredEarlier: its selector is too large for the cache, and its finalizers and annotations are too.
+func TestLargeAppThatWasStoredEarlier(t *testing.T) {
+	t.Parallel()
+	w := newTestCluster(t)
+	large := w.addApp("large")
+	key, g := client.ObjectKey{Namespace: large.namespace, Name: large.name}, &v1alpha1.GuardedStatefulApp{}
+	w.must(w.admin.Get(t.Context(), key, g))
+	w.patch(g, `{"metadata":{"finalizers":null}}`)
+	w.must(w.admin.Delete(t.Context(), g))
+	const foreign = "example.com/backup"
+	g.ObjectMeta = metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Finalizers: []string{foreign}, Annotations: map[string]string{"note": strings.Repeat("x", 200<<10)}}
+	none := metav1.LabelSelectorRequirement{Key: "app", Operator: metav1.LabelSelectorOpNotIn, Values: slices.Repeat([]string{strings.Repeat("x", 63)}, 1000)}
+	g.Spec.WorkloadRef, g.Spec.PodSelector = nil, &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{none}}
+	w.create(g)
+	before := g.DeepCopy()
+
+	l := w.startManager()
+	l.observeHealthy()
+	l.reconcileApps()
+	w.must(w.admin.Get(t.Context(), key, g))
+	c := meta.FindStatusCondition(g.Status.Conditions, v1alpha1.ConditionPostureClean)
+	if c == nil || !strings.Contains(c.Message, "spec.podSelector has ") || len(g.Status.Members) != 1 {
+		t.Fatalf("the status is %+v", g.Status)
+	}
+	w.cutPower()
+	l.waitFor("its pod is held", func() bool { p := w.originalPodOf(large); return p != nil && p.Labels[v1alpha1.LabelHold] != "" })
+	l.waitFor("both pods are released", func() bool { return w.isReleased() && w.originalPodOf(large) == nil })
+	w.must(w.admin.Delete(t.Context(), g))
+	l.waitFor("only the other finalizer is left", func() bool {
+		l.reconcileApps()
+		w.must(w.admin.Get(t.Context(), key, g))
+		return slices.Equal(g.Finalizers, []string{foreign})
+	})
+	if !reflect.DeepEqual(g.Spec, before.Spec) || !maps.Equal(g.Annotations, before.Annotations) {
+		t.Error("a write has changed the spec or the annotations")
 	}
 }

@@ -45,6 +45,9 @@ func planPins(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, name strin
 		certificate.Pin()
 		ch.says = append(ch.says, strings.TrimSpace(fmt.Sprintf("%s  %s  %s", certificate.Fingerprint, certificate.Device, certificate.Node)))
 	}
+	if slices.ContainsFunc(profile.Status.Readiness, func(h v1alpha1.HostReadiness) bool { return h.Ready != "True" && h.Message == "" }) {
+		ch.done += ". The profile is too large to show all certificates at once, so run this again"
+	}
 	ch.says = append(ch.says, "Holdfast will send the devices' passwords to whoever shows these certificates.")
 	return ch, nil
 }

@@ -10,11 +10,10 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
 
 // Ref names an object in the namespace of a workload, as spec.workloadRef does.
@@ -92,8 +91,7 @@ func (w *Workload) Apps(all []v1alpha1.GuardedStatefulApp) (out []*v1alpha1.Guar
 func (p part) belongsTo(app *v1alpha1.GuardedStatefulApp) bool {
 	ref := app.Spec.WorkloadRef
 	if ref == nil {
-		selector, err := metav1.LabelSelectorAsSelector(app.Spec.PodSelector)
-		return err == nil && selector.Matches(labels.Set(p.labels))
+		return inventory.Selects(app.Spec.PodSelector, p.labels) && inventory.CheckSelector(app.Spec.PodSelector) == nil
 	}
 	group := Ref{APIVersion: ref.APIVersion}.groupKind().Group
 	named := func(r Ref) bool {

@@ -6,10 +6,13 @@ package setup
 import (
 	"cmp"
 	"slices"
+	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -19,31 +22,112 @@ import (
 const (
 	// bmcProfile is the name of the profile for a list of BMCs, and of the Secret for all of them.
 	bmcProfile = "bmcs"
+	// bmcPart begins the names of further profiles, which end in 2, 3 and so on.
+	bmcPart = bmcProfile + "-part-"
+	// bmcsPerProfile leaves a profile room for a fingerprint, a message and the result of a drill for each node.
+	bmcsPerProfile = 1000
 	// bmcTimeoutSeconds allows for BMCs that need seconds for a session.
 	bmcTimeoutSeconds = 15
 )
 
-// planBMCs writes the profile for the nodes of the list that no other profile selects.
+// bmcGroup is one profile for the list.
+type bmcGroup struct {
+	name string
+	// stored is empty if the cluster has no such profile.
+	stored v1alpha1.FencingProfile
+	bmcs   []bmclist.BMC
+}
+
+// planBMCs writes the profiles for the nodes of the list that no other profile selects.
 func (p *planner) planBMCs() {
-	stored := p.takeProfile(bmcProfile)
-	bmcs, selector := p.unclaimedBMCs()
+	groups := p.takeBMCProfiles()
+	bmcs := p.unclaimedBMCs()
 	p.found("The list has the BMCs of %d nodes.", len(p.BMCs.BMCs))
 	if claimed := len(p.BMCs.BMCs) - len(bmcs); claimed+p.BMCs.Strangers > 0 {
 		p.found("Of its rows, %d are left out because another FencingProfile selects their Nodes, and %d because they name no Node.", claimed, p.BMCs.Strangers)
 	}
-	if stored.Name != "" {
-		p.addProfile(stored)
+	if groups = divide(groups, bmcs); len(groups) > 1 {
+		p.found("They are divided among %d FencingProfiles, so that each has room for its status.", len(groups))
 	}
-	if len(bmcs) == 0 {
-		return
+	for _, g := range groups {
+		if len(g.bmcs) == 0 && g.stored.Name != "" {
+			p.addProfile(g.stored)
+		}
 	}
-	spec := stored.Spec.DeepCopy() // with what was added to it
-	if spec.NodeSelector = selector; len(spec.Levels) == 0 {
+	if len(bmcs) > 0 {
+		p.askForSecrets(bmcs[0])
+	}
+	for _, g := range groups {
+		if len(g.bmcs) > 0 {
+			p.planBMCGroup(g, &groups[0].stored)
+		}
+	}
+}
+
+// takeBMCProfiles returns a group for the first profile, and for each further one that the cluster has.
+func (p *planner) takeBMCProfiles() []bmcGroup {
+	groups := []bmcGroup{{name: bmcProfile}}
+	for n := 2; n <= maxBMCParts; n++ {
+		if name := bmcPart + strconv.Itoa(n); slices.ContainsFunc(p.profiles, func(o knownProfile) bool { return o.Name == name }) {
+			groups = append(groups, bmcGroup{name: name})
+		}
+	}
+	for i := range groups {
+		groups[i].stored = p.takeProfile(groups[i].name)
+	}
+	return groups
+}
+
+// maxBMCParts is the number of profiles that the longest list needs.
+const maxBMCParts = bmclist.MaxBMCs / bmcsPerProfile
+
+// divide leaves each node in the profile that lists it, however large that is, because its status has the results of the node's
+// drills. Other nodes go to the first profile with room.
+func divide(groups []bmcGroup, bmcs []bmclist.BMC) []bmcGroup {
+	listedIn := map[string]int{}
+	for i := range groups {
+		for _, driver := range bmclist.Drivers {
+			for _, h := range ptr.Deref(deviceNamed(&groups[i].stored, driver), v1alpha1.DeviceMethod{}).Hosts {
+				listedIn[h.NodeName] = i
+			}
+		}
+	}
+	var others []bmclist.BMC
+	for _, b := range bmcs {
+		if i, listed := listedIn[b.Node]; listed {
+			groups[i].bmcs = append(groups[i].bmcs, b)
+		} else {
+			others = append(others, b)
+		}
+	}
+	for _, b := range others {
+		i := slices.IndexFunc(groups, func(g bmcGroup) bool { return len(g.bmcs) < bmcsPerProfile })
+		for n := 2; i < 0; n++ {
+			if name := bmcPart + strconv.Itoa(n); !slices.ContainsFunc(groups, func(g bmcGroup) bool { return g.name == name }) {
+				i, groups = len(groups), append(groups, bmcGroup{name: name})
+			}
+		}
+		groups[i].bmcs = append(groups[i].bmcs, b)
+	}
+	for _, g := range groups {
+		slices.SortFunc(g.bmcs, func(a, b bmclist.BMC) int { return strings.Compare(a.Node, b.Node) })
+	}
+	return groups
+}
+
+// planBMCGroup writes one profile. A new one has the settings of the first, such as the rights of apps.
+func (p *planner) planBMCGroup(g bmcGroup, first *v1alpha1.FencingProfile) {
+	model := &g.stored
+	if g.stored.Name == "" {
+		model = first
+	}
+	spec := model.Spec.DeepCopy() // with what was added to it
+	if spec.NodeSelector = p.selectorOf(g.bmcs); len(spec.Levels) == 0 {
 		spec.Levels = make([]v1alpha1.FencingLevel, 1)
 	}
 	methods := &spec.Levels[0].Methods
 	for _, driver := range bmclist.Drivers {
-		device := p.deviceFor(driver, bmcs, &stored)
+		device := p.deviceFor(driver, g.bmcs, model)
 		switch i := slices.IndexFunc(*methods, func(m v1alpha1.FencingMethod) bool { return m.Name == driver }); {
 		case i >= 0 && len(device.Hosts) == 0:
 			*methods = slices.Delete(*methods, i, i+1)
@@ -53,36 +137,48 @@ func (p *planner) planBMCs() {
 			*methods = append(*methods, v1alpha1.FencingMethod{Name: driver, TimeoutSeconds: bmcTimeoutSeconds, Device: &device})
 		}
 	}
-	missing := p.wantProfile("Holdfast powers a lost node off through its BMC. Before each command, it checks that the BMC belongs to that node.", bmcProfile, *spec)
-	p.askForSecrets(bmcs[0])
-	if len(Untrusted(&stored)) > 0 || missing && slices.ContainsFunc(*methods, func(m v1alpha1.FencingMethod) bool { return m.Name == "redfish" }) {
+	if g.stored.Name != "" {
+		p.addProfile(g.stored)
+	}
+	missing := p.wantProfile("Holdfast powers a lost node off through its BMC. Before each command, it checks that the BMC belongs to that node.", g.name, *spec)
+	if len(Untrusted(&g.stored)) > 0 || missing && slices.ContainsFunc(*methods, func(m v1alpha1.FencingMethod) bool { return m.Name == "redfish" }) {
 		p.step("When the manager has tried the BMCs, compare the fingerprints of their certificates with those in their consoles, and pin them. This plan then includes them.",
-			"kubectl guard pin-certificates "+bmcProfile)
+			"kubectl guard pin-certificates "+g.name)
 	}
 	if missing {
-		p.awaitProfile(bmcProfile)
+		p.awaitProfile(g.name)
 	}
 }
 
-// unclaimedBMCs returns the BMCs of the nodes without a profile, and a selector for these nodes. If they are all nodes, it also
-// selects those that join later, so that the profile's status reports their missing BMCs.
-func (p *planner) unclaimedBMCs() (bmcs []bmclist.BMC, selector metav1.LabelSelector) {
-	nodes, linux := map[string]*corev1.Node{}, 0
+// linuxNodes returns them by name.
+func (p *planner) linuxNodes() map[string]*corev1.Node {
+	nodes := map[string]*corev1.Node{}
 	for i := range p.nodes {
-		if nodes[p.nodes[i].Name] = &p.nodes[i]; isLinux(&p.nodes[i]) {
-			linux++
+		if isLinux(&p.nodes[i]) {
+			nodes[p.nodes[i].Name] = &p.nodes[i]
 		}
+	}
+	return nodes
+}
+
+// unclaimedBMCs returns the BMCs of the nodes without a profile.
+func (p *planner) unclaimedBMCs() []bmclist.BMC {
+	nodes := p.linuxNodes()
+	return slices.DeleteFunc(slices.Clone(p.BMCs.BMCs), func(b bmclist.BMC) bool { return nodes[b.Node] == nil || p.profileOf(nodes[b.Node]) != nil })
+}
+
+// selectorOf returns a selector for the nodes of these BMCs. If they are all nodes, it also selects those that join later, so
+// that the profile's status reports their missing BMCs.
+func (p *planner) selectorOf(bmcs []bmclist.BMC) metav1.LabelSelector {
+	nodes := p.linuxNodes()
+	if len(bmcs) == len(nodes) {
+		return allLinux()
 	}
 	named := metav1.LabelSelectorRequirement{Key: corev1.LabelHostname, Operator: metav1.LabelSelectorOpIn}
-	for _, b := range p.BMCs.BMCs {
-		if n := nodes[b.Node]; isLinux(n) && p.profileOf(n) == nil {
-			bmcs, named.Values = append(bmcs, b), append(named.Values, n.Labels[corev1.LabelHostname])
-		}
+	for _, b := range bmcs {
+		named.Values = append(named.Values, nodes[b.Node].Labels[corev1.LabelHostname])
 	}
-	if len(bmcs) == linux {
-		return bmcs, allLinux()
-	}
-	return bmcs, metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{named}}
+	return metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{named}}
 }
 
 // deviceFor returns the BMCs of one driver. One that has kept its address keeps what was added to it, such as its fingerprint.

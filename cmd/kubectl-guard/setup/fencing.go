@@ -130,7 +130,10 @@ func (p *planner) wantProfile(why, name string, spec v1alpha1.FencingProfileSpec
 	profile := v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}
 	selects := inventory.Selector(&profile)
 	for i := range p.nodes {
-		if other := p.profileOf(&p.nodes[i]); other != nil && other.Name != name && selects(&p.nodes[i]) {
+		if !selects(&p.nodes[i]) {
+			continue
+		}
+		if other := p.profileOf(&p.nodes[i]); other != nil && other.Name != name {
 			p.found("The FencingProfile %s selects %s, so the profile %s is not written.", other.Name, p.nodes[i].Name, name)
 			return false
 		}

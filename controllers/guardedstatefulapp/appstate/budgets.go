@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
 
 // Budgets are the PodDisruptionBudgets that concern an app. They are shared with the cache.
@@ -43,12 +44,16 @@ func (s *State) ReadBudgets(ctx context.Context, from client.Reader) (out Budget
 }
 
 // CountCovered counts the pods that a budget covers.
-func CountCovered(b *policyv1.PodDisruptionBudget, pods ...labels.Set) int {
-	selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-	if err != nil {
+func CountCovered(b *policyv1.PodDisruptionBudget, pods ...labels.Set) (n int) {
+	for _, pod := range pods {
+		if inventory.Selects(b.Spec.Selector, pod) {
+			n++
+		}
+	}
+	if n > 0 && inventory.CheckSelector(b.Spec.Selector) != nil {
 		return 0
 	}
-	return CountSelected(selector, pods)
+	return n
 }
 
 // AsksForBudget reports whether Holdfast is to keep a budget for the app.
