@@ -4,13 +4,17 @@
 package probe_test
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
 	"net"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/agent/probe"
 	"github.com/holdfast-dev/holdfast/agent/wire"
 )
 
@@ -45,5 +49,37 @@ func TestOtherProtocolIsNamed(t *testing.T) {
 				t.Errorf("%+v (%v), want %q", answer, err, test.want)
 			}
 		})
+	}
+}
+
+// hungUp is a connection on which the server has said something and has hung up before the client's first write. It
+// hands those words over only after that write has failed, which is one of the orders that a real connection has.
+type hungUp struct {
+	net.Conn
+	words  io.Reader
+	failed chan struct{}
+	once   sync.Once
+}
+
+func (c *hungUp) Write([]byte) (int, error) {
+	c.once.Do(func() { close(c.failed) })
+	return 0, syscall.ECONNRESET
+}
+
+func (c *hungUp) Read(into []byte) (int, error) {
+	<-c.failed
+	return c.words.Read(into)
+}
+
+func TestOtherProtocolIsNamedAfterAFailedWrite(t *testing.T) {
+	for _, database := range []wire.Database{wire.Etcd, wire.Redis, wire.Kafka} {
+		dial := func(context.Context, string, string) (net.Conn, error) {
+			conn, _ := net.Pipe()
+			return &hungUp{Conn: conn, words: strings.NewReader("\x59\x00\x00\x00\x0a8.4.2\x00"), failed: make(chan struct{})}, nil
+		}
+		_, err := probe.Ask(t.Context(), dial, wire.Question{Address: "127.0.0.1", Port: 3306, Database: database})
+		if err == nil || err.Error() != "this is a MySQL greeting: set mysql" {
+			t.Errorf("a probe of %s says %v", database, err)
+		}
 	}
 }

@@ -65,11 +65,11 @@ func connect(ctx context.Context, dial Dial, q wire.Question) (*recorder, wire.A
 
 // converse runs a check on a connection, and closes it.
 func converse(ctx context.Context, received *recorder, q wire.Question, ask check) (answer wire.Answer, err error) {
-	defer received.Close()
 	answer = wire.Answer{Name: q.Name, Outcome: wire.Answered}
 	if answer.ServerAnswer, err = ask(ctx, received); err != nil {
 		answer.Outcome = wire.Failed
 	}
+	_ = received.Close() // the check may have closed it
 	if other := otherProtocol(received.heard(), q); other != nil && err != nil && answer.State == "" {
 		answer.ServerAnswer, err = answered(wire.ServerAnswers, wire.CodeUnexpected), other
 	}

@@ -204,7 +204,11 @@ func TestRealDatabases(t *testing.T) {
 				if other == c.database {
 					continue
 				}
-				answer, err := ask(t, other, s.port, 2*time.Second)
+				limit := 2 * time.Second
+				if c.database == wire.MySQL { // it speaks first, so no probe waits for its limit
+					limit = 20 * time.Second
+				}
+				answer, err := ask(t, other, s.port, limit)
 				if answer.Outcome == wire.Answered {
 					t.Errorf("it was taken for %s (%v)", other, err)
 				}

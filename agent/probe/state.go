@@ -35,6 +35,9 @@ type recorder struct {
 	net.Conn
 	limited  io.Reader
 	received atomic.Int64
+	// reading is held during a Read, and broken is set once a write has found the connection closed.
+	reading sync.Mutex
+	broken  atomic.Bool
 
 	mu    sync.Mutex
 	first []byte
@@ -42,14 +45,34 @@ type recorder struct {
 	expired atomic.Bool
 }
 
+// enough is how many of the server's first bytes are kept.
+const enough = 32
+
 func (r *recorder) Read(into []byte) (int, error) {
-	const enough = 32
+	r.reading.Lock()
+	defer r.reading.Unlock()
 	n, err := r.limited.Read(into)
 	r.received.Add(int64(n))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.first = append(r.first, into[:min(n, enough-len(r.first))]...)
 	return n, err
+}
+
+func (r *recorder) Write(data []byte) (int, error) {
+	n, err := r.Conn.Write(data)
+	if isClosed(err) {
+		r.broken.Store(true)
+	}
+	return n, err
+}
+
+// Close first reads what a server has said before it hung up. A client whose write fails may never get to that.
+func (r *recorder) Close() error {
+	if r.broken.Load() && len(r.heard()) == 0 {
+		_, _ = r.Read(make([]byte, enough)) // it returns at once, and the write's error is the one that counts
+	}
+	return r.Conn.Close()
 }
 
 func (r *recorder) heard() []byte {
