@@ -55,15 +55,26 @@ func FormatClaims(claims []Claim) string {
 
 // ParseClaims parses the annotation guard.holdfast.dev/claims. It skips entries without "=".
 func ParseClaims(annotation string) []Claim {
-	var claims []Claim
-	for _, e := range entries(annotation) {
-		if app, claim, ok := strings.Cut(e, "="); ok {
+	return parseClaims(annotation, func(string) bool { return true })
+}
+
+// ParseClaimsOf is [ParseClaims] for the entries of one app. Those of other apps cost no memory.
+func ParseClaimsOf(app, annotation string) []Claim {
+	return parseClaims(annotation, func(of string) bool { return of == app })
+}
+
+func parseClaims(annotation string, wanted func(app string) bool) (claims []Claim) {
+	for e := range strings.SplitSeq(annotation, ",") {
+		if app, claim, ok := strings.Cut(strings.TrimSpace(e), "="); ok && wanted(strings.TrimSpace(app)) {
 			name, pod, _ := strings.Cut(claim, "@")
 			claims = append(claims, Claim{App: strings.TrimSpace(app), Name: name, ExpectedPod: pod})
 		}
 	}
 	return claims
 }
+
+// Stem returns the part of a name that an entry has in common with every claim that it covers. It is never empty.
+func Stem(name string) string { return strings.TrimRight(name, "*0123456789") + "*" }
 
 // AppOf returns the app that guards a pod with the given claims, or "". The policies compute the same. The manager
 // labels pods by it if the API server has no MutatingAdmissionPolicy.

@@ -780,7 +780,7 @@ type GuardedStatefulAppStatus struct {
 	Proof string `json:"proof,omitempty"`
 	// Incident is the name of the open HostIncident that concerns the app.
 	Incident string `json:"incident,omitempty"`
-	// Evidence lists the observations on which the verdict is based.
+	// Evidence lists the observations on which the verdict is based, except the probes of other apps. The HostIncident has all.
 	// +listType=atomic
 	Evidence []EvidenceRecord `json:"evidence,omitempty"`
 	// Members lists the app's pods.

@@ -1051,7 +1051,8 @@ spec:
                 type: object
               evidence:
                 description: Evidence lists the observations on which the verdict
-                  is based.
+                  is based, except the probes of other apps. The HostIncident has
+                  all.
                 items:
                   description: EvidenceRecord is one observation on which a verdict
                     is based.

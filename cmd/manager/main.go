@@ -351,8 +351,12 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	resetter.AddressUser = states.AddressUser
 	observing := observer.New(states, observer.IncidentsOf(mgr.GetClient()))
 	collector := metrics.New(mgr.GetCache(), clock.RealClock{}, prober.UnreachableHosts)
+	dryRuns, err := dryrun.New(mgr, steady, o.namespace)
+	if err != nil {
+		return err
+	}
 	hosts := &hostincident.Reconciler{Hosts: states, Client: mgr.GetClient(), Events: queue, Devices: devices, Agents: agents, Resetter: resetter,
-		LockRecords: deletionGuard.Lock, OnRequest: observing.Wake, OnFailedWrite: collector.CountFailedWrite}
+		DryRuns: dryRuns.Writer(), LockRecords: deletionGuard.Lock, OnRequest: observing.Wake, OnFailedWrite: collector.CountFailedWrite}
 	cleaner := &retention.Cleaner{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Namespace: o.namespace, Elected: mgr.Elected(),
 		Memories: []retention.Memory{states, observing.Memory()}}
 	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), observing.SetupWithManager(mgr), mgr.Add(resetter), mgr.Add(devices), mgr.Add(queue), mgr.Add(cleaner)); err != nil {
@@ -367,11 +371,8 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	}
 	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder, Clock: steady}
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Prober: prober, Self: self,
-		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds, GateRefusal: gate.Refusal}
-	if apps.DryRuns, err = dryrun.New(mgr, steady, o.namespace); err != nil {
-		return err
-	}
-	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler), mgr.Add(apps.DryRuns)); err != nil {
+		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds, GateRefusal: gate.Refusal, DryRuns: dryRuns}
+	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler), mgr.Add(dryRuns)); err != nil {
 		return err
 	}
 	if err := (sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder}).SetupWithManager(mgr); err != nil {

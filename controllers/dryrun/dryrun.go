@@ -62,6 +62,9 @@ func New(manager cluster.Cluster, clock *observation.Clock, namespace string) (*
 		account: types.NamespacedName{Namespace: namespace, Name: admission.DefaultManager}, wake: func(types.NamespacedName) {}}, nil
 }
 
+// Writer returns a client whose writes are dry runs, and are marked as such in an audit log.
+func (t *Tester) Writer() client.Writer { return t.api }
+
 // OnChange names the function that is told of each app for which a result has changed. It must not block.
 func (t *Tester) OnChange(wake func(app types.NamespacedName)) {
 	if t != nil {

@@ -163,7 +163,7 @@ func (r *Reconciler) setVerdict(s *state) {
 	st.Verdict, st.Host, st.Incident, st.Proof, st.Evidence = verdict.Healthy.String(), "", "", "", nil
 	if h := s.CurrentIncident(); h != nil {
 		st.Verdict, st.Host, st.Since, st.Incident = h.Status.Verdict, h.Spec.NodeName, h.Status.Since, h.Name
-		st.Proof, st.Evidence = h.Status.ProofSummary, h.Status.Evidence
+		st.Proof, st.Evidence = h.Status.ProofSummary, s.evidenceOf(h)
 		if len(h.Status.Findings) > 0 {
 			st.Reason = h.Status.Findings[0].Rule
 		}

@@ -54,7 +54,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		WatchesMetadata(&appsv1.ReplicaSet{}, only, builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})).
 		Watches(&corev1.Namespace{}, handler.Funcs{CreateFunc: enqueueListed, UpdateFunc: claimListChanged}).
 		Watches(&corev1.Pod{}, r.enqueueOnce(), builder.WithPredicates(predicate.NewPredicateFuncs(mayBeGuarded))).
-		Watches(&v1alpha1.HostIncident{}, r.enqueueOnce()).
+		Watches(&v1alpha1.HostIncident{}, r.enqueueForIncident()).
 		Watches(&v1alpha1.FencingProfile{}, all).
 		Watches(&v1alpha1.GuardConfig{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return configChanged(e.ObjectOld, e.ObjectNew) }})).
 		// Not for changes of status, which follow every change of a pod.

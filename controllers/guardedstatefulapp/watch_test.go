@@ -68,3 +68,32 @@ func TestNeighboursAreEnqueued(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeOfAnIncidentEnqueuesWhomItConcerns(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
+		t.Fatal(err)
+	}
+	r := &Reconciler{Client: inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme)).Build()}
+	before := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Step: v1alpha1.StepRecovering, Verdict: "Lost",
+		Pods: []v1alpha1.IncidentPod{{Namespace: "shop", App: "a"}, {Namespace: "shop", App: "b"}}}}
+	type status = v1alpha1.HostIncidentStatus
+	for name, c := range map[string]struct {
+		change func(*status)
+		want   string
+	}{
+		"a pod recovers":  {func(s *status) { s.Pods[1].RecoveredAt, s.Next = &metav1.Time{}, "waiting for a" }, "b"},
+		"a restore point": {func(s *status) { s.RestorePoints = []v1alpha1.IncidentRestorePoint{{Namespace: "shop", App: "a"}} }, "a"},
+		"a later reading": {func(s *status) { s.Evidence = []v1alpha1.EvidenceRecord{{Source: "Lease"}} }, ""},
+		"maintenance":     {func(s *status) { s.Evidence = []v1alpha1.EvidenceRecord{{Source: "Maintenance"}} }, "a b"},
+		"the verdict":     {func(s *status) { s.Verdict = "Healthy" }, "a b"},
+		"it is blocked":   {func(s *status) { s.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionBlocked}} }, "a b"},
+	} {
+		q, after := &recordingQueue{}, before.DeepCopy()
+		c.change(&after.Status)
+		r.enqueueForIncident().Update(t.Context(), event.UpdateEvent{ObjectOld: before, ObjectNew: after}, q)
+		if got := strings.Join(q.names, " "); got != c.want {
+			t.Errorf("%s: %q are enqueued, want %q", name, got, c.want)
+		}
+	}
+}

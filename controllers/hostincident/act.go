@@ -21,14 +21,17 @@ import (
 // anew.
 var errPlanChanged = errors.New("the action is no longer planned")
 
-// act runs the plan's reversible actions, then at most one irreversible action. That one is journalled first. Then the
-// state is read again, and the action runs only if the new plan still has it. test/crash tests it, first in
+// act runs the plan's reversible actions, then at most one irreversible step. That one is journalled first. Then the
+// state is read again, and the step is taken only if the new plan still has it. test/crash tests it, first in
 // story_test.go.
 func (r *round) act(ctx context.Context) {
 	opens := r.Plan.Has(plan.Action{Kind: plan.OpenIncident}) // the next reconcile reads the new incident before anything irreversible
-	r.runAll(ctx, slices.DeleteFunc(slices.Clone(r.Plan.Actions), func(action plan.Action) bool {
+	r.runAll(ctx, slices.DeleteFunc(slices.Clone(r.Plan.BeforeReleases()), func(action plan.Action) bool {
 		return action.Kind.Irreversible() && opens || action.Kind == plan.KeepServing && r.leaveToTraffic(r.Pods[action.Target])
 	}))
+	if releases := r.Plan.Only(plan.DeletePod); len(releases) > 0 && !opens {
+		r.releasePods(ctx, releases)
+	}
 }
 
 // runAll carries out actions. One that fails stops only those that need it.
@@ -59,26 +62,27 @@ func (r *round) runIrreversible(ctx context.Context, action plan.Action) error {
 
 // writeIrreversibly runs an irreversible action that is a write to the API server.
 func (r *round) writeIrreversibly(ctx context.Context, action plan.Action) error {
-	written, err := r.writeJournal(ctx, journal.EqualDecision)
+	fresh, err := r.journalAndReadAgain(ctx, 1)
+	if err == nil {
+		err = fresh.checkStillPlanned(r.Journal.Name(), action)
+	}
 	if err != nil {
 		return err
 	}
-	fresh := r
-	if written || len(r.Plan.Actions) > 1 { // otherwise nothing was written since the state was read
-		fresh = r.roundFor(r.Hosts.Fresh(ctx, r.Seen.Host.Node))
-		if err := fresh.checkStillPlanned(r.Journal.Name(), action); err != nil {
-			return err
-		}
-	}
-	r.Node, r.Pods = fresh.Node, fresh.Pods
-	switch action.Kind {
-	case plan.TaintOutOfService:
-		return r.writeTaints(ctx, action, nil, hoststate.OutOfService)
-	case plan.EvictPod:
+	if r.Node, r.Pods = fresh.Node, fresh.Pods; action.Kind == plan.EvictPod {
 		return r.evictPod(ctx, action)
-	default:
-		return r.releasePod(ctx, action)
 	}
+	return r.writeTaints(ctx, action, nil, hoststate.OutOfService)
+}
+
+// journalAndReadAgain prepares the irreversible step that the plan's last n actions make up. It returns a round whose state was
+// read after all that this one has written.
+func (r *round) journalAndReadAgain(ctx context.Context, n int) (*round, error) {
+	written, err := r.writeJournal(ctx, journal.EqualDecision)
+	if err != nil || !written && len(r.Plan.Actions) == n {
+		return r, err
+	}
+	return r.roundFor(r.Hosts.Fresh(ctx, r.Seen.Host.Node)), nil
 }
 
 // run carries out one action, and notes it if it is done.

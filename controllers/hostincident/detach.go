@@ -5,7 +5,6 @@ package hostincident
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -32,8 +31,8 @@ func (r *round) detachVolumes(ctx context.Context, call offCall) power.Result {
 	if err == nil {
 		err = r.permit(ctx)
 	}
-	if err == nil && r.Devices.IsLeader != nil && !r.Devices.IsLeader() {
-		err = errors.New("this manager no longer leads")
+	if err == nil {
+		err = r.checkLead()
 	}
 	if err == nil && call.action.TaintNode { // a new boot must not start a pod whose volume is about to be taken away
 		err = r.taintBeforeOff(ctx, call.action.Because)

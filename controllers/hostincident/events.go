@@ -4,20 +4,61 @@
 package hostincident
 
 import (
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// event sends an event about the incident, the Node, the apps, their pods on the host, and the pods' workloads.
+// teller sends an event. It may outlive its round.
+type teller func(kind, reason, format string, args ...any)
+
+// event sends an event about the whole node: to its incident, the Node, the apps, their pods on it, and the pods' workloads.
 func (r *round) event(kind, reason, format string, args ...any) {
-	r.teller()(kind, reason, format, args...)
+	r.tellerAbout("")(kind, reason, format, args...)
 }
 
-// teller returns event as a function that may outlive the round.
-func (r *round) teller() func(kind, reason, format string, args ...any) {
+// tellerAbout returns the teller for the target of an action. An event about one pod or volume does not go to the
+// other apps, which may be a hundred, and other tenants'.
+func (r *round) tellerAbout(target string) teller {
+	if target == "" {
+		all := withWorkloads(slices.Collect(maps.Values(r.Pods)))
+		for i := range r.Apps {
+			all = append(all, &r.Apps[i].GuardedStatefulApp)
+		}
+		return r.tellerTo(all)
+	}
+	app := ""
+	if i := slices.IndexFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.UID == target }); i >= 0 {
+		app = r.Seen.Writers[i].App
+	} else if i := slices.IndexFunc(r.Seen.Attachments, func(a evidence.Attachment) bool { return a.Name == target }); i >= 0 {
+		app = r.Seen.Attachments[i].App
+	}
+	concerned := r.appNamed(app)
+	if pod := r.Pods[target]; pod != nil {
+		concerned = append(withWorkloads([]*corev1.Pod{pod}), concerned...)
+	}
+	return r.tellerTo(concerned)
+}
+
+// appNamed returns the node's app with this key, or nothing.
+func (r *round) appNamed(key string) []runtime.Object {
+	for i := range r.Apps {
+		if r.Apps[i].Key() == key {
+			return []runtime.Object{&r.Apps[i].GuardedStatefulApp}
+		}
+	}
+	return nil
+}
+
+// tellerTo returns a teller to the incident, the Node and further objects.
+func (r *round) tellerTo(concerned []runtime.Object) teller {
 	if r.Events == nil {
 		return func(string, string, string, ...any) {}
 	}
@@ -25,7 +66,9 @@ func (r *round) teller() func(kind, reason, format string, args ...any) {
 	if r.Journal != nil {
 		incident = &v1alpha1.HostIncident{ObjectMeta: r.Journal.Incident().ObjectMeta}
 	}
-	concerned := r.concerned()
+	if r.Node != nil {
+		concerned = append([]runtime.Object{r.Node}, concerned...)
+	}
 	return func(kind, reason, format string, args ...any) {
 		if incident != nil {
 			r.Events.Eventf(incident, nil, kind, reason, reason, format, args...)
@@ -36,21 +79,15 @@ func (r *round) teller() func(kind, reason, format string, args ...any) {
 	}
 }
 
-func (r *round) concerned() (all []runtime.Object) {
-	if r.Node != nil {
-		all = append(all, r.Node)
-	}
+func withWorkloads(pods []*corev1.Pod) (all []runtime.Object) {
 	known := map[types.UID]bool{}
-	for _, p := range r.Pods {
+	for _, p := range pods {
 		all = append(all, p)
 		if owner := metav1.GetControllerOfNoCopy(p); owner != nil && !known[owner.UID] {
 			known[owner.UID] = true
 			all = append(all, &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: owner.APIVersion, Kind: owner.Kind},
 				ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: owner.Name, UID: owner.UID}})
 		}
-	}
-	for i := range r.Apps {
-		all = append(all, &r.Apps[i].GuardedStatefulApp)
 	}
 	return all
 }

@@ -17,7 +17,7 @@ import (
 
 // evictPod deletes a pod with its grace period, unless it has changed since it was read.
 func (r *round) evictPod(ctx context.Context, action plan.Action) error {
-	tell, state := r.teller(), "is terminating"
+	tell, state := r.tellerAbout(action.Target), "is terminating"
 	if r.Journal != nil {
 		state += ", and stays held"
 	}
@@ -33,7 +33,7 @@ func (r *round) evictPod(ctx context.Context, action plan.Action) error {
 // setEvictable lets others evict a held pod, or takes that back. The lock makes sure that the pod's status is the one that
 // the plan has seen.
 func (r *round) setEvictable(ctx context.Context, action plan.Action) error {
-	incident, tell := r.Journal.Name(), r.teller()
+	incident, tell := r.Journal.Name(), r.tellerAbout(action.Target)
 	return r.writePod(ctx, action, func(ctx context.Context, p *corev1.Pod) error {
 		err := r.patch(ctx, p, func() {
 			if delete(p.Annotations, v1alpha1.AnnotationEvictable); action.Kind == plan.AllowEviction {

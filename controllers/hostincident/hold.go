@@ -19,7 +19,7 @@ import (
 
 // addHold adds the hold's label and finalizer to a pod. Package heldlist then lists the pod for the eviction policy.
 func (r *round) addHold(ctx context.Context, action plan.Action) error {
-	incident, tell, slow := r.Journal.Name(), r.teller(), r.Seen.WriteLag > 0
+	incident, tell, slow := r.Journal.Name(), r.tellerAbout(action.Target), r.Seen.WriteLag > 0
 	return r.writePod(ctx, action, func(ctx context.Context, p *corev1.Pod) error {
 		// On a slow API server the hold must not wait: the pod's readiness would be written first, and the hold would conflict.
 		// The controller guardconfig protects the records of every open incident too.
@@ -53,7 +53,7 @@ func (r *Reconciler) removeHold(ctx context.Context, p *corev1.Pod) error {
 // setAttachmentHold puts the hold's label on a VolumeAttachment, or removes it. It needs no lock: a lost race leaves a label
 // that the next reconcile corrects.
 func (r *round) setAttachmentHold(ctx context.Context, action plan.Action) error {
-	base, tell := r.attachment(action.Target), r.teller()
+	base, tell := r.attachment(action.Target), r.tellerAbout(action.Target)
 	a := base.DeepCopy()
 	if delete(a.Labels, v1alpha1.LabelHold); action.Kind == plan.HoldAttachment {
 		metav1.SetMetaDataLabel(&a.ObjectMeta, v1alpha1.LabelHold, r.Journal.Name())

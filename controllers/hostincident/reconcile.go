@@ -43,6 +43,8 @@ type Reconciler struct {
 	Client  client.Client
 	Events  events.EventRecorder
 	Devices *power.Devices
+	// DryRuns sends dry runs under a name by which an audit log tells them from real writes. If it is nil, Client sends them.
+	DryRuns client.Writer
 	// Agents and Resetter are nil if there are no agents.
 	Agents   Agents
 	Resetter Resetter

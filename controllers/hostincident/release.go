@@ -6,6 +6,7 @@ package hostincident
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -13,9 +14,9 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -45,9 +46,52 @@ func (r *Reconciler) deletePod(ctx context.Context, p *corev1.Pod, graceSeconds 
 	return r.Client.Delete(ctx, p, client.GracePeriodSeconds(graceSeconds), client.Preconditions{UID: &p.UID, ResourceVersion: &p.ResourceVersion})
 }
 
-// releasePod removes a pod after proof. If that takes long, a later round journals that the pod is gone.
-func (r *round) releasePod(ctx context.Context, action plan.Action) error {
-	tell, gone := r.teller(), false
+// releasePods removes pods after proof, one after the other and on one reading. Before each but the first, it checks what has
+// become known since. The next reconcile goes on with those that are left.
+func (r *round) releasePods(ctx context.Context, releases []plan.Action) {
+	log := logf.FromContext(ctx)
+	fresh, err := r.journalAndReadAgain(ctx, len(releases))
+	if err != nil {
+		log.Info("No pod is released, because the journal cannot be written", "because", err.Error())
+		return
+	}
+	r.Node, r.Pods = fresh.Node, fresh.Pods
+	var gone []string
+	for i, action := range releases {
+		err := fresh.checkStillPlanned(r.Journal.Name(), action)
+		if err == nil && i > 0 {
+			err = cmp.Or(r.checkLead(), r.Hosts.StillPermitsRelease(ctx, fresh.State, action.Target))
+		}
+		isGone := false
+		if err == nil {
+			log.Info("Running an action", "action", action.Kind.String(), "target", r.targetName(action), "because", action.Because)
+			isGone, err = r.releasePod(ctx, action)
+		}
+		if err != nil {
+			log.Info("An action is not done", "action", action.Kind.String(), "target", r.targetName(action), "because", err.Error())
+			continue
+		}
+		if r.done = append(r.done, action); isGone {
+			gone = append(gone, action.Target)
+		}
+	}
+	if len(gone) > 0 {
+		// The resets do not wait for the next reconcile: a successor may start while clients still use old connections.
+		r.runAll(ctx, r.Hosts.PlanWithout(ctx, r.State, gone...).Only(plan.ResetConnections))
+	}
+}
+
+// checkLead returns an error if this process is known not to lead any more.
+func (r *round) checkLead() error {
+	if r.Devices.IsLeader != nil && !r.Devices.IsLeader() {
+		return errors.New("this manager no longer leads")
+	}
+	return nil
+}
+
+// releasePod removes one pod, and reports whether its object is gone. If that takes long, a later round journals it.
+func (r *round) releasePod(ctx context.Context, action plan.Action) (bool, error) {
+	tell, gone := r.tellerAbout(action.Target), false
 	err := r.writePod(ctx, action, func(ctx context.Context, p *corev1.Pod) (err error) {
 		if gone, err = r.removePod(ctx, p); err == nil {
 			tell("Warning", "Released", "pod %s/%s was released from node %s after proof", p.Namespace, p.Name, p.Spec.NodeName)
@@ -55,13 +99,10 @@ func (r *round) releasePod(ctx context.Context, action plan.Action) error {
 		return err
 	})
 	if err != nil {
-		return err
+		return false, err
 	}
-	if r.Journal.Released(action.Target, r.Hosts.Now()); gone {
-		// The resets do not wait for the next reconcile: the successor may start while clients still use old connections.
-		r.runAll(ctx, r.Hosts.PlanWithout(ctx, r.State, types.UID(action.Target)).Only(plan.ResetConnections))
-	}
-	return nil
+	r.Journal.Released(action.Target, r.Hosts.Now())
+	return gone, nil
 }
 
 // removePod deletes a pod with grace 0, and removes the hold's finalizer. It is gone unless it has somebody else's. It then gets
@@ -104,7 +145,7 @@ func (r *round) tryDeletions(ctx context.Context, writers []evidence.Writer) (re
 	ctx, done := context.WithTimeout(ctx, plan.TryDeletionsWithin)
 	defer done()
 	for _, w := range writers {
-		err := r.Client.Delete(ctx, r.Pods[w.UID].DeepCopy(), client.GracePeriodSeconds(0), client.DryRunAll)
+		err := cmp.Or[client.Writer](r.DryRuns, r.Client).Delete(ctx, r.Pods[w.UID].DeepCopy(), client.GracePeriodSeconds(0), client.DryRunAll)
 		if !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err) {
 			return nil
 		}

@@ -10,7 +10,11 @@ func (r *round) resetConnections(address string) {
 		r.Resetter.Begin(r.Seen.Host.Node, address, left)
 	}
 	if first {
-		r.event("Normal", "ResetConnections", "node %s is lost: connections to %s are reset on the other nodes", r.Seen.Host.Node, address)
+		r.tellerTo(nil)("Normal", "ResetConnections", "node %s is lost: connections to %s are reset on the other nodes", r.Seen.Host.Node, address)
+	}
+	if n := r.Journal.AddressesWithoutReset(); first && n > 0 {
+		r.tellerTo(nil)("Warning", "ResetConnections", "node %s is lost: connections to %d more addresses are not reset, because the incident lists no more. "+
+			"Their clients wait for their own timeouts", r.Seen.Host.Node, n)
 	}
 }
 

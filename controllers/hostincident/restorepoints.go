@@ -55,10 +55,11 @@ func (r *round) takeRestorePoint(ctx context.Context, claim string) {
 
 // finishRestorePoint journals whether a snapshot was cut in time.
 func (r *round) finishRestorePoint(action plan.Action) {
-	if point := r.Journal.FinishRestorePoint(action); point.State == v1alpha1.RestorePointTaken {
-		r.event("Normal", "RestorePoint", "VolumeSnapshot %s/%s has claim %s as node %s left it",
+	point := r.Journal.FinishRestorePoint(action)
+	if tell := r.tellerTo(r.appNamed(point.Namespace + "/" + point.App)); point.State == v1alpha1.RestorePointTaken {
+		tell("Normal", "RestorePoint", "VolumeSnapshot %s/%s has claim %s as node %s left it",
 			point.Namespace, point.VolumeSnapshot, point.Claim, r.Seen.Host.Node)
 	} else {
-		r.event("Warning", "RestorePointMissed", "there is no restore point of claim %s/%s: %s", point.Namespace, point.Claim, point.Message)
+		tell("Warning", "RestorePointMissed", "there is no restore point of claim %s/%s: %s", point.Namespace, point.Claim, point.Message)
 	}
 }

@@ -35,7 +35,7 @@ var errUnderway = errors.New("the API server has not answered yet")
 // begin notes that a write is sent, and returns the function that sends it and notes its answer. That function does not use
 // the round, so it may outlive it.
 func (r *round) begin(key evidence.WriteKey, write func(context.Context) error) (send func(context.Context) error, lastTook time.Duration) {
-	writes, clock, tell, host := &r.Memory.Writes, r.Hosts.Clock, r.teller(), r.Seen.Host.Node
+	writes, clock, tell, host := &r.Memory.Writes, r.Hosts.Clock, r.tellerAbout(key.Target), r.Seen.Host.Node
 	return func(ctx context.Context) (err error) {
 		ctx, done := context.WithTimeout(ctx, writeWithin)
 		defer done()

@@ -93,11 +93,11 @@ func (l *look) gatherAddresses(ctx context.Context) {
 	}
 }
 
-// PlanWithout notes that a released pod's object is gone, and returns the plan for the state without it. It makes no request.
-func (r *Reader) PlanWithout(ctx context.Context, s *State, pod types.UID) plan.Plan {
-	r.noteDeletedPod(pod)
+// PlanWithout notes that the objects of released pods are gone, and returns the plan for the state without them. It makes no request.
+func (r *Reader) PlanWithout(ctx context.Context, s *State, uids ...string) plan.Plan {
+	r.noteDeletedPods(uids)
 	after := *s
-	after.Seen = s.Seen.WithoutWriter(string(pod))
+	after.Seen = s.Seen.WithoutWriters(uids...)
 	(&look{Reader: r, State: &after}).gatherAddresses(ctx)
 	return plan.Make(s.Found, after.Seen, s.Budget)
 }
@@ -105,8 +105,8 @@ func (r *Reader) PlanWithout(ctx context.Context, s *State, pod types.UID) plan.
 // deletedPodKnownFor is how long a deleted pod is remembered. The cache lacks it long before.
 const deletedPodKnownFor = 10 * time.Minute
 
-// noteDeletedPod remembers a pod that was deleted, and forgets old ones.
-func (r *Reader) noteDeletedPod(uid types.UID) {
+// noteDeletedPods remembers pods that were deleted, and forgets old ones.
+func (r *Reader) noteDeletedPods(uids []string) {
 	now := r.Clock.Instant()
 	r.deletedPods.Range(func(old, at any) bool {
 		if now.Sub(at.(evidence.Instant)) > deletedPodKnownFor {
@@ -114,7 +114,9 @@ func (r *Reader) noteDeletedPod(uid types.UID) {
 		}
 		return true
 	})
-	r.deletedPods.Store(uid, now)
+	for _, uid := range uids {
+		r.deletedPods.Store(types.UID(uid), now)
+	}
 }
 
 // addressUser is a pod object that has an address.

@@ -6,6 +6,7 @@ package hoststate
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -36,8 +37,9 @@ const (
 type look struct {
 	*Reader
 	*State
-	how  readMode
-	from client.Reader
+	how readMode
+	// from reads the objects, and apps the GuardedStatefulApps.
+	from, apps client.Reader
 	// startedAt is when it began. Nothing in the state was requested earlier.
 	startedAt evidence.Instant
 	// configStatus is that of the GuardConfig.
@@ -48,14 +50,26 @@ func (r *Reader) newLook(host string, how readMode, from client.Reader) *look {
 	s := &State{Pods: map[string]*corev1.Pod{}, Memory: r.memory.Host(host)}
 	s.Seen.Host.Node, s.kubelet.Node = host, host
 	s.Seen.Listed = true // until a list fails
-	return &look{Reader: r, State: s, how: how, from: from, startedAt: r.Clock.Instant()}
+	return &look{Reader: r, State: s, how: how, from: from, apps: from, startedAt: r.Clock.Instant()}
 }
 
 func (r *Reader) gather(ctx context.Context, host string, how readMode, unsent memory.Command) *State {
 	l := r.newLook(host, how, r.Cache)
-	if l.Unsent = unsent; how == live {
-		l.from = r.prefetch(ctx, host)
+	if l.Unsent = unsent; how == fromCache {
+		return l.gatherAll(ctx)
 	}
+	l.appsRead = map[types.NamespacedName]appVersion{}
+	l.from, l.apps = r.prefetch(ctx, host), cachedApps{Reader: r.Live, cache: r.Cache, read: l.appsRead}
+	if state := l.gatherAll(ctx); r.observeOnly || r.appsAreCurrent(ctx, state) {
+		return state
+	}
+	again := r.newLook(host, live, r.prefetch(ctx, host, slices.Collect(maps.Keys(l.appsRead))...))
+	again.Unsent = unsent
+	return again.gatherAll(ctx)
+}
+
+func (l *look) gatherAll(ctx context.Context) *State {
+	host := l.Seen.Host.Node
 	l.gatherIncident(ctx)
 	l.gatherNode(ctx)
 	l.gatherLease(ctx)
@@ -63,18 +77,18 @@ func (r *Reader) gather(ctx context.Context, host string, how readMode, unsent m
 	l.gatherAddresses(ctx)
 	l.gatherPolicy(ctx)
 	l.gatherJournal()
-	l.Memory.Writes.AddTo(&l.Seen, r.Clock.Instant())
+	l.Memory.Writes.AddTo(&l.Seen, l.Clock.Instant())
 	l.gatherExpulsions()
-	l.Seen.Port, l.Seen.Asked.Port = r.Prober.KubeletPort(host), true
+	l.Seen.Port, l.Seen.Asked.Port = l.Prober.KubeletPort(host), true
 	l.gatherCluster(ctx)
-	if how == live && l.Journal != nil {
+	if l.how == live && l.Journal != nil {
 		l.gatherForIncident(ctx)
 	} else {
 		l.gatherAgentLease(ctx)
 	}
-	l.Seen.AgentReports, l.Seen.Asked.AgentReports = r.Agents.Reports(host), true // last, because the reports are current for seconds only
-	l.Seen.At = r.Clock.Instant()
-	l.Found = r.memory.Decide(l.Seen, l.Policy)
+	l.Seen.AgentReports, l.Seen.Asked.AgentReports = l.Agents.Reports(host), true // last, because the reports are current for seconds only
+	l.Seen.At = l.Clock.Instant()
+	l.Found = l.memory.Decide(l.Seen, l.Policy)
 	l.Plan = plan.Make(l.Found, l.Seen, l.Budget)
 	return l.State
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -28,7 +29,7 @@ func (l *look) gatherGuarded(ctx context.Context) {
 		return l.from.List(c, &pods, client.MatchingFields{inventory.IndexPodNode: l.Seen.Host.Node})
 	})
 	attached, attachedErr := l.attachments(ctx)
-	guards, err := inventory.FindGuardingApps(ctx, l.Cache, l.from, pods.Items, volumesOf(attached)...)
+	guards, err := inventory.FindGuardingApps(ctx, l.Cache, l.apps, pods.Items, volumesOf(attached)...)
 	if err := errors.Join(podsErr, attachedErr, err); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot read the guarded pods and volumes of the host; nothing is decided about it")
 		l.Seen.Listed = false // so nothing is decided about the host
@@ -39,7 +40,7 @@ func (l *look) gatherGuarded(ctx context.Context) {
 		l.gatherObserved(ctx, pods.Items, concerned)
 	}
 	l.Seen.Asked.Apps = true
-	l.Attached, l.allPods = attached, pods.Items
+	l.Attached, l.allPods, l.guards = attached, pods.Items, guards
 	l.gatherAttachments(ctx, guards, concerned)
 	l.gatherStuck(ctx)
 	l.gatherSuccessors(ctx, concerned)
@@ -89,6 +90,7 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string) {
 	l.Pods[uid] = p
 	l.Seen.Writers = append(l.Seen.Writers, evidence.Writer{
 		App: app, Namespace: p.Namespace, Name: p.Name, UID: uid, Volumes: inventory.VolumesOf(ctx, l.Cache, p),
+		Priority:    ptr.Deref(p.Spec.Priority, 0),
 		Held:        isHeld(p, l.Journal.Name()),
 		HeldBy:      p.Labels[v1alpha1.LabelHold],
 		Evictable:   admission.Evictable(p),

@@ -5,7 +5,6 @@ package hoststate
 
 import (
 	"context"
-	"slices"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -17,8 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
 
-// prefetch requests all that gather reads before the devices.
-func (r *Reader) prefetch(ctx context.Context, host string) client.Reader {
+// prefetch requests all that gather reads before the devices, and these apps.
+func (r *Reader) prefetch(ctx context.Context, host string, apps ...types.NamespacedName) client.Reader {
 	batch, pods := r.sharedReads.Batch(r.Live), &corev1.PodList{}
 	batch.WillGet(ctx, types.NamespacedName{Name: host}, &corev1.Node{})
 	batch.WillGet(ctx, types.NamespacedName{Namespace: corev1.NamespaceNodeLease, Name: host}, &coordinationv1.Lease{})
@@ -27,7 +26,7 @@ func (r *Reader) prefetch(ctx context.Context, host string) client.Reader {
 			inventory.TrimForCache(&pods.Items[i])
 		}
 	}, client.MatchingFields{inventory.IndexPodNode: host})
-	for _, app := range r.appsOnHost(ctx, host) {
+	for _, app := range apps {
 		batch.WillGet(ctx, app, &v1alpha1.GuardedStatefulApp{})
 	}
 	batch.WillListShared(ctx, &v1alpha1.HostIncidentList{})
@@ -35,21 +34,4 @@ func (r *Reader) prefetch(ctx context.Context, host string) client.Reader {
 	batch.WillListShared(ctx, &v1alpha1.FencingProfileList{})
 	batch.WillGetShared(ctx, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &v1alpha1.GuardConfig{})
 	return batch
-}
-
-// appsOnHost returns the apps that pods on the host name in their labels, from the cache.
-func (r *Reader) appsOnHost(ctx context.Context, host string) []types.NamespacedName {
-	var pods corev1.PodList
-	if err := r.Cache.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: host}, client.UnsafeDisableDeepCopy); err != nil {
-		return nil // each app is then requested when it is read
-	}
-	var out []types.NamespacedName
-	for i := range pods.Items {
-		p := &pods.Items[i]
-		key := types.NamespacedName{Namespace: p.Namespace, Name: p.Labels[v1alpha1.LabelApp]}
-		if key.Name != "" && !slices.Contains(out, key) {
-			out = append(out, key)
-		}
-	}
-	return out
 }

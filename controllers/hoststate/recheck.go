@@ -6,6 +6,7 @@ package hoststate
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -41,4 +42,27 @@ func (r *Reader) CountBudget(ctx context.Context, host string) plan.Budget {
 		return plan.Budget{}
 	}
 	return journal.BudgetFor(host, config.Spec.FenceBudget, list.Items, r.Clock.Now())
+}
+
+// StillPermitsRelease returns an error if what the watches, the probes and the agents have shown since a state was read speaks
+// against the release of one of its pods. It makes no request.
+func (r *Reader) StillPermitsRelease(ctx context.Context, s *State, pod string) error {
+	if r.appHasChanged(ctx, s, pod) {
+		return errors.New("an app of the pod has changed")
+	}
+	host, l := s.Seen.Host.Node, r.newLook(s.Seen.Host.Node, fromCache, r.Cache)
+	l.Seen, l.Journal = s.Seen, s.Journal
+	l.gatherNode(ctx)
+	l.gatherAgentLease(ctx)
+	now := l.Seen
+	now.Lease, now.Port, now.AgentReports = r.Leases.Lease(host, true, s.Seen.Lease.Missing), r.Prober.KubeletPort(host), r.Agents.Reports(host)
+	now.Apps = slices.Clone(s.Seen.Apps)
+	for i, before := range now.Apps {
+		if a, probed := r.Prober.App(before.PodUID); probed {
+			a.Exclusive, a.HostNetwork = before.Exclusive, before.HostNetwork
+			now.Apps[i] = a
+		}
+	}
+	now.At = r.Clock.Instant()
+	return s.StillPermitsRelease(now)
 }

@@ -11,6 +11,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
@@ -58,6 +59,9 @@ type State struct {
 	RereadIn time.Duration
 
 	kubelet observation.Kubelet
+	guards  inventory.GuardingApps
+	// appsRead has the apps that a live look has taken from the cache.
+	appsRead map[types.NamespacedName]appVersion
 	// allPods are those of the host, guarded or not.
 	allPods []corev1.Pod
 	profile *v1alpha1.FencingProfile

@@ -74,7 +74,7 @@ func (l *look) addSuccessors(app *inventory.App) {
 func (l *look) lostApp(ctx context.Context, key types.NamespacedName, concerned map[string]inventory.App) (*inventory.App, error) {
 	known, there := concerned[key.String()]
 	if !there {
-		err := l.from.Get(ctx, key, &known.GuardedStatefulApp)
+		err := l.apps.Get(ctx, key, &known.GuardedStatefulApp)
 		if err != nil || !inventory.Guards(&known.GuardedStatefulApp) {
 			return nil, client.IgnoreNotFound(err)
 		}

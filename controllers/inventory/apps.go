@@ -97,6 +97,7 @@ func HostsOf(g *v1alpha1.GuardedStatefulApp) (hosts []string) {
 func AppsOn(ctx context.Context, c client.Reader, host string, test func(*v1alpha1.GuardedStatefulApp) bool) (out []App, err error) {
 	var list v1alpha1.GuardedStatefulAppList
 	err = c.List(ctx, &list, client.MatchingFields{IndexAppHost: host}, client.UnsafeDisableDeepCopy)
+	out = make([]App, 0, len(list.Items)+1)
 	for i := range list.Items {
 		if test(&list.Items[i]) {
 			out = append(out, App{GuardedStatefulApp: list.Items[i]})
@@ -234,19 +235,23 @@ func (a App) addClaims(ctx context.Context, c client.Reader) error {
 		return fmt.Errorf("get namespace of %s: %w", a.Key(), err)
 	}
 	entries := a.workloadEntries()
-	for _, e := range admission.ParseClaims(ns.Annotations[v1alpha1.AnnotationClaims]) {
-		if e.App == a.Name && !Excludes(&a.GuardedStatefulApp, e.Name) {
+	for _, e := range admission.ParseClaimsOf(a.Name, ns.Annotations[v1alpha1.AnnotationClaims]) {
+		if !Excludes(&a.GuardedStatefulApp, e.Name) {
 			entries = append(entries, e)
 		}
 	}
-	var claims corev1.PersistentVolumeClaimList
-	if err := c.List(ctx, &claims, client.InNamespace(a.Namespace), client.UnsafeDisableDeepCopy); err != nil {
-		return fmt.Errorf("list claims of %s: %w", a.Key(), err)
-	}
+	byStem := map[string][]admission.Claim{}
 	for _, e := range entries {
+		byStem[admission.Stem(e.Name)] = append(byStem[admission.Stem(e.Name)], e)
+	}
+	for stem, alike := range byStem {
+		var claims corev1.PersistentVolumeClaimList
+		if err := c.List(ctx, &claims, client.InNamespace(a.Namespace), client.MatchingFields{indexClaimStem: stem}, client.UnsafeDisableDeepCopy); err != nil {
+			return fmt.Errorf("list claims of %s: %w", a.Key(), err)
+		}
 		for i := range claims.Items {
-			if e.Covers(claims.Items[i].Name) {
-				a.Claims[claims.Items[i].Name] = true
+			if name := claims.Items[i].Name; slices.ContainsFunc(alike, func(e admission.Claim) bool { return e.Covers(name) }) {
+				a.Claims[name] = true
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
@@ -40,6 +41,8 @@ const (
 	IndexReplicaSetOwner = "owner"
 	// IndexClaimVolume finds claims by the PersistentVolume that they are bound to.
 	IndexClaimVolume = "spec.volumeName"
+	// indexClaimStem finds claims by [admission.Stem].
+	indexClaimStem = "stem"
 	// IndexVolumeStorage finds PersistentVolumes by their storage: CSI driver and volume handle.
 	IndexVolumeStorage = "storage"
 	// IndexVolumeClaim finds PersistentVolumes by the claim in their claimRef, as "namespace/claim".
@@ -81,6 +84,7 @@ func Indexes() []CacheIndex {
 		{&v1alpha1.GuardedStatefulApp{}, IndexAppHost, func(o client.Object) []string { return HostsOf(o.(*v1alpha1.GuardedStatefulApp)) }},
 		{replicaSet, IndexReplicaSetOwner, controllerUID},
 		{&corev1.PersistentVolumeClaim{}, IndexClaimVolume, func(o client.Object) []string { return nonEmpty(o.(*corev1.PersistentVolumeClaim).Spec.VolumeName) }},
+		{&corev1.PersistentVolumeClaim{}, indexClaimStem, func(o client.Object) []string { return []string{admission.Stem(o.GetName())} }},
 		{&corev1.PersistentVolume{}, IndexVolumeStorage, volume(func(pv *corev1.PersistentVolume) []string { return nonEmpty(volumeKey(pv)) })},
 		{&corev1.PersistentVolume{}, IndexVolumeClaim, volume(func(pv *corev1.PersistentVolume) []string { return nonEmpty(claimedBy(pv)) })},
 		{&corev1.PersistentVolume{}, IndexVolumeDriver, volume(guardedDriver)},

@@ -364,6 +364,8 @@ type Writer struct {
 	Name      string
 	UID       string
 	Volumes   []Volume
+	// Priority is that of the pod's PriorityClass.
+	Priority int32
 	// Held is true when the hold's label and finalizer are on the pod. On a terminating pod, which accepts no new
 	// finalizer, the label is enough.
 	Held bool

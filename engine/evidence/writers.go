@@ -12,10 +12,10 @@ func (s Snapshot) Unreleased() []Writer { return s.UnreleasedOf(func(string) boo
 
 // UnreleasedOf is Unreleased for the apps that count.
 func (s Snapshot) UnreleasedOf(counts func(app string) bool) []Writer {
-	var out []Writer
-	for _, w := range s.Writers {
-		if !w.Finished && counts(w.App) {
-			out = append(out, w)
+	out := make([]Writer, 0, len(s.Writers))
+	for i := range s.Writers {
+		if w := &s.Writers[i]; !w.Finished && counts(w.App) {
+			out = append(out, *w)
 		}
 	}
 	if len(out) > 0 || !s.Node.Read || s.Node.Missing || s.Node.OutOfService {
@@ -56,8 +56,8 @@ func (s Snapshot) LeftMounted(a Attachment) bool {
 	return a.App != "" && !a.Unmounted && !a.Ending && !s.InUse(a)
 }
 
-// WithoutWriter returns the snapshot as it is once a pod is gone.
-func (s Snapshot) WithoutWriter(uid string) Snapshot {
-	s.Writers = slices.DeleteFunc(slices.Clone(s.Writers), func(w Writer) bool { return w.UID == uid })
+// WithoutWriters returns the snapshot as it is once some pods are gone.
+func (s Snapshot) WithoutWriters(uids ...string) Snapshot {
+	s.Writers = slices.DeleteFunc(slices.Clone(s.Writers), func(w Writer) bool { return slices.Contains(uids, w.UID) })
 	return s
 }

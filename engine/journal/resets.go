@@ -58,6 +58,17 @@ func (j *Journal) BeginReset(address string, now Moment) (left time.Duration, fi
 	return left, first
 }
 
+// AddressesWithoutReset returns how many addresses get no reset because the journal is full. It is zero while there is room.
+func (j *Journal) AddressesWithoutReset() (n int) {
+	if len(j.status.Resets) < maxResets {
+		return 0
+	}
+	for _, p := range j.status.Pods {
+		n += len(p.Addresses)
+	}
+	return n - maxResets
+}
+
 // NoteReset notes the progress of a reset that has not ended. An earlier leader may have reached more hosts.
 func (j *Journal) NoteReset(address string, hosts, done, connections int) {
 	if c := j.reset(address); c != nil && c.EndedAt == nil {

@@ -96,6 +96,22 @@ func EqualStatus(a, b *v1alpha1.HostIncidentStatus) bool {
 	return reflect.DeepEqual(withoutVolatile(a), withoutVolatile(b)) && adviceOf(a) == adviceOf(b)
 }
 
+// EqualForAllApps is [EqualStatus] for the parts that every app of the incident shows.
+func EqualForAllApps(a, b *v1alpha1.HostIncidentStatus) bool {
+	return EqualStatus(sharedPart(*a), sharedPart(*b))
+}
+
+// sharedPart returns a status without what concerns single pods, or is shown by no app.
+func sharedPart(s v1alpha1.HostIncidentStatus) *v1alpha1.HostIncidentStatus {
+	s.Pods, s.RestorePoints, s.Resets, s.FailedActions, s.InEnforce, s.Apps = nil, nil, nil, nil, nil, 0
+	s.Findings = s.Findings[:min(1, len(s.Findings))]
+	s.Conditions = slices.DeleteFunc(slices.Clone(s.Conditions), func(c metav1.Condition) bool { return c.Type != v1alpha1.ConditionBlocked })
+	if s.Step == v1alpha1.StepRecovering {
+		s.Next = "" // it names the successors, and only an app with a held pod shows it
+	}
+	return &s
+}
+
 // numbers matches numbers and durations.
 var numbers = regexp.MustCompile(`[0-9][0-9.hms]*`)
 

@@ -94,7 +94,7 @@ func (p *planner) refusalOf(what ...string) (Refusal, bool) {
 
 // endingRefusals end after a known time, or block the incident themselves.
 var endingRefusals = []string{"Maintenance", "ConfirmAfter", "OffNotSettled", "UnsettledAttempt", "RepairFirst",
-	"DeviceReturned", "RestorePoint", "ProofNotAccepted", "MachineBeingDeleted", MayBeBooting, Rebooting}
+	"DeviceReturned", "RestorePoint", "EarlierReleases", "ProofNotAccepted", "MachineBeingDeleted", MayBeBooting, Rebooting}
 
 // remedy returns the reason and the advice for an incident that makes no progress.
 func (p *planner) remedy() (by, words string) {

@@ -294,7 +294,7 @@ var beforeRelease = []check{
 	//
 	// What ends it: The controller that owns the finalizer removes it.
 	{name: "ForeignFinalizer", when: func(p *planner) (string, bool) {
-		return "the pod is kept only by finalizers that are not Holdfast's", !p.needsOutOfService() && p.writer.Removed && p.writer.UID != ""
+		return "the pod is kept only by finalizers that are not Holdfast's", p.writer.Removed && p.writer.UID != "" && !p.needsOutOfService()
 	}, onRefusal: (*planner).blockedByFinalizer},
 	// The app wants snapshots of its volumes before its next pod starts.
 	//
@@ -351,7 +351,7 @@ var beforeReturn = []check{
 	}},
 	// Pods from before the reboot still exist. Pods that go on in the new boot do not count.
 	//
-	// What ends it: Holdfast has deleted those pods, which it does one at a time. See
+	// What ends it: Holdfast has deleted those pods. See
 	// docs/concepts/fencing.md#pods-that-tolerate-the-taint.
 	{name: "OldPods", when: func(p *planner) (string, bool) {
 		old := p.oldWriters()
@@ -398,6 +398,14 @@ func (p *planner) refused(what string, checks []check) bool {
 func (p *planner) releaseRefused(w evidence.Writer, checks []check) bool {
 	p.writer = w
 	return p.refusedFor("Release", strings.TrimPrefix(w.Namespace+"/"+w.Name, "/"), checks)
+}
+
+// wouldRefuse reports whether one of the checks refuses, and writes nothing into the plan.
+func (p *planner) wouldRefuse(checks []check) bool {
+	return slices.ContainsFunc(checks, func(c check) bool {
+		_, refuses := c.when(p)
+		return refuses
+	})
 }
 
 func (p *planner) refusedFor(what, target string, checks []check) bool {

@@ -35,6 +35,9 @@ func (p Plan) Only(kinds ...Kind) (actions []Action) {
 	return actions
 }
 
+// BeforeReleases returns the plan's actions without the releases, which are its last.
+func (p Plan) BeforeReleases() []Action { return p.Actions[:len(p.Actions)-len(p.Only(DeletePod))] }
+
 // Step returns the step to which the action moves the incident, if it does.
 func (a Action) Step() evidence.IncidentStep {
 	switch a.Kind {

@@ -83,20 +83,30 @@ func (p *planner) wants(key evidence.WriteKey) {
 	p.awaitsAnswer = p.awaitsAnswer || w.Underway && w.Message == ""
 }
 
-// nextOf returns the writer whose turn it is for an irreversible action: the first that has not been tried, or else the one
-// that has waited longest.
+// nextOf returns the writer whose turn it is for an irreversible action.
 func (p *planner) nextOf(kind Kind, writers []evidence.Writer) (next evidence.Writer, found bool) {
-	var longest time.Duration
-	for _, w := range writers {
-		action, waited := Action{Kind: kind, Target: w.UID}, time.Duration(math.MaxInt64)
-		if write, tried := p.seen.WriteOf(action.Key()); tried {
-			waited = write.Ago
-		}
-		if w.UID != "" && p.isDue(action) && (!found || waited > longest) { // a volume without a pod leaves with its attachment
-			next, found, longest = w, true, waited
-		}
+	if due := p.inTurn(kind, writers); len(due) > 0 {
+		return due[0], true
 	}
-	return next, found
+	return evidence.Writer{}, false
+}
+
+// inTurn returns the writers for which an irreversible action is due: first those that have not been tried, by priority, and
+// then the others, by how long they have waited.
+func (p *planner) inTurn(kind Kind, writers []evidence.Writer) []evidence.Writer {
+	waited := func(w evidence.Writer) time.Duration {
+		if write, tried := p.seen.WriteOf(Action{Kind: kind, Target: w.UID}.Key()); tried {
+			return write.Ago
+		}
+		return math.MaxInt64
+	}
+	due := slices.DeleteFunc(slices.Clone(writers), func(w evidence.Writer) bool {
+		return w.UID == "" || !p.isDue(Action{Kind: kind, Target: w.UID}) // a volume without a pod leaves with its attachment
+	})
+	slices.SortStableFunc(due, func(a, b evidence.Writer) int {
+		return cmp.Or(cmp.Compare(waited(b), waited(a)), cmp.Compare(b.Priority, a.Priority))
+	})
+	return due
 }
 
 // deferResting names what each action needs, and leaves out those that rest, with all that need them.

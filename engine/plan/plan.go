@@ -1,9 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package plan turns a verdict into actions, as data. A plan has at most one irreversible action, and it comes last
-// (invariant I9). The caller carries out the other actions, reads the state again, makes the plan again, and only then
-// carries out the irreversible one.
+// Package plan turns a verdict into actions, as data. A plan has at most one irreversible step, and it comes last
+// (invariant I9). That is one action, or the releases of up to MaxReleases pods. The caller carries out the other actions,
+// reads the state again, makes the plan again, and only then takes the irreversible step.
 //
 // controllers/hostincident/act.go carries out the plan.
 package plan
@@ -172,7 +172,7 @@ type Plan struct {
 	Next time.Duration
 }
 
-// LastAction returns the last action of the plan, the only one that may be irreversible. It is zero if there is none.
+// LastAction returns the last action of the plan, which is irreversible if any is. It is zero if there is none.
 func (p Plan) LastAction() Action {
 	if len(p.Actions) == 0 {
 		return Action{}

@@ -1144,13 +1144,14 @@ func TestBlockedHasReason(t *testing.T) {
 	})
 }
 
-// TestI9OneIrreversibleActionLast checks that only the last action may be irreversible, and that every plan has a next
-// look.
+// TestI9OneIrreversibleActionLast checks that only the last action may be irreversible, or releases at the end, and that
+// every plan has a next look.
 func TestI9OneIrreversibleActionLast(t *testing.T) {
 	checkProperty(t, func(t *rapid.T, s situation) {
 		_, p := s.decide()
 		for i, step := range p.Actions {
-			if step.Kind.Irreversible() && i != len(p.Actions)-1 {
+			amongReleases := !slices.ContainsFunc(p.Actions[i:], func(a plan.Action) bool { return a.Kind != plan.DeletePod })
+			if step.Kind.Irreversible() && i != len(p.Actions)-1 && !amongReleases {
 				t.Fatalf("%s is not last: %v", step.Kind, p.Actions)
 			}
 		}

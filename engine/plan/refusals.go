@@ -57,6 +57,8 @@ var checkGroups = []struct {
 	// of the pod's own app.
 	{"Release", &byOwnSettings},
 	{"Release", &beforeRelease},
+	// This check sets the pace at which the pods of a full node are released.
+	{"Release", &beforeMoreReleases},
 	// These checks keep the incident open, and Holdfast's taints on the Node, although the node seems to be back. For
 	// what to do, see docs/runbooks/return.md.
 	{"Return", &beforeReturn},

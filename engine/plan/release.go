@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// planLost releases pods, with one irreversible action per round, and only on proof that was read in this snapshot.
+// planLost releases pods, with one irreversible step per round, and only on proof that was read in this snapshot.
 func (p *planner) planLost() {
 	p.out.Next = nextRelease
 	if !p.found.Proof.Fresh {
@@ -26,19 +26,20 @@ func (p *planner) planLost() {
 	if !j.ProofRecorded || stronger {
 		p.add(Action{Kind: RecordProof, Target: p.found.Proof.Methods(), Because: p.because()})
 	}
+	turn := p.nextReleases(writers)
 	if (p.seen.Node.OutOfService || !p.provenByDetach() && !p.needsOutOfService()) && j.ProofRecorded { // the proof is journalled first
-		p.detach(because)
+		p.detach(turn, because)
 	}
 	if len(writers) == 0 && !p.lacksOutOfService() {
 		p.planAfterRelease()
 		return
 	}
 	p.advance(evidence.StepReleasing, because)
-	p.release(writers, because)
+	p.release(writers, turn, because)
 }
 
 // release takes the next step for the writers of a host that is proven lost.
-func (p *planner) release(writers []evidence.Writer, because string) {
+func (p *planner) release(writers []evidence.Writer, turn releaseTurn, because string) {
 	free := slices.DeleteFunc(slices.Clone(writers), func(w evidence.Writer) bool {
 		return p.releaseRefused(w, byOwnSettings) || p.releaseRefused(w, beforeRelease)
 	})
@@ -54,16 +55,20 @@ func (p *planner) release(writers []evidence.Writer, because string) {
 		p.add(Action{Kind: TaintOutOfService, Because: because})
 		return
 	}
-	next, due := p.nextOf(DeletePod, free)
 	if p.givesUpOn(writers) {
 		p.out.Next = nextHeld
 		p.switchOn()
 	} else if len(free) > 0 {
 		p.out.Next = nextFencing
 	}
-	if due && p.out.LastAction().Kind != SwitchOn {
-		p.out.Next = nextRelease
-		p.add(Action{Kind: DeletePod, Target: next.UID, Because: because})
+	if p.out.LastAction().Kind == SwitchOn || len(turn.now) == 0 && len(turn.later) > 0 && p.refused("Release", beforeMoreReleases) {
+		return
+	}
+	for _, w := range turn.now {
+		if slices.ContainsFunc(free, func(other evidence.Writer) bool { return other.UID == w.UID }) {
+			p.out.Next = nextRelease
+			p.add(Action{Kind: DeletePod, Target: w.UID, Because: because})
+		}
 	}
 }
 
@@ -80,16 +85,22 @@ func (p *planner) givesUpOn(writers []evidence.Writer) bool {
 	return p.powerOwed() && j.StepFor >= limit && !slices.ContainsFunc(writers, func(w evidence.Writer) bool { return !p.seen.Undeletable(w) })
 }
 
-// detach ends the attachments to the lost host of the apps that may be released now. On a slow API server their pods go
-// first, because Kubernetes would have the time to attach their volumes to that host again.
-func (p *planner) detach(because string) {
-	for _, a := range p.seen.Attachments {
-		waits := slices.ContainsFunc(p.seen.Unreleased(), func(w evidence.Writer) bool {
-			return w.App == a.App && (p.mustWait(w) || p.seen.WriteLag > 0 && w.UID != "" && !p.seen.Undeletable(w))
-		})
-		if !a.Ending && !waits {
-			p.add(Action{Kind: Detach, Target: a.Name, Because: because})
-		}
+// detach ends the attachments to the lost host of the apps that may be released now, in the order of their pods. On a slow API
+// server their pods go first, because Kubernetes would have the time to attach their volumes to that host again.
+func (p *planner) detach(turn releaseTurn, because string) {
+	waits := map[string]bool{}
+	for _, w := range p.seen.Unreleased() {
+		waits[w.App] = waits[w.App] || p.mustWait(w) || p.seen.WriteLag > 0 && w.UID != "" && !p.seen.Undeletable(w)
+	}
+	place := func(a evidence.Attachment, among []evidence.Writer) int {
+		return slices.IndexFunc(among, func(w evidence.Writer) bool { return w.Uses(a) })
+	}
+	due := slices.DeleteFunc(slices.Clone(p.seen.Attachments), func(a evidence.Attachment) bool {
+		return a.Ending || waits[a.App] || place(a, turn.later) >= 0
+	})
+	slices.SortStableFunc(due, func(a, b evidence.Attachment) int { return place(a, turn.now) - place(b, turn.now) })
+	for _, a := range due {
+		p.add(Action{Kind: Detach, Target: a.Name, Because: because})
 	}
 }
 

@@ -12,10 +12,14 @@ import (
 )
 
 // restorePointsOf returns the restore points of a writer's claims.
-func (p *planner) restorePointsOf(w evidence.Writer) []evidence.RestorePoint {
-	return slices.DeleteFunc(slices.Clone(p.seen.RestorePoints), func(point evidence.RestorePoint) bool {
-		return !slices.ContainsFunc(w.Volumes, func(v evidence.Volume) bool { return point.Claim == w.Namespace+"/"+v.Claim })
-	})
+func (p *planner) restorePointsOf(w evidence.Writer) (own []evidence.RestorePoint) {
+	for _, v := range w.Volumes {
+		claim := w.Namespace + "/" + v.Claim
+		if i := slices.IndexFunc(p.seen.RestorePoints, func(point evidence.RestorePoint) bool { return point.Claim == claim }); i >= 0 {
+			own = append(own, p.seen.RestorePoints[i])
+		}
+	}
+	return own
 }
 
 // awaitedSnapshot says which snapshot the release of the chosen writer waits for, if any.
@@ -47,9 +51,10 @@ func (p *planner) takeRestorePoints() {
 // that goes without waiting. It comes before every action that lets another pod write, because a snapshot that is cut
 // later has that pod's writes.
 func (p *planner) finishRestorePoints(goes evidence.Writer) {
+	own := p.restorePointsOf(goes)
 	for _, point := range p.seen.RestorePoints {
 		switch {
-		case point.State != evidence.RestorePointAsked, point.Awaited() && !slices.Contains(p.restorePointsOf(goes), point):
+		case point.State != evidence.RestorePointAsked, point.Awaited() && !slices.Contains(own, point):
 		case point.Cut:
 			p.add(Action{Kind: KeepRestorePoint, Target: point.Claim, Because: "the snapshot is cut"})
 		default:

@@ -249,6 +249,9 @@ func SetCondition(list *[]metav1.Condition, c metav1.Condition) {
 // SourceMaintenance is the source of the evidence record that says when the host's maintenance ends.
 const SourceMaintenance = "Maintenance"
 
+// SourceApplication, followed by "namespace/pod", is the source of the evidence record with the result of a pod's probes.
+const SourceApplication = "Application "
+
 var probeResults = map[evidence.Serving]string{
 	evidence.ServingYes: "passes its probes", evidence.ServingNo: "fails its probes", evidence.ServingUnread: "its probes have no result",
 }
@@ -278,7 +281,7 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 		if a.HasAnswer {
 			rank, at, words = evidence.RankWriter, a.LastAnswer, "last answered"
 		}
-		add("Application "+a.Pod, probeResults[a.Serving]+"; "+words, rank, at)
+		add(SourceApplication+a.Pod, probeResults[a.Serving]+"; "+words, rank, at)
 	}
 	for _, p := range s.Power {
 		if p.Detaches {

@@ -20,11 +20,11 @@ var errChanged = errors.New("the state has changed")
 
 // act carries out the plan as package hostincident does.
 func (r *round) act() {
-	actions := r.Plan.Actions
-	if r.Plan.LastAction().Kind.Irreversible() && r.Plan.Has(plan.Action{Kind: plan.OpenIncident}) {
-		actions = actions[:len(actions)-1] // the next round reads the new incident first
+	opens := r.Plan.Has(plan.Action{Kind: plan.OpenIncident}) // the next round reads the new incident before anything irreversible
+	r.runAll(slices.DeleteFunc(slices.Clone(r.Plan.BeforeReleases()), func(a plan.Action) bool { return opens && a.Kind.Irreversible() }))
+	if releases := r.Plan.Only(plan.DeletePod); len(releases) > 0 && !opens {
+		r.releaseAll(releases)
 	}
-	r.runAll(actions)
 }
 
 func (r *round) runAll(actions []plan.Action) {
@@ -147,14 +147,42 @@ func (r *round) runIrreversible(action plan.Action) error {
 		return errChanged
 	case action.Kind == plan.TaintOutOfService:
 		return r.setTaints(action, r.Host.FencedBy, true)
-	case action.Kind == plan.EvictPod:
-		return r.writePod("delete", "Pod", action, r.DeleteGracefully)
 	default:
-		return r.release(action)
+		return r.writePod("delete", "Pod", action, r.DeleteGracefully)
 	}
 }
 
-// release deletes a pod, and has the connections to it reset without waiting for the next round.
+// releaseAll deletes pods on one reading, and has the connections to them reset without waiting for the next round.
+func (r *round) releaseAll(releases []plan.Action) {
+	if r.store() != nil {
+		return
+	}
+	fresh := r.gather(live, "")
+	var gone []string
+	for i, action := range releases {
+		if !fresh.Plan.Has(action) || i > 0 && !fresh.stillPermitsRelease(action.Target) || r.release(action) != nil {
+			continue
+		}
+		if r.done = append(r.done, action); r.Pod(action.Target) == nil {
+			gone = append(gone, action.Target)
+		}
+	}
+	if len(gone) > 0 {
+		after := r.Seen.WithoutWriters(gone...)
+		r.gatherAddresses(&after)
+		r.runAll(plan.Make(r.Found, after, r.budget).Only(plan.ResetConnections))
+	}
+}
+
+func (r *round) stillPermitsRelease(pod string) bool {
+	if r.now() == r.Seen.At {
+		return true // nothing happens in the world without time
+	}
+	now, p := r.gather(fromCache, ""), r.Pod(pod)
+	now.Seen.Power = r.Seen.Power
+	return p != nil && now.policy.Of(p.App) == r.policy.Of(p.App) && r.StillPermitsRelease(now.Seen) == nil
+}
+
 func (r *round) release(action plan.Action) error {
 	p := r.Pod(action.Target)
 	err := r.writeBeside(action, func() error {
@@ -167,13 +195,8 @@ func (r *round) release(action plan.Action) error {
 		}
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		r.journal.Released(p.UID, r.Moment())
 	}
-	if r.journal.Released(p.UID, r.Moment()); r.Pod(p.UID) == nil {
-		after := r.Seen.WithoutWriter(p.UID)
-		r.gatherAddresses(&after)
-		r.runAll(plan.Make(r.Found, after, r.budget).Only(plan.ResetConnections))
-	}
-	return nil
+	return err
 }

@@ -26,6 +26,11 @@ type Phrase struct {
 var phrases = append([]Phrase{
 	// The cluster and its settings.
 	{"app <pod>", func(w *World, a []string) error { w.AddPod(a[0], "csi.example.org"); return nil }},
+	{"<n> more apps", withNumber(func(w *World, n int) {
+		for i := range n {
+			w.AddPod(fmt.Sprintf("more-%03d", i+1), "csi.example.org")
+		}
+	})},
 	{"app <pod> on driver <driver>", func(w *World, a []string) error { w.AddPod(a[0], a[1]); return nil }},
 	{"app <pod> on drivers <driver> and <driver>", func(w *World, a []string) error { w.AddPod(a[0], a[1], a[2]); return nil }},
 	{"unguarded app <pod>", func(w *World, a []string) error {
@@ -131,6 +136,10 @@ var phrases = append([]Phrase{
 	{"lease is deleted", noArgs(func(w *World) { w.Host.LeaseDeleted = true })},
 
 	// The pods.
+	{"app <pod> has the priority <n>", func(w *World, a []string) error {
+		priority, err := strconv.ParseInt(a[1], 10, 32)
+		return errors.Join(err, onPod(func(_ *World, p *Pod) { p.Priority = int32(priority) })(w, a))
+	}},
 	{"app <pod> belongs to a Deployment", onPod(func(_ *World, p *Pod) { p.Controller = Deployment })},
 	{"job <name> uses the volume of <pod>", func(w *World, a []string) error {
 		return onPod(func(w *World, p *Pod) { w.addJob(a[0], p) })(w, a[1:])

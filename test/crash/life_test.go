@@ -287,6 +287,9 @@ func (l *managerProcess) hooks() interceptor.Funcs {
 			return l.write("patch", o, func() error { return c.Patch(ctx, o, p, opts...) })
 		},
 		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
+			if len(new(client.DeleteOptions).ApplyOptions(opts).DryRun) > 0 { // it changes nothing
+				return c.Delete(ctx, o, opts...)
+			}
 			return l.write("delete", o, func() error { return c.Delete(ctx, o, opts...) })
 		},
 		SubResourceUpdate: func(ctx context.Context, c client.Client, sub string, o client.Object, opts ...client.SubResourceUpdateOption) error {

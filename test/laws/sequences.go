@@ -90,7 +90,7 @@ var generators = []struct {
 	sequence func(seed, number uint64) sequence
 }{
 	{"random", 100, randomSequence}, {"clouds", 10, cloudSequence}, {"detach", 10, detachSequence}, {"writes", 10, refusedSequence},
-	{"everyday", 20, everydaySequence},
+	{"everyday", 20, everydaySequence}, {"full", 1, fullSequence},
 }
 
 func seeded(seed, number uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, number)) } //nolint:gosec // it has to repeat
@@ -223,6 +223,16 @@ func detachSequence(seed, number uint64) sequence {
 		at = slices.IndexFunc(s.sentences, func(x world.TimedSentence) bool { return x.At > 0 })
 	}
 	s.sentences = slices.Insert(s.sentences, at, detach...)
+	return s
+}
+
+// fullSequence is a random sequence on a host with more pods than are released at once. One more event comes at about the time
+// of the releases.
+func fullSequence(seed, number uint64) sequence {
+	r, s := seeded(^seed, number), randomSequence(seed, number)
+	first := s.sentences[slices.IndexFunc(s.sentences, func(x world.TimedSentence) bool { return x.At > 0 })].At
+	s.add(0, 0, "11 more apps")
+	s.add(first+world.Tick*time.Duration(20+r.IntN(70)), 0, chooseOne(r, "leader changes", "host thaws", "host reboots", "volumes stay attached")...)
 	return s
 }
 

@@ -33,7 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
-// api is one process's client of the store. Its cache never lags.
+// api is one process's client of the store. Its cache lags only if a test sets staleApps.
 type api struct {
 	// Client is nil: a method that the reconcilers have not needed so far panics.
 	client.Client
@@ -53,11 +53,19 @@ var indexes = func() map[[2]string]client.IndexerFunc {
 	return all
 }()
 
+// Eventf counts the request that an event of an incident would cost.
+func (a api) Eventf(_, _ runtime.Object, _, _, _, _ string, _ ...any) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.requests["create Event"]++
+}
+
 // read runs do if the process gets an answer.
 func (a api) read(ctx context.Context, kind, name string, do func() error) error {
 	a.awaitTurn(ctx)
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.requests["read "+kind] += when(!a.cached, 1)
 	if !a.cached && (a.Cluster.APISilent || ctx.Err() != nil) || a.hidden(kind, name) {
 		return world.ErrNoAnswer
 	}
@@ -75,6 +83,9 @@ func (a api) Get(ctx context.Context, key client.ObjectKey, into client.Object, 
 	kind := kindOf(into)
 	return a.read(ctx, kind, key.Name, func() error {
 		found, err := a.get(kind, key)
+		if stale := a.staleApps[key]; stale != nil && a.cached && kindOf(stale) == kind {
+			found = stale
+		}
 		if err == nil {
 			copyInto(into, found)
 		}
@@ -121,6 +132,7 @@ func (a api) write(ctx context.Context, write world.Write, do func() error) erro
 		}
 	}
 	a.mu.Lock()
+	a.requests[write.Verb+" "+write.Kind]++
 	err := cmp.Or(ctx.Err(), a.Admit(write))
 	if a.dead() {
 		err = world.ErrNoAnswer

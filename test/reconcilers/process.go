@@ -119,7 +119,7 @@ func (p *process) wire(clock *observation.Clock, leases *observation.Leases) {
 		Leader: journal.Leader{Self: strconv.Itoa(p.number), CallDeadline: journal.DefaultCallDeadline}, OwnHost: world.OwnHost,
 	})
 	p.hosts.StartObserving()
-	p.incidents = &hostincident.Reconciler{Hosts: p.hosts, Client: cache, Devices: devices, Agents: played, Resetter: played}
+	p.incidents = &hostincident.Reconciler{Hosts: p.hosts, Client: cache, Devices: devices, Agents: played, Resetter: played, Events: cache}
 	p.drills = &drillcontroller.Reconciler{Client: cache, Live: live, Devices: devices,
 		Agents: played, Clock: clock, Leases: leases, Events: played}
 }

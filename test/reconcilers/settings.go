@@ -6,6 +6,7 @@ package reconcilers
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,7 +22,7 @@ const profileName = "hosts"
 
 func (s *store) putApp(p *world.Pod) {
 	put(s, &v1alpha1.GuardedStatefulApp{}, p.App, func(g *v1alpha1.GuardedStatefulApp) {
-		own, spec := s.SettingsOf(p.App), &g.Spec
+		own, spec, before := s.SettingsOf(p.App), &g.Spec, g.Spec.DeepCopy()
 		g.Finalizers = []string{v1alpha1.FinalizerApp}
 		spec.PodSelector = &metav1.LabelSelector{MatchLabels: map[string]string{v1alpha1.LabelApp: p.Name}}
 		spec.Mode = cmp.Or(when(own.Paused, v1alpha1.ModePaused), when(own.Shadow, v1alpha1.ModeShadow), v1alpha1.ModeEnforce)
@@ -36,6 +37,9 @@ func (s *store) putApp(p *world.Pod) {
 		spec.OnKubeletFailure.AllowEvictionAfterSeconds = seconds(own.EvictAfter)
 		spec.OnIsolation.WhenNotServing = when(own.OnIsolation == verdict.Act, v1alpha1.NotServingFence)
 		spec.OnApplicationFailure.WhenPodCannotEnd = when(own.FenceIfStuck, v1alpha1.PodCannotEndFence)
+		if !reflect.DeepEqual(before, spec) {
+			g.Generation++
+		}
 	})
 }
 

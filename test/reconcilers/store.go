@@ -38,6 +38,10 @@ type store struct {
 	current bool
 	// unwatched are the Nodes and Leases whose last change no watch has delivered.
 	unwatched []client.Object
+	// staleApps, if set, are the apps as a cache shows them that gets no updates.
+	staleApps map[client.ObjectKey]client.Object
+	// requests counts the requests to the API server, by verb and kind.
+	requests map[string]int
 }
 
 type stored struct {
@@ -48,7 +52,7 @@ type stored struct {
 }
 
 func newStore(w *world.World) *store {
-	return &store{World: w, objects: map[string]map[client.ObjectKey]*stored{}, sources: map[string][]any{}}
+	return &store{World: w, objects: map[string]map[client.ObjectKey]*stored{}, sources: map[string][]any{}, requests: map[string]int{}}
 }
 
 func kindOf(o runtime.Object) string {

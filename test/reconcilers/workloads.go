@@ -118,7 +118,7 @@ func (s *store) putPod(p *world.Pod) {
 		if grace := when(!p.Forced, p.Grace()); p.Terminating {
 			o.DeletionTimestamp, o.DeletionGracePeriodSeconds = ptr.To(at(p.DeletedAt+grace)), ptr.To(int64(grace.Seconds()))
 		}
-		o.Spec = corev1.PodSpec{NodeName: s.Host.Name, HostNetwork: len(p.Addresses) == 0, Tolerations: tolerations(p)}
+		o.Spec = corev1.PodSpec{NodeName: s.Host.Name, HostNetwork: len(p.Addresses) == 0, Tolerations: tolerations(p), Priority: new(p.Priority)}
 		for _, v := range p.Volumes {
 			share := corev1.Volume{Name: v.Claim, VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{}}}
 			o.Spec.Volumes = append(o.Spec.Volumes, cmp.Or(when(v.Inline, share), onClaim(v.Claim)))

@@ -1,0 +1,82 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+// This file says in which order and at which pace the pods of a lost host are released
+// (docs/adr/0027-releases-share-a-reading.md).
+
+const (
+	// MaxReleases is how many pods are released on one reading (invariant I9).
+	MaxReleases = 10
+	// turnWithin is how long the next pods wait at most for the volumes of those before them.
+	turnWithin = 2 * time.Second
+)
+
+// releaseTurn divides the pods that may be released into those of this plan, and those of later ones.
+type releaseTurn struct{ now, later []evidence.Writer }
+
+// nextReleases chooses the pods of this plan among those that no check refuses.
+func (p *planner) nextReleases(writers []evidence.Writer) releaseTurn {
+	due := p.inTurn(DeletePod, slices.DeleteFunc(slices.Clone(writers), func(w evidence.Writer) bool {
+		p.writer = w
+		return w.Removed || p.wouldRefuse(byOwnSettings) || p.wouldRefuse(beforeRelease)
+	}))
+	n := min(len(due), MaxReleases)
+	if p.wouldRefuse(beforeMoreReleases) {
+		n = 0
+	}
+	return releaseTurn{now: due[:n], later: due[n:]}
+}
+
+// detachesLag returns how many volumes of released pods are still being detached, if the releases are ahead of the pace that a
+// stuck volume may enforce.
+func (p *planner) detachesLag() (volumes int) {
+	j := p.seen.Journal
+	if released := j.Pods - len(j.UnreleasedPods); released < MaxReleases*(1+int(j.StepFor/turnWithin)) {
+		return 0
+	}
+	for _, a := range p.seen.Attachments {
+		if a.BeingDetached() && !p.seen.InUse(a) {
+			volumes++
+		}
+	}
+	return volumes
+}
+
+// beforeMoreReleases refuses to release further pods of a full host.
+var beforeMoreReleases = []check{
+	// The volumes of the pods that were released before are still being detached. A CSI attacher works through one queue, so
+	// further detaches would come before the attaches that these pods wait for.
+	//
+	// What ends it: The volumes are detached, or 2 s have passed. See docs/concepts/fencing.md#a-node-with-many-pods.
+	{name: "EarlierReleases", when: func(p *planner) (string, bool) {
+		n := p.detachesLag()
+		return fmt.Sprintf("the volumes of %d pods that were released before are still being detached", n), n > 0
+	}, onRefusal: func(p *planner) { p.out.Next = nextFencing }},
+}
+
+// StillPermitsRelease is the check between two releases of this decision (invariant I6). now is its snapshot with all that has
+// arrived since without a request. It returns an error if a reading has got too old, or the host has shown life.
+func (d *Decision) StillPermitsRelease(now evidence.Snapshot) error {
+	expired := func(device evidence.Power) bool { return device.Fresh(d.Seen.At) && !device.Fresh(now.At) }
+	switch {
+	case now.At.Sub(d.Seen.Node.At) > evidence.FreshFor || slices.ContainsFunc(d.Seen.Power, expired):
+		return errors.New("the reading is too old")
+	case !now.SameBoot():
+		return errors.New("the Node is in another boot now")
+	case d.Found.Proof.Strength != evidence.StrengthDetached && now.LastLifeNotBefore() > d.Seen.LastLifeNotBefore():
+		return errors.New("the node has shown life since the reading")
+	default:
+		return nil
+	}
+}
