@@ -339,10 +339,11 @@ bench-devices: deps components ## Measure how fast each driver proves a host off
 	@$(alone) out/devices
 
 .PHONY: bench-failover
-bench-failover: deps components ## Measure failover after the loss of a host against what Kubernetes does by itself, and what agents cost (root; 70 minutes).
+bench-failover: deps components ## Measure failover after the loss of a host against what Kubernetes does by itself, also for a node with 60 apps, and what agents cost (root; 100 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/bench
 	@$(alone) out/bench $(BENCHFLAGS)
+	@$(if $(BENCHFLAGS),,$(alone) out/bench full)
 
 .PHONY: bench-storage
 bench-storage: deps components ## Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 30 minutes).

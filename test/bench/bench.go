@@ -352,6 +352,11 @@ func (b *bench) taintWhenUnknown(ctx context.Context, host string) error {
 	if _, err := b.cluster.AwaitNode(ctx, host, host+" to be Unknown", nodeUnknown); err != nil {
 		return err
 	}
+	return b.taint(ctx, host)
+}
+
+// taint sets the out-of-service taint.
+func (b *bench) taint(ctx context.Context, host string) error {
 	return b.setTaints(ctx, host, func(t []corev1.Taint) []corev1.Taint {
 		return append(t, corev1.Taint{Key: v1alpha1.TaintOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute})
 	})

@@ -8,7 +8,7 @@
 // kubelet dies, and measures the resources that Holdfast uses. Everything runs in one lab and one run. Rows are
 // appended as they are measured, and a repeated run only measures the missing ones. docs/results/README.md describes
 // the rows. "bench peers" compares Holdfast with medik8s' operators instead, and "bench storage" measures failovers on
-// storage that waits for a lost host. It needs root.
+// storage that waits for a lost host. "bench full" loses a node with many apps. It needs root.
 package main
 
 import (
@@ -49,6 +49,10 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == "storage" {
 		os.Args = slices.Delete(os.Args, 1, 2)
 		measureStorage()
+	}
+	if len(os.Args) > 1 && os.Args[1] == "full" {
+		os.Args = slices.Delete(os.Args, 1, 2)
+		measureFullNode()
 	}
 	var o options
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)

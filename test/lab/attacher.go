@@ -38,7 +38,7 @@ func (l *Lab) PlaceAttacher(ctx context.Context, leader, standby *Host) error {
 	if err != nil {
 		return err
 	}
-	objects := fmt.Sprintf(attacherObjects, StorageNamespace, l.path("array"), program, pauseImage, leader.Name(), standby.Name())
+	objects := fmt.Sprintf(attacherObjects, StorageNamespace, l.path("array"), program, PauseImage, leader.Name(), standby.Name())
 	if err := l.kubectl(ctx, objects, "apply", "--server-side", "--force-conflicts", "-f", "-"); err != nil {
 		return err
 	}

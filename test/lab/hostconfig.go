@@ -20,8 +20,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/mkimage"
 )
 
+// PauseImage is on every host. Its program does nothing.
+const PauseImage = "holdfast.dev/lab/pause:dev"
+
 const (
-	pauseImage       = "holdfast.dev/lab/pause:dev"
 	containerdSocket = "/run/containerd/containerd.sock"
 	kubeletDir       = "/var/lib/kubelet"
 	kubeletPort      = 10250
@@ -248,7 +250,7 @@ oom_score = -999
       [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc.options]
         BinaryName = %q
         SystemdCgroup = %t
-`, containerdSocket, snapshotter(h.lab.dir), pauseImage, h.lab.path(registriesDir), h.lab.path("bin"), h.path("etc/net.d"), h.lab.program("runc"), h.entry.Guest)
+`, containerdSocket, snapshotter(h.lab.dir), PauseImage, h.lab.path(registriesDir), h.lab.path("bin"), h.path("etc/net.d"), h.lab.program("runc"), h.entry.Guest)
 }
 
 // snapshotter returns the snapshotter with plain copies where overlays cannot be stacked, as inside a container.
@@ -263,7 +265,7 @@ func snapshotter(dir string) string {
 // makePauseImage writes the image of the pods' sandboxes to the directory from which hosts load images at boot.
 func (l *Lab) makePauseImage() error {
 	return mkimage.Image{
-		Reference:  pauseImage,
+		Reference:  PauseImage,
 		Entrypoint: []string{"/pause"},
 		User:       "65535:65535",
 		Files:      []mkimage.File{{Source: l.program("pause"), Target: "/pause", Mode: 0o755}},

@@ -33,7 +33,7 @@ func installNetworkAgent(ctx context.Context, client kubernetes.Interface) error
 				Spec: corev1.PodSpec{
 					HostNetwork: true, PriorityClassName: "system-node-critical", AutomountServiceAccountToken: &mounts,
 					Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
-					Containers:  []corev1.Container{{Name: "agent", Image: pauseImage, ImagePullPolicy: corev1.PullNever}},
+					Containers:  []corev1.Container{{Name: "agent", Image: PauseImage, ImagePullPolicy: corev1.PullNever}},
 				},
 			},
 		},

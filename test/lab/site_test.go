@@ -56,7 +56,7 @@ func startSystemPod(t *testing.T, l *Lab) string {
 	client, err := l.Client()
 	must(t, err)
 	_, err = client.CoreV1().Pods(metav1.NamespaceSystem).Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "manager"}, Spec: corev1.PodSpec{
-		NodeName: "host-1", Containers: []corev1.Container{{Name: "pause", Image: pauseImage, ImagePullPolicy: corev1.PullNever}},
+		NodeName: "host-1", Containers: []corev1.Container{{Name: "pause", Image: PauseImage, ImagePullPolicy: corev1.PullNever}},
 	}}, metav1.CreateOptions{})
 	must(t, err)
 	return systemNetwork(t, l)

@@ -57,16 +57,36 @@ func (l *Lab) startCSIControllers(ctx context.Context) error {
 		if _, err := l.spawnControl(ctx, "csi-controller-"+class, args); err != nil {
 			return err
 		}
-		name, found := map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph"}[class]
-		if !found {
-			continue
-		}
-		attacher := []string{"csi-attacher", "--csi-address=" + socket, "--kubeconfig=" + l.path("pki", "csi-attacher.kubeconfig"), "--timeout=15s"}
-		if _, err := l.spawnControl(ctx, name, attacher); err != nil {
+		if err := l.startAttacher(ctx, class); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// attacherProcesses names the process of each class whose attacher does not run on the hosts.
+var attacherProcesses = map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph"}
+
+func (l *Lab) startAttacher(ctx context.Context, class string, flags ...string) error {
+	name, found := attacherProcesses[class]
+	if !found {
+		return nil
+	}
+	args := []string{"csi-attacher", "--csi-address=unix://" + l.path("array", class+".sock"), "--kubeconfig=" + l.path("pki", "csi-attacher.kubeconfig"), "--timeout=15s"}
+	_, err := l.spawnControl(ctx, name, append(args, flags...))
+	return err
+}
+
+// SetAttacherRate restarts the attacher of the class enforcing with a limit of requests a second, and twice as many at once.
+func (l *Lab) SetAttacherRate(ctx context.Context, rate int) error {
+	id, err := l.Process(attacherProcesses["enforcing"])
+	if err != nil {
+		return err
+	}
+	if err := id.Stop(ctx); err != nil {
+		return err
+	}
+	return l.startAttacher(ctx, "enforcing", fmt.Sprint("--kube-api-qps=", rate), fmt.Sprint("--kube-api-burst=", 2*rate))
 }
 
 // arrayRequest sends one request to the array's control socket.

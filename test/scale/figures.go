@@ -32,6 +32,11 @@ const (
 	singleHoldDelay measure = "hold_alone_s"
 	otherCPU        measure = "others_cpu_cores"
 
+	fewRequests  measure = "failover_11_requests_per_app"
+	manyRequests measure = "failover_110_requests_per_app"
+	fewCPU       measure = "failover_11_cpu_ms_per_app"
+	manyCPU      measure = "failover_110_cpu_ms_per_app"
+
 	kcmMemory measure = "kcm_memory_mib"
 	kcmCPU    measure = "kcm_cpu_cores"
 )
@@ -55,6 +60,10 @@ var tableRows = []tableRow{
 	{singleHoldDelay, "one host lost: hold, after its third probe has failed, s", nil},
 	{guardTime, "all apps put under guard at once, s", []float64{5, 20, 180}},
 	{gateDelay, "a waiting pod, after its way is free and the 3 s that it has to wait, s", []float64{1, 1, 2}},
+	{fewRequests, "a host with 11 apps fails over: requests for each app", nil},
+	{manyRequests, "the same with 110 apps, at most 1.5 times as many", nil},
+	{fewCPU, "a host with 11 apps fails over: processor time for each app, ms", nil},
+	{manyCPU, "the same with 110 apps", nil},
 	{kcmMemory, "kube-controller-manager beside it: memory at its peak, MiB", nil},
 	{kcmCPU, "kube-controller-manager beside it: processor at rest, cores", nil},
 	{otherCPU, "processor that others on this machine used at rest, cores", nil},

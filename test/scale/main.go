@@ -88,6 +88,12 @@ func runSessions(ctx context.Context, o options) error {
 		Steps: chosen, Rest: o.rest, Peer: o.peer, Manager: o.manager, ControllerManager: o.controllerManager, Profiles: o.profiles,
 		Rows: rows, Commit: commit, Run: time.Now().UTC().Format(time.RFC3339),
 	}
+	if slices.Contains(chosen, "failover") {
+		all = append(all, cluster.Crowded)
+	}
+	if o.steps == "failover" {
+		all = []cluster.Size{cluster.Crowded}
+	}
 	return session.runAll(ctx, withComparison(all), dir)
 }
 
@@ -95,8 +101,11 @@ func runSessions(ctx context.Context, o options) error {
 func (o sessionOptions) runAll(ctx context.Context, sizes []cluster.Size, dir string) (failed error) {
 	for _, size := range sizes {
 		one := o
-		if one.Size = size; size == sameApps {
+		switch one.Size = size; size {
+		case sameApps:
 			one.Steps = []string{"guard", "rest"}
+		case cluster.Crowded:
+			one.Steps = []string{"guard", "failover"}
 		}
 		failed = errors.Join(failed, isolate(ctx, one, dir))
 	}

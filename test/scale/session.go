@@ -50,6 +50,7 @@ var steps = []struct {
 	{"peer", (*session).measureKCM},
 	{"gate", (*session).measureGate},
 	{"loss", (*session).measureLoss},
+	{"failover", (*session).measureFailover},
 }
 
 func stepNames() (names []string) {

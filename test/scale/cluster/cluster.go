@@ -73,6 +73,9 @@ type Cluster struct {
 	// or too busy.
 	LateRenewals atomic.Int64
 
+	// detacher has the identity of Kubernetes' attach/detach controller.
+	detacher client.Client
+
 	env     *envtest.Cluster
 	dir     string
 	network *network
@@ -117,6 +120,9 @@ func Start(ctx context.Context, dir string, size Size) (*Cluster, error) {
 	config := rest.AnonymousClientConfig(c.env.Config)
 	config.BearerToken, config.QPS = administrator, -1
 	if c.Admin, err = client.NewWithWatch(config, client.Options{Scheme: envtest.Scheme()}); err != nil {
+		return nil, errors.Join(err, c.Stop())
+	}
+	if c.detacher, err = c.clientAs("system:serviceaccount:kube-system:attachdetach-controller", "system:masters"); err != nil {
 		return nil, errors.Join(err, c.Stop())
 	}
 	return c, nil

@@ -82,17 +82,21 @@ func (c *Cluster) Replace(ctx context.Context, i int) (user, waiting *corev1.Pod
 		return nil, nil, err
 	}
 	waiting = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-backup"}, Spec: c.template("backup").Spec}
-	mount(&waiting.Spec, "data-"+name+"-0")
+	mount(&waiting.Spec, claimOf(name))
 	return user, waiting, c.Admin.Create(ctx, waiting)
 }
 
 // Remove removes the object of a finished pod, as its kubelet does.
 func (c *Cluster) Remove(ctx context.Context, p *corev1.Pod) error {
-	kubelet, err := c.clientAs("system:node:"+p.Spec.NodeName, "system:nodes")
+	kubelet, err := c.kubeletOf(p.Spec.NodeName)
 	if err != nil {
 		return err
 	}
 	return kubelet.Delete(ctx, p, client.GracePeriodSeconds(0))
+}
+
+func (c *Cluster) kubeletOf(host string) (client.Client, error) {
+	return c.clientAs("system:node:"+host, "system:nodes")
 }
 
 // clientAs returns the client of a user.

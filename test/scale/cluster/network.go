@@ -26,6 +26,7 @@ const (
 	hosts byte = 10 + iota
 	guarded
 	ordinary
+	moved // guarded pods after a failover
 )
 
 // address returns the n-th address of a block of 64,000.
@@ -43,7 +44,7 @@ type network struct {
 	// lastConnection is when each address last accepted a connection.
 	lastConnection map[string]time.Time
 	// blockers are sockets that keep addresses from answering.
-	blockers []int
+	blockers map[string]int
 }
 
 func listen(ctx context.Context) (*network, error) {
@@ -55,7 +56,7 @@ func listen(ctx context.Context) (*network, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &network{port: int32(listener.Addr().(*net.TCPAddr).Port), lastConnection: map[string]time.Time{}} //nolint:gosec // a port
+	n := &network{port: int32(listener.Addr().(*net.TCPAddr).Port), lastConnection: map[string]time.Time{}, blockers: map[string]int{}} //nolint:gosec // a port
 	n.server = httptest.NewUnstartedServer(nil)
 	n.server.Listener = recordingListener{listener, n}
 	n.server.Config.ErrorLog = log.New(io.Discard, "", 0) // probes close the connection without a TLS handshake
@@ -93,7 +94,7 @@ func (n *network) block(address string) error {
 		return err
 	}
 	n.mu.Lock()
-	n.blockers = append(n.blockers, fd)
+	n.blockers[address] = fd
 	n.mu.Unlock()
 	at := &unix.SockaddrInet4{Port: int(n.port), Addr: netip.MustParseAddr(address).As4()}
 	if err := errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1), unix.Bind(fd, at), unix.Listen(fd, 0)); err != nil {
@@ -104,6 +105,13 @@ func (n *network) block(address string) error {
 		return nil //nolint:nilerr // a probe has filled the queue
 	}
 	return fill.Close()
+}
+
+func (n *network) unblock(address string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_ = unix.Close(n.blockers[address]) // the socket is open
+	delete(n.blockers, address)
 }
 
 func (n *network) close() {

@@ -28,7 +28,16 @@ func team(i int) string { return fmt.Sprintf("team-%03d", i) }
 
 func (c *Cluster) teams() int { return max(1, c.Pods/perTeam) }
 
-func (c *Cluster) hostOf(app int) int { return app * c.Size.Hosts / c.Apps }
+func (c *Cluster) hostOf(app int) int {
+	switch {
+	case c.Size != Crowded:
+		return app * c.Size.Hosts / c.Apps
+	case app < FewApps:
+		return hostWithFew
+	default:
+		return hostWithMany
+	}
+}
 
 func selector(labels map[string]string) *metav1.LabelSelector {
 	return &metav1.LabelSelector{MatchLabels: labels}
@@ -102,7 +111,7 @@ func (c *Cluster) LastProbed(i int) time.Time { return c.network.lastConnectionT
 // addApp creates a StatefulSet with its pod and volume.
 func (c *Cluster) addApp(ctx context.Context, i int) error {
 	namespace, name, _ := c.App(i)
-	pv, err := c.addVolume(ctx, namespace, "data-"+name+"-0", attachedDriver, corev1.ReadWriteOnce)
+	pv, err := c.addVolume(ctx, namespace, claimOf(name), attachedDriver, corev1.ReadWriteOnce)
 	if err != nil {
 		return err
 	}
@@ -116,8 +125,5 @@ func (c *Cluster) addApp(ctx context.Context, i int) error {
 	if err := c.create(ctx, "kubectl", set); err != nil {
 		return err
 	}
-	t := set.Spec.Template.DeepCopy()
-	mount(&t.Spec, pv.Spec.ClaimRef.Name)
-	p := pod(metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")), namespace, name+"-0", *t, c.hostOf(i), address(guarded, i))
-	return c.create(ctx, controllerManager, attachment(pv, c.hostOf(i)), p)
+	return c.create(ctx, controllerManager, attachment(pv, c.hostOf(i)), podOf(set, c.hostOf(i), address(guarded, i)))
 }

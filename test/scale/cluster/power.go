@@ -1,0 +1,75 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package cluster
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"net/http/httptest"
+	"sync/atomic"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/admission"
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	driver "github.com/holdfast-dev/holdfast/fencing/redfish"
+	"github.com/holdfast-dev/holdfast/test/lab/redfish"
+)
+
+// power is the power of a host, as its BMC sees it.
+type power struct{ off atomic.Bool }
+
+func (p *power) On(context.Context) (bool, error) { return !p.off.Load(), nil }
+
+func (p *power) Set(_ context.Context, on bool) error {
+	p.off.Store(!on)
+	return nil
+}
+
+// AddBMC gives a host a BMC that speaks Redfish, and a FencingProfile. Switching the host on does not boot it.
+func (h *Host) AddBMC(ctx context.Context) error {
+	const user, password = "holdfast", "scale"
+	server := httptest.NewTLSServer(&redfish.Service{UUID: uuid(3, h.number), User: user, Password: password, Machine: &power{}})
+	context.AfterFunc(h.cluster.ctx, server.Close)
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: admission.DefaultNamespace, Name: h.Name},
+		StringData: map[string]string{"username": user, "password": password}}
+	device := &v1alpha1.DeviceMethod{Driver: "redfish", Options: map[string]string{driver.OptionCertificateAuthority: string(authority)},
+		CredentialsSecretRef: &v1alpha1.SecretReference{Name: secret.Name}, Hosts: []v1alpha1.HostDevice{{NodeName: h.Name, Address: server.URL}}}
+	profile := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: h.Name}, Spec: v1alpha1.FencingProfileSpec{
+		NodeSelector: *selector(map[string]string{corev1.LabelHostname: h.Name}),
+		Levels:       []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "bmc", Device: device}}}},
+	}}
+	return h.cluster.create(ctx, "kubectl", secret, profile)
+}
+
+// Boot brings a lost host back with another boot ID. Its pods go first, as under the out-of-service taint.
+func (h *Host) Boot(ctx context.Context) error {
+	for i := range h.cluster.teams() {
+		onHost := client.MatchingFields{"spec.nodeName": h.Name}
+		if err := h.cluster.Admin.DeleteAllOf(ctx, &corev1.Pod{}, client.InNamespace(team(i)), onHost, client.GracePeriodSeconds(0)); err != nil {
+			return err
+		}
+	}
+	h.cluster.network.unblock(address(hosts, h.number))
+	booted := fmt.Sprintf(`{"status":{"nodeInfo":{"bootID":%q},"conditions":[{"type":"Ready","status":"True","reason":"KubeletReady"}]}}`, uuid(5, h.number))
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: h.Name}}
+	kubelet, err := h.cluster.kubeletOf(h.Name)
+	if err != nil {
+		return err
+	}
+	if err := kubelet.Status().Patch(ctx, node, client.RawPatch(types.StrategicMergePatchType, []byte(booted)), client.FieldOwner("kubelet")); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	h.lost = false
+	h.mu.Unlock()
+	return h.renewLease(ctx, true)
+}
