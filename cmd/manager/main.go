@@ -65,6 +65,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/power/drivers"
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
 	"github.com/holdfast-dev/holdfast/controllers/retention"
+	"github.com/holdfast-dev/holdfast/controllers/rush"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/controllers/witness"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
@@ -345,6 +346,8 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	}
 	deletionGuard := &guardconfig.DeletionGuard{Direct: direct, Clock: steady}
 	queue := eventqueue.New(mgr.GetEventRecorder("holdfast"), mgr.GetScheme())
+	rushing := &rush.Hosts{}
+	queue.Rush = rushing
 	resetter := agentclient.NewResetter(agents, changed)
 	states := hoststate.NewReader(hoststate.Sources{Cache: mgr.GetClient(), Live: mgr.GetAPIReader(), OtherPods: others, Clock: steady, Leases: leases,
 		Prober: prober, Agents: agents, Resets: resetter, Devices: devices, Leader: journal.Leader{Self: self, CallDeadline: callDeadline}, OwnHost: o.host})
@@ -356,7 +359,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 		return err
 	}
 	hosts := &hostincident.Reconciler{Hosts: states, Client: mgr.GetClient(), Events: queue, Devices: devices, Agents: agents, Resetter: resetter,
-		DryRuns: dryRuns.Writer(), LockRecords: deletionGuard.Lock, OnRequest: observing.Wake, OnFailedWrite: collector.CountFailedWrite}
+		DryRuns: dryRuns.Writer(), Rush: rushing, LockRecords: deletionGuard.Lock, OnRequest: observing.Wake, OnFailedWrite: collector.CountFailedWrite}
 	cleaner := &retention.Cleaner{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Namespace: o.namespace, Elected: mgr.Elected(),
 		Memories: []retention.Memory{states, observing.Memory()}}
 	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), observing.SetupWithManager(mgr), mgr.Add(resetter), mgr.Add(devices), mgr.Add(queue), mgr.Add(cleaner)); err != nil {
@@ -371,8 +374,8 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	}
 	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder, Clock: steady}
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Prober: prober, Self: self,
-		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds, GateRefusal: gate.Refusal, DryRuns: dryRuns}
-	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler), mgr.Add(dryRuns)); err != nil {
+		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds, GateRefusal: gate.Refusal, DryRuns: dryRuns, Rush: rushing}
+	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler), mgr.Add(dryRuns), mgr.Add(rushing)); err != nil {
 		return err
 	}
 	if err := (sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder}).SetupWithManager(mgr); err != nil {

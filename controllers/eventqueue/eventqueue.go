@@ -14,6 +14,8 @@ import (
 	"k8s.io/client-go/tools/reference"
 	"k8s.io/client-go/util/flowcontrol"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/controllers/rush"
 )
 
 const (
@@ -25,6 +27,9 @@ const (
 
 // Queue is an events.EventRecorder that returns at once and sends later, in order.
 type Queue struct {
+	// Rush keeps all events back while a full node fails over. It may be nil.
+	Rush *rush.Hosts
+
 	recorder events.EventRecorder
 	scheme   *runtime.Scheme
 	waiting  chan event
@@ -65,7 +70,7 @@ func (q *Queue) Start(ctx context.Context) error {
 	for {
 		select {
 		case e := <-q.waiting:
-			if limit.Wait(ctx) != nil {
+			if q.Rush.Await(ctx); limit.Wait(ctx) != nil {
 				return nil
 			}
 			q.send(e)

@@ -60,6 +60,10 @@ type state struct {
 	claimsListed bool
 	// statusChanged is true if the status has a change that is not written yet.
 	statusChanged bool
+	// inRush is true if the status shows a held pod on a full node that is failing over. It has no forecasts and no advice then.
+	inRush bool
+	// allIncidents are shared with the cache.
+	allIncidents []v1alpha1.HostIncident
 }
 
 func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, error) {
@@ -122,17 +126,21 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	r.gatherPodFacts(ctx, s)
 	s.noteKilledPods()
 	r.refuseWithoutTaints(ctx, s)
-	r.forecastAndAdvise(ctx, s, incidents.Items)
+	s.allIncidents = incidents.Items
+	s.inRush = slices.ContainsFunc(s.App.Status.Members, func(m v1alpha1.Member) bool { return m.Held != "" && r.Rush.Has(m.Host) })
+	if !s.inRush {
+		r.forecastAndAdvise(ctx, s)
+	}
 	s.appPods = r.appPods(s, incidents.Items)
 	return s, nil
 }
 
-func (r *Reconciler) forecastAndAdvise(ctx context.Context, s *state, incidents []v1alpha1.HostIncident) {
+func (r *Reconciler) forecastAndAdvise(ctx context.Context, s *state) {
 	writes := r.DryRuns.Inquire(&s.Guarded)
 	if s.refused == nil || inventory.Guards(&s.App) {
 		reader := forecasts.Reader{Cache: r.Client, Live: r.Live, Clock: r.Clock, Prober: r.Prober, Cluster: &r.cluster, Writes: writes,
 			Reviews: r.Client}
-		s.forecasts = reader.Forecast(ctx, &s.State, incidents)
+		s.forecasts = reader.Forecast(ctx, &s.State, s.allIncidents)
 	}
 	adviser := advice.Adviser{Cache: r.Client, Live: r.Live, Clock: r.Clock, Health: r.Prober.Health, Shared: &r.adviceReads}
 	s.findings = append(s.findings, adviser.Findings(ctx, &s.State, s.forecasts)...)

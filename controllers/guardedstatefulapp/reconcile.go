@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/advice"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
 	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/controllers/rush"
 )
 
 // Reconciler reconciles GuardedStatefulApps.
@@ -42,6 +43,8 @@ type Reconciler struct {
 	Events   events.EventRecorder
 	// AwaitHolds returns when no failed host's pods are being held, or soon after. Nil does not wait.
 	AwaitHolds func(context.Context)
+	// Rush has the hosts whose apps' statuses wait. It may be nil.
+	Rush *rush.Hosts
 	// GateRefusal says which write keeps a pod at the gate. The pod may not say so, if its status is refused too. It may be nil.
 	GateRefusal func(*corev1.Pod) string
 	// Self is the identity of this process.
@@ -70,6 +73,8 @@ const (
 	unclearEvery = 20 * time.Second
 	// repairEvery is the interval while an application is silent that is to be repaired.
 	repairEvery = 5 * time.Second
+	// rushEvery is the interval while the status waits for the failover of a full node.
+	rushEvery = 5 * time.Second
 	// recycleEvery is the interval while connections are being recycled, or are about to be.
 	recycleEvery = 2 * time.Second
 )
@@ -91,6 +96,12 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	acted := r.act(ctx, seen)
 	if seen.gone {
 		return ctrl.Result{}, acted
+	}
+	if seen.inRush {
+		if acted == nil && !seen.statusChanged {
+			return ctrl.Result{RequeueAfter: rushEvery}, nil
+		}
+		r.forecastAndAdvise(ctx, seen)
 	}
 	err = errors.Join(acted, r.record(ctx, seen, acted))
 	if apierrors.IsConflict(err) {

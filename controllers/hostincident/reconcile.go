@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/controllers/hoststate"
 	"github.com/holdfast-dev/holdfast/controllers/power"
+	"github.com/holdfast-dev/holdfast/controllers/rush"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
@@ -51,6 +52,8 @@ type Reconciler struct {
 	// LockRecords protects the records of holds from deletion. It is called before a hold is added. If nil, nothing is
 	// protected.
 	LockRecords func(context.Context) error
+	// Rush is told of every live decision. It may be nil.
+	Rush *rush.Hosts
 	// OnRequest, if set, is told of every request, because the results of probes come only to this controller's queue.
 	OnRequest func(ctx context.Context, host string)
 	// OnFailedWrite, if set, is told the action of every write that is refused or gets no answer.
@@ -110,6 +113,7 @@ func (r *Reconciler) Handle(ctx context.Context, host string) Outcome {
 	r.Hosts.Suspect(ctx, cached.State)
 	held := cached.holdFirst(ctx)
 	fresh := r.roundFor(r.Hosts.Fresh(ctx, host))
+	r.Rush.Note(&fresh.Decision)
 	next := fresh.carryOut(ctx)
 	return Outcome{Decision: &fresh.Decision, Done: append(held, fresh.done...), Next: next}
 }

@@ -106,7 +106,7 @@ func runFullNode(ctx context.Context, o fullOptions) (err error) {
 	}
 	b := &fullBench{bench: &bench{commit: commit}}
 	b.cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: o.Lab, Hosts: fullHosts, Timings: lab.Timings(o.Timings), WithoutLedger: true,
-		FenceBudget: fullBudget, Progress: func(line string) { campaign.Logf("%s", line) }})
+		Progress: func(line string) { campaign.Logf("%s", line) }})
 	defer func() { err = errors.Join(err, o.CleanUp(b.cluster)) }()
 	if err != nil {
 		return err

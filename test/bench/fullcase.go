@@ -31,8 +31,6 @@ import (
 const (
 	// fullHosts are two hosts with a manager, and two that take turns in having all apps.
 	fullHosts = 4
-	// fullBudget is the largest fence budget, so that no case waits for it.
-	fullBudget = 100
 	// fullNamespace has the apps.
 	fullNamespace = "tenants"
 	// fullTimeout bounds the start of all apps, and each case.

@@ -1,0 +1,101 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+// Package rush knows which full nodes are failing over. Reports about their apps then wait, because a hundred statuses and a
+// thousand Events would take the time of the manager and of the API server from the releases.
+package rush
+
+import (
+	"context"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+)
+
+const (
+	// maxStep is how long one step of an incident can be a rush. If it takes longer, something is stuck, and people need the
+	// reports.
+	maxStep = 2 * time.Minute
+	// lastsFor is how long a rush outlasts the last decision that has shown it.
+	lastsFor = 15 * time.Second
+)
+
+// Hosts has the hosts that are in a rush. The zero value has none, and so has nil.
+type Hosts struct {
+	mu    sync.Mutex
+	until map[string]time.Time
+}
+
+// Note takes the latest decision about a host.
+func (h *Hosts) Note(d *plan.Decision) {
+	if h == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if delete(h.until, d.Seen.Host.Node); !isRush(d) {
+		return
+	}
+	if h.until == nil {
+		h.until = map[string]time.Time{}
+	}
+	h.until[d.Seen.Host.Node] = time.Now().Add(lastsFor)
+}
+
+// isRush reports whether more pods are on their way off a host than one round releases.
+func isRush(d *plan.Decision) bool {
+	j := d.Seen.Journal
+	moving := j.Step == evidence.StepConfirmed || j.Step == evidence.StepFencing || j.Step == evidence.StepReleasing
+	return moving && j.Pods > plan.MaxReleases && j.StepFor < maxStep && d.Plan.Blocked == ""
+}
+
+// Has reports whether a host is in a rush.
+func (h *Hosts) Has(host string) bool {
+	return h.some(func(name string) bool { return name == host })
+}
+
+// Any reports whether some host is in a rush.
+func (h *Hosts) Any() bool { return h.some(func(string) bool { return true }) }
+
+func (h *Hosts) some(wanted func(host string) bool) bool {
+	if h == nil {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for host, until := range h.until {
+		if wanted(host) && time.Now().Before(until) {
+			return true
+		}
+	}
+	return false
+}
+
+// Await returns when no host is in a rush, or the context has ended.
+func (h *Hosts) Await(ctx context.Context) { h.await(ctx, false) }
+
+func (h *Hosts) await(ctx context.Context, some bool) {
+	for h.Any() != some && ctx.Err() == nil {
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// gcPercent lets the heap grow during a rush. With the manager's usual GOGC, collecting garbage takes half of its CPU time then.
+// GOMEMLIMIT still holds.
+const gcPercent = 300
+
+// Start collects garbage less often while there is a rush. It implements manager.Runnable.
+func (h *Hosts) Start(ctx context.Context) error {
+	for h.await(ctx, true); ctx.Err() == nil; h.await(ctx, true) {
+		usual := debug.SetGCPercent(gcPercent)
+		h.Await(ctx)
+		debug.SetGCPercent(usual)
+	}
+	return nil
+}
