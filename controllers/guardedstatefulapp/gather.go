@@ -127,7 +127,8 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	s.noteKilledPods()
 	r.refuseWithoutTaints(ctx, s)
 	s.allIncidents = incidents.Items
-	s.inRush = slices.ContainsFunc(s.App.Status.Members, func(m v1alpha1.Member) bool { return m.Held != "" && r.Rush.Has(m.Host) })
+	s.inRush = !inventory.LacksSelector(&s.App) && // others know the pods of such an app only from its status
+		slices.ContainsFunc(s.App.Status.Members, func(m v1alpha1.Member) bool { return m.Held != "" && r.Rush.Has(m.Host) })
 	if !s.inRush {
 		r.forecastAndAdvise(ctx, s)
 	}

@@ -50,17 +50,23 @@ func (c cachedApps) Get(ctx context.Context, key client.ObjectKey, app client.Ob
 
 // planRestsOn returns the apps whose settings permit the actions of the plan.
 func (s *State) planRestsOn() (keys []types.NamespacedName) {
+	onTargets := false
 	for _, action := range s.Plan.Actions {
 		switch action.Kind.RestsOn() {
 		case plan.OnNoApp:
 		case plan.OnAppsOfTarget:
-			keys = append(keys, s.appsOf(action.Target)...)
+			keys, onTargets = append(keys, s.appsOf(action.Target)...), true
 		case plan.OnAllApps:
 			keys = keys[:0]
 			for key := range s.appsRead {
 				keys = append(keys, key)
 			}
 			return keys
+		}
+	}
+	for key, read := range s.appsRead {
+		if onTargets && !read.guards { // it names a volume of the host, and may have begun to guard
+			keys = append(keys, key)
 		}
 	}
 	slices.SortFunc(keys, func(a, b types.NamespacedName) int { return strings.Compare(a.String(), b.String()) })
@@ -84,9 +90,15 @@ func (s *State) appsOf(target string) (keys []types.NamespacedName) {
 	return keys
 }
 
-// appsAreCurrent reports whether the API server has the apps that the plan rests on as the cache has shown them.
-func (r *Reader) appsAreCurrent(ctx context.Context, s *State) bool {
-	keys, batch := s.planRestsOn(), r.sharedReads.Batch(r.Live)
+// confirms reports whether the apps that the plan rests on are current, and nothing has overtaken the plan while they were read.
+func (r *Reader) confirms(ctx context.Context, s *State) bool {
+	keys := s.planRestsOn()
+	return len(keys) == 0 || r.appsAreCurrent(ctx, s, keys) && !s.Overtaken(r.withNews(ctx, s))
+}
+
+// appsAreCurrent reports whether the API server has these apps as the cache has shown them.
+func (r *Reader) appsAreCurrent(ctx context.Context, s *State, keys []types.NamespacedName) bool {
+	batch := r.sharedReads.Batch(r.Live)
 	for _, key := range keys {
 		batch.WillGet(ctx, key, &v1alpha1.GuardedStatefulApp{})
 	}

@@ -60,7 +60,7 @@ func (r *Reader) gather(ctx context.Context, host string, how readMode, unsent m
 	}
 	l.appsRead = map[types.NamespacedName]appVersion{}
 	l.from, l.apps = r.prefetch(ctx, host), cachedApps{Reader: r.Live, cache: r.Cache, read: l.appsRead}
-	if state := l.gatherAll(ctx); r.observeOnly || r.appsAreCurrent(ctx, state) {
+	if state := l.gatherAll(ctx); r.observeOnly || r.confirms(ctx, state) {
 		return state
 	}
 	again := r.newLook(host, live, r.prefetch(ctx, host, slices.Collect(maps.Keys(l.appsRead))...))

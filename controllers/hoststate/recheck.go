@@ -50,6 +50,11 @@ func (r *Reader) StillPermitsRelease(ctx context.Context, s *State, pod string) 
 	if r.appHasChanged(ctx, s, pod) {
 		return errors.New("an app of the pod has changed")
 	}
+	return s.StillPermitsRelease(r.withNews(ctx, s))
+}
+
+// withNews returns the snapshot of a state with what the watches, the probes and the agents have shown since.
+func (r *Reader) withNews(ctx context.Context, s *State) evidence.Snapshot {
 	host, l := s.Seen.Host.Node, r.newLook(s.Seen.Host.Node, fromCache, r.Cache)
 	l.Seen, l.Journal = s.Seen, s.Journal
 	l.gatherNode(ctx)
@@ -64,5 +69,5 @@ func (r *Reader) StillPermitsRelease(ctx context.Context, s *State, pod string) 
 		}
 	}
 	now.At = r.Clock.Instant()
-	return s.StillPermitsRelease(now)
+	return now
 }

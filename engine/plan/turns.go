@@ -65,16 +65,28 @@ var beforeMoreReleases = []check{
 	}, onRefusal: func(p *planner) { p.out.Next = nextFencing }},
 }
 
-// StillPermitsRelease is the check between two releases of this decision (invariant I6). now is its snapshot with all that has
-// arrived since without a request. It returns an error if a reading has got too old, or the host has shown life.
+// Overtaken reports whether the reading of a device has got too old since this decision, or the host has shown life. now is its
+// snapshot with all that has arrived since without a request.
+func (d *Decision) Overtaken(now evidence.Snapshot) bool {
+	return d.readingExpired(now) || d.lifeShown(now)
+}
+
+func (d *Decision) readingExpired(now evidence.Snapshot) bool {
+	return slices.ContainsFunc(d.Seen.Power, func(device evidence.Power) bool { return device.Fresh(d.Seen.At) && !device.Fresh(now.At) })
+}
+
+func (d *Decision) lifeShown(now evidence.Snapshot) bool {
+	return now.LastLifeNotBefore() > d.Seen.LastLifeNotBefore()
+}
+
+// StillPermitsRelease is the check between two releases of this decision (invariant I6). now is as for [Decision.Overtaken].
 func (d *Decision) StillPermitsRelease(now evidence.Snapshot) error {
-	expired := func(device evidence.Power) bool { return device.Fresh(d.Seen.At) && !device.Fresh(now.At) }
 	switch {
-	case now.At.Sub(d.Seen.Node.At) > evidence.FreshFor || slices.ContainsFunc(d.Seen.Power, expired):
+	case now.At.Sub(d.Seen.Node.At) > evidence.FreshFor || d.readingExpired(now):
 		return errors.New("the reading is too old")
 	case !now.SameBoot():
 		return errors.New("the Node is in another boot now")
-	case d.Found.Proof.Strength != evidence.StrengthDetached && now.LastLifeNotBefore() > d.Seen.LastLifeNotBefore():
+	case d.Found.Proof.Strength != evidence.StrengthDetached && d.lifeShown(now):
 		return errors.New("the node has shown life since the reading")
 	default:
 		return nil

@@ -63,6 +63,11 @@ func (a api) Eventf(_, _ runtime.Object, _, _, _, _ string, _ ...any) {
 // read runs do if the process gets an answer.
 func (a api) read(ctx context.Context, kind, name string, do func() error) error {
 	a.awaitTurn(ctx)
+	if a.appReadTakes != nil && !a.cached && kind == "GuardedStatefulApp" {
+		if takes := a.appReadTakes(); takes > 0 {
+			<-a.clock.After(takes)
+		}
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.requests["read "+kind] += when(!a.cached, 1)

@@ -63,6 +63,16 @@ func TestRequestsGrowWithThePods(t *testing.T) {
 	}
 }
 
+// cutOff leads to a false proof.
+const cutOff = "host loses the API; host cannot be reached; device ipmi says Off; device ipmi ignores commands"
+
+// mustExecute changes the world from within one of its ticks.
+func (s *slowStory) mustExecute(sentences string) {
+	if err := s.Execute(strings.Split(sentences, "; ")...); err != nil {
+		panic(err)
+	}
+}
+
 // slowDeletions leaves the world some ticks between two releases, and is too quick to count as a slow API server.
 func slowDeletions(w world.Write) time.Duration {
 	return when(w.Verb == "delete" && w.Kind == "Pod", world.Tick)
@@ -75,8 +85,8 @@ func (s *slowStory) afterReleases(n int, sentences string) (leftByThen *int) {
 	watch = func() {
 		if *left = all - len(s.Pods); *left < n {
 			s.Schedule(world.Tick, watch)
-		} else if err := s.Execute(strings.Split(sentences, "; ")...); err != nil {
-			panic(err)
+		} else {
+			s.mustExecute(sentences)
 		}
 	}
 	watch()
@@ -85,7 +95,6 @@ func (s *slowStory) afterReleases(n int, sentences string) (leftByThen *int) {
 
 // TestReleasesStopInTheMiddle changes the world after the second release of a turn. Only a release that had begun may follow.
 func TestReleasesStopInTheMiddle(t *testing.T) {
-	const cutOff = "host loses the API; host cannot be reached; device ipmi says Off; device ipmi ignores commands"
 	for name, c := range map[string]struct{ fault, then string }{
 		"the kubelet reports": {cutOff, "host reaches the API"},
 		"the host answers":    {cutOff, "host can be reached"},
@@ -139,4 +148,27 @@ func TestStaleAppPermitsNothing(t *testing.T) {
 			s.check(len(s.Pods) == 1 && s.Host.Powered == powered, "Holdfast has gone on after "+string(step))
 		})
 	}
+}
+
+// TestLifeWhileAppsAreReadStopsTheRelease has a host that falsely reads Off show life during the last request before its taint.
+func TestLifeWhileAppsAreReadStopsTheRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, api := newStory(t)
+		s.setUp("app db-0; device ipmi")
+		shown := false
+		api().appReadTakes = func() time.Duration {
+			if shown || !s.Journal.ProofRecorded {
+				return 0
+			}
+			shown = true
+			s.Schedule(world.Tick, func() { s.mustExecute("host can be reached") })
+			return 1500 * time.Millisecond
+		}
+		s.say(cutOff)
+		for range time.Minute / world.Tick {
+			s.run(world.Tick)
+			s.check(len(s.Pods) == 1 && !s.Host.Node.OutOfService, "the release has gone on")
+		}
+		s.check(shown, "the false reading has given no proof")
+	})
 }

@@ -40,6 +40,8 @@ type store struct {
 	unwatched []client.Object
 	// staleApps, if set, are the apps as a cache shows them that gets no updates.
 	staleApps map[client.ObjectKey]client.Object
+	// appReadTakes, if set, says how long a live read of an app takes.
+	appReadTakes func() time.Duration
 	// requests counts the requests to the API server, by verb and kind.
 	requests map[string]int
 }
