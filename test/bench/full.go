@@ -62,15 +62,15 @@ type fullSetup struct {
 	by                 mover
 }
 
-// setups returns the setups in groups. Those of a group are compared, so their cases take turns.
-func (o fullOptions) setups() [][]fullSetup {
-	groups := [][]fullSetup{{{1, defaultAttacherRate, byHoldfast}}}
-	for _, rate := range []int{defaultAttacherRate, raisedAttacherRate} {
-		if o.apps > 1 {
-			groups = append(groups, []fullSetup{{o.apps, rate, byHoldfast}, {o.apps, rate, byTaint}})
-		}
+// setups returns the setups in their order. Holdfast's come last, because for a minute after each, Kubernetes still tries to evict
+// the lost pods by name, and would delete their successors once nothing guards them.
+func (o fullOptions) setups() []fullSetup {
+	lone := fullSetup{1, defaultAttacherRate, byHoldfast}
+	if o.apps == 1 {
+		return []fullSetup{lone}
 	}
-	return groups
+	return []fullSetup{lone, {o.apps, defaultAttacherRate, byTaint}, {o.apps, raisedAttacherRate, byTaint},
+		{o.apps, raisedAttacherRate, byHoldfast}, {o.apps, defaultAttacherRate, byHoldfast}}
 }
 
 // moves are the times after the fault at which the first and the last old pod were gone, and at which the first and the
@@ -115,8 +115,8 @@ func runFullNode(ctx context.Context, o fullOptions) (err error) {
 	if err := os.RemoveAll(rows); err != nil {
 		return err
 	}
-	for _, group := range o.setups() {
-		if err := b.runGroup(ctx, group, o.n, rows); err != nil {
+	for _, s := range o.setups() {
+		if err := b.runSetup(ctx, s, o.n, rows); err != nil {
 			campaign.Logf("%s", b.cluster.Diagnose(ctx))
 			return err
 		}
@@ -125,28 +125,24 @@ func runFullNode(ctx context.Context, o fullOptions) (err error) {
 	return nil
 }
 
-// runGroup runs n cases of each setup, and prints their medians.
-func (b *fullBench) runGroup(ctx context.Context, group []fullSetup, n int, rows string) error {
-	if err := errors.Join(b.cluster.Lab.SetAttacherRate(ctx, group[0].attacherRate), b.addApps(ctx, group[0].apps)); err != nil {
+// runSetup runs n cases, and prints their medians.
+func (b *fullBench) runSetup(ctx context.Context, s fullSetup, n int, rows string) error {
+	if err := errors.Join(b.cluster.Lab.SetAttacherRate(ctx, s.attacherRate), b.addApps(ctx, s.apps)); err != nil {
 		return err
 	}
-	measured := map[fullSetup][]moves{}
+	var measured []moves
 	for number := range n {
-		for _, s := range group {
-			m, err := b.runCase(ctx, s.by)
-			if err != nil {
-				return fmt.Errorf("%+v, case %d: %w", s, number, err)
-			}
-			measured[s] = append(measured[s], m)
-			row := append([]string{b.commit, strconv.Itoa(s.apps), strconv.Itoa(s.attacherRate), string(s.by), strconv.Itoa(number)}, m.seconds()...)
-			campaign.Logf("%v", row)
-			if err := results.Append(rows, fullHeader, row); err != nil {
-				return err
-			}
+		m, err := b.runCase(ctx, s.by)
+		if err != nil {
+			return fmt.Errorf("%+v, case %d: %w", s, number, err)
+		}
+		measured = append(measured, m)
+		row := append([]string{b.commit, strconv.Itoa(s.apps), strconv.Itoa(s.attacherRate), string(s.by), strconv.Itoa(number)}, m.seconds()...)
+		campaign.Logf("%v", row)
+		if err := results.Append(rows, fullHeader, row); err != nil {
+			return err
 		}
 	}
-	for _, s := range group {
-		campaign.Logf("medians of %+v: %v = %v", s, fullHeader[5:], medianMoves(measured[s]).seconds())
-	}
+	campaign.Logf("medians of %+v: %v = %v", s, fullHeader[5:], medianMoves(measured).seconds())
 	return nil
 }
