@@ -15,6 +15,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/rush"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
 
@@ -181,4 +184,30 @@ func TestSelectorThatTheCacheLacksFindsNewPods(t *testing.T) {
 	must(t, s.put(later))
 	s.reconcile()
 	s.expectGuarded("db", w.pods...)
+}
+
+// TestStatusWaitsForARush has a status show a hold at once, and the next change only when its full node has failed over.
+func TestStatusWaitsForARush(t *testing.T) {
+	s := newShop(t, 3)
+	pod := s.add("db", statefulSet, 1, 1).pods[0]
+	s.start()
+	s.reconciler.Rush = &rush.Hosts{}
+	atStep := func(step evidence.IncidentStep) {
+		s.reconciler.Rush.Note(&plan.Decision{Seen: evidence.Snapshot{Host: evidence.Host{Node: pod.Spec.NodeName}, Journal: evidence.Journal{Step: step, Pods: 60}}})
+	}
+	heldBy := func(incident string) string {
+		must(t, s.api.Get(t.Context(), client.ObjectKeyFromObject(pod), pod))
+		pod.Labels[v1alpha1.LabelHold] = incident
+		must(t, s.put(pod))
+		s.reconcile()
+		return s.stored("db").Status.Members[0].Held
+	}
+	atStep(evidence.StepReleasing)
+	if first, second := heldBy("first"), heldBy("second"); first != "first" || second != "first" {
+		t.Errorf("during the rush, the status shows the holds %q and %q", first, second)
+	}
+	atStep(evidence.StepRecovering)
+	if held := heldBy("second"); held != "second" {
+		t.Errorf("after the rush, the status shows the hold %q", held)
+	}
 }
