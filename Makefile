@@ -339,7 +339,7 @@ bench-devices: deps components ## Measure how fast each driver proves a host off
 	@$(alone) out/devices
 
 .PHONY: bench-failover
-bench-failover: deps components ## Measure failover after the loss of a host against what Kubernetes does by itself, also for a node with 60 apps, and what agents cost (root; 100 minutes).
+bench-failover: deps components ## Measure failover after the loss of a host against what Kubernetes does by itself, also for a node with 60 apps, and what agents cost (root; 90 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/bench
 	@$(alone) out/bench $(BENCHFLAGS)
