@@ -156,7 +156,7 @@ func TestEveryRuleRefusesSomething(t *testing.T) {
 			expected = append(expected, unlabelledPodPolicy+a.refusedBy)
 		}
 	}
-	expected = append(expected, attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
+	expected = append(expected, tooLarge, attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
 	var there []string
 	for _, o := range objectsOfAllVersions() {
 		policy, ok := o.(*admissionv1.ValidatingAdmissionPolicy)
@@ -189,7 +189,7 @@ func TestPoliciesFailClosedWithoutParameters(t *testing.T) {
 		switch p := o.(type) {
 		case *admissionv1.ValidatingAdmissionPolicy:
 			onError, name := admissionv1.Fail, p.Name+"/"
-			if name == silencePolicy || name == shutdownPolicy || name == newAttachmentPolicy {
+			if name == silencePolicy || name == shutdownPolicy || name == newAttachmentPolicy || name == sizesPolicy {
 				onError = admissionv1.Ignore
 			}
 			withParams := slices.Contains([]string{silencePolicy, newAttachmentPolicy, newDriverPolicy, usedClaimPolicy, unwatchedClaimPolicy}, name)

@@ -20,7 +20,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
-const tooLarge = "holdfast-sizes/TooLarge"
+const (
+	sizesPolicy = "holdfast-sizes/"
+	tooLarge    = sizesPolicy + "TooLarge"
+)
 
 // words returns different names of ten characters.
 func words(n int) (all []string) {

@@ -346,7 +346,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	}
 	deletionGuard := &guardconfig.DeletionGuard{Direct: direct, Clock: steady}
 	queue := eventqueue.New(mgr.GetEventRecorder("holdfast"), mgr.GetScheme())
-	rushing := &rush.Hosts{}
+	rushing := rush.New(steady)
 	queue.Rush = rushing
 	resetter := agentclient.NewResetter(agents, changed)
 	states := hoststate.NewReader(hoststate.Sources{Cache: mgr.GetClient(), Live: mgr.GetAPIReader(), OtherPods: others, Clock: steady, Leases: leases,

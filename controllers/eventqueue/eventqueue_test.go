@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/clock"
 
 	"github.com/holdfast-dev/holdfast/controllers/rush"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -66,7 +67,7 @@ func TestEventsWaitForARush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := make(channelRecorder, 1)
 		q := New(out, clientgoscheme.Scheme)
-		q.Rush = &rush.Hosts{}
+		q.Rush = rush.New(clock.RealClock{})
 		q.Rush.Note(&plan.Decision{Seen: evidence.Snapshot{Journal: evidence.Journal{Step: evidence.StepReleasing, Pods: 60}}})
 		go func() { _ = q.Start(t.Context()) }() // ends with the test
 		q.Eventf(&corev1.Pod{}, nil, corev1.EventTypeWarning, "Held", "Held", "it is held")

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/utils/clock"
+
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
@@ -23,11 +25,15 @@ const (
 	lastsFor = 15 * time.Second
 )
 
-// Hosts has the hosts that are in a rush. The zero value has none, and so has nil.
+// Hosts has the hosts that are in a rush. A nil pointer has none.
 type Hosts struct {
+	clock clock.Clock
 	mu    sync.Mutex
 	until map[string]time.Time
 }
+
+// New returns Hosts without a rush.
+func New(c clock.Clock) *Hosts { return &Hosts{clock: c, until: map[string]time.Time{}} }
 
 // Note takes the latest decision about a host.
 func (h *Hosts) Note(d *plan.Decision) {
@@ -36,13 +42,11 @@ func (h *Hosts) Note(d *plan.Decision) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if delete(h.until, d.Seen.Host.Node); !isRush(d) {
-		return
+	if isRush(d) {
+		h.until[d.Seen.Host.Node] = h.clock.Now().Add(lastsFor)
+	} else {
+		delete(h.until, d.Seen.Host.Node)
 	}
-	if h.until == nil {
-		h.until = map[string]time.Time{}
-	}
-	h.until[d.Seen.Host.Node] = time.Now().Add(lastsFor)
 }
 
 // isRush reports whether more pods are on their way off a host than one round releases.
@@ -67,7 +71,7 @@ func (h *Hosts) some(wanted func(host string) bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for host, until := range h.until {
-		if wanted(host) && time.Now().Before(until) {
+		if wanted(host) && h.clock.Now().Before(until) {
 			return true
 		}
 	}
@@ -80,7 +84,7 @@ func (h *Hosts) Await(ctx context.Context) { h.await(ctx, false) }
 func (h *Hosts) await(ctx context.Context, some bool) {
 	for h.Any() != some && ctx.Err() == nil {
 		select {
-		case <-time.After(time.Second):
+		case <-h.clock.After(time.Second):
 		case <-ctx.Done():
 		}
 	}

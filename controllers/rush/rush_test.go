@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"k8s.io/utils/clock"
+
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
@@ -32,7 +34,7 @@ func TestRushEnds(t *testing.T) {
 		"a step takes too long":     func(d *plan.Decision) { d.Seen.Journal.StepFor = maxStep },
 		"it waits for a person now": func(d *plan.Decision) { d.Plan.Blocked = "approve it" },
 	} {
-		var h Hosts
+		h := New(clock.RealClock{})
 		if h.Note(releasing()); !h.Has("full") || h.Has("another") {
 			t.Fatal("only the full host should be in a rush")
 		}
@@ -44,7 +46,7 @@ func TestRushEnds(t *testing.T) {
 
 func TestRushEndsWithoutFurtherDecisions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var h Hosts
+		h := New(clock.RealClock{})
 		h.Note(releasing())
 		began := time.Now()
 		if h.Await(t.Context()); time.Since(began) != lastsFor {
@@ -64,7 +66,7 @@ func TestGarbageIsCollectedAsUsualAfterARush(t *testing.T) {
 			debug.SetGCPercent(percent)
 			return percent
 		}
-		var h Hosts
+		h := New(clock.RealClock{})
 		ctx, end := context.WithCancel(t.Context())
 		defer end()
 		go func() { _ = h.Start(ctx) }() // it never fails

@@ -15,10 +15,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/rush"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 )
 
 func TestStatusOfLargeWorkloadCanBeWritten(t *testing.T) {
@@ -191,7 +191,7 @@ func TestStatusWaitsForARush(t *testing.T) {
 	s := newShop(t, 3)
 	pod := s.add("db", statefulSet, 1, 1).pods[0]
 	s.start()
-	s.reconciler.Rush = &rush.Hosts{}
+	s.reconciler.Rush = rush.New(s.reconciler.Clock)
 	atStep := func(step evidence.IncidentStep) {
 		s.reconciler.Rush.Note(&plan.Decision{Seen: evidence.Snapshot{Host: evidence.Host{Node: pod.Spec.NodeName}, Journal: evidence.Journal{Step: step, Pods: 60}}})
 	}
