@@ -196,23 +196,23 @@ linters:
           - {pkg: github.com/holdfast-dev/holdfast, desc: "admission imports the API and nothing else of ours"}
         controllers:
           list-mode: lax
-          files: ["${config-path}/controllers/**", "!${config-path}/controllers/power/drivers/**", "!$test"]
+          files: ["${config-path}/controllers/**", "${config-path}/internal/{cluster,host,manager}/**", "!${config-path}/internal/host/power/drivers/**", "!$test"]
           allow:
           - github.com/holdfast-dev/holdfast/admission
           - github.com/holdfast-dev/holdfast/api
           - github.com/holdfast-dev/holdfast/controllers
           - github.com/holdfast-dev/holdfast/engine
           - github.com/holdfast-dev/holdfast/fencing$
-          - github.com/holdfast-dev/holdfast/internal/foreign
+          - github.com/holdfast-dev/holdfast/internal
           - github.com/holdfast-dev/holdfast/agent/authority$
           - github.com/holdfast-dev/holdfast/agent/keyring$
           - github.com/holdfast-dev/holdfast/agent/probe$
           - github.com/holdfast-dev/holdfast/agent/wire$
           deny:
-          - {pkg: github.com/holdfast-dev/holdfast, desc: "controllers import the API, the engine, the admission policies, the fencing contract, and of the agent what goes between it and the manager and how a question is tried and keys are turned over; drivers come from controllers/power/drivers"}
+          - {pkg: github.com/holdfast-dev/holdfast, desc: "controllers import the API, the engine, the admission policies, the fencing contract, and of the agent what goes between it and the manager and how a question is tried and keys are turned over; drivers come from internal/host/power/drivers"}
         readers:
           list-mode: lax
-          files: ["${config-path}/controllers/hoststate/**", "${config-path}/controllers/observer/**", "!$test"]
+          files: ["${config-path}/internal/host/hoststate/**", "${config-path}/controllers/observer/**", "!$test"]
           deny:
           - {pkg: github.com/holdfast-dev/holdfast/controllers/hostincident, desc: "gathering and mode Observe carry out no plan"}
         cmd:
@@ -237,7 +237,7 @@ linters:
     presets: [std-error-handling]
     rules:
     # The clock law holds for what thinks and for what reconciles.
-    - path-except: ^(engine|controllers)/
+    - path-except: ^(engine|controllers|internal)/
       linters: [forbidigo]
     - path: _test\.go$
       linters: [forbidigo, gosec]

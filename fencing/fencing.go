@@ -12,7 +12,7 @@
 // A driver reads every answer with a limit. One that exceeds it is no reading, and leaves it unclear whether a command
 // was taken. What a driver quotes of an answer is short, printable and without the credentials.
 //
-// The manager sends its commands in controllers/power.
+// The manager sends its commands in internal/host/power.
 package fencing
 
 import (

@@ -23,10 +23,10 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/identity"
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
 	"github.com/holdfast-dev/holdfast/controllers/certificate"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // setupAgentClient configures the client of the agents. It makes no requests while agents are disabled.

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/identity"
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 )
 
 var _ call.Identity = &clientCertificate{}

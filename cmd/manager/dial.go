@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/agent/apidial"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // dialNode connects to a port of a Node, at the address that answers first. This process may only reach one address

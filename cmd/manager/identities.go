@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
-	"github.com/holdfast-dev/holdfast/controllers/power/drivers"
+	"github.com/holdfast-dev/holdfast/internal/host/power/drivers"
 )
 
 // serviceAccounts creates clients that act as Holdfast's other service accounts. The manager does not have their

@@ -13,7 +13,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/metrics"
+	"github.com/holdfast-dev/holdfast/internal/manager/metrics"
 )
 
 // setupMetrics registers Holdfast's metrics, and serves /metrics if it is enabled.

@@ -28,7 +28,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/metrics"
+	"github.com/holdfast-dev/holdfast/internal/manager/metrics"
 )
 
 // newReviewServer returns an API server that knows two tokens. Only the user prometheus may get /metrics.

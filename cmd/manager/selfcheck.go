@@ -18,8 +18,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 )
 
 // Timings of a leader that steps down: see docs/adr/0014-one-leader-and-the-next-within-seven-seconds.md.

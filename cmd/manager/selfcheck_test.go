@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 )
 
 // twoReplicas is a cluster with two replicas on two hosts. The first one leads.

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/drill"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // retryAfter is how long after a host that could not be drained no other one is. Otherwise two such hosts would take turns.

@@ -21,11 +21,11 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
-	"github.com/holdfast-dev/holdfast/controllers/workers"
 	"github.com/holdfast-dev/holdfast/engine/drill"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
 const (

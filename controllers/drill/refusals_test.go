@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 )
 
 func (s *rack) refuseNodesAndPods() {

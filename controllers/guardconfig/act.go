@@ -26,8 +26,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // act deletes old incidents, and installs and proves the admission policies unless that was done recently, for the same

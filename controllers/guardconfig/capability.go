@@ -20,8 +20,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/apiservers"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/cluster/apiservers"
 )
 
 // The capability MutatingPolicies begins when all API servers show it, and ends when one is seen to lack it. A silent server

@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/apiservers"
+	"github.com/holdfast-dev/holdfast/internal/cluster/apiservers"
 )
 
 type survey apiservers.Answers

@@ -29,8 +29,8 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 var crdPlurals = []string{"fencingprofiles", "guardconfigs", "guardedstatefulapps", "hostattestations", "hostincidents"}

@@ -21,12 +21,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/recycle"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
 // act labels the objects that the admission policies protect, and updates the probes. An app that is deleted or in mode

@@ -18,14 +18,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/advice"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/report"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
 func (r *Reconciler) setConditions(ctx context.Context, s *state, acted error) {

@@ -25,11 +25,11 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/repair"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/recycle"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // state is what one reconcile has read and decided about one app.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // The cache has only a trimmed copy of an app that is large; see [inventory.IsTrimmed]. This file has what such an app needs to be

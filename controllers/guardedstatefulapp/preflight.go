@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/advice"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // preflight refuses apps that cannot be guarded.

@@ -19,12 +19,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
-	"github.com/holdfast-dev/holdfast/controllers/dryrun"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/advice"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/rush"
+	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/rush"
 )
 
 // Reconciler reconciles GuardedStatefulApps.

@@ -18,14 +18,14 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
 // record writes the status if anything changed. The GuardConfig shows for all apps that a manager is running.

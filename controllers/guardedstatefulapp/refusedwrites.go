@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/dryrun"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/advice"
+	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
 )
 
 // refuseWithoutTaints refuses an app that would begin to hold pods where no Node can be tainted, because they could never be

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // release removes the keys of an app that is deleted or in mode Observe, and then its finalizer. It goes on guarding as

@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 )
 
 // recordingQueue notes the names of the apps that are enqueued with a delay.

@@ -24,8 +24,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
-	"github.com/holdfast-dev/holdfast/controllers/workers"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
 // Reconciler writes the list of held pods. A request is the name of a Namespace.

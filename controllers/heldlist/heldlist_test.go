@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/heldlist"
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 )
 
 // newAPI returns a namespace with a list, and pods that are written as "name=incident" or "name".

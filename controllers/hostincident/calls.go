@@ -6,10 +6,10 @@ package hostincident
 import (
 	"context"
 
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 // send runs a journalled command in the background, because a device may take minutes. The command gets a round of its own,

@@ -7,9 +7,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 // reboot journals the command that reboots the host, and sends it in the background if a new plan still has it.

@@ -19,11 +19,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
-	"github.com/holdfast-dev/holdfast/controllers/hoststate"
-	"github.com/holdfast-dev/holdfast/controllers/power"
-	"github.com/holdfast-dev/holdfast/controllers/rush"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/rush"
 )
 
 // Agents restart kubelets. An [agentclient.Agents] implements it.

@@ -26,10 +26,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
-	"github.com/holdfast-dev/holdfast/controllers/hoststate/hoststatetest"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // fakeAgents has what every agent reports about host "h", and which agents were asked to probe it.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 )
 
 // TestKubeletShutdownIsJournalled checks that an announced shutdown stays in the journal until the kubelet is ready

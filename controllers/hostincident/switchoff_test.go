@@ -14,7 +14,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/hoststate/hoststatetest"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 )
 
 // TestSwitchOffTaintsFirstAfterConflict checks that another writer of the Node does not prevent the taint, and that a Node in

@@ -6,9 +6,9 @@ package hostincident
 import (
 	"context"
 
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 // switchOn journals the command that switches the host on, and sends it in the background if a new plan still has it.

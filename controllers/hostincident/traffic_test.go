@@ -24,14 +24,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/hoststate"
-	"github.com/holdfast-dev/holdfast/controllers/hoststate/hoststatetest"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // forbiddenReader is an API server that must not be read.

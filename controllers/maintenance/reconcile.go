@@ -19,9 +19,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/workers"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
 // keepAfterEnd is how long the annotation stays after the end of the maintenance. Until then a new leader knows that

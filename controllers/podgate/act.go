@@ -13,9 +13,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
-	"github.com/holdfast-dev/holdfast/controllers/workers"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
 // act decides on every waiting pod, records admissions in the Namespace, and removes the gates of pods whose admission

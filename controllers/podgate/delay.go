@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // trackAdmissions notes since when the Namespace has had each admission together with entries without an expected pod for

@@ -26,10 +26,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // testNamespace is a namespace with a guarded workload, and a fake API and clock.

@@ -17,7 +17,7 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
 // nextLook returns when to reconcile again without an event. It is 0 if nothing waits.

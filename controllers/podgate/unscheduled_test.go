@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 )
 
 func TestBackupWaitsAtGateForItsDatabase(t *testing.T) {

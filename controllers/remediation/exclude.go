@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
 // labelExclude on a Node keeps NodeHealthChecks from starting a remediator, also after a timeout. They still delete the

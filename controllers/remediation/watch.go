@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/workers"
+	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
 // SetupWithManager registers the controller of HostRemediations, and one for the Nodes that it has excluded.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // appLabels are the values of a pod's labels for its app and its traffic. They are empty if it has none.

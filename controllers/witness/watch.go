@@ -18,7 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
-	"github.com/holdfast-dev/holdfast/controllers/workers"
+	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
 // SetupWithManager registers the controller. Objects in the agents' namespace are polled, not watched: the right to

@@ -27,7 +27,7 @@ func main() {
 		{"status.md", "the comments in api/v1alpha1", statusPage},
 		{"names.md", "the comments on the names in the code", namesPage},
 		{"rbac.md", "the roles in config and their comments", rbacPage},
-		{"metrics.md", "controllers/metrics and " + alertsFile, metricsPage},
+		{"metrics.md", "internal/manager/metrics and " + alertsFile, metricsPage},
 		{"manager.md", "the flags in cmd/manager", managerPage},
 		{"kubectl-guard.md", "the commands in cmd/kubectl-guard", pluginPage},
 		{"chart.md", valuesFile, chartPage},

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/holdfast-dev/holdfast/controllers/metrics"
+	"github.com/holdfast-dev/holdfast/internal/manager/metrics"
 )
 
 const (

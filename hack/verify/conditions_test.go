@@ -26,7 +26,7 @@ func TestConditionsAreUsed(t *testing.T) {
 	if len(declared) < 40 {
 		t.Fatalf("found only %d constants: does this test still read the right files?", len(declared))
 	}
-	used := selections(t, "v1alpha1", "controllers", "engine", "cmd", "admission")
+	used := selections(t, "v1alpha1", "controllers", "internal", "engine", "cmd", "admission")
 	for _, name := range declared {
 		if !used[name] {
 			t.Errorf("nothing sets v1alpha1.%s: use it or remove it", name)

@@ -93,9 +93,14 @@ var importRules = []struct {
 	{"agent/rpc", []string{"agent/rpc", "internal/foreign"}},
 	{"agent/probe", []string{"agent/probe", "agent/rpc", "agent/wire", "internal/foreign"}},
 	{"agent", []string{"agent", "internal/foreign"}},
-	{"controllers", []string{"admission", "agent/authority$", "agent/keyring$", "agent/probe$", "agent/rpc$", "agent/wire$", "api", "controllers", "engine", "fencing", "internal/foreign"}},
-	{"cmd", []string{"admission", "agent", "api", "cmd", "config/prometheus", "controllers", "engine", "fencing", "internal/foreign"}},
+	{"internal", belowControllers},
+	{"controllers", append([]string{"controllers"}, belowControllers...)},
+	{"cmd", []string{"admission", "agent", "api", "cmd", "config/prometheus", "controllers", "engine", "fencing", "internal"}},
 }
+
+// belowControllers is what the controllers and their libraries build on. Of the agent, that is what goes between it and
+// the manager, and how probes are sent and keys are rotated.
+var belowControllers = []string{"admission", "agent/authority$", "agent/keyring$", "agent/probe$", "agent/rpc$", "agent/wire$", "api", "engine", "fencing", "internal"}
 
 func TestImportsFollowRules(t *testing.T) {
 	packages := list(t, "./...")
@@ -160,13 +165,13 @@ func TestImportsOfControllersCmdAndTest(t *testing.T) {
 }
 
 // TestImportsLeaveDevicesToPower: without the package fencing, no other part of the manager can name a driver or its
-// target. controllers/power keeps both in unexported fields.
+// target. internal/host/power keeps both in unexported fields.
 func TestImportsLeaveDevicesToPower(t *testing.T) {
 	for path, p := range list(t, "./cmd/manager") {
 		for _, direct := range p.Imports {
-			allowed := within(path, module+"fencing", module+"controllers/power/drivers") || path == module+"controllers/power" && direct == module+"fencing"
+			allowed := within(path, module+"fencing", module+"internal/host/power/drivers") || path == module+"internal/host/power" && direct == module+"fencing"
 			if within(direct, module+"fencing") && !allowed {
-				t.Errorf("%s imports %s; only controllers/power may read and command devices", path, direct)
+				t.Errorf("%s imports %s; only internal/host/power may read and command devices", path, direct)
 			}
 		}
 	}
@@ -175,7 +180,7 @@ func TestImportsLeaveDevicesToPower(t *testing.T) {
 // TestImportsKeepReadersFromActing: only controllers/hostincident carries out a plan, so mode Observe must not reach it.
 func TestImportsKeepReadersFromActing(t *testing.T) {
 	packages := list(t, "./cmd/manager")
-	for _, reader := range []string{"controllers/hoststate", "controllers/observer"} {
+	for _, reader := range []string{"internal/host/hoststate", "controllers/observer"} {
 		if p, found := packages[module+reader]; !found || slices.Contains(p.Deps, module+"controllers/hostincident") {
 			t.Errorf("%s must be part of the manager, and must not reach controllers/hostincident", reader)
 		}

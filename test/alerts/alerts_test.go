@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"sigs.k8s.io/yaml"
 
-	"github.com/holdfast-dev/holdfast/controllers/metrics"
+	"github.com/holdfast-dev/holdfast/internal/manager/metrics"
 )
 
 const (

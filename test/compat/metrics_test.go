@@ -18,10 +18,10 @@ var (
 )
 
 // metrics returns the type of each metric, and the labels of its series. They are read from the scrape with which the
-// tests of controllers/metrics compare the collector.
+// tests of internal/manager/metrics compare the collector.
 func metrics(t *testing.T, root string) inventory {
 	t.Helper()
-	file := filepath.Join(root, "controllers/metrics/testdata/metrics.txt")
+	file := filepath.Join(root, "internal/manager/metrics/testdata/metrics.txt")
 	if !exists(file) {
 		return nil
 	}

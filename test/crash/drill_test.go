@@ -17,11 +17,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
 	"github.com/holdfast-dev/holdfast/controllers/drill"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 // withoutAgents is a cluster whose hosts a person has to shut down.

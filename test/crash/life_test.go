@@ -29,13 +29,13 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/controllers/heldlist"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
-	"github.com/holdfast-dev/holdfast/controllers/hoststate"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/agents"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 // callDeadline is the manager's deadline for a call of a device.

@@ -14,10 +14,10 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/world"
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 	"github.com/holdfast-dev/holdfast/test/story"
 )
 

@@ -27,15 +27,15 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	drillcontroller "github.com/holdfast-dev/holdfast/controllers/drill"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
-	"github.com/holdfast-dev/holdfast/controllers/hoststate"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/world"
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 // process is one leader, with the real reconcilers.

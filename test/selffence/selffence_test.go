@@ -29,8 +29,8 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/lease"
 	"github.com/holdfast-dev/holdfast/agent/watchdog"
 	"github.com/holdfast-dev/holdfast/agent/wire"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 const (

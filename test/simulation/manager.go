@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 )
 
-// These values follow controllers/agentclient, as described in docs/contributing/witness-agent.md#reports-as-evidence.
+// These values follow internal/host/agentclient, as described in docs/contributing/witness-agent.md#reports-as-evidence.
 const (
 	// askedAgents is how many agents the manager asks. minPollDelay is the least time between two requests for a view.
 	// probePeriod is the period of probes of a suspected host.

@@ -24,11 +24,11 @@ import (
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/setup"
 	"github.com/holdfast-dev/holdfast/controllers/fencingprofile"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/power"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/redfish"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 func bmcAddress(n int) string { return fmt.Sprintf("bmc-%04d.dc1.example.com", n) }

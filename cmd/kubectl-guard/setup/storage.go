@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/leaders"
-	"github.com/holdfast-dev/holdfast/controllers/storagepods"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
 
 const csiAddons = "csiaddons.openshift.io/v1alpha1"

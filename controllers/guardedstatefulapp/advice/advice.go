@@ -18,10 +18,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
-	"github.com/holdfast-dev/holdfast/controllers/storagepods"
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // Adviser finds what would make a failure worse.

@@ -12,8 +12,8 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // CannotEnd reports whether a pod has outlasted its grace period by verdict.StuckAfter. A kubelet that returns begins the whole

@@ -28,7 +28,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 )
 
 // Cluster is a cluster in memory: the namespace shop with two hosts, and the app "app" that guards the workload

@@ -23,8 +23,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
-	"github.com/holdfast-dev/holdfast/controllers/inventory/inventorytest"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // Now is the time on the clock of the reconciler.

@@ -18,11 +18,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/agentclient"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 const (

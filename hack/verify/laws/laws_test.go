@@ -47,30 +47,30 @@ var violations = []lintCase{
 	{"plan imports fencing", "engine/plan", imports(module + "fencing"), "depguard", "holdfast/fencing"},
 	{"memory imports plan", "engine/memory", imports(module + "engine/plan"), "depguard", "engine/plan"},
 	{"journal imports a client", "engine/journal", imports("sigs.k8s.io/controller-runtime/pkg/client"), "depguard", "sigs.k8s.io"},
-	{"gathering can act", "controllers/hoststate", imports(module + "controllers/hostincident"), "depguard", "carry out no plan"},
+	{"gathering can act", "internal/host/hoststate", imports(module + "controllers/hostincident"), "depguard", "carry out no plan"},
 	{"the observer can act", "controllers/observer", imports(module + "controllers/hostincident"), "depguard", "carry out no plan"},
 	{"report imports a client", "engine/report", imports("sigs.k8s.io/controller-runtime/pkg/client"), "depguard", "sigs.k8s.io"},
 	{"the world imports its manager", "engine/world", imports(module + "engine/scenario"), "depguard", "engine/scenario"},
 	{"scenario reads files", "engine/scenario", imports("os"), "depguard", "reaches nothing"},
-	{"scenario imports controllers", "engine/scenario", imports(module + "controllers/inventory"), "depguard", "controllers/inventory"},
+	{"scenario imports controllers", "engine/scenario", imports(module + "internal/cluster/inventory"), "depguard", "internal/cluster/inventory"},
 	{"the API imports the engine", "api", imports(module + "engine/evidence"), "depguard", "engine/evidence"},
 	{"a driver imports the API", "fencing/ipmi", imports(module + "api/v1alpha1"), "depguard", "nothing of ours"},
 	{"a driver imports Kubernetes", "fencing/ipmi", imports("k8s.io/api/core/v1"), "depguard", "not Kubernetes"},
 	{"admission imports the engine", "admission", imports(module + "engine/verdict"), "depguard", "admission imports the API"},
-	{"a controller imports a driver", "controllers/inventory", imports(module + "fencing/ipmi"), "depguard", "drivers come from controllers/power/drivers"},
-	{"the agent imports a controller", "agent/wire", imports(module + "controllers/inventory"), "depguard", "nothing of ours"},
+	{"a controller imports a driver", "internal/cluster/inventory", imports(module + "fencing/ipmi"), "depguard", "drivers come from internal/host/power/drivers"},
+	{"the agent imports a controller", "agent/wire", imports(module + "internal/cluster/inventory"), "depguard", "nothing of ours"},
 	{"the agent imports the engine", "agent/gossip", imports(module + "engine/verdict"), "depguard", "nothing of ours"},
-	{"a controller imports gossip", "controllers/inventory", imports(module + "agent/gossip"), "depguard", "how a question is tried"},
-	{"a controller imports a test package", "controllers/inventory", imports(module + "test/envtest"), "depguard", "controllers import"},
+	{"a controller imports gossip", "internal/cluster/inventory", imports(module + "agent/gossip"), "depguard", "how a question is tried"},
+	{"a controller imports a test package", "internal/cluster/inventory", imports(module + "test/envtest"), "depguard", "controllers import"},
 	{"cmd imports the fake device", "cmd", imports(module + "fencing/fake"), "depguard", "for tests"},
 
 	{"the engine reads the clock", "engine/verdict", "import \"time\"\nvar At = time.Now()\n", "forbidigo", "injected clock"},
 	{"the engine waits", "engine/plan", "import \"time\"\nvar C = time.After(1)\n", "forbidigo", "injected clock"},
 	{"the engine reads the clock by another name", "engine/evidence", "import t \"time\"\nvar At = t.Now()\n", "forbidigo", "injected clock"},
-	{"a controller sleeps", "controllers/inventory", "import \"time\"\nfunc F() { time.Sleep(1) }\n", "forbidigo", "injected clock"},
-	{"a controller reads the clock", "controllers/inventory", "import \"time\"\nvar At = time.Since(time.Time{})\n", "forbidigo", "injected clock"},
+	{"a controller sleeps", "internal/cluster/inventory", "import \"time\"\nfunc F() { time.Sleep(1) }\n", "forbidigo", "injected clock"},
+	{"a controller reads the clock", "internal/cluster/inventory", "import \"time\"\nvar At = time.Since(time.Time{})\n", "forbidigo", "injected clock"},
 	{
-		"a controller uses the clock of Kubernetes", "controllers/inventory",
+		"a controller uses the clock of Kubernetes", "internal/cluster/inventory",
 		"import metav1 \"k8s.io/apimachinery/pkg/apis/meta/v1\"\nvar At = metav1.Now()\n", "forbidigo", "injected clock",
 	},
 	{"no licence", "engine/plan", "", "goheader", ""},
@@ -80,10 +80,10 @@ var violations = []lintCase{
 var allowed = []lintCase{
 	{"report imports the API", "engine/report", imports(module+"api/v1alpha1", module+"engine/plan"), "", ""},
 	{"a driver imports the contract", "fencing/ipmi", imports(module+"fencing", "net"), "", ""},
-	{"a controller imports the contract", "controllers/inventory", imports(module+"fencing", module+"engine/verdict", "context"), "", ""},
-	{"a controller tries a question", "controllers/inventory", imports(module+"agent/probe", module+"agent/wire"), "", ""},
-	{"cmd imports a driver", "cmd", imports(module+"fencing/ipmi", module+"controllers/inventory"), "", ""},
-	{"a controller computes with durations", "controllers/inventory", "import \"time\"\nvar D = 3 * time.Second\n", "", ""},
+	{"a controller imports the contract", "internal/cluster/inventory", imports(module+"fencing", module+"engine/verdict", "context"), "", ""},
+	{"a controller tries a question", "internal/cluster/inventory", imports(module+"agent/probe", module+"agent/wire"), "", ""},
+	{"cmd imports a driver", "cmd", imports(module+"fencing/ipmi", module+"internal/cluster/inventory"), "", ""},
+	{"a controller computes with durations", "internal/cluster/inventory", "import \"time\"\nvar D = 3 * time.Second\n", "", ""},
 }
 
 func TestLintRules(t *testing.T) {
@@ -145,7 +145,7 @@ func lint(t *testing.T, binary, root string) []finding {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), binary, "run", "--enable-only", "depguard,forbidigo,goheader",
 		"--output.json.path", "stdout", "--show-stats=false", "--issues-exit-code", "0",
-		"./api/...", "./engine/...", "./fencing/...", "./admission/...", "./agent/...", "./controllers/...", "./cmd/...")
+		"./api/...", "./engine/...", "./fencing/...", "./admission/...", "./agent/...", "./controllers/...", "./internal/...", "./cmd/...")
 	command.Dir = root
 	var stderr bytes.Buffer
 	command.Stderr = &stderr
@@ -170,7 +170,7 @@ func copyCheckout(t *testing.T, root string) string {
 	t.Helper()
 	to := t.TempDir()
 	list := exec.CommandContext(t.Context(), "git", "ls-files", "--cached", "--others", "--exclude-standard", "-z",
-		"*.go", "go.mod", "go.sum", ".golangci.yml", "admission", "agent", "api", "controllers", "engine", "fencing", "cmd", "config/prometheus")
+		"*.go", "go.mod", "go.sum", ".golangci.yml", "admission", "agent", "api", "controllers", "engine", "fencing", "internal", "cmd", "config/prometheus")
 	list.Dir = root
 	names, err := list.Output()
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	hook "sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/holdfast-dev/holdfast/admission"
-	"github.com/holdfast-dev/holdfast/controllers/dryrun/webhooks"
+	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun/webhooks"
 )
 
 func TestWebhookOnOneHost(t *testing.T) {

@@ -38,10 +38,10 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/controllers/heldlist"
-	"github.com/holdfast-dev/holdfast/controllers/inventory"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/test/envtest"
 	"github.com/holdfast-dev/holdfast/test/velero"
 )

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
-	"github.com/holdfast-dev/holdfast/controllers/observation"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // policiesEffective lets a new leader with the rights of config/rbac reconcile the GuardConfig, until the condition

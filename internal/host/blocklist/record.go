@@ -1,0 +1,80 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package blocklist
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
+)
+
+// Record is the value of v1alpha1.AnnotationStorageClients.
+type Record struct {
+	BootID string `json:"bootID"`
+	// Since is when the first record of this boot was made.
+	Since   metav1.Time `json:"since"`
+	Clients []Client    `json:"clients"`
+}
+
+// Client is an address at which the storage of a NetworkFenceClass sees a host.
+type Client struct {
+	Class   string `json:"class"`
+	Address string `json:"address"`
+	// Inherited is true while csi-addons may still be reporting the address of an earlier boot.
+	Inherited bool `json:"inherited,omitempty"`
+}
+
+// RecordOf returns a Node's record. It is empty if the Node has none that can be read.
+func RecordOf(n *corev1.Node) Record {
+	var r Record
+	if json.Unmarshal([]byte(n.Annotations[v1alpha1.AnnotationStorageClients]), &r) != nil {
+		return Record{}
+	}
+	return r
+}
+
+// OtherUser returns the name of another Node that has an address, as its own or in its record of any boot.
+func OtherUser(address, host string, nodes []corev1.Node) string {
+	quoted := strconv.Quote(address) // cheaper than decoding the record of every Node
+	for i := range nodes {
+		if n := &nodes[i]; n.Name != host && (hasAddress(n, address) || strings.Contains(n.Annotations[v1alpha1.AnnotationStorageClients], quoted)) {
+			return n.Name
+		}
+	}
+	return ""
+}
+
+func hasAddress(n *corev1.Node, address string) bool {
+	return slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == address })
+}
+
+// refreshedWithin is the time within which csi-addons asks every plugin for its address again: an hour, and a margin.
+const refreshedWithin = 65 * time.Minute
+
+// nextRecord returns the record for what csi-addons reports about a healthy host. A report outlasts a reboot and has no
+// date. So an address of the boot before counts only if the Node has it too, or once csi-addons must have asked again.
+func nextRecord(n *corev1.Node, reported []Client, now time.Time) Record {
+	old := RecordOf(n)
+	next := Record{BootID: observation.BootID(n), Since: old.Since}
+	if old.BootID != next.BootID {
+		next.Since = metav1.NewTime(now)
+	}
+	for _, c := range reported {
+		c.Inherited = !hasAddress(n, c.Address) && now.Sub(next.Since.Time) < refreshedWithin && slices.ContainsFunc(old.Clients, func(o Client) bool {
+			return o.Address == c.Address && (o.Inherited || old.BootID != next.BootID)
+		})
+		next.Clients = append(next.Clients, c)
+	}
+	slices.SortFunc(next.Clients, func(a, b Client) int { return strings.Compare(a.Class+" "+a.Address, b.Class+" "+b.Address) })
+	next.Clients = slices.Compact(next.Clients)
+	return next
+}

@@ -1,0 +1,128 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hoststate
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+)
+
+// attachments returns the volume attachments of the host. The API server cannot select them by host.
+func (l *look) attachments(ctx context.Context) ([]storagev1.VolumeAttachment, error) {
+	host := l.Seen.Host.Node
+	find := []client.ListOption{client.UnsafeDisableDeepCopy}
+	if l.how == fromCache {
+		find = append(find, client.MatchingFields{inventory.IndexAttachmentNode: host})
+	}
+	var list storagev1.VolumeAttachmentList
+	if _, err := request(ctx, func(c context.Context) error { return l.from.List(c, &list, find...) }); err != nil {
+		return nil, err
+	}
+	var out []storagev1.VolumeAttachment // a new slice, because others share the list
+	for _, a := range list.Items {
+		if a.Spec.NodeName == host && a.Spec.Source.PersistentVolumeName != nil {
+			out = append(out, a)
+		}
+	}
+	return out, nil
+}
+
+func volumesOf(attached []storagev1.VolumeAttachment) []string {
+	var out []string
+	for _, a := range attached {
+		out = append(out, *a.Spec.Source.PersistentVolumeName)
+	}
+	return out
+}
+
+// gatherAttachments adds the guarded volumes that are attached to the host, whether or not a pod uses them.
+func (l *look) gatherAttachments(ctx context.Context, guards inventory.GuardingApps, concerned map[string]inventory.App) {
+	for i := range l.Attached {
+		a, guardedBy := &l.Attached[i], ""
+		for _, app := range guards.OfVolume(*a.Spec.Source.PersistentVolumeName) {
+			concerned[app.Key()], guardedBy = *app, app.Key()
+		}
+		marked := a.Labels[v1alpha1.LabelGuardedVolume] != "" || slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach)
+		if guardedBy != "" || marked { // nobody may guard it any more
+			seen := inventory.DescribeAttachment(ctx, l.Cache, a)
+			seen.App, seen.Held, seen.Unmounted = guardedBy, a.Labels[v1alpha1.LabelHold] != "", l.unmounted(seen)
+			l.Seen.Attachments = append(l.Seen.Attachments, seen)
+		}
+	}
+}
+
+// unmounted reports whether the Node lacks a volume among those in use. A kubelet lists a volume before it mounts it. Without
+// a handle, any volume of the same driver may be this one.
+func (l *look) unmounted(a evidence.Attachment) bool {
+	name := "kubernetes.io/csi/" + a.Driver + "^" + a.Handle
+	return l.Node != nil && !slices.ContainsFunc(l.Node.Status.VolumesInUse, func(used corev1.UniqueVolumeName) bool {
+		return string(used) == name || a.Handle == "" && strings.HasPrefix(string(used), name)
+	})
+}
+
+// detachMethods returns the methods of the host's profile that detach, without a reading.
+func (s *State) detachMethods() (out []evidence.Power) {
+	if s.profile == nil {
+		return nil
+	}
+	for i, level := range s.profile.Spec.Levels {
+		for _, m := range level.Methods {
+			if m.Detach != nil {
+				out = append(out, evidence.Power{Method: m.Name, Level: i + 1, CoversDrivers: inventory.DetachDrivers(m.Detach)})
+			}
+		}
+	}
+	return out
+}
+
+// gatherDetach adds the readings of the methods that detach to those of the devices.
+func (l *look) gatherDetach(ctx context.Context) {
+	seen, methods := &l.Seen, l.detachMethods()
+	seen.Asked.OtherVolumes = true
+	if len(methods) == 0 {
+		return
+	}
+	for _, m := range methods {
+		seen.Power = append(seen.Power, seen.ReadDetach(m.Method, m.Level, m.CoversDrivers, l.startedAt))
+	}
+	slices.SortStableFunc(seen.Power, func(a, b evidence.Power) int { return a.Level - b.Level })
+	seen.OtherVolumes = l.otherVolumes(ctx)
+}
+
+// otherVolumes returns the volumes on the host that no app guards; see [evidence.Snapshot.OtherVolumes].
+func (l *look) otherVolumes(ctx context.Context) (out []evidence.Volume) {
+	detachable := map[[2]string]bool{} // by driver and handle
+	for i := range l.Attached {
+		a := inventory.DescribeAttachment(ctx, l.Cache, &l.Attached[i])
+		v := evidence.Volume{Claim: a.Volume}
+		if a.OneHost && (a.DriverFinalizer || a.Ending && !a.Attached) {
+			v.Driver, detachable[[2]string{a.Driver, a.Handle}] = a.Driver, true
+		}
+		if !slices.ContainsFunc(l.Seen.Attachments, func(guarded evidence.Attachment) bool { return guarded.Name == a.Name }) {
+			out = append(out, v)
+		}
+	}
+	for i := range l.allPods {
+		p := &l.allPods[i]
+		if _, guarded := l.Pods[string(p.UID)]; guarded || placement.TerminalPhase(p) {
+			continue
+		}
+		for _, v := range inventory.VolumesOf(ctx, l.Cache, p) {
+			if !detachable[[2]string{v.Driver, v.Handle}] {
+				out = append(out, evidence.Volume{Claim: v.Claim})
+			}
+		}
+	}
+	return out
+}

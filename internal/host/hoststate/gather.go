@@ -1,0 +1,194 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hoststate
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+)
+
+// readMode is where the state of a host is read from.
+type readMode uint8
+
+const (
+	fromCache readMode = iota
+	live
+)
+
+// look is one gathering of the state of one host.
+type look struct {
+	*Reader
+	*State
+	how readMode
+	// from reads the objects, and apps the GuardedStatefulApps.
+	from, apps client.Reader
+	// startedAt is when it began. Nothing in the state was requested earlier.
+	startedAt evidence.Instant
+	// configStatus is that of the GuardConfig.
+	configStatus v1alpha1.GuardConfigStatus
+}
+
+func (r *Reader) newLook(host string, how readMode, from client.Reader) *look {
+	s := &State{Pods: map[string]*corev1.Pod{}, Memory: r.memory.Host(host)}
+	s.Seen.Host.Node, s.kubelet.Node = host, host
+	s.Seen.Listed = true // until a list fails
+	return &look{Reader: r, State: s, how: how, from: from, apps: from, startedAt: r.Clock.Instant()}
+}
+
+func (r *Reader) gather(ctx context.Context, host string, how readMode, unsent memory.Command) *State {
+	l := r.newLook(host, how, r.Cache)
+	if l.Unsent = unsent; how == fromCache {
+		return l.gatherAll(ctx)
+	}
+	l.appsRead = map[types.NamespacedName]appVersion{}
+	l.from, l.apps = r.prefetch(ctx, host), cachedApps{Reader: r.Live, cache: r.Cache, read: l.appsRead}
+	if state := l.gatherAll(ctx); r.observeOnly || r.confirms(ctx, state) {
+		return state
+	}
+	again := r.newLook(host, live, r.prefetch(ctx, host, slices.Collect(maps.Keys(l.appsRead))...))
+	again.Unsent = unsent
+	return again.gatherAll(ctx)
+}
+
+func (l *look) gatherAll(ctx context.Context) *State {
+	host := l.Seen.Host.Node
+	l.gatherIncident(ctx)
+	l.gatherNode(ctx)
+	l.gatherLease(ctx)
+	l.gatherGuarded(ctx)
+	l.gatherAddresses(ctx)
+	l.gatherPolicy(ctx)
+	l.gatherJournal()
+	l.Memory.Writes.AddTo(&l.Seen, l.Clock.Instant())
+	l.gatherExpulsions()
+	l.Seen.Port, l.Seen.Asked.Port = l.Prober.KubeletPort(host), true
+	l.gatherCluster(ctx)
+	if l.how == live && l.Journal != nil {
+		l.gatherForIncident(ctx)
+	} else {
+		l.gatherAgentLease(ctx)
+	}
+	l.Seen.AgentReports, l.Seen.Asked.AgentReports = l.Agents.Reports(host), true // last, because the reports are current for seconds only
+	l.Seen.At = l.Clock.Instant()
+	l.Found = l.memory.Decide(l.Seen, l.Policy)
+	l.Plan = plan.Make(l.Found, l.Seen, l.Budget)
+	return l.State
+}
+
+// gatherForIncident reads what only an open incident needs. It comes after the Node, so that statements about the host are
+// newer than the Node's status.
+func (l *look) gatherForIncident(ctx context.Context) {
+	// These run at the same time. Each writes fields that no other one reads, and none may copy the snapshot.
+	writers, guarded := slices.Clone(l.Seen.Writers), l.Seen.Guarded()
+	reads := []func(context.Context){l.gatherAgentLease, l.gatherAttestations, l.findDevices,
+		func(ctx context.Context) { l.gatherMachine(ctx, guarded) }, func(ctx context.Context) { l.gatherPlaces(ctx, writers) }}
+	if l.observeOnly {
+		l.Seen.Asked.RestorePoints = true // mode Observe takes none
+	} else {
+		reads = append(reads, l.gatherRestorePoints)
+	}
+	var all sync.WaitGroup
+	for _, read := range reads {
+		all.Go(func() { read(ctx) })
+	}
+	all.Wait()
+	l.Seen.Writers = writers
+	l.gatherErasure(ctx)
+	l.gatherAttachedOnly(ctx)
+	if !l.observeOnly {
+		l.gatherStorage(ctx)
+	}
+	l.gatherPower(ctx)
+	l.gatherDetach(ctx)
+}
+
+// gatherIncident finds the host's open incident. If the API server does not answer, the cached incident is used. The
+// journal's optimistic lock then rejects a decision on an outdated one.
+func (l *look) gatherIncident(ctx context.Context) {
+	var list v1alpha1.HostIncidentList
+	if _, err := request(ctx, func(c context.Context) error { return l.from.List(c, &list, client.UnsafeDisableDeepCopy) }); err != nil {
+		logf.FromContext(ctx).Error(err, "Cannot list incidents; using the cache")
+		l.Seen.Listed = false
+		if err := l.Cache.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
+			return
+		}
+	} else {
+		l.Incidents, l.IncidentsRead = list.Items, true
+	}
+	var uid memory.UID
+	if open := journal.Incidents(list.Items).Open(l.Seen.Host.Node, l.observeOnly); open != nil {
+		l.Journal, uid = l.Continue(open, l.Memory, l.Clock.Instant()), memory.UID(open.UID)
+	}
+	if l.how == live && l.IncidentsRead {
+		l.Memory.EndIncidents(uid, l.startedAt)
+	}
+}
+
+// gatherPolicy reads the settings of apps, profile and cluster, and counts the budget.
+func (l *look) gatherPolicy(ctx context.Context) {
+	var config v1alpha1.GuardConfig
+	if _, err := request(ctx, func(c context.Context) error {
+		return l.from.Get(c, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &config)
+	}); client.IgnoreNotFound(err) != nil {
+		l.Seen.Listed = false // without the settings, nothing may be decided
+	}
+	l.configStatus = config.Status
+	l.gatherProfile(ctx)
+	l.Policy = inventory.PolicyFor(l.Apps, l.profile, config.Spec)
+	if l.Seen.NoMethodReason != "" { // one of the profiles may not allow less
+		l.Policy = l.Policy.WithApps(l.Policy.Apps, verdict.Limits{MinimumProof: evidence.StrengthPowerOff})
+	}
+	if l.how == live {
+		l.Settings = inventory.DecidedSettings(l.Apps, l.profile, config.Spec)
+	}
+	// No budget is left if it cannot be counted, or without a GuardConfig: deleting that must not allow more.
+	if budget := config.Spec.FenceBudget; budget.WindowSeconds > 0 && l.IncidentsRead {
+		l.BudgetSince = l.Clock.Now().Add(-time.Duration(budget.WindowSeconds) * time.Second)
+		l.Budget = journal.BudgetFor(l.Seen.Host.Node, budget, l.Incidents, l.Clock.Now())
+	}
+}
+
+// gatherProfile finds the host's profile. If several profiles select the host, or the profiles cannot be read, the host
+// has none, and release needs proof that the power is off.
+func (l *look) gatherProfile(ctx context.Context) {
+	if l.Node == nil {
+		return
+	}
+	p, err := inventory.ProfileOf(ctx, l.from, l.Node)
+	switch {
+	case err == nil:
+		l.profile = p
+	case !errors.Is(err, inventory.ErrNoProfile):
+		l.Seen.NoMethodReason = err.Error()
+	}
+}
+
+// gatherJournal adds what the journals say.
+func (l *look) gatherJournal() {
+	if l.Policy.RestartKubelet && l.IncidentsRead {
+		l.Seen.Repairs = l.Restarts(l.Seen.Host.Node, l.Now())
+	}
+	if l.Journal != nil {
+		l.Methods = l.methods()
+		l.Seen.Journal = l.Journal.Evidence(l.Surroundings, l.Now())
+		l.Seen.Journal.ExpectedPods = l.expectedPods()
+	}
+}

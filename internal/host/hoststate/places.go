@@ -1,0 +1,87 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hoststate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/liveread"
+)
+
+// placeMaxAge is how long an answer to the question whether a pod has another host to go to is used.
+const placeMaxAge = 5 * time.Second
+
+// place says whether a pod has another host to go to, and why not.
+type place struct {
+	fits   evidence.Fact
+	whyNot string
+}
+
+// gatherPlaces finds out whether a fence would move anything. That counts for a silent host, and for every detach.
+func (l *look) gatherPlaces(ctx context.Context, writers []evidence.Writer) {
+	answers := func(a evidence.App) bool { return a.Exclusive && a.Serving == evidence.ServingYes && a.Answered > 0 }
+	lives := l.Seen.Port.Answer.Rank() > evidence.RankRefused || slices.ContainsFunc(l.Seen.Apps, answers)
+	if l.profile == nil || (lives || l.Seen.Journal.ProofRecorded) && len(l.detachMethods()) == 0 {
+		return
+	}
+	l.findPlaces(ctx, writers)
+}
+
+// gatherErasure finds out what a fence that erases disks would move, and what it may destroy.
+func (l *look) gatherErasure(ctx context.Context) {
+	if !slices.ContainsFunc(l.devices, func(d power.Device) bool { return d.Erases() != "" }) {
+		return
+	}
+	l.findPlaces(ctx, l.Seen.Writers)
+	local, err := inventory.LocalVolumesOn(ctx, l.Cache, l.Node)
+	l.Seen.Machine.NoLocalVolume, l.Seen.Machine.LocalVolume = err == nil && len(local) == 0, cmp.Or(local...)
+}
+
+// findPlaces stops at the first pod that has another host to go to.
+func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
+	for i := range writers {
+		writer := &writers[i]
+		if writer.Finished || l.Policy.Stays(writer.App) {
+			continue
+		}
+		found := l.places.Get(writer.UID, l.Clock.Instant(), placeMaxAge, func() place { return l.findPlace(ctx, writer) })
+		writer.FitsElsewhere, writer.NoOtherHost = found.fits, found.whyNot
+		if found.fits == evidence.Yes && !l.observeOnly { // the observer records for each pod whether it would move
+			return
+		}
+	}
+}
+
+func (l *look) findPlace(ctx context.Context, writer *evidence.Writer) place {
+	ctx, done := context.WithTimeout(ctx, liveread.Timeout)
+	defer done()
+	others := inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway}
+	whyNot, err := others.WhyNone(ctx, l.Pods[writer.UID], l.workloadOf(writer.App))
+	if errors.Is(err, inventory.ErrNoVolume) {
+		return place{fits: evidence.Yes} // the pod cannot start again where it is, so nothing is gained by waiting for its host
+	}
+	if err != nil {
+		logf.FromContext(ctx).Error(err, "Cannot tell whether a pod could run on another host, retrying", "pod", writer.Namespace+"/"+writer.Name)
+		return place{}
+	}
+	return place{evidence.FactOf(whyNot == ""), whyNot}
+}
+
+func (s *State) workloadOf(app string) *inventory.Workload {
+	for i := range s.Apps {
+		if s.Apps[i].Key() == app {
+			return s.Apps[i].Workload
+		}
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package metrics
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
+)
+
+// openSteps are the steps of open incidents.
+var openSteps = []v1alpha1.IncidentStep{v1alpha1.StepSuspected, v1alpha1.StepHolding, v1alpha1.StepConfirmed,
+	v1alpha1.StepFencing, v1alpha1.StepReleasing, v1alpha1.StepRecovering, v1alpha1.StepResolved}
+
+func (o *objects) config(send sender, now time.Time) {
+	var config v1alpha1.GuardConfig
+	if len(o.configs.Items) > 0 { // there is at most one
+		config = o.configs.Items[0]
+		used, allowed := journal.Budget(config.Spec.FenceBudget, o.hostIncidents.Items, now)
+		send(fenceBudgetUsed, float64(used))
+		send(fenceBudgetAllowed, float64(allowed))
+	}
+	send(lastObserved, timestamp(config.Status.LastObserved))
+	send(policiesProven, timestamp(config.Status.PoliciesProvenAt))
+}
+
+func (o *objects) apps(send sender) {
+	for i := range o.guardedApps.Items {
+		app := &o.guardedApps.Items[i]
+		sendConditions(send, app)
+		held, down, withheld := 0, 0, 0
+		for _, m := range app.Status.Members {
+			if m.Held == "" {
+				continue
+			}
+			held++
+			if m.Traffic == v1alpha1.TrafficWithheld {
+				withheld++
+			}
+			if m.Healthy == evidence.ServingNo.String() {
+				down++
+			}
+		}
+		send(heldPods, float64(held), app.Namespace, app.Name)
+		send(heldPodsDown, float64(down), app.Namespace, app.Name)
+		if withheld > 0 {
+			send(heldPodsWithoutTraffic, float64(withheld), app.Namespace, app.Name)
+		}
+		if f := app.Status.IfHostDies; f != nil {
+			send(ifHostDies, 1, app.Namespace, app.Name, string(app.Spec.Mode), string(f.Outcome), f.Reason)
+		}
+		if dryrun.HasRefusal(app) {
+			send(dryRunsRefused, 1, app.Namespace, app.Name, string(app.Spec.Mode))
+		}
+		stuck := 0
+		for _, f := range app.Status.Findings {
+			if f.Reason == v1alpha1.ReasonPodCannotEnd {
+				stuck++
+			}
+		}
+		if stuck > 0 {
+			send(podsCannotEnd, float64(stuck), app.Namespace, app.Name)
+		}
+	}
+}
+
+// sendConditions also reports an app whose status cannot be written, because absence would look like health.
+func sendConditions(send sender, app *v1alpha1.GuardedStatefulApp) {
+	conditions := app.Status.Conditions
+	if len(conditions) == 0 {
+		conditions = []metav1.Condition{{Type: v1alpha1.ConditionProtected, Status: metav1.ConditionUnknown, Reason: v1alpha1.ReasonPending}}
+	}
+	for _, c := range conditions {
+		send(appCondition, 1, app.Namespace, app.Name, string(app.Spec.Mode), c.Type, string(c.Status), c.Reason)
+	}
+}
+
+func (o *objects) hosts(send sender, unreachable UnreachableHosts) {
+	// Agents observe hosts that the manager cannot reach.
+	agents := len(o.configs.Items) > 0 && o.configs.Items[0].Spec.Witness.Enabled
+	sent := map[string]bool{}
+	for i := range o.profiles.Items {
+		profile := &o.profiles.Items[i]
+		send(drillFailed, boolValue(profile.Status.DrillFailedAt != nil), profile.Name)
+		for _, h := range profile.Status.Readiness {
+			send(fenceDeviceReady, boolValue(h.Ready == "True"), profile.Name, h.NodeName)
+			if sent[h.NodeName] { // two profiles may select a host
+				continue
+			}
+			sent[h.NodeName] = true
+			if silent, known := unreachable([]string{h.NodeName}); known > 0 {
+				send(hostObservable, boolValue(agents || len(silent) == 0), h.NodeName)
+			}
+		}
+	}
+}
+
+func (o *objects) incidents(send sender) {
+	open := map[v1alpha1.IncidentStep]int{}
+	for i := range o.hostIncidents.Items {
+		h := &o.hostIncidents.Items[i]
+		if !h.InForce() {
+			continue
+		}
+		step := h.Status.Step
+		if step == "" { // no status yet
+			step = v1alpha1.StepSuspected
+		}
+		open[step]++
+		if h.Status.Verdict != "" {
+			send(hostVerdict, 1, h.Spec.NodeName, h.Status.Verdict, h.Name)
+		}
+		blocked := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
+		if blocked != nil && blocked.Status == metav1.ConditionTrue {
+			send(incidentBlocked, 1, h.Name, h.Spec.NodeName, blocked.Reason)
+		}
+	}
+	for _, step := range openSteps {
+		send(openIncidents, float64(open[step]), string(step))
+	}
+}
+
+// timestamp returns 0 for a missing time.
+func timestamp(t *metav1.Time) float64 {
+	if t.IsZero() {
+		return 0
+	}
+	return seconds(t.Time)
+}
