@@ -78,7 +78,7 @@ build: ## Build bin/manager, bin/kubectl-guard and bin/lab.
 .PHONY: demo
 demo: deps ## Watch both promises on a lab of three hosts (root; 20 minutes the first time, then two).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
-	@go run ./test/demo $(DEMOFLAGS)
+	@go run ./test/e2e/demo $(DEMOFLAGS)
 
 ##@ Install
 
@@ -244,8 +244,8 @@ test-handover: bin/gotestsum ## Test how one manager takes over from another, an
 
 .PHONY: test-bundle
 test-bundle: bin/gotestsum bin/kustomize ## Validate the images, the OLM bundle, the Helm chart and the health checks with the libraries of OLM, Helm, Flux and Argo CD.
-	@$(call stamped,1,test/bundle) -tags json1,containers_image_openpgp,exclude_graphdriver_btrfs
-	@$(call stamped,1,test/chart)
+	@$(call stamped,1,test/packaging/bundle) -tags json1,containers_image_openpgp,exclude_graphdriver_btrfs
+	@$(call stamped,1,test/packaging/chart)
 	@cd hack/images && ../../$(gotestsum) $(TESTFLAGS) ./...
 
 .PHONY: test-lab
@@ -256,73 +256,73 @@ test-lab: bin/gotestsum ## Test the lab, and both promises on it (root).
 .PHONY: test-install
 test-install: deps components ## Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1, and restore etcd (root; 20 minutes).
 	@hack/debian-packages curl
-	@$(alone) go test -count 1 -timeout 2h -v $(TESTFLAGS) ./test/install
+	@$(alone) go test -count 1 -timeout 2h -v $(TESTFLAGS) ./test/e2e/install
 
 .PHONY: test-fence-agents
 test-fence-agents: deps components ## Build the image of the fence agents as a directory, start each listed agent in it, and switch a lab host off over SSH (root; 8 minutes the first time).
 	@hack/debian-packages debootstrap
-	@go test -count 1 -timeout 30m -v -skip TestLab $(TESTFLAGS) ./test/fenceagents
-	@$(alone) go test -count 1 -v -run TestLab ./test/fenceagents
+	@go test -count 1 -timeout 30m -v -skip TestLab $(TESTFLAGS) ./test/e2e/fenceagents
+	@$(alone) go test -count 1 -v -run TestLab ./test/e2e/fenceagents
 
 .PHONY: test-hypervisors
 test-hypervisors: deps components ## Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 5 minutes).
-	@$(alone) go test -count 1 -timeout 40m -v -tags hypervisors -run TestHypervisors $(TESTFLAGS) ./test/e2e
+	@$(alone) go test -count 1 -timeout 40m -v -tags hypervisors -run TestHypervisors $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-ec2
 test-ec2: deps components ## Test the EC2 driver against moto, and migrate the ledger by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
 	@test -x "$(MOTO)" || micromamba create -y -q -p $(CURDIR)/out/moto -c conda-forge moto=5.1.22
-	@go test -count 1 -v -run TestConformance ./test/ec2 -args -moto "$(MOTO)"
-	@$(alone) go test -count 1 -timeout 30m -v -run TestLedger ./test/ec2 -args -moto "$(MOTO)"
+	@go test -count 1 -v -run TestConformance ./test/e2e/ec2 -args -moto "$(MOTO)"
+	@$(alone) go test -count 1 -timeout 30m -v -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
 
 .PHONY: test-neighbours
 test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 17 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/neighbours
+	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/e2e/neighbours
 
 .PHONY: test-refusals
 test-refusals: deps components ## Lose hosts while the API server refuses or delays writes (root; 10 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v ./test/refusals $(TESTFLAGS)
+	@$(alone) go test -count 1 -timeout 1h -v ./test/e2e/refusals $(TESTFLAGS)
 
 .PHONY: test-compact
 test-compact: deps components ## Lose the hosts of a cluster whose three nodes also run the control plane (root; installs HAProxy; 15 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v -skip TestSpeed ./test/compact $(TESTFLAGS)
+	@$(alone) go test -count 1 -timeout 1h -v -skip TestSpeed ./test/e2e/compact $(TESTFLAGS)
 
 .PHONY: bench-compact
 bench-compact: deps components ## Measure failover on such a cluster, with and without its leaders (root; a quiet machine; 25 minutes).
-	@$(alone) go test -count 1 -timeout 2h -v -run TestSpeed ./test/compact $(TESTFLAGS)
+	@$(alone) go test -count 1 -timeout 2h -v -run TestSpeed ./test/e2e/compact $(TESTFLAGS)
 
 .PHONY: test-setup
 test-setup: deps components ## Follow kubectl guard setup on five kinds of cluster, and lose a host on each (root; installs HAProxy and Ceph; 10 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v -skip TestRelease ./test/setup $(TESTFLAGS)
+	@$(alone) go test -count 1 -timeout 1h -v -skip TestRelease ./test/e2e/setup $(TESTFLAGS)
 
 .PHONY: test-release
 test-release: deps components release ## Install Holdfast from the files of make release alone, and lose a host (root; 3 minutes after the release).
-	@$(alone) go test -count 1 -timeout 1h -v -run TestRelease ./test/setup $(TESTFLAGS)
+	@$(alone) go test -count 1 -timeout 1h -v -run TestRelease ./test/e2e/setup $(TESTFLAGS)
 
 .PHONY: test-cni
 test-cni: deps components ## Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v ./test/cni $(TESTFLAGS)
+	@$(alone) go test -count 1 -timeout 1h -v ./test/e2e/cni $(TESTFLAGS)
 
 .PHONY: test-versions
 test-versions: deps components ## Play both promises on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
 	@test -x "$(OLDEST_KUBERNETES)/kube-apiserver" || micromamba create -y -q -p $(CURDIR)/out/kubernetes-1.30 -c conda-forge kubernetes-server=1.30.3
-	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
+	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/e2e/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
 
 .PHONY: test-machines
 test-machines: deps components ## Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
 	@hack/debian-packages debootstrap qemu-system-x86 tgt postgresql
-	@$(alone) go test -count 1 -p 1 -timeout 2h -v ./test/machines/hosts ./test/machines/agent $(TESTFLAGS)
+	@$(alone) go test -count 1 -p 1 -timeout 2h -v ./test/e2e/machines/hosts ./test/e2e/machines/agent $(TESTFLAGS)
 
 .PHONY: test-cloud
 test-cloud: deps components ## Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
-	@$(alone) go test -count 1 -timeout 90m -v $(TESTFLAGS) ./test/cloud
+	@$(alone) go test -count 1 -timeout 90m -v $(TESTFLAGS) ./test/e2e/cloud
 
 .PHONY: test-real-storage
 test-real-storage: deps components ## Lose hosts on Ceph, and fence by detaching with drivers that fail or lie (root; installs Ceph; 12 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/storage
+	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/e2e/storage
 
 .PHONY: e2e
 e2e: deps components ## Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
-	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e -args -full $(E2EFLAGS)
+	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e/failover -args -full $(E2EFLAGS)
 
 .PHONY: mutate
 mutate: deps components ## Break every invariant, promise and law, one at a time, and show which test notices (20 minutes).
@@ -335,47 +335,47 @@ mutate-refresh: ## Merge the mutants that no longer apply onto the changed code.
 .PHONY: bench-devices
 bench-devices: deps components ## Measure how fast each driver proves a host off (root; 2 minutes).
 	@hack/debian-packages fence-agents
-	@mkdir -p out && go build -trimpath -o out/devices ./test/bench/devices
+	@mkdir -p out && go build -trimpath -o out/devices ./test/measure/bench/devices
 	@$(alone) out/devices
 
 .PHONY: bench-failover
 bench-failover: deps components ## Measure failover after the loss of a host against what Kubernetes does by itself, also for a node with 60 apps, and what agents cost (root; 90 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
-	@mkdir -p out && go build -trimpath -o out/bench ./test/bench
+	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench $(BENCHFLAGS)
 	@$(if $(BENCHFLAGS),,$(alone) out/bench full)
 
 .PHONY: bench-storage
 bench-storage: deps components ## Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 30 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
-	@mkdir -p out && go build -trimpath -o out/bench ./test/bench
+	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench storage $(BENCHFLAGS)
 
 .PHONY: bench-peers
 bench-peers: deps components ## Compare Holdfast with medik8s' NHC and FAR: NHC=DIR FAR=DIR name a built checkout of each (root; an hour).
 	@hack/debian-packages fence-agents
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
-	@mkdir -p out && go build -trimpath -o out/bench ./test/bench
+	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench peers -nhc "$(NHC)" -far "$(FAR)" $(BENCHFLAGS)
 
 .PHONY: chaos
 chaos: deps components ## Break hosts with N faults drawn from SEED, between everyday work, and check verdicts, recovery and data races (root; hours; goes on where rows are missing).
-	@mkdir -p out && go build -trimpath -o out/chaos ./test/chaos
+	@mkdir -p out && go build -trimpath -o out/chaos ./test/measure/chaos
 	@$(alone) out/chaos -seed $(or $(SEED),1) -n $(or $(N),200) $(CHAOSFLAGS)
 
 .PHONY: record-kubernetes
 record-kubernetes: deps components ## Record what Kubernetes does without Holdfast under each fault, which the model has to match (root; a quiet machine; 50 minutes).
-	@mkdir -p out && go build -trimpath -o out/record ./test/alone/record
+	@mkdir -p out && go build -trimpath -o out/record ./test/measure/record
 	@$(alone) out/record $(RECORDFLAGS)
 
 .PHONY: scale
 scale: deps components ## Measure what the manager costs and how fast it acts with 100, 1,000 and 2,500 hosts (root; a quiet machine).
-	@mkdir -p out && go build -trimpath -o out/scale ./test/scale
+	@mkdir -p out && go build -trimpath -o out/scale ./test/measure/scale
 	@$(alone) out/scale $(SCALEFLAGS)
 
 .PHONY: simulate
 simulate: ## Run 10, 100 and 1,000 agents in one process, over a network that loses packets and on a clock of their own (20 to 40 minutes).
-	go test ./test/simulation -count 1 -v -timeout 0 -run TestClusterNoticesLostHosts -args -hosts 10,100,1000 -loss 0,0.01,0.05 -seeds 1,2,3 -rest 60s \
+	go test ./test/model/simulation -count 1 -v -timeout 0 -run TestClusterNoticesLostHosts -args -hosts 10,100,1000 -loss 0,0.01,0.05 -seeds 1,2,3 -rest 60s \
 		-out $(CURDIR)/docs/results/simulation/rows.csv $(SIMULATEFLAGS)
 
 .PHONY: lint

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/admission"
-	"github.com/holdfast-dev/holdfast/test/envtest"
+	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
 // A cluster that was born with MutatingAdmissionPolicy has no policies for older servers. Such a server refuses guarded pods

@@ -20,7 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/test/envtest"
+	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
 const (

@@ -26,7 +26,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/test/envtest"
+	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
 func TestInstallAgainWritesNothing(t *testing.T) {

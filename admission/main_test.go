@@ -20,7 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
-	"github.com/holdfast-dev/holdfast/test/envtest"
+	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
 // cluster is the API server for the tests of this package.

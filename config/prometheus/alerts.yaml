@@ -1,4 +1,4 @@
-# Each alert has a section in docs/runbooks/alerts.md and a test in test/alerts.
+# Each alert has a section in docs/runbooks/alerts.md and a test in test/packaging/alerts.
 # Every replica reports what the API says, so the rules take the max or min of them, never the sum.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

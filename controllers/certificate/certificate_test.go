@@ -38,7 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/certificate"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
-	"github.com/holdfast-dev/holdfast/test/envtest"
+	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
 var cluster *envtest.Cluster

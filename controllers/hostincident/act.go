@@ -22,7 +22,7 @@ import (
 var errPlanChanged = errors.New("the action is no longer planned")
 
 // act runs the plan's reversible actions, then at most one irreversible step. That one is journalled first. Then the
-// state is read again, and the step is taken only if the new plan still has it. test/crash tests it, first in
+// state is read again, and the step is taken only if the new plan still has it. test/integration/crash tests it, first in
 // story_test.go.
 func (r *round) act(ctx context.Context) {
 	opens := r.Plan.Has(plan.Action{Kind: plan.OpenIncident}) // the next reconcile reads the new incident before anything irreversible

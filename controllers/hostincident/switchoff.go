@@ -140,7 +140,7 @@ func (r *round) timeLeft(call offCall) time.Duration {
 	return r.Hosts.CallLength(call.attempt) - r.Hosts.Clock.Instant().Sub(call.startedAt)
 }
 
-// permit checks the host once more in the session that commands Off. test/crash/fresh_test.go and slow_test.go test it.
+// permit checks the host once more in the session that commands Off. test/integration/crash/fresh_test.go and slow_test.go test it.
 func (r *round) permit(ctx context.Context) error {
 	if err := r.StillPermitsOff(r.Hosts.Glance(ctx, r.Seen.Host.Node)); err != nil {
 		return fmt.Errorf("%w: %w", power.ErrNotCommanded, err)

@@ -12,13 +12,13 @@ import (
 )
 
 func TestEveryCheckOfADrillHasAStory(t *testing.T) {
-	stories, err := os.ReadFile("../../test/scenario/drills.txt")
+	stories, err := os.ReadFile("../../test/model/scenario/drills.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range drill.Checks() {
 		if !strings.Contains(string(stories), "refused by "+name+":") {
-			t.Errorf("no story in test/scenario/drills.txt has a drill that is refused by %s", name)
+			t.Errorf("no story in test/model/scenario/drills.txt has a drill that is refused by %s", name)
 		}
 	}
 }

@@ -4,7 +4,7 @@
 // Package forecast answers what would become of a pod if its host died now. It has no rules of its own about fencing: it
 // makes up the snapshot that the manager would have after the death, and asks packages verdict and plan.
 //
-// TestForecastComesTrue in test/laws compares the answers with what then happens.
+// TestForecastComesTrue in test/model/laws compares the answers with what then happens.
 package forecast
 
 import (

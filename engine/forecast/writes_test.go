@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestForecastComesTrue in test/laws has the outcomes. Its world has no webhook for other kinds than pods.
+// TestForecastComesTrue in test/model/laws has the outcomes. Its world has no webhook for other kinds than pods.
 func TestRefusalsThatOnlyDelay(t *testing.T) {
 	for name, c := range map[string]struct {
 		refusals []Refusal

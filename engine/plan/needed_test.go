@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/test/story"
+	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 
 // TestEveryRefusalIsNeeded removes each refusal in turn. At least one scenario must then take another action; it is not
 // enough that the refusal is missing from the output.
 func TestEveryRefusalIsNeeded(t *testing.T) {
-	stories, err := story.ReadAll("../../test/scenario")
+	stories, err := story.ReadAll("../../test/model/scenario")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestEveryRefusalIsNeeded(t *testing.T) {
 					t.Logf("needed by %s", file)
 					return
 				}
-				t.Errorf("no scenario in test/scenario acts differently without the refusal of %s by %s: write one that does", r.What, r.By)
+				t.Errorf("no scenario in test/model/scenario acts differently without the refusal of %s by %s: write one that does", r.What, r.By)
 			})
 		})
 	}

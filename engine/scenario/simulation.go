@@ -4,7 +4,7 @@
 // Package scenario puts a manager into a simulated world, for the stories, the two laws and kubectl guard simulate.
 //
 // Its own manager is a fast path. It runs the engine, the journal and the memory that ship, but reads and changes the world
-// directly instead of through objects of an API. test/reconcilers puts the real reconcilers in its place, and checks that
+// directly instead of through objects of an API. test/model/reconcilers puts the real reconcilers in its place, and checks that
 // both do the same.
 package scenario
 

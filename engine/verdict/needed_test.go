@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/test/story"
+	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 
 // TestEveryRuleIsNeeded removes each rule in turn: the result of some scenario must then change.
 func TestEveryRuleIsNeeded(t *testing.T) {
-	scenarios, err := story.ReadAll("../../test/scenario")
+	scenarios, err := story.ReadAll("../../test/model/scenario")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestEveryRuleIsNeeded(t *testing.T) {
 					t.Logf("needed by %s", file)
 					return
 				}
-				t.Errorf("no scenario in test/scenario changes without rule %s: add one that needs it", r.Rule)
+				t.Errorf("no scenario in test/model/scenario changes without rule %s: add one that needs it", r.Rule)
 			})
 		})
 	}

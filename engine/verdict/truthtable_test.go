@@ -47,7 +47,7 @@ func TestTruthTable(t *testing.T) {
 
 func readTruthTable(t *testing.T) [][]string {
 	t.Helper()
-	text, err := os.ReadFile("../../test/scenario/truth.csv")
+	text, err := os.ReadFile("../../test/model/scenario/truth.csv")
 	if err != nil {
 		t.Fatal(err)
 	}

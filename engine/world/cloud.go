@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// What the controllers that own machines do, with and without Holdfast. test/cloud runs the real ones.
+// What the controllers that own machines do, with and without Holdfast. test/e2e/cloud runs the real ones.
 const (
 	// terminationTime is how long a cloud needs to terminate an instance.
 	terminationTime = 20 * time.Second

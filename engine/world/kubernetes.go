@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// What Kubernetes does by itself, with and without Holdfast. test/laws compares it with what the lab has recorded.
+// What Kubernetes does by itself, with and without Holdfast. test/model/laws compares it with what the lab has recorded.
 const (
 	// EvictAfter is how long a pod tolerates a Node that is not Ready, by default.
 	EvictAfter = 5 * time.Minute

@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/ec2"
-	"github.com/holdfast-dev/holdfast/test/ec2/front"
+	"github.com/holdfast-dev/holdfast/test/doubles/ec2front"
 )
 
 // serve returns the URL of a server on loopback, and how often it was asked.
@@ -62,7 +62,7 @@ func TestWebIdentity(t *testing.T) {
 		if r.FormValue("WebIdentityToken") == "token-of-the-pod" {
 			fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>%s</AccessKeyId><SecretAccessKey>%s</SecretAccessKey>
 				<SessionToken>session</SessionToken><Expiration>%s</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`,
-				front.AccessKeyID, front.SecretAccessKey, inAnHour())
+				ec2front.AccessKeyID, ec2front.SecretAccessKey, inAnHour())
 		}
 	})
 	if err := observeAsPod(t); err != nil || asked.Load() != 1 {
@@ -83,7 +83,7 @@ func TestFailedExchangeIsNotRepeated(t *testing.T) {
 func TestPodIdentity(t *testing.T) {
 	url, asked := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") == "token-of-the-pod" {
-			fmt.Fprintf(w, `{"AccessKeyId": %q, "SecretAccessKey": %q, "Token": "session", "Expiration": %q}`, front.AccessKeyID, front.SecretAccessKey, inAnHour())
+			fmt.Fprintf(w, `{"AccessKeyId": %q, "SecretAccessKey": %q, "Token": "session", "Expiration": %q}`, ec2front.AccessKeyID, ec2front.SecretAccessKey, inAnHour())
 		}
 	})
 	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", url)

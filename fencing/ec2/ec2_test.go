@@ -15,11 +15,11 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
 	"github.com/holdfast-dev/holdfast/fencing/ec2"
-	"github.com/holdfast-dev/holdfast/test/ec2/front"
+	"github.com/holdfast-dev/holdfast/test/doubles/ec2front"
 )
 
 func TestConformance(t *testing.T) {
-	rig := (&front.Front{EC2: &played{states: map[string]string{}}}).Rig(t)
+	rig := (&ec2front.Front{EC2: &played{states: map[string]string{}}}).Rig(t)
 	rig.WaitLimit, rig.Protocol = 200*time.Millisecond, conformance.HTTPS
 	conformance.Run(t, rig)
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/fencing"
-	"github.com/holdfast-dev/holdfast/test/ec2/front"
+	"github.com/holdfast-dev/holdfast/test/doubles/ec2front"
 )
 
 // TestMain leaves the AWS library nothing of this machine to find.
@@ -53,9 +53,9 @@ func (p *played) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.states[id] = "running"
 		fmt.Fprintf(w, "<instanceId>%s</instanceId>", id)
 	case p.states[id] == "":
-		front.Refuse(w, http.StatusBadRequest, "InvalidInstanceID.NotFound", "no instance "+id)
+		ec2front.Refuse(w, http.StatusBadRequest, "InvalidInstanceID.NotFound", "no instance "+id)
 	case r.FormValue("DryRun") == "true":
-		front.Refuse(w, http.StatusPreconditionFailed, "DryRunOperation", "it would have worked")
+		ec2front.Refuse(w, http.StatusPreconditionFailed, "DryRunOperation", "it would have worked")
 	case action == "DescribeInstances":
 		fmt.Fprintf(w, `<DescribeInstancesResponse><reservationSet><item><ownerId>111122223333</ownerId><instancesSet><item>
 			<instanceId>%s</instanceId><instanceState><name>%s</name></instanceState>%s</item></instancesSet></item></reservationSet></DescribeInstancesResponse>`, id, p.states[id], p.fields)
@@ -70,15 +70,15 @@ func (p *played) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // oneInstance serves p with an instance in this state, and returns its target.
 func oneInstance(t *testing.T, p *played, state string) fencing.Target {
 	p.states = map[string]string{id: state}
-	target := (&front.Front{EC2: p}).Serve(t, nil)
-	target.ProviderID = "aws:///" + front.Region + "b/" + id
+	target := (&ec2front.Front{EC2: p}).Serve(t, nil)
+	target.ProviderID = "aws:///" + ec2front.Region + "b/" + id
 	return target
 }
 
 const id = "i-0f1e2d3c4b5a69788"
 
 func refuses(status int, code string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) { front.Refuse(w, status, code, "no") }
+	return func(w http.ResponseWriter, _ *http.Request) { ec2front.Refuse(w, status, code, "no") }
 }
 
 func answers(status int, body string) http.HandlerFunc {

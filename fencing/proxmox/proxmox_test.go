@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
 	"github.com/holdfast-dev/holdfast/fencing/proxmox"
-	h "github.com/holdfast-dev/holdfast/test/hypervisors"
-	"github.com/holdfast-dev/holdfast/test/hypervisors/pve"
+	h "github.com/holdfast-dev/holdfast/test/doubles/hypervisors"
+	"github.com/holdfast-dev/holdfast/test/doubles/hypervisors/pve"
 )
 
 const (

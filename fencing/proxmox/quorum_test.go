@@ -9,8 +9,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
-	h "github.com/holdfast-dev/holdfast/test/hypervisors"
-	"github.com/holdfast-dev/holdfast/test/hypervisors/pve"
+	h "github.com/holdfast-dev/holdfast/test/doubles/hypervisors"
+	"github.com/holdfast-dev/holdfast/test/doubles/hypervisors/pve"
 )
 
 // withoutQuorum has the ways in which the word of the VM's host does not count, with what the messages say.

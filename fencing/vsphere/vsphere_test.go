@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
 	"github.com/holdfast-dev/holdfast/fencing/vsphere"
-	h "github.com/holdfast-dev/holdfast/test/hypervisors"
-	"github.com/holdfast-dev/holdfast/test/hypervisors/vcenter"
+	h "github.com/holdfast-dev/holdfast/test/doubles/hypervisors"
+	"github.com/holdfast-dev/holdfast/test/doubles/hypervisors/vcenter"
 )
 
 const (

@@ -6,7 +6,7 @@
 //
 //	# takes away: the removed feature
 //	# promise: what it is for, for the table in docs/contributing/invariants.md: an invariant, a promise or a law
-//	# kills: go test ./test/scenario
+//	# kills: go test ./test/model/scenario
 //	# kills: go test ./engine/...
 //
 // At least one of the commands has to fail. They run in order, so the fastest comes first. They include the tests with

@@ -10,38 +10,38 @@
   - admission
   - controllers/certificate
   - controllers/witness
-  - test/compat/stored
-  - test/crash
-  - test/envtest
-  - test/envtest/gate
-  - test/envtest/handover
-  - test/envtest/identities
-  - test/envtest/paths
-  - test/envtest/requests
-  - test/envtest/restore
-  - test/envtest/runbooks
-  - test/envtest/upgrade
+  - test/integration/stored
+  - test/integration/crash
+  - test/integration/envtest
+  - test/integration/gate
+  - test/integration/handover
+  - test/integration/identities
+  - test/integration/paths
+  - test/integration/requests
+  - test/integration/restore
+  - test/integration/runbooks
+  - test/integration/upgrade
   reads: [config, test/lab/components]
-- packages: [test/compat/stored, test/crash]
+- packages: [test/integration/stored, test/integration/crash]
   reads: [test/compat/testdata]
-- packages: [test/envtest]
+- packages: [test/integration/envtest]
   reads: [README.md, docs, cmd/kubectl-guard/medik8s/testdata]
-- packages: [test/envtest/paths]
+- packages: [test/integration/paths]
   reads: [docs/limits.md]
-- packages: [test/envtest/runbooks]
+- packages: [test/integration/runbooks]
   reads: [docs/runbooks]
-- packages: [test/envtest/handover, test/envtest/identities, test/envtest/requests]
+- packages: [test/integration/handover, test/integration/identities, test/integration/requests]
   builds: [cmd/manager]
-- packages: [test/envtest/identities]
+- packages: [test/integration/identities]
   builds: [cmd/witness]
 
 # Tests with a lab
-- packages: [test/demo, test/e2e, test/lab, test/lab/agents]
+- packages: [test/e2e/demo, test/e2e/failover, test/lab, test/lab/agents]
   builds: [test/lab/cmd/..., test/lab/storage/cmd/...]
   reads: [test/lab/components]
 - packages: [test/lab/agents]
   builds: [cmd/witness]
-- packages: [test/demo, test/e2e]
+- packages: [test/e2e/demo, test/e2e/failover]
   builds: [cmd/manager]
   reads: [config, hack/tools/kustomize, test/e2e/manifests]
 
@@ -64,9 +64,9 @@
 - packages: [fencing/ipmi]
 
 # Packaging
-- packages: [test/bundle]
+- packages: [test/packaging/bundle]
   reads: [bundle, config]
-- packages: [test/chart]
+- packages: [test/packaging/chart]
   reads:
   - Dockerfile
   - LICENSE

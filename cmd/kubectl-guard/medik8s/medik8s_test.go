@@ -31,7 +31,7 @@ func read(t *testing.T, file string) *Template {
 	return template
 }
 
-// TestConvert compares the profile of each template in testdata with the file beside it. test/envtest and
+// TestConvert compares the profile of each template in testdata with the file beside it. test/integration/envtest and
 // fencing/agents/runner check these profiles.
 func TestConvert(t *testing.T) {
 	templates, err := filepath.Glob("testdata/*.yaml")

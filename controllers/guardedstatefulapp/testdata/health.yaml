@@ -1,5 +1,5 @@
 # Which of Stalled, Reconciling, Held and Ready are True for an app, and what Flux and Argo CD make of that.
-# conditions_test.go checks the first with the reconciler. test/chart checks the others with kstatus and with Lua.
+# conditions_test.go checks the first with the reconciler. test/packaging/chart checks the others with kstatus and with Lua.
 can be fenced: {conditions: [Ready], flux: Current, argo: Healthy}
 cannot be fenced: {conditions: [], flux: InProgress, argo: Progressing}
 cannot be fenced, in Observe: {conditions: [Ready], flux: Current, argo: Healthy}

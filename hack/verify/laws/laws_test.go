@@ -61,7 +61,7 @@ var violations = []lintCase{
 	{"the agent imports a controller", "agent/wire", imports(module + "internal/cluster/inventory"), "depguard", "nothing of ours"},
 	{"the agent imports the engine", "agent/gossip", imports(module + "engine/verdict"), "depguard", "nothing of ours"},
 	{"a controller imports gossip", "internal/cluster/inventory", imports(module + "agent/gossip"), "depguard", "how a question is tried"},
-	{"a controller imports a test package", "internal/cluster/inventory", imports(module + "test/envtest"), "depguard", "controllers import"},
+	{"a controller imports a test package", "internal/cluster/inventory", imports(module + "test/integration/envtest"), "depguard", "controllers import"},
 	{"cmd imports the fake device", "cmd", imports(module + "fencing/fake"), "depguard", "for tests"},
 
 	{"the engine reads the clock", "engine/verdict", "import \"time\"\nvar At = time.Now()\n", "forbidigo", "injected clock"},

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// The refusals are tested with a real API server, in test/envtest/refusals.
+// The refusals are tested with a real API server, in test/integration/refusals.
 func TestPassingFaultsAreNoRefusals(t *testing.T) {
 	for _, err := range []error{
 		context.DeadlineExceeded,

@@ -16,7 +16,7 @@ import (
 var agentPackages = []string{"python3", "python3-pexpect", "python3-pycurl", "python3-requests", "ipmitool", "tini"}
 
 // fenceAgentImage returns an image with the agents for the lab's BMCs, made of this machine's installed Debian packages.
-// Package test/fenceagents tests the image that the Dockerfile builds.
+// Package test/e2e/fenceagents tests the image that the Dockerfile builds.
 func (s *Cluster) fenceAgentImage(ctx context.Context, program string) (mkimage.Image, error) {
 	files, err := s.DebianFiles(ctx, agentPackages, "fence-agents")
 	return mkimage.Image{Reference: "holdfast.dev/fence-agents:dev", Entrypoint: []string{"/usr/bin/tini", "--", "/fence-agents"}, User: "65532:65532",

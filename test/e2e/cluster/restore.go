@@ -15,10 +15,10 @@ import (
 	"k8s.io/client-go/discovery"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/test/doubles/velero"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 	"github.com/holdfast-dev/holdfast/test/lab/mkimage"
-	"github.com/holdfast-dev/holdfast/test/velero"
 )
 
 // Velero loads the image of its init container, and returns the played Velero of the cluster. It reads and writes files in
@@ -32,7 +32,7 @@ func (s *Cluster) Velero(ctx context.Context, prefix string) (velero.Cluster, er
 		return s.Lab.CreateVolume(ctx, lab.Volume{Name: prefix + "-" + strconv.Itoa(volumes), Namespace: claim.Namespace, Claim: claim.Name, Class: ledgerSpec.Class})
 	}
 	program := filepath.Join(s.Lab.Root(), "out", "stage", "restore-wait")
-	if err := gobuild.Program(ctx, s.Lab.Root(), "./test/velero/wait", program); err != nil {
+	if err := gobuild.Program(ctx, s.Lab.Root(), "./test/doubles/velero/wait", program); err != nil {
 		return v, err
 	}
 	image := mkimage.Image{Reference: v.WaitImage, Entrypoint: []string{"/wait"}, Files: []mkimage.File{{Source: program, Target: "/wait", Mode: 0o755}}}

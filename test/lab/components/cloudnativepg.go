@@ -20,7 +20,7 @@ const (
 )
 
 // CloudNativePGSpec returns the program that is both the operator of CloudNativePG and the manager of each instance.
-// Only test/neighbours needs it.
+// Only test/e2e/neighbours needs it.
 func CloudNativePGSpec() pinned.Spec {
 	return pinned.Spec{Name: "cloudnative-pg", Dir: cloudNativePGDir, Package: cloudNativePGModule + "/cmd/manager"}
 }

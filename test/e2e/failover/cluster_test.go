@@ -1,0 +1,61 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+// Package failover tests Holdfast as it is deployed: in the cluster of a lab, by config/default. Ordinary test runs use fast
+// timings. make e2e runs all numbered cases with the timings of Kubernetes. The environment variable HOLDFAST_E2E_LAB
+// names a lab to use. It is created if needed, and stays up afterwards.
+package failover
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
+	"github.com/holdfast-dev/holdfast/test/lab"
+)
+
+// shared is the cluster that all scenarios use, one after the other. The first scenario sets it up, and each one
+// restores it.
+var shared struct {
+	cluster.Shared
+	// otherApps are the other apps in the cluster.
+	otherApps []*cluster.App
+}
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	code := shared.Run("e2e", m.Run)
+	if err := reportTimes(); err != nil {
+		fmt.Fprintln(os.Stderr, "writing the table of times:", err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+// sharedCluster returns the shared cluster, or fails the test.
+func sharedCluster(t *testing.T) *cluster.Cluster {
+	t.Helper()
+	err := shared.Use(func(ctx context.Context) (err error) {
+		begin := time.Now()
+		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site), APIServers: 2, FenceBudget: 50, Agents: *full, FenceAgents: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
+			Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
+		if err == nil && *full && shared.CanProbeApps() { // this loads their image; scenarios enable them again
+			err = shared.Cluster.SetAgents(ctx, false)
+		}
+		if err != nil && shared.Cluster != nil {
+			t.Log(shared.Diagnose(ctx))
+		}
+		t.Logf("test cluster set up in %s", time.Since(begin).Round(time.Second))
+		return err
+	})
+	if err != nil {
+		t.Fatal("cannot set up the test cluster: ", err)
+	}
+	return shared.Cluster
+}

@@ -1,0 +1,175 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package failover
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
+	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/fault"
+	"github.com/holdfast-dev/holdfast/test/lab/mono"
+)
+
+// TestCase11NeverWorseOff has failures in which a careless fence, or a fence that never comes, leaves people worse off
+// than Kubernetes alone.
+func TestCase11NeverWorseOff(t *testing.T) {
+	runCase(t, 11,
+		variant{"a volume of one host, and a stall", false, localVolumeStalls},
+		variant{"a volume of one host, and a hang", false, localVolumeHangs},
+		variant{"a cold start with a slow host", false, coldStart},
+		variant{"the storage path is cut", false, storagePathCut},
+		variant{"a neighbour that nobody guards", false, unguardedNeighbour},
+	)
+}
+
+// allowPowerOn gives the FencingProfile the default for afterRelease, and the given awaitRebootSeconds, until the scenario ends.
+func (s *scenario) allowPowerOn(awaitRebootSeconds int32) {
+	s.Helper()
+	s.deleteClosedIncidents()
+	var before v1alpha1.FencingProfileSpec
+	s.must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
+		before = *p
+		p.AfterRelease, p.AwaitRebootSeconds = v1alpha1.AfterReleasePowerOn, awaitRebootSeconds
+	}))
+	s.Cleanup(func() {
+		if err := s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
+			p.AfterRelease, p.AwaitRebootSeconds = before.AfterRelease, before.AwaitRebootSeconds
+		}); err != nil {
+			s.Error(err)
+		}
+	})
+	s.must(s.AwaitProfileChecked(s.waitContext()))
+}
+
+// makeVolumeLocal lets only the scenario's host use the ledger's volume until the scenario ends. The nodeAffinity of a
+// volume cannot be taken back, so it rules out a label that the other hosts get for that time.
+func (s *scenario) makeVolumeLocal() {
+	s.Helper()
+	const noDisk = "e2e.holdfast.dev/no-disk"
+	_, err := s.Kubectl(s.ctx, "patch", "pv", cluster.LedgerVolume, "--type=merge", "-p",
+		`{"spec":{"nodeAffinity":{"required":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"`+noDisk+`","operator":"DoesNotExist"}]}]}}}}`)
+	s.must(err)
+	_, err = s.Kubectl(s.ctx, "label", "nodes", "-l", corev1.LabelHostname+"!="+s.host.Name(), noDisk+"=true")
+	s.must(err)
+	s.Cleanup(func() {
+		if _, err := s.Kubectl(context.Background(), "label", "nodes", "--all", noDisk+"-"); err != nil {
+			s.Error(err)
+		}
+	})
+}
+
+// localVolumeStalls: the host stands still for 40 s. A fence would move nothing, so there is none.
+func localVolumeStalls(t *testing.T) {
+	s := startScenario(t, freeHost)
+	s.makeVolumeLocal()
+	s.markFault()
+	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.sleep(40 * time.Second)
+	s.checkContains("status.next", s.awaitIncident("Suspected", stepIs(v1alpha1.StepSuspected)).Status.Next, "can run on no other node", "cannot use its volume")
+	s.must(s.host.EndHang(s.ctx))
+	s.must(s.AwaitServed(s.waitContext()))
+	s.markTime("recovered")
+	s.awaitIncidentsClosed()
+	s.checkSameContainers()
+	s.checkNothingFenced()
+	s.checkLedgers()
+}
+
+// localVolumeHangs: the host hangs for good. Holdfast switches it off and on, and the ledger starts there again.
+func localVolumeHangs(t *testing.T) {
+	s := startScenario(t, freeHost)
+	s.makeVolumeLocal()
+	s.allowPowerOn(45)
+	s.markFault()
+	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.checkProof(s.awaitIncident("proof", conditionIsTrue(v1alpha1.ConditionProofEstablished)))
+	s.markTime("proven")
+	s.awaitRebooted()
+	s.must(s.AwaitServed(s.waitContext()))
+	s.markTime("recovered")
+	s.awaitIncidentsClosed()
+	s.checkOnePowerLoss()
+	s.checkLedgers()
+}
+
+// coldStart: all hosts lose their power and get it back. The ledger's host needs 150 s to boot, and is left alone.
+func coldStart(t *testing.T) {
+	s := startScenario(t, freeHost)
+	s.extraWait = 150 * time.Second
+	s.must(s.host.SetBootTime(s.extraWait))
+	s.Cleanup(func() {
+		if err := s.host.SetBootTime(0); err != nil {
+			s.Error(err)
+		}
+	})
+	s.markFault()
+	for _, h := range s.Lab.Hosts() {
+		s.must(h.PowerOff(s.ctx))
+	}
+	s.sleep(time.Minute)
+	for _, h := range s.Lab.Hosts() {
+		s.must(h.SwitchOn(s.ctx))
+	}
+	s.awaitIncident("the wait for the boot", func(h *v1alpha1.HostIncident) bool { return strings.Contains(h.Status.Next, "CommonOutage") })
+	s.markTime("detected")
+	s.awaitRebooted()
+	s.must(s.AwaitServed(s.waitContext()))
+	s.markTime("recovered")
+	s.awaitIncidentsClosed()
+	s.checkNothingFenced()
+	s.checkLedgers()
+}
+
+// storagePathCut: a host that is well loses its path to the storage. The two apps that ask for it are moved.
+func storagePathCut(t *testing.T) {
+	s := startScenario(t, freeHost, hangingApp("stock"), hangingApp("bills"))
+	for _, p := range s.apps[1:] {
+		s.must(p.PatchGuard(s.ctx, `{"spec":{"onApplicationFailure":{"action":"Migrate","afterSeconds":10}}}`))
+	}
+	s.markFault()
+	s.must(s.host.Cut(s.ctx, fault.Storage, fault.Both))
+	for _, p := range s.apps[1:] {
+		s.awaitServedElsewhere(p)
+		_, err := p.AwaitGuard(s.waitContext(), "one verified move", func(g *v1alpha1.GuardedStatefulApp) bool {
+			r := g.Status.Repairs
+			return len(r) == 1 && r[0].Action == "Migrate" && r[0].State == "Verified" && r[0].HostFault != ""
+		})
+		s.must(err)
+	}
+	s.markTime("recovered")
+	s.checkNothingFenced()
+	s.must(s.host.Heal(s.ctx, fault.Storage, fault.Both))
+	s.must(s.AwaitServed(s.waitContext()))
+	s.checkLedgers()
+}
+
+// awaitServedElsewhere waits until the app's client is served by a pod on another host.
+func (s *scenario) awaitServedElsewhere(p testApp) {
+	s.Helper()
+	_, err := p.AwaitPod(s.waitContext(), p.Name+" to run on another host", func(now *corev1.Pod) bool {
+		return now.Spec.NodeName != s.host.Name() && cluster.PodReady(now)
+	})
+	s.must(err)
+	s.must(p.AwaitServed(s.waitContext()))
+}
+
+// unguardedNeighbour: the proof that the host is off frees a StatefulSet that nobody guards too.
+func unguardedNeighbour(t *testing.T) {
+	s := startScenario(t, freeHost, cluster.AppSpec{Name: "neighbour", Kind: "StatefulSet", Class: "enforcing", Interval: "50ms", Unguarded: true})
+	s.markFault()
+	s.must(s.host.PowerOff(s.ctx))
+	s.checkFailover(1)
+	s.awaitServedElsewhere(s.apps[1])
+	s.Logf("the neighbour serves elsewhere after %v", time.Duration(mono.Nanoseconds()-s.faultAt))
+	s.powerOnAndAwaitReturn()
+}

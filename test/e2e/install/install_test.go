@@ -1,0 +1,255 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+// Package install runs the manual's commands for installation, upgrade and removal on a lab, with kubectl, Helm and the
+// Operator Lifecycle Manager, and those for a restore of etcd. It reads the commands from the manual's pages. The images of
+// this checkout are pushed to the lab's registry, and the hosts pull them.
+package install
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
+	"github.com/holdfast-dev/holdfast/test/lab"
+)
+
+// installer is one way to install Holdfast. Each function returns when its work is done.
+type installer struct {
+	// install installs this checkout, and installReleased the released commit.
+	install, installReleased func()
+	// upgrade goes from the released commit to this checkout. If awaitUpgrade is set, the upgrade waits for open
+	// incidents, and upgrade only starts it.
+	upgrade, awaitUpgrade func()
+	// remove is step 4 of the page on removal.
+	remove func()
+	// undeploy, if it is set, is one command for all steps of that page.
+	undeploy string
+}
+
+func TestKubectl(t *testing.T) {
+	s := newSite(t)
+	s.checkDevelopment()
+	s.checkInstaller(installer{
+		undeploy:        "make undeploy",
+		install:         func() { s.manual("README.md", "make deploy") },
+		installReleased: s.applyReleased,
+		upgrade:         func() { s.manual("docs/upgrade.md", "make deploy") },
+		remove:          func() { s.manual(removalPage, "kubectl delete -f config/install.yaml") },
+	})
+}
+
+func TestHelm(t *testing.T) {
+	s := newSite(t, helm)
+	s.checkInstaller(installer{
+		install:         func() { s.manual("docs/install.md", "helm install") },
+		installReleased: s.applyReleased, // that commit has no chart
+		upgrade: func() {
+			const adopt = "--install --take-ownership --force-conflicts"
+			if !strings.Contains(s.page("docs/upgrade.md"), "`"+adopt+"`") {
+				t.Fatal("docs/upgrade.md does not say to add " + adopt)
+			}
+			s.shell(s.commands("docs/upgrade.md", "helm upgrade") + " " + adopt)
+		},
+		remove: func() { s.manual(removalPage, "helm uninstall") },
+	})
+}
+
+func TestOLMV0(t *testing.T) {
+	s := newSite(t, olmSpecs()...)
+	o := s.startOLM()
+	s.pushBundle()
+	s.checkInstaller(installer{
+		install: func() {
+			o.subscribe(newVersion)
+			s.manual("docs/install.md", "for d in witness flowcontrol")
+		},
+		installReleased: func() { o.subscribe(releasedVersion) },
+		upgrade: func() {
+			o.publish(releasedVersion, newVersion)
+			o.awaitPhase(newVersion, "Pending")
+		},
+		awaitUpgrade: func() {
+			o.awaitPhase(newVersion, "Succeeded")
+			s.manual("docs/install.md", "for d in witness flowcontrol")
+		},
+		remove: func() { s.manual(removalPage, "kubectl delete subscription") },
+	})
+}
+
+func TestOLMV1(t *testing.T) {
+	s := newSite(t, olmV1Specs()...)
+	s.pushBundle()
+	s.startOLMV1()
+	install := func() {
+		s.applyExtension(newVersion)
+		s.manual("docs/install.md", "for d in witness flowcontrol")
+	}
+	s.checkInstaller(installer{
+		install:         install,
+		installReleased: func() { s.applyExtension(releasedVersion) },
+		upgrade: func() {
+			s.manual("docs/upgrade.md", "crdUpgradeSafety")
+			install()
+		},
+		remove: func() { s.manual(removalPage, "kubectl delete clusterextension") },
+	})
+}
+
+// checkInstaller installs and removes this checkout. It then installs the released commit, upgrades it while a pod is
+// held, has a lost host fenced, and removes Holdfast again.
+func (s *site) checkInstaller(i installer) {
+	i.install()
+	s.guardLedger()
+	s.manual("docs/guides/witness-agents.md", "WitnessesReady")
+	if i.undeploy == "" {
+		s.removeAll(i)
+	} else {
+		s.shell(i.undeploy + "\n" + i.undeploy) // the second finds nothing
+		s.checkRemoved()
+	}
+
+	i.installReleased()
+	s.guardLedger()
+	host, pod := s.holdLedger()
+	i.upgrade()
+	if i.awaitUpgrade == nil {
+		s.awaitNewLeader()
+	}
+	if i.undeploy != "" {
+		if out, err := s.run(i.undeploy); err == nil || !strings.Contains(out, "nothing was removed") {
+			s.Fatalf("%s while a pod is held: %s", i.undeploy, out)
+		}
+	}
+	s.checkHeld(pod)
+	s.must(host.StartKubelet(s.deadline()))
+	s.must(s.AwaitNoOpenIncident(s.deadline()))
+	if i.awaitUpgrade != nil {
+		i.awaitUpgrade()
+		s.awaitNewLeader()
+	}
+	s.checkFailover(host)
+	s.removeAll(i)
+}
+
+// checkDevelopment runs the targets that kubebuilder's users know for a manager on their own machine.
+func (s *site) checkDevelopment() {
+	s.shell("make install\nkubectl get gsa -A\nmake uninstall")
+	s.checkRemoved()
+	run := s.command("exec hack/run --health-probe-bind-address=0")
+	run.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	s.must(run.Start())
+	stop := sync.OnceFunc(func() {
+		_ = syscall.Kill(-run.Process.Pid, syscall.SIGINT) // as Ctrl-C does
+		_ = run.Wait()
+	})
+	defer stop()
+	s.eventually("kubectl wait gc cluster --for condition=PoliciesEffective --timeout 0")
+	stop()
+	s.shell("make undeploy")
+	s.checkRemoved()
+}
+
+// pushBundle pushes the bundle of this checkout, and checks that it names each of its images by digest.
+func (s *site) pushBundle() {
+	s.manual("docs/install.md", "make bundle-push")
+	csv := s.page("bundle/manifests/holdfast.clusterserviceversion.yaml")
+	for _, image := range []string{"manager", "witness"} {
+		if related := "\n  - image: " + s.registry + "/" + image + "@sha256:"; !strings.Contains(csv, related) || strings.Contains(csv, "holdfast.dev/"+image+":") {
+			s.Fatalf("the bundle names the image %s by a tag, or not in relatedImages", image)
+		}
+	}
+}
+
+func (s *site) applyReleased() {
+	s.shell("kubectl kustomize " + s.released + "/config/default | sed 's/:dev$/:v" + releasedVersion + "/' | kubectl apply --server-side -f -")
+	s.shell("kubectl -n holdfast-system rollout status deployment/holdfast-manager")
+}
+
+func (s *site) guardLedger() {
+	s.shell("kubectl apply -f test/e2e/install/testdata/guard.yaml")
+	s.must(s.AwaitReady(s.deadline()))
+}
+
+// holdLedger moves the ledger to a host without a manager, kills the kubelet there, and returns the held pod.
+func (s *site) holdLedger() (*lab.Host, *corev1.Pod) {
+	name, err := s.FreeHost(s.deadline())
+	s.must(err)
+	_, err = s.MoveApps(s.deadline(), name, s.App)
+	s.must(err)
+	s.must(s.AwaitReady(s.deadline()))
+	host, err := s.Lab.Host(name)
+	s.must(err)
+	s.must(host.KillKubelet(s.deadline()))
+	pod, err := s.AwaitPod(s.deadline(), "the hold", func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" })
+	s.must(err)
+	_, err = s.AwaitNode(s.deadline(), name, "the scheduler to avoid the host", func(n *corev1.Node) bool { return len(n.Spec.Taints) > 0 })
+	s.must(err)
+	return host, pod
+}
+
+// awaitNewLeader waits until a manager of this checkout has reported as the leader.
+func (s *site) awaitNewLeader() {
+	s.eventually("kubectl -n holdfast-system get pod $(kubectl get gc cluster -o jsonpath='{.status.leader}' | cut -d/ -f1) " +
+		"-o jsonpath='{.spec.containers[0].image}' | grep -F " + s.registry)
+}
+
+// checkHeld checks that the same incident still holds the pod, that it cannot be deleted, and that it serves.
+func (s *site) checkHeld(pod *corev1.Pod) {
+	now, err := s.CurrentPod(s.deadline())
+	s.must(err)
+	if now.UID != pod.UID || now.DeletionTimestamp != nil || now.Labels[v1alpha1.LabelHold] != pod.Labels[v1alpha1.LabelHold] {
+		s.Fatalf("after the upgrade the pod is %+v, before it was %+v", now.ObjectMeta, pod.ObjectMeta)
+	}
+	if out, err := s.Kubectl(s.deadline(), "delete", "pod", "-n", cluster.Namespace, pod.Name, "--wait=false"); err == nil || !strings.Contains(out, "[HeldDelete]") {
+		s.Fatalf("deleting the held pod: %s", out)
+	}
+	s.must(s.AwaitServed(s.deadline()))
+}
+
+// checkFailover cuts the power of the ledger's host, and brings the host back once the ledger serves elsewhere.
+func (s *site) checkFailover(host *lab.Host) {
+	s.must(s.AwaitReady(s.deadline()))
+	s.must(host.PowerOff(s.deadline()))
+	_, err := s.AwaitIncident(s.deadline(), host.Name(), "Resolved", func(h *v1alpha1.HostIncident) bool { return h.Status.Step == v1alpha1.StepResolved })
+	s.must(err)
+	s.must(host.PowerOn(s.deadline()))
+	s.must(s.AwaitNoOpenIncident(s.deadline()))
+	s.checkLedger()
+}
+
+// checkLedger checks that no two hosts wrote at once, and that no acknowledged line is lost.
+func (s *site) checkLedger() {
+	report, err := s.CheckLedger(s.deadline())
+	s.must(err)
+	s.must(report.Violation())
+}
+
+const removalPage = "docs/runbooks/remove.md"
+
+// removeAll follows the page on removal.
+func (s *site) removeAll(i installer) {
+	s.manual(removalPage, "kubectl delete gsa,hostremediations")
+	s.manual(removalPage, "daemonset/holdfast-witness")
+	s.eventually(s.commands(removalPage, "kubectl delete crd")) // the page says to repeat it
+	i.remove()
+	s.manual(removalPage, "for kind in")
+	s.checkRemoved()
+}
+
+// checkRemoved checks that nothing of Holdfast is left, and that the ledger serves.
+func (s *site) checkRemoved() {
+	s.poll(func() (string, bool) {
+		left := slices.DeleteFunc(s.objectsOfHoldfast(), func(name string) bool { return slices.Contains(s.objectsOfLab, name) })
+		return "left after the removal: " + strings.Join(left, " "), len(left) == 0
+	})
+	s.must(s.AwaitServed(s.deadline()))
+}

@@ -1,0 +1,89 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package install
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/holdfast-dev/holdfast/hack/pinned"
+	"github.com/holdfast-dev/holdfast/test/lab/process"
+)
+
+const (
+	olmDir    = "test/e2e/install/olm"
+	olmModule = "github.com/operator-framework/operator-lifecycle-manager"
+)
+
+var (
+	olmTags = []string{"json1", "containers_image_openpgp", "exclude_graphdriver_btrfs"}
+	opm     = pinned.Spec{Name: "opm", Dir: olmDir, Package: "github.com/operator-framework/operator-registry/cmd/opm", Tags: olmTags}
+)
+
+func olmSpecs() []pinned.Spec {
+	return []pinned.Spec{
+		{Name: "olm", Dir: olmDir, Package: olmModule + "/cmd/olm", Tags: olmTags},
+		{Name: "catalog", Dir: olmDir, Package: olmModule + "/cmd/catalog", Tags: olmTags},
+		opm,
+	}
+}
+
+// olm is the real Operator Lifecycle Manager with its own service account. It runs as processes beside the hosts. Its
+// catalog contains the bundles themselves, so that no image of a bundle is needed.
+type olm struct {
+	*site
+	catalogServer *process.ID
+}
+
+func (s *site) startOLM() *olm {
+	kubeconfig := filepath.Join(s.dir, "olm.kubeconfig")
+	s.shell(fmt.Sprintf(`chart=$(go list -C %s -m -f '{{.Dir}}' %s)/deploy/chart
+kubectl apply --server-side -f $chart/crds
+kubectl wait --for condition=Established -f $chart/crds
+kubectl create namespace olm
+sed 's/{{ .Values.rbacApiVersion }}/rbac.authorization.k8s.io/; s/{{ .Values.namespace }}/olm/' $chart/templates/0000_50_olm_02-* | kubectl apply -f -
+kubectl apply -f $chart/templates/0000_50_olm_03-olmconfig.yaml
+token=$(kubectl create token -n olm olm-operator-serviceaccount)
+cp $KUBECONFIG %[3]s
+export KUBECONFIG=%[3]s
+kubectl config unset users.lab
+kubectl config set-credentials lab --token $token
+kubectl config set clusters.lab.server https://10.90.0.2:6443`, olmDir, olmModule, kubeconfig))
+	// Both serve their health on port 8080, so they need different network namespaces.
+	s.spawn("olm", "client", "env", "KUBECONFIG="+kubeconfig, s.program("olm"), "--namespace", "olm", "--writeStatusName", "")
+	s.spawn("catalog", "control", s.program("catalog"), "--kubeconfig", kubeconfig, "--namespace", "olm", "--writeStatusName", "",
+		"--opmImage", "unused", "--util-image", "unused")
+	return &olm{site: s}
+}
+
+// publish replaces the catalog by one with these versions.
+func (o *olm) publish(versions ...string) {
+	dir := o.writeCatalog("", versions...)
+	if o.catalogServer != nil {
+		o.shell("kubectl delete catalogsource -n olm holdfast") // or OLM keeps the old catalog for minutes
+		o.must(o.catalogServer.Kill(o.deadline()))
+	}
+	id := o.spawn("opm", "control", o.program("opm"), "serve", dir, "--pprof-addr", "", "--termination-log", filepath.Join(o.dir, "opm.log"),
+		"--cache-dir", o.TempDir(), "--cache-enforce-integrity=false")
+	o.catalogServer = &id
+	o.shell(`echo 'apiVersion: operators.coreos.com/v1alpha1
+kind: CatalogSource
+metadata: {name: holdfast, namespace: olm}
+spec: {sourceType: grpc, address: "127.0.0.1:50051"}' | kubectl apply -f -
+kubectl wait catalogsource -n olm holdfast --for 'jsonpath={.status.connectionState.lastObservedState}=READY' --timeout 3m`)
+}
+
+// subscribe installs a version for all namespaces.
+func (o *olm) subscribe(version string) {
+	o.publish(version)
+	o.shell("kubectl apply -f test/e2e/install/testdata/subscription.yaml")
+	o.awaitPhase(version, "Succeeded")
+}
+
+func (o *olm) awaitPhase(version, phase string) {
+	o.eventually(fmt.Sprintf("kubectl get subscription,installplan -n holdfast-system -o jsonpath='{..message}'\n"+
+		"kubectl wait csv -n holdfast-system holdfast.v%s --for 'jsonpath={.status.phase}=%s' --timeout 0", version, phase))
+}

@@ -1,0 +1,94 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package install
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+
+	"github.com/holdfast-dev/holdfast/hack/pinned"
+	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/mkimage"
+	"github.com/holdfast-dev/holdfast/test/lab/pki"
+)
+
+const (
+	olmV1Dir    = "test/e2e/install/olmv1"
+	olmV1Module = "github.com/operator-framework/operator-controller"
+	// registry is the lab's, as both programs of OLM v1 reach it in the network namespace of the control plane.
+	registry = "127.0.0.1:" + lab.RegistryPort
+)
+
+func olmV1Specs() []pinned.Spec {
+	tags := []string{"containers_image_openpgp"}
+	return []pinned.Spec{
+		{Name: "catalogd", Dir: olmV1Dir, Package: olmV1Module + "/cmd/catalogd", Tags: tags},
+		{Name: "operator-controller", Dir: olmV1Dir, Package: olmV1Module + "/cmd/operator-controller", Tags: tags},
+		opm,
+	}
+}
+
+// startOLMV1 starts the real OLM v1 as processes beside the hosts, with a catalog of both versions. It pulls the images
+// of catalog and bundles from a registry.
+func (s *site) startOLMV1() {
+	home := s.TempDir()
+	authority, err := pki.New(home)
+	s.must(err)
+	server, err := authority.Issue(pki.Subject{File: "catalogd", IPs: []string{"127.0.0.1"}})
+	s.must(err)
+	s.shell(fmt.Sprintf(`base=$(go list -C %s -m -f '{{.Dir}}' %s)/config/base
+kubectl apply --server-side -f $base/catalogd/crd/bases -f $base/operator-controller/crd/bases
+kubectl wait --for condition=Established crd --all
+kubectl create namespace olmv1-system
+cd %s
+mkdir -p authorities .config/containers
+cp ca.crt authorities
+echo '{"default": [{"type": "insecureAcceptAnything"}]}' > .config/containers/policy.json
+printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' > .config/containers/registries.conf
+cp $KUBECONFIG kubeconfig
+kubectl --kubeconfig kubeconfig config set clusters.lab.server https://10.90.0.2:6443`, olmV1Dir, olmV1Module, home, registry))
+
+	start := func(name string, args ...string) {
+		env := []string{"env", "HOME=" + home, "KUBECONFIG=" + filepath.Join(home, "kubeconfig"), s.program(name)}
+		s.spawn(name, "control", append(env, args...)...)
+	}
+	start("catalogd", "--system-namespace", "olmv1-system", "--cache-dir", filepath.Join(home, "catalogs"),
+		"--catalogs-server-addr", "127.0.0.1:8443", "--external-address", "127.0.0.1:8443",
+		"--tls-cert", server.Cert, "--tls-key", server.Key, "--health-probe-bind-address", "0")
+	start("operator-controller", "--system-namespace", "olmv1-system", "--cache-path", filepath.Join(home, "bundles"),
+		"--catalogd-cas-dir", filepath.Join(home, "authorities"), "--health-probe-bind-address", "0")
+	s.publishImages()
+}
+
+// publishImages pushes the released bundle and a catalog of both versions, and has OLM v1 load that.
+func (s *site) publishImages() {
+	labels := map[string]string{}
+	for _, label := range labelLine.FindAllStringSubmatch(s.page("../released/bundle.Dockerfile"), -1) {
+		labels[label[1]] = label[2]
+	}
+	s.pushImage("bundle:v"+releasedVersion, labels, mkimage.File{Source: filepath.Join(s.released, "bundle"), Target: "/"})
+	catalog := s.writeCatalog("--alpha-image-ref-template '"+registry+"/holdfast/bundle:v{{.Version}}'", releasedVersion, newVersion)
+	labels = map[string]string{"operators.operatorframework.io.index.configs.v1": "/configs"}
+	s.pushImage("catalog:latest", labels, mkimage.File{Source: catalog, Target: "/configs"})
+	s.shell("kubectl apply -f test/e2e/install/testdata/catalog.yaml\nkubectl wait clustercatalog lab --for condition=Serving --timeout 3m")
+}
+
+var labelLine = regexp.MustCompile(`(?m)^LABEL ([^=]+)=(.*)$`)
+
+func (s *site) pushImage(name string, labels map[string]string, content mkimage.File) {
+	file, reference := filepath.Join(s.dir, "image.tar"), s.registry+"/"+name
+	s.must(mkimage.Image{Reference: reference, Labels: labels, Files: []mkimage.File{content}}.WriteFile(file))
+	s.shell("crane push " + file + " " + reference)
+}
+
+// applyExtension installs a version, or upgrades to it.
+func (s *site) applyExtension(version string) {
+	s.shell("sed 's/version: .*/version: " + version + "/' test/e2e/install/testdata/extension.yaml | kubectl apply -f -")
+	s.eventually("kubectl get clusterextension holdfast -o jsonpath='{..message}'\n" +
+		"kubectl wait clusterextension holdfast --for 'jsonpath={.status.install.bundle.version}=" + version + "' --timeout 0")
+	s.shell("kubectl -n holdfast-system rollout status deployment/holdfast-manager") // OLM v1 does not wait for it
+}

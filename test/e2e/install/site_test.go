@@ -1,0 +1,188 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package install
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/hack/pinned"
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
+	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
+	"github.com/holdfast-dev/holdfast/test/lab/process"
+)
+
+const (
+	releasedCommit  = "4637911"
+	releasedVersion = "0.1.0" // of that commit's bundle
+	newVersion      = "0.5.0"
+)
+
+var helm = pinned.Spec{Name: "helm", Dir: "test/e2e/install/helm", Package: "helm.sh/helm/v4/cmd/helm"}
+
+// site is a lab with the ledger and without Holdfast, and a shell for it.
+type site struct {
+	*testing.T
+	*cluster.Cluster
+	// dir is for files of the test. checkout is a copy of this checkout, in which commands run. released has the
+	// released commit.
+	dir, checkout, released string
+	// registry stands for the reader's own, with its path.
+	registry string
+	// objectsOfLab have Holdfast's name, and exist without Holdfast.
+	objectsOfLab []string
+}
+
+// newSite starts a lab with a registry, whose hosts have the images of the released commit. The programs are in the shell's PATH.
+func newSite(t *testing.T, programs ...pinned.Spec) *site {
+	s := &site{T: t, dir: t.TempDir()}
+	s.checkout, s.released = filepath.Join(s.dir, "checkout"), filepath.Join(s.dir, "released")
+	root, err := filepath.Abs("../../..")
+	s.must(err)
+	paths, err := pinned.Ensure(t.Context(), root, programs, os.Stderr)
+	s.must(err)
+	s.must(pinned.Install(paths, filepath.Join(s.dir, "bin")))
+
+	name := fmt.Sprintf("install-%d", os.Getpid())
+	t.Cleanup(func() {
+		if t.Failed() && s.Cluster != nil {
+			t.Log(s.Diagnose(context.Background()))
+		}
+		s.must(cluster.TearDown(context.Background(), s.Cluster, name))
+	})
+	s.Cluster, err = cluster.SetUp(t.Context(), cluster.Options{Lab: name, WithoutHoldfast: true})
+	s.must(err)
+	s.must(os.Mkdir(s.checkout, 0o700))
+	s.shell(fmt.Sprintf("cd %s\ngit ls-files --cached --others --exclude-standard | tar -c -T - | tar -x -C %s\n"+
+		"git archive --prefix released/ %s | tar -x -C %s", root, s.checkout, releasedCommit, s.dir))
+	s.loadReleasedImages()
+	address, err := s.Lab.Registry(t.Context())
+	s.must(err)
+	s.registry = address + "/holdfast"
+	s.objectsOfLab = s.objectsOfHoldfast()
+	return s
+}
+
+func (s *site) loadReleasedImages() {
+	s.shell(fmt.Sprintf("make -C %s image IMG=holdfast.dev/manager:v%s WITNESS_IMG=holdfast.dev/witness:v%[2]s", s.released, releasedVersion))
+	for _, image := range []string{"manager", "witness"} {
+		s.must(s.Lab.LoadImage(s.deadline(), filepath.Join(s.released, "out", image+".tar")))
+	}
+}
+
+func (s *site) program(name string) string { return filepath.Join(s.dir, "bin", name) }
+
+func (s *site) spawn(name, namespace string, args ...string) process.ID {
+	id, err := s.Lab.Spawn(s.deadline(), lab.Process{Name: name, NetNS: s.Lab.NetNS(namespace), Args: args})
+	s.must(err)
+	return id
+}
+
+// objectsOfHoldfast lists the cluster-wide objects whose name says that they belong to Holdfast.
+func (s *site) objectsOfHoldfast() []string {
+	out, _ := s.run("kubectl get $(kubectl api-resources --namespaced=false --verbs=list -o name | grep -v certificatesigningrequests | paste -sd,) -o name 2>/dev/null")
+	if !strings.Contains(out, "namespace/"+cluster.Namespace) { // a kind that has just been deleted is no error
+		s.Fatal("cannot list the cluster's objects: ", out)
+	}
+	return slices.DeleteFunc(strings.Fields(out), func(name string) bool { return !strings.Contains(name, "holdfast") })
+}
+
+func (s *site) page(name string) string {
+	s.Helper()
+	text, err := os.ReadFile(filepath.Join(s.checkout, name))
+	s.must(err)
+	return string(text)
+}
+
+var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
+
+// commands returns the only block of commands on the page that contains the words.
+func (s *site) commands(page, words string) string {
+	s.Helper()
+	blocks := slices.DeleteFunc(shellBlock.FindAllStringSubmatch(s.page(page), -1), func(b []string) bool { return !strings.Contains(b[1], words) })
+	if len(blocks) != 1 {
+		s.Fatalf("%s has %d blocks of commands with %q, want one", page, len(blocks), words)
+	}
+	leftToReader := strings.NewReplacer("registry.example.com/holdfast", s.registry, "NAMESPACE", cluster.HoldfastNamespace)
+	return strings.TrimSpace(leftToReader.Replace(blocks[0][1]))
+}
+
+// manual runs a block of commands of the manual.
+func (s *site) manual(page, words string) {
+	s.Helper()
+	s.shell(s.commands(page, words))
+}
+
+// shell runs a script that has to succeed.
+func (s *site) shell(script string) {
+	s.Helper()
+	s.Log(script)
+	if out, err := s.run(script); err != nil {
+		s.Fatalf("%v:\n%s", err, out)
+	}
+}
+
+// eventually repeats a script until it succeeds.
+func (s *site) eventually(script string) {
+	s.Helper()
+	s.Log(script)
+	s.poll(func() (string, bool) {
+		out, err := s.run(script)
+		return out, err == nil
+	})
+}
+
+// poll calls try once a second until it is done. If that takes too long, the test fails with the last state.
+func (s *site) poll(try func() (state string, done bool)) {
+	s.Helper()
+	var last string
+	err := await.Every(s.deadline(), time.Second, "success", func() (done bool, _ error) {
+		last, done = try()
+		return done, nil
+	})
+	if err != nil {
+		s.Fatalf("%v: %s", err, last)
+	}
+}
+
+func (s *site) run(script string) (string, error) {
+	out, err := s.command(script).CombinedOutput()
+	return string(out), err
+}
+
+// command stops at the first line that fails. With set -e alone, a shell goes on after a failure on the left of &&.
+func (s *site) command(script string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(s.Context(), 20*time.Minute) // make may have to build a tool
+	s.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, "bash", "-ec", strings.ReplaceAll(script, " && ", "\n"))
+	cmd.Dir, cmd.WaitDelay = s.checkout, time.Second
+	cmd.Env = append(os.Environ(), "REGISTRY=", "VERSION="+newVersion, "KUBECONFIG="+s.Lab.Kubeconfig(), "KUBECACHEDIR="+filepath.Join(s.dir, "kubectl"),
+		"PATH="+filepath.Join(s.dir, "bin")+":"+filepath.Join(s.Lab.StateDir(), "bin")+":"+os.Getenv("PATH"))
+	return cmd
+}
+
+// deadline returns the context for one wait.
+func (s *site) deadline() context.Context {
+	ctx, cancel := context.WithTimeout(s.Context(), 3*time.Minute)
+	s.Cleanup(cancel)
+	return ctx
+}
+
+func (s *site) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}

@@ -1,0 +1,199 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+// Package requests counts the manager's requests to the API server in a small cluster. The limits are derived from the
+// targets for large clusters (docs/results/scale), where only times could be measured.
+package requests
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
+	"github.com/holdfast-dev/holdfast/test/measure/scale/cluster"
+)
+
+// Limits on the number of requests.
+const (
+	restTime = 10 * time.Second
+	// maxWrites is the limit of 0.1 writes per second, applied to restTime.
+	maxWrites = 1
+	// maxRequests limits all requests at rest. They include a check of the API server every 1.5 s and the reads
+	// of the admission configuration. Dry runs are counted apart, because the manager sends one a second.
+	maxRequests = 30
+	// maxUnderway allows for one dry run each in the apps' namespace, in Holdfast's and in none, and for rounding.
+	maxUnderway = 4
+	// maxRequestsPerApp limits the requests that put an app under guard: its finalizer, the label of its pod, of that pod's
+	// host and of each storage object, its entry in the Namespace, and its status twice. Some are repeated.
+	maxRequestsPerApp = 11
+	// maxRequestsPerHost limits the requests until a lost host is held, in addition to those at rest. It follows from
+	// the target for 250 lost hosts: 15 s on two cores.
+	maxRequestsPerHost = 70
+	// maxLists limits how often all objects of a kind are listed when hosts are lost. Reconciles of several hosts share
+	// a list, which is read twice per second.
+	maxLists  = 20
+	lostHosts = 4
+)
+
+// largeKinds are the kinds with many objects in a large cluster.
+var largeKinds = []string{"pods", "nodes", "leases", "persistentvolumes", "persistentvolumeclaims", "volumeattachments", "replicasets", "guardedstatefulapps", "hostincidents"}
+
+func TestRequests(t *testing.T) {
+	c := start(t)
+	waitUntil(t, "the admission policies to be proven", func() (bool, error) {
+		var config v1alpha1.GuardConfig
+		err := c.Admin.Get(t.Context(), client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config)
+		return meta.IsStatusConditionTrue(config.Status.Conditions, v1alpha1.ConditionPoliciesEffective), client.IgnoreNotFound(err)
+	})
+
+	t.Run("when apps are put under guard", func(t *testing.T) {
+		count(t, c)
+		if err := c.GuardAll(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		waitUntil(t, "all apps to be protected and healthy", func() (bool, error) {
+			var apps v1alpha1.GuardedStatefulAppList
+			err := c.Admin.List(t.Context(), &apps)
+			return !slices.ContainsFunc(apps.Items, func(a v1alpha1.GuardedStatefulApp) bool {
+				return !meta.IsStatusConditionTrue(a.Status.Conditions, v1alpha1.ConditionProtected) ||
+					!meta.IsStatusConditionTrue(a.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
+			}), err
+		})
+		got := countUntilRest(t, c)
+		t.Logf("when %d apps were put under guard: %s", c.Apps, got)
+		if n := got.Sum() - got.DryRuns(); n > maxRequests+c.Apps*maxRequestsPerApp {
+			t.Errorf("%d requests, want at most %d", n, maxRequests+c.Apps*maxRequestsPerApp)
+		}
+		checkLists(t, got, 0)
+	})
+
+	t.Run("at rest", func(t *testing.T) {
+		began := time.Now()
+		count(t, c)
+		if err := c.BackdateStatus(t.Context(), time.Hour); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(restTime)
+		got := count(t, c)
+		got["patch guardedstatefulapps/status"] -= c.Apps // updates of Age
+		t.Logf("at rest: %s", got)
+		if n, most := got.DryRuns(), int(time.Since(began).Seconds())+maxUnderway; n == 0 || n > most {
+			t.Errorf("%d dry runs, want 1 to %d", n, most)
+		}
+		if n := got.Writes(); n > maxWrites {
+			t.Errorf("%d writes in %s, want at most %d", n, restTime, maxWrites)
+		}
+		if n := got.Sum() - got.DryRuns(); n > maxRequests {
+			t.Errorf("%d requests in %s, want at most %d", n, restTime, maxRequests)
+		}
+		checkLists(t, got, 0)
+	})
+
+	t.Run("when hosts are lost", func(t *testing.T) {
+		var hosts []*cluster.Host
+		var namespace string
+		for i := range lostHosts {
+			var host *cluster.Host
+			namespace, _, host = c.App(10 + i) // the manager runs on none of these hosts
+			hosts = append(hosts, host)
+		}
+		if err := c.Lose(hosts...); err != nil {
+			t.Fatal(err)
+		}
+		waitUntil(t, "their pods to be held", func() (bool, error) {
+			var held corev1.PodList
+			err := c.Admin.List(t.Context(), &held, client.InNamespace(namespace), client.HasLabels{v1alpha1.LabelHold})
+			return len(held.Items) == lostHosts, err
+		})
+		got := count(t, c)
+		t.Logf("when %d hosts were lost: %s", lostHosts, got)
+		if n := got.Sum() - got.DryRuns(); n > maxRequests+lostHosts*maxRequestsPerHost {
+			t.Errorf("%d requests, want at most %d", n, maxRequests+lostHosts*maxRequestsPerHost)
+		}
+		checkLists(t, got, maxLists)
+	})
+}
+
+// start starts a cluster with a single manager without leader election: losing the Lease on a busy machine would change
+// the counts.
+func start(t *testing.T) *cluster.Cluster {
+	t.Helper()
+	dir := t.TempDir()
+	binary, err := cluster.Build(t.Context(), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := cluster.Start(t.Context(), dir, cluster.Size{Hosts: 20, Pods: 100, Apps: 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := c.Fill(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	manager, err := c.StartManager(binary, "--leader-elect=false")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(manager.Stop)
+	return c
+}
+
+func waitUntil(t *testing.T, what string, is func() (bool, error)) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	if err := await.Every(ctx, 200*time.Millisecond, what, is); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// countUntilRest returns the requests since the last count, when the manager has changed nothing for two seconds.
+func countUntilRest(t *testing.T, c *cluster.Cluster) cluster.Requests {
+	t.Helper()
+	all := cluster.Requests{}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	if err := await.Every(ctx, 2*time.Second, "the manager to come to rest", func() (bool, error) {
+		more, err := c.NewRequests()
+		for kind, n := range more {
+			all[kind] += n
+		}
+		return more.Writes() == 0, err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+// count returns the requests since the last count.
+func count(t *testing.T, c *cluster.Cluster) cluster.Requests {
+	t.Helper()
+	got, err := c.NewRequests()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return got
+}
+
+func checkLists(t *testing.T, got cluster.Requests, most int) {
+	t.Helper()
+	for _, kind := range largeKinds {
+		if n := got["list all "+kind]; n > most {
+			t.Errorf("all %s were listed %d times, want at most %d", kind, n, most)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+// Package runbooks tries what the manual tells users to paste or to expect, on an API server with the admission policies
+// in force and without a running manager. Like OpenShift, it restricts who may change owners.
+package runbooks
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/admission"
+	plugin "github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/commands"
+	"github.com/holdfast-dev/holdfast/test/integration/envtest"
+)
+
+var cluster *envtest.Cluster
+
+func TestMain(m *testing.M) {
+	if os.Getenv(beThePlugin) != "" {
+		os.Exit(commands.Run(os.Args, genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}, plugin.Connect))
+	}
+	os.Exit(envtest.Main(m, &cluster, "enable-admission-plugins=OwnerReferencesPermissionEnforcement"))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// as returns a client that impersonates a service account in Holdfast's namespace.
+func as(t *testing.T, account string, groups ...string) client.Client {
+	t.Helper()
+	config := rest.CopyConfig(cluster.Config)
+	config.Impersonate = rest.ImpersonationConfig{UserName: "system:serviceaccount:" + admission.DefaultNamespace + ":" + account, Groups: groups}
+	c, err := client.New(config, client.Options{Scheme: envtest.Scheme()})
+	must(t, err)
+	return c
+}
+
+// installPolicies installs the admission policies and waits until they are in force. It returns a client with the
+// manager's name and all rights, with which a test creates objects that have Holdfast's keys.
+func installPolicies(t *testing.T) client.Client {
+	t.Helper()
+	_, err := cluster.Apply(t.Context(), "manager", "rbac")
+	must(t, err)
+	holdfast, all := as(t, "holdfast-manager", "system:masters"), admission.Capabilities{MutatingPolicies: true}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	_, err = admission.Install(ctx, holdfast, admission.Identity{}, all)
+	must(t, err)
+	proof, err := admission.Prove(ctx, admission.Canary{Holdfast: holdfast, Capabilities: all, Timeout: time.Minute,
+		Servers: []admission.Server{{Name: "the only one", Probe: as(t, "holdfast-canary")}}})
+	must(t, err)
+	if !proof.Complete() {
+		t.Fatalf("the policies are not in force:\n%s", strings.Join(proof.Failures(), "\n"))
+	}
+	return holdfast
+}
+
+var codeBlock = regexp.MustCompile("(?s)```\\w+\n(.*?)```")
+
+// block returns the only code block of a runbook that has the words.
+func block(t *testing.T, page, words string) string {
+	t.Helper()
+	root, err := envtest.Root()
+	must(t, err)
+	text, err := os.ReadFile(filepath.Join(root, "docs", "runbooks", page))
+	must(t, err)
+	blocks := slices.DeleteFunc(codeBlock.FindAllStringSubmatch(string(text), -1), func(b []string) bool { return !strings.Contains(b[1], words) })
+	if len(blocks) != 1 {
+		t.Fatalf("%s has %d code blocks with %q, want one", page, len(blocks), words)
+	}
+	return blocks[0][1]
+}

@@ -1,0 +1,151 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package laws
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/matrix"
+	"github.com/holdfast-dev/holdfast/test/model/story"
+)
+
+var (
+	lawSequences = flag.Uint64("sequences", 10000, "how many random sequences TestSecondLaw plays")
+	lawSeed      = flag.Uint64("seed", 1, "the seed of those sequences")
+)
+
+// maxReported limits the violations that are printed for one source of sequences.
+const maxReported = 3
+
+// TestSecondLaw checks that nobody is worse off with Holdfast than with Kubernetes alone. comparison.go has the five
+// clauses, exceptions.go the exceptions, and remedies.go what a person does.
+func TestSecondLaw(t *testing.T) {
+	excused, blocked := map[string]bool{}, map[string]bool{}
+	check := func(t *testing.T, all []sequence) {
+		t.Helper()
+		var mu sync.Mutex
+		var workers sync.WaitGroup
+		n, broken := runtime.GOMAXPROCS(0), 0
+		for first := range n {
+			workers.Go(func() {
+				for i := first; i < len(all); i += n {
+					c := compare(all[i], i, scenario.Direct)
+					mu.Lock()
+					maps.Copy(blocked, c.blocked)
+					for name, needed := range c.excused {
+						excused[name] = excused[name] || needed
+					}
+					if c.broken != "" {
+						broken++
+						t.Errorf("%s: %s\n\n%s", all[i].name, c.broken, all[i])
+					}
+					enough := broken >= maxReported
+					mu.Unlock()
+					if enough {
+						return
+					}
+				}
+			})
+		}
+		workers.Wait()
+	}
+	ran := 0
+	t.Run("stories", func(t *testing.T) { ran++; check(t, storySequences(t)) })
+	t.Run("matrix", func(t *testing.T) { ran++; check(t, matrixSequences(t)) })
+	for _, g := range generators {
+		t.Run(g.name, func(t *testing.T) {
+			all := make([]sequence, *lawSequences*g.percent/100)
+			for i := range uint64(len(all)) {
+				all[i] = g.sequence(*lawSeed, i)
+				all[i].name = fmt.Sprintf("sequence %d of seed %d", i, *lawSeed)
+			}
+			ran++
+			check(t, all)
+		})
+	}
+	if t.Failed() || ran < len(generators)+2 {
+		return
+	}
+	for _, e := range slices.Concat(exceptions, endpointExceptions) {
+		if !excused[e.name] {
+			t.Errorf("no sequence needs the exception %s: remove it", e.name)
+		}
+	}
+	for _, reason := range plan.BlockReasons() {
+		// A contradiction lasts only until the journal says that the device is not believed. Another reason follows then.
+		if !blocked[reason] && reason != plan.BlockDeviceContradicted {
+			t.Errorf("no sequence ends blocked with the reason %s, so its remedy is never played: write a story that does", reason)
+		}
+	}
+}
+
+// TestLimitsListExceptions checks that docs/limits.md gives the reason for every exception, and for no other.
+func TestLimitsListExceptions(t *testing.T) {
+	text, err := os.ReadFile("../../../docs/limits.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var told, known []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|").FindAllStringSubmatch(string(text), -1) {
+		told = append(told, row[1])
+	}
+	for _, e := range slices.Concat(exceptions, endpointExceptions) {
+		known = append(known, e.name)
+	}
+	if !slices.Equal(slices.Sorted(slices.Values(told)), slices.Sorted(slices.Values(known))) {
+		t.Errorf("docs/limits.md lists the exceptions %v, and the test has %v", told, known)
+	}
+}
+
+// storySequences returns the faults of all stories, at the times at which they happen there.
+func storySequences(t *testing.T) (all []sequence) {
+	t.Helper()
+	stories, err := story.ReadAll("../scenario")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range slices.Sorted(maps.Keys(stories)) {
+		var told []*story.Story
+		if _, err := (story.Teller{OnStory: func(s *story.Story) { told = append(told, s) }}).Rewrite(stories[file]); err != nil {
+			t.Fatalf("%s: %v", file, err)
+		}
+		for i, w := range told {
+			all = append(all, sequence{name: fmt.Sprintf("story %d of %s", i+1, filepath.Base(file)), boot: w.FirstBoot, sentences: w.Executed})
+		}
+	}
+	return all
+}
+
+// matrixSequences returns every state of the matrix. In turn the faults last for 40 s, for 3 minutes or for ever, and the
+// pod has another host to go to or none.
+func matrixSequences(*testing.T) (all []sequence) {
+	known := map[string]bool{}
+	eachMatrixState(func(state matrix.State) {
+		before, faults := matrixSentences(state)
+		if key := fmt.Sprint(before, faults); !known[key] {
+			known[key] = true
+			s := sequence{name: state.String(), boot: "b1"}
+			s.add(0, 0, before...)
+			if len(all)%2 == 1 {
+				s.add(0, 0, "app db-0 can run on no other host")
+			}
+			s.add(world.WarmUp, []time.Duration{40 * time.Second, 3 * time.Minute, 0}[len(all)%3], faults...)
+			all = append(all, s)
+		}
+	})
+	return all
+}

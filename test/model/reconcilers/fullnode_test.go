@@ -1,0 +1,174 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package reconcilers
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/story"
+)
+
+// newStory returns a story in a bubble, and a function that returns its API once a manager has started.
+func newStory(t *testing.T) (*slowStory, func() *store) {
+	var leader *process
+	start := func(s *scenario.Simulation, before scenario.Manager) scenario.Manager {
+		leader = Start(t.Context())(s, before).(*process)
+		return leader
+	}
+	return &slowStory{Story: story.New(start, "node-3", "b1"), t: t}, func() *store { return leader.store }
+}
+
+// requestsPerApp follows a node with some apps from its loss to its return. It returns the requests for each app, by verb and kind.
+func requestsPerApp(t *testing.T, apps int) (all float64, each map[string]float64) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s, api := newStory(t)
+		s.setUp(fmt.Sprintf("%d more apps; device ipmi; 3 witnesses watch", apps))
+		clear(api().requests)
+		s.say("host hangs")
+		s.await("the successors", 2*time.Minute, func() bool { return s.Journal.Step == evidence.StepResolved })
+		s.await("the return", time.Minute, func() bool { return !s.Journal.Open() })
+		s.check(len(s.Successors) == apps && len(s.Violations) == 0, fmt.Sprint(len(s.Successors), " apps have moved; ", s.Violations))
+		each = map[string]float64{}
+		for kind, n := range api().requests {
+			each[kind], all = float64(n)/float64(apps), all+float64(n)/float64(apps)
+		}
+	})
+	return all, each
+}
+
+// TestRequestsGrowWithThePods checks that no kind of request is sent for each pair of apps.
+func TestRequestsGrowWithThePods(t *testing.T) {
+	t.Parallel()
+	few, fewByKind := requestsPerApp(t, 11)
+	many, manyByKind := requestsPerApp(t, 110)
+	t.Logf("requests for each app: %.1f with 11 apps, %.1f with 110", few, many)
+	for _, kind := range slices.Sorted(maps.Keys(manyByKind)) {
+		if manyByKind[kind] > 1.5*fewByKind[kind] {
+			t.Errorf("%s: %.1f requests for each of 110 apps, and %.1f for each of 11", kind, manyByKind[kind], fewByKind[kind])
+		}
+	}
+}
+
+// cutOff leads to a false proof.
+const cutOff = "host loses the API; host cannot be reached; device ipmi says Off; device ipmi ignores commands"
+
+// mustExecute changes the world from within one of its ticks.
+func (s *slowStory) mustExecute(sentences string) {
+	if err := s.Execute(strings.Split(sentences, "; ")...); err != nil {
+		panic(err)
+	}
+}
+
+// slowDeletions leaves the world some ticks between two releases, and is too quick to count as a slow API server.
+func slowDeletions(w world.Write) time.Duration {
+	return when(w.Verb == "delete" && w.Kind == "Pod", world.Tick)
+}
+
+// afterReleases has something happen as soon as n of a node's pods have left it.
+func (s *slowStory) afterReleases(n int, sentences string) (leftByThen *int) {
+	all, left := len(s.Pods), new(int)
+	var watch func()
+	watch = func() {
+		if *left = all - len(s.Pods); *left < n {
+			s.Schedule(world.Tick, watch)
+		} else {
+			s.mustExecute(sentences)
+		}
+	}
+	watch()
+	return left
+}
+
+// TestReleasesStopInTheMiddle changes the world after the second release of a turn. Only a release that had begun may follow.
+func TestReleasesStopInTheMiddle(t *testing.T) {
+	for name, c := range map[string]struct{ fault, then string }{
+		"the kubelet reports": {cutOff, "host reaches the API"},
+		"the host answers":    {cutOff, "host can be reached"},
+		"the mode changes":    {"host loses power", "policy mode=Paused"},
+	} {
+		onSlowAPI(t, name, slowDeletions, func(s *slowStory) {
+			s.setUp(fmt.Sprintf("%d more apps; device ipmi", plan.MaxReleases-1))
+			leftByThen := s.afterReleases(2, c.then)
+			s.say(c.fault)
+			s.run(time.Minute)
+			left := plan.MaxReleases - len(s.Pods)
+			s.check(*leftByThen >= 2 && left <= *leftByThen+1, fmt.Sprintf("%d pods had left at the change, and %d in the end", *leftByThen, left))
+			s.Violations = nil // the device has lied
+		})
+	}
+}
+
+// TestReleasesOutlastACrash lets the leader die after each number of releases, or the host boot. All apps must come back.
+func TestReleasesOutlastACrash(t *testing.T) {
+	const apps = plan.MaxReleases + 3
+	for _, event := range []string{"leader changes", "host boots as b2"} {
+		for n := 1; n < apps; n++ {
+			onSlowAPI(t, fmt.Sprint(event, " after ", n), slowDeletions, func(s *slowStory) {
+				s.setUp(fmt.Sprintf("%d more apps; device ipmi", apps-1))
+				s.afterReleases(n, event)
+				s.say("host loses power")
+				s.await("all apps", 2*time.Minute, func() bool {
+					return len(s.Successors) == apps && !slices.ContainsFunc(s.Workloads, func(p *world.Pod) bool { return !s.Serves(p.App) })
+				})
+				if h := s.OpenIncident(); event == "leader changes" {
+					s.await("the journal", time.Minute, func() bool { return len(s.Journal.UnreleasedPods) == 0 })
+					s.check(len(h.Status.Pods) == apps, "the journal has lost a pod")
+				}
+			})
+		}
+	}
+}
+
+// TestStaleAppPermitsNothing pauses an app that the cache goes on showing in mode Enforce, before the fence and before the release.
+func TestStaleAppPermitsNothing(t *testing.T) {
+	for _, step := range []evidence.IncidentStep{evidence.StepSuspected, evidence.StepReleasing} {
+		synctest.Test(t, func(t *testing.T) {
+			s, api := newStory(t)
+			s.setUp("app db-0; device ipmi")
+			s.say("host hangs")
+			s.await("the step", time.Minute, func() bool { return s.Journal.Step == step })
+			app, powered := api().all("GuardedStatefulApp")[0], s.Host.Powered
+			api().staleApps = map[client.ObjectKey]client.Object{client.ObjectKeyFromObject(app): app}
+			s.say("policy mode=Paused")
+			s.run(time.Minute)
+			s.check(len(s.Pods) == 1 && s.Host.Powered == powered, "Holdfast has gone on after "+string(step))
+		})
+	}
+}
+
+// TestLifeWhileAppsAreReadStopsTheRelease has a host that falsely reads Off show life during the last request before its taint.
+func TestLifeWhileAppsAreReadStopsTheRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, api := newStory(t)
+		s.setUp("app db-0; device ipmi")
+		shown := false
+		api().appReadTakes = func() time.Duration {
+			if shown || !s.Journal.ProofRecorded {
+				return 0
+			}
+			shown = true
+			s.Schedule(world.Tick, func() { s.mustExecute("host can be reached") })
+			return 1500 * time.Millisecond
+		}
+		s.say(cutOff)
+		for range time.Minute / world.Tick {
+			s.run(world.Tick)
+			s.check(len(s.Pods) == 1 && !s.Host.Node.OutOfService, "the release has gone on")
+		}
+		s.check(shown, "the false reading has given no proof")
+	})
+}

@@ -1,0 +1,83 @@
+# Metrics of a lab with incidents. Written by: go run ./test/packaging/dashboard/record
+# Timestamps are in seconds since the first scrape.
+interval: 5s
+input_series:
+- {series: 'holdfast_fence_budget_allowed{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '2x43'}
+- {series: 'holdfast_fence_budget_allowed{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '2x43'}
+- {series: 'holdfast_fence_budget_used{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x43'}
+- {series: 'holdfast_fence_budget_used{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_fence_device_ready{node="host-1", pod="holdfast-manager-6c7dc8b989-nms5t", profile="lab"}', values: '1x43'}
+- {series: 'holdfast_fence_device_ready{node="host-1", pod="holdfast-manager-6c7dc8b989-s2lcm", profile="lab"}', values: '1x43'}
+- {series: 'holdfast_fence_device_ready{node="host-2", pod="holdfast-manager-6c7dc8b989-nms5t", profile="lab"}', values: '1x43'}
+- {series: 'holdfast_fence_device_ready{node="host-2", pod="holdfast-manager-6c7dc8b989-s2lcm", profile="lab"}', values: '1x43'}
+- {series: 'holdfast_fence_device_ready{node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", profile="lab"}', values: '1x19 0x11 1x11'}
+- {series: 'holdfast_fence_device_ready{node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", profile="lab"}', values: '1x19 0x11 1x11'}
+- {series: 'holdfast_held_pods_down{app="ledger", namespace="shop", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x24 1x7 0x10'}
+- {series: 'holdfast_held_pods_down{app="ledger", namespace="shop", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x24 1x7 0x10'}
+- {series: 'holdfast_held_pods{app="ledger", namespace="shop", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x3 1x5 0x14 1x7 0x10'}
+- {series: 'holdfast_held_pods{app="ledger", namespace="shop", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x3 1x4 0x15 1x7 0x10'}
+- {series: 'holdfast_host_observable{node="host-1", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '1x43'}
+- {series: 'holdfast_host_observable{node="host-1", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '1x43'}
+- {series: 'holdfast_host_observable{node="host-2", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '1x43'}
+- {series: 'holdfast_host_observable{node="host-2", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '1x43'}
+- {series: 'holdfast_host_observable{node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '1x2 stale _x5 1x14 stale _x14 1x4'}
+- {series: 'holdfast_host_observable{node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '1x3 stale _x4 0 1x13 stale _x14 0x4'}
+- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-1", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", verdict="KubeletDown"}', values: '_x4 1x4 stale'}
+- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-1", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", verdict="Unknown"}', values: '_x9 1 stale'}
+- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-1", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", verdict="KubeletDown"}', values: '_x4 1x4 stale'}
+- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", verdict="Lost"}', values: '_x33 1x6 stale'}
+- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", verdict="Silent"}', values: '_x25 1x7 stale'}
+- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", verdict="KubeletDown"}', values: '_x24 1 stale'}
+- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", verdict="Lost"}', values: '_x33 1x6 stale'}
+- {series: 'holdfast_host_verdict{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", verdict="Silent"}', values: '_x25 1x7 stale'}
+- {series: 'holdfast_incident_blocked{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-nms5t", reason="NoFencingMethod"}', values: '_x27 1x4 stale'}
+- {series: 'holdfast_incident_blocked{incident="host-3-1bf06f81-2", node="host-3", pod="holdfast-manager-6c7dc8b989-s2lcm", reason="NoFencingMethod"}', values: '_x27 1x4 stale'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Confirmed", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x31 1x11'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Confirmed", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Fencing", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x32 1x10'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Fencing", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Holding", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x9 1x14 2x18'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Holding", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Recovering", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x33 1x9'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Recovering", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Releasing", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x32 1x10'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Releasing", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Resolved", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x39 1x3'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Resolved", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Suspected", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x26 1x16'}
+- {series: 'holdfast_incident_phase_duration_seconds_count{phase="Suspected", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Confirmed", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x31 25.315x11'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Confirmed", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Fencing", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x32 5.109x10'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Fencing", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Holding", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x9 26.734x14 29.62x18'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Holding", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Recovering", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x33 4.268x9'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Recovering", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Releasing", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x32 0.906x10'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Releasing", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Resolved", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x39 29.604x3'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Resolved", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Suspected", pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '0x26 7.647x16'}
+- {series: 'holdfast_incident_phase_duration_seconds_sum{phase="Suspected", pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_last_observed_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '-15.3x3 19.7x6 53.7x5 83.7x5 114.7x5 144.7x5 174.7x5 202.7x2'}
+- {series: 'holdfast_last_observed_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '-15.3x3 19.7x6 53.7x5 83.7x5 114.7x5 144.7x5 174.7x4 202.7x3'}
+- {series: 'holdfast_leader_since_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '-125.1x43'}
+- {series: 'holdfast_leader{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '1x43'}
+- {series: 'holdfast_leader{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '0x43'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Confirmed"}', values: '0x26 1x4 0x11'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Fencing"}', values: '0x31 1 0x10'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Holding"}', values: '0x3 1x5 0x33'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Recovering"}', values: '0x32 1 0x9'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Releasing"}', values: '0x43'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Resolved"}', values: '0x33 1x5 0x3'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-nms5t", step="Suspected"}', values: '0x2 1 0x20 1x1 0x16'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Confirmed"}', values: '0x26 1x4 0x11'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Fencing"}', values: '0x31 1 0x10'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Holding"}', values: '0x3 1x4 0x14 1 0x18'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Recovering"}', values: '0x32 1 0x9'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Releasing"}', values: '0x43'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Resolved"}', values: '0x33 1x5 0x3'}
+- {series: 'holdfast_open_incidents{pod="holdfast-manager-6c7dc8b989-s2lcm", step="Suspected"}', values: '0x2 1 0x20 1x1 0x16'}
+- {series: 'holdfast_policies_proven_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-nms5t"}', values: '-105.3x40 202.7x2'}
+- {series: 'holdfast_policies_proven_timestamp_seconds{pod="holdfast-manager-6c7dc8b989-s2lcm"}', values: '-105.3x39 202.7x3'}
