@@ -17,12 +17,12 @@ import (
 func TestInstanceIsTerminated(t *testing.T) {
 	s := newStage(t)
 	guarded := s.startLedger("")
-	s.must(guarded.host.Terminate(s.ctx()))
+	s.Must(guarded.host.Terminate(s.Wait()))
 	with := guarded.expectMoved()
 	s.awaitNoNode(guarded.host)
 
 	unguarded := s.startOn(s.launch(""), cluster.AppSpec{Class: "enforcing", Unguarded: true})
-	s.must(unguarded.host.Terminate(s.ctx()))
+	s.Must(unguarded.host.Terminate(s.Wait()))
 	unguarded.awaitSuccessor("scheduled", func(*corev1.Pod) bool { return true })
 	t.Parallel() // the other cases run while Kubernetes waits six minutes for the volume
 	without := unguarded.expectMoved()

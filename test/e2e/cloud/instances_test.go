@@ -25,25 +25,25 @@ func TestLifeOfAnInstance(t *testing.T) {
 		t.Fatalf("the Node has the provider ID %q, the instance %q", first.Spec.ProviderID, want)
 	}
 	onDisk := func(args ...string) error {
-		cmd, err := h.Command(s.ctx(), append(args, "/var/lib/mark")...)
-		s.must(err)
+		cmd, err := h.Command(s.Wait(), append(args, "/var/lib/mark")...)
+		s.Must(err)
 		return cmd.Run()
 	}
-	s.must(onDisk("touch"))
+	s.Must(onDisk("touch"))
 
-	s.must(h.PowerOff(s.ctx()))
-	s.await("the taint of a stopped instance", func() (bool, error) {
+	s.Must(h.PowerOff(s.Wait()))
+	s.Poll("the taint of a stopped instance", func() (bool, error) {
 		return slices.ContainsFunc(s.node(h).Spec.Taints, func(t corev1.Taint) bool { return t.Key == "node.cloudprovider.kubernetes.io/shutdown" }), nil
 	})
-	s.must(h.Cut(s.ctx(), fault.All, fault.Both))
-	s.must(h.Terminate(s.ctx()))
+	s.Must(h.Cut(s.Wait(), fault.All, fault.Both))
+	s.Must(h.Terminate(s.Wait()))
 	s.awaitNoNode(h)
-	if err := h.PowerOn(s.ctx()); err == nil || !strings.Contains(err.Error(), "cloud replace "+h.Name()) {
+	if err := h.PowerOn(s.Wait()); err == nil || !strings.Contains(err.Error(), "cloud replace "+h.Name()) {
 		t.Fatalf("starting a terminated instance: %v; want an error with the remedy", err)
 	}
 
-	s.must(h.Replace(s.ctx()))
-	s.must(h.WaitReady(s.ctx()))
+	s.Must(h.Replace(s.Wait()))
+	s.Must(h.WaitReady(s.Wait()))
 	if next := s.node(h); next.Spec.ProviderID == first.Spec.ProviderID || next.Status.NodeInfo.SystemUUID == first.Status.NodeInfo.SystemUUID {
 		t.Errorf("the replacement has the old provider ID or system UUID: %s, %s", next.Spec.ProviderID, next.Status.NodeInfo.SystemUUID)
 	}

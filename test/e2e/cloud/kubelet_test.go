@@ -15,15 +15,15 @@ func TestKubeletDies(t *testing.T) {
 	t.Run("no owner", func(t *testing.T) {
 		s := newStage(t)
 		l := s.startLedger("")
-		s.must(l.host.KillKubelet(s.ctx()))
-		s.awaitNotReady(l.host)
+		s.Must(l.host.KillKubelet(s.Wait()))
+		s.AwaitNotReady(l.host)
 		l.awaitLines(200) // Kubernetes alone ends the traffic now
 		l.expectHeld()
 	})
 	t.Run("Karpenter", func(t *testing.T) {
 		s := newStage(t)
 		l := s.startLedger(lab.Karpenter)
-		s.must(l.host.KillKubelet(s.ctx()))
+		s.Must(l.host.KillKubelet(s.Wait()))
 		s.awaitDeletes(10, lab.KarpenterUser, "pods", l.pod.Name)
 		l.expectHeld()
 	})

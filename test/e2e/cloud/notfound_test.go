@@ -22,15 +22,15 @@ func TestNotFoundButHeard(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newStage(t)
 			l := s.startLedger(owner)
-			s.must(l.host.SetHidden(s.ctx(), true))
-			s.must(l.host.Cut(s.ctx(), fault.API, fault.Both))
+			s.Must(l.host.SetHidden(s.Wait(), true))
+			s.Must(l.host.Cut(s.Wait(), fault.API, fault.Both))
 			s.awaitDeletes(insistence, lab.CloudControllerUser, "nodes", l.host.Name())
 			l.expectHeld()
 
-			s.must(l.host.SetHidden(s.ctx(), false))
-			s.must(l.host.Heal(s.ctx(), fault.API, fault.Both))
-			s.must(s.AwaitNoOpenIncident(s.ctx()))
-			s.must(l.Remove(s.ctx()))
+			s.Must(l.host.SetHidden(s.Wait(), false))
+			s.Must(l.host.Heal(s.Wait(), fault.API, fault.Both))
+			s.Must(s.AwaitNoOpenIncident(s.Wait()))
+			s.Must(l.Remove(s.Wait()))
 		})
 	}
 }
@@ -42,9 +42,9 @@ func TestNotFoundAndCutOff(t *testing.T) {
 	enforcing := s.startLedger("")
 	h := enforcing.host
 	permissive := s.startOn(h, cluster.AppSpec{Class: "permissive"})
-	s.must(h.SetHidden(s.ctx(), true))
-	s.must(h.Cut(s.ctx(), fault.API, fault.Both))
-	s.must(h.Cut(s.ctx(), fault.Peers, fault.Both))
+	s.Must(h.SetHidden(s.Wait(), true))
+	s.Must(h.Cut(s.Wait(), fault.API, fault.Both))
+	s.Must(h.Cut(s.Wait(), fault.Peers, fault.Both))
 
 	enforcing.expectMoved()
 	permissive.awaitSuccessor("ready", cluster.PodReady)
@@ -52,6 +52,6 @@ func TestNotFoundAndCutOff(t *testing.T) {
 		t.Errorf("the permissive volume never had two writers; correct docs/limits.md: %+v", r.report.Writers)
 	}
 	if !h.Powered() || s.proof(h) == nil {
-		t.Errorf("want a proof for %s, which still runs:\n%s", h.Name(), s.Diagnose(s.ctx()))
+		t.Errorf("want a proof for %s, which still runs:\n%s", h.Name(), s.Diagnose(s.Wait()))
 	}
 }

@@ -15,14 +15,14 @@ import (
 func TestKarpenterReplacesAHealthyNode(t *testing.T) {
 	s := newStage(t)
 	l := s.startLedger(lab.Karpenter)
-	s.kubectl("delete", "nodeclaims", "--all", "--wait=false")
+	s.Run("delete", "nodeclaims", "--all", "--wait=false")
 	l.expectReplaced()
 }
 
 func TestKarpenterRepairsAHungNode(t *testing.T) {
 	s := newStage(t)
 	l := s.startLedger(lab.Karpenter)
-	s.must(l.host.Hang(s.ctx(), lab.HangDead))
+	s.Must(l.host.Hang(s.Wait(), lab.HangDead))
 	l.expectReplaced()
 }
 
@@ -32,10 +32,10 @@ func TestKarpenterAloneRepairsHungProcesses(t *testing.T) {
 	s := newStage(t)
 	l := s.startLedger(lab.Karpenter)
 	cloudController, err := s.Lab.Process("node-lifecycle")
-	s.must(err)
-	t.Cleanup(func() { s.must(cloudController.Continue(s.ctx())) })
-	s.must(cloudController.Stop(s.ctx()))
-	s.must(l.host.Hang(s.ctx(), lab.HangUserspace))
+	s.Must(err)
+	t.Cleanup(func() { s.Must(cloudController.Continue(s.Wait())) })
+	s.Must(cloudController.Stop(s.Wait()))
+	s.Must(l.host.Hang(s.Wait(), lab.HangUserspace))
 	l.expectReplaced()
 }
 
@@ -44,10 +44,10 @@ func TestClusterAPIDeletesAHungMachine(t *testing.T) {
 	s := newStage(t)
 	l := s.startLedger(lab.ClusterAPI)
 	machine := "machine/" + l.host.Name()
-	s.kubectl("wait", "--timeout=5m", "--for=condition=NodeReady", machine)
-	s.must(l.host.Hang(s.ctx(), lab.HangDead))
-	s.awaitNotReady(l.host)
-	s.kubectl("delete", machine, "--wait=false")
+	s.Run("wait", "--timeout=5m", "--for=condition=NodeReady", machine)
+	s.Must(l.host.Hang(s.Wait(), lab.HangDead))
+	s.AwaitNotReady(l.host)
+	s.Run("delete", machine, "--wait=false")
 	l.expectReplaced()
-	s.kubectl("wait", "--timeout=5m", "--for=delete", machine)
+	s.Run("wait", "--timeout=5m", "--for=delete", machine)
 }

@@ -7,6 +7,7 @@ package cluster
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,45 +15,83 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
-// Stage is the shared cluster in one test. Its own methods fail that test.
+// Stage is a cluster in one test, and the harness of every suite that runs on a lab. Its own methods fail that test.
 type Stage struct {
 	*Cluster
 	T *testing.T
 	// Ctx bounds the test, and lasts for its cleanup.
 	Ctx context.Context //nolint:containedctx // see above
+	// WaitLimit bounds each wait within the test. At first it is the limit of the whole test.
+	WaitLimit time.Duration
+
+	diagnosis sync.Once
 }
 
-// Stage calls Use, and returns the cluster for a test that may take this long. A test that fails logs Diagnose.
+// NewStage returns the stage of a test that may take this long. A test that sets up its own cluster can pass nil, and
+// set Cluster later. A test that fails logs Diagnose.
+func NewStage(t *testing.T, c *Cluster, limit time.Duration) *Stage {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	s := &Stage{Cluster: c, T: t, Ctx: ctx, WaitLimit: limit}
+	t.Cleanup(func() {
+		s.DiagnoseFailure()
+		cancel()
+	})
+	return s
+}
+
+// Stage calls Use, and returns the shared cluster for a test that may take this long.
 func (s *Shared) Stage(t *testing.T, limit time.Duration, setUp func(context.Context) error) *Stage {
 	t.Helper()
-	if err := s.Use(setUp); err != nil {
-		t.Fatal(err)
+	err := s.Use(setUp)
+	stage := NewStage(t, s.Cluster, limit)
+	if err != nil {
+		t.Fatal("cannot set up the cluster: ", err)
 	}
-	ctx, done := context.WithTimeout(context.Background(), limit)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(s.Diagnose(ctx))
-		}
-		done()
-	})
-	return &Stage{Cluster: s.Cluster, T: t, Ctx: ctx}
+	return stage
 }
 
-// Must ends the test if there is an error.
+// DiagnoseFailure logs the state of the cluster if the test has failed, and does so only once. A cleanup calls it before
+// it undoes a fault.
+func (s *Stage) DiagnoseFailure() {
+	if s.T.Failed() && s.Cluster != nil {
+		s.diagnosis.Do(func() { s.T.Log(s.Diagnose(context.Background())) })
+	}
+}
+
+// Must ends the test if there is an error, and shows the cluster as it is before any cleanup.
 func (s *Stage) Must(err error) {
 	s.T.Helper()
 	if err != nil {
-		s.T.Fatal(err)
+		s.T.Error(err)
+		s.DiagnoseFailure()
+		s.T.FailNow()
 	}
 }
 
-// Run runs kubectl.
-func (s *Stage) Run(args ...string) {
+// Wait returns the context for one wait.
+func (s *Stage) Wait() context.Context {
+	ctx, cancel := context.WithTimeout(s.Ctx, s.WaitLimit)
+	s.T.Cleanup(cancel)
+	return ctx
+}
+
+// Poll waits until the condition is true, and logs how long that took.
+func (s *Stage) Poll(what string, reached func(context.Context) (bool, error)) {
 	s.T.Helper()
-	_, err := s.Kubectl(s.Ctx, args...)
+	ctx, begin := s.Wait(), time.Now()
+	s.Must(await.Every(ctx, 500*time.Millisecond, what, func() (bool, error) { return reached(ctx) }))
+	s.T.Logf("waited %.0f s for %s", time.Since(begin).Seconds(), what)
+}
+
+// Run runs kubectl, and returns its output.
+func (s *Stage) Run(args ...string) string {
+	s.T.Helper()
+	out, err := s.Kubectl(s.Wait(), args...)
 	s.Must(err)
+	return out
 }
 
 // WantOneWriter ends the test if the app's volume has had two writers, or has lost an acknowledged line.
@@ -82,6 +121,6 @@ func (s *Stage) KillKubeletAndHold(host *lab.Host) {
 // AwaitNotReady waits until the host's Node is not Ready.
 func (s *Stage) AwaitNotReady(host *lab.Host) {
 	s.T.Helper()
-	_, err := s.AwaitNode(s.Ctx, host.Name(), "Kubernetes to miss "+host.Name(), func(n *corev1.Node) bool { return !NodeReady(n) })
+	_, err := s.AwaitNode(s.Wait(), host.Name(), "Kubernetes to miss "+host.Name(), func(n *corev1.Node) bool { return !NodeReady(n) })
 	s.Must(err)
 }

@@ -41,17 +41,17 @@ func appHangsLeadersDie(t *testing.T) {
 func (s *scenario) killLeaderProcess() {
 	s.Helper()
 	leader, err := s.Leader(s.waitContext())
-	s.must(err)
+	s.Must(err)
 	id, err := s.ProcessOf(leader, "manager")
-	s.must(err)
-	s.must(id.Kill(s.ctx))
+	s.Must(err)
+	s.Must(id.Kill(s.ctx))
 }
 
 // checkRepairs calls after for each step of a repair that the journal shows.
 func (s *scenario) checkRepairs(after func()) {
 	s.Helper()
 	p := s.guardedApps()[1]
-	s.must(p.PatchGuard(s.ctx, `{"spec":{"onApplicationFailure":{"action":"Migrate","afterSeconds":10}}}`))
+	s.Must(p.PatchGuard(s.ctx, `{"spec":{"onApplicationFailure":{"action":"Migrate","afterSeconds":10}}}`))
 	s.Cleanup(func() {
 		if err := p.PatchGuard(context.Background(), `{"spec":{"onApplicationFailure":{"action":"None"}}}`); err != nil {
 			s.Error(err)
@@ -65,37 +65,37 @@ func (s *scenario) checkRepairs(after func()) {
 				r := g.Status.Repairs
 				return len(r) == n+1 && (r[n].State == state || r[n].EndedAt != nil)
 			})
-			s.must(err)
+			s.Must(err)
 			after()
 		}
 		g, err := p.AwaitGuard(s.waitContext(), action+" to be verified", func(g *v1alpha1.GuardedStatefulApp) bool {
 			r := g.Status.Repairs
 			return len(r) == n+1 && r[n].EndedAt != nil && g.Status.Healthy == "1/1"
 		})
-		s.must(err)
+		s.Must(err)
 		if r := g.Status.Repairs[n]; r.Action != action || r.State != "Verified" || r.PodUID != string(before.UID) {
 			s.Fatalf("repair %+v, want a verified %s of pod %s", r, action, before.UID)
 		}
 		now, err := p.AwaitPod(s.waitContext(), "its successor", cluster.PodReady)
-		s.must(err)
+		s.Must(err)
 		if action == "Migrate" && now.Spec.NodeName == before.Spec.NodeName {
 			s.Errorf("pod %s runs on %s again", now.Name, now.Spec.NodeName)
 		}
-		s.must(p.AwaitServed(s.waitContext()))
+		s.Must(p.AwaitServed(s.waitContext()))
 		s.markTime(map[int]string{0: "recovered", 1: "released"}[n])
 	}
 	last := s.hangApp(p)
 	_, err := p.AwaitGuard(s.waitContext(), "the limit to be named", stoppedAtLimit)
-	s.must(err)
+	s.Must(err)
 	now, err := p.AwaitPod(s.waitContext(), "the pod", func(*corev1.Pod) bool { return true })
-	s.must(err)
+	s.Must(err)
 	if now.UID != last.UID || now.DeletionTimestamp != nil {
 		s.Errorf("pod %s was replaced once more", last.UID)
 	}
 	created, err := s.Requests(s.faultAt, events.Query{Verbs: []string{"create"}, Resource: "pods", Namespace: cluster.Namespace, Match: func(r events.Request) bool {
 		return r.Subresource == "" && r.Code/100 == 2
 	}})
-	s.must(err)
+	s.Must(err)
 	if len(created) != 2 {
 		s.Errorf("%d pods were created, want one for the restart and one for the move: %v", len(created), created)
 	}
@@ -117,9 +117,9 @@ func healthSays(g *v1alpha1.GuardedStatefulApp, words string) bool {
 func (s *scenario) hangApp(p testApp) *corev1.Pod {
 	s.Helper()
 	pod, err := p.AwaitPod(s.waitContext(), "the pod to be ready", cluster.PodReady)
-	s.must(err)
+	s.Must(err)
 	id, err := s.ProcessOf(pod, "ledger")
-	s.must(err)
+	s.Must(err)
 	s.stopProcess(id)
 	return pod
 }
@@ -206,7 +206,7 @@ func (s *scenario) startDatabase(d cluster.Database) *cluster.App {
 			s.Error(err)
 		}
 	})
-	s.must(s.StartDatabase(s.waitContext(), d))
+	s.Must(s.StartDatabase(s.waitContext(), d))
 	return app
 }
 
@@ -216,20 +216,20 @@ func databaseHostHangs(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.setWhenNotServing(v1alpha1.NotServingFence)
 	app := s.startDatabase(cluster.Databases[0])
-	s.must(app.PatchGuard(s.ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Fence"}}}`))
+	s.Must(app.PatchGuard(s.ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Fence"}}}`))
 	pod, err := app.AwaitPod(s.waitContext(), "the pod to be ready", cluster.PodReady)
-	s.must(err)
+	s.Must(err)
 	s.host, err = s.Lab.Host(pod.Spec.NodeName)
-	s.must(err)
+	s.Must(err)
 	s.boot, err = s.host.BootID()
-	s.must(err)
+	s.Must(err)
 	s.sleep(30 * time.Second) // the leader may be on this host, and the next one probes the app every 10 s
 	s.markFault()
-	s.must(s.host.Hang(s.ctx, lab.HangUserspace))
+	s.Must(s.host.Hang(s.ctx, lab.HangUserspace))
 	_, err = app.AwaitPod(s.waitContext(), "the database to serve on another host", func(p *corev1.Pod) bool {
 		return p.Spec.NodeName != s.host.Name() && cluster.PodReady(p)
 	})
-	s.must(err)
+	s.Must(err)
 	s.markTime("recovered")
 	s.checkOnePowerLoss()
 	s.powerOnAndAwaitReturn()

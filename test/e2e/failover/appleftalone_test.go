@@ -39,11 +39,11 @@ func databaseLeftAlone(t *testing.T) {
 	s.markFault()
 	for _, failure := range []func(){s.connectionLimit, s.longReplayAndNewLeader, s.fullDisk, s.allReplicasSilent, s.badRollout} {
 		failure()
-		s.must(s.app.AwaitReady(s.waitContext()))
+		s.Must(s.app.AwaitReady(s.waitContext()))
 	}
 	s.signal(s.podName(1), unix.SIGSTOP)
 	_, err := s.app.AwaitGuard(s.waitContext(), "a restart", hasRepairs)
-	s.must(err)
+	s.Must(err)
 	s.checkNothingFenced()
 }
 
@@ -70,7 +70,7 @@ func (s redisScenario) fullDisk() {
 }
 
 func (s redisScenario) allReplicasSilent() {
-	s.must(s.Lab.CreateVolume(s.ctx, s.database.Volume(1)))
+	s.Must(s.Lab.CreateVolume(s.ctx, s.database.Volume(1)))
 	s.replaceSecondPod(`{"spec":{"replicas":2}}`, "")
 	s.signal(s.podName(0), unix.SIGSTOP)
 	s.signal(s.podName(1), unix.SIGSTOP)
@@ -91,22 +91,22 @@ func (s redisScenario) badRollout() {
 func (s redisScenario) replaceSecondPod(patch, version string) {
 	s.Helper()
 	_, err := s.Kubectl(s.ctx, "patch", "-n", cluster.Namespace, s.app.Workload(), "--type=merge", "-p", patch)
-	s.must(err)
+	s.Must(err)
 	pod, err := s.app.AwaitPod(s.waitContext(), "the second pod", func(p *corev1.Pod) bool {
 		return p.Name == s.podName(1) && p.Labels["version"] == version && cluster.PodReady(p)
 	})
-	s.must(err)
+	s.Must(err)
 	_, err = s.app.AwaitGuard(s.waitContext(), "both pods to answer", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return g.Status.Healthy == "2/2" && g.Status.Members[1].PodUID == string(pod.UID)
 	})
-	s.must(err)
+	s.Must(err)
 }
 
 // checkLeftAlone waits until the app's health has the words, and checks for a while that no repair has begun.
 func (s redisScenario) checkLeftAlone(words string, period time.Duration) {
 	s.Helper()
 	g, err := s.app.AwaitGuard(s.waitContext(), "the status to say "+words, func(g *v1alpha1.GuardedStatefulApp) bool { return healthSays(g, words) || hasRepairs(g) })
-	s.must(err)
+	s.Must(err)
 	s.Logf("%s: %+v", words, g.Status.Members)
 	if _, err := s.app.AwaitGuard(s.withTimeout(period), "a repair", hasRepairs); !errors.Is(err, context.DeadlineExceeded) {
 		s.Fatalf("a repair has begun, and the status should say %q (%v)", words, err)
@@ -123,14 +123,14 @@ func (s redisScenario) podName(ordinal int) string {
 func (s redisScenario) shell(script string) {
 	s.Helper()
 	_, err := s.Kubectl(s.waitContext(), "exec", "-n", cluster.Namespace, s.podName(0), "--", "/bin/sh", "-c", script)
-	s.must(err)
+	s.Must(err)
 }
 
 func (s redisScenario) signal(name string, signal unix.Signal) {
 	s.Helper()
 	pod, err := s.app.AwaitPod(s.waitContext(), "pod "+name, func(p *corev1.Pod) bool { return p.Name == name })
-	s.must(err)
+	s.Must(err)
 	server, err := s.ProcessOf(pod, s.database.Process)
-	s.must(err)
-	s.must(server.Signal(signal))
+	s.Must(err)
+	s.Must(server.Signal(signal))
 }

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
@@ -38,24 +37,12 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// sharedCluster returns the shared cluster, or fails the test.
-func sharedCluster(t *testing.T) *cluster.Cluster {
-	t.Helper()
-	err := shared.Use(func(ctx context.Context) (err error) {
-		begin := time.Now()
-		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site), APIServers: 2, FenceBudget: 50, Agents: *full, FenceAgents: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
-			Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
-		if err == nil && *full && shared.CanProbeApps() { // this loads their image; scenarios enable them again
-			err = shared.Cluster.SetAgents(ctx, false)
-		}
-		if err != nil && shared.Cluster != nil {
-			t.Log(shared.Diagnose(ctx))
-		}
-		t.Logf("test cluster set up in %s", time.Since(begin).Round(time.Second))
-		return err
-	})
-	if err != nil {
-		t.Fatal("cannot set up the test cluster: ", err)
+func setUp(ctx context.Context) (err error) {
+	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site),
+		APIServers: 2, FenceBudget: 50, Agents: *full, FenceAgents: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
+		Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
+	if err == nil && *full && shared.CanProbeApps() { // this loads their image; scenarios enable them again
+		err = shared.Cluster.SetAgents(ctx, false)
 	}
-	return shared.Cluster
+	return err
 }

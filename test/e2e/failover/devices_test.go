@@ -42,7 +42,7 @@ func (s *scenario) useRedfish() {
 func (s *scenario) redfishDevice(of *v1alpha1.IPMIMethod) *v1alpha1.DeviceMethod {
 	s.Helper()
 	authority, err := os.ReadFile(s.Lab.Authority())
-	s.must(err)
+	s.Must(err)
 	return &v1alpha1.DeviceMethod{Driver: redfish.Name, Hosts: of.Hosts, Options: map[string]string{redfish.OptionCertificateAuthority: string(authority)}}
 }
 
@@ -60,7 +60,7 @@ func (s *scenario) useTwoDevices() {
 func (s *scenario) useSecondLevel() {
 	s.Helper()
 	wrong := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "wrong", Namespace: cluster.HoldfastNamespace}, StringData: map[string]string{"username": "admin", "password": "wrong"}}
-	s.must(client.IgnoreAlreadyExists(s.Client.Create(s.ctx, wrong)))
+	s.Must(client.IgnoreAlreadyExists(s.Client.Create(s.ctx, wrong)))
 	s.useLevels(func(m v1alpha1.FencingMethod) []v1alpha1.FencingLevel {
 		second := m
 		second.Name, second.IPMI, second.Device = "second", nil, s.redfishDevice(m.IPMI)
@@ -102,7 +102,7 @@ func (s *scenario) useLevels(change func(usual v1alpha1.FencingMethod) []v1alpha
 	s.Helper()
 	s.setLevels(change)
 	for _, p := range s.guardedApps() {
-		s.must(p.AwaitReady(s.waitContext()))
+		s.Must(p.AwaitReady(s.waitContext()))
 	}
 }
 
@@ -110,7 +110,7 @@ func (s *scenario) useLevels(change func(usual v1alpha1.FencingMethod) []v1alpha
 func (s *scenario) setLevels(change func(usual v1alpha1.FencingMethod) []v1alpha1.FencingLevel) {
 	s.Helper()
 	var before []v1alpha1.FencingLevel
-	s.must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
+	s.Must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
 		before = p.Levels
 		p.Levels = change(*p.Levels[0].Methods[0].DeepCopy())
 	}))
@@ -119,7 +119,7 @@ func (s *scenario) setLevels(change func(usual v1alpha1.FencingMethod) []v1alpha
 			s.Error(err)
 		}
 	})
-	s.must(s.AwaitProfileChecked(s.waitContext()))
+	s.Must(s.AwaitProfileChecked(s.waitContext()))
 }
 
 // fenceRedfish are the parameters of fence_redfish for the lab's BMCs.
@@ -156,7 +156,7 @@ func fencedInSecret(t *testing.T) {
 		{"get", "events", "-A", "-o", "yaml"}, {"get", "hi,fp,gsa", "-A", "-o", "yaml"},
 	} {
 		out, err := s.Kubectl(s.ctx, args...)
-		s.must(err)
+		s.Must(err)
 		if strings.Contains(out, bmc.Password(s.host.Name())) {
 			t.Errorf("kubectl %v shows the device's password", args)
 		}
@@ -187,7 +187,7 @@ func powerLostByFenceAgent(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.useFenceRedfish()
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkFailoverWith(func(offs int) bool { return offs == 0 })
 	s.powerOnAndAwaitReturn()
 }
@@ -196,7 +196,7 @@ func powerLostByFenceAgent(t *testing.T) {
 func powerLostBySecondLevel(t *testing.T) {
 	s := startScenario(t, freeHost)
 	first := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "first", Namespace: cluster.HoldfastNamespace}, StringData: map[string]string{"username": "admin", "password": bmc.Password(s.host.Name())}}
-	s.must(client.IgnoreAlreadyExists(s.Client.Create(s.ctx, first)))
+	s.Must(client.IgnoreAlreadyExists(s.Client.Create(s.ctx, first)))
 	s.useLevels(func(m v1alpha1.FencingMethod) []v1alpha1.FencingLevel {
 		second := addressOnly(byFenceAgent(m, "fence_redfish", fenceRedfish))
 		second[0].Methods[0].Name = "second"
@@ -207,10 +207,10 @@ func powerLostBySecondLevel(t *testing.T) {
 	_, err := s.AwaitProfile(s.waitContext(), "the second level to read On", func(p *v1alpha1.FencingProfile) bool {
 		return slices.ContainsFunc(p.Status.OtherMethods, func(h v1alpha1.HostReadiness) bool { return h.Method == "second" && h.OnInBoot == s.boot })
 	})
-	s.must(err)
+	s.Must(err)
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
-	s.must(s.Client.Delete(s.ctx, first))
+	s.Must(s.host.PowerOff(s.ctx))
+	s.Must(s.Client.Delete(s.ctx, first))
 	s.checkFailoverWith(func(offs int) bool { return offs == 0 })
 	s.powerOnAndAwaitReturn()
 }
@@ -237,30 +237,30 @@ func drills(t *testing.T) {
 	s.awaitHostsReady()
 	s.checkLossSwitchesOffNobody()
 
-	s.must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
+	s.Must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
 		hosts := p.Levels[0].Methods[0].Device.Hosts
 		for i := range hosts {
 			hosts[i].IdentityCheck = ""
 		}
 		swapHosts(hosts, s.host.Name(), other)
 	}))
-	s.must(s.AwaitProfileChecked(s.waitContext()))
+	s.Must(s.AwaitProfileChecked(s.waitContext()))
 	s.drill("right", v1alpha1.DrillPassed, func() {})
 	_, err := s.AwaitProfile(s.waitContext(), "the drilled host alone to be ready", func(p *v1alpha1.FencingProfile) bool {
 		return !slices.ContainsFunc(p.Status.Readiness, func(h v1alpha1.HostReadiness) bool { return (h.Ready == "True") != (h.NodeName == s.host.Name()) })
 	})
-	s.must(err)
+	s.Must(err)
 	s.drill("the leader dies", v1alpha1.DrillPassed, func() {
 		_, err := s.AwaitProfile(s.waitContext(), "the test", func(p *v1alpha1.FencingProfile) bool { return p.Status.Drill.Step == v1alpha1.DrillTesting })
-		s.must(err)
+		s.Must(err)
 		s.killLeaderProcess()
 	})
 	if n, err := s.PowerLosses(other, s.faultAt); err != nil || n != 0 {
 		t.Errorf("host %s lost its power %d times (%v) in drills of another", other, n, err)
 	}
 	_, err = s.AwaitNode(s.waitContext(), s.host.Name(), "the host to take pods", func(n *corev1.Node) bool { return cluster.NodeReady(n) && !n.Spec.Unschedulable })
-	s.must(err)
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(err)
+	s.Must(s.AwaitServed(s.waitContext()))
 	s.checkLedgers()
 }
 
@@ -268,18 +268,18 @@ func drills(t *testing.T) {
 func (s *scenario) checkLossSwitchesOffNobody() {
 	s.Helper()
 	placed, err := s.MoveApps(s.waitContext(), s.host.Name(), s.App)
-	s.must(err)
+	s.Must(err)
 	s.pod, s.apps[0].pod = placed[0], placed[0]
 	s.boot, err = s.host.BootID()
-	s.must(err)
+	s.Must(err)
 	s.poll("the ledger's probe to pass there", func() (bool, error) {
 		g, err := s.AwaitGuard(s.ctx, "its status", func(*v1alpha1.GuardedStatefulApp) bool { return true })
 		return err == nil && g.Status.Healthy == "1/1" && g.Status.Members[0].Host == s.host.Name(), err
 	})
-	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.Must(s.host.Hang(s.ctx, lab.HangDead))
 	s.checkBlocked("a drill has shown that the device is not this node's")
 	s.checkNothingFenced()
-	s.must(s.host.EndHang(s.ctx))
+	s.Must(s.host.EndHang(s.ctx))
 	s.awaitIncidentsClosed()
 }
 
@@ -300,13 +300,13 @@ func (s *scenario) drill(id string, end v1alpha1.DrillStep, meanwhile func()) *v
 	s.Helper()
 	request := s.host.Name() + " " + id
 	_, err := s.Kubectl(s.ctx, "annotate", "--overwrite", "fencingprofile", "--all", v1alpha1.AnnotationDrill+"="+request)
-	s.must(err)
+	s.Must(err)
 	meanwhile()
 	p, err := s.AwaitProfile(s.waitContext(), "the end of drill "+id, func(p *v1alpha1.FencingProfile) bool {
 		d := p.Status.Drill
 		return d != nil && d.Request == request && d.FinishedAt != nil && !d.Cordoned
 	})
-	s.must(err)
+	s.Must(err)
 	if d := p.Status.Drill; d.Step != end {
 		s.Fatalf("the drill is %s: %s", d.Step, d.Message)
 	}

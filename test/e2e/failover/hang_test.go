@@ -64,7 +64,7 @@ func hungHeld(t *testing.T) { startScenario(t, freeHost, secondApp...).checkHung
 func (s *scenario) checkHungHostHeld() {
 	s.Helper()
 	s.markFault()
-	s.must(s.host.Hang(s.ctx, lab.HangUserspace))
+	s.Must(s.host.Hang(s.ctx, lab.HangUserspace))
 	s.awaitIncident("Hung", verdictIs("Hung"))
 	s.markTime("detected")
 	hi := s.awaitIncident("Holding", stepIs(v1alpha1.StepHolding))
@@ -78,7 +78,7 @@ func (s *scenario) checkHungHostHeld() {
 	if offs := s.offCommands(); len(offs) > 0 {
 		s.Errorf("the host should only be held, and its device was commanded: %+v", offs)
 	}
-	s.must(s.host.EndHang(s.ctx))
+	s.Must(s.host.EndHang(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	s.markTime("recovered")
 	s.checkSameContainers()
@@ -100,9 +100,9 @@ func hungFenced(t *testing.T, kind lab.HangKind, prepare ...func(*scenario)) {
 		return
 	}
 	s.markFault()
-	s.must(s.host.Hang(s.ctx, kind))
+	s.Must(s.host.Hang(s.ctx, kind))
 	s.checkFailoverWith(func(offs int) bool { return offs >= 1 })
-	s.must(s.host.EndHang(s.ctx))
+	s.Must(s.host.EndHang(s.ctx))
 	if s.host.Powered() {
 		t.Error("the host was proven off, and has power after the hang's end")
 	}
@@ -120,14 +120,14 @@ func (s *scenario) setWhenNotServing(choice v1alpha1.WhenNotServing) {
 		}
 		return err
 	}
-	s.must(set(s.ctx, choice))
+	s.Must(set(s.ctx, choice))
 	s.Cleanup(func() {
 		if err := set(context.Background(), v1alpha1.NotServingHold); err != nil {
 			s.Error(err)
 		}
 	})
 	for _, p := range s.guardedApps() {
-		s.must(p.AwaitReady(s.waitContext()))
+		s.Must(p.AwaitReady(s.waitContext()))
 	}
 }
 
@@ -135,15 +135,15 @@ func (s *scenario) setWhenNotServing(choice v1alpha1.WhenNotServing) {
 // is powered off by hand, which proves it off.
 func deviceIgnoresOff(t *testing.T) {
 	s := startScenario(t, freeHost, secondApp...)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Ignore))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Ignore))
 	s.markFault()
-	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.Must(s.host.Hang(s.ctx, lab.HangDead))
 	s.checkBlocked("they had no effect")
 	if !s.host.Powered() {
 		t.Fatal("the BMC ignores Off, and the host has no power")
 	}
 	given := len(s.offCommands())
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkFailoverWith(func(offs int) bool { return offs > given })
 	s.powerOnAndAwaitReturn()
 }
@@ -152,12 +152,12 @@ func deviceIgnoresOff(t *testing.T) {
 // no longer trusted.
 func deviceLiesAppAnswers(t *testing.T) {
 	s := startScenario(t, freeHost, secondApp...)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
 	s.markFault()
-	s.must(s.host.KillKubelet(s.ctx))
+	s.Must(s.host.KillKubelet(s.ctx))
 	s.checkDeviceDistrusted("KubeletDown")
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Clear))
-	s.must(s.host.StartKubelet(s.ctx))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Clear))
+	s.Must(s.host.StartKubelet(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	s.markTime("recovered")
 	s.checkSameContainers()
@@ -172,12 +172,12 @@ func deviceLiesAppAnswers(t *testing.T) {
 func deviceLiesKernelAnswers(t *testing.T) {
 	s := startScenario(t, freeHost, secondApp...)
 	s.setWhenNotServing(v1alpha1.NotServingFence)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
 	s.markFault()
-	s.must(s.host.Hang(s.ctx, lab.HangUserspace))
+	s.Must(s.host.Hang(s.ctx, lab.HangUserspace))
 	s.checkDeviceDistrusted("Hung")
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Clear))
-	s.must(s.host.EndHang(s.ctx))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Clear))
+	s.Must(s.host.EndHang(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	s.markTime("recovered")
 	s.checkSameContainers()
@@ -189,12 +189,12 @@ func deviceLiesKernelAnswers(t *testing.T) {
 // the device before anything is released.
 func deviceLiesLeaseRenewed(t *testing.T) {
 	s := startScenario(t, freeHost, secondApp...)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
 	s.markFault()
-	s.must(s.host.Cut(s.ctx, fault.Peers, fault.Both))
+	s.Must(s.host.Cut(s.ctx, fault.Peers, fault.Both))
 	s.checkDeviceDistrusted("Isolated")
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Clear))
-	s.must(s.host.Heal(s.ctx, fault.Peers, fault.Both))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Clear))
+	s.Must(s.host.Heal(s.ctx, fault.Peers, fault.Both))
 	end := s.awaitIncident("Closed, or waiting for a reboot", func(h *v1alpha1.HostIncident) bool {
 		return stepIs(v1alpha1.StepClosed)(h) || blockedFor(v1alpha1.ReasonSameBoot)(h)
 	})
@@ -208,13 +208,13 @@ func deviceLiesLeaseRenewed(t *testing.T) {
 	// The device reported Off for longer than the time between two renewals, so Off was commanded and appeared to work.
 	// Only another boot ends that, which the test starts by hand.
 	s.checkPodsUnchanged("the lie")
-	s.must(s.host.PowerOff(s.ctx))
-	s.must(s.host.PowerOn(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOn(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	_, err := s.AwaitNode(s.waitContext(), s.host.Name(), "the host to take work again", func(n *corev1.Node) bool {
 		return cluster.NodeReady(n) && len(n.Spec.Taints) == 0
 	})
-	s.must(err)
+	s.Must(err)
 	s.checkLedgers()
 }
 
@@ -267,10 +267,10 @@ var unattachedApp = cluster.AppSpec{Name: "limit", Kind: "StatefulSet", Class: "
 // that is served to every host has two writers until the host is heard again. Then it is fenced at once.
 func singleDeviceLimit(t *testing.T) {
 	s := startScenario(t, freeHost, unattachedApp)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
 	s.markFault()
-	s.must(s.host.Cut(s.ctx, fault.Peers, fault.Both))
-	s.must(s.host.Cut(s.ctx, fault.API, fault.Both))
+	s.Must(s.host.Cut(s.ctx, fault.Peers, fault.Both))
+	s.Must(s.host.Cut(s.ctx, fault.API, fault.Both))
 	s.awaitIncident("a false proof", conditionIsTrue(v1alpha1.ConditionProofEstablished))
 	s.markTime("proven")
 	if !s.host.Powered() {
@@ -283,10 +283,10 @@ func singleDeviceLimit(t *testing.T) {
 	// Once the node controller has marked the host NotReady, its kubelet contradicts that as soon as it can. Otherwise
 	// it only does so with its next report, minutes later.
 	_, err := s.AwaitNode(s.waitContext(), s.host.Name(), "NotReady", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-	s.must(err)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Clear))
+	s.Must(err)
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Clear))
 	heard := mono.Nanoseconds()
-	s.must(s.host.Heal(s.ctx, fault.All, fault.Both))
+	s.Must(s.host.Heal(s.ctx, fault.All, fault.Both))
 	s.awaitIncident("ProofRefuted", conditionIsTrue(v1alpha1.ConditionProofRefuted))
 	s.awaitPowerLoss()
 	s.times["recovered"] = time.Duration(mono.Nanoseconds() - heard)
@@ -315,7 +315,7 @@ func (s *scenario) awaitPowerLoss() {
 func (s *scenario) checkDocumented(words string) {
 	s.Helper()
 	text, err := os.ReadFile(filepath.Join(s.Lab.Root(), "docs", "limits.md"))
-	s.must(err)
+	s.Must(err)
 	if !strings.Contains(string(text), words) {
 		s.Errorf("docs/limits.md does not say %q", words)
 	}
@@ -335,7 +335,7 @@ func (s *scenario) checkOnlyWriter() {
 	s.Helper()
 	for _, p := range s.guardedApps() {
 		writers, err := p.Writers(s.ctx, s.faultAt, mono.Nanoseconds())
-		s.must(err)
+		s.Must(err)
 		if len(writers) != 1 || writers[0].Host != s.host.Name() || writers[0].Boot != s.boot {
 			s.Errorf("writers of %s: %+v, want %s in boot %s alone", p.Name, writers, s.host.Name(), s.boot)
 		}
@@ -347,14 +347,14 @@ func (s *scenario) checkWritesAfterFailover(host string, times int) {
 	s.Helper()
 	for _, p := range s.guardedApps() {
 		writers, err := p.Writers(s.ctx, s.faultAt, mono.Nanoseconds())
-		s.must(err)
+		s.Must(err)
 		i := slices.IndexFunc(writers, func(w cluster.Writer) bool { return w.Host != host })
 		if i < 0 {
 			s.Errorf("only %s wrote to the volume of %s: %+v", host, p.Name, writers)
 			continue
 		}
 		late, err := p.Writers(s.ctx, writers[i].First, mono.Nanoseconds())
-		s.must(err)
+		s.Must(err)
 		for _, w := range late {
 			if w.Host == host && w.Count != times {
 				s.Errorf("%s wrote %d times to the volume of %s after another host did, want %d", host, w.Count, p.Name, times)
@@ -367,7 +367,7 @@ func (s *scenario) checkWritesAfterFailover(host string, times int) {
 func (s *scenario) offCommands() []bmc.Call {
 	s.Helper()
 	calls, err := s.BMCCalls(s.host.Name(), s.faultAt)
-	s.must(err)
+	s.Must(err)
 	return cluster.OffCommands(calls)
 }
 

@@ -84,7 +84,7 @@ func TestCase1KubeletOnly(t *testing.T) {
 func kubeletOnly(t *testing.T) {
 	s := startScenario(t, freeHost, append(slices.Clone(allKindsOfApps), unguardedApps...)...)
 	s.markFault()
-	s.must(s.host.KillKubelet(s.ctx))
+	s.Must(s.host.KillKubelet(s.ctx))
 	hi := s.awaitIncident("KubeletDown", verdictIs("KubeletDown"))
 	s.markTime("detected")
 	for _, p := range s.guardedApps() {
@@ -101,7 +101,7 @@ func kubeletOnly(t *testing.T) {
 		}
 		s.firstRequest("HoldfastKeepsServing of "+p.Name, holdfastStatusPatch(p.pod.Name, "HoldfastKeepsServing"))
 	}
-	s.must(s.host.StartKubelet(s.ctx))
+	s.Must(s.host.StartKubelet(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	s.markTime("recovered")
 	s.checkSameContainers()
@@ -117,24 +117,24 @@ func kubeletOnly(t *testing.T) {
 func killedAfterHold(t *testing.T) {
 	s := startScenario(t, freeHost, allKindsOfApps...)
 	s.markFault()
-	s.must(s.host.KillKubelet(s.ctx))
+	s.Must(s.host.KillKubelet(s.ctx))
 	hi := s.awaitIncident("KubeletDown", verdictIs("KubeletDown"))
 	s.markTime("detected")
 	for _, p := range s.guardedApps() {
 		s.awaitHold(p, hi)
 	}
-	s.must(s.KillHoldfast(s.waitContext()))
+	s.Must(s.KillHoldfast(s.waitContext()))
 	s.checkBypassesRefused(bypassesWhileHeld(s, hi))
 	s.awaitTaintManagerAttempts()
 	s.checkStaysHeld()
-	s.must(s.Scale(s.waitContext(), cluster.Replicas))
+	s.Must(s.Scale(s.waitContext(), cluster.Replicas))
 	s.checkKubeletReturn()
 }
 
 // checkKubeletReturn starts the kubelet, and checks that the held apps ran on without a restart or a pause.
 func (s *scenario) checkKubeletReturn() {
 	s.Helper()
-	s.must(s.host.StartKubelet(s.ctx))
+	s.Must(s.host.StartKubelet(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	s.markTime("recovered")
 	s.checkSameContainers()
@@ -145,22 +145,22 @@ func (s *scenario) checkKubeletReturn() {
 // killedBeforeHold: no pod is held yet, and the permanent admission rules suffice.
 func killedBeforeHold(t *testing.T) {
 	s := startScenario(t, freeHost, allKindsOfApps...)
-	s.must(s.KillHoldfast(s.waitContext()))
+	s.Must(s.KillHoldfast(s.waitContext()))
 	s.markFault()
-	s.must(s.host.KillKubelet(s.ctx))
+	s.Must(s.host.KillKubelet(s.ctx))
 	_, err := s.AwaitNode(s.waitContext(), s.host.Name(), "NotReady", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-	s.must(err)
+	s.Must(err)
 	s.markTime("detected")
 	s.checkBypassesRefused(bypassesWithoutHold(s))
 	s.awaitTaintManagerAttempts()
 	s.checkStaysHeld()
-	s.must(s.host.StartKubelet(s.ctx))
+	s.Must(s.host.StartKubelet(s.ctx))
 	for _, p := range s.guardedApps() {
 		_, err := p.AwaitPod(s.waitContext(), "the pod to be Ready", cluster.PodReady)
-		s.must(err)
+		s.Must(err)
 	}
 	s.markTime("recovered")
-	s.must(s.Scale(s.waitContext(), cluster.Replicas))
+	s.Must(s.Scale(s.waitContext(), cluster.Replicas))
 	s.checkSameContainers()
 	s.checkWroteThroughout(mono.Nanoseconds())
 	s.checkLedgers()
@@ -172,7 +172,7 @@ func (s *scenario) checkHeldWithEvidence(p testApp, hi *v1alpha1.HostIncident) {
 	g, err := p.AwaitGuard(s.waitContext(), p.Name+" Held", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionHeld) && g.Status.Verdict == "KubeletDown"
 	})
-	s.must(err)
+	s.Must(err)
 	if g.Status.Incident != hi.Name || g.Status.Host != s.host.Name() {
 		s.Errorf("%s names incident %q on %q, want %s on %s", p.Name, g.Status.Incident, g.Status.Host, hi.Name, s.host.Name())
 	}
@@ -195,7 +195,7 @@ func (s *scenario) awaitHold(p testApp, hi *v1alpha1.HostIncident) {
 	_, err := p.AwaitPod(s.waitContext(), "the hold on "+p.pod.Name, func(now *corev1.Pod) bool {
 		return now.UID == p.pod.UID && now.Labels[v1alpha1.LabelHold] == hi.Name && slices.Contains(now.Finalizers, v1alpha1.FinalizerHold)
 	})
-	s.must(err)
+	s.Must(err)
 }
 
 // awaitTaintManagerAttempts waits until the taint manager has deleted the unguarded pods, and was refused the guarded
@@ -207,7 +207,7 @@ func (s *scenario) awaitTaintManagerAttempts() {
 		q.Verbs, q.User = []string{"delete"}, taintManager
 		var answers []events.Request
 		interval := byTimings(250*time.Millisecond, 5*time.Second) // each look reads the whole audit log
-		s.must(await.Every(s.waitContext(), interval, "the taint manager to delete "+p.pod.Name, func() (bool, error) {
+		s.Must(await.Every(s.waitContext(), interval, "the taint manager to delete "+p.pod.Name, func() (bool, error) {
 			var err error
 			answers, err = s.Requests(s.faultAt, q)
 			return len(answers) > 0, err
@@ -255,7 +255,7 @@ func (s *scenario) checkSameContainers() {
 			_, held := p.Labels[v1alpha1.LabelHold]
 			return cluster.PodReady(p) && !held && !slices.Contains(p.Finalizers, v1alpha1.FinalizerHold)
 		})
-		s.must(err)
+		s.Must(err)
 		before, after := p.pod.Status.ContainerStatuses[0], now.Status.ContainerStatuses[0]
 		if before.ContainerID != after.ContainerID || after.RestartCount != before.RestartCount {
 			s.Errorf("the container of %s was %s (%d restarts) and is %s (%d restarts)",
@@ -264,7 +264,7 @@ func (s *scenario) checkSameContainers() {
 		_, err = p.AwaitGuard(s.waitContext(), p.Name+" to be Ready and not Held", func(g *v1alpha1.GuardedStatefulApp) bool {
 			return (cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionReady) || !s.CanProbeApps()) && !cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionHeld)
 		})
-		s.must(err)
+		s.Must(err)
 	}
 	s.checkNotListedAsHeld()
 }
@@ -273,7 +273,7 @@ func (s *scenario) checkSameContainers() {
 func (s *scenario) checkNotListedAsHeld() {
 	s.Helper()
 	for _, p := range s.apps {
-		s.must(await.Until(s.waitContext(), p.pod.Name+" to leave the list of held pods", func() (bool, error) {
+		s.Must(await.Until(s.waitContext(), p.pod.Name+" to leave the list of held pods", func() (bool, error) {
 			var ns corev1.Namespace
 			err := s.Client.Get(s.ctx, types.NamespacedName{Name: cluster.Namespace}, &ns)
 			return !strings.Contains(ns.Annotations[v1alpha1.AnnotationHeld], p.pod.Name), err
@@ -287,7 +287,7 @@ func (s *scenario) checkWroteThroughout(until int64) {
 	s.Helper()
 	for _, p := range s.guardedApps() {
 		writers, err := p.Writers(s.ctx, s.faultAt, until)
-		s.must(err)
+		s.Must(err)
 		if len(writers) != 1 || writers[0].Host != s.host.Name() || writers[0].Boot != s.boot {
 			s.Fatalf("writers of %s: %+v, want %s in boot %s alone", p.Name, writers, s.host.Name(), s.boot)
 		}
@@ -324,10 +324,10 @@ func (s *scenario) checkEndpointGapsWithin(until int64, most time.Duration) {
 func (s *scenario) checkGracefulDelete() {
 	s.Helper()
 	_, err := s.Kubectl(s.waitContext(), "delete", "pod", "-n", cluster.Namespace, cluster.LedgerPod)
-	s.must(err)
+	s.Must(err)
 	_, err = s.AwaitPod(s.waitContext(), "a successor", func(p *corev1.Pod) bool { return p.UID != s.pod.UID && cluster.PodReady(p) })
-	s.must(err)
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(err)
+	s.Must(s.AwaitServed(s.waitContext()))
 }
 
 // awaitUnguardedEvicted waits until Kubernetes has removed the unguarded pods' endpoints and deleted them. They stay
@@ -348,7 +348,7 @@ func (s *scenario) awaitUnguardedEvicted() {
 		_, err := p.AwaitPod(s.waitContext(), "a second pod of "+p.Name, func(now *corev1.Pod) bool {
 			return now.UID != p.pod.UID && now.Spec.NodeName != s.host.Name() && cluster.PodReady(now)
 		})
-		s.must(err)
+		s.Must(err)
 		s.awaitSecondWriter(p)
 	}
 }
@@ -358,7 +358,7 @@ func (s *scenario) awaitUnguardedGone() {
 	s.Helper()
 	for _, p := range s.apps {
 		if p.Unguarded {
-			s.must(s.AwaitGone(s.waitContext(), p.pod))
+			s.Must(s.AwaitGone(s.waitContext(), p.pod))
 		}
 	}
 }

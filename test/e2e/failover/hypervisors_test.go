@@ -48,7 +48,7 @@ func TestHypervisors(t *testing.T) {
 func (s *scenario) listenBesideBMCs() net.Listener {
 	s.Helper()
 	listener, err := netns.Listen(s.host.BMC().NetNS, "tcp", net.JoinHostPort(s.host.BMCAddress(), "0"))
-	s.must(err)
+	s.Must(err)
 	return listener
 }
 
@@ -65,7 +65,7 @@ func (s *scenario) useHypervisor(driver, address string, double fencing.Target) 
 	s.Helper()
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: driver, Namespace: cluster.HoldfastNamespace},
 		StringData: map[string]string{"username": double.Credentials.Username, "password": double.Credentials.Password}}
-	s.must(client.IgnoreAlreadyExists(s.Client.Create(s.ctx, secret)))
+	s.Must(client.IgnoreAlreadyExists(s.Client.Create(s.ctx, secret)))
 	s.useLevels(func(m v1alpha1.FencingMethod) []v1alpha1.FencingLevel {
 		m.Name, m.IPMI = driver, nil
 		m.Device = &v1alpha1.DeviceMethod{Driver: driver, Address: address, Options: double.Options, CredentialsSecretRef: &v1alpha1.SecretReference{Name: secret.Name}}

@@ -57,9 +57,9 @@ func attemptIs(states ...v1alpha1.AttemptState) func(*v1alpha1.HostIncident) boo
 func leaderLost(t *testing.T, at leaderLossPoint, lose func(*scenario, *corev1.Pod)) {
 	s := startScenario(t, freeHost)
 	leader, err := s.Leader(s.waitContext())
-	s.must(err)
+	s.Must(err)
 	s.markFault()
-	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.Must(s.host.Hang(s.ctx, lab.HangDead))
 	hi := s.awaitIncident(at.name, at.reached)
 	lose(s, leader)
 	t.Logf("the leader was lost when the incident was %s, with attempts %+v", hi.Status.Step, hi.Status.Attempts)
@@ -79,20 +79,20 @@ func leaderLost(t *testing.T, at leaderLossPoint, lose func(*scenario, *corev1.P
 func killLeader(s *scenario, leader *corev1.Pod) {
 	s.Helper()
 	process, err := s.ProcessOf(leader, "manager")
-	s.must(err)
-	s.must(process.Signal(unix.SIGKILL))
+	s.Must(err)
+	s.Must(process.Signal(unix.SIGKILL))
 }
 
 // pauseLeader stops the leader's process until another one leads. It then continues and still believes that it leads.
 func pauseLeader(s *scenario, leader *corev1.Pod) {
 	s.Helper()
 	process, err := s.ProcessOf(leader, "manager")
-	s.must(err)
-	s.must(process.Stop(s.waitContext()))
+	s.Must(err)
+	s.Must(process.Stop(s.waitContext()))
 	s.Cleanup(func() { _ = process.Signal(unix.SIGCONT) }) // the process may be gone
 	next, err := s.AwaitLeader(s.waitContext(), leader.Name)
-	s.must(err)
-	s.must(process.Signal(unix.SIGCONT))
+	s.Must(err)
+	s.Must(process.Signal(unix.SIGCONT))
 	s.Logf("%s was paused until %s led", leader.Name, next)
 }
 
@@ -101,10 +101,10 @@ func pauseLeader(s *scenario, leader *corev1.Pod) {
 func staleAPIServer(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.markFault()
-	s.must(s.Lab.StopAPI(s.ctx, 2))
-	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.Must(s.Lab.StopAPI(s.ctx, 2))
+	s.Must(s.host.Hang(s.ctx, lab.HangDead))
 	s.awaitIncident("proof", conditionIsTrue(v1alpha1.ConditionProofEstablished))
-	s.must(s.Lab.StartAPI(s.ctx, 2))
+	s.Must(s.Lab.StartAPI(s.ctx, 2))
 	s.checkFailoverWith(func(offs int) bool { return offs >= 1 })
 	s.checkOnePowerLoss()
 	s.checkWritesAfterFailover(s.host.Name(), 0)

@@ -33,26 +33,26 @@ func trialApp(name string) cluster.AppSpec {
 func powerLostBesideShadow(t *testing.T) {
 	s := startScenario(t, freeHost, trialApp("shadowed"))
 	trial := s.apps[1]
-	s.must(trial.PatchGuard(s.ctx, `{"spec":{"mode":"Shadow"}}`))
+	s.Must(trial.PatchGuard(s.ctx, `{"spec":{"mode":"Shadow"}}`))
 	_, err := s.AwaitGuard(s.waitContext(), "the ledger to name its neighbour", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return g.Status.IfHostDies != nil && g.Status.IfHostDies.Reason == v1alpha1.ReasonNeighbour
 	})
-	s.must(err)
+	s.Must(err)
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.awaitServedElsewhere(s.apps[0])
 	if s.markTime("recovered"); s.times["recovered"] > 30*time.Second {
 		t.Errorf("the ledger serves again after %v, want at most 30 s", s.times["recovered"])
 	}
-	s.must(s.AwaitReady(s.waitContext()))
+	s.Must(s.AwaitReady(s.waitContext()))
 	if p, err := trial.CurrentPod(s.ctx); err != nil || p.UID != trial.pod.UID || p.Labels[v1alpha1.LabelHold] == "" {
 		t.Fatalf("the pod in Shadow is not held any more: %+v (%v)", p, err)
 	}
-	s.must(s.host.PowerOn(s.ctx))
+	s.Must(s.host.PowerOn(s.ctx))
 	s.awaitIncidentsClosed()
 	_, err = trial.AwaitPod(s.waitContext(), "the pod in Shadow to be replaced", func(p *corev1.Pod) bool { return p.UID != trial.pod.UID && cluster.PodReady(p) })
-	s.must(err)
-	s.must(trial.AwaitServed(s.waitContext()))
+	s.Must(err)
+	s.Must(trial.AwaitServed(s.waitContext()))
 	s.checkLedgers()
 }
 
@@ -60,22 +60,22 @@ func powerLostBesideShadow(t *testing.T) {
 func observeRefusesNothing(t *testing.T) {
 	s := startScenario(t, leaderHost, trialApp("observed"))
 	trial, host := s.apps[1], freeHost(*s)
-	s.must(trial.PatchGuard(s.ctx, `{"spec":{"mode":"Observe"}}`))
+	s.Must(trial.PatchGuard(s.ctx, `{"spec":{"mode":"Observe"}}`))
 	_, err := trial.AwaitGuard(s.waitContext(), "the app to take its keys back", func(g *v1alpha1.GuardedStatefulApp) bool { return len(g.Finalizers) == 0 })
-	s.must(err)
+	s.Must(err)
 	placed, err := s.MoveApps(s.waitContext(), host, trial.App)
-	s.must(err)
+	s.Must(err)
 	_, err = trial.AwaitGuard(s.waitContext(), "the app to be Ready on its new host", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionReady) && g.Status.Host == host
 	})
-	s.must(err)
+	s.Must(err)
 	s.host, err = s.Lab.Host(host)
-	s.must(err)
+	s.Must(err)
 	s.boot, err = s.host.BootID()
-	s.must(err)
+	s.Must(err)
 
 	s.markFault()
-	s.must(s.host.KillKubelet(s.ctx))
+	s.Must(s.host.KillKubelet(s.ctx))
 	h := s.awaitIncident("a record of what Enforce would have saved", func(h *v1alpha1.HostIncident) bool {
 		return slices.ContainsFunc(h.Status.Pods, func(p v1alpha1.IncidentPod) bool { return p.SavedSeconds > 0 })
 	})
@@ -88,11 +88,11 @@ func observeRefusesNothing(t *testing.T) {
 		{"delete", "node", host},
 	} {
 		_, err := s.Kubectl(s.ctx, command...)
-		s.must(err)
+		s.Must(err)
 	}
 	s.awaitIncident("the end of the record", func(h *v1alpha1.HostIncident) bool { return h.Spec.ObserveOnly && h.Status.Step.Over() })
 	s.checkNothingFenced()
-	s.must(s.host.PowerOff(s.ctx)) // the pod that was deleted by force still runs
-	s.must(s.host.PowerOn(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx)) // the pod that was deleted by force still runs
+	s.Must(s.host.PowerOn(s.ctx))
 	s.awaitHostsReady()
 }

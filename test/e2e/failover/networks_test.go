@@ -50,9 +50,9 @@ func (s *scenario) sleep(d time.Duration) {
 func (s *scenario) stopAgent(host string) (goOn func()) {
 	s.Helper()
 	agent, err := s.AgentPod(s.ctx, host)
-	s.must(err)
+	s.Must(err)
 	id, err := s.ProcessOf(agent, "witness")
-	s.must(err)
+	s.Must(err)
 	return s.stopProcess(id)
 }
 
@@ -81,7 +81,7 @@ func agentStops(t *testing.T) {
 	s.markTime("held")
 	s.checkPodsUnchanged("a while without the agent")
 	goOn()
-	s.must(s.AwaitAgents(s.waitContext()))
+	s.Must(s.AwaitAgents(s.waitContext()))
 	s.checkUndisturbed()
 }
 
@@ -93,7 +93,7 @@ func allAgentsStop(t *testing.T) {
 		s.stopAgent(h.Name())
 	}
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkFailover(1)
 	s.powerOnAndAwaitReturn()
 }
@@ -104,14 +104,14 @@ func cutFromPeers(t *testing.T, direction fault.Direction, want string) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
 	s.markFault()
-	s.must(s.host.Cut(s.ctx, fault.Peers, direction))
+	s.Must(s.host.Cut(s.ctx, fault.Peers, direction))
 	s.awaitIncident(want, verdictIs(want))
 	s.markTime("detected")
 	s.sleep(byTimings(20*time.Second, 90*time.Second)) // several times confirmAfterSeconds
 	s.markTime("held")
 	s.awaitIncident("still "+want, verdictIs(want))
 	s.checkPodsUnchanged("a while without peers")
-	s.must(s.host.Heal(s.ctx, fault.Peers, fault.Both))
+	s.Must(s.host.Heal(s.ctx, fault.Peers, fault.Both))
 	s.awaitIncidentsClosed()
 	s.markTime("recovered")
 	s.checkNothingFenced()
@@ -126,16 +126,16 @@ func kubeletDiesOnCutHost(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
 	s.markFault()
-	s.must(s.host.KillKubelet(s.ctx))
-	s.must(s.host.Cut(s.ctx, fault.Peers, fault.Both))
+	s.Must(s.host.KillKubelet(s.ctx))
+	s.Must(s.host.Cut(s.ctx, fault.Peers, fault.Both))
 	s.awaitIncident("Isolated", verdictIs("Isolated"))
 	s.markTime("detected")
 	s.sleep(byTimings(30*time.Second, 2*time.Minute)) // the lease has expired, and silence would be confirmed
 	s.markTime("held")
 	s.awaitIncident("still Isolated", verdictIs("Isolated"))
 	s.checkPodsUnchanged("a while with the agent's Lease as the only evidence")
-	s.must(s.host.Heal(s.ctx, fault.Peers, fault.Both))
-	s.must(s.host.StartKubelet(s.ctx))
+	s.Must(s.host.Heal(s.ctx, fault.Peers, fault.Both))
+	s.Must(s.host.StartKubelet(s.ctx))
 	s.awaitIncidentsClosed()
 	s.markTime("recovered")
 	s.checkNothingFenced()
@@ -150,21 +150,21 @@ func leaderCutFromPeers(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
 	leader, err := s.Leader(s.waitContext())
-	s.must(err)
+	s.Must(err)
 	minority, err := s.Lab.Host(leader.Spec.NodeName)
-	s.must(err)
+	s.Must(err)
 	_, err = s.Kubectl(s.waitContext(), "cordon", minority.Name()) // a successor there would be held, because the host is cut off; undone after the scenario
-	s.must(err)
+	s.Must(err)
 	s.markFault()
-	s.must(minority.Cut(s.ctx, fault.Peers, fault.Both))
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(minority.Cut(s.ctx, fault.Peers, fault.Both))
+	s.Must(s.host.PowerOff(s.ctx))
 	_, err = s.AwaitLeader(s.withTimeout(3*time.Minute), leader.Name) // a leader may not step down within its first two minutes
-	s.must(err)
+	s.Must(err)
 	s.markTime("leader")
-	s.must(s.AwaitNoOpenIncident(s.waitContext(), s.host.Name())) // the first leader may mark the successor's host Isolated and hold its pod; the next leader can reach it
+	s.Must(s.AwaitNoOpenIncident(s.waitContext(), s.host.Name())) // the first leader may mark the successor's host Isolated and hold its pod; the next leader can reach it
 	s.checkFailover(1)
 	s.checkOthersNotFenced()
-	s.must(minority.Heal(s.ctx, fault.Peers, fault.Both))
+	s.Must(minority.Heal(s.ctx, fault.Peers, fault.Both))
 	s.powerOnAndAwaitReturn()
 }
 
@@ -176,7 +176,7 @@ func (s *scenario) checkOthersNotFenced() {
 			continue
 		}
 		calls, err := s.BMCCalls(h.Name(), s.faultAt)
-		s.must(err)
+		s.Must(err)
 		if offs := cluster.OffCommands(calls); len(offs) > 0 {
 			s.Errorf("%s is alive, and its device was commanded: %+v", h.Name(), offs)
 		}
@@ -193,14 +193,14 @@ func apiStops(t *testing.T) {
 	s.enableAgents()
 	inside := s.startHostClients()
 	s.markFault()
-	s.must(s.Lab.StopAPI(s.ctx, 0))
+	s.Must(s.Lab.StopAPI(s.ctx, 0))
 	s.sleep(apiOutage())
 	s.markTime("held")
-	s.must(s.Lab.StartAPI(s.ctx, 0))
+	s.Must(s.Lab.StartAPI(s.ctx, 0))
 	s.awaitHostsReady()
 	s.sleep(byTimings(20*time.Second, 90*time.Second)) // time for late reactions of Kubernetes or Holdfast
 	for _, p := range s.guardedApps() {
-		s.must(inside[p.Name].AwaitServed(s.waitContext()))
+		s.Must(inside[p.Name].AwaitServed(s.waitContext()))
 	}
 	s.awaitIncidentsClosed()
 	s.markTime("recovered")
@@ -218,11 +218,11 @@ func hostLostDuringAPIOutage(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
 	s.markFault()
-	s.must(s.Lab.StopAPI(s.ctx, 0))
+	s.Must(s.Lab.StopAPI(s.ctx, 0))
 	s.sleep(apiOutage() / 2)
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.sleep(apiOutage() / 2)
-	s.must(s.Lab.StartAPI(s.ctx, 0))
+	s.Must(s.Lab.StartAPI(s.ctx, 0))
 	s.checkFailover(1)
 	s.checkOthersNotFenced()
 	s.powerOnAndAwaitReturn()
@@ -234,15 +234,15 @@ func hostLostDuringKeyRotation(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
 	keys := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: manifest.Namespace, Name: manifest.KeysSecret}}
-	s.must(s.Client.Get(s.ctx, client.ObjectKeyFromObject(keys), keys))
+	s.Must(s.Client.Get(s.ctx, client.ObjectKeyFromObject(keys), keys))
 	first := string(keys.Data["primary"])
-	s.must(s.Client.Patch(s.ctx, keys, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"guard.holdfast.dev/turn":"now"}}}`))))
+	s.Must(s.Client.Patch(s.ctx, keys, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"guard.holdfast.dev/turn":"now"}}}`))))
 	s.awaitKeyRotated(keys, first)
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkFailover(1)
 	s.powerOnAndAwaitReturn()
-	s.must(s.AwaitAgents(s.waitContext()))
+	s.Must(s.AwaitAgents(s.waitContext()))
 }
 
 // awaitKeyRotated waits until all agents send with a new key and still accept the first one. No incident may be opened
@@ -252,7 +252,7 @@ func (s *scenario) awaitKeyRotated(keys *corev1.Secret, first string) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for ctx := s.withTimeout(20 * time.Minute); ; {
-		s.must(s.Client.Get(ctx, client.ObjectKeyFromObject(keys), keys))
+		s.Must(s.Client.Get(ctx, client.ObjectKeyFromObject(keys), keys))
 		s.checkNoOpenIncident()
 		if now := string(keys.Data["primary"]); now != first && len(now) == len(first) && string(keys.Data["previous"]) == first {
 			return
@@ -269,7 +269,7 @@ func (s *scenario) awaitKeyRotated(keys *corev1.Secret, first string) {
 func (s *scenario) checkNoOpenIncident() {
 	s.Helper()
 	open, err := s.OpenIncidents(s.ctx)
-	s.must(err)
+	s.Must(err)
 	for _, h := range open {
 		s.Fatalf("incident %s is open: %s of %s", h.Name, h.Status.Verdict, h.Spec.NodeName)
 	}

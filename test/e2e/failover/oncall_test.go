@@ -16,30 +16,30 @@ import (
 // onCallAttests: the BMC dies with its host, and a user with only the role holdfast-on-call does what the plugin says.
 func onCallAttests(t *testing.T) {
 	s := startScenario(t, freeHost)
-	s.must(s.InstallPlugin(s.ctx))
+	s.Must(s.InstallPlugin(s.ctx))
 	_, err := s.Kubectl(s.ctx, "create", "clusterrolebinding", "on-call", "--clusterrole=holdfast-on-call", "--user=on-call")
-	s.must(err)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Dead))
+	s.Must(err)
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkBlocked("ipmi cannot be read")
 
 	explained, err := s.Shell(s.ctx, "kubectl guard explain --as=on-call "+s.host.Name())
-	s.must(err)
+	s.Must(err)
 	command := regexp.MustCompile(`(kubectl guard attest \S+ --override --reason) TEXT`).FindStringSubmatch(explained)
 	if command == nil {
 		s.Fatalf("explain names no attestation:\n%s", explained)
 	}
 	_, err = s.Shell(s.ctx, command[1]+" 'both power cords are pulled' --yes --as=on-call")
-	s.must(err)
+	s.Must(err)
 	if proof := s.awaitIncident("Resolved", stepIs(v1alpha1.StepResolved)).Status.Proof; proof.Strength != v1alpha1.ProofAttested {
 		s.Errorf("the proof is %+v", proof)
 	}
 	s.markTime("recovered")
 
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Clear))
-	s.must(s.BringBack(s.ctx, s.host))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Clear))
+	s.Must(s.BringBack(s.ctx, s.host))
 	s.checkLedgers()
 	_, err = s.Kubectl(s.ctx, "delete", "clusterrolebinding", "on-call")
-	s.must(err)
+	s.Must(err)
 }

@@ -38,11 +38,11 @@ func allHostsCut(t *testing.T, plane fault.NetworkPath) {
 	inside := s.startHostClients()
 	s.markFault()
 	for _, h := range s.Lab.Hosts() {
-		s.must(h.Cut(s.ctx, plane, fault.Both))
+		s.Must(h.Cut(s.ctx, plane, fault.Both))
 	}
 	for _, h := range s.Lab.Hosts() {
 		_, err := s.AwaitNode(s.waitContext(), h.Name(), "NotReady", func(n *corev1.Node) bool { return !cluster.NodeReady(n) })
-		s.must(err)
+		s.Must(err)
 	}
 	s.markTime("detected")
 	var pods []*corev1.Pod
@@ -54,14 +54,14 @@ func allHostsCut(t *testing.T, plane fault.NetworkPath) {
 	}
 	s.markTime("held")
 	for _, h := range s.Lab.Hosts() {
-		s.must(h.Heal(s.ctx, plane, fault.Both))
+		s.Must(h.Heal(s.ctx, plane, fault.Both))
 	}
 	s.awaitHostsReady()
 	s.awaitIncidentsClosed()
 	for _, p := range s.guardedApps() {
 		_, err := p.AwaitPod(s.waitContext(), p.Name+" to be Ready", cluster.PodReady)
-		s.must(err)
-		s.must(inside[p.Name].AwaitServed(s.waitContext()))
+		s.Must(err)
+		s.Must(inside[p.Name].AwaitServed(s.waitContext()))
 	}
 	s.markTime("recovered")
 	s.checkSameContainers()
@@ -76,7 +76,7 @@ func allHostsCut(t *testing.T, plane fault.NetworkPath) {
 // awaitIncidentsClosed waits until no incident is open.
 func (s *scenario) awaitIncidentsClosed() {
 	s.Helper()
-	s.must(s.AwaitNoOpenIncident(s.waitContext()))
+	s.Must(s.AwaitNoOpenIncident(s.waitContext()))
 }
 
 // checkNothingFenced checks that no device was commanded and that Holdfast tainted no Node.
@@ -84,14 +84,14 @@ func (s *scenario) checkNothingFenced() {
 	s.Helper()
 	for _, h := range s.Lab.Hosts() {
 		calls, err := s.BMCCalls(h.Name(), s.faultAt)
-		s.must(err)
+		s.Must(err)
 		if offs := cluster.OffCommands(calls); len(offs) > 0 {
 			s.Errorf("%s was commanded off: %+v", h.Name(), offs)
 		}
 		tainted, err := s.Requests(s.faultAt, events.Query{Verbs: []string{"patch", "update"}, Resource: "nodes", Name: h.Name(), Match: func(r events.Request) bool {
 			return r.Code == 200 && cluster.ByHoldfast(r) && strings.Contains(string(r.Sent), v1alpha1.TaintFenced)
 		}})
-		s.must(err)
+		s.Must(err)
 		if len(tainted) > 0 {
 			s.Errorf("%s was tainted: %s", h.Name(), tainted[0])
 		}
@@ -104,7 +104,7 @@ func (s *scenario) checkNothingEvicted() {
 	for _, p := range s.guardedApps() {
 		q := events.ToPod(cluster.Namespace, p.pod.Name)
 		found, err := s.Requests(s.faultAt, q)
-		s.must(err)
+		s.Must(err)
 		for _, r := range found {
 			if r.Code/100 == 2 && (r.Verb == "delete" || r.Subresource == "eviction") {
 				s.Errorf("%s was deleted or evicted: %s", p.Name, r)
@@ -121,7 +121,7 @@ func (s *scenario) checkServedThroughout(insiders map[string]*cluster.HostClient
 	s.checkEndpointGaps(until)
 	for _, p := range s.guardedApps() {
 		pause, err := insiders[p.Name].LongestPause(s.faultAt, until)
-		s.must(err)
+		s.Must(err)
 		s.times["gap"] = max(s.times["gap"], pause)
 		if most := allowedPause(maxEndpointGap); pause > most && s.CanProbeApps() {
 			s.Errorf("a client of %s on a host was not served for %v, want at most %v", p.Name, pause, most)
@@ -137,7 +137,7 @@ func (s *scenario) startHostClients() map[string]*cluster.HostClient {
 	clients := map[string]*cluster.HostClient{}
 	for _, p := range s.guardedApps() {
 		c, err := p.StartHostClient(s.ctx, s.otherHost())
-		s.must(err)
+		s.Must(err)
 		s.Cleanup(func() {
 			if err := c.Stop(context.Background()); err != nil {
 				s.Error(err)

@@ -39,15 +39,15 @@ const (
 func TestPowerLostWithLeader(t *testing.T) {
 	s := startScenario(t, leaderHost)
 	leader, err := s.Leader(s.waitContext())
-	s.must(err)
+	s.Must(err)
 	if leader.Spec.NodeName != s.host.Name() {
 		t.Fatalf("the leader is on %s, the ledger on %s", leader.Spec.NodeName, s.host.Name())
 	}
 	s.markFault()
 	lostAt := time.Now()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	_, err = s.AwaitLeader(s.waitContext(), leader.Name)
-	s.must(err)
+	s.Must(err)
 	s.markTime("leader")
 	s.checkStandbyLeads(lostAt)
 	s.checkFailover(1)
@@ -59,12 +59,12 @@ func TestPowerLostWithLeader(t *testing.T) {
 func (s *scenario) checkStandbyLeads(lostAt time.Time) {
 	s.Helper()
 	leader, err := s.Leader(s.waitContext())
-	s.must(err)
+	s.Must(err)
 	if leader.Spec.NodeName == s.host.Name() || leader.CreationTimestamp.After(lostAt) {
 		s.Errorf("the leader is %s on %s, created at %v; want the standby", leader.Name, leader.Spec.NodeName, leader.CreationTimestamp)
 	}
 	var lease coordinationv1.Lease
-	s.must(s.Client.Get(s.ctx, client.ObjectKey{Namespace: cluster.HoldfastNamespace, Name: admission.ManagersLease}, &lease))
+	s.Must(s.Client.Get(s.ctx, client.ObjectKey{Namespace: cluster.HoldfastNamespace, Name: admission.ManagersLease}, &lease))
 	if lasts := time.Duration(*lease.Spec.LeaseDurationSeconds) * time.Second; lasts >= maxLeaderChange {
 		s.Errorf("the leader's Lease lasts %v, so no other manager can lead within %v", lasts, maxLeaderChange)
 	}
@@ -73,11 +73,11 @@ func (s *scenario) checkStandbyLeads(lostAt time.Time) {
 // deadDevice: the host cannot be proven off, and nothing is released until it can.
 func deadDevice(t *testing.T) {
 	s := startScenario(t, freeHost)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Dead))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkBlocked("ipmi cannot be read")
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Clear))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Clear))
 	s.checkFailover(1)
 	s.powerOnAndAwaitReturn()
 }
@@ -103,7 +103,7 @@ func (s *scenario) checkBlocked(why string) {
 	_, err = s.AwaitGuard(s.waitContext(), "Held", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionHeld)
 	})
-	s.must(err)
+	s.Must(err)
 }
 
 // checkFailover checks proof, release and recovery, with this number of Off commands.
@@ -127,16 +127,16 @@ func (s *scenario) checkFailoverWith(offs func(int) bool) *v1alpha1.HostIncident
 	hi := s.awaitIncident("proof", conditionIsTrue(v1alpha1.ConditionProofEstablished))
 	s.markTime("proven")
 	s.checkProof(hi)
-	s.must(s.AwaitGone(s.waitContext(), s.pod))
+	s.Must(s.AwaitGone(s.waitContext(), s.pod))
 	s.markTime("released")
 	hi = s.awaitIncident("Recovered", conditionIsTrue(v1alpha1.ConditionRecovered))
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(s.AwaitServed(s.waitContext()))
 	s.markRecovered()
 	s.markEndpointOut()
 	s.checkOrder(offs)
 	s.checkPhases(hi)
 	next, err := s.AwaitPod(s.waitContext(), "the successor", cluster.PodReady)
-	s.must(err)
+	s.Must(err)
 	if next.UID == s.pod.UID || next.Spec.NodeName == s.host.Name() || next.Labels[v1alpha1.LabelHold] != "" {
 		s.Errorf("the successor is pod %s on %s with labels %v", next.UID, next.Spec.NodeName, next.Labels)
 	}
@@ -149,13 +149,13 @@ func (s *scenario) checkFailoverWith(offs func(int) bool) *v1alpha1.HostIncident
 func (s *scenario) markRecovered() {
 	s.Helper()
 	writers, err := s.Writers(s.ctx, s.faultAt, mono.Nanoseconds())
-	s.must(err)
+	s.Must(err)
 	last := writers[len(writers)-1]
 	if last.Host == s.host.Name() {
 		s.Fatalf("the ledger still writes on %s", last.Host)
 	}
 	acks, err := s.Acks(last.First)
-	s.must(err)
+	s.Must(err)
 	if len(acks) == 0 {
 		s.Fatal("the successor served no client")
 	}
@@ -194,7 +194,7 @@ func (s *scenario) checkProof(hi *v1alpha1.HostIncident) {
 func (s *scenario) checkOrder(wanted func(int) bool) {
 	s.Helper()
 	calls, err := s.BMCCalls(s.host.Name(), s.faultAt)
-	s.must(err)
+	s.Must(err)
 	offs := cluster.OffCommands(calls)
 	if !wanted(len(offs)) {
 		s.Fatalf("%d Off commands: %+v", len(offs), offs)
@@ -246,11 +246,11 @@ func (s *scenario) powerOnAndAwaitReturn() {
 	n, err := s.AwaitNode(s.waitContext(), s.host.Name(), "both taints to stay", func(n *corev1.Node) bool {
 		return hasTaint(n, v1alpha1.TaintFenced) && hasTaint(n, v1alpha1.TaintOutOfService)
 	})
-	s.must(err)
+	s.Must(err)
 	if n.Status.NodeInfo.BootID != s.boot {
 		s.Errorf("the Node has boot %s before the host came back, want %s", n.Status.NodeInfo.BootID, s.boot)
 	}
-	s.must(s.host.PowerOn(s.ctx))
+	s.Must(s.host.PowerOn(s.ctx))
 	s.awaitReturn()
 }
 
@@ -269,7 +269,7 @@ func (s *scenario) awaitReturn() {
 	n, err := s.AwaitNode(s.waitContext(), s.host.Name(), "the host to take work again", func(n *corev1.Node) bool {
 		return cluster.NodeReady(n) && len(n.Spec.Taints) == 0 && !n.Spec.Unschedulable
 	})
-	s.must(err)
+	s.Must(err)
 	if n.Status.NodeInfo.BootID == s.boot {
 		s.Error("the host is back with the boot that was lost")
 	}

@@ -41,13 +41,13 @@ const (
 func startRebootScenario(t *testing.T) *scenario {
 	s := startScenario(t, freeHost, secondApp...)
 	s.extraWait = 2 * bootTime // the boot, and readings of the device
-	s.must(s.host.SetBootTime(bootTime))
+	s.Must(s.host.SetBootTime(bootTime))
 	var labCheck int32
-	s.must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
+	s.Must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
 		p.AfterRelease = v1alpha1.AfterReleasePowerOn
 		labCheck, p.CheckEverySeconds = p.CheckEverySeconds, defaultCheck
 	}))
-	s.must(s.AwaitProfileChecked(s.ctx))
+	s.Must(s.AwaitProfileChecked(s.ctx))
 	s.Cleanup(func() {
 		if err := s.host.SetBootTime(0); err != nil {
 			s.Error(err)
@@ -68,18 +68,18 @@ func rebootAnnounced(t *testing.T) {
 	for _, h := range s.Lab.Hosts() {
 		if h.Name() != s.host.Name() {
 			_, err := s.Kubectl(s.ctx, "cordon", h.Name())
-			s.must(err)
+			s.Must(err)
 		}
 	}
 	s.markFault()
-	s.must(s.host.Reboot(s.ctx))
+	s.Must(s.host.Reboot(s.ctx))
 	s.awaitRebooted()
-	s.must(s.AwaitNoOpenIncident(s.waitContext()))
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(s.AwaitNoOpenIncident(s.waitContext()))
+	s.Must(s.AwaitServed(s.waitContext()))
 	s.markTime("recovered")
 	for _, p := range s.guardedApps() {
 		now, err := p.AwaitPod(s.waitContext(), p.pod.Name+" to be back", cluster.PodReady)
-		s.must(err)
+		s.Must(err)
 		if now.Spec.NodeName != s.host.Name() {
 			t.Errorf("%s is on %s, want it back on %s", now.Name, now.Spec.NodeName, s.host.Name())
 		}
@@ -96,7 +96,7 @@ func (s *scenario) awaitRebooted() {
 	_, err := s.AwaitNode(s.waitContext(), s.host.Name(), s.host.Name()+" to take work in another boot", func(n *corev1.Node) bool {
 		return n.Status.NodeInfo.BootID != s.boot && cluster.NodeReady(n) && len(n.Spec.Taints) == 0
 	})
-	s.must(err)
+	s.Must(err)
 }
 
 // rebootUnannounced: the host is silent for too long and is fenced. Holdfast switches it on again, and it returns
@@ -105,11 +105,11 @@ func rebootUnannounced(t *testing.T) {
 	s := startRebootScenario(t)
 	s.deleteClosedIncidents()
 	s.markFault()
-	s.must(s.host.Reset(s.ctx))
+	s.Must(s.host.Reset(s.ctx))
 	s.checkFailoverWith(func(offs int) bool { return offs >= 1 })
 	s.awaitReturn()
 	calls, err := s.BMCCalls(s.host.Name(), s.faultAt)
-	s.must(err)
+	s.Must(err)
 	if !slices.ContainsFunc(calls, func(c bmc.Call) bool { return c.Op == "set" && c.Value == "on" }) {
 		t.Errorf("the host was not switched on by its device: %+v", calls)
 	}
@@ -119,10 +119,10 @@ func rebootUnannounced(t *testing.T) {
 func (s *scenario) deleteClosedIncidents() {
 	s.Helper()
 	var incidents v1alpha1.HostIncidentList
-	s.must(s.Client.List(s.ctx, &incidents))
+	s.Must(s.Client.List(s.ctx, &incidents))
 	for i := range incidents.Items {
 		if h := &incidents.Items[i]; h.Spec.NodeName == s.host.Name() && h.Status.Step.Over() {
-			s.must(s.Client.Delete(s.ctx, h))
+			s.Must(s.Client.Delete(s.ctx, h))
 		}
 	}
 }
@@ -132,11 +132,11 @@ func (s *scenario) deleteClosedIncidents() {
 func shutDown(t *testing.T) {
 	s := startRebootScenario(t)
 	s.markFault()
-	s.must(s.host.ShutDown(s.ctx))
+	s.Must(s.host.ShutDown(s.ctx))
 	for _, p := range slices.Backward(s.guardedApps()) { // the ledger last: its volume has to be detached
 		_, err := p.AwaitPod(s.waitContext(), "a successor of "+p.pod.Name, func(now *corev1.Pod) bool { return now.UID != p.pod.UID && cluster.PodReady(now) })
-		s.must(err)
-		s.must(p.AwaitServed(s.waitContext()))
+		s.Must(err)
+		s.Must(p.AwaitServed(s.waitContext()))
 		s.markTime("recovered")
 		t.Logf("%s serves elsewhere after %s", p.Name, s.times["recovered"])
 		if s.times["recovered"] > maxShutDown {

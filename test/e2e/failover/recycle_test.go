@@ -43,18 +43,18 @@ func connectionsRecycled(t *testing.T) {
 	s.markFault()
 
 	open := s.connectFromAllHosts(app)
-	s.must(app.SetReplicas(s.waitContext(), 2))
+	s.Must(app.SetReplicas(s.waitContext(), 2))
 	s.sleep(idleTime)
 	s.checkOpen("by default", slices.Concat(open, apart))
 	if g := s.awaitRecycleStatus(app, "anything", func(*v1alpha1.ConnectionsStatus) bool { return true }); g != nil {
 		t.Errorf("recycling is off, and the journal is %+v", g)
 	}
-	s.must(app.SetReplicas(s.waitContext(), 1))
+	s.Must(app.SetReplicas(s.waitContext(), 1))
 
-	s.must(app.PatchGuard(s.ctx, recyclePatch))
+	s.Must(app.PatchGuard(s.ctx, recyclePatch))
 	s.awaitRecycleStatus(app, "one member to be known", func(j *v1alpha1.ConnectionsStatus) bool { return j != nil && j.Size == 1 && len(j.Known) == 1 })
 	s.checkOpen("by having asked for it", slices.Concat(open, apart))
-	s.must(app.SetReplicas(s.waitContext(), 2))
+	s.Must(app.SetReplicas(s.waitContext(), 2))
 	if !s.CanProbeApps() {
 		s.awaitRecycleStatus(app, "a round to wait until the probes are heard", func(j *v1alpha1.ConnectionsStatus) bool { return j != nil && strings.Contains(j.Waits, "probes") })
 		s.checkOpen("while nobody hears the app's probes", slices.Concat(open, apart))
@@ -68,10 +68,10 @@ func connectionsRecycled(t *testing.T) {
 	kept = append(kept, s.reconnect(app, len(open)-len(kept))...)
 
 	leader, err := s.Leader(s.waitContext())
-	s.must(err)
-	s.must(s.Client.Delete(s.ctx, leader))
+	s.Must(err)
+	s.Must(s.Client.Delete(s.ctx, leader))
 	_, err = s.AwaitLeader(s.waitContext(), leader.Name)
-	s.must(err)
+	s.Must(err)
 	s.sleep(idleTime)
 	s.checkOpen("under another leader", slices.Concat(kept, apart))
 	if j := s.awaitRecycleStatus(app, "it to be over yet", roundEnded); j.Round.Number != 1 {
@@ -94,11 +94,11 @@ func (s *scenario) startApp(r cluster.AppSpec) *cluster.App {
 			s.Error(err)
 		}
 	})
-	s.must(err)
+	s.Must(err)
 	first, err := a.CurrentPod(s.ctx)
-	s.must(err)
+	s.Must(err)
 	_, err = s.Kubectl(s.waitContext(), "cordon", first.Spec.NodeName) // undone after the scenario
-	s.must(err)
+	s.Must(err)
 	return a
 }
 
@@ -116,7 +116,7 @@ func (s *scenario) connectFromAllHosts(to *cluster.App) (open []*cluster.Connect
 func (s *scenario) connect(to *cluster.App, seat cluster.ClientSpec) *cluster.Connection {
 	s.Helper()
 	c, err := to.Connect(s.waitContext(), seat)
-	s.must(err)
+	s.Must(err)
 	s.Cleanup(func() { _ = c.Close() }) // the scenario is over by then
 	return c
 }
@@ -138,7 +138,7 @@ func roundEnded(j *v1alpha1.ConnectionsStatus) bool {
 func (s *scenario) awaitRecycleStatus(of *cluster.App, what string, reached func(*v1alpha1.ConnectionsStatus) bool) *v1alpha1.ConnectionsStatus {
 	s.Helper()
 	g, err := of.AwaitGuard(s.waitContext(), what, func(g *v1alpha1.GuardedStatefulApp) bool { return reached(g.Status.Connections) })
-	s.must(err)
+	s.Must(err)
 	return g.Status.Connections
 }
 
@@ -158,7 +158,7 @@ func (s *scenario) checkRecycled(round *v1alpha1.RecycleRound, open []*cluster.C
 			continue
 		}
 		at, how, err := c.AwaitEnd(s.ctx)
-		s.must(err)
+		s.Must(err)
 		want := syscall.ECONNABORTED
 		if c.InPod {
 			want = syscall.ECONNRESET
@@ -186,7 +186,7 @@ func (s *scenario) checkRecycled(round *v1alpha1.RecycleRound, open []*cluster.C
 func (s *scenario) reconnect(to *cluster.App, clients int) (open []*cluster.Connection) {
 	s.Helper()
 	first, err := to.CurrentPod(s.ctx)
-	s.must(err)
+	s.Must(err)
 	hosts, found := s.Lab.Hosts(), 0
 	for n := 0; n < clients || found == 0 && n < 64; n++ {
 		c := s.connect(to, cluster.ClientSpec{Host: hosts[n%len(hosts)].Name(), InPod: n%2 == 0 || !s.CanProbeApps()})

@@ -32,18 +32,18 @@ func connectionsReset(t *testing.T) {
 		}
 		for _, seat := range s.ReachableClients(h.Name()) {
 			c, err := s.Connect(s.waitContext(), seat)
-			s.must(err)
+			s.Must(err)
 			t.Cleanup(func() { _ = c.Close() }) // the scenario is over by then
 			open = append(open, c)
 		}
 	}
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkFailover(1)
 	proven, slowest := s.proofTime(), time.Duration(0)
 	for _, c := range open {
 		at, how, err := c.AwaitEnd(s.waitContext())
-		s.must(err)
+		s.Must(err)
 		after, want := time.Duration(at.Mono-proven), syscall.ECONNABORTED
 		if c.InPod {
 			want = syscall.ECONNRESET
@@ -62,7 +62,7 @@ func connectionsReset(t *testing.T) {
 		t.Errorf("the journal says %+v, and %d connections to %s were open", r, len(open), s.pod.Status.PodIP)
 	}
 	next, err := s.Connect(s.waitContext(), open[0].ClientSpec)
-	s.must(err)
+	s.Must(err)
 	t.Cleanup(func() { _ = next.Close() })
 	s.powerOnAndAwaitReturn()
 	if hi := s.awaitIncident("an end", func(h *v1alpha1.HostIncident) bool { return len(h.Status.Resets) == 1 }); hi.Status.Resets[0].EndedAt == nil {

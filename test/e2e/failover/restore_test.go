@@ -39,14 +39,14 @@ func restoreNamespace(t *testing.T) {
 		}
 	})
 	v, err := s.Velero(s.withTimeout(cluster.SetUpTimeout), own)
-	s.must(err)
-	s.must(v.Provision(s.waitContext(), client.ObjectKey{Namespace: own, Name: s.Claim()}))
-	s.must(s.DeployLedgerIn(s.waitContext(), own))
+	s.Must(err)
+	s.Must(v.Provision(s.waitContext(), client.ObjectKey{Namespace: own, Name: s.Claim()}))
+	s.Must(s.DeployLedgerIn(s.waitContext(), own))
 	pod := s.awaitGuardedLedger(own)
 	_, err = s.Kubectl(s.ctx, "annotate", "pod", "-n", own, pod.Name, velero.AnnotationVolumes+"=data")
-	s.must(err)
+	s.Must(err)
 	backup, err := v.Take(s.waitContext(), false, own)
-	s.must(err)
+	s.Must(err)
 	saved := backup.File(client.ObjectKeyFromObject(pod), "data", "ledger")
 	if len(saved) == 0 {
 		t.Fatal("the backup has no line of the ledger")
@@ -54,12 +54,12 @@ func restoreNamespace(t *testing.T) {
 
 	for _, namespace := range []string{other, own} {
 		_, err = s.Kubectl(s.waitContext(), "delete", "namespace", namespace, "--ignore-not-found")
-		s.must(err)
-		s.must(v.Restore(s.waitContext(), backup, map[string]string{own: namespace}))
+		s.Must(err)
+		s.Must(v.Restore(s.waitContext(), backup, map[string]string{own: namespace}))
 		pv, err := v.VolumeOf(s.ctx, s.awaitGuardedLedger(namespace), "data")
-		s.must(err)
+		s.Must(err)
 		lines, err := os.ReadFile(filepath.Join(v.Dir(pv.Spec.CSI.VolumeHandle), "ledger"))
-		s.must(err)
+		s.Must(err)
 		if !bytes.HasPrefix(lines, saved) || len(lines) == len(saved) {
 			t.Errorf("the ledger in namespace %s has %d bytes, which do not continue the %d of the backup", namespace, len(lines), len(saved))
 		}
@@ -72,7 +72,7 @@ func (s *scenario) awaitGuardedLedger(namespace string) *corev1.Pod {
 	pod, err := s.AwaitAnyPod(s.waitContext(), "a ready, guarded ledger in namespace "+namespace, func(p *corev1.Pod) bool {
 		return p.Namespace == namespace && cluster.PodReady(p) && p.Labels[v1alpha1.LabelApp] == cluster.LedgerName
 	})
-	s.must(err)
+	s.Must(err)
 	s.poll("the ledger in namespace "+namespace+" to be protected", func() (bool, error) {
 		var app v1alpha1.GuardedStatefulApp
 		err := s.Client.Get(s.ctx, client.ObjectKey{Namespace: namespace, Name: cluster.LedgerName}, &app)

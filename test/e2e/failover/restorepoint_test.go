@@ -28,31 +28,31 @@ func TestCase10RestorePoint(t *testing.T) {
 // restorePoint: the snapshot has every line that was acknowledged before the next pod began, and none of that pod.
 func restorePoint(t *testing.T) {
 	s := startScenario(t, freeHost)
-	s.must(s.PatchGuard(s.ctx, `{"spec":{"onHostLoss":{"restorePoint":{"withinSeconds":60}}}}`))
+	s.Must(s.PatchGuard(s.ctx, `{"spec":{"onHostLoss":{"restorePoint":{"withinSeconds":60}}}}`))
 	s.Cleanup(func() {
 		if err := s.PatchGuard(context.Background(), `{"spec":{"onHostLoss":{"restorePoint":null}}}`); err != nil {
 			s.Error(err)
 		}
 	})
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	hi := s.checkFailover(1)
 
 	ours := func(p v1alpha1.RestorePoint) bool { return p.Incident == hi.Name }
 	g, err := s.AwaitGuard(s.waitContext(), "the restore point to be listed", func(g *v1alpha1.GuardedStatefulApp) bool {
 		return slices.ContainsFunc(g.Status.RestorePoints, ours)
 	})
-	s.must(err)
+	s.Must(err)
 	point := g.Status.RestorePoints[slices.IndexFunc(g.Status.RestorePoints, ours)]
 	if point.Missed != "" {
 		t.Fatalf("there is no restore point: %s", point.Missed)
 	}
 	writers, err := s.Writers(s.ctx, s.faultAt, mono.Nanoseconds())
-	s.must(err)
+	s.Must(err)
 	next := writers[len(writers)-1]
 	report, err := s.CheckSnapshot(s.ctx, point.VolumeSnapshot, next.First)
-	s.must(err)
-	s.must(report.Violation())
+	s.Must(err)
+	s.Must(report.Violation())
 	for _, w := range report.Writers {
 		if w.Epoch >= next.Epoch {
 			t.Errorf("the snapshot has %d lines of the next pod, on %s", w.Count, w.Host)

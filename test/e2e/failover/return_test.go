@@ -43,23 +43,23 @@ func nodeMadeByHand(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
 	s.markFault()
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Dead))
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
+	s.Must(s.host.PowerOff(s.ctx))
 	hi := s.awaitIncident("Blocked", conditionIsTrue(v1alpha1.ConditionBlocked))
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: s.host.Name(), Labels: map[string]string{corev1.LabelOSStable: "linux"}}}
 	_, err := s.Kubectl(s.ctx, "annotate", "node", node.Name, v1alpha1.AnnotationOverride+"=it is gone")
-	s.must(err)
-	s.must(s.Client.Delete(s.ctx, node))
+	s.Must(err)
+	s.Must(s.Client.Delete(s.ctx, node))
 	s.awaitIncident("the missing Node", verdictIs("Unknown"))
-	s.must(s.Client.Create(s.ctx, node))
+	s.Must(s.Client.Create(s.ctx, node))
 	s.sleep(10 * time.Second) // the manager lists the hosts anew for the agents
-	s.must(s.Client.Create(s.ctx, &v1alpha1.HostAttestation{ObjectMeta: metav1.ObjectMeta{Name: hi.Name},
+	s.Must(s.Client.Create(s.ctx, &v1alpha1.HostAttestation{ObjectMeta: metav1.ObjectMeta{Name: hi.Name},
 		Spec: v1alpha1.HostAttestationSpec{NodeName: node.Name, BootID: s.boot, MachineRemoved: hi.Spec.SystemUUID, Reason: "the mainboard was taken out"}}))
 	s.awaitIncident("Resolved", stepIs(v1alpha1.StepResolved))
 	s.markTime("recovered")
-	s.must(s.Client.Delete(s.ctx, node))
+	s.Must(s.Client.Delete(s.ctx, node))
 	s.awaitIncident("Retired", stepIs(v1alpha1.StepRetired))
-	s.must(s.host.PowerOn(s.ctx))
+	s.Must(s.host.PowerOn(s.ctx))
 	s.awaitHostsReady()
 	s.checkLedgers()
 }
@@ -72,7 +72,7 @@ const foreignFinalizer = "e2e.holdfast.dev/wait"
 func poweredOnDuringRelease(t *testing.T) {
 	s := startScenario(t, freeHost, secondApp...)
 	for _, p := range s.guardedApps() {
-		s.must(s.setFinalizer(p, foreignFinalizer))
+		s.Must(s.setFinalizer(p, foreignFinalizer))
 		s.Cleanup(func() {
 			if err := s.setFinalizer(p, ""); err != nil {
 				s.Error(err)
@@ -80,23 +80,23 @@ func poweredOnDuringRelease(t *testing.T) {
 		})
 	}
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.awaitIncident("Releasing", stepIs(v1alpha1.StepReleasing))
 	s.markTime("proven")
-	s.must(s.host.PowerOn(s.ctx))
+	s.Must(s.host.PowerOn(s.ctx))
 	s.poll("Holdfast, or Kubernetes, to notice the power", func() (bool, error) {
 		return len(s.offCommands()) > 1 || nodeBootID(s) != s.boot, nil
 	})
 	t.Logf("powered on by hand during release: %d Off commands, another boot: %v", len(s.offCommands()), nodeBootID(s) != s.boot)
 	for _, p := range s.guardedApps() {
-		s.must(s.setFinalizer(p, ""))
-		s.must(s.AwaitGone(s.waitContext(), p.pod))
+		s.Must(s.setFinalizer(p, ""))
+		s.Must(s.AwaitGone(s.waitContext(), p.pod))
 	}
 	s.markTime("released")
 	for _, p := range s.guardedApps() {
 		_, err := p.AwaitPod(s.waitContext(), "a successor of "+p.pod.Name, func(now *corev1.Pod) bool { return now.UID != p.pod.UID && cluster.PodReady(now) })
-		s.must(err)
-		s.must(p.AwaitServed(s.waitContext()))
+		s.Must(err)
+		s.Must(p.AwaitServed(s.waitContext()))
 	}
 	s.markTime("recovered")
 	s.ensureReturn()
@@ -106,7 +106,7 @@ func poweredOnDuringRelease(t *testing.T) {
 // nodeBootID returns the boot ID in the Node's status.
 func nodeBootID(s *scenario) string {
 	var n corev1.Node
-	s.must(s.Client.Get(s.ctx, types.NamespacedName{Name: s.host.Name()}, &n))
+	s.Must(s.Client.Get(s.ctx, types.NamespacedName{Name: s.host.Name()}, &n))
 	return n.Status.NodeInfo.BootID
 }
 
@@ -116,13 +116,13 @@ func (s *scenario) ensureReturn() {
 	s.Helper()
 	if !s.host.Powered() {
 		s.awaitIncident("Resolved", stepIs(v1alpha1.StepResolved))
-		s.must(s.host.PowerOn(s.ctx))
+		s.Must(s.host.PowerOn(s.ctx))
 	}
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	n, err := s.AwaitNode(s.waitContext(), s.host.Name(), "the host to take work again", func(n *corev1.Node) bool {
 		return cluster.NodeReady(n) && len(n.Spec.Taints) == 0 && !n.Spec.Unschedulable
 	})
-	s.must(err)
+	s.Must(err)
 	if n.Status.NodeInfo.BootID == s.boot {
 		s.Error("the host is back with the boot that was lost")
 	}
@@ -154,11 +154,11 @@ func devicesSwapped(t *testing.T) {
 	s.Cleanup(func() { s.restoreDevices() })
 	s.awaitFencingNotReady()
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkBlocked("ipmi belongs to another machine")
 	for _, name := range []string{s.host.Name(), other} {
 		calls, err := s.BMCCalls(name, s.faultAt)
-		s.must(err)
+		s.Must(err)
 		if offs := cluster.OffCommands(calls); len(offs) != 0 {
 			t.Errorf("the device of %s was commanded: %+v", name, offs)
 		}
@@ -176,22 +176,22 @@ func (s *scenario) awaitFencingNotReady() {
 			return c.Type == v1alpha1.ConditionFencingReady && c.Status == "False" && strings.Contains(c.Message, s.host.Name())
 		})
 	})
-	s.must(err)
+	s.Must(err)
 }
 
 // wrongIdentity: a BMC that reports another machine's identity is noticed before a fence is needed, and never
 // commanded.
 func wrongIdentity(t *testing.T) {
 	s := startScenario(t, freeHost)
-	s.must(s.host.SetBMCMode(s.ctx, bmc.WrongIdentity))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.WrongIdentity))
 	s.awaitFencingNotReady()
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkBlocked("ipmi belongs to another machine")
 	if offs := s.offCommands(); len(offs) != 0 {
 		t.Errorf("a BMC of the wrong identity was commanded: %+v", offs)
 	}
-	s.must(s.host.SetBMCMode(s.ctx, bmc.Clear))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Clear))
 	s.checkFailover(1)
 	s.powerOnAndAwaitReturn()
 }
@@ -199,7 +199,7 @@ func wrongIdentity(t *testing.T) {
 // swapDevices gives two hosts each other's device in the profile.
 func (s *scenario) swapDevices(a, b string) {
 	s.Helper()
-	s.must(s.changeDevices(func(devices []v1alpha1.HostDevice) {
+	s.Must(s.changeDevices(func(devices []v1alpha1.HostDevice) {
 		i := slices.IndexFunc(devices, func(d v1alpha1.HostDevice) bool { return d.NodeName == a })
 		k := slices.IndexFunc(devices, func(d v1alpha1.HostDevice) bool { return d.NodeName == b })
 		devices[i].NodeName, devices[k].NodeName = b, a

@@ -44,7 +44,7 @@ func waitTimeout() time.Duration {
 // scenario is one run on the shared cluster. All waits end with ctx.
 type scenario struct {
 	*testing.T
-	*cluster.Cluster
+	*cluster.Stage
 	ctx context.Context //nolint:containedctx // like testing.T's own context
 	// host runs the ledger. pod is the ledger's pod at the start of the scenario.
 	host *lab.Host
@@ -110,12 +110,10 @@ func reportTimes() error {
 // for each spec beside it. All faults are undone afterwards, also after a failure.
 func startScenario(t *testing.T, choose func(scenario) string, specs ...cluster.AppSpec) *scenario {
 	t.Helper()
-	s := &scenario{T: t, Cluster: sharedCluster(t), ctx: t.Context(), times: map[string]time.Duration{}}
+	s := &scenario{T: t, Stage: shared.Stage(t, 12*time.Hour, setUp), ctx: t.Context(), times: map[string]time.Duration{}}
 	t.Cleanup(func() {
 		rows = append(rows, row{t.Name(), s.times})
-		if t.Failed() {
-			t.Log(s.Diagnose(context.Background()))
-		}
+		s.DiagnoseFailure()
 		s.healAll()
 	})
 	s.awaitHealthy()
@@ -123,20 +121,20 @@ func startScenario(t *testing.T, choose func(scenario) string, specs ...cluster.
 	name := choose(*s)
 	var err error
 	s.host, err = s.Lab.Host(name)
-	s.must(err)
+	s.Must(err)
 	placed, err := s.MoveApps(s.waitContext(), name, apps...)
-	s.must(err)
+	s.Must(err)
 	s.pod = placed[0]
 	for i, a := range apps {
 		if !a.Unguarded {
-			s.must(a.AwaitReady(s.waitContext()))
+			s.Must(a.AwaitReady(s.waitContext()))
 		}
 		before, err := a.CheckLedger(s.ctx)
-		s.must(err)
+		s.Must(err)
 		s.apps = append(s.apps, testApp{App: a, pod: placed[i], interleavings: len(before.Interleavings)})
 	}
 	s.boot, err = s.host.BootID()
-	s.must(err)
+	s.Must(err)
 	return s
 }
 
@@ -153,7 +151,7 @@ func (s *scenario) ensureApps(specs []cluster.AppSpec) []*cluster.App {
 			removals.Go(func() error { return app.Remove(s.waitContext()) })
 		}
 	}
-	s.must(removals.Wait())
+	s.Must(removals.Wait())
 	for i, spec := range specs {
 		starts.Go(func() (err error) {
 			if running[i] != nil {
@@ -165,7 +163,7 @@ func (s *scenario) ensureApps(specs []cluster.AppSpec) []*cluster.App {
 	}
 	err := starts.Wait()
 	shared.otherApps = slices.DeleteFunc(slices.Clone(running), func(app *cluster.App) bool { return app == nil })
-	s.must(err)
+	s.Must(err)
 	return running
 }
 
@@ -178,22 +176,15 @@ func (s *scenario) guardedApps() []testApp {
 func freeHost(s scenario) string {
 	s.Helper()
 	name, err := s.FreeHost(s.waitContext())
-	s.must(err)
+	s.Must(err)
 	return name
 }
 
 func leaderHost(s scenario) string {
 	s.Helper()
 	p, err := s.Leader(s.waitContext())
-	s.must(err)
+	s.Must(err)
 	return p.Spec.NodeName
-}
-
-func (s *scenario) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
 }
 
 // waitContext returns a context with the deadline for one wait.
@@ -220,10 +211,10 @@ func (s *scenario) markTime(column string) {
 func (s *scenario) awaitHealthy() {
 	s.Helper()
 	s.awaitHostsReady()
-	s.must(s.ReplaceCrashLooping(s.waitContext()))
-	s.must(s.Scale(s.waitContext(), cluster.Replicas))
-	s.must(s.AwaitReady(s.waitContext()))
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(s.ReplaceCrashLooping(s.waitContext()))
+	s.Must(s.Scale(s.waitContext(), cluster.Replicas))
+	s.Must(s.AwaitReady(s.waitContext()))
+	s.Must(s.AwaitServed(s.waitContext()))
 }
 
 // awaitHostsReady waits until every host is Ready and accepts pods.
@@ -233,7 +224,7 @@ func (s *scenario) awaitHostsReady() {
 		_, err := s.AwaitNode(s.waitContext(), h.Name(), h.Name()+" to be Ready and without taints", func(n *corev1.Node) bool {
 			return cluster.NodeReady(n) && len(n.Spec.Taints) == 0
 		})
-		s.must(err)
+		s.Must(err)
 	}
 }
 
@@ -266,7 +257,7 @@ func (s *scenario) awaitIncident(what string, reached func(*v1alpha1.HostInciden
 	h, err := s.AwaitIncident(s.waitContext(), s.host.Name(), what, func(h *v1alpha1.HostIncident) bool {
 		return h.Spec.BootID == s.boot && !h.CreationTimestamp.Time.Before(opened) && reached(h)
 	})
-	s.must(err)
+	s.Must(err)
 	return h
 }
 
@@ -306,7 +297,7 @@ func (s *scenario) checkLedgers() {
 	s.Helper()
 	for _, p := range s.guardedApps() {
 		j, err := p.CheckLedger(s.ctx)
-		s.must(err)
+		s.Must(err)
 		if err := j.Violation(); err != nil {
 			s.Errorf("%s: %v", p.Name, err)
 		}
@@ -336,7 +327,7 @@ func (s *scenario) checkContains(who, said string, words ...string) {
 // poll checks a condition four times a second, for sources without a watch such as the audit log.
 func (s *scenario) poll(what string, reached func() (bool, error)) {
 	s.Helper()
-	s.must(await.Every(s.waitContext(), 250*time.Millisecond, what, reached))
+	s.Must(await.Every(s.waitContext(), 250*time.Millisecond, what, reached))
 }
 
 // holdfastStatusPatch matches a patch of a pod's status by Holdfast for the given reason.

@@ -37,7 +37,7 @@ func (s *scenario) allowPowerOn(awaitRebootSeconds int32) {
 	s.Helper()
 	s.deleteClosedIncidents()
 	var before v1alpha1.FencingProfileSpec
-	s.must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
+	s.Must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
 		before = *p
 		p.AfterRelease, p.AwaitRebootSeconds = v1alpha1.AfterReleasePowerOn, awaitRebootSeconds
 	}))
@@ -48,7 +48,7 @@ func (s *scenario) allowPowerOn(awaitRebootSeconds int32) {
 			s.Error(err)
 		}
 	})
-	s.must(s.AwaitProfileChecked(s.waitContext()))
+	s.Must(s.AwaitProfileChecked(s.waitContext()))
 }
 
 // makeVolumeLocal lets only the scenario's host use the ledger's volume until the scenario ends. The nodeAffinity of a
@@ -58,9 +58,9 @@ func (s *scenario) makeVolumeLocal() {
 	const noDisk = "e2e.holdfast.dev/no-disk"
 	_, err := s.Kubectl(s.ctx, "patch", "pv", cluster.LedgerVolume, "--type=merge", "-p",
 		`{"spec":{"nodeAffinity":{"required":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"`+noDisk+`","operator":"DoesNotExist"}]}]}}}}`)
-	s.must(err)
+	s.Must(err)
 	_, err = s.Kubectl(s.ctx, "label", "nodes", "-l", corev1.LabelHostname+"!="+s.host.Name(), noDisk+"=true")
-	s.must(err)
+	s.Must(err)
 	s.Cleanup(func() {
 		if _, err := s.Kubectl(context.Background(), "label", "nodes", "--all", noDisk+"-"); err != nil {
 			s.Error(err)
@@ -73,11 +73,11 @@ func localVolumeStalls(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.makeVolumeLocal()
 	s.markFault()
-	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.Must(s.host.Hang(s.ctx, lab.HangDead))
 	s.sleep(40 * time.Second)
 	s.checkContains("status.next", s.awaitIncident("Suspected", stepIs(v1alpha1.StepSuspected)).Status.Next, "can run on no other node", "cannot use its volume")
-	s.must(s.host.EndHang(s.ctx))
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(s.host.EndHang(s.ctx))
+	s.Must(s.AwaitServed(s.waitContext()))
 	s.markTime("recovered")
 	s.awaitIncidentsClosed()
 	s.checkSameContainers()
@@ -91,11 +91,11 @@ func localVolumeHangs(t *testing.T) {
 	s.makeVolumeLocal()
 	s.allowPowerOn(45)
 	s.markFault()
-	s.must(s.host.Hang(s.ctx, lab.HangDead))
+	s.Must(s.host.Hang(s.ctx, lab.HangDead))
 	s.checkProof(s.awaitIncident("proof", conditionIsTrue(v1alpha1.ConditionProofEstablished)))
 	s.markTime("proven")
 	s.awaitRebooted()
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(s.AwaitServed(s.waitContext()))
 	s.markTime("recovered")
 	s.awaitIncidentsClosed()
 	s.checkOnePowerLoss()
@@ -106,7 +106,7 @@ func localVolumeHangs(t *testing.T) {
 func coldStart(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.extraWait = 150 * time.Second
-	s.must(s.host.SetBootTime(s.extraWait))
+	s.Must(s.host.SetBootTime(s.extraWait))
 	s.Cleanup(func() {
 		if err := s.host.SetBootTime(0); err != nil {
 			s.Error(err)
@@ -114,16 +114,16 @@ func coldStart(t *testing.T) {
 	})
 	s.markFault()
 	for _, h := range s.Lab.Hosts() {
-		s.must(h.PowerOff(s.ctx))
+		s.Must(h.PowerOff(s.ctx))
 	}
 	s.sleep(time.Minute)
 	for _, h := range s.Lab.Hosts() {
-		s.must(h.SwitchOn(s.ctx))
+		s.Must(h.SwitchOn(s.ctx))
 	}
 	s.awaitIncident("the wait for the boot", func(h *v1alpha1.HostIncident) bool { return strings.Contains(h.Status.Next, "CommonOutage") })
 	s.markTime("detected")
 	s.awaitRebooted()
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(s.AwaitServed(s.waitContext()))
 	s.markTime("recovered")
 	s.awaitIncidentsClosed()
 	s.checkNothingFenced()
@@ -134,22 +134,22 @@ func coldStart(t *testing.T) {
 func storagePathCut(t *testing.T) {
 	s := startScenario(t, freeHost, hangingApp("stock"), hangingApp("bills"))
 	for _, p := range s.apps[1:] {
-		s.must(p.PatchGuard(s.ctx, `{"spec":{"onApplicationFailure":{"action":"Migrate","afterSeconds":10}}}`))
+		s.Must(p.PatchGuard(s.ctx, `{"spec":{"onApplicationFailure":{"action":"Migrate","afterSeconds":10}}}`))
 	}
 	s.markFault()
-	s.must(s.host.Cut(s.ctx, fault.Storage, fault.Both))
+	s.Must(s.host.Cut(s.ctx, fault.Storage, fault.Both))
 	for _, p := range s.apps[1:] {
 		s.awaitServedElsewhere(p)
 		_, err := p.AwaitGuard(s.waitContext(), "one verified move", func(g *v1alpha1.GuardedStatefulApp) bool {
 			r := g.Status.Repairs
 			return len(r) == 1 && r[0].Action == "Migrate" && r[0].State == "Verified" && r[0].HostFault != ""
 		})
-		s.must(err)
+		s.Must(err)
 	}
 	s.markTime("recovered")
 	s.checkNothingFenced()
-	s.must(s.host.Heal(s.ctx, fault.Storage, fault.Both))
-	s.must(s.AwaitServed(s.waitContext()))
+	s.Must(s.host.Heal(s.ctx, fault.Storage, fault.Both))
+	s.Must(s.AwaitServed(s.waitContext()))
 	s.checkLedgers()
 }
 
@@ -159,15 +159,15 @@ func (s *scenario) awaitServedElsewhere(p testApp) {
 	_, err := p.AwaitPod(s.waitContext(), p.Name+" to run on another host", func(now *corev1.Pod) bool {
 		return now.Spec.NodeName != s.host.Name() && cluster.PodReady(now)
 	})
-	s.must(err)
-	s.must(p.AwaitServed(s.waitContext()))
+	s.Must(err)
+	s.Must(p.AwaitServed(s.waitContext()))
 }
 
 // unguardedNeighbour: the proof that the host is off frees a StatefulSet that nobody guards too.
 func unguardedNeighbour(t *testing.T) {
 	s := startScenario(t, freeHost, cluster.AppSpec{Name: "neighbour", Kind: "StatefulSet", Class: "enforcing", Interval: "50ms", Unguarded: true})
 	s.markFault()
-	s.must(s.host.PowerOff(s.ctx))
+	s.Must(s.host.PowerOff(s.ctx))
 	s.checkFailover(1)
 	s.awaitServedElsewhere(s.apps[1])
 	s.Logf("the neighbour serves elsewhere after %v", time.Duration(mono.Nanoseconds()-s.faultAt))

@@ -22,17 +22,17 @@ import (
 func TestKubeletDownBehindFirewall(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.setWhenNotServing(v1alpha1.NotServingFence)
-	s.must(s.KillHoldfast(s.waitContext()))
-	s.must(s.host.CloseFirewall())
-	s.must(s.Scale(s.waitContext(), cluster.Replicas))
+	s.Must(s.KillHoldfast(s.waitContext()))
+	s.Must(s.host.CloseFirewall())
+	s.Must(s.Scale(s.waitContext(), cluster.Replicas))
 	_, err := s.AwaitGuard(s.waitContext(), "the app to report that its probes are unheard", func(g *v1alpha1.GuardedStatefulApp) bool {
 		c := meta.FindStatusCondition(g.Status.Conditions, v1alpha1.ConditionObservable)
 		return c != nil && c.Reason == v1alpha1.ReasonProbesUnheard
 	})
-	s.must(err)
+	s.Must(err)
 	s.sleep(10 * time.Second) // the kubelet keeps reporting, so Holdfast learns that the ports were silent before
 	s.markFault()
-	s.must(s.host.KillKubelet(s.ctx))
+	s.Must(s.host.KillKubelet(s.ctx))
 	s.awaitIncident("blocked", func(h *v1alpha1.HostIncident) bool {
 		c := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
 		return c != nil && c.Status == metav1.ConditionTrue && c.Reason == v1alpha1.ReasonNotObservable
@@ -43,6 +43,6 @@ func TestKubeletDownBehindFirewall(t *testing.T) {
 		t.Errorf("the host is alive, has power: %v, and its device was commanded: %+v", s.host.Powered(), offs)
 	}
 	s.checkPodsUnchanged("a while behind the firewall")
-	s.must(s.host.OpenFirewall())
+	s.Must(s.host.OpenFirewall())
 	s.checkKubeletReturn()
 }

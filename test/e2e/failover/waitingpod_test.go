@@ -37,7 +37,7 @@ func TestCase6WaitingPods(t *testing.T) {
 func unscheduledPods(t *testing.T) {
 	s := startScenario(t, func(s scenario) string {
 		p, err := s.CurrentPod(s.ctx)
-		s.must(err)
+		s.Must(err)
 		return p.Spec.NodeName
 	})
 	db := s.apps[0]
@@ -50,23 +50,23 @@ func unscheduledPods(t *testing.T) {
 	misfit.Spec.NodeSelector = map[string]string{"example.com/disk": "none"}
 	awaitPod := func(of *corev1.Pod, what string, reached func(*corev1.Pod) bool) {
 		_, err := s.AwaitAnyPod(s.waitContext(), of.Name+" "+what, func(p *corev1.Pod) bool { return p.UID == of.UID && reached(p) })
-		s.must(err)
+		s.Must(err)
 	}
 
-	s.must(db.SetReplicas(s.waitContext(), 0))
-	s.must(errors.Join(s.Client.Create(s.ctx, backup), s.Client.Create(s.ctx, misfit)))
+	s.Must(db.SetReplicas(s.waitContext(), 0))
+	s.Must(errors.Join(s.Client.Create(s.ctx, backup), s.Client.Create(s.ctx, misfit)))
 	awaitPod(misfit, "to be unschedulable", placement.Unschedulable)
 	s.markFault()
 	_, err := s.Kubectl(s.ctx, "scale", "-n", cluster.Namespace, db.Workload(), "--replicas=1")
-	s.must(err)
+	s.Must(err)
 	started, err := db.AwaitPod(s.waitContext(), "the database to start", cluster.PodReady)
-	s.must(err)
+	s.Must(err)
 	s.markTime("recovered")
 	awaitPod(backup, "to get the database's host", func(p *corev1.Pod) bool { return p.Spec.NodeName == started.Spec.NodeName })
 	if !s.canGatePods() { // then it was in nobody's way
-		s.must(s.Client.Delete(s.ctx, misfit))
+		s.Must(s.Client.Delete(s.ctx, misfit))
 	}
-	s.must(errors.Join(s.Client.Delete(s.ctx, backup), s.AwaitGone(s.waitContext(), backup), s.AwaitGone(s.waitContext(), misfit)))
+	s.Must(errors.Join(s.Client.Delete(s.ctx, backup), s.AwaitGone(s.waitContext(), backup), s.AwaitGone(s.waitContext(), misfit)))
 	s.checkLedgers()
 }
 
@@ -74,7 +74,7 @@ func waitingPods(t *testing.T, held bool) {
 	s := startScenario(t, freeHost, allKindsOfApps...)
 	s.markFault()
 	if held {
-		s.must(s.host.KillKubelet(s.ctx))
+		s.Must(s.host.KillKubelet(s.ctx))
 		hi := s.awaitIncident("KubeletDown", verdictIs("KubeletDown"))
 		s.markTime("detected")
 		for _, p := range s.guardedApps() {
@@ -88,7 +88,7 @@ func waitingPods(t *testing.T, held bool) {
 	}
 	s.markTime("held")
 	if held {
-		s.must(s.host.StartKubelet(s.ctx))
+		s.Must(s.host.StartKubelet(s.ctx))
 		s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 		s.markTime("recovered")
 	}
@@ -114,7 +114,7 @@ func (s *scenario) checkWaitingPods() {
 // canGatePods reports whether the API server can make new pods wait, which it does since Kubernetes 1.36.
 func (s *scenario) canGatePods() bool {
 	var config v1alpha1.GuardConfig
-	s.must(s.Client.Get(s.ctx, client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config))
+	s.Must(s.Client.Get(s.ctx, client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config))
 	return cluster.ConditionTrue(config.Status.Conditions, v1alpha1.ConditionMutatingPolicies)
 }
 
@@ -144,13 +144,13 @@ func (s *scenario) checkBackupJob(p testApp) {
 	pod := s.otherPod(p, "backup")
 	s.selectOtherHost(&pod.Spec)
 	job := &batchv1.Job{ObjectMeta: pod.ObjectMeta, Spec: batchv1.JobSpec{Template: corev1.PodTemplateSpec{Spec: pod.Spec}}}
-	s.must(s.Client.Create(s.ctx, job))
+	s.Must(s.Client.Create(s.ctx, job))
 	waits, err := s.AwaitAnyPod(s.waitContext(), "the Job's pod to wait at the gate", func(w *corev1.Pod) bool {
 		return slices.ContainsFunc(w.OwnerReferences, func(o metav1.OwnerReference) bool { return o.UID == job.UID }) && s.gated(w)
 	})
-	s.must(err)
-	s.must(s.Client.Delete(s.ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
-	s.must(s.AwaitGone(s.waitContext(), waits))
+	s.Must(err)
+	s.Must(s.Client.Delete(s.ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)))
+	s.Must(s.AwaitGone(s.waitContext(), waits))
 	s.checkPodsUnchanged("a backup Job")
 }
 
@@ -164,13 +164,13 @@ func (s *scenario) checkManualBinding(p testApp) {
 	s.Helper()
 	pod := s.otherPod(p, "bound")
 	s.selectOtherHost(&pod.Spec)
-	s.must(s.Client.Create(s.ctx, pod))
+	s.Must(s.Client.Create(s.ctx, pod))
 	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace}, Target: corev1.ObjectReference{Kind: "Node", Name: s.otherHost()}}
 	s.checkRefused("a hand-made Binding", s.Client.SubResource("binding").Create(s.ctx, pod, binding))
 	ungate := client.RawPatch(types.JSONPatchType, []byte(`[{"op":"remove","path":"/spec/schedulingGates"}]`))
 	s.checkRefused("taking the gate off", s.Client.Patch(s.ctx, pod.DeepCopy(), ungate), "refused")
-	s.must(s.Client.Delete(s.ctx, pod))
-	s.must(s.AwaitGone(s.waitContext(), pod))
+	s.Must(s.Client.Delete(s.ctx, pod))
+	s.Must(s.AwaitGone(s.waitContext(), pod))
 	s.checkPodsUnchanged("a hand-made Binding")
 }
 
@@ -200,7 +200,7 @@ func (s *scenario) checkRelabelledPod(p testApp) {
 	label := func(value string) {
 		patch := `{"metadata":{"labels":{"app":"` + value + `"}}}`
 		to := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.pod.Namespace, Name: p.pod.Name}}
-		s.must(s.Client.Patch(s.ctx, to, client.RawPatch(types.MergePatchType, []byte(patch))))
+		s.Must(s.Client.Patch(s.ctx, to, client.RawPatch(types.MergePatchType, []byte(patch))))
 	}
 	label("nobody")
 	other := func(now *corev1.Pod) bool { return now.UID != p.pod.UID && now.DeletionTimestamp == nil }
@@ -208,7 +208,7 @@ func (s *scenario) checkRelabelledPod(p testApp) {
 		made, err := p.AwaitPod(s.waitContext(), "another pod of "+p.Name, func(now *corev1.Pod) bool {
 			return other(now) && (s.gated(now) || now.Spec.NodeName != "")
 		})
-		s.must(err)
+		s.Must(err)
 		if made.Spec.NodeName != "" && made.Spec.NodeName != s.host.Name() {
 			s.Errorf("%s is on %s, and the ledger on %s", made.Name, made.Spec.NodeName, s.host.Name())
 		}
@@ -216,13 +216,13 @@ func (s *scenario) checkRelabelledPod(p testApp) {
 	_, err := s.AwaitAnyPod(s.waitContext(), p.pod.Name+" to be orphaned by its workload", func(now *corev1.Pod) bool {
 		return now.UID == p.pod.UID && metav1.GetControllerOf(now) == nil
 	})
-	s.must(err)
+	s.Must(err)
 	label(p.Name)
 	_, err = p.AwaitPod(s.waitContext(), p.pod.Name+" to be its workload's again", func(now *corev1.Pod) bool {
 		return now.UID == p.pod.UID && metav1.GetControllerOf(now) != nil
 	})
-	s.must(err)
-	s.must(s.awaitOnlyPod(p))
+	s.Must(err)
+	s.Must(s.awaitOnlyPod(p))
 	s.checkPodsUnchanged("a relabelled pod")
 }
 
@@ -248,15 +248,15 @@ func (s *scenario) awaitOnlyPod(p testApp) error {
 func (s *scenario) checkOrphanedPod(p testApp) {
 	s.Helper()
 	_, err := s.Kubectl(s.waitContext(), "delete", "-n", cluster.Namespace, p.Workload(), "--cascade=orphan")
-	s.must(err)
+	s.Must(err)
 	s.checkPodsUnchanged("a workload deleted without its pod")
-	s.must(p.Deploy(s.waitContext()))
+	s.Must(p.Deploy(s.waitContext()))
 	_, err = p.AwaitPod(s.waitContext(), p.pod.Name+" to have an owner", func(now *corev1.Pod) bool {
 		owner := metav1.GetControllerOf(now)
 		return now.UID == p.pod.UID && owner != nil && s.ownerExists(owner)
 	})
-	s.must(err)
-	s.must(s.awaitOnlyPod(p))
+	s.Must(err)
+	s.Must(s.awaitOnlyPod(p))
 	s.checkPodsUnchanged("a workload that came back")
 }
 

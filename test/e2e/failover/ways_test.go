@@ -40,7 +40,7 @@ func (s *scenario) checkBypassesRefused(ways []bypass) {
 		s.checkPodsUnchanged(w.name)
 	}
 	_, err := s.Kubectl(s.waitContext(), "uncordon", s.host.Name()) // drain cordons before it evicts
-	s.must(err)
+	s.Must(err)
 	for _, p := range s.guardedApps() {
 		s.checkScaleToZeroRefused(p)
 	}
@@ -93,7 +93,7 @@ func podBypasses(s *scenario, p testApp, words, evicted []string) []bypass {
 	as := func(user string, do func(client.Client) error, groups ...string) func() error {
 		return func() error {
 			c, err := s.Impersonate(user, groups...)
-			s.must(err)
+			s.Must(err)
 			return do(c)
 		}
 	}
@@ -133,7 +133,7 @@ func hostBypasses(s *scenario) []bypass {
 		{"our own taint", s.kubectlFunc("taint", "node", s.host.Name(), v1alpha1.TaintFenced+"=:NoExecute"), []string{"refused"}},
 	}
 	var attachments storagev1.VolumeAttachmentList
-	s.must(s.Client.List(s.ctx, &attachments))
+	s.Must(s.Client.List(s.ctx, &attachments))
 	for _, a := range attachments.Items {
 		ours := slices.ContainsFunc(s.guardedApps(), func(p testApp) bool {
 			return a.Spec.Source.PersistentVolumeName != nil && *a.Spec.Source.PersistentVolumeName == p.Volume()
@@ -167,12 +167,12 @@ func (s *scenario) evict(p testApp, grace *int64) error {
 func (s *scenario) checkScaleToZeroRefused(p testApp) {
 	s.Helper()
 	now, err := p.CurrentPod(s.ctx)
-	s.must(err)
+	s.Must(err)
 	if now.Labels[v1alpha1.LabelHold] == "" {
 		return // an ordinary scale-down: it is not refused, and needs a kubelet
 	}
 	_, err = s.Kubectl(s.waitContext(), "scale", "-n", cluster.Namespace, p.Workload(), "--replicas=0")
-	s.must(err)
+	s.Must(err)
 	controller := map[string]string{"StatefulSet": "statefulset", "Deployment": "replicaset"}[p.Kind]
 	q := events.ToPod(cluster.Namespace, p.pod.Name)
 	q.Verbs, q.User = []string{"delete"}, "system:serviceaccount:kube-system:"+controller+"-controller"
@@ -187,5 +187,5 @@ func (s *scenario) checkScaleToZeroRefused(p testApp) {
 	})
 	s.checkPodsUnchanged("a scale to nothing")
 	_, err = s.Kubectl(s.waitContext(), "scale", "-n", cluster.Namespace, p.Workload(), "--replicas=1")
-	s.must(err)
+	s.Must(err)
 }

@@ -31,7 +31,7 @@ func TestCase8Witnesses(t *testing.T) {
 // enableAgents runs agents on every host for the scenario, which may restart kubelets.
 func (s *scenario) enableAgents() {
 	s.Helper()
-	s.must(s.Cluster.SetAgents(s.waitContext(), true))
+	s.Must(s.Cluster.SetAgents(s.waitContext(), true))
 	s.Cleanup(func() {
 		if !s.CanProbeApps() {
 			return // every scenario of a hardened site has agents
@@ -43,9 +43,9 @@ func (s *scenario) enableAgents() {
 		}
 	})
 	config := &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}}
-	s.must(s.Client.Patch(s.ctx, config, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"witness":{"kubeletUnit":"kubelet.service"}}}`))))
+	s.Must(s.Client.Patch(s.ctx, config, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"witness":{"kubeletUnit":"kubelet.service"}}}`))))
 	now, err := s.AwaitConfig(s.waitContext(), "the new settings", func(g *v1alpha1.GuardConfig) bool { return g.Spec.Witness.KubeletUnit != "" })
-	s.must(err)
+	s.Must(err)
 	_, err = s.AwaitConfig(s.waitContext(), "agents of the new settings", func(g *v1alpha1.GuardConfig) bool {
 		for _, c := range g.Status.Conditions {
 			if c.Type == v1alpha1.ConditionWitnessesReady && c.ObservedGeneration >= now.Generation {
@@ -54,13 +54,13 @@ func (s *scenario) enableAgents() {
 		}
 		return false
 	})
-	s.must(err)
+	s.Must(err)
 }
 
 // stopProcess stops a process until the end of the scenario, or until the returned function is called.
 func (s *scenario) stopProcess(id process.ID) (goOn func()) {
 	s.Helper()
-	s.must(id.Stop(s.ctx))
+	s.Must(id.Stop(s.ctx))
 	goOn = func() {
 		if id.Alive() {
 			if err := id.Continue(context.Background()); err != nil {
@@ -75,9 +75,9 @@ func (s *scenario) stopProcess(id process.ID) (goOn func()) {
 func (s *scenario) kubeletProcess() process.ID {
 	s.Helper()
 	pid, err := s.host.ServicePID(s.ctx, "kubelet")
-	s.must(err)
+	s.Must(err)
 	id, err := process.Find(pid)
-	s.must(err)
+	s.Must(err)
 	return id
 }
 
@@ -87,7 +87,7 @@ func (s *scenario) kubeletProcess() process.ID {
 func kubeletRestarted(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
-	s.must(s.PatchGuard(s.ctx, `{"spec":{"onKubeletFailure":{"repair":"RestartKubelet"}}}`))
+	s.Must(s.PatchGuard(s.ctx, `{"spec":{"onKubeletFailure":{"repair":"RestartKubelet"}}}`))
 	s.Cleanup(func() {
 		if err := s.PatchGuard(context.Background(), `{"spec":{"onKubeletFailure":{"repair":"None"}}}`); err != nil {
 			s.Error(err)

@@ -25,7 +25,7 @@ func (s *site) writeCatalog(flags string, versions ...string) string {
 	}
 	index := "schema: olm.package\nname: holdfast\ndefaultChannel: candidate-v0\n---\n" +
 		"schema: olm.channel\npackage: holdfast\nname: candidate-v0\nentries: [" + strings.Join(entries, ", ") + "]\n"
-	s.must(os.WriteFile(filepath.Join(dir, "package.yaml"), []byte(index), 0o600))
+	s.Must(os.WriteFile(filepath.Join(dir, "package.yaml"), []byte(index), 0o600))
 	return dir
 }
 

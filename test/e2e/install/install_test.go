@@ -130,8 +130,8 @@ func (s *site) checkInstaller(i installer) {
 		}
 	}
 	s.checkHeld(pod)
-	s.must(host.StartKubelet(s.deadline()))
-	s.must(s.AwaitNoOpenIncident(s.deadline()))
+	s.Must(host.StartKubelet(s.Wait()))
+	s.Must(s.AwaitNoOpenIncident(s.Wait()))
 	if i.awaitUpgrade != nil {
 		i.awaitUpgrade()
 		s.awaitNewLeader()
@@ -146,7 +146,7 @@ func (s *site) checkDevelopment() {
 	s.checkRemoved()
 	run := s.command("exec hack/run --health-probe-bind-address=0")
 	run.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	s.must(run.Start())
+	s.Must(run.Start())
 	stop := sync.OnceFunc(func() {
 		_ = syscall.Kill(-run.Process.Pid, syscall.SIGINT) // as Ctrl-C does
 		_ = run.Wait()
@@ -176,23 +176,23 @@ func (s *site) applyReleased() {
 
 func (s *site) guardLedger() {
 	s.shell("kubectl apply -f test/e2e/install/testdata/guard.yaml")
-	s.must(s.AwaitReady(s.deadline()))
+	s.Must(s.AwaitReady(s.Wait()))
 }
 
 // holdLedger moves the ledger to a host without a manager, kills the kubelet there, and returns the held pod.
 func (s *site) holdLedger() (*lab.Host, *corev1.Pod) {
-	name, err := s.FreeHost(s.deadline())
-	s.must(err)
-	_, err = s.MoveApps(s.deadline(), name, s.App)
-	s.must(err)
-	s.must(s.AwaitReady(s.deadline()))
+	name, err := s.FreeHost(s.Wait())
+	s.Must(err)
+	_, err = s.MoveApps(s.Wait(), name, s.App)
+	s.Must(err)
+	s.Must(s.AwaitReady(s.Wait()))
 	host, err := s.Lab.Host(name)
-	s.must(err)
-	s.must(host.KillKubelet(s.deadline()))
-	pod, err := s.AwaitPod(s.deadline(), "the hold", func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" })
-	s.must(err)
-	_, err = s.AwaitNode(s.deadline(), name, "the scheduler to avoid the host", func(n *corev1.Node) bool { return len(n.Spec.Taints) > 0 })
-	s.must(err)
+	s.Must(err)
+	s.Must(host.KillKubelet(s.Wait()))
+	pod, err := s.AwaitPod(s.Wait(), "the hold", func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" })
+	s.Must(err)
+	_, err = s.AwaitNode(s.Wait(), name, "the scheduler to avoid the host", func(n *corev1.Node) bool { return len(n.Spec.Taints) > 0 })
+	s.Must(err)
 	return host, pod
 }
 
@@ -204,33 +204,33 @@ func (s *site) awaitNewLeader() {
 
 // checkHeld checks that the same incident still holds the pod, that it cannot be deleted, and that it serves.
 func (s *site) checkHeld(pod *corev1.Pod) {
-	now, err := s.CurrentPod(s.deadline())
-	s.must(err)
+	now, err := s.CurrentPod(s.Wait())
+	s.Must(err)
 	if now.UID != pod.UID || now.DeletionTimestamp != nil || now.Labels[v1alpha1.LabelHold] != pod.Labels[v1alpha1.LabelHold] {
 		s.Fatalf("after the upgrade the pod is %+v, before it was %+v", now.ObjectMeta, pod.ObjectMeta)
 	}
-	if out, err := s.Kubectl(s.deadline(), "delete", "pod", "-n", cluster.Namespace, pod.Name, "--wait=false"); err == nil || !strings.Contains(out, "[HeldDelete]") {
+	if out, err := s.Kubectl(s.Wait(), "delete", "pod", "-n", cluster.Namespace, pod.Name, "--wait=false"); err == nil || !strings.Contains(out, "[HeldDelete]") {
 		s.Fatalf("deleting the held pod: %s", out)
 	}
-	s.must(s.AwaitServed(s.deadline()))
+	s.Must(s.AwaitServed(s.Wait()))
 }
 
 // checkFailover cuts the power of the ledger's host, and brings the host back once the ledger serves elsewhere.
 func (s *site) checkFailover(host *lab.Host) {
-	s.must(s.AwaitReady(s.deadline()))
-	s.must(host.PowerOff(s.deadline()))
-	_, err := s.AwaitIncident(s.deadline(), host.Name(), "Resolved", func(h *v1alpha1.HostIncident) bool { return h.Status.Step == v1alpha1.StepResolved })
-	s.must(err)
-	s.must(host.PowerOn(s.deadline()))
-	s.must(s.AwaitNoOpenIncident(s.deadline()))
+	s.Must(s.AwaitReady(s.Wait()))
+	s.Must(host.PowerOff(s.Wait()))
+	_, err := s.AwaitIncident(s.Wait(), host.Name(), "Resolved", func(h *v1alpha1.HostIncident) bool { return h.Status.Step == v1alpha1.StepResolved })
+	s.Must(err)
+	s.Must(host.PowerOn(s.Wait()))
+	s.Must(s.AwaitNoOpenIncident(s.Wait()))
 	s.checkLedger()
 }
 
 // checkLedger checks that no two hosts wrote at once, and that no acknowledged line is lost.
 func (s *site) checkLedger() {
-	report, err := s.CheckLedger(s.deadline())
-	s.must(err)
-	s.must(report.Violation())
+	report, err := s.CheckLedger(s.Wait())
+	s.Must(err)
+	s.Must(report.Violation())
 }
 
 const removalPage = "docs/runbooks/remove.md"
@@ -251,5 +251,5 @@ func (s *site) checkRemoved() {
 		left := slices.DeleteFunc(s.objectsOfHoldfast(), func(name string) bool { return slices.Contains(s.objectsOfLab, name) })
 		return "left after the removal: " + strings.Join(left, " "), len(left) == 0
 	})
-	s.must(s.AwaitServed(s.deadline()))
+	s.Must(s.AwaitServed(s.Wait()))
 }

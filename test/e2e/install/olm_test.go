@@ -64,7 +64,7 @@ func (o *olm) publish(versions ...string) {
 	dir := o.writeCatalog("", versions...)
 	if o.catalogServer != nil {
 		o.shell("kubectl delete catalogsource -n olm holdfast") // or OLM keeps the old catalog for minutes
-		o.must(o.catalogServer.Kill(o.deadline()))
+		o.Must(o.catalogServer.Kill(o.Wait()))
 	}
 	id := o.spawn("opm", "control", o.program("opm"), "serve", dir, "--pprof-addr", "", "--termination-log", filepath.Join(o.dir, "opm.log"),
 		"--cache-dir", o.TempDir(), "--cache-enforce-integrity=false")

@@ -37,9 +37,9 @@ func olmV1Specs() []pinned.Spec {
 func (s *site) startOLMV1() {
 	home := s.TempDir()
 	authority, err := pki.New(home)
-	s.must(err)
+	s.Must(err)
 	server, err := authority.Issue(pki.Subject{File: "catalogd", IPs: []string{"127.0.0.1"}})
-	s.must(err)
+	s.Must(err)
 	s.shell(fmt.Sprintf(`base=$(go list -C %s -m -f '{{.Dir}}' %s)/config/base
 kubectl apply --server-side -f $base/catalogd/crd/bases -f $base/operator-controller/crd/bases
 kubectl wait --for condition=Established crd --all
@@ -81,7 +81,7 @@ var labelLine = regexp.MustCompile(`(?m)^LABEL ([^=]+)=(.*)$`)
 
 func (s *site) pushImage(name string, labels map[string]string, content mkimage.File) {
 	file, reference := filepath.Join(s.dir, "image.tar"), s.registry+"/"+name
-	s.must(mkimage.Image{Reference: reference, Labels: labels, Files: []mkimage.File{content}}.WriteFile(file))
+	s.Must(mkimage.Image{Reference: reference, Labels: labels, Files: []mkimage.File{content}}.WriteFile(file))
 	s.shell("crane push " + file + " " + reference)
 }
 

@@ -25,18 +25,18 @@ func TestRestoreOfEtcd(t *testing.T) {
 	s := newSite(t, etcdutl)
 	s.manual("README.md", "make deploy")
 	s.guardLedger()
-	before, err := s.CurrentPod(s.deadline())
-	s.must(err)
+	before, err := s.CurrentPod(s.Wait())
+	s.Must(err)
 	s.shell("nsenter --net=" + s.Lab.NetNS("control") + " etcdctl snapshot save SNAPSHOT")
 	host, err := s.Lab.Host(before.Spec.NodeName)
-	s.must(err)
+	s.Must(err)
 	s.checkFailover(host)
-	after, err := s.CurrentPod(s.deadline())
-	s.must(err)
+	after, err := s.CurrentPod(s.Wait())
+	s.Must(err)
 
 	commands := s.stopControlPlane()
 	for _, host := range s.Lab.Hosts() {
-		s.must(host.Reset(s.deadline()))
+		s.Must(host.Reset(s.Wait()))
 	}
 	s.manual("docs/runbooks/restore.md", "etcdutl")
 	s.shell(fmt.Sprintf("rm -r %s/etcd && mv DIR %[1]s/etcd", s.Lab.StateDir()))
@@ -52,7 +52,7 @@ func TestRestoreOfEtcd(t *testing.T) {
 	s.shell(`kubectl scale -n shop statefulset/ledger --replicas 0
 kubectl wait --for delete volumeattachment --all --timeout 3m
 kubectl scale -n shop statefulset/ledger --replicas 1`)
-	s.must(s.AwaitReady(s.deadline()))
+	s.Must(s.AwaitReady(s.Wait()))
 	s.checkLedger()
 }
 
@@ -61,11 +61,11 @@ func (s *site) stopControlPlane() map[string][]string {
 	commands := map[string][]string{}
 	for _, name := range slices.Backward(controlPlane) {
 		id, err := s.Lab.Process(name)
-		s.must(err)
+		s.Must(err)
 		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", id.PID))
-		s.must(err)
+		s.Must(err)
 		commands[name] = strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
-		s.must(id.Kill(s.deadline()))
+		s.Must(id.Kill(s.Wait()))
 	}
 	return commands
 }

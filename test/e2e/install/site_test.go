@@ -35,7 +35,7 @@ var helm = pinned.Spec{Name: "helm", Dir: "test/e2e/install/helm", Package: "hel
 // site is a lab with the ledger and without Holdfast, and a shell for it.
 type site struct {
 	*testing.T
-	*cluster.Cluster
+	*cluster.Stage
 	// dir is for files of the test. checkout is a copy of this checkout, in which commands run. released has the
 	// released commit.
 	dir, checkout, released string
@@ -47,29 +47,28 @@ type site struct {
 
 // newSite starts a lab with a registry, whose hosts have the images of the released commit. The programs are in the shell's PATH.
 func newSite(t *testing.T, programs ...pinned.Spec) *site {
-	s := &site{T: t, dir: t.TempDir()}
+	s := &site{T: t, Stage: cluster.NewStage(t, nil, 2*time.Hour), dir: t.TempDir()}
+	s.WaitLimit = 3 * time.Minute
 	s.checkout, s.released = filepath.Join(s.dir, "checkout"), filepath.Join(s.dir, "released")
 	root, err := filepath.Abs("../../..")
-	s.must(err)
+	s.Must(err)
 	paths, err := pinned.Ensure(t.Context(), root, programs, os.Stderr)
-	s.must(err)
-	s.must(pinned.Install(paths, filepath.Join(s.dir, "bin")))
+	s.Must(err)
+	s.Must(pinned.Install(paths, filepath.Join(s.dir, "bin")))
 
 	name := fmt.Sprintf("install-%d", os.Getpid())
 	t.Cleanup(func() {
-		if t.Failed() && s.Cluster != nil {
-			t.Log(s.Diagnose(context.Background()))
-		}
-		s.must(cluster.TearDown(context.Background(), s.Cluster, name))
+		s.DiagnoseFailure()
+		s.Must(cluster.TearDown(context.Background(), s.Cluster, name))
 	})
 	s.Cluster, err = cluster.SetUp(t.Context(), cluster.Options{Lab: name, WithoutHoldfast: true})
-	s.must(err)
-	s.must(os.Mkdir(s.checkout, 0o700))
+	s.Must(err)
+	s.Must(os.Mkdir(s.checkout, 0o700))
 	s.shell(fmt.Sprintf("cd %s\ngit ls-files --cached --others --exclude-standard | tar -c -T - | tar -x -C %s\n"+
 		"git archive --prefix released/ %s | tar -x -C %s", root, s.checkout, releasedCommit, s.dir))
 	s.loadReleasedImages()
 	address, err := s.Lab.Registry(t.Context())
-	s.must(err)
+	s.Must(err)
 	s.registry = address + "/holdfast"
 	s.objectsOfLab = s.objectsOfHoldfast()
 	return s
@@ -78,15 +77,15 @@ func newSite(t *testing.T, programs ...pinned.Spec) *site {
 func (s *site) loadReleasedImages() {
 	s.shell(fmt.Sprintf("make -C %s image IMG=holdfast.dev/manager:v%s WITNESS_IMG=holdfast.dev/witness:v%[2]s", s.released, releasedVersion))
 	for _, image := range []string{"manager", "witness"} {
-		s.must(s.Lab.LoadImage(s.deadline(), filepath.Join(s.released, "out", image+".tar")))
+		s.Must(s.Lab.LoadImage(s.Wait(), filepath.Join(s.released, "out", image+".tar")))
 	}
 }
 
 func (s *site) program(name string) string { return filepath.Join(s.dir, "bin", name) }
 
 func (s *site) spawn(name, namespace string, args ...string) process.ID {
-	id, err := s.Lab.Spawn(s.deadline(), lab.Process{Name: name, NetNS: s.Lab.NetNS(namespace), Args: args})
-	s.must(err)
+	id, err := s.Lab.Spawn(s.Wait(), lab.Process{Name: name, NetNS: s.Lab.NetNS(namespace), Args: args})
+	s.Must(err)
 	return id
 }
 
@@ -102,7 +101,7 @@ func (s *site) objectsOfHoldfast() []string {
 func (s *site) page(name string) string {
 	s.Helper()
 	text, err := os.ReadFile(filepath.Join(s.checkout, name))
-	s.must(err)
+	s.Must(err)
 	return string(text)
 }
 
@@ -148,7 +147,7 @@ func (s *site) eventually(script string) {
 func (s *site) poll(try func() (state string, done bool)) {
 	s.Helper()
 	var last string
-	err := await.Every(s.deadline(), time.Second, "success", func() (done bool, _ error) {
+	err := await.Every(s.Wait(), time.Second, "success", func() (done bool, _ error) {
 		last, done = try()
 		return done, nil
 	})
@@ -173,16 +172,3 @@ func (s *site) command(script string) *exec.Cmd {
 	return cmd
 }
 
-// deadline returns the context for one wait.
-func (s *site) deadline() context.Context {
-	ctx, cancel := context.WithTimeout(s.Context(), 3*time.Minute)
-	s.Cleanup(cancel)
-	return ctx
-}
-
-func (s *site) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}

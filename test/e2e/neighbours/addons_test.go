@@ -21,7 +21,7 @@ import (
 func TestLabProvisionsVolumesAndNamesPods(t *testing.T) {
 	s := newStage(t, "add-ons")
 	s.apply("provisioned.yaml.tmpl", map[string]any{"Image": postgresImage})
-	s.await("a pod with new volumes", func(context.Context) (bool, error) {
+	s.Poll("a pod with new volumes", func(context.Context) (bool, error) {
 		pods := s.pods(nil)
 		return len(pods) == 1 && cluster.PodReady(&pods[0]), nil
 	})
@@ -32,7 +32,7 @@ func TestLabProvisionsVolumesAndNamesPods(t *testing.T) {
 		}
 	}
 	address := s.pod("store-0").Status.PodIP
-	s.await("the name of the pod", func(ctx context.Context) (bool, error) {
+	s.Poll("the name of the pod", func(ctx context.Context) (bool, error) {
 		// The short name is not in the pod's /etc/hosts.
 		got, err := s.Kubectl(ctx, "exec", "-n", s.namespace, "store-0", "--", "python3", "-c", "import socket; print(socket.gethostbyname('store-0.store'))")
 		return err == nil && strings.TrimSpace(got) == address, nil
@@ -41,9 +41,9 @@ func TestLabProvisionsVolumesAndNamesPods(t *testing.T) {
 	s.kubectl("delete", "statefulset", "store")
 	for _, class := range classes {
 		var claim corev1.PersistentVolumeClaim
-		s.must(s.Client.Get(t.Context(), s.key(class+"-store-0"), &claim))
-		s.must(s.Client.Delete(t.Context(), &claim))
-		s.await("the "+class+" volume to go with its claim", func(ctx context.Context) (bool, error) {
+		s.Must(s.Client.Get(t.Context(), s.key(class+"-store-0"), &claim))
+		s.Must(s.Client.Delete(t.Context(), &claim))
+		s.Poll("the "+class+" volume to go with its claim", func(ctx context.Context) (bool, error) {
 			err := s.Client.Get(ctx, client.ObjectKey{Name: claim.Spec.VolumeName}, &corev1.PersistentVolume{})
 			return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
 		})

@@ -30,7 +30,7 @@ func TestCloudNativePGPrimaryLosesItsKubelet(t *testing.T) {
 
 	h := s.primaryHost("guarded")
 	began, _ := s.breakHost(h, h.KillKubelet, h.StartKubelet)
-	s.await("the unguarded cluster to fail over", func(context.Context) (bool, error) {
+	s.Poll("the unguarded cluster to fail over", func(context.Context) (bool, error) {
 		primaries := s.pods(primaryOf("unguarded"))
 		return len(primaries) == 1 && primaries[0].Spec.NodeName != h.Name(), nil
 	})
@@ -64,7 +64,7 @@ func TestCloudNativePGPrimaryLosesItsHost(t *testing.T) {
 	unguarded, mend := losePrimary("unguarded", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
-	s.must(mend(ctx))
+	s.Must(mend(ctx))
 	s.awaitCloudNativePG(name, instances)
 	s.guardCloudNativePG(name, instances)
 	guarded, _ := losePrimary("guarded", 1)
@@ -100,10 +100,10 @@ type postgresCluster struct {
 
 // startCloudNativePG starts clusters with instance n on host n. The first instance is the primary.
 func (s *stage) startCloudNativePG(spec postgresCluster, names ...string) {
-	s.t.Helper()
+	s.T.Helper()
 	for _, name := range names {
 		for i, host := range databaseHosts[:spec.Instances] {
-			s.must(s.host(host).CreateLocalVolume(s.t.Context(), s.namespace, fmt.Sprintf("%s-%d", name, i+1)))
+			s.Must(s.host(host).CreateLocalVolume(s.T.Context(), s.namespace, fmt.Sprintf("%s-%d", name, i+1)))
 		}
 		s.apply("cloudnative-pg.yaml.tmpl", map[string]any{"Name": name, "Image": postgresImage, "Spec": spec})
 	}
@@ -114,8 +114,8 @@ func (s *stage) startCloudNativePG(spec postgresCluster, names ...string) {
 
 // awaitCloudNativePG waits until all instances are ready, and the standbys stream.
 func (s *stage) awaitCloudNativePG(name string, instances int) {
-	s.t.Helper()
-	s.await("the instances of "+name, func(context.Context) (bool, error) {
+	s.T.Helper()
+	s.Poll("the instances of "+name, func(context.Context) (bool, error) {
 		ready := 0
 		for _, pod := range s.pods(client.MatchingLabels{"cnpg.io/cluster": name, "cnpg.io/podRole": "instance"}) {
 			if cluster.PodReady(&pod) {
@@ -128,7 +128,7 @@ func (s *stage) awaitCloudNativePG(name string, instances int) {
 }
 
 func (s *stage) guardCloudNativePG(name string, instances int) {
-	s.t.Helper()
+	s.T.Helper()
 	s.guard(name, "{workloadRef: {apiVersion: postgresql.cnpg.io/v1, kind: Cluster, name: "+name+"}}", instances)
 }
 
@@ -137,10 +137,10 @@ func primaryOf(name string) client.MatchingLabels {
 }
 
 func (s *stage) primaryHost(name string) *lab.Host {
-	s.t.Helper()
+	s.T.Helper()
 	primaries := s.pods(primaryOf(name))
 	if len(primaries) != 1 {
-		s.must(fmt.Errorf("%s has %d primaries", name, len(primaries)))
+		s.Must(fmt.Errorf("%s has %d primaries", name, len(primaries)))
 	}
 	return s.host(primaries[0].Spec.NodeName)
 }

@@ -33,7 +33,7 @@ func TestPatroniPrimaryLosesTheAPI(t *testing.T) {
 	began, _ := s.breakHost(h,
 		func(ctx context.Context) error { return h.Cut(ctx, fault.API, fault.Both) },
 		func(ctx context.Context) error { return h.Heal(ctx, fault.API, fault.Both) })
-	s.await("a minute of connections after the first", func(context.Context) (bool, error) {
+	s.Poll("a minute of connections after the first", func(context.Context) (bool, error) {
 		return len(guarded.since(began.Add(settled))) >= watched, nil
 	})
 
@@ -57,14 +57,14 @@ func TestPatroniPrimaryLosesTheAPI(t *testing.T) {
 
 // startPatroni starts clusters of two members, each with its primary on the first host and its replica on the second.
 func (s *stage) startPatroni(names ...string) {
-	s.t.Helper()
+	s.T.Helper()
 	for _, name := range names {
-		s.must(s.host(databaseHosts[0]).CreateLocalVolume(s.t.Context(), s.namespace, "data-"+name+"-0"))
-		s.must(s.host(databaseHosts[1]).CreateLocalVolume(s.t.Context(), s.namespace, "data-"+name+"-1"))
+		s.Must(s.host(databaseHosts[0]).CreateLocalVolume(s.T.Context(), s.namespace, "data-"+name+"-0"))
+		s.Must(s.host(databaseHosts[1]).CreateLocalVolume(s.T.Context(), s.namespace, "data-"+name+"-1"))
 		s.apply("patroni.yaml.tmpl", map[string]any{"Name": name, "Image": postgresImage})
 	}
 	for _, name := range names {
-		s.await("a primary of "+name, func(context.Context) (bool, error) {
+		s.Poll("a primary of "+name, func(context.Context) (bool, error) {
 			return len(s.pods(client.MatchingLabels{"cluster-name": name, "role": "master"})) == 1, nil
 		})
 		s.kubectl("scale", "statefulset", name, "--replicas=2")

@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
-	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
 // waitLimit bounds each wait of a case. It allows for Kubernetes' eviction after 350 s, and for a busy machine.
@@ -32,8 +31,7 @@ const waitLimit = 10 * time.Minute
 
 // stage is the shared cluster with a namespace for one case. Its methods fail the test.
 type stage struct {
-	*cluster.Cluster
-	t         *testing.T
+	*cluster.Stage
 	namespace string
 }
 
@@ -41,11 +39,9 @@ type stage struct {
 // stays has no data of an earlier run for it.
 func newStage(t *testing.T, name string) *stage {
 	t.Helper()
-	if err := shared.Use(setUp); err != nil {
-		t.Fatal("cannot set up the cluster: ", err)
-	}
-	s := &stage{Cluster: shared.Cluster, t: t, namespace: name + "-" + strconv.FormatInt(time.Now().Unix(), 36)}
-	s.must(s.Client.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}}))
+	s := &stage{Stage: shared.Stage(t, time.Hour, setUp), namespace: name + "-" + strconv.FormatInt(time.Now().Unix(), 36)}
+	s.WaitLimit = waitLimit
+	s.Must(s.Client.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}}))
 	s.cleanup(func(ctx context.Context) error {
 		if _, err := s.Kubectl(ctx, "delete", "gsa", "--all", "-n", s.namespace); err != nil {
 			return err
@@ -56,50 +52,28 @@ func newStage(t *testing.T, name string) *stage {
 	return s
 }
 
-// must ends the test after an error, and shows the cluster before a fault is undone.
-func (s *stage) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatalf("%v\n%s", err, s.Diagnose(s.t.Context()))
-	}
-}
-
 func (s *stage) cleanup(undo func(context.Context) error) {
-	s.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
-		defer cancel()
-		if err := undo(ctx); err != nil {
-			s.t.Error("cleaning up: ", err)
+	s.T.Cleanup(func() {
+		if err := undo(s.Wait()); err != nil {
+			s.T.Error("cleaning up: ", err)
 		}
 	})
 }
 
-// await polls until the condition is true.
-func (s *stage) await(what string, reached func(context.Context) (bool, error)) {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), waitLimit)
-	defer cancel()
-	begin := time.Now()
-	s.must(await.Every(ctx, 500*time.Millisecond, what, func() (bool, error) { return reached(ctx) }))
-	s.t.Logf("waited %.0f s for %s", time.Since(begin).Seconds(), what)
-}
-
 // apply applies a template of testdata, which gets the values and the Namespace.
 func (s *stage) apply(file string, values map[string]any) {
-	s.t.Helper()
+	s.T.Helper()
 	values["Namespace"] = s.namespace
 	manifest, err := template.ParseFiles(filepath.Join("testdata", file))
-	s.must(err)
+	s.Must(err)
 	var text bytes.Buffer
-	s.must(manifest.Execute(&text, values))
-	s.must(s.Apply(s.t.Context(), text.Bytes()))
+	s.Must(manifest.Execute(&text, values))
+	s.Must(s.Apply(s.T.Context(), text.Bytes()))
 }
 
 func (s *stage) kubectl(args ...string) string {
-	s.t.Helper()
-	out, err := s.Kubectl(s.t.Context(), append([]string{"-n", s.namespace}, args...)...)
-	s.must(err)
-	return out
+	s.T.Helper()
+	return s.Run(append([]string{"-n", s.namespace}, args...)...)
 }
 
 func (s *stage) key(name string) client.ObjectKey {
@@ -107,31 +81,31 @@ func (s *stage) key(name string) client.ObjectKey {
 }
 
 func (s *stage) pod(name string) *corev1.Pod {
-	s.t.Helper()
+	s.T.Helper()
 	var pod corev1.Pod
-	s.must(s.Client.Get(s.t.Context(), s.key(name), &pod))
+	s.Must(s.Client.Get(s.T.Context(), s.key(name), &pod))
 	return &pod
 }
 
 func (s *stage) pods(labels client.MatchingLabels) []corev1.Pod {
-	s.t.Helper()
+	s.T.Helper()
 	var list corev1.PodList
-	s.must(s.Client.List(s.t.Context(), &list, client.InNamespace(s.namespace), labels))
+	s.Must(s.Client.List(s.T.Context(), &list, client.InNamespace(s.namespace), labels))
 	return list.Items
 }
 
 func (s *stage) host(name string) *lab.Host {
-	s.t.Helper()
+	s.T.Helper()
 	h, err := s.Lab.Host(name)
-	s.must(err)
+	s.Must(err)
 	return h
 }
 
 // guard creates a GuardedStatefulApp with the spec, and waits until it is Ready, and its members pass their probes.
 func (s *stage) guard(name, spec string, members int) {
-	s.t.Helper()
+	s.T.Helper()
 	s.apply("guard.yaml.tmpl", map[string]any{"Name": name, "Spec": spec})
-	s.await("the guard of "+name, func(ctx context.Context) (bool, error) {
+	s.Poll("the guard of "+name, func(ctx context.Context) (bool, error) {
 		var app v1alpha1.GuardedStatefulApp
 		err := s.Client.Get(ctx, s.key(name), &app)
 		ready := len(app.Status.Members) == members
@@ -144,9 +118,9 @@ func (s *stage) guard(name, spec string, members int) {
 
 // incidentsSince returns the host's incidents that were opened after a time.
 func (s *stage) incidentsSince(h *lab.Host, since time.Time) []v1alpha1.HostIncident {
-	s.t.Helper()
+	s.T.Helper()
 	var list v1alpha1.HostIncidentList
-	s.must(s.Client.List(s.t.Context(), &list))
+	s.Must(s.Client.List(s.T.Context(), &list))
 	return slices.DeleteFunc(list.Items, func(i v1alpha1.HostIncident) bool {
 		return i.Spec.NodeName != h.Name() || i.CreationTimestamp.Time.Before(since.Truncate(time.Second))
 	})
@@ -154,17 +128,17 @@ func (s *stage) incidentsSince(h *lab.Host, since time.Time) []v1alpha1.HostInci
 
 // expectHeld fails the test unless Holdfast has noticed the host's fault, and left it running.
 func (s *stage) expectHeld(h *lab.Host, since time.Time) {
-	s.t.Helper()
+	s.T.Helper()
 	holds := func(i v1alpha1.HostIncident) bool { return i.Status.Step == v1alpha1.StepHolding }
 	if !h.Powered() || !slices.ContainsFunc(s.incidentsSince(h, since), holds) {
-		s.t.Errorf("want %s with power, and an incident that holds its pods:\n%s", h.Name(), s.kubectl("get", "hostincidents", "-o", "wide"))
+		s.T.Errorf("want %s with power, and an incident that holds its pods:\n%s", h.Name(), s.kubectl("get", "hostincidents", "-o", "wide"))
 	}
 }
 
 // breakHost applies a fault, and returns when it began. The returned function undoes the fault and waits until the host
 // is back. It also runs when the test ends, so undo has to be idempotent.
 func (s *stage) breakHost(h *lab.Host, apply, undo func(context.Context) error) (began time.Time, mend func(context.Context) error) {
-	s.t.Helper()
+	s.T.Helper()
 	mend = func(ctx context.Context) error {
 		if err := undo(ctx); err != nil {
 			return err
@@ -179,7 +153,7 @@ func (s *stage) breakHost(h *lab.Host, apply, undo func(context.Context) error) 
 	}
 	s.cleanup(mend)
 	began = time.Now()
-	s.must(apply(s.t.Context()))
+	s.Must(apply(s.T.Context()))
 	return began, mend
 }
 

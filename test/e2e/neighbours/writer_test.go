@@ -35,17 +35,17 @@ func (s *stage) serverAt(address string) server { return server{s.Lab.Dialer("cl
 
 // service returns the server behind a Service.
 func (s *stage) service(name string) server {
-	s.t.Helper()
+	s.T.Helper()
 	var service corev1.Service
-	s.must(s.Client.Get(s.t.Context(), s.key(name), &service))
+	s.Must(s.Client.Get(s.T.Context(), s.key(name), &service))
 	return s.serverAt(service.Spec.ClusterIP)
 }
 
 // awaitStandbys waits until the primary behind a Service streams to that many standbys.
 func (s *stage) awaitStandbys(service string, standbys int) {
-	s.t.Helper()
+	s.T.Helper()
 	primary := s.service(service)
-	s.await("the standbys of "+service, func(ctx context.Context) (bool, error) {
+	s.Poll("the standbys of "+service, func(ctx context.Context) (bool, error) {
 		states, err := primary.query(ctx, "select state from pg_stat_replication")
 		return err == nil && slices.Equal(states, slices.Repeat([]string{"streaming"}, standbys)), nil
 	})
@@ -53,16 +53,16 @@ func (s *stage) awaitStandbys(service string, standbys int) {
 
 // startWriter creates a table, and returns once the writer has committed rows to it for some seconds.
 func (s *stage) startWriter(service, table string) *writer {
-	s.t.Helper()
+	s.T.Helper()
 	w := &writer{stage: s, service: s.service(service), table: table}
-	s.await("a table behind "+service, func(ctx context.Context) (bool, error) {
+	s.Poll("a table behind "+service, func(ctx context.Context) (bool, error) {
 		_, err := w.service.query(ctx, "create table if not exists "+table+" (n int primary key)")
 		return err == nil, nil
 	})
-	ticking, stop := context.WithCancel(s.t.Context())
+	ticking, stop := context.WithCancel(s.T.Context())
 	var tasks sync.WaitGroup
 	w.stop = func() { stop(); tasks.Wait() }
-	s.t.Cleanup(w.stop)
+	s.T.Cleanup(w.stop)
 	tasks.Go(func() {
 		tick := time.NewTicker(writeInterval)
 		defer tick.Stop()
@@ -81,7 +81,7 @@ func (s *stage) startWriter(service, table string) *writer {
 
 func (w *writer) write(row int) {
 	a := attempt{row: row, began: time.Now()}
-	_, a.err = w.service.query(w.stage.t.Context(), fmt.Sprintf("insert into %s values (%d)", w.table, row))
+	_, a.err = w.service.query(w.stage.T.Context(), fmt.Sprintf("insert into %s values (%d)", w.table, row))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	a.ended = time.Now()
@@ -97,9 +97,9 @@ func (w *writer) since(t time.Time) attempts {
 
 // awaitCommits waits until the latest 30 attempts began after a time, and were all acknowledged.
 func (w *writer) awaitCommits(after time.Time) {
-	w.stage.t.Helper()
+	w.stage.T.Helper()
 	const inARow = 30
-	w.stage.await("commits to "+w.table, func(context.Context) (bool, error) {
+	w.stage.Poll("commits to "+w.table, func(context.Context) (bool, error) {
 		all := w.since(after)
 		return len(all) >= inARow && all[len(all)-inARow:].count(attempt.acknowledged) == inARow, nil
 	})
@@ -109,21 +109,21 @@ func (w *writer) awaitCommits(after time.Time) {
 // the writer saw since a fault began.
 func (w *writer) finish(fault time.Time, primary server) result {
 	s := w.stage
-	s.t.Helper()
+	s.T.Helper()
 	end := time.Now()
 	w.stop()
 	var rows []string
-	s.await("the rows of "+w.table, func(ctx context.Context) (bool, error) {
+	s.Poll("the rows of "+w.table, func(ctx context.Context) (bool, error) {
 		var err error
 		if rows, err = primary.query(ctx, "select n from "+w.table+" where not pg_is_in_recovery()"); err != nil {
-			s.t.Log(err)
+			s.T.Log(err)
 		}
 		return err == nil, nil
 	})
 	r := result{attempts: w.attempts.since(fault), acknowledged: w.attempts.count(attempt.acknowledged), load: loadAverage()}
 	r.gap = w.attempts.longestGap(fault, end)
 	if r.lost = w.attempts.missingFrom(rows); len(r.lost) > 0 {
-		s.t.Errorf("%s has lost %d of %d acknowledged rows: %v", w.table, len(r.lost), r.acknowledged, r.lost)
+		s.T.Errorf("%s has lost %d of %d acknowledged rows: %v", w.table, len(r.lost), r.acknowledged, r.lost)
 	}
 	return r
 }

@@ -23,12 +23,12 @@ import (
 func TestBlocklistStopsAWriterWhoseDeviceSaysOff(t *testing.T) {
 	s := newStage(t, &shared.withBMC)
 	a := s.startLedger(lab.CephClass, "")
-	old, err := a.CurrentPod(s.ctx())
-	s.must(err)
-	s.must(s.AwaitStorageClients(s.ctx(), s.host))
-	s.must(s.host.SetBMCMode(s.ctx(), bmc.LieOff))
-	s.must(s.host.Cut(s.ctx(), fault.Peers, fault.Both))
-	s.must(s.host.Cut(s.ctx(), fault.API, fault.Both))
+	old, err := a.CurrentPod(s.Wait())
+	s.Must(err)
+	s.Must(s.AwaitStorageClients(s.Wait(), s.host))
+	s.Must(s.host.SetBMCMode(s.Wait(), bmc.LieOff))
+	s.Must(s.host.Cut(s.Wait(), fault.Peers, fault.Both))
+	s.Must(s.host.Cut(s.Wait(), fault.API, fault.Both))
 	s.awaitMove(a)
 	if !s.host.Powered() {
 		t.Fatal("the host has no power, so the BMC's reading is true")
@@ -36,32 +36,32 @@ func TestBlocklistStopsAWriterWhoseDeviceSaysOff(t *testing.T) {
 	if !s.blocklisted() {
 		t.Fatal("the host is not on Ceph's blocklist")
 	}
-	s.await("Ceph to refuse the old writer", func() (bool, error) {
+	s.Poll("Ceph to refuse the old writer", func() (bool, error) {
 		failure, err := s.lastError(old)
 		return strings.Contains(failure, syscall.ESHUTDOWN.Error()), err // Ceph's EBLOCKLISTED
 	})
-	s.must(a.AwaitServed(s.ctx()))
+	s.Must(a.AwaitServed(s.Wait()))
 	s.checkWriters(a, 2)
 
 	s.reboot()
 	if s.blocklisted() {
 		t.Fatal("the host is back, and still on Ceph's blocklist")
 	}
-	_, err = a.SendHome(s.ctx(), s.host)
-	s.must(err)
+	_, err = a.SendHome(s.Wait(), s.host)
+	s.Must(err)
 	s.checkWriters(a, 3)
 }
 
 func (s *stage) blocklisted() bool {
-	s.t.Helper()
-	list, err := s.Lab.Ceph(s.ctx(), "osd", "blocklist", "ls")
-	s.must(err)
+	s.T.Helper()
+	list, err := s.Lab.Ceph(s.Wait(), "osd", "blocklist", "ls")
+	s.Must(err)
 	return strings.Contains(list, "cidr:"+s.host.Address()+":0/32")
 }
 
 // lastError asks a ledger, from outside the hosts, why its last append failed.
 func (s *stage) lastError(pod *corev1.Pod) (string, error) {
-	request, err := http.NewRequestWithContext(s.ctx(), http.MethodGet, "http://"+pod.Status.PodIP+":8080/status", nil)
+	request, err := http.NewRequestWithContext(s.Wait(), http.MethodGet, "http://"+pod.Status.PodIP+":8080/status", nil)
 	if err != nil {
 		return "", err
 	}

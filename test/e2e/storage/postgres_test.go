@@ -24,32 +24,32 @@ func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
 	d.Start = strings.Replace(d.Start, "--no-sync ", "", 1)      // unlike the array, Ceph's client caches writes
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitLimit) // with the making of the image
 	defer cancel()
-	s.must(s.StartDatabase(ctx, d))
+	s.Must(s.StartDatabase(ctx, d))
 	a := d.App(s.Cluster)
 	s.removeAfterwards(a)
-	old, err := a.CurrentPod(s.ctx())
-	s.must(err)
+	old, err := a.CurrentPod(s.Wait())
+	s.Must(err)
 	if old.Spec.NodeName != s.host.Name() {
 		t.Fatalf("PostgreSQL runs on %s, want %s", old.Spec.NodeName, s.host.Name())
 	}
 
-	s.must(s.AwaitStorageClients(s.ctx(), s.host))
+	s.Must(s.AwaitStorageClients(s.Wait(), s.host))
 	loading, endLoad := context.WithCancel(t.Context())
 	defer endLoad()
 	acknowledged, err := s.Load(loading, d, old)
-	s.must(err)
-	s.await("200 rows", func() (bool, error) {
-		rows, _ := s.Rows(s.ctx(), d, old) // the table does not exist at first
+	s.Must(err)
+	s.Poll("200 rows", func() (bool, error) {
+		rows, _ := s.Rows(s.Wait(), d, old) // the table does not exist at first
 		return rows >= 200, nil
 	})
-	s.must(s.host.PowerOff(s.ctx()))
-	next, err := a.AwaitPod(s.ctx(), "PostgreSQL on another host", func(p *corev1.Pod) bool { return p.UID != old.UID && cluster.PodReady(p) })
-	s.must(err)
+	s.Must(s.host.PowerOff(s.Wait()))
+	next, err := a.AwaitPod(s.Wait(), "PostgreSQL on another host", func(p *corev1.Pod) bool { return p.UID != old.UID && cluster.PodReady(p) })
+	s.Must(err)
 	endLoad()
 	acked, kept := acknowledged(), 0
 	d.Count = strings.Replace(d.Count, "count(*) from t", fmt.Sprint("count(distinct n) from t where n <= ", acked), 1)
-	s.await("PostgreSQL to recover", func() (bool, error) {
-		kept, err = s.Rows(s.ctx(), d, next)
+	s.Poll("PostgreSQL to recover", func() (bool, error) {
+		kept, err = s.Rows(s.Wait(), d, next)
 		return err == nil, nil
 	})
 	t.Logf("%d rows were acknowledged, and %d of them are there", acked, kept)
