@@ -107,7 +107,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		}
 	})
 	err := server.Serve(newTLSListener(ctx, l, s.tlsConfig, s.refusals.record))
-	if stop() { // Serve failed before ctx ended
+	// The listener may notice the end of ctx before the function above has started.
+	if ctx.Err() == nil && stop() { // Serve has failed
 		_ = server.Close()
 		return err
 	}
