@@ -19,7 +19,7 @@ CONTAINER_TOOL ?= docker
 RUNFLAGS ?=
 # Whether the managers of deploy, install-yaml and bundle have the container for fence agents.
 FENCE_AGENTS ?= false
-# What a test run may take beyond what is written here, such as TESTFLAGS='-run TestDefaults -v'. With TESTFLAGS=-count=1, no test is skipped.
+# What a test run may take beyond what is written here, such as TESTFLAGS='-run TestDefaults -v'.
 TESTFLAGS ?=
 # What the demo may be told, such as DEMOFLAGS=--keep or DEMOFLAGS='--site hardened'.
 DEMOFLAGS ?=
@@ -44,30 +44,42 @@ witness_img = $(or $(WITNESS_IMG),$(call beside_img,witness))
 images = bin/images -platforms '$(PLATFORMS)'
 # The linter vets all code, tests included.
 gotestsum = bin/gotestsum --format standard-quiet --hide-summary skipped -- -vet=off
-# $(call stamped,N,PACKAGES,FLAGS) tests N packages at a time, and skips those that have passed with the same inputs.
-stamped = go run ./hack/stamped -p $(1) $(if $(TESTFLAGS),-all) $(2) -- $(gotestsum) -count 1 $(3) $(TESTFLAGS)
+# $(call tagged,TAG PATHSPECS,FLAGS) runs the tests that have a build tag. Go's cache does not know the programs that they start.
+tagged = selection=$$(hack/tagged $(1)) && $(gotestsum) -count 1 $(2) $$selection $(TESTFLAGS)
+# The packages in which goroutines share memory, and the stories that the real reconcilers play under the race detector.
+concurrent = ./agent/... ./cmd/manager ./cmd/witness ./fencing/... ./internal/host/... ./internal/manager/... ./internal/cluster/dryrun \
+	$(addprefix ./controllers/,drill fencingprofile guardconfig guardedstatefulapp hostincident podgate)
+raced_stories = TestStories/^(after-proof|devices|drills|full-node|power-lost|witnesses)$$
 debian_servers = postgresql fence-agents openipmi ipmitool mariadb-server-core mariadb-client-core redis-tools
 debian_lab = fence-agents python3-sushy
 # Tests that shape the network and start kubelets run one at a time on a machine, whatever the checkout.
 alone = flock /var/tmp/holdfast-lab-tests.lock
+# A suite that takes too long for make test-cluster.
+extended = go test -tags lab,extended -count 1 -v
 
 # One setting for every build and test: packages are compiled once, also for another checkout, and binaries are static.
 export CGO_ENABLED = 0
 export GOFLAGS := $(strip $(shell go env GOFLAGS) -trimpath)
 # Compiler, linker and API servers collect garbage less often, until a process has 2 GiB.
-test-unit test-long test-envtest test-handover mutate: export GOGC = 400
-test-unit test-long test-envtest test-handover mutate: export GOMEMLIMIT = 2GiB
+test-unit test-long test-envtest test-handover test-race mutate: export GOGC = 400
+test-unit test-long test-envtest test-handover test-race mutate: export GOMEMLIMIT = 2GiB
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 
 ##@ Use
 
+# A description after ## is shown by make help, and one after ### only by make help-all.
+describe = awk 'BEGIN {FS = ":.* $(1) "} /^\#\#@ / {group = "\n" substr($$0, 5) "\n"} \
+	/^[a-z0-9-]+:.* $(1) / {printf "%s  %-18s %s\n", group, $$1, $$2; group = ""}' Makefile
+
 .PHONY: help
-help: ## Say what every target does.
-	@awk 'BEGIN {FS = ":.*## "} \
-		/^##@ / {printf "\n%s\n", substr($$0, 5)} \
-		/^[a-z0-9-]+:.*## / {printf "  %-18s %s\n", $$1, $$2}' Makefile
+help: ## List the targets that most people use.
+	@$(call describe,##)
+
+.PHONY: help-all
+help-all: ## List all targets, with the long suites, the measurements and the parts of other targets.
+	@$(call describe,###?)
 
 .PHONY: build
 build: ## Build bin/manager, bin/kubectl-guard and bin/lab.
@@ -91,7 +103,7 @@ undeploy: ## Remove Holdfast from kubectl's cluster in the safe order, with its 
 	@hack/undeploy
 
 .PHONY: check-cluster
-check-cluster: ## Check that kubectl's cluster answers. deploy does this before it builds the images.
+check-cluster: ### Check that kubectl's cluster answers. deploy does this before it builds the images.
 	@kubectl get --raw /version >/dev/null
 
 .PHONY: install
@@ -122,11 +134,11 @@ bin/images: $(wildcard hack/images/*.go) hack/images/go.mod
 	@go build -C hack/images -o ../../bin/images . && touch $@
 
 .PHONY: push
-push: bin/images ## Build the images of manager and witness agent for PLATFORMS, and push them to REGISTRY. It needs no Docker.
+push: bin/images ### Build the images of manager and witness agent for PLATFORMS, and push them to REGISTRY. It needs no Docker.
 	$(images) push '$(REGISTRY)' '$(TAG)'
 
 .PHONY: image
-image: bin/images ## Build both images for this machine's CPU as out/manager.tar and out/witness.tar, to import them without a registry.
+image: bin/images ### Build both images for this machine's CPU as out/manager.tar and out/witness.tar, to import them without a registry.
 	@mkdir -p out
 	bin/images archive manager $(IMG) out/manager.tar
 	bin/images archive witness $(or $(WITNESS_IMG),$(or $(REGISTRY),holdfast.dev)/witness:$(TAG)) out/witness.tar
@@ -142,40 +154,40 @@ docker-push: ## Push the images of docker-build.
 	$(CONTAINER_TOOL) push $(witness_img)
 
 .PHONY: bundle-push
-bundle-push: bundle bin/images ## Push the images and the OLM bundle of VERSION to REGISTRY.
+bundle-push: bundle bin/images ### Push the images and the OLM bundle of VERSION to REGISTRY.
 	$(images) push-bundle '$(REGISTRY)' v$(VERSION)
 
 .PHONY: chart
-chart: bin/kustomize ## Write the Helm chart to out.
+chart: bin/kustomize ### Write the Helm chart to out.
 	hack/chart $(VERSION) dev out
 
 .PHONY: site
-site: ## Write the manual to out/site, as a site with search that works offline (needs npm, and micromamba or Python).
+site: ### Write the manual to out/site, as a site with search that works offline (needs npm, and micromamba or Python).
 	hack/site/build
 
 .PHONY: release
-release: bundle bin/cyclonedx-gomod bin/images ## Write all files of the release VERSION to out/release: manifests, chart, images, plugin, checksums.
+release: bundle bin/cyclonedx-gomod bin/images ### Write all files of the release VERSION to out/release: manifests, chart, images, plugin, checksums.
 	hack/release $(VERSION)
 
 .PHONY: publish
-publish: site bin/cyclonedx-gomod bin/images bin/cosign ## Push and sign the release VERSION, and publish its files and the site on GitHub. The workflow for a tag runs this.
+publish: site bin/cyclonedx-gomod bin/images bin/cosign ### Push and sign the release VERSION, and publish its files and the site on GitHub. The workflow for a tag runs this.
 	MAKE='$(MAKE)' PLATFORMS='$(PLATFORMS)' hack/publish $(VERSION) '$(REGISTRY)'
 
 ##@ Change
 
 .PHONY: deps
-deps: ## Install the Debian packages that the lab and the tests need.
+deps: ### Install the Debian packages that the lab and the tests need.
 	hack/debian-packages
 
 .PHONY: tools
-tools: $(filter-out bin/cosign bin/govulncheck,$(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod))) ## Build the tools of make verify into bin (15 minutes the first time).
+tools: $(filter-out bin/cosign bin/govulncheck,$(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod))) ### Build the tools of make verify into bin (15 minutes the first time).
 
 .PHONY: components
-components: ## Build Kubernetes and what else the lab consists of (15 minutes the first time).
+components: ### Build Kubernetes and what else the lab consists of (15 minutes the first time).
 	@go run ./hack/pinned/cmd/pinned >/dev/null
 
 # Each tool has a module of its own, because their requirements conflict. bin gets a copy and no link, because Go trims
-# its build cache. The copy appears by a rename, because the stages of make test may ask for it at the same time.
+# its build cache. The copy appears by a rename, because the stages of make test-cluster may ask for it at the same time.
 bin/%: hack/tools/%/go.mod
 	@echo "go tool -modfile=$< $*: building $@" >&2
 	@mkdir -p bin && built=$$(go tool -modfile=$< -n $*) && cp "$$built" $@.$$$$ && mv -f $@.$$$$ $@
@@ -209,177 +221,186 @@ docs: bin/crd-ref-docs ## Generate docs/reference from the code, the manifests a
 ##@ Check
 
 .PHONY: test
-test: verify-mutants deps ## Run everything that has to pass, and say what each stage took.
-	@# A stage that installed a package would make the stamps of the stages before it worthless.
-	@hack/debian-packages $(debian_servers) $(debian_lab)
-	@# The two lists run side by side and take about equally long. The last one gets only the CPU that the other leaves.
-	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-unit test-servers -- lint test-long test-bundle test-envtest test-storage
+test: ## Lint, and run all tests that need only Go: the stories, both laws, the real reconcilers (five minutes).
+	@MAKE=$(MAKE) hack/stages verify-mutants lint test-long; result=$$?; \
+		printf '\n%s\n%s\n' "Not run: the tests that need an API server, real servers or a lab, the packaging and the race detector." \
+			"make test-cluster runs them, as root. make help-all lists the longer suites."; exit $$result
 
 .PHONY: test-unit
-test-unit: ## Test what needs only Go, on Linux or macOS (a minute).
-	@# Many of these tests wait for timers, so more packages run at once than there may be CPUs.
-	@go test -vet=off -p 6 $(TESTFLAGS) $$(hack/packages unit)
+test-unit: ## Run the same tests with fewer random cases, and without the linter.
+	@go test -vet=off -p 4 -short $(TESTFLAGS) ./...
+
+.PHONY: test-cluster
+test-cluster: deps ## Test on real API servers, databases and labs, validate the packaging, and run the race detector (root; 20 minutes).
+	@hack/debian-packages $(debian_servers) $(debian_lab)
+	@# The two lists run side by side and take about equally long. The last one gets only the CPU that the other leaves.
+	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers test-race -- test-bundle test-envtest test-storage
 
 .PHONY: test-long
-test-long: bin/gotestsum ## Test what needs only Go but takes long: properties, simulations, the commands, compatibility (minutes).
-	@$(gotestsum) -timeout 40m $(TESTFLAGS) $$(hack/packages long); long=$$?; \
-		$(gotestsum) -count 1 $(TESTFLAGS) $$(hack/packages uncached) && exit $$long
+test-long: bin/gotestsum ### Run the tests of make test, without the linter.
+	@# Many tests wait for timers, so more packages run at once than there may be CPUs.
+	@$(gotestsum) -p 4 -timeout 40m $(TESTFLAGS) ./...
 
 .PHONY: test-servers
-test-servers: bin/gotestsum ## Test against real databases, fence agents, an IPMI simulator and promtool (installs Debian packages, as root).
-	@hack/debian-packages $(debian_servers)
-	@GOFLAGS='$(GOFLAGS) -tags=servers' $(call stamped,3,$$(hack/packages servers))
+test-servers: bin/gotestsum ### Test against real databases, fence agents, an IPMI simulator and promtool (installs Debian packages, as root).
+	@hack/debian-packages $(debian_servers) $(debian_lab)
+	@$(call tagged,servers,-p 3)
 
 .PHONY: test-storage
-test-storage: bin/gotestsum ## Test the lab's storage array and CSI driver (root).
-	@$(alone) $(call stamped,1,test/lab/storage/...,-p 1)
+test-storage: bin/gotestsum ### Test the lab's storage array and CSI driver (root).
+	@cd test/lab/storage && $(alone) ../../../$(gotestsum) -tags lab -count 1 -p 1 $(TESTFLAGS) ./...
 
 .PHONY: test-envtest
-test-envtest: bin/gotestsum ## Test what needs an API server: the CRDs, the policies, the wiring.
-	@$(call stamped,3,$$(hack/packages envtest),-timeout 25m)
+test-envtest: bin/gotestsum ### Test what needs an API server: the CRDs, the policies, the wiring.
+	@$(call tagged,integration ':!test/integration/handover',-p 3 -timeout 25m)
 
 .PHONY: test-handover
-test-handover: bin/gotestsum ## Test how one manager takes over from another, and what else measures time without a lab (root).
-	@$(call stamped,3,$$(hack/packages timed))
+test-handover: bin/gotestsum ### Test how one manager takes over from another.
+	@$(call tagged,integration test/integration/handover)
 
 .PHONY: test-bundle
-test-bundle: bin/gotestsum bin/kustomize ## Validate the images, the OLM bundle, the Helm chart and the health checks with the libraries of OLM, Helm, Flux and Argo CD.
-	@$(call stamped,1,test/packaging/bundle) -tags json1,containers_image_openpgp,exclude_graphdriver_btrfs
-	@$(call stamped,1,test/packaging/chart)
+test-bundle: bin/gotestsum bin/kustomize ### Validate the images, the OLM bundle, the Helm chart and the health checks with the libraries of OLM, Helm, Flux and Argo CD.
+	@cd test/packaging/bundle && ../../../$(gotestsum) -tags json1,containers_image_openpgp,exclude_graphdriver_btrfs -count 1 $(TESTFLAGS) ./...
+	@cd test/packaging/chart && ../../../$(gotestsum) -count 1 $(TESTFLAGS) ./...
 	@cd hack/images && ../../$(gotestsum) $(TESTFLAGS) ./...
 
 .PHONY: test-lab
-test-lab: bin/gotestsum ## Test the lab, and both promises on it (root).
+test-lab: bin/gotestsum ### Test the lab, and both promises on it (root).
 	@hack/debian-packages $(debian_lab)
-	@$(alone) $(call stamped,1,$$(hack/packages lab),-timeout 40m)
+	@$(call tagged,lab ':!test/lab/storage',-p 1 -timeout 40m -exec '$(alone)')
+
+.PHONY: test-race
+test-race: bin/gotestsum ### Run the concurrent packages and some stories under the race detector (needs gcc).
+	@CGO_ENABLED=1 $(gotestsum) -race -short -p 2 $(TESTFLAGS) $(concurrent)
+	@CGO_ENABLED=1 $(gotestsum) -race -run '$(raced_stories)' $(TESTFLAGS) ./test/model/reconcilers
 
 .PHONY: test-install
-test-install: deps components ## Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1, and restore etcd (root; 20 minutes).
+test-install: deps components ### Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1, and restore etcd (root; 20 minutes).
 	@hack/debian-packages curl
-	@$(alone) go test -count 1 -timeout 2h -v $(TESTFLAGS) ./test/e2e/install
+	@$(alone) $(extended) -timeout 2h $(TESTFLAGS) ./test/e2e/install
 
 .PHONY: test-fence-agents
-test-fence-agents: deps components ## Build the image of the fence agents as a directory, start each listed agent in it, and switch a lab host off over SSH (root; 8 minutes the first time).
+test-fence-agents: deps components ### Build the image of the fence agents as a directory, start each listed agent in it, and switch a lab host off over SSH (root; 8 minutes the first time).
 	@hack/debian-packages debootstrap
-	@go test -count 1 -timeout 30m -v -skip TestLab $(TESTFLAGS) ./test/e2e/fenceagents
-	@$(alone) go test -count 1 -v -run TestLab ./test/e2e/fenceagents
+	@$(extended) -timeout 30m -skip TestLab $(TESTFLAGS) ./test/e2e/fenceagents
+	@$(alone) $(extended) -run TestLab ./test/e2e/fenceagents
 
 .PHONY: test-hypervisors
-test-hypervisors: deps components ## Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 5 minutes).
-	@$(alone) go test -count 1 -timeout 40m -v -tags hypervisors -run TestHypervisors $(TESTFLAGS) ./test/e2e/failover
+test-hypervisors: deps components ### Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 5 minutes).
+	@$(alone) $(extended) -timeout 40m -run TestHypervisors $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-ec2
-test-ec2: deps components ## Test the EC2 driver against moto, and migrate the ledger by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
+test-ec2: deps components ### Test the EC2 driver against moto, and migrate the ledger by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
 	@test -x "$(MOTO)" || micromamba create -y -q -p $(CURDIR)/out/moto -c conda-forge moto=5.1.22
-	@go test -count 1 -v -run TestConformance ./test/e2e/ec2 -args -moto "$(MOTO)"
-	@$(alone) go test -count 1 -timeout 30m -v -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
+	@$(extended) -run TestConformance ./test/e2e/ec2 -args -moto "$(MOTO)"
+	@$(alone) $(extended) -timeout 30m -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
 
 .PHONY: test-neighbours
-test-neighbours: deps components ## Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 17 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/e2e/neighbours
+test-neighbours: deps components ### Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 17 minutes).
+	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/neighbours
 
 .PHONY: test-refusals
-test-refusals: deps components ## Lose hosts while the API server refuses or delays writes (root; 10 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v ./test/e2e/refusals $(TESTFLAGS)
+test-refusals: deps components ### Lose hosts while the API server refuses or delays writes (root; 10 minutes).
+	@$(alone) $(extended) -timeout 1h ./test/e2e/refusals $(TESTFLAGS)
 
 .PHONY: test-compact
-test-compact: deps components ## Lose the hosts of a cluster whose three nodes also run the control plane (root; installs HAProxy; 15 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v -skip TestSpeed ./test/e2e/compact $(TESTFLAGS)
+test-compact: deps components ### Lose the hosts of a cluster whose three nodes also run the control plane (root; installs HAProxy; 15 minutes).
+	@$(alone) $(extended) -timeout 1h -skip TestSpeed ./test/e2e/compact $(TESTFLAGS)
 
 .PHONY: bench-compact
-bench-compact: deps components ## Measure failover on such a cluster, with and without its leaders (root; a quiet machine; 25 minutes).
-	@$(alone) go test -count 1 -timeout 2h -v -run TestSpeed ./test/e2e/compact $(TESTFLAGS)
+bench-compact: deps components ### Measure failover on such a cluster, with and without its leaders (root; a quiet machine; 25 minutes).
+	@$(alone) $(extended) -timeout 2h -run TestSpeed ./test/e2e/compact $(TESTFLAGS)
 
 .PHONY: test-setup
-test-setup: deps components ## Follow kubectl guard setup on five kinds of cluster, and lose a host on each (root; installs HAProxy and Ceph; 10 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v -skip TestRelease ./test/e2e/setup $(TESTFLAGS)
+test-setup: deps components ### Follow kubectl guard setup on five kinds of cluster, and lose a host on each (root; installs HAProxy and Ceph; 10 minutes).
+	@$(alone) $(extended) -timeout 1h -skip TestRelease ./test/e2e/setup $(TESTFLAGS)
 
 .PHONY: test-release
-test-release: deps components release ## Install Holdfast from the files of make release alone, and lose a host (root; 3 minutes after the release).
-	@$(alone) go test -count 1 -timeout 1h -v -run TestRelease ./test/e2e/setup $(TESTFLAGS)
+test-release: deps components release ### Install Holdfast from the files of make release alone, and lose a host (root; 3 minutes after the release).
+	@$(alone) $(extended) -timeout 1h -run TestRelease ./test/e2e/setup $(TESTFLAGS)
 
 .PHONY: test-cni
-test-cni: deps components ## Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v ./test/e2e/cni $(TESTFLAGS)
+test-cni: deps components ### Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
+	@$(alone) $(extended) -timeout 1h ./test/e2e/cni $(TESTFLAGS)
 
 .PHONY: test-versions
-test-versions: deps components ## Play both promises on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
+test-versions: deps components ### Play both promises on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
 	@test -x "$(OLDEST_KUBERNETES)/kube-apiserver" || micromamba create -y -q -p $(CURDIR)/out/kubernetes-1.30 -c conda-forge kubernetes-server=1.30.3
-	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/e2e/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
+	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
 
 .PHONY: test-machines
-test-machines: deps components ## Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
+test-machines: deps components ### Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
 	@hack/debian-packages debootstrap qemu-system-x86 tgt postgresql
-	@$(alone) go test -count 1 -p 1 -timeout 2h -v ./test/e2e/machines/hosts ./test/e2e/machines/agent $(TESTFLAGS)
+	@$(alone) $(extended) -p 1 -timeout 2h ./test/e2e/machines/hosts ./test/e2e/machines/agent $(TESTFLAGS)
 
 .PHONY: test-cloud
-test-cloud: deps components ## Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
-	@$(alone) go test -count 1 -timeout 90m -v $(TESTFLAGS) ./test/e2e/cloud
+test-cloud: deps components ### Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
+	@$(alone) $(extended) -timeout 90m $(TESTFLAGS) ./test/e2e/cloud
 
 .PHONY: test-real-storage
-test-real-storage: deps components ## Lose hosts on Ceph, and fence by detaching with drivers that fail or lie (root; installs Ceph; 12 minutes).
-	@$(alone) go test -count 1 -timeout 1h -v $(TESTFLAGS) ./test/e2e/storage
+test-real-storage: deps components ### Lose hosts on Ceph, and fence by detaching with drivers that fail or lie (root; installs Ceph; 12 minutes).
+	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/storage
 
 .PHONY: e2e
-e2e: deps components ## Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
-	@$(alone) go test -count 1 -timeout 12h -v -run TestCase ./test/e2e/failover -args -full $(E2EFLAGS)
+e2e: deps components ### Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
+	@$(alone) $(extended) -timeout 12h -run TestCase ./test/e2e/failover -args -full $(E2EFLAGS)
 
 .PHONY: mutate
 mutate: deps components ## Break every invariant, promise and law, one at a time, and show which test notices (20 minutes).
 	go run ./hack/mutate $(MUTANTS)
 
 .PHONY: mutate-refresh
-mutate-refresh: ## Merge the mutants that no longer apply onto the changed code.
+mutate-refresh: ### Merge the mutants that no longer apply onto the changed code.
 	@go run ./hack/mutate -refresh $(MUTANTS)
 
 .PHONY: bench-devices
-bench-devices: deps components ## Measure how fast each driver proves a host off (root; 2 minutes).
+bench-devices: deps components ### Measure how fast each driver proves a host off (root; 2 minutes).
 	@hack/debian-packages fence-agents
 	@mkdir -p out && go build -trimpath -o out/devices ./test/measure/bench/devices
 	@$(alone) out/devices
 
 .PHONY: bench-failover
-bench-failover: deps components ## Measure failover after the loss of a host against what Kubernetes does by itself, also for a node with 60 apps, and what agents cost (root; 90 minutes).
+bench-failover: deps components ### Measure failover after the loss of a host against what Kubernetes does by itself, also for a node with 60 apps, and what agents cost (root; 90 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench $(BENCHFLAGS)
 	@$(if $(BENCHFLAGS),,$(alone) out/bench full)
 
 .PHONY: bench-storage
-bench-storage: deps components ## Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 30 minutes).
+bench-storage: deps components ### Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 30 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench storage $(BENCHFLAGS)
 
 .PHONY: bench-peers
-bench-peers: deps components ## Compare Holdfast with medik8s' NHC and FAR: NHC=DIR FAR=DIR name a built checkout of each (root; an hour).
+bench-peers: deps components ### Compare Holdfast with medik8s' NHC and FAR: NHC=DIR FAR=DIR name a built checkout of each (root; an hour).
 	@hack/debian-packages fence-agents
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench peers -nhc "$(NHC)" -far "$(FAR)" $(BENCHFLAGS)
 
 .PHONY: chaos
-chaos: deps components ## Break hosts with N faults drawn from SEED, between everyday work, and check verdicts, recovery and data races (root; hours; goes on where rows are missing).
+chaos: deps components ### Break hosts with N faults drawn from SEED, between everyday work, and check verdicts, recovery and data races (root; hours; goes on where rows are missing).
 	@mkdir -p out && go build -trimpath -o out/chaos ./test/measure/chaos
 	@$(alone) out/chaos -seed $(or $(SEED),1) -n $(or $(N),200) $(CHAOSFLAGS)
 
 .PHONY: record-kubernetes
-record-kubernetes: deps components ## Record what Kubernetes does without Holdfast under each fault, which the model has to match (root; a quiet machine; 50 minutes).
+record-kubernetes: deps components ### Record what Kubernetes does without Holdfast under each fault, which the model has to match (root; a quiet machine; 50 minutes).
 	@mkdir -p out && go build -trimpath -o out/record ./test/measure/record
 	@$(alone) out/record $(RECORDFLAGS)
 
 .PHONY: scale
-scale: deps components ## Measure what the manager costs and how fast it acts with 100, 1,000 and 2,500 hosts (root; a quiet machine).
+scale: deps components ### Measure what the manager costs and how fast it acts with 100, 1,000 and 2,500 hosts (root; a quiet machine).
 	@mkdir -p out && go build -trimpath -o out/scale ./test/measure/scale
 	@$(alone) out/scale $(SCALEFLAGS)
 
 .PHONY: simulate
-simulate: ## Run 10, 100 and 1,000 agents in one process, over a network that loses packets and on a clock of their own (20 to 40 minutes).
+simulate: ### Run 10, 100 and 1,000 agents in one process, over a network that loses packets and on a clock of their own (20 to 40 minutes).
 	go test ./test/model/simulation -count 1 -v -timeout 0 -run TestClusterNoticesLostHosts -args -hosts 10,100,1000 -loss 0,0.01,0.05 -seeds 1,2,3 -rest 60s \
 		-out $(CURDIR)/docs/results/simulation/rows.csv $(SIMULATEFLAGS)
 
 .PHONY: lint
-lint: bin/golangci-lint ## Run the linters, the import law and the clock law among them.
+lint: bin/golangci-lint ## Run the linters and go vet on all code, whatever its build tags.
 	@hack/lint
 
 .PHONY: verify
@@ -387,36 +408,36 @@ verify: tools ## Regenerate everything and compare, lint, and break the laws on 
 	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-docs verify-workflows verify-darwin lint verify-laws
 
 .PHONY: verify-generated
-verify-generated: ## Regenerate in a copy and compare with the checkout.
+verify-generated: ### Regenerate in a copy and compare with the checkout.
 	hack/verify-generated
 
 .PHONY: verify-imports
-verify-imports: ## Check who imports whom, transitively.
+verify-imports: ### Check who imports whom, transitively.
 	go test -count 1 -run Imports ./hack/verify
 
 .PHONY: verify-mutants
-verify-mutants: ## Check that every mutant still applies.
+verify-mutants: ### Check that every mutant still applies.
 	@go run ./hack/mutate -check
 
 .PHONY: verify-docs
-verify-docs: ## Check the links of the manual, and the pages that code and manifests name.
+verify-docs: ### Check the links of the manual, and the pages that code and manifests name.
 	go test -count 1 -run Docs ./hack/verify
 
 .PHONY: verify-workflows
-verify-workflows: bin/actionlint ## Check the workflows for GitHub.
+verify-workflows: bin/actionlint ### Check the workflows for GitHub.
 	bin/actionlint
 
 .PHONY: vulnerabilities
-vulnerabilities: bin/govulncheck ## Look for known vulnerabilities in the code that the programs reach. It asks vuln.go.dev.
+vulnerabilities: bin/govulncheck ### Look for known vulnerabilities in the code that the programs reach. It asks vuln.go.dev.
 	bin/govulncheck ./cmd/...
 
 .PHONY: verify-words
-verify-words: verify-docs ## Another name for verify-docs.
+verify-words: verify-docs ### Another name for verify-docs.
 
 .PHONY: verify-darwin
-verify-darwin: ## Check that everything without the build tag linux compiles for macOS, tests included (10 minutes the first time).
-	GOOS=darwin go vet ./...
+verify-darwin: ### Check that everything without the build tag linux compiles for macOS, tests included (10 minutes the first time).
+	GOOS=darwin go vet -tags servers,integration ./...
 
 .PHONY: verify-laws
-verify-laws: bin/golangci-lint ## Break the import law and the clock law in a copy, and expect the linter to notice.
-	go test -count 1 ./hack/verify/laws
+verify-laws: bin/golangci-lint ### Break the linter's rules for imports and clocks in a copy, and expect the linter to notice.
+	go test -tags extended -count 1 ./hack/verify/laws

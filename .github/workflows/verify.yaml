@@ -10,6 +10,13 @@ jobs:
   verify:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+        - make test
+        - sudo --preserve-env env "PATH=$PATH" make test-cluster
+        - make verify vulnerabilities
     steps:
     - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
       with:
@@ -19,4 +26,4 @@ jobs:
       with:
         go-version: '1.26'
         cache-dependency-path: '**/go.sum'
-    - run: sudo --preserve-env env "PATH=$PATH" make verify test vulnerabilities
+    - run: ${{ matrix.command }}

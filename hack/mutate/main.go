@@ -10,7 +10,7 @@
 //	# kills: go test ./engine/...
 //
 // At least one of the commands has to fail. They run in order, so the fastest comes first. They include the tests with
-// the build tag servers.
+// the build tags servers, integration and lab.
 //
 // The patches are applied to copies of the tree, one for each processor. A mutant that survives, does not apply or does
 // not compile is a failure. With arguments, only the named mutants run.
@@ -185,7 +185,7 @@ func (m mutant) run(dir string) (verdict, said string) {
 		}
 	}()
 	for _, kill := range m.kills {
-		said, err := output(dir, "go", append([]string{"test", "-trimpath", "-vet=off", "-failfast", "-tags=servers"}, kill[2:]...)...)
+		said, err := output(dir, "go", append([]string{"test", "-trimpath", "-vet=off", "-failfast", "-tags=servers,integration,lab"}, kill[2:]...)...)
 		hit := failed.FindStringSubmatch(said)
 		switch {
 		case strings.Contains(said, "[build failed]") || strings.Contains(said, "[setup failed]"):

@@ -76,14 +76,14 @@ var importRules = []struct {
 	{"engine/verdict", []string{"engine/evidence", "engine/verdict"}},
 	{"engine/plan", []string{"engine/evidence", "engine/verdict", "engine/plan"}},
 	{"engine/memory", []string{"engine/evidence", "engine/verdict", "engine/memory"}},
-	{"engine/journal", []string{"engine", "api", "internal/foreign"}},
+	{"engine/journal", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/memory", "engine/report", "engine/journal", "api", "internal/foreign"}},
 	{"engine/drill", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/drill"}},
 	{"engine/apprepair", []string{"engine/apprepair"}},
 	{"engine/recycle", []string{"engine/recycle"}},
 	{"engine/placement", []string{"engine/placement", "api"}},
 	{"engine/forecast", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/forecast", "api"}},
 	{"engine/report", []string{"engine", "api", "internal/foreign"}},
-	{"engine/world", []string{"engine", "api", "internal/foreign"}},
+	{"engine/world", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/memory", "engine/report", "engine/journal", "engine/drill", "engine/world", "api", "internal/foreign"}},
 	{"engine/scenario", []string{"engine", "api", "internal/foreign"}},
 	{"fencing", []string{"fencing", "internal/foreign"}},
 	{"admission", []string{"admission", "api"}},
@@ -157,7 +157,8 @@ func TestImportsOfControllersCmdAndTest(t *testing.T) {
 		for _, direct := range p.Imports {
 			if within(direct, module+"controllers") && !within(path, module+"controllers", module+"cmd", module+"test", module+"hack/reference") ||
 				within(direct, module+"cmd") && !within(path, module+"cmd", module+"test") ||
-				within(direct, module+"test") && !within(path, module+"test", module+"hack") {
+				within(direct, module+"test") && !within(path, module+"test", module+"hack") ||
+				within(direct, module+"fencing/fake", module+"fencing/conformance") && !within(path, module+"fencing", module+"test") {
 				t.Errorf("%s imports %s", path, direct)
 			}
 		}

@@ -22,7 +22,7 @@ const (
 
 var (
 	phonyLine  = regexp.MustCompile(`(?m)^\.PHONY: (\S+)$`)
-	targetLine = regexp.MustCompile(`(?m)^([a-z0-9-]+):(?:[^=\n]*?)(?: ## (.+))?$`)
+	targetLine = regexp.MustCompile(`(?m)^([a-z0-9-]+):(?:[^=\n]*?)(?: (###?) .+)?$`)
 )
 
 func TestMakeHelpListsEveryTarget(t *testing.T) {
@@ -31,12 +31,15 @@ func TestMakeHelpListsEveryTarget(t *testing.T) {
 	for _, match := range phonyLine.FindAllStringSubmatch(makefile, -1) {
 		phony = append(phony, match[1])
 	}
-	var described []string
+	var described, common []string
 	for _, match := range targetLine.FindAllStringSubmatch(makefile, -1) {
 		if match[2] == "" {
-			t.Errorf("target %s has no line in the help: add ## and a description after its prerequisites", match[1])
+			t.Errorf("target %s has no line in the help: add ### and a description after its prerequisites", match[1])
 		}
 		described = append(described, match[1])
+		if match[2] == "##" {
+			common = append(common, match[1])
+		}
 	}
 	for _, name := range phony {
 		if !slices.Contains(described, name) {
@@ -49,7 +52,8 @@ func TestMakeHelpListsEveryTarget(t *testing.T) {
 		}
 	}
 
-	for _, arguments := range [][]string{nil, {"help"}} {
+	for target, want := range map[string][]string{"": common, "help": common, "help-all": described} {
+		arguments := strings.Fields(target)
 		command := exec.CommandContext(t.Context(), "make", arguments...)
 		command.Dir = root
 		command.Env = slices.DeleteFunc(os.Environ(), func(s string) bool { return strings.HasPrefix(s, "MAKE") })
@@ -63,8 +67,8 @@ func TestMakeHelpListsEveryTarget(t *testing.T) {
 				listed = append(listed, fields[0])
 			}
 		}
-		if !slices.Equal(listed, described) {
-			t.Errorf("make %v lists\n%v\nand the Makefile has\n%v", arguments, listed, described)
+		if !slices.Equal(listed, want) {
+			t.Errorf("make %v lists\n%v\nand the Makefile has\n%v", arguments, listed, want)
 		}
 	}
 }
@@ -82,7 +86,7 @@ func TestMakefileNamesExistingFiles(t *testing.T) {
 
 var (
 	testSelection = regexp.MustCompile(`[ ']-(?:run|bench) (\w+)`)
-	testedPackage = regexp.MustCompile(`go test .*?\./([\w/]+)`)
+	testedPackage = regexp.MustCompile(`(?:go test|\$\(extended\)) .*?\./([\w/]+)`)
 )
 
 // TestCommandsSelectTests checks the commands of Makefile and manual, because go test passes if it selects no test.
@@ -107,8 +111,13 @@ func TestCommandsSelectTests(t *testing.T) {
 }
 
 func TestCIRunsMakeTest(t *testing.T) {
-	if !strings.HasSuffix(read(t, ".ci/run"), "set -eu\ncd \"$(dirname \"$0\")/..\"\nexec make test\n") {
-		t.Error(".ci/run does not run the same as make test")
+	if !strings.HasSuffix(read(t, ".ci/run"), "set -eu\ncd \"$(dirname \"$0\")/..\"\nexec make --keep-going test test-cluster\n") {
+		t.Error(".ci/run does not run make test and make test-cluster")
+	}
+	for _, command := range []string{"make test\n", "make test-cluster\n"} {
+		if !strings.Contains(read(t, ".github/workflows/verify.yaml"), command) {
+			t.Errorf("the workflow does not run %s", command)
+		}
 	}
 }
 

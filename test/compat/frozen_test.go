@@ -12,12 +12,14 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -115,6 +117,9 @@ func exists(path string) bool {
 // output runs a command and returns what it prints.
 func output(t *testing.T, command *exec.Cmd) []byte {
 	t.Helper()
+	if err := listCheckout(); err != nil {
+		t.Fatal(err)
+	}
 	var complaint bytes.Buffer
 	command.Stderr = &complaint
 	text, err := command.Output()
@@ -123,6 +128,17 @@ func output(t *testing.T, command *exec.Cmd) []byte {
 	}
 	return text
 }
+
+// listCheckout lists every folder of the checkout. The cache of go test does not see what other programs read, but
+// repeats a test when a file changes in a folder that the test has listed.
+var listCheckout = sync.OnceValue(func() error {
+	return filepath.WalkDir(root, func(_ string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && slices.Contains([]string{".git", "bin", "out"}, entry.Name()) {
+			return filepath.SkipDir
+		}
+		return err
+	})
+})
 
 // save writes one line "name = value" for each entry, sorted.
 func save(t *testing.T, file string, entries inventory) {

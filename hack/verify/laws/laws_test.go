@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build extended
+
 // Package laws checks that golangci-lint enforces the import rules and the clock rules of .golangci.yml. It breaks them
 // on purpose in a copy of the checkout. It takes a minute and is part of `make verify`.
 package laws
@@ -16,8 +18,6 @@ import (
 	"strings"
 	"testing"
 )
-
-const module = "github.com/holdfast-dev/holdfast/"
 
 // lintCase is a file in its own package, with the linter that must report it.
 type lintCase struct {
@@ -37,38 +37,19 @@ func imports(packages ...string) string {
 }
 
 var violations = []lintCase{
-	{"evidence imports verdict", "engine/evidence", imports(module + "engine/verdict"), "depguard", "engine/verdict"},
-	{"evidence imports the API", "engine/evidence", imports(module + "api/v1alpha1"), "depguard", "api/v1alpha1"},
 	{"evidence takes a context", "engine/evidence", imports("context"), "depguard", "no context"},
-	{"verdict imports plan", "engine/verdict", imports(module + "engine/plan"), "depguard", "engine/plan"},
 	{"verdict logs", "engine/verdict", imports("log/slog"), "depguard", "does not log"},
-	{"plan imports report", "engine/plan", imports(module + "engine/report"), "depguard", "engine/report"},
-	{"plan imports Kubernetes", "engine/plan", imports("k8s.io/apimachinery/pkg/types"), "depguard", "k8s.io/apimachinery"},
-	{"plan imports fencing", "engine/plan", imports(module + "fencing"), "depguard", "holdfast/fencing"},
-	{"memory imports plan", "engine/memory", imports(module + "engine/plan"), "depguard", "engine/plan"},
-	{"journal imports a client", "engine/journal", imports("sigs.k8s.io/controller-runtime/pkg/client"), "depguard", "sigs.k8s.io"},
-	{"gathering can act", "internal/host/hoststate", imports(module + "controllers/hostincident"), "depguard", "carry out no plan"},
-	{"the observer can act", "controllers/observer", imports(module + "controllers/hostincident"), "depguard", "carry out no plan"},
-	{"report imports a client", "engine/report", imports("sigs.k8s.io/controller-runtime/pkg/client"), "depguard", "sigs.k8s.io"},
-	{"the world imports its manager", "engine/world", imports(module + "engine/scenario"), "depguard", "engine/scenario"},
 	{"scenario reads files", "engine/scenario", imports("os"), "depguard", "reaches nothing"},
-	{"scenario imports controllers", "engine/scenario", imports(module + "internal/cluster/inventory"), "depguard", "internal/cluster/inventory"},
-	{"the API imports the engine", "api", imports(module + "engine/evidence"), "depguard", "engine/evidence"},
-	{"a driver imports the API", "fencing/ipmi", imports(module + "api/v1alpha1"), "depguard", "nothing of ours"},
+	{"the API imports a client", "api", imports("k8s.io/client-go/rest"), "depguard", "k8s.io/client-go"},
 	{"a driver imports Kubernetes", "fencing/ipmi", imports("k8s.io/api/core/v1"), "depguard", "not Kubernetes"},
-	{"admission imports the engine", "admission", imports(module + "engine/verdict"), "depguard", "admission imports the API"},
-	{"a controller imports a driver", "internal/cluster/inventory", imports(module + "fencing/ipmi"), "depguard", "drivers come from internal/host/power/drivers"},
-	{"the agent imports a controller", "agent/wire", imports(module + "internal/cluster/inventory"), "depguard", "nothing of ours"},
-	{"the agent imports the engine", "agent/gossip", imports(module + "engine/verdict"), "depguard", "nothing of ours"},
-	{"a controller imports gossip", "internal/cluster/inventory", imports(module + "agent/gossip"), "depguard", "how a question is tried"},
-	{"a controller imports a test package", "internal/cluster/inventory", imports(module + "test/integration/envtest"), "depguard", "controllers import"},
-	{"cmd imports the fake device", "cmd", imports(module + "fencing/fake"), "depguard", "for tests"},
+	{"the agent imports controller-runtime", "agent/gossip", imports("sigs.k8s.io/controller-runtime/pkg/client"), "depguard", "no controller"},
+	{"the agent's messages import a library", "agent/wire", imports("github.com/go-logr/logr"), "depguard", "go-logr"},
 
 	{"the engine reads the clock", "engine/verdict", "import \"time\"\nvar At = time.Now()\n", "forbidigo", "injected clock"},
 	{"the engine waits", "engine/plan", "import \"time\"\nvar C = time.After(1)\n", "forbidigo", "injected clock"},
 	{"the engine reads the clock by another name", "engine/evidence", "import t \"time\"\nvar At = t.Now()\n", "forbidigo", "injected clock"},
-	{"a controller sleeps", "internal/cluster/inventory", "import \"time\"\nfunc F() { time.Sleep(1) }\n", "forbidigo", "injected clock"},
-	{"a controller reads the clock", "internal/cluster/inventory", "import \"time\"\nvar At = time.Since(time.Time{})\n", "forbidigo", "injected clock"},
+	{"a controller sleeps", "controllers/sweep", "import \"time\"\nfunc F() { time.Sleep(1) }\n", "forbidigo", "injected clock"},
+	{"a library of the controllers reads the clock", "internal/cluster/inventory", "import \"time\"\nvar At = time.Since(time.Time{})\n", "forbidigo", "injected clock"},
 	{
 		"a controller uses the clock of Kubernetes", "internal/cluster/inventory",
 		"import metav1 \"k8s.io/apimachinery/pkg/apis/meta/v1\"\nvar At = metav1.Now()\n", "forbidigo", "injected clock",
@@ -78,11 +59,8 @@ var violations = []lintCase{
 
 // allowed are files that the same rules must accept.
 var allowed = []lintCase{
-	{"report imports the API", "engine/report", imports(module+"api/v1alpha1", module+"engine/plan"), "", ""},
-	{"a driver imports the contract", "fencing/ipmi", imports(module+"fencing", "net"), "", ""},
-	{"a controller imports the contract", "internal/cluster/inventory", imports(module+"fencing", module+"engine/verdict", "context"), "", ""},
-	{"a controller tries a question", "internal/cluster/inventory", imports(module+"agent/probe", module+"agent/wire"), "", ""},
-	{"cmd imports a driver", "cmd", imports(module+"fencing/ipmi", module+"internal/cluster/inventory"), "", ""},
+	{"a driver opens connections", "fencing/ipmi", imports("net"), "", ""},
+	{"a controller takes a context", "controllers/sweep", imports("context"), "", ""},
 	{"a controller computes with durations", "internal/cluster/inventory", "import \"time\"\nvar D = 3 * time.Second\n", "", ""},
 }
 

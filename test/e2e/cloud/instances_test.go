@@ -1,11 +1,12 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 package cloud
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func TestLifeOfAnInstance(t *testing.T) {
 	s.Must(onDisk("touch"))
 
 	s.Must(h.PowerOff(s.Wait()))
-	s.Poll("the taint of a stopped instance", func() (bool, error) {
+	s.Poll("the taint of a stopped instance", func(context.Context) (bool, error) {
 		return slices.ContainsFunc(s.node(h).Spec.Taints, func(t corev1.Taint) bool { return t.Key == "node.cloudprovider.kubernetes.io/shutdown" }), nil
 	})
 	s.Must(h.Cut(s.Wait(), fault.All, fault.Both))

@@ -1,11 +1,12 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 package cloud
 
 import (
+	"context"
 	"strconv"
 	"strings"
 	"syscall"
@@ -80,7 +81,7 @@ func (s *stage) start(spec cluster.AppSpec) *ledger {
 func (l *ledger) awaitLines(n int) {
 	l.s.T.Helper()
 	since := mono.Nanoseconds()
-	l.s.Poll(strconv.Itoa(n)+" acknowledged lines", func() (bool, error) {
+	l.s.Poll(strconv.Itoa(n)+" acknowledged lines", func(context.Context) (bool, error) {
 		acks, err := l.Acks(since)
 		return len(acks) >= n, err
 	})

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package cloud tests Holdfast without a FencingProfile on machines that the real cloud controller, Karpenter and
 // Cluster API own, on a lab with the timings of Kubernetes. The environment variable HOLDFAST_E2E_LAB names a lab to

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 package cloud
 
@@ -62,7 +62,7 @@ func (s *stage) retire(h *lab.Host) {
 
 func (s *stage) awaitNoNode(h *lab.Host) {
 	s.T.Helper()
-	s.Poll("the Node "+h.Name()+" to go", func() (bool, error) {
+	s.Poll("the Node "+h.Name()+" to go", func(context.Context) (bool, error) {
 		err := s.Client.Get(s.Wait(), client.ObjectKey{Name: h.Name()}, &corev1.Node{})
 		return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
 	})
@@ -104,9 +104,8 @@ func (s *stage) proof(h *lab.Host) *v1alpha1.Proof {
 // awaitDeletes waits until a user has asked that often to delete an object, with or without success.
 func (s *stage) awaitDeletes(times int, user, resource, name string) {
 	s.T.Helper()
-	s.Poll(user+" to insist on deleting "+name, func() (bool, error) {
+	s.Poll(user+" to insist on deleting "+name, func(context.Context) (bool, error) {
 		asked, err := s.Requests(s.since, events.Query{Verbs: []string{"delete"}, User: user, Resource: resource, Name: name})
 		return len(asked) >= times, err
 	})
 }
-

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package cni plays both promises on the pod network of kube-router, in a namespace that denies by default. make test-cni
 // runs it.

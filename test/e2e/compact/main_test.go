@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package compact loses the hosts of a cluster whose three nodes also run the control plane. make test-compact runs it.
 package compact

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package ec2 tests the EC2 driver against moto, a double of AWS that is not ours. `make test-ec2` runs it.
 package ec2

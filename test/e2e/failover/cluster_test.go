@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && lab
 
 // Package failover tests Holdfast as it is deployed: in the cluster of a lab, by config/default. Ordinary test runs use fast
 // timings. make e2e runs all numbered cases with the timings of Kubernetes. The environment variable HOLDFAST_E2E_LAB

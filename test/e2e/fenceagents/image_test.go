@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package fenceagents tests the image of the fence agents without a container engine: it runs the Dockerfile's commands
 // in a root from debootstrap, and starts that root as the manager's pod does. It needs root.

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package install runs the manual's commands for installation, upgrade and removal on a lab, with kubectl, Helm and the
 // Operator Lifecycle Manager, and those for a restore of etcd. It reads the commands from the manual's pages. The images of

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 package install
 
@@ -171,4 +171,3 @@ func (s *site) command(script string) *exec.Cmd {
 		"PATH="+filepath.Join(s.dir, "bin")+":"+filepath.Join(s.Lab.StateDir(), "bin")+":"+os.Getenv("PATH"))
 	return cmd
 }
-

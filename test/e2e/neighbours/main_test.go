@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package neighbours tests Holdfast beside software that fails over by itself: Debian's Patroni and the real
 // CloudNativePG, on a lab with the timings of Kubernetes. The environment variable HOLDFAST_E2E_LAB names a lab to use.

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package refusals loses hosts in a lab whose API server refuses or delays writes. make test-refusals runs it.
 package refusals

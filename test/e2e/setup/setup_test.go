@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package setup follows kubectl guard setup as a new user would, on each kind of cluster of the lab. make test-setup runs it.
 package setup

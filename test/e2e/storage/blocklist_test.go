@@ -1,11 +1,12 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 package storage
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -36,7 +37,7 @@ func TestBlocklistStopsAWriterWhoseDeviceSaysOff(t *testing.T) {
 	if !s.blocklisted() {
 		t.Fatal("the host is not on Ceph's blocklist")
 	}
-	s.Poll("Ceph to refuse the old writer", func() (bool, error) {
+	s.Poll("Ceph to refuse the old writer", func(context.Context) (bool, error) {
 		failure, err := s.lastError(old)
 		return strings.Contains(failure, syscall.ESHUTDOWN.Error()), err // Ceph's EBLOCKLISTED
 	})

@@ -1,11 +1,12 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 package storage
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -40,7 +41,7 @@ func (s *stage) moveAndThaw(a *cluster.App) {
 // checkOldWriterRefused waits until the old process has tried to write.
 func (s *stage) checkOldWriterRefused(a *cluster.App) {
 	s.T.Helper()
-	s.Poll("the array to refuse the old writer", func() (bool, error) {
+	s.Poll("the array to refuse the old writer", func(context.Context) (bool, error) {
 		report := s.check(a)
 		return report.RefusedWrites > 0, report.Violation()
 	})
@@ -57,7 +58,7 @@ func TestDetachMovesTheLedgerOfAHungHost(t *testing.T) {
 func TestDetachIsNoProofWhileItFailsOrLasts(t *testing.T) {
 	s, a := startDetachable(t, lab.DetachFails)
 	s.Must(s.host.Hang(s.Wait(), lab.HangDead))
-	s.Poll("the driver's error", func() (bool, error) {
+	s.Poll("the driver's error", func(context.Context) (bool, error) {
 		var all storagev1.VolumeAttachmentList
 		err := s.Client.List(s.Wait(), &all)
 		return slices.ContainsFunc(all.Items, func(v storagev1.VolumeAttachment) bool { return v.Status.DetachError != nil }), err
@@ -84,7 +85,7 @@ func TestDetachSparesAHostWhoseKubeletDied(t *testing.T) {
 	s.Must(s.host.KillKubelet(s.Wait()))
 	// By then Kubernetes has tried to evict the pod, and a loss would long have been confirmed.
 	late := mono.Nanoseconds() + int64(time.Minute)
-	s.Poll("the ledger to serve a minute after its kubelet died", func() (bool, error) {
+	s.Poll("the ledger to serve a minute after its kubelet died", func(context.Context) (bool, error) {
 		last, err := a.LastAck()
 		return last > late, err
 	})
@@ -107,7 +108,7 @@ func TestDetachThatLiesGivesTwoWriters(t *testing.T) {
 	s, a := startDetachable(t, lab.DetachLies)
 	s.Must(s.host.Hang(s.Wait(), lab.HangDead))
 	s.moveAndThaw(a)
-	s.Poll("a second writer", func() (bool, error) { return len(s.check(a).Interleavings) > 0, nil })
+	s.Poll("a second writer", func(context.Context) (bool, error) { return len(s.check(a).Interleavings) > 0, nil })
 	s.reboot()
 	report := s.check(a)
 	t.Logf("%v; %d lost acknowledgements", report.Violation(), len(report.LostAcks))

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package storage tests Holdfast on Ceph, and with detaching as the proof. The environment variable HOLDFAST_E2E_LAB
 // names a lab to use. It is created if needed, and stays up afterwards.

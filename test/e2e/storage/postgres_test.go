@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 package storage
 
@@ -38,7 +38,7 @@ func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
 	defer endLoad()
 	acknowledged, err := s.Load(loading, d, old)
 	s.Must(err)
-	s.Poll("200 rows", func() (bool, error) {
+	s.Poll("200 rows", func(context.Context) (bool, error) {
 		rows, _ := s.Rows(s.Wait(), d, old) // the table does not exist at first
 		return rows >= 200, nil
 	})
@@ -48,7 +48,7 @@ func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
 	endLoad()
 	acked, kept := acknowledged(), 0
 	d.Count = strings.Replace(d.Count, "count(*) from t", fmt.Sprint("count(distinct n) from t where n <= ", acked), 1)
-	s.Poll("PostgreSQL to recover", func() (bool, error) {
+	s.Poll("PostgreSQL to recover", func(context.Context) (bool, error) {
 		kept, err = s.Rows(s.Wait(), d, next)
 		return err == nil, nil
 	})

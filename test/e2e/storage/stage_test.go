@@ -1,12 +1,11 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 package storage
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"testing"

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package versions plays both promises on the oldest Kubernetes that Holdfast supports, and upgrades the API servers of a
 // running cluster. make test-versions runs it.

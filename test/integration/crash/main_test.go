@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package crash runs Holdfast's controllers in-process against a real API server, with a simulated fence device,
 // network and clock. It checks every write, and crashes the manager at each of them.
 package crash

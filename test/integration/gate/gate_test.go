@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package gate runs the controllers of apps and of waiting pods against an API server with the admission policies in
 // force and the identity from config/rbac. The tests do the work of the workload controllers, the scheduler and the
 // kubelets.

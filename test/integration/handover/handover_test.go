@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && integration
 
 // Package handover measures the time without a leader after a leader's death, and how long a manager waits for an API
 // server that no longer answers.

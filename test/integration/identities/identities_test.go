@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && integration
 
 // Package identities runs the real manager against an API server, with only the identities from config/rbac. The audit
 // log shows the requests that were forbidden.

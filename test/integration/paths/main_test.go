@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package paths_test tries every request that could bypass the hold. It asks the API server for all resources and
 // verbs, and has a table of their effects on a held pod.
 package paths_test

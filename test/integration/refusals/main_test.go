@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package refusals runs the controller of apps and the dry runs against an API server, with the identity from config/rbac and
 // Holdfast's own policies. The tests add policies and webhooks of others.
 package refusals

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && integration
 
 // Package requests counts the manager's requests to the API server in a small cluster. The limits are derived from the
 // targets for large clusters (docs/results/scale), where only times could be measured.

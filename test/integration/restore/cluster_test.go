@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package restore restores backups of guarded namespaces into API servers with and without MutatingAdmissionPolicy. The
 // policies, Holdfast's controllers with their rights, and the controllers of Kubernetes are real. Velero, the scheduler,
 // the kubelet and the storage are played.

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package runbooks tries what the manual tells users to paste or to expect, on an API server with the admission policies
 // in force and without a running manager. Like OpenShift, it restricts who may change owners.
 package runbooks

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package setup tests kubectl guard setup on an API server, which validates what it writes. No manager runs, and the kinds of
 // other projects have definitions without a schema.
 package setup

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package stored creates objects and sample manifests of earlier releases on an API server with the current CRDs.
 package stored
 

@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build integration
+
 // Package upgrade runs the controller of the GuardConfig, with the manager's rights, on two real API servers that share an etcd.
 // One emulates Kubernetes 1.35, and the other 1.36. The manager knows only a load balancer, and an upgrade or a step back changes
 // the servers behind it. test/e2e/versions restarts real servers under a running app.

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && lab
 
 // Package reset tests agent/reset on real network namespaces: a pod with clients, a host that forwards for it, and the
 // pods of another host.

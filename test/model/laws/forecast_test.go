@@ -50,7 +50,7 @@ func TestForecastComesTrue(t *testing.T) {
 		}
 		clusters[strings.Join(sentences, "; ")] = sentences
 	}
-	for i := range *lawSequences / 50 {
+	for i := range sequenceCount() / 50 {
 		sentences := randomCluster(seeded(*lawSeed, i))
 		clusters[strings.Join(sentences, "; ")] = sentences
 	}
@@ -73,7 +73,7 @@ func TestForecastComesTrue(t *testing.T) {
 		"ActionHold", "AwaitingApproval", forecast.ReasonNeighbour, "Maintenance",
 		"NoContrast", "NotObservable", "NoFencingMethod", "BudgetSpent", "HostStaysOff", forecast.ReasonDetached,
 		forecast.ReasonProofNotAccepted, forecast.ReasonVolumeNotCovered, plan.BlockWriteRefused} {
-		if !reasons[reason] {
+		if !reasons[reason] && !testing.Short() {
 			t.Errorf("no cluster has a forecast with the reason %s", reason)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // ends as it does without that tenant, at most 30 s later.
 func TestOddNeighbourCostsNothing(t *testing.T) {
 	reported := 0
-	for number := range *lawSequences / 20 {
+	for number := range sequenceCount() / 20 {
 		if told, _, broken := Neighbourly(scenario.Direct, *lawSeed, number); broken != "" {
 			t.Errorf("sequence %d of seed %d: %s\n\n%s", number, *lawSeed, broken, told)
 			if reported++; reported == maxReported {

@@ -28,6 +28,14 @@ var (
 	lawSeed      = flag.Uint64("seed", 1, "the seed of those sequences")
 )
 
+// sequenceCount is the number of random sequences. -short leaves a twentieth, which need not reach every case.
+func sequenceCount() uint64 {
+	if testing.Short() {
+		return *lawSequences / 20
+	}
+	return *lawSequences
+}
+
 // maxReported limits the violations that are printed for one source of sequences.
 const maxReported = 3
 
@@ -68,7 +76,7 @@ func TestSecondLaw(t *testing.T) {
 	t.Run("matrix", func(t *testing.T) { ran++; check(t, matrixSequences(t)) })
 	for _, g := range generators {
 		t.Run(g.name, func(t *testing.T) {
-			all := make([]sequence, *lawSequences*g.percent/100)
+			all := make([]sequence, sequenceCount()*g.percent/100)
 			for i := range uint64(len(all)) {
 				all[i] = g.sequence(*lawSeed, i)
 				all[i].name = fmt.Sprintf("sequence %d of seed %d", i, *lawSeed)
@@ -77,7 +85,7 @@ func TestSecondLaw(t *testing.T) {
 			check(t, all)
 		})
 	}
-	if t.Failed() || ran < len(generators)+2 {
+	if t.Failed() || testing.Short() || ran < len(generators)+2 {
 		return
 	}
 	for _, e := range slices.Concat(exceptions, endpointExceptions) {

@@ -29,6 +29,9 @@ const steps = 50
 
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
+	if flag.Parse(); testing.Short() {
+		*sequences = max(1, *sequences/3)
+	}
 	os.Exit(m.Run())
 }
 

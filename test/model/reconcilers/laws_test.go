@@ -48,6 +48,9 @@ func TestOddNeighbourCostsNothing(t *testing.T) { playBoth(t, *sequences/5, laws
 
 func playBoth(t *testing.T, count uint64, play func(start scenario.Start, seed, number uint64) (string, *story.Trace, string)) {
 	t.Helper()
+	if testing.Short() { // rapid turns the first law down by itself
+		count /= 10
+	}
 	for number := range count {
 		t.Run(fmt.Sprint(number), func(t *testing.T) {
 			t.Parallel()

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package agent tests the witness agent's program on a real kernel and systemd. One guest is booted and saved, and each
 // test restores it. There is no Kubernetes: the tests play the API server and the manager.

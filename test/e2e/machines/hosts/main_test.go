@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
+//go:build linux && extended
 
 // Package hosts runs PostgreSQL on ext4 on iSCSI, on hosts of the lab that are virtual machines with a kernel and systemd of
 // their own. make test-machines runs it.

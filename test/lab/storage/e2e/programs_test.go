@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build lab
+
 // Package e2e tests the lab's storage programs together, as the lab runs them.
 package e2e
 
