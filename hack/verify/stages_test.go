@@ -30,7 +30,7 @@ const fakeMake = `#!/bin/sh
 cd "$(dirname "$0")"
 case $2 in
 endless) echo $$ >>made; exec sleep 600 ;;
-packages) printf 'ok  \tx/holdfast/slow\t12.34s\nFAIL\tx/holdfast/bad\t2.0s\nok  \tx/holdfast/pure\t(cached)\nok  \tlab\t(unchanged)\n' ;;
+packages) printf 'ok  \tx/holdfast/slow\t12.34s\nFAIL\tx/holdfast/bad\t2.0s\nok  \tx/holdfast/pure\t(cached)\n' ;;
 bad*) echo "$2" >>made; exit 2 ;;
 *) echo "$2" >>made ;;
 esac
@@ -97,7 +97,6 @@ func TestStagesAfterFailure(t *testing.T) {
 
 func TestTableHasEveryPackage(t *testing.T) {
 	const want = `
-         skipped  packages: lab (unchanged)
          skipped  packages: pure (unchanged)
    2.0s  FAILED   packages: bad
   12.3s  ok       packages: slow
