@@ -8,6 +8,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -185,7 +186,7 @@ func TestSwitchOnRechecksBeforeCommand(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newReleasedHost(t, nil)
 			r.Hosts.Live = changingReader{r.Hosts.Live, func() bool { return r.stored().PowerBack.State == v1alpha1.PowerBackIntended },
-				func() { change(r) }}
+				sync.OnceFunc(func() { change(r) })} // lists are read in parallel
 			r.reconcile()
 			if got := r.stored().PowerBack; r.countOn() != 0 || got.State != v1alpha1.PowerBackOwed ||
 				!strings.HasPrefix(got.Message, power.Withdrawn) {
