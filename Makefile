@@ -163,7 +163,7 @@ chart: bin/kustomize ### Write the Helm chart to out.
 
 .PHONY: site
 site: ### Write the manual to out/site, as a site with search that works offline (needs npm, and micromamba or Python).
-	hack/site/build
+	VERSION=$(VERSION) hack/site/build
 
 .PHONY: release
 release: bundle bin/cyclonedx-gomod bin/images ### Write all files of the release VERSION to out/release: manifests, chart, images, plugin, checksums.

@@ -7,7 +7,6 @@ import re
 
 from mkdocs.utils import get_relative_url
 
-REPOSITORY = "https://github.com/holdfast-dev/holdfast/blob/main/"
 LINK = re.compile(r"\]\(([^):#\s]+)(#[^)]*)?\)")
 
 # How much a search prefers the pages below a path. Those in docs/spec only forward released addresses.
@@ -22,7 +21,8 @@ SEARCH = {
 
 
 def on_config(config):
-    """Make a part of the navigation of each section of docs/README.md, with the link that begins each item of its list."""
+    """Show the version, and make a part of the navigation of each section of docs/README.md, with the link that begins each item of its list."""
+    config.site_name += " " + os.environ["VERSION"]
     with open(os.path.join(config.docs_dir, "docs/README.md"), encoding="utf-8") as contents:
         sections = contents.read().split("\n## ")[1:]
     config.nav = [{"Holdfast": "README.md"}, {"Contents": "docs/README.md"}]
@@ -42,13 +42,14 @@ def on_page_markdown(markdown, page, config, files):
         path = os.path.normpath(os.path.join(os.path.dirname(page.file.src_uri), link[1]))
         if files.get_file_from_path(path) or not os.path.exists(path):
             return link[0]
-        return f"]({REPOSITORY}{path}{link[2] or ''})"
+        return f"]({config.repo_url}/blob/main/{path}{link[2] or ''})"
 
     return LINK.sub(resolve, markdown)
 
 
 def on_post_page(html, page, config):
-    """Load the site's own copy of Mermaid where it is needed. The theme would download it."""
+    """Keep the theme from asking GitHub for the repository's stars, and from downloading Mermaid."""
+    html = html.replace(' data-md-component="source"', "")
     if 'class="mermaid"' not in html:
         return html
     script = get_relative_url("assets/mermaid.js", page.url)
