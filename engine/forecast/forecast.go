@@ -183,7 +183,7 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	case proof == plan.Taint && own.MinimumProof > evidence.StrengthSelfFenced:
 		return held(plan.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")
 	case p.Orphan:
-		return Result{Outcome: StaysHeld, Reason: plan.BlockNoSuccessor, Message: "the pod is deleted and not created again, because it has no controller"}
+		return Result{Outcome: StaysHeld, Reason: string(plan.BlockNoSuccessor), Message: "the pod is deleted and not created again, because it has no controller"}
 	}
 	r := Result{Outcome: Moves, Reason: ReasonFenced}
 	switch {
@@ -200,7 +200,7 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 		}
 		return r
 	}
-	r.Outcome, r.Reason = RestartsInPlace, plan.NoOtherHost
+	r.Outcome, r.Reason = RestartsInPlace, string(plan.NoOtherHost)
 	r.Message = "the pod can run on no other node (" + p.NoOtherHost + "), so it starts again when the node has booted"
 	switch {
 	case death == PowerLoss:
@@ -215,8 +215,8 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	return r
 }
 
-func held(reason, because string) Result {
-	return Result{Outcome: StaysHeld, Reason: reason, Message: "the pod stays held, because " + because}
+func held[Name ~string](reason Name, because string) Result {
+	return Result{Outcome: StaysHeld, Reason: string(reason), Message: "the pod stays held, because " + because}
 }
 
 // Veto returns the reason and the setting by which an app keeps its own pods from moving, and its host from being switched
@@ -224,11 +224,11 @@ func held(reason, because string) Result {
 func Veto(s verdict.Settings) (reason, setting string) {
 	switch {
 	case s.Paused:
-		return "ModePaused", "mode Paused"
+		return string(plan.CheckModePaused), "mode Paused"
 	case s.Shadow:
-		return "ModeShadow", "mode Shadow"
+		return string(plan.CheckModeShadow), "mode Shadow"
 	case s.OnLoss != verdict.Act:
-		return plan.BlockActionHold, "onHostLoss.action Hold"
+		return string(plan.CheckActionHold), "onHostLoss.action Hold"
 	default:
 		return "", ""
 	}
@@ -240,18 +240,19 @@ func (h Host) refused(todo plan.Plan, p Pod) Result {
 	if n := len(todo.Refusals); n > 0 {
 		last = todo.Refusals[n-1]
 	}
-	switch reason := cmp.Or(todo.BlockedBy, last.By); {
-	case reason == plan.BlockAwaitingApproval && h.Policy.Of(p.App).ManualApproval:
+	refusedBy := func(check plan.CheckName) bool { return todo.BlockedBy == "" && last.By == check }
+	switch reason := cmp.Or(string(todo.BlockedBy), string(last.By)); {
+	case todo.BlockedBy == plan.BlockAwaitingApproval && h.Policy.Of(p.App).ManualApproval:
 		return held(reason, "a person has to approve the Off command: its app has onHostLoss.approval Manual")
-	case slices.Contains([]string{"ModePaused", "ModeShadow", plan.BlockActionHold, plan.BlockAwaitingApproval}, reason):
+	case refusedBy(plan.CheckModePaused), refusedBy(plan.CheckModeShadow), todo.BlockedBy == plan.BlockActionHold, todo.BlockedBy == plan.BlockAwaitingApproval:
 		return h.prevented(reason)
-	case reason == "Maintenance":
+	case refusedBy(plan.CheckMaintenance):
 		return held(reason, "the node is in maintenance")
-	case reason == "NoContrast":
+	case refusedBy(plan.CheckNoContrast):
 		return held(reason, "there is no third node that reports, so the manager cannot tell the node's silence from its own")
-	case reason == plan.BlockNotObservable:
+	case todo.BlockedBy == plan.BlockNotObservable:
 		return held(reason, "only its lease shows the manager that the node lives: see the condition Observable")
-	case reason == plan.BlockNoMethod:
+	case todo.BlockedBy == plan.BlockNoMethod:
 		return h.withoutMethod(p)
 	default:
 		return held(reason, last.Because)
@@ -281,7 +282,7 @@ func (h Host) prevented(reason string) Result {
 		case s.Abstains:
 		case vetoes == reason:
 			by, setting = append(by, app), has
-		case reason == plan.BlockAwaitingApproval && s.ManualApproval:
+		case reason == string(plan.BlockAwaitingApproval) && s.ManualApproval:
 			by = append(by, app)
 		}
 	}
@@ -312,7 +313,7 @@ func (h Host) withoutMethod(p Pod) Result {
 		o = h.WhyNotDetach(p)
 		causes = append(causes, cmp.Or(o.Message, "its volumes cannot be detached"))
 	}
-	r := held(cmp.Or(o.Reason, plan.BlockNoMethod), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the node"))
+	r := held(cmp.Or(o.Reason, string(plan.BlockNoMethod)), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the node"))
 	r.Neighbours = o.Neighbours
 	if h.Policy.Trusts(evidence.Host{ProviderID: h.ProviderID}) {
 		r.Message += ". " + MovesOnceGone

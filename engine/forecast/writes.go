@@ -125,7 +125,7 @@ func (h Host) After(death Death, p Pod) Result {
 		return held(plan.BlockWriteRefused, r.String())
 	}
 	if r, found := p.lastingRefusal(AdmitPod, RemoveGate); found {
-		return Result{Outcome: StaysHeld, Reason: plan.BlockWriteRefused, Message: "the pod's replacement does not start, because " + r.String()}
+		return Result{Outcome: StaysHeld, Reason: string(plan.BlockWriteRefused), Message: "the pod's replacement does not start, because " + r.String()}
 	}
 	result.Message += ", although " + p.Refusals[0].String()
 	return result

@@ -17,9 +17,9 @@ import (
 // No release depends on any of it.
 
 // hostIsDown reports whether this snapshot proves that nothing runs on the host, and an app wants Holdfast to act on it.
-func (p *planner) hostIsDown() bool {
-	return p.found.Class == verdict.Lost && p.found.Proof.Fresh && p.seen.Journal.Open() && p.seen.SameBoot() &&
-		!p.found.Proof.OnlyVolumes && !p.seen.Journal.OnlyVolumesCut && !p.provenByDetach() && p.policy.Any(verdict.Settings.Enforced)
+func (f *facts) hostIsDown() bool {
+	return f.found.Class == verdict.Lost && f.found.Proof.Fresh && f.seen.Journal.Open() && f.seen.SameBoot() &&
+		!f.found.Proof.OnlyVolumes && !f.seen.Journal.OnlyVolumesCut && !f.provenByDetach() && f.policy.Any(verdict.Settings.Enforced)
 }
 
 // endWaits ends the Leases of the host's leaders, and bans its storage clients. It comes before the first Detach,
@@ -67,21 +67,21 @@ func (p *planner) markNotReady() {
 	p.out.Actions = slices.Insert(p.out.Actions, at, Action{Kind: MarkNotReady, Because: "the node is down, so Kubernetes need not wait for it"})
 }
 
-func (p *planner) machineIsGone() bool {
-	return p.seen.Journal.MachineGone || p.found.Proof.Strength == evidence.StrengthGone || p.deviceReadsGone()
+func (f *facts) machineIsGone() bool {
+	return f.seen.Journal.MachineGone || f.found.Proof.Strength == evidence.StrengthGone || f.deviceReadsGone()
 }
 
 // whyLift says why a ban has to end before the incident does. It is empty if the ban stays. A boot that was declared lost
 // and shows life keeps its ban, which is all that stops its writers.
-func (p *planner) whyLift(b evidence.Ban) string {
+func (f *facts) whyLift(b evidence.Ban) string {
 	switch {
 	case b.State.Ended():
 		return ""
 	case b.State == evidence.BanLifting:
 		return "the end of the ban is not confirmed yet"
-	case p.found.ProofRefuted:
+	case f.found.ProofRefuted:
 		return ""
-	case p.machineIsGone():
+	case f.machineIsGone():
 		return "the machine does not exist any more, and another may get its address"
 	case b.TakenBy != "":
 		return "node " + b.TakenBy + " has the banned address now"
@@ -106,7 +106,7 @@ func (p *planner) liftBans() {
 			p.lift(b, "the boot that was banned has ended")
 		}
 	}
-	if p.out.Blocked == "" {
+	if p.out.BlockedBy == "" {
 		p.out.Next = nextSuspect
 	}
 }
@@ -119,17 +119,17 @@ func (p *planner) lift(b evidence.Ban, because string) {
 		p.add(Action{Kind: LiftBan, Target: b.Class, Because: because})
 	}
 	if b.State == evidence.BanLifting && b.For >= liftWithin {
-		p.block(BlockBanNotLifted, describeBan(b)+p.storageRemedy("Repair csi-addons and the CSI driver, and keep the ClusterRole holdfast-blocklist bound"))
+		p.block(block{BlockBanNotLifted, describeBan(b) + storageRemedy(&p.seen, "Repair csi-addons and the CSI driver, and keep the ClusterRole holdfast-blocklist bound")})
 	}
 }
 
 // storageRemedy returns the advice for a storage that does not do its part, as sentences that follow another. If the taints keep
 // its daemons away, that comes first: the taints wait for the storage, and the storage for the taints.
-func (p *planner) storageRemedy(otherwise string) string {
-	if len(p.seen.Storage.KeptAway) == 0 {
+func storageRemedy(seen *evidence.Snapshot, otherwise string) string {
+	if len(seen.Storage.KeptAway) == 0 {
 		return ". " + otherwise
 	}
-	return ". The storage lacks " + strings.Join(p.seen.Storage.KeptAway, ", ") + ", which Holdfast's taints keep from a fenced node: " +
+	return ". The storage lacks " + strings.Join(seen.Storage.KeptAway, ", ") + ", which Holdfast's taints keep from a fenced node: " +
 		"give its daemons tolerations for guard.holdfast.dev/fenced and node.kubernetes.io/out-of-service"
 }
 
@@ -144,14 +144,14 @@ func describeBan(b evidence.Ban) string {
 // docs/guides/ceph.md#when-a-ban-ends.
 //
 // Implementation: The incident must not end before that, because nothing else would lift the ban.
-var stillBanned = check{name: "StillBanned", when: func(p *planner) (string, bool) {
-	for _, b := range p.seen.Storage.Bans {
+var stillBanned = check[*facts]{name: CheckStillBanned, when: func(f *facts) (string, bool) {
+	for _, b := range f.seen.Storage.Bans {
 		if !b.State.Ended() {
 			return describeBan(b), true
 		}
 	}
 	return "", false
-}, onRefusal: (*planner).liftBans}
+}}
 
 // bannedByDriver: ceph-csi has put the node on Ceph's blocklist by itself, so new pods could not mount their volumes
 // there.
@@ -160,15 +160,15 @@ var stillBanned = check{name: "StillBanned", when: func(p *planner) (string, boo
 // docs/guides/ceph.md#a-ban-that-ceph-csi-sets-by-itself.
 //
 // Implementation: Ceph has one entry for an address, so the end of Holdfast's own ban ends the driver's too.
-var bannedByDriver = check{name: "BannedByDriver", when: func(p *planner) (string, bool) {
-	s := p.seen.Storage
+var bannedByDriver = check[*facts]{name: CheckBannedByDriver, when: func(f *facts) (string, bool) {
+	s := f.seen.Storage
 	lifted := slices.ContainsFunc(s.Bans, func(b evidence.Ban) bool { return b.State == evidence.BanLifted })
 	return fmt.Sprintf("ceph-csi keeps the node banned for another %s, because pod %s has --enable-fencing", s.DriverBanLeft.Round(time.Second), s.DriverBan),
 		s.DriverBanLeft > 0 && !lifted
 }}
 
 // beforeRetired refuses to end the incident of a host that will not return.
-var beforeRetired = []check{stillBanned}
+var beforeRetired = checks[*facts]{stillBanned}
 
 // afterProofWithin limits the writes of this file's actions in one round. They only make a failover faster, so they may not
 // hold it up.

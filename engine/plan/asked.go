@@ -9,12 +9,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// notAsked: The manager has not asked every source of evidence, for example because it could not list the Nodes. It
-// then powers off, detaches, taints and releases nothing.
-//
-// What ends it: The manager takes its next complete look at the node.
-const notAsked = "NotAsked"
-
 // TakesAway reports whether the action takes the power, a volume or its place from a pod.
 func (k Kind) TakesAway() bool {
 	return k == SwitchOff || k == Reboot || k == Taint || k == TaintOutOfService || k == Detach || k == DeletePod
@@ -26,6 +20,6 @@ func (p *planner) refuseUnlessAsked() {
 	grave := func(a Action) bool { return a.Kind.TakesAway() || a.Kind == RecordProof }
 	if p.seen.Asked != evidence.AllAsked && slices.ContainsFunc(p.out.Actions, grave) {
 		p.out.Actions = slices.DeleteFunc(p.out.Actions, grave)
-		p.refuse("Fence", p.seen.Host.Node, notAsked, "not every source of evidence was asked")
+		p.addRefusal(Refusal{What: IntentFence, Target: p.seen.Host.Node, By: CheckNotAsked, Because: "not every source of evidence was asked"})
 	}
 }

@@ -7,42 +7,66 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// closeAttempts records the outcome of attempts. The rest of the plan is made as if the journal had it already.
-func (p *planner) closeAttempts() {
-	p.seen.Journal.Attempts = slices.Clone(p.seen.Journal.Attempts)
-	for i := range p.seen.Journal.Attempts {
-		a := &p.seen.Journal.Attempts[i]
-		as, because := p.attemptOutcome(*a)
-		if as == "" {
-			continue
-		}
-		p.add(Action{Kind: CloseAttempt, Target: a.ID, NewState: as, Because: because})
-		a.State = as
+// attempts are the Off commands of the incident, in the order in which they were recorded.
+type attempts []evidence.Attempt
+
+// outcome is the new state of the attempt at an index.
+type outcome struct {
+	index   int
+	state   evidence.AttemptState
+	because string
+}
+
+// closeAttempts records the outcomes of attempts.
+func (p *planner) closeAttempts(outcomes []outcome) {
+	for _, o := range outcomes {
+		p.add(Action{Kind: CloseAttempt, Target: p.attempts[o.index].ID, NewState: o.state, Because: o.because})
 	}
 }
 
+// attemptOutcomes returns what the present readings change about the attempts.
+func (f *facts) attemptOutcomes() (outcomes []outcome) {
+	for i, a := range f.attempts {
+		if state, because := attemptOutcome(f, a); state != "" {
+			outcomes = append(outcomes, outcome{i, state, because})
+		}
+	}
+	return outcomes
+}
+
+// after returns a copy of the attempts with their new states.
+func (all attempts) after(outcomes []outcome) attempts {
+	all = slices.Clone(all)
+	for _, o := range outcomes {
+		all[o.index].State = o.state
+	}
+	return all
+}
+
 // attemptOutcome returns the new state of an attempt by the present readings, or "" if it does not change.
-func (p *planner) attemptOutcome(a evidence.Attempt) (as evidence.AttemptState, because string) {
-	state, begun := p.powerSince(a.Method, a.StateSince)
+func attemptOutcome(f *facts, a evidence.Attempt) (as evidence.AttemptState, because string) {
+	state, begun := f.devices.stateSince(a.Method, a.StateSince)
 	reads := a.Method + " reads " + state.String()
 	if a.Detach && state == evidence.PowerOff {
 		reads = "the drivers have confirmed that the volumes are detached"
 	}
 	overdue := a.EffectOverdue && begun >= a.EffectDue
+	proofStillNeeded := func() bool { return len(f.policy.ToRelease(f.seen)) > 0 || !f.seen.Listed }
 	switch {
-	case a.Unsettled() && a.CallEnded && a.EffectOverdue && p.machineReplaced():
-		return evidence.AttemptSuperseded, "the command was given to machine " + p.seen.Host.SystemUUID + ", which no longer has the Node's name"
-	case a.Detach && a.Unsettled() && a.CallEnded && state != evidence.PowerOff && p.detachIsMoot():
+	case a.Unsettled() && a.CallEnded && a.EffectOverdue && f.machineReplaced():
+		return evidence.AttemptSuperseded, "the command was given to machine " + f.seen.Host.SystemUUID + ", which no longer has the Node's name"
+	case a.Detach && a.Unsettled() && a.CallEnded && state != evidence.PowerOff && detachIsMoot(&f.seen):
 		return evidence.AttemptSuperseded, "the node has rebooted, and no driver has anything left to detach"
-	case p.stopping(a.Method):
+	case f.devices.stopping(a.Method):
 		return "", ""
 	case a.State == evidence.AttemptAccepted && state.OffOrGone():
 		return evidence.AttemptSettled, reads
 	case a.State == evidence.AttemptAccepted && state == evidence.PowerOn && overdue:
 		return evidence.AttemptSuperseded, "the device accepted the command, but " + reads
-	case a.State == evidence.AttemptSettled && state == evidence.PowerOn && p.seen.SameBoot() && (len(p.policy.ToRelease(p.seen)) > 0 || !p.seen.Listed):
+	case a.State == evidence.AttemptSettled && state == evidence.PowerOn && f.seen.SameBoot() && proofStillNeeded():
 		// Somebody switched the host on again, so a later Off would not be the effect of this command.
 		return evidence.AttemptSuperseded, "it was off, and " + reads + " again"
 	case a.Unsettled() && a.CallEnded && state.OffOrGone(), a.Unsettled() && a.CallEnded && overdue && state == evidence.PowerOn:
@@ -54,31 +78,6 @@ func (p *planner) attemptOutcome(a evidence.Attempt) (as evidence.AttemptState, 
 	}
 }
 
-// power returns the reading of a device that belongs to the machine of the incident.
-func (p *planner) power(method string) evidence.PowerState {
-	for _, device := range p.seen.Power {
-		if device.Method == method && device.Identity == evidence.IdentityMatches {
-			return device.State
-		}
-	}
-	return evidence.PowerUnread
-}
-
-// stopping reports whether the method's provider is stopping or destroying the machine of the incident.
-func (p *planner) stopping(method string) bool {
-	return p.power(method) == evidence.PowerOn && slices.ContainsFunc(p.seen.Power, func(device evidence.Power) bool { return device.Method == method && device.Stopping })
-}
-
-// powerSince returns that reading and its start time, if the reading started at since or later.
-func (p *planner) powerSince(method string, since evidence.Instant) (evidence.PowerState, evidence.Instant) {
-	for _, device := range p.seen.Power {
-		if device.Method == method && device.At >= since {
-			return p.power(method), device.At
-		}
-	}
-	return evidence.PowerUnread, 0
-}
-
 func (p *planner) distrust() {
 	for _, method := range p.found.Untrusted {
 		if !p.seen.Journal.Distrusts(method) {
@@ -87,46 +86,28 @@ func (p *planner) distrust() {
 	}
 }
 
-// wasReadOff reports whether this observer has seen a device read Off after a command, and no device read On since. The
-// loss then needs no second confirmation, although no device can be read now.
-func (p *planner) wasReadOff() bool {
-	off := false
-	for _, device := range p.seen.Power {
-		if device.State == evidence.PowerOn && !device.Detaches || (device.HasOn && (!device.HasOff || device.LastOn > device.LastOff)) {
-			return false
-		}
-		off = off || (device.HasOff && p.countAttempts(device.Method, evidence.AttemptSettled) > 0)
-	}
-	return off
-}
-
 // commandedAndOff reports whether the devices accepted this incident's Off commands, and trusted readings now show Off
 // for everything that has to be cut.
-func (p *planner) commandedAndOff() bool {
-	var off []evidence.Power
-	for _, device := range p.seen.Power {
-		if p.isOff(device) {
-			off = append(off, device)
-		}
-	}
-	return len(evidence.FewestMethods(p.seen.Unreleased(), off)) > 0
+func (f *facts) commandedAndOff() bool {
+	return len(evidence.FewestMethods(f.seen.Unreleased(), f.methods(methodFacts.isOff))) > 0
 }
 
 // isOff reports whether the method's device accepted the command, and its reading of Off is trusted.
-func (p *planner) isOff(device evidence.Power) bool {
-	return (p.offAccepted(device.Method) || device.State == evidence.PowerGone) && slices.Contains(p.found.ReadsOff, device.Method) && device.WhyTooWeak(p.policy.MinimumProof) == ""
+func (f methodFacts) isOff() bool {
+	commandedOrGone := f.attempts.offAccepted(f.device.Method) || f.device.State == evidence.PowerGone
+	return commandedOrGone && f.readsOff() && f.device.WhyTooWeak(f.policy.MinimumProof) == ""
 }
 
-func (p *planner) offAccepted(method string) bool {
-	return p.countAttempts(method, evidence.AttemptAccepted, evidence.AttemptSettled) > 0
+func (all attempts) offAccepted(method string) bool {
+	return all.count(method, evidence.AttemptAccepted, evidence.AttemptSettled) > 0
 }
 
 // failedRecently reports whether the latest two attempts by the method failed or were superseded, and the effect of the
 // last one is not overdue yet. After that the method may be tried again. One failure alone does not count: the attempt
 // may have been withdrawn before the call.
-func (p *planner) failedRecently(method string) bool {
+func (all attempts) failedRecently(method string) bool {
 	row, rests := 0, false
-	for _, a := range p.seen.Journal.Attempts {
+	for _, a := range all {
 		switch {
 		case a.Method != method:
 		case a.State == evidence.AttemptFailed || a.State == evidence.AttemptSuperseded:
@@ -138,12 +119,53 @@ func (p *planner) failedRecently(method string) bool {
 	return row >= 2 && rests
 }
 
-func (p *planner) countAttempts(method string, states ...evidence.AttemptState) int {
+func (all attempts) count(method string, states ...evidence.AttemptState) int {
 	n := 0
-	for _, a := range p.seen.Journal.Attempts {
+	for _, a := range all {
 		if a.Method == method && slices.Contains(states, a.State) {
 			n++
 		}
 	}
 	return n
+}
+
+func (all attempts) unsettled() bool {
+	_, yes := all.firstUnsettled()
+	return yes
+}
+
+func (all attempts) firstUnsettled() (evidence.Attempt, bool) {
+	for _, a := range all {
+		if a.Unsettled() {
+			return a, true
+		}
+	}
+	return evidence.Attempt{}, false
+}
+
+// offMayStillCome reports whether an Off command may still take effect as planned. One whose effect is overdue does not
+// keep the host off: a BMC that has hung can often be read again only when its host has power.
+func (all attempts) offMayStillCome() bool {
+	return slices.ContainsFunc(all, func(a evidence.Attempt) bool {
+		overdue := a.CallEnded && a.EffectOverdue
+		return a.Unsettled() && !overdue
+	})
+}
+
+// machineReplaced reports whether another machine has the Node's name, and the first one does not have to be awaited.
+func (f *facts) machineReplaced() bool {
+	return f.found.Rule() == verdict.RuleNewBoot && f.seen.OtherMachine()
+}
+
+// canPassUnsettled reports whether another device may be commanded although attempts are open. Their calls must have
+// ended, their effects be overdue, and their devices be configured and unreadable. An Off that comes late cannot do harm
+// until the host returns, and the open attempts refuse that (beforeReturn).
+func (f *facts) canPassUnsettled() bool {
+	for _, a := range f.attempts {
+		outOfReach := a.CallEnded && a.EffectOverdue && f.devices.cannotBeRead(a.Method)
+		if a.Unsettled() && !outOfReach {
+			return false
+		}
+	}
+	return f.anyMethod(methodFacts.isCandidate)
 }

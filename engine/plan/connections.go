@@ -19,25 +19,6 @@ const (
 	nextReset = time.Second
 )
 
-// stopReasons return why connections to an address are not reset, or no longer. The first reason counts.
-var stopReasons = []func(p *planner, a evidence.Address) string{
-	func(p *planner, _ evidence.Address) string {
-		return reasonIf(!p.policy.ResetConnections || !p.policy.Any(verdict.Settings.Enforced), "connection resets are disabled, or no app of the incident is in mode Enforce")
-	},
-	func(p *planner, _ evidence.Address) string { return reasonIf(p.hostReturned(), "the node is back") },
-	func(p *planner, _ evidence.Address) string { return reasonIf(p.closesIncident(), "the incident ends") },
-	func(_ *planner, a evidence.Address) string {
-		return reasonIf(a.Unread, "it cannot be read which pod uses the address")
-	},
-	func(_ *planner, a evidence.Address) string {
-		return reasonIf(a.User != "", "the address belongs to "+a.User)
-	},
-	func(_ *planner, a evidence.Address) string { return a.StopReason },
-	func(_ *planner, a evidence.Address) string {
-		return reasonIf(a.GoneFor >= ResetWindow, "the pod was released "+ResetWindow.String()+" ago")
-	},
-}
-
 func reasonIf(so bool, because string) string {
 	if so {
 		return because
@@ -54,48 +35,55 @@ func (p *planner) planConnectionResets() {
 		if a.ResetEnded {
 			continue
 		}
-		switch because := p.stopReason(a); {
-		case because != "" && (a.ResetStarted || a.Resetting):
+		begun := a.ResetStarted || a.Resetting
+		switch because := p.whyNotReset(a, p.out.closesIncident()); {
+		case because != "" && begun:
 			steps = append(steps, Action{Kind: StopConnectionReset, Target: a.IP, Because: because})
 		case because != "":
 		case p.found.Class == verdict.Lost && p.seen.Journal.ProofRecorded && a.Gone && !(a.ResetStarted && a.Resetting):
 			steps = append(steps, Action{Kind: ResetConnections, Target: a.IP, Because: "its pod was released, and no other pod uses the address"})
-			p.out.Next = min(p.out.Next, nextReset)
+			p.lookWithin(nextReset)
 		case a.Resetting:
-			p.out.Next = min(p.out.Next, nextReset)
+			p.lookWithin(nextReset)
 		}
 	}
 	p.out.Actions = append(steps, p.out.Actions...)
 }
 
-func (p *planner) stopReason(a evidence.Address) string {
-	for _, ending := range stopReasons {
-		if because := ending(p, a); because != "" {
-			return because
-		}
+// whyNotReset says why connections to an address are not reset, or no longer. It is empty if they are.
+func (f *facts) whyNotReset(a evidence.Address, incidentEnds bool) string {
+	switch {
+	case !f.policy.ResetConnections || !f.policy.Any(verdict.Settings.Enforced):
+		return "connection resets are disabled, or no app of the incident is in mode Enforce"
+	case f.hostReturned():
+		return "the node is back"
+	case incidentEnds:
+		return "the incident ends"
+	case a.Unread:
+		return "it cannot be read which pod uses the address"
+	case a.User != "":
+		return "the address belongs to " + a.User
+	case a.StopReason != "":
+		return a.StopReason
+	case a.GoneFor >= ResetWindow:
+		return "the pod was released " + ResetWindow.String() + " ago"
+	default:
+		return ""
 	}
-	return ""
 }
 
 // hostReturned reports whether the host's addresses may be in use again: the host shows life, its Node reports another
 // boot, or a device reads On.
-func (p *planner) hostReturned() bool {
-	if slices.ContainsFunc(p.seen.Power, func(device evidence.Power) bool {
+func (f *facts) hostReturned() bool {
+	if slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool {
 		return device.CoversHost && device.SaysOn()
 	}) {
 		return true
 	}
-	switch p.found.Class {
+	switch f.found.Class {
 	case verdict.Lost, verdict.Silent, verdict.Blind, verdict.Unknown:
-		return p.found.ProofRefuted || !p.seen.SameBoot()
+		return f.found.ProofRefuted || !f.seen.SameBoot()
 	default:
 		return true
 	}
-}
-
-// closesIncident reports whether this plan ends the incident.
-func (p *planner) closesIncident() bool {
-	return slices.ContainsFunc(p.out.Actions, func(action Action) bool {
-		return action.Kind == Close || action.Kind == Advance && action.Target == string(evidence.StepRetired)
-	})
 }

@@ -54,8 +54,8 @@ func (a Action) Step() evidence.IncidentStep {
 // open incident, remains of a deleted one, or a pod to evict.
 func (d *Decision) NeedsLiveLook() bool {
 	kept := slices.ContainsFunc(d.Seen.Attachments, func(a evidence.Attachment) bool { return a.OwnFinalizer })
-	return d.Seen.Journal.Open() || d.Found.Policy.Orphaned(d.Seen) || kept || len(d.Plan.Only(EvictPod, DisarmHold, FreeAttachment)) > 0 ||
-		d.Seen.Guarded() && d.Found.Class != verdict.Healthy
+	fails := d.Seen.Guarded() && d.Found.Class != verdict.Healthy
+	return fails || d.Seen.Journal.Open() || d.Found.Policy.Orphaned(d.Seen) || kept || len(d.Plan.Only(EvictPod, DisarmHold, FreeAttachment)) > 0
 }
 
 // FirstHold returns the actions that open an incident for a host that has just failed, and hold its pods.
@@ -70,14 +70,17 @@ func (d *Decision) FirstHold() []Action {
 func (d *Decision) FencesLivingHost() bool {
 	f := d.Found
 	lives := f.Class == verdict.Isolated || f.Class == verdict.RuntimeDown || f.Rule() == verdict.RulePodCannotEnd
-	return f.ProofRefuted || lives && !f.Policy.LeaseLate(d.Seen.Lease)
+	renews := lives && !f.Policy.LeaseLate(d.Seen.Lease)
+	return f.ProofRefuted || renews
 }
 
 // StillPermitsOff is the last check before the Off command of this decision (invariants I4, I6). now has only the Node, its
 // maintenance and its lease, all read in the device's session. It returns an error if one has changed or was not read.
 func (d *Decision) StillPermitsOff(now evidence.Snapshot) error {
 	now.Host = d.Seen.Host
-	switch before := d.Seen.Lease; {
+	before := d.Seen.Lease
+	leaseChanged := before.Missing || now.Lease.Moved != before.Moved || now.Lease.NotBefore != before.NotBefore
+	switch {
 	case !now.Node.Read || now.Node.Missing:
 		return errors.New("the Node cannot be read")
 	case !now.SameHost() || now.Node.BootID != now.Host.BootID:
@@ -88,7 +91,7 @@ func (d *Decision) StillPermitsOff(now evidence.Snapshot) error {
 		return nil
 	case !now.Lease.Read:
 		return errors.New("the kubelet's lease cannot be read")
-	case !now.Lease.Missing && (before.Missing || now.Lease.Moved != before.Moved || now.Lease.NotBefore != before.NotBefore):
+	case !now.Lease.Missing && leaseChanged:
 		return errors.New("the kubelet has renewed its lease since the decision")
 	default:
 		return nil

@@ -18,11 +18,12 @@ func kinds(all ...Kind) (set Kinds) {
 // needs returns the kinds of earlier actions of this plan without which an action must not run. The first law asks for few:
 // what an irreversible action rests on is in the snapshot, and so was done in an earlier round. In particular no fence and no
 // release needs a hold. A hold protects its pod until there is a proof, so the pod that lacks one needs the proof all the more.
-func (p *planner) needs(action Action) Kinds {
+func needs(seen *evidence.Snapshot, action Action) Kinds {
+	bootIsOver := seen.Journal.ProofRecorded || !seen.SameBoot()
 	switch step := action.Step(); {
 	case action.Kind == KeepServing, action.Kind == StopServing:
 		return 0
-	case step == evidence.StepClosed && (p.seen.Journal.ProofRecorded || !p.seen.SameBoot()):
+	case step == evidence.StepClosed && bootIsOver:
 		// This incident stands in the way of the host's other pods. A hold that is left gets one of its own.
 		return kinds(Untaint)
 	case step == evidence.StepClosed, step == evidence.StepRetired:

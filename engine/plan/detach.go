@@ -12,33 +12,33 @@ import (
 
 // whyNotDetach says why the volumes may not be detached as a fence. It is empty if they may. Every app on the host has to
 // accept that proof, because no stronger one is sought while it stands.
-func (p *planner) whyNotDetach(device evidence.Power) string {
-	if p.found.ProofRefuted {
-		return device.Method + " cannot end a boot that was declared lost"
+func (f methodFacts) whyNotDetach() string {
+	if f.found.ProofRefuted {
+		return f.device.Method + " cannot end a boot that was declared lost"
 	}
-	for _, w := range p.seen.Unreleased() {
-		if least := p.policy.Of(w.App).MinimumProof; least > evidence.StrengthDetached {
-			return fmt.Sprintf("%s proves Detached, and minimumProof of app %s or of the FencingProfile is %s", device.Method, w.App, least)
+	for _, w := range f.seen.Unreleased() {
+		if least := f.policy.Of(w.App).MinimumProof; least > evidence.StrengthDetached {
+			return fmt.Sprintf("%s proves Detached, and minimumProof of app %s or of the FencingProfile is %s", f.device.Method, w.App, least)
 		}
 	}
-	if writers := p.seen.Unreleased(); len(writers) > 0 && !evidence.AnyFitsElsewhere(writers) {
+	if writers := f.seen.Unreleased(); len(writers) > 0 && !evidence.AnyFitsElsewhere(writers) {
 		if i := slices.IndexFunc(writers, func(w evidence.Writer) bool { return w.FitsElsewhere == evidence.No }); i >= 0 {
-			return device.Method + " would not help, because no other node can run " + writers[i].Name
+			return f.device.Method + " would not help, because no other node can run " + writers[i].Name
 		}
-		return device.Method + " may not help, because it is not known whether another node can run " + writers[0].Name
+		return f.device.Method + " may not help, because it is not known whether another node can run " + writers[0].Name
 	}
-	if device.State == evidence.PowerUnread {
-		return device.Method + " would prove nothing: " + device.UnreadReason
+	if f.device.State == evidence.PowerUnread {
+		return f.device.Method + " would prove nothing: " + f.device.UnreadReason
 	}
 	return ""
 }
 
 // provenByDetach reports whether the best proof is that the volumes are detached.
-func (p *planner) provenByDetach() bool {
-	if p.found.Proof.Fresh {
-		return p.found.Proof.Strength == evidence.StrengthDetached
+func (f *facts) provenByDetach() bool {
+	if f.found.Proof.Fresh {
+		return f.found.Proof.Strength == evidence.StrengthDetached
 	}
-	return p.seen.Journal.Detached
+	return f.seen.Journal.Detached
 }
 
 // letAttachmentsEnd removes Holdfast's finalizer from the attachments that no proof needs any more. While it is there,
@@ -48,7 +48,8 @@ func (p *planner) letAttachmentsEnd() {
 	_, commanded := p.seen.Journal.LastDetach()
 	var steps []Action
 	for _, a := range p.seen.Attachments {
-		needed := commanded && !p.closesIncident() && (!p.seen.Journal.ProofRecorded || p.seen.InUse(a))
+		stillProves := !p.seen.Journal.ProofRecorded || p.seen.InUse(a)
+		needed := commanded && !p.out.closesIncident() && stillProves
 		if a.OwnFinalizer && p.seen.Listed && !needed {
 			steps = append(steps, Action{Kind: LetAttachmentEnd, Target: a.Name, Because: "no proof needs the attachment any more"})
 		}
@@ -58,6 +59,6 @@ func (p *planner) letAttachmentsEnd() {
 
 // detachIsMoot reports whether the boot has ended and no attacher is at work. A command to detach can then have no effect any
 // more, even if somebody has removed what would have shown its effect.
-func (p *planner) detachIsMoot() bool {
-	return !p.seen.SameBoot() && p.seen.Listed && !slices.ContainsFunc(p.seen.Attachments, evidence.Attachment.BeingDetached)
+func detachIsMoot(seen *evidence.Snapshot) bool {
+	return !seen.SameBoot() && seen.Listed && !slices.ContainsFunc(seen.Attachments, evidence.Attachment.BeingDetached)
 }

@@ -18,10 +18,13 @@ func (p *planner) followEndedPods() {
 	if !p.seen.Listed || !p.seen.Node.Read {
 		return
 	}
+	// Volumes are held until somebody has proven or declared the host to be down.
+	down := p.found.Class == verdict.Lost || p.seen.Journal.ProofRecorded || p.seen.Node.OutOfService || p.seen.Node.Missing
+	holdsVolumes := p.out.leavesOpen(p.seen.Journal) && !down
 	var steps []Action
 	for _, a := range p.seen.Attachments {
-		switch wanted := p.holdsVolumes() && p.seen.LeftMounted(a); {
-		case wanted && !a.Held && !p.podWasOverridden(a):
+		switch wanted := holdsVolumes && p.seen.LeftMounted(a); {
+		case wanted && !a.Held && !podWasOverridden(&p.seen, a):
 			steps = append(steps, Action{Kind: HoldAttachment, Target: a.Name, Because: "its pod has ended, and the volume may still be mounted"})
 		case !wanted && a.Held && !a.Ending:
 			steps = append(steps, Action{Kind: FreeAttachment, Target: a.Name, Because: "the volume needs no hold any more"})
@@ -39,31 +42,24 @@ func (p *planner) followEndedPods() {
 
 // kubeletIsThePods reports whether the kubelet under the Node's name is that of the machine on which the held pods ran, or that
 // machine is known to be down. The kubelet of another machine can call a pod finished that still runs on the first.
-func (p *planner) kubeletIsThePods() bool {
-	return !p.seen.OtherMachine() || p.seen.Journal.ProofRecorded || p.found.MachineReplaced
-}
-
-// holdsVolumes reports whether an incident is open after this plan, and nobody has proven or declared the host to be down.
-func (p *planner) holdsVolumes() bool {
-	open := p.seen.Journal.Open() && !p.closesIncident() || p.out.Has(Action{Kind: OpenIncident})
-	down := p.found.Class == verdict.Lost || p.seen.Journal.ProofRecorded || p.seen.Node.OutOfService || p.seen.Node.Missing
-	return open && !down
+func (f *facts) kubeletIsThePods() bool {
+	return !f.seen.OtherMachine() || f.seen.Journal.ProofRecorded || f.found.MachineReplaced
 }
 
 // podWasOverridden reports whether a volume may have been left by a held pod that has vanished without having finished. Only
 // an override allows that, and whoever has given it wants the volume to move.
-func (p *planner) podWasOverridden(a evidence.Attachment) bool {
+func podWasOverridden(seen *evidence.Snapshot, a evidence.Attachment) bool {
 	vanished := func(uid string) bool {
-		return !slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool { return w.UID == uid })
+		return !slices.ContainsFunc(seen.Writers, func(w evidence.Writer) bool { return w.UID == uid })
 	}
-	return slices.ContainsFunc(p.seen.Journal.UnreleasedPods, vanished) &&
-		!slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool { return w.Uses(a) })
+	return slices.ContainsFunc(seen.Journal.UnreleasedPods, vanished) &&
+		!slices.ContainsFunc(seen.Writers, func(w evidence.Writer) bool { return w.Uses(a) })
 }
 
 // nothingLeftToGuard reports whether all guarded pods and volumes have left a host in trouble before any fence. Its incident
 // then ends, although the host is not back.
-func (p *planner) nothingLeftToGuard() bool {
-	troubled := !slices.Contains([]verdict.Class{verdict.Healthy, verdict.AppDown, verdict.Lost}, p.found.Class)
-	return p.seen.Journal.Open() && troubled && p.seen.Listed && p.seen.SameMachine() && len(p.seen.Unreleased()) == 0 &&
-		!p.fenceUnderway() && !p.seen.Node.FencedTaint && !p.seen.Node.OwnOutOfService()
+func (f *facts) nothingLeftToGuard() bool {
+	troubled := !slices.Contains([]verdict.Class{verdict.Healthy, verdict.AppDown, verdict.Lost}, f.found.Class)
+	return f.seen.Journal.Open() && troubled && f.seen.Listed && f.seen.SameMachine() && len(f.seen.Unreleased()) == 0 &&
+		!f.fenceUnderway() && !f.seen.Node.FencedTaint && !f.seen.Node.OwnOutOfService()
 }

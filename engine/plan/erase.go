@@ -5,7 +5,6 @@ package plan
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -19,29 +18,30 @@ import (
 // docs/concepts/fencing.md#fences-that-erase-disks.
 //
 // Implementation: Holdfast does not ask for help meanwhile.
-const Rebooting = "Rebooting"
+const Rebooting CheckName = "Rebooting"
 
 // MayBeBooting: An Off command would erase the node's disks, so Holdfast can only reboot the node. That moves no pod, and
 // the node may already be booting.
 //
 // What ends it: The node is back, another method can be used, or `awaitRebootSeconds` have passed. See
 // docs/concepts/fencing.md#fences-that-erase-disks.
-const MayBeBooting = "MayBeBooting"
+const MayBeBooting CheckName = "MayBeBooting"
 
 // retryRebootAfter is the pause after a reboot that the device did not take.
 const retryRebootAfter = time.Minute
 
 // whyNotErase says why a method may not be commanded off because of what that would erase. It is empty if it may. A boot that was
 // declared lost and shows life is always fenced, because a second writer may run.
-func (p *planner) whyNotErase(device evidence.Power) string {
-	if device.Erases == "" || p.found.ProofRefuted || device.State == evidence.PowerOff && !device.Destroys {
+func (f methodFacts) whyNotErase() string {
+	nothingLeftToErase := f.device.State == evidence.PowerOff && !f.device.Destroys
+	if f.device.Erases == "" || f.found.ProofRefuted || nothingLeftToErase {
 		return ""
 	}
-	erases, machine := device.Method+" would erase "+device.Erases, p.seen.Machine
+	erases, machine := f.device.Method+" would erase "+f.device.Erases, f.seen.Machine
 	switch {
-	case !evidence.AnyFitsElsewhere(p.policy.ToRelease(p.seen)):
+	case !evidence.AnyFitsElsewhere(f.policy.ToRelease(f.seen)):
 		return erases + ", and no pod is known to have another node"
-	case !p.policy.KeepLocalVolumes || machine.NoLocalVolume:
+	case !f.policy.KeepLocalVolumes || machine.NoLocalVolume:
 		return ""
 	case machine.LocalVolume == "":
 		return erases + ", eraseLocalVolumes is Deny, and the PersistentVolumes cannot be read"
@@ -51,67 +51,59 @@ func (p *planner) whyNotErase(device evidence.Power) string {
 }
 
 // onlyErases reports whether a method could be used if it erased nothing.
-func (p *planner) onlyErases(device evidence.Power) bool {
-	harmless := device
-	harmless.Erases = ""
-	return p.whyNotErase(device) != "" && p.whyUnusable(harmless) == ""
+func (f methodFacts) onlyErases() bool {
+	harmless := f
+	harmless.device.Erases = ""
+	return f.whyNotErase() != "" && harmless.whyUnusable() == ""
 }
 
-// rebootInstead returns the reboot that takes the place of an Off command which would erase data. It ends a hang, and the pods
+// rebootInstead plans the reboot that takes the place of an Off command which would erase data. It ends a hang, and the pods
 // then start where they are. The incident has no usable method, and so is blocked unless a reboot is due or under way.
-func (p *planner) rebootInstead(because string) (Action, bool) {
-	i := slices.IndexFunc(p.seen.Power, p.canOnlyReboot)
-	if i < 0 || p.seen.Machine.Owner.Removes {
-		return Action{}, false
+func (p *planner) rebootInstead(because string) {
+	able := p.methods(methodFacts.canOnlyReboot)
+	if len(able) == 0 || p.seen.Machine.Owner.Removes {
+		return
 	}
-	last, blockedBy, words := p.seen.Journal.Reboot, p.out.BlockedBy, p.out.Blocked
-	p.block("", "")
-	switch {
+	blocked := p.out.block() // there is none while a device is being read
+	switch last, no := p.seen.Journal.Reboot, aroundReboot.ask(p.facts); {
 	case last.Earlier != "": // the reset that follows such a command would otherwise be the reason for the next
-		p.blockAgain(blockedBy, fmt.Sprintf("%s. Holdfast has rebooted the node less than %.0f hours ago, in incident %s, and does not do so again",
-			words, evidence.RepeatedFenceWindow.Hours(), last.Earlier))
-		return Action{}, false
-	case p.refused("Fence", aroundReboot):
-		return Action{}, false
+		p.block(blocked.and(fmt.Sprintf("Holdfast has rebooted the node less than %.0f hours ago, in incident %s, and does not do so again",
+			evidence.RepeatedFenceWindow.Hours(), last.Earlier)))
+	case no != nil:
+		p.unblock()
+		p.refuse(IntentFence, no)
 	case last.State == evidence.AttemptAccepted: // another one would do no better
-		p.blockAgain(blockedBy, words+". The node has not come back from its reboot by "+last.Method)
-		return Action{}, false
+		p.block(blocked.and("The node has not come back from its reboot by " + last.Method))
 	case last.State == evidence.AttemptFailed && last.Ago < retryRebootAfter:
-		p.blockAgain(blockedBy, words+". The reboot by "+last.Method+" has failed, and is tried again: "+last.Message)
-		return Action{}, false
+		p.block(blocked.and("The reboot by " + last.Method + " has failed, and is tried again: " + last.Message))
+	default:
+		by := p.ofMethod(able[0])
+		p.unblock()
+		p.takeFenceStep(by, Action{Kind: Reboot, Target: by.device.Method, Because: because + "; " + by.whyNotErase()})
 	}
-	p.method = p.seen.Power[i]
-	return Action{Kind: Reboot, Target: p.method.Method, Because: because + "; " + p.whyNotErase(p.method)}, true
 }
 
 // canOnlyReboot reports whether a method can reboot the host, and could switch it off if that erased nothing.
-func (p *planner) canOnlyReboot(device evidence.Power) bool {
-	return device.Reboots && device.SaysOn() && !device.Stopping && p.onlyErases(device)
-}
-
-// blockAgain restores a block. There was none while a device is being read.
-func (p *planner) blockAgain(by, words string) {
-	if by != "" {
-		p.block(by, words)
-	}
+func (f methodFacts) canOnlyReboot() bool {
+	return f.device.Reboots && f.device.SaysOn() && !f.device.Stopping && f.onlyErases()
 }
 
 // aroundReboot waits for a host that may be booting by itself, and for the effect of a reboot that the device may have taken.
-var aroundReboot = []check{
-	awaitingReboot(MayBeBooting, (*planner).sinceSilentBeforeReboot),
-	awaitingReboot(Rebooting, (*planner).sinceRebootCommand),
+var aroundReboot = checks[*facts]{
+	awaitingReboot(MayBeBooting, sinceSilentBeforeReboot),
+	awaitingReboot(Rebooting, sinceRebootCommand),
 }
 
 // sinceSilentBeforeReboot counts from the kubelet's last report, because the kernel of a host that boots answers long before it.
-func (p *planner) sinceSilentBeforeReboot() (string, time.Duration) {
-	last := p.seen.Journal.Reboot
-	noKubelet := p.leaseLate() && p.seen.PortRank() <= evidence.RankRefused // one that holds its port is of the old boot
-	due := last.Method == "" && last.Earlier == "" && noKubelet && slices.ContainsFunc(p.seen.Power, p.canOnlyReboot)
-	return reasonIf(due, "only a reboot keeps the node's disks, and the node may be booting already"), p.seen.Lease.Age
+func sinceSilentBeforeReboot(f *facts) (string, time.Duration) {
+	last := f.seen.Journal.Reboot
+	noKubelet := f.leaseLate() && f.seen.PortRank() <= evidence.RankRefused // one that holds its port is of the old boot
+	due := last.Method == "" && last.Earlier == "" && noKubelet && f.anyMethod(methodFacts.canOnlyReboot)
+	return reasonIf(due, "only a reboot keeps the node's disks, and the node may be booting already"), f.seen.Lease.Age
 }
 
-func (p *planner) sinceRebootCommand() (string, time.Duration) {
-	last := p.seen.Journal.Reboot
+func sinceRebootCommand(f *facts) (string, time.Duration) {
+	last := f.seen.Journal.Reboot
 	return reasonIf(last.Method != "" && last.State != evidence.AttemptFailed, "the node is rebooted by "+last.Method), last.Ago
 }
 

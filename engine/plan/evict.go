@@ -14,17 +14,19 @@ import (
 // operators fail over only then. The pod stays held. Its last status must show a running container: Kubernetes takes a
 // terminating pod without one for ended, and detaches its volumes by force.
 func (p *planner) evictForOperator() {
-	if !p.seen.Journal.Open() || !p.seen.Listed || p.found.Class == verdict.Healthy || p.out.LastAction().Kind.Irreversible() || p.closesIncident() {
+	if !p.seen.Journal.Open() || !p.seen.Listed || p.found.Class == verdict.Healthy || p.out.LastAction().Kind.Irreversible() || p.out.closesIncident() {
 		return
 	}
 	due := slices.DeleteFunc(p.seen.Unreleased(), func(w evidence.Writer) bool {
 		own := p.policy.Of(w.App)
-		if own.Paused || own.Enforced() && own.KeepTraffic {
+		keepsTraffic := own.Enforced() && own.KeepTraffic
+		if own.Paused || keepsTraffic {
 			return true
 		}
 		return !w.OfOperator || !w.EvictionDue || !w.Running || !w.Held || w.Terminating
 	})
-	if next, found := p.nextOf(EvictPod, due); found {
+	p.wantsEach(EvictPod, due)
+	if next, found := nextOf(&p.seen, EvictPod, due); found {
 		p.add(Action{Kind: EvictPod, Target: next.UID,
 			Because: "Kubernetes would have evicted the pod by now, and its operator may wait for that to fail over"})
 	}
@@ -34,7 +36,7 @@ func (p *planner) evictForOperator() {
 // its toleration of somebody else's NoExecute taint has run out. The kubelet must work, because only it can end the pod.
 func (p *planner) evictByTaint() {
 	// An incident that only waits to end the hold of another pod is no reason to wait.
-	if p.seen.Journal.Open() && !p.closesIncident() || p.out.Has(Action{Kind: OpenIncident}) {
+	if p.out.leavesOpen(p.seen.Journal) {
 		return
 	}
 	var due []evidence.Writer
@@ -42,27 +44,28 @@ func (p *planner) evictByTaint() {
 		switch in := w.Expulsion.In; {
 		case w.Expulsion.Taint == "" || w.Terminating || w.HeldBy != "" || p.policy.Of(w.App).Paused:
 		case in > 0 || !p.kubeletEndsPods():
-			p.out.Next = min(p.out.Next, max(in, nextSuspect))
+			p.lookWithin(max(in, nextSuspect))
 		default:
 			due = append(due, w)
 		}
 	}
-	if next, found := p.nextOf(EvictPod, due); found {
+	p.wantsEach(EvictPod, due)
+	if next, found := nextOf(&p.seen, EvictPod, due); found {
 		p.add(Action{Kind: EvictPod, Target: next.UID, Because: "it does not tolerate the taint " + next.Expulsion.Taint + " of its Node any longer"})
 	}
 }
 
 // staysNotReady reports whether the kubelet of a host that was only held is back, and has called its Node not Ready for as long
 // as a pod tolerates that. The incident then ends, so that the pod can leave.
-func (p *planner) staysNotReady() bool {
-	j := p.seen.Journal
-	return len(j.Attempts) == 0 && !j.ProofRecorded && !p.seen.Node.FencedTaint && p.kubeletEndsPods() &&
-		slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool { return w.Expulsion.Over() })
+func (f *facts) staysNotReady() bool {
+	j := f.seen.Journal
+	return len(j.Attempts) == 0 && !j.ProofRecorded && !f.seen.Node.FencedTaint && f.kubeletEndsPods() &&
+		slices.ContainsFunc(f.seen.Writers, func(w evidence.Writer) bool { return w.Expulsion.Over() })
 }
 
 // kubeletEndsPods reports whether this observer has seen the kubelet work, whether or not it calls its Node Ready.
-func (p *planner) kubeletEndsPods() bool {
-	well := p.found.Class == verdict.Healthy || p.found.Class == verdict.AppDown
-	reported := p.seen.Node.Read && (p.seen.Node.Ready == evidence.ReadyTrue || p.seen.Node.Ready == evidence.ReadyFalse)
-	return well && reported && p.seen.Lease.Read && p.seen.Lease.Moved && !p.policy.LeaseLate(p.seen.Lease)
+func (f *facts) kubeletEndsPods() bool {
+	well := f.found.Class == verdict.Healthy || f.found.Class == verdict.AppDown
+	reported := f.seen.Node.Ready == evidence.ReadyTrue || f.seen.Node.Ready == evidence.ReadyFalse
+	return well && f.seen.Node.Read && reported && f.seen.Lease.Read && f.seen.Lease.Moved && !f.leaseLate()
 }

@@ -3,17 +3,19 @@
 
 package plan
 
-import "slices"
-
 // WithoutRefusal runs f with the check of that refusal removed.
 func WithoutRefusal(refusal Refusal, f func()) {
 	for _, g := range checkGroups {
-		if g.what != refusal.What {
-			continue
+		if g.what == refusal.What {
+			restore := g.checks.(interface{ remove(CheckName) func() }).remove(refusal.By)
+			defer restore()
 		}
-		all := *g.checks
-		defer func() { *g.checks = all }()
-		*g.checks = slices.DeleteFunc(slices.Clone(all), func(b check) bool { return b.name == refusal.By })
 	}
 	f()
+}
+
+func (list *checks[S]) remove(name CheckName) (restore func()) {
+	all := *list
+	*list = all.except(name)
+	return func() { *list = all }
 }

@@ -19,15 +19,15 @@ func TestEveryRefusalIsNeeded(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range plan.Refusals() {
-		if r.What == "Reschedule" {
+		if r.What == plan.IntentReschedule {
 			continue // no check: no action reschedules without proof
 		}
-		if r.By == "NotAsked" {
+		if r.By == plan.CheckNotAsked {
 			continue // every story asks all sources; TestNotAskedIsNeverGoAhead leaves them out
 		}
-		t.Run(r.What+" "+r.By, func(t *testing.T) {
+		t.Run(string(r.What)+" "+string(r.By), func(t *testing.T) {
 			plan.WithoutRefusal(r, func() {
-				if file := story.FindChanged(stories, r.By, actionsOf); file != "" {
+				if file := story.FindChanged(stories, string(r.By), actionsOf); file != "" {
 					t.Logf("needed by %s", file)
 					return
 				}

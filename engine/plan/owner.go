@@ -6,7 +6,6 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -17,32 +16,34 @@ import (
 // controller drains first, and skips a pod only once it is terminating. The pod stays held until there is proof. These
 // actions come first, because an irreversible action must be the last one of a plan.
 func (p *planner) planEvictability() {
-	if !p.seen.Journal.Open() || !p.seen.Listed || p.closesIncident() {
+	if !p.seen.Journal.Open() || !p.seen.Listed || p.out.closesIncident() {
 		return
 	}
+	wait := p.out.fenceWait()
 	var steps []Action
 	for _, w := range p.seen.Unreleased() {
-		switch stays := p.whyNotEvictable(w); {
+		pod := p.ofWriter(w)
+		switch stays, goes := pod.whyNotEvictable(), pod.whyEvictable(wait); {
 		case w.Evictable && stays != "":
 			steps = append(steps, Action{Kind: RefuseEviction, Target: w.UID, Because: stays})
-		case !w.Evictable && stays == "" && p.whyEvictable(w) != "":
-			steps = append(steps, Action{Kind: AllowEviction, Target: w.UID, Because: p.whyEvictable(w)})
+		case !w.Evictable && stays == "" && goes != "":
+			steps = append(steps, Action{Kind: AllowEviction, Target: w.UID, Because: goes})
 		}
 	}
 	p.out.Actions = append(steps, p.out.Actions...)
 }
 
 // whyNotEvictable says why nobody may evict a pod, whatever its host does. It is empty if that depends on the host.
-func (p *planner) whyNotEvictable(w evidence.Writer) string {
-	own := p.policy.Of(w.App)
+func (f writerFacts) whyNotEvictable() string {
+	own := f.own()
 	switch {
-	case !w.Held || !w.Running: // Kubernetes takes a terminating pod without a running container for ended, and detaches its volumes
+	case !f.writer.Held || !f.writer.Running: // Kubernetes takes a terminating pod without a running container for ended, and detaches its volumes
 		return "it is not held, or its last status shows no running container"
 	case own.Paused || own.OnLoss != verdict.Act:
 		return "its app is paused, or has onHostLoss.action Hold"
-	case p.found.Class == verdict.Healthy:
+	case f.found.Class == verdict.Healthy:
 		return "its node is healthy"
-	case p.anyProbe(w, p.appServes) && !p.limitPassed(own):
+	case f.anyProbe(appFacts.serves) && !f.limitPassed():
 		return "it serves"
 	default:
 		return ""
@@ -50,19 +51,19 @@ func (p *planner) whyNotEvictable(w evidence.Writer) string {
 }
 
 // whyEvictable says why others may evict a pod now. It is empty if they may not.
-func (p *planner) whyEvictable(w evidence.Writer) string {
-	own, owner := p.policy.Of(w.App), p.seen.Machine.Owner.Name
-	failed := func(a evidence.App) bool { return p.appFailedFor(a, own.ConfirmAfter) }
-	switch step := p.seen.Journal.Step; {
-	case p.limitPassed(own):
+func (f writerFacts) whyEvictable(wait fenceWait) string {
+	own, owner := f.own(), f.seen.Machine.Owner.Name
+	failed := func(a appFacts) bool { return a.failedFor(own.ConfirmAfter) }
+	switch step := f.seen.Journal.Step; {
+	case f.limitPassed():
 		return fmt.Sprintf("the node has not been repaired within %s (onKubeletFailure.allowEvictionAfterSeconds)", own.EvictAfter)
-	case owner == "" || p.seen.Journal.ProofRecorded:
+	case owner == "" || f.seen.Journal.ProofRecorded:
 		return ""
-	case step == evidence.StepHolding && p.leaseLate() && p.anyProbe(w, failed):
+	case step == evidence.StepHolding && f.leaseLate() && f.anyProbe(failed):
 		return "the kubelet does not report, the application does not serve, and " + owner + " may replace the machine"
-	case p.found.Class == verdict.Silent && p.policy.SilenceConfirmed(p.seen) && p.cannotFence():
+	case f.found.Class == verdict.Silent && f.policy.SilenceConfirmed(f.seen) && wait.noDeviceMay:
 		return "the node's silence is confirmed, Holdfast cannot switch it off, and " + owner + " may replace the machine"
-	case p.found.Class == verdict.Silent && p.policy.SilenceConfirmed(p.seen) && p.seen.Machine.Owner.MayRemove && p.awaitsReboot():
+	case f.found.Class == verdict.Silent && f.policy.SilenceConfirmed(f.seen) && f.seen.Machine.Owner.MayRemove && wait.forReboot:
 		return "the node's silence is confirmed, it gets time to come back, and " + owner + " may be removing the machine"
 	default:
 		return ""
@@ -70,20 +71,24 @@ func (p *planner) whyEvictable(w evidence.Writer) string {
 }
 
 // limitPassed reports whether a living host has held its pods for as long as the app allows.
-func (p *planner) limitPassed(own verdict.Settings) bool {
-	return own.EvictAfter > 0 && p.seen.Journal.Step == evidence.StepHolding && p.seen.Journal.StepFor >= own.EvictAfter && !p.seen.InMaintenance()
+func (f writerFacts) limitPassed() bool {
+	limit := f.own().EvictAfter
+	return limit > 0 && f.seen.Journal.Step == evidence.StepHolding && f.seen.Journal.StepFor >= limit && !f.seen.InMaintenance()
 }
 
-// cannotFence reports whether this plan wants an Off command that no device may give.
-func (p *planner) cannotFence() bool {
-	r, _ := p.refusalOf("Fence")
-	return r.By == "ModeShadow" || r.By == MayBeBooting || r.By == Rebooting || slices.Contains([]string{BlockNoMethod, BlockUnsettledAttempt, BlockBudgetSpent}, p.out.BlockedBy)
+// fenceWait says why a plan does not fence.
+type fenceWait struct {
+	// noDeviceMay is true if it wants an Off command that no device may give.
+	noDeviceMay bool
+	// forReboot is true if it gives the host time to come back by itself.
+	forReboot bool
 }
 
-// awaitsReboot reports whether this plan gives the host time to come back by itself.
-func (p *planner) awaitsReboot() bool {
-	r, _ := p.refusalOf("Fence")
-	return slices.ContainsFunc(duringReboot, func(c check) bool { return c.name == r.By })
+func (p Plan) fenceWait() fenceWait {
+	r, _ := p.refusalOf(IntentFence)
+	withheld := slices.Contains([]CheckName{CheckModeShadow, MayBeBooting, Rebooting}, r.By)
+	blocked := slices.Contains([]BlockReason{BlockNoMethod, BlockUnsettledAttempt, BlockBudgetSpent}, p.BlockedBy)
+	return fenceWait{noDeviceMay: withheld || blocked, forReboot: slices.Contains(duringReboot.names(), r.By)}
 }
 
 // stoppedAtMost is how long a machine stays off whose owner would never replace it. The owner gets that time to do so after all,
@@ -91,26 +96,6 @@ func (p *planner) awaitsReboot() bool {
 const stoppedAtMost = 15 * time.Minute
 
 // abandoned reports whether the machine has been off for longer than that.
-func (p *planner) abandoned() bool {
-	return p.seen.Machine.Owner.LeavesStopped && p.seen.Journal.StepFor >= stoppedAtMost
-}
-
-// anyProbe reports whether the probes of a pod pass the test.
-func (p *planner) anyProbe(w evidence.Writer, test func(evidence.App) bool) bool {
-	return slices.ContainsFunc(p.seen.Apps, func(a evidence.App) bool { return a.PodUID == w.UID && test(a) })
-}
-
-// providerHint says what the machine's provider has to do with a host that cannot be fenced, as a sentence that follows
-// another.
-func (p *planner) providerHint() string {
-	switch {
-	case p.found.ProofRefuted:
-		return ""
-	case strings.Contains(p.found.MissingForProof, verdict.ReportsGone):
-		return ". Also, " + p.found.MissingForProof
-	case p.policy.Trusts(p.seen.Host) && !p.seen.Journal.Distrusts(evidence.MethodProvider):
-		return ". Or terminate the instance: the pods move once " + p.seen.Host.Provider() + verdict.ReportsGone
-	default:
-		return ""
-	}
+func abandoned(seen *evidence.Snapshot) bool {
+	return seen.Machine.Owner.LeavesStopped && seen.Journal.StepFor >= stoppedAtMost
 }

@@ -5,12 +5,16 @@
 // (invariant I9). That is one action, or the releases of up to MaxReleases pods. The caller carries out the other actions,
 // reads the state again, makes the plan again, and only then takes the irreversible step.
 //
+// The code is divided by what it may touch. A question is asked of the facts (facts.go), returns its answer and writes nothing.
+// A check (check.go) is such a question with a name. Only the steps of the planner (planner.go) write the plan. The advice for
+// people (advice.go) is derived last, from the facts and the finished plan.
+//
 // controllers/hostincident/act.go carries out the plan.
 package plan
 
 import (
-	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -142,11 +146,10 @@ type Action struct {
 
 // Refusal is an action that the plan does not contain, and the reason.
 type Refusal struct {
-	// What is Reschedule, Fence, Release, Recover, Resolve, Return, Retire, Repair or SwitchOn.
-	What   string
+	What   Intent
 	Target string
 	// By is the name of the invariant or setting that refuses. The function Refusals lists them all.
-	By string
+	By CheckName
 	// Because is the reason, in words for people.
 	Because string
 }
@@ -160,7 +163,7 @@ type Plan struct {
 	// Blocked tells a human what to do, and BlockedBy is the reason, one of BlockReasons. Both are empty if no human is
 	// needed.
 	Blocked   string
-	BlockedBy string
+	BlockedBy BlockReason
 	// Stalled says that the incident has been at its step for longer than StepTimeouts allows. It is empty otherwise.
 	Stalled string
 	// ApprovalRequired and BudgetExhausted are the two refusals that only a human can lift.
@@ -178,6 +181,27 @@ func (p Plan) LastAction() Action {
 		return Action{}
 	}
 	return p.Actions[len(p.Actions)-1]
+}
+
+// leavesOpen reports whether an incident is open after the plan. before is the journal from which it was made.
+func (p Plan) leavesOpen(before evidence.Journal) bool {
+	staysOpen := before.Open() && !p.closesIncident()
+	return staysOpen || p.Has(Action{Kind: OpenIncident})
+}
+
+// closesIncident reports whether the plan ends the incident.
+func (p Plan) closesIncident() bool {
+	return slices.ContainsFunc(p.Actions, func(a Action) bool { return a.Step() == evidence.StepClosed || a.Step() == evidence.StepRetired })
+}
+
+// refusalOf returns the last refusal of one of these intents.
+func (p Plan) refusalOf(what ...Intent) (Refusal, bool) {
+	for _, r := range slices.Backward(p.Refusals) {
+		if slices.Contains(what, r.What) {
+			return r, true
+		}
+	}
+	return Refusal{}, false
 }
 
 // maxTries is how many Off commands without effect one method gets in an incident while its device reads On. A device
@@ -199,9 +223,11 @@ const (
 
 // Make makes the plan for a verdict. It is a pure function: equal arguments give equal plans.
 func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
-	p := &planner{found: found, policy: found.Policy, seen: seen, budget: budget}
+	outcomes := newFacts(found, seen, budget).attemptOutcomes()
+	seen.Journal.Attempts = attempts(seen.Journal.Attempts).after(outcomes) // the plan is made as if the journal had them already
+	p := &planner{facts: newFacts(found, seen, budget)}
 	p.planTraffic()
-	p.closeAttempts()
+	p.closeAttempts(outcomes)
 	p.distrust()
 	p.endOutOfService()
 	p.liftStaleBans()
@@ -216,15 +242,15 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	p.planEvictability()
 	p.planConnectionResets()
 	p.deferResting()
-	p.stalled()
-	p.askForHelp()
-	p.blockOnFailures()
 	if in := p.policy.LeaseLateIn(seen.Lease); in > 0 && seen.Guarded() {
-		p.out.Next = min(p.out.Next, in) // no event comes when a kubelet stops renewing
+		p.lookWithin(in) // no event comes when a kubelet stops renewing
 	}
 	if found.ProvableIn > 0 && p.seen.Journal.Open() {
-		p.out.Next = min(p.out.Next, found.ProvableIn)
+		p.lookWithin(found.ProvableIn)
 	}
+	help := advise(p.facts, p.out)
+	p.out.Stalled = help.stalled
+	p.block(help.block)
 	return p.out
 }
 
@@ -237,9 +263,7 @@ func (p *planner) planVerdict() {
 	}
 	switch p.found.Class {
 	case verdict.Healthy, verdict.AppDown: // a failed application is no fault of its host
-		if !p.fencedBecauseStuck() {
-			p.planHealthy()
-		}
+		p.planReporting()
 	case verdict.KubeletDown, verdict.Hung, verdict.RuntimeDown:
 		p.planLiving(p.policy.OnNotServing, "the node lives, its kubelet or runtime does not, and no application on it serves (onKubeletFailure.whenNotServing: Fence)")
 	case verdict.Isolated:
@@ -250,69 +274,5 @@ func (p *planner) planVerdict() {
 		p.planLost()
 	default:
 		panic(fmt.Sprintf("plan: verdict %s has no plan", p.found.Class))
-	}
-}
-
-type planner struct {
-	found  verdict.Result
-	policy verdict.Policy
-	seen   evidence.Snapshot
-	budget Budget
-	// method is the method that was chosen for the next command.
-	method evidence.Power
-	// writer is the one whose release is being checked.
-	writer evidence.Writer
-	// awaitsAnswer is true if a write that the plan wants is under way for the first time.
-	awaitsAnswer bool
-	out          Plan
-}
-
-func (p *planner) add(action Action) { p.out.Actions = append(p.out.Actions, action) }
-
-func (p *planner) refuse(what, target, by, because string) {
-	p.out.Refusals = append(p.out.Refusals, Refusal{What: what, Target: target, By: by, Because: because})
-}
-
-func (p *planner) lastRefusal() Refusal { return p.out.Refusals[len(p.out.Refusals)-1] }
-
-func (p *planner) because() string {
-	return p.found.Class.String() + ": " + p.found.Findings[0].Because
-}
-
-func (p *planner) advance(to evidence.IncidentStep, because string) {
-	if p.seen.Journal.Step != to {
-		if to == evidence.StepRetired {
-			p.disarmHolds()
-		}
-		p.add(Action{Kind: Advance, Target: string(to), Because: because})
-	}
-}
-
-// openHold opens the incident and arms the hold on every writer. It reports whether there is anything to guard.
-func (p *planner) openHold() bool {
-	writers := p.seen.Unreleased()
-	if !p.seen.Journal.Open() {
-		if len(writers) == 0 || !p.seen.Node.Read && p.seen.Host.NodeUID == "" { // an incident has to name its machine
-			return false
-		}
-		p.add(Action{Kind: OpenIncident, Because: p.because()})
-	}
-	for _, w := range writers {
-		if w.UID == "" {
-			continue // a volume without a pod cannot be held
-		}
-		if !w.Held {
-			p.add(Action{Kind: ArmHold, Target: w.UID, Because: p.because()})
-		}
-		p.refuse("Reschedule", w.Namespace+"/"+w.Name, proofBeforeRelease, p.because())
-	}
-	return true
-}
-
-// hold keeps the pods on the host.
-func (p *planner) hold() {
-	p.out.Next = cmp.Or(p.out.Next, nextHeld)
-	if p.openHold() && !p.fenceUnderway() {
-		p.advance(evidence.StepHolding, p.because())
 	}
 }

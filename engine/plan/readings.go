@@ -4,7 +4,6 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -41,7 +40,8 @@ func MaxReadingAge(seen evidence.Snapshot, policy verdict.Policy, budget Budget)
 	if found.Class == verdict.Hung && slices.ContainsFunc(seen.Power, func(device evidence.Power) bool { return device.LastState.OffOrGone() }) {
 		return MaxAgeSuspected // all answers may be refusals, which a run of Off outweighs
 	}
-	switch lost := found.Class == verdict.Lost && (len(policy.ToRelease(seen)) > 0 || renewsSinceProof(seen, policy)); {
+	proofMatters := len(policy.ToRelease(seen)) > 0 || renewsSinceProof(seen, policy)
+	switch lost := found.Class == verdict.Lost && proofMatters; {
 	case seen.InMaintenance() && !lost && !slices.ContainsFunc(seen.Journal.Attempts, evidence.Attempt.Unsettled):
 		return maxAgeHeld
 	case lost, found.Class == verdict.Silent, found.Class == verdict.Blind, found.Class == verdict.Unknown, slices.ContainsFunc(seen.Journal.Attempts, evidence.Attempt.Unsettled):
@@ -71,17 +71,4 @@ func needsReading(action Action) bool {
 	default:
 		return false
 	}
-}
-
-// confirmHint says how a human confirms an Off command whose device cannot be read any more. A BMC on a shared network
-// card is unreachable while its host is off.
-func (p *planner) confirmHint() string {
-	taken := slices.IndexFunc(p.seen.Journal.Attempts, func(a evidence.Attempt) bool {
-		return a.Accepted() && !a.Detach && p.power(a.Method) == evidence.PowerUnread && !p.seen.Journal.Distrusts(a.Method)
-	})
-	if taken < 0 {
-		return ""
-	}
-	return fmt.Sprintf(". Or look at the machine: if it is off and will stay off, create a HostAttestation with nodeName %s, bootID %s and confirmsOff %s/%s",
-		p.seen.Host.Node, p.seen.Host.BootID, p.seen.Journal.Name, p.seen.Journal.Attempts[taken].ID)
 }

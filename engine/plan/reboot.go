@@ -22,59 +22,59 @@ const (
 	// rebooting.
 	//
 	// What ends it: The node is back, or the wait ends.
-	ShutdownAnnounced = "ShutdownAnnounced"
+	ShutdownAnnounced CheckName = "ShutdownAnnounced"
 	// CommonOutage: The node fell silent together with another node that has since rebooted. The silent node is
 	// probably still booting after a power outage.
 	//
 	// What ends it: The node is back, the wait ends, or a manual confirmation or a watchdog shows that the node is
 	// down.
-	CommonOutage = "CommonOutage"
+	CommonOutage CheckName = "CommonOutage"
 	// NoOtherHost: No guarded pod of the node could run on another node, so a fence would move nothing. The same
 	// applies while Holdfast cannot find out whether one could.
 	//
 	// What ends it: One of the pods could run elsewhere, the node is back, the wait ends, or a manual confirmation or a
 	// watchdog shows that the node is down.
-	NoOtherHost = "NoOtherHost"
+	NoOtherHost CheckName = "NoOtherHost"
 	// Drained: The Node is cordoned and its guarded pods have ended, so somebody probably reboots it on purpose. A
 	// guarded volume is still attached to it.
 	//
 	// What ends it: The node is back, the wait ends, or a manual confirmation or a watchdog shows that the node is
 	// down.
-	Drained = "Drained"
+	Drained CheckName = "Drained"
 )
 
 // duringReboot refuses the first Off command to a host that gets Policy.AwaitReboot to come back by itself.
-var duringReboot = []check{
-	awaitingReboot(ShutdownAnnounced, (*planner).sinceShutdown),
-	awaitingReboot(CommonOutage, (*planner).sinceOutage),
-	awaitingReboot(NoOtherHost, (*planner).sinceSilentWithoutPlace),
-	awaitingReboot(Drained, (*planner).sinceSilentAfterDrain),
+var duringReboot = checks[*facts]{
+	awaitingReboot(ShutdownAnnounced, sinceShutdown),
+	awaitingReboot(CommonOutage, sinceOutage),
+	awaitingReboot(NoOtherHost, sinceSilentWithoutPlace),
+	awaitingReboot(Drained, sinceSilentAfterDrain),
 }
 
 // rebootWait returns why a host gets time to come back, and how much of that time it has had. The reason is empty if the
 // host gets none.
-type rebootWait func(*planner) (reason string, waited time.Duration)
+type rebootWait func(*facts) (reason string, waited time.Duration)
 
-func awaitingReboot(name string, wait rebootWait) check {
-	return check{name: name, when: func(p *planner) (string, bool) {
-		reason, waited := wait(p)
-		left := p.policy.AwaitReboot - waited
-		if reason == "" || left <= 0 || p.willNotReboot() {
+func awaitingReboot(name CheckName, wait rebootWait) check[*facts] {
+	return check[*facts]{name: name, when: func(f *facts) (string, bool) {
+		reason, waited := wait(f)
+		left := f.policy.AwaitReboot - waited
+		if reason == "" || left <= 0 || f.willNotReboot() {
 			return "", false
 		}
 		return fmt.Sprintf("%s, and gets another %s to come back", reason, left.Round(time.Second)), true
 	}}
 }
 
-func (p *planner) sinceShutdown() (string, time.Duration) {
-	shutdown := p.seen.Shutdown()
+func sinceShutdown(f *facts) (string, time.Duration) {
+	shutdown := f.seen.Shutdown()
 	return reasonIf(shutdown.Announced, "the node announced its shutdown"), shutdown.Ago
 }
 
 // sinceOutage does not apply to a host that a human or its watchdog has declared dead, or whose kubelet reports.
-func (p *planner) sinceOutage() (string, time.Duration) {
-	other, ago, found := p.seen.CommonOutage()
-	if !found || !p.leaseLate() || p.found.LossStatedBy != "" {
+func sinceOutage(f *facts) (string, time.Duration) {
+	other, ago, found := f.seen.CommonOutage()
+	if !found || !f.leaseLate() || f.found.LossStatedBy != "" {
 		return "", 0
 	}
 	return fmt.Sprintf("the node has not been heard since an outage after which %s has rebooted; it probably boots too", other), ago
@@ -82,80 +82,82 @@ func (p *planner) sinceOutage() (string, time.Duration) {
 
 // sinceSilentWithoutPlace applies to a silent host if no pod on it could run elsewhere. If the host is still silent
 // after the wait, it is switched off and on again, which cures a hang.
-func (p *planner) sinceSilentWithoutPlace() (string, time.Duration) {
-	if p.found.Class != verdict.Silent || p.found.LossStatedBy != "" || !p.seen.Journal.Open() {
+func sinceSilentWithoutPlace(f *facts) (string, time.Duration) {
+	if f.found.Class != verdict.Silent || f.found.LossStatedBy != "" || !f.seen.Journal.Open() {
 		return "", 0
 	}
-	writers := p.policy.ToRelease(p.seen)
+	writers := f.policy.ToRelease(f.seen)
 	if len(writers) == 0 || evidence.AnyFitsElsewhere(writers) {
 		return "", 0
 	}
-	if p.primaryIsOff(writers) {
+	if primaryIsOff(f, writers) {
 		return "", 0
 	}
 	w := writers[0]
 	if w.FitsElsewhere == evidence.NotKnown {
-		return fmt.Sprintf("it is not known yet whether pod %s/%s can run on another node. The node is silent", w.Namespace, w.Name), p.seen.SilentFor()
+		return fmt.Sprintf("it is not known yet whether pod %s/%s can run on another node. The node is silent", w.Namespace, w.Name), f.seen.SilentFor()
 	}
-	return fmt.Sprintf("a fence would move nothing, because pod %s/%s can run on no other node (%s). The node is silent", w.Namespace, w.Name, w.NoOtherHost), p.seen.SilentFor()
+	return fmt.Sprintf("a fence would move nothing, because pod %s/%s can run on no other node (%s). The node is silent", w.Namespace, w.Name, w.NoOtherHost), f.seen.SilentFor()
 }
 
 // sinceSilentAfterDrain applies to a cordoned host on which only volumes are left. A drain does not wait until they are detached.
-func (p *planner) sinceSilentAfterDrain() (string, time.Duration) {
-	writers := p.seen.Unreleased()
-	drained := p.seen.Node.Cordoned && len(writers) > 0 && writers[0].UID == ""
-	return reasonIf(drained && p.found.Class == verdict.Silent && p.found.LossStatedBy == "", "the node was drained, so it probably reboots"),
-		p.seen.SilentFor()
+func sinceSilentAfterDrain(f *facts) (string, time.Duration) {
+	writers := f.seen.Unreleased()
+	drained := f.seen.Node.Cordoned && len(writers) > 0 && writers[0].UID == ""
+	return reasonIf(drained && f.found.Class == verdict.Silent && f.found.LossStatedBy == "", "the node was drained, so it probably reboots"),
+		f.seen.SilentFor()
 }
 
 // primaryIsOff reports whether the host reads Off, and one of the writers has a role. The role can move, but the pod's
 // operator may hang in a request to it until the release resets that connection.
-func (p *planner) primaryIsOff(writers []evidence.Writer) bool {
-	return slices.ContainsFunc(p.seen.Power, p.readsHostOff) && slices.ContainsFunc(p.seen.Apps, func(a evidence.App) bool {
+func primaryIsOff(f *facts, writers []evidence.Writer) bool {
+	return f.anyMethod(methodFacts.readsHostOff) && slices.ContainsFunc(f.seen.Apps, func(a evidence.App) bool {
 		return a.Role != "" && slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.UID == a.PodUID })
 	})
 }
 
 // readsHostOff reports whether a trusted device reads Off for the whole host.
-func (p *planner) readsHostOff(device evidence.Power) bool {
-	return device.CoversHost && slices.Contains(p.found.ReadsOff, device.Method)
+func (f methodFacts) readsHostOff() bool {
+	return f.device.CoversHost && f.readsOff()
 }
 
 // sinceRebootWait returns how long ago the last wait for the host to come back by itself has ended, which is negative
 // during the wait. waited is false if there was none.
-func (p *planner) sinceRebootWait() (ago time.Duration, waited bool) {
-	for _, wait := range []rebootWait{(*planner).sinceShutdown, (*planner).sinceOutage, (*planner).sinceSilentWithoutPlace,
-		(*planner).sinceSilentAfterDrain, (*planner).sinceSilentBeforeReboot, (*planner).sinceRebootCommand} {
-		if reason, had := wait(p); reason != "" && (!waited || had-p.policy.AwaitReboot < ago) {
-			ago, waited = had-p.policy.AwaitReboot, true
+func sinceRebootWait(f *facts) (ago time.Duration, waited bool) {
+	for _, wait := range []rebootWait{sinceShutdown, sinceOutage, sinceSilentWithoutPlace,
+		sinceSilentAfterDrain, sinceSilentBeforeReboot, sinceRebootCommand} {
+		reason, had := wait(f)
+		if endsLast := !waited || had-f.policy.AwaitReboot < ago; reason != "" && endsLast {
+			ago, waited = had-f.policy.AwaitReboot, true
 		}
 	}
-	return ago, waited && !p.willNotReboot()
+	return ago, waited && !f.willNotReboot()
 }
 
 // willNotReboot reports whether the machine's owner is removing it, or a trusted device has read Off for maxRebootOff, and
 // never On in between.
-func (p *planner) willNotReboot() bool {
-	return p.seen.Machine.Owner.Removes || slices.ContainsFunc(p.seen.Power, func(device evidence.Power) bool {
+func (f *facts) willNotReboot() bool {
+	return f.seen.Machine.Owner.Removes || slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool {
 		since := device.FirstOff
-		if since == 0 || device.HasOn && device.LastOn > since {
+		onSince := device.HasOn && device.LastOn > since
+		if since == 0 || onSince {
 			since = device.OffSince
 		}
-		return p.readsHostOff(device) && p.seen.At.Sub(since) >= maxRebootOff
+		return f.ofMethod(device).readsHostOff() && f.seen.At.Sub(since) >= maxRebootOff
 	})
 }
 
 // sinceDevicesReturned returns how long ago the first device of a silent host could be read again and read On, if none could be
 // since the host fell silent. Both were then probably behind one failed link. A device that fails again delays nothing more.
-func (p *planner) sinceDevicesReturned() (ago time.Duration, returned bool) {
-	for _, device := range p.seen.Power {
+func sinceDevicesReturned(seen *evidence.Snapshot) (ago time.Duration, returned bool) {
+	for _, device := range seen.Power {
 		if !device.SaysOn() {
 			continue
 		}
-		if last := p.seen.LastLife(); device.BackAt <= last || device.AwaySince > last+evidence.Instant(failedTogetherWithin) {
+		if last := seen.LastLife(); device.BackAt <= last || device.AwaySince > last+evidence.Instant(failedTogetherWithin) {
 			return 0, false
 		}
-		ago, returned = max(ago, p.seen.At.Sub(device.BackAt)), true
+		ago, returned = max(ago, seen.At.Sub(device.BackAt)), true
 	}
 	return ago, returned
 }

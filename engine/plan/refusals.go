@@ -7,15 +7,15 @@ package plan
 func Refusals() []Refusal {
 	out := []Refusal{
 		// This check applies to every held pod, so `status.next` does not mention it.
-		{What: "Reschedule", By: proofBeforeRelease},
+		{What: IntentReschedule, By: CheckProofBeforeRelease},
 		// These checks delay the Off command.
 		//
 		// **The evidence is incomplete.** This check also applies after a proof.
-		{What: "Fence", By: notAsked},
+		{What: IntentFence, By: CheckNotAsked},
 	}
 	for _, group := range checkGroups {
-		for _, b := range *group.checks {
-			out = append(out, Refusal{What: group.what, By: b.name})
+		for _, name := range group.checks.names() {
+			out = append(out, Refusal{What: group.what, By: name})
 		}
 	}
 	return out
@@ -24,8 +24,8 @@ func Refusals() []Refusal {
 // checkGroups has all lists of checks, in the order in which they run. Here and in Refusals, a comment begins a table of
 // docs/reference/names.md, and stands above that table.
 var checkGroups = []struct {
-	what   string
-	checks *[]check
+	what   Intent
+	checks interface{ names() []CheckName }
 }{
 	// **The node may come back by itself.** With `ShutdownAnnounced`, `CommonOutage`, `NoOtherHost` and `Drained`, the node
 	// gets time to come back: `awaitRebootSeconds` of its FencingProfile, by default ten minutes. See
@@ -35,44 +35,46 @@ var checkGroups = []struct {
 	//   - The machine no longer exists.
 	//   - The controller that owns the machine, such as Karpenter, is removing the machine. See
 	//     docs/guides/clouds.md#controllers-that-own-machines.
-	{"Fence", &duringMaintenance},
-	{"Fence", &duringReboot},
+	{IntentFence, &duringMaintenance},
+	{IntentFence, &duringReboot},
 	// **The evidence is not enough to call the node lost.**
-	{"Fence", &beforeFence},
-	{"Fence", &beforeSilentFence},
+	{IntentFence, &beforeFence},
+	{IntentFence, &beforeSilentFence},
 	// **The node still runs, and its apps ask for a fence** with `whenNotServing: Fence` or `whenPodCannotEnd: Fence`.
-	{"Fence", &repairGrace},
-	{"Fence", &beforeStuckFence},
-	{"Fence", &beforeLivingFence},
+	{IntentFence, &repairGrace},
+	{IntentFence, &beforeStuckFence},
+	{IntentFence, &beforeLivingFence},
 	// **The node is to be fenced, but a setting or a safeguard stops the Off command.** The checks `ModePaused`,
 	// `ActionHold` and `ModeShadow` let a single app prevent the fence of a node. These three checks are skipped if the
 	// node is off already and another app wants its pods moved. The Off command then stops no running pod.
 	//
 	// If two Off commands in a row have failed on one fence device, Holdfast waits for `settleSeconds` of that device's
 	// method in the FencingProfile before it tries that device again.
-	{"Fence", &beforeOff},
-	{"Fence", &aroundReboot},
-	{"Fence", &beforeOffByMethod},
+	{IntentFence, &beforeOff},
+	{IntentFence, &aroundReboot},
+	{IntentFence, &beforeOffByMethod},
 	// These checks keep a pod on its node although there is a proof. Holdfast runs them for each pod, with the settings
 	// of the pod's own app.
-	{"Release", &byOwnSettings},
-	{"Release", &beforeRelease},
+	{IntentRelease, &byOwnSettings},
+	{IntentRelease, &byProof},
+	{IntentRelease, &byFinalizer},
+	{IntentRelease, &byRestorePoint},
 	// This check sets the pace at which the pods of a full node are released.
-	{"Release", &beforeMoreReleases},
+	{IntentRelease, &beforeMoreReleases},
 	// These checks keep the incident open, and Holdfast's taints on the Node, although the node seems to be back. For
 	// what to do, see docs/runbooks/return.md.
-	{"Return", &beforeReturn},
+	{IntentReturn, &beforeReturn},
 	// This check keeps an incident from moving to the step `Recovering`.
-	{"Recover", &beforeRecovering},
+	{IntentRecover, &beforeRecovering},
 	// This check keeps an incident from moving to the step `Resolved`.
-	{"Resolve", &beforeResolved},
+	{IntentResolve, &beforeResolved},
 	// This check keeps an incident from moving to the step `Retired`, although the node will not return.
-	{"Retire", &beforeRetired},
+	{IntentRetire, &beforeRetired},
 	// These checks delay the restart of a kubelet. An app allows such restarts with
 	// `onKubeletFailure.repair: RestartKubelet`. See docs/guides/witness-agents.md#restarting-the-kubelet.
-	{"Repair", &beforeRepair},
+	{IntentRepair, &beforeRepair},
 	// After the release of the pods, Holdfast powers a fenced node on again. These checks keep the node off. For these
 	// checks `status.next` gives the reason without the check's name, so compare the message with the meanings in the
 	// table. See docs/concepts/fencing.md#power-back.
-	{"SwitchOn", &beforeSwitchOn},
+	{IntentSwitchOn, &beforeSwitchOn},
 }

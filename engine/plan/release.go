@@ -4,12 +4,13 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // planLost releases pods, with one irreversible step per round, and only on proof that was read in this snapshot.
@@ -22,12 +23,20 @@ func (p *planner) planLost() {
 	because := "proof by " + p.found.Proof.Methods()
 	writers, j := p.toMove(), p.seen.Journal
 	// An app that did not accept the word of a human or a watchdog is released by a later proof.
-	stronger := j.DevicelessProof != "" && j.DevicelessProof != p.found.Proof.Methods() && len(writers) > 0 || j.Detached && !p.provenByDetach()
-	if !j.ProofRecorded || stronger {
+	replacesStatement := j.DevicelessProof != "" && j.DevicelessProof != p.found.Proof.Methods() && len(writers) > 0
+	replacesDetach := j.Detached && !p.provenByDetach()
+	if !j.ProofRecorded || replacesStatement || replacesDetach {
 		p.add(Action{Kind: RecordProof, Target: p.found.Proof.Methods(), Because: p.because()})
 	}
-	turn := p.nextReleases(writers)
-	if (p.seen.Node.OutOfService || !p.provenByDetach() && !p.needsOutOfService()) && j.ProofRecorded { // the proof is journalled first
+	deletable := p.deletable(writers)
+	p.wantsEach(DeletePod, deletable)
+	turn := p.nextReleases(deletable)
+	if !p.provenByDetach() || len(writers) == 0 {
+		p.noteOutOfService()
+	}
+	goesWithoutTaint := !p.provenByDetach() && !p.needsOutOfService()
+	mayDetach := p.seen.Node.OutOfService || goesWithoutTaint
+	if mayDetach && j.ProofRecorded { // the proof is journalled first
 		p.detach(turn, because)
 	}
 	if len(writers) == 0 && !p.lacksOutOfService() {
@@ -40,17 +49,24 @@ func (p *planner) planLost() {
 
 // release takes the next step for the writers of a host that is proven lost.
 func (p *planner) release(writers []evidence.Writer, turn releaseTurn, because string) {
-	free := slices.DeleteFunc(slices.Clone(writers), func(w evidence.Writer) bool {
-		return p.releaseRefused(w, byOwnSettings) || p.releaseRefused(w, beforeRelease)
-	})
-	if len(free) > 0 || len(writers) == 0 {
+	var free []evidence.Writer
+	for _, w := range writers {
+		if no := p.ofWriter(w).objectionToRelease(); no != nil {
+			p.refuseRelease(w, no)
+		} else {
+			free = append(free, w)
+		}
+	}
+	goesOn := len(free) > 0 || len(writers) == 0
+	if goesOn {
 		p.finishRestorePoints(evidence.Writer{})
 	}
 	// The taint does not wait for a snapshot that cannot be created, because it may be what moves the webhook that refuses.
-	uncreated := slices.ContainsFunc(p.seen.RestorePoints, func(r evidence.RestorePoint) bool {
-		return r.State == evidence.RestorePointAsked && !r.Exists
-	})
-	if (len(free) > 0 || len(writers) == 0 || uncreated) && p.needsOutOfService() {
+	taintsNow := goesOn || restorePoints(p.seen.RestorePoints).anyUncreated()
+	if taintsNow || slices.ContainsFunc(writers, func(w evidence.Writer) bool { return p.ofWriter(w).awaitsOutOfService() }) {
+		p.noteOutOfService()
+	}
+	if taintsNow && p.needsOutOfService() {
 		p.out.Next = nextRelease
 		p.add(Action{Kind: TaintOutOfService, Because: because})
 		return
@@ -61,7 +77,11 @@ func (p *planner) release(writers []evidence.Writer, turn releaseTurn, because s
 	} else if len(free) > 0 {
 		p.out.Next = nextFencing
 	}
-	if p.out.LastAction().Kind == SwitchOn || len(turn.now) == 0 && len(turn.later) > 0 && p.refused("Release", beforeMoreReleases) {
+	if p.out.LastAction().Kind == SwitchOn {
+		return
+	}
+	if turn.heldUpBy != nil {
+		p.refuse(IntentRelease, turn.heldUpBy)
 		return
 	}
 	for _, w := range turn.now {
@@ -72,17 +92,41 @@ func (p *planner) release(writers []evidence.Writer, turn releaseTurn, because s
 	}
 }
 
+// refuseRelease records an objection to the release of a writer, and asks for the snapshots that it waits for.
+func (p *planner) refuseRelease(w evidence.Writer, no *objection) {
+	p.refuseFor(IntentRelease, strings.TrimPrefix(w.Namespace+"/"+w.Name, "/"), no)
+	if no.by == CheckRestorePoint {
+		p.takeRestorePoints(w)
+	}
+}
+
+// objectionToRelease asks all checks of a release.
+func (f writerFacts) objectionToRelease() *objection {
+	return cmp.Or(f.objectionOfApp(), byFinalizer.ask(f), byRestorePoint.ask(f))
+}
+
+// objectionOfApp says why the writer's own app does not let it go on this proof.
+func (f writerFacts) objectionOfApp() *objection { return cmp.Or(byOwnSettings.ask(f), byProof.ask(f)) }
+
+// mustWait reports whether the writer's own app does not let it go now. A finalizer is no wish of the app.
+func (f writerFacts) mustWait() bool {
+	return f.objectionOfApp() != nil || byRestorePoint.ask(f) != nil
+}
+
+// keptByFinalizer reports whether a pod was deleted, and its object is still there.
+func keptByFinalizer(w evidence.Writer) bool { return w.Removed && w.UID != "" }
+
 // A host stays off for this long for pods that cannot be deleted, because a deletion needs a reading of Off. The shorter time
 // holds if a pod that was released waits for the host.
 const undeletableWithin, undeletableIfAwaited = time.Minute, 20 * time.Second
 
 // givesUpOn reports whether the host gets its power back although these writers are still there.
-func (p *planner) givesUpOn(writers []evidence.Writer) bool {
-	j, limit := p.seen.Journal, undeletableWithin
-	if j.Pods-len(j.UnreleasedPods) > len(p.seen.Successors) {
+func (f *facts) givesUpOn(writers []evidence.Writer) bool {
+	j, limit := f.seen.Journal, undeletableWithin
+	if j.Pods-len(j.UnreleasedPods) > len(f.seen.Successors) {
 		limit = undeletableIfAwaited
 	}
-	return p.powerOwed() && j.StepFor >= limit && !slices.ContainsFunc(writers, func(w evidence.Writer) bool { return !p.seen.Undeletable(w) })
+	return powerOwed(f.seen.Journal) && j.StepFor >= limit && !slices.ContainsFunc(writers, func(w evidence.Writer) bool { return !f.seen.Undeletable(w) })
 }
 
 // detach ends the attachments to the lost host of the apps that may be released now, in the order of their pods. On a slow API
@@ -90,7 +134,8 @@ func (p *planner) givesUpOn(writers []evidence.Writer) bool {
 func (p *planner) detach(turn releaseTurn, because string) {
 	waits := map[string]bool{}
 	for _, w := range p.seen.Unreleased() {
-		waits[w.App] = waits[w.App] || p.mustWait(w) || p.seen.WriteLag > 0 && w.UID != "" && !p.seen.Undeletable(w)
+		podGoesFirst := p.seen.WriteLag > 0 && w.UID != "" && !p.seen.Undeletable(w)
+		waits[w.App] = waits[w.App] || p.ofWriter(w).mustWait() || podGoesFirst
 	}
 	place := func(a evidence.Attachment, among []evidence.Writer) int {
 		return slices.IndexFunc(among, func(w evidence.Writer) bool { return w.Uses(a) })
@@ -105,84 +150,25 @@ func (p *planner) detach(turn releaseTurn, because string) {
 }
 
 // toDetach returns the attachments that have to end before the applications that move can recover.
-func (p *planner) toDetach() []evidence.Attachment { return p.attachmentsExcept(p.policy.Stays) }
+func (f *facts) toDetach() []evidence.Attachment { return attachmentsExcept(&f.seen, f.policy.Stays) }
 
 // attachmentsExcept leaves out the volumes that are not being detached, of the apps that pass the test and still have a pod
 // on the host.
-func (p *planner) attachmentsExcept(test func(app string) bool) []evidence.Attachment {
-	return slices.DeleteFunc(slices.Clone(p.seen.Attachments), func(a evidence.Attachment) bool {
-		return (!a.Ending || a.OwnFinalizer) && test(a.App) && slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool {
-			return w.App == a.App && (!w.Removed || !p.seen.SameBoot())
+func attachmentsExcept(seen *evidence.Snapshot, test func(app string) bool) []evidence.Attachment {
+	return slices.DeleteFunc(slices.Clone(seen.Attachments), func(a evidence.Attachment) bool {
+		stays := !a.Ending || a.OwnFinalizer
+		return stays && test(a.App) && slices.ContainsFunc(seen.Writers, func(w evidence.Writer) bool {
+			released := w.Removed && seen.SameBoot()
+			return w.App == a.App && !released
 		})
 	})
 }
 
-// someStay refuses the release of every writer that stays while others have moved, and reports whether there is one.
-func (p *planner) someStay() (some bool) {
-	for _, w := range p.seen.UnreleasedOf(p.policy.Stays) {
-		some = p.releaseRefused(w, byOwnSettings) || some
-	}
-	return some
-}
-
-// lacksOutOfService reports whether a host that is off, and has nothing to release, has not got the out-of-service taint
-// in this incident. Pods that nobody guards need it to leave the host.
-func (p *planner) lacksOutOfService() bool {
-	step := p.seen.Journal.Step
-	return p.needsOutOfService() && step != evidence.StepRecovering && step != evidence.StepResolved && !p.othersMayWrite() && p.policy.Any(verdict.Settings.Enforced)
-}
-
 // planAfterRelease follows the recovery, and gives the host its power back.
 func (p *planner) planAfterRelease() {
-	if p.followRecovery(); !p.closesIncident() {
+	p.followRecovery()
+	if !p.out.closesIncident() {
 		p.switchOn()
-	}
-}
-
-// needsOutOfService reports whether the out-of-service taint is to be set before a pod is released. After a proof by
-// detaching it may be set only if Kubernetes can take every other volume from the host in the same way. If it cannot be set,
-// the pods are released without it, and their volumes follow more slowly.
-func (p *planner) needsOutOfService() bool {
-	return !p.seen.Node.OutOfService && (!p.provenByDetach() || p.seen.DetachCoversHost()) &&
-		!slices.ContainsFunc(p.seen.Unreleased(), p.exposedByOutOfService) &&
-		p.isDue(Action{Kind: TaintOutOfService})
-}
-
-// exposedByOutOfService reports whether that taint would have Kubernetes remove a pod before its own app may release it. The
-// admission policies prevent that only for a pod with a label of Holdfast.
-func (p *planner) exposedByOutOfService(w evidence.Writer) bool {
-	return w.UID != "" && !w.Labelled && p.mustWait(w)
-}
-
-// mustWait reports whether a writer's own app does not let it go now.
-func (p *planner) mustWait(w evidence.Writer) bool {
-	own := p.policy.Of(w.App)
-	return !own.Moves() || !p.found.Proof.Satisfies(own) || p.found.Proof.DeletionLeft(&p.seen, w) > 0 ||
-		slices.ContainsFunc(p.restorePointsOf(w), evidence.RestorePoint.Awaited)
-}
-
-// othersMayWrite reports whether the proof covers only the guarded volumes, and pods that nobody guards could write to theirs
-// after Kubernetes has given them to others.
-func (p *planner) othersMayWrite() bool {
-	switch {
-	case p.provenByDetach():
-		return !p.seen.DetachCoversHost()
-	case p.seen.Journal.ProofRecorded:
-		return p.seen.Journal.OnlyVolumesCut
-	default:
-		return p.found.Proof.OnlyVolumes
-	}
-}
-
-// endOutOfService removes Holdfast's out-of-service taint from a host that may run: Kubernetes would take the volumes
-// from its unguarded pods. On a host that is off the taint stays until the incident is closed, as Kubernetes documents.
-func (p *planner) endOutOfService() {
-	switch {
-	case !p.seen.Node.OwnOutOfService() || !p.seen.Journal.Open():
-	case p.found.ProofRefuted:
-		p.add(Action{Kind: RemoveOutOfServiceTaint, Because: p.because()})
-	case p.othersMayWrite() && p.seen.Listed && len(p.policy.ToRelease(p.seen)) == 0 && len(p.toDetach()) == 0:
-		p.add(Action{Kind: RemoveOutOfServiceTaint, Because: "no guarded volume is attached any more, and the node may still run"})
 	}
 }
 
@@ -199,48 +185,74 @@ func describeAttached(attached []evidence.Attachment) string {
 // followRecovery waits until the volumes are detached, and then for the successors.
 func (p *planner) followRecovery() {
 	if slices.ContainsFunc(p.toMove(), p.seen.Undeletable) {
-		p.block(BlockWriteRefused, "the pods that could not be deleted stay until their node has booted. If it does not, repair it and boot it")
+		p.block(block{BlockWriteRefused, "the pods that could not be deleted stay until their node has booted. If it does not, repair it and boot it"})
 		p.tellUndeletable()
 		p.out.Next = nextHeld
 		return
 	}
-	if p.refused("Recover", beforeRecovering) {
-		p.out.Next = nextFencing
+	if no := beforeRecovering.ask(p.facts); no != nil {
+		p.refuse(IntentRecover, no)
 		return
 	}
-	switch step := p.seen.Journal.Step; {
-	case step == evidence.StepRecovering:
-		p.out.Next = nextSuspect
-		if !p.someStay() && !p.refused("Resolve", beforeResolved) {
-			p.advance(evidence.StepResolved, "every application serves elsewhere")
-		}
-	case step == evidence.StepResolved && (p.seen.Node.Missing || p.deviceReadsGone()) && p.refused("Retire", beforeRetired):
-	case step == evidence.StepResolved && p.seen.Node.Read && p.seen.Node.Missing:
-		p.advance(evidence.StepRetired, "the Node was removed for good")
-	case step == evidence.StepResolved && p.deviceReadsGone() && !p.unsettled():
-		p.advance(evidence.StepRetired, "the machine does not exist any more")
-	case step == evidence.StepResolved:
-		p.out.Next = nextReturn
-		if p.provenByDetach() && p.seen.SameBoot() && p.kubeletHealthy() {
-			p.block(BlockSameBoot, "the node runs on in the boot from which its volumes were detached, and gets no pods: reboot it")
-		}
+	switch p.seen.Journal.Step {
+	case evidence.StepRecovering:
+		p.awaitSuccessors()
+	case evidence.StepResolved:
+		p.awaitHost()
 	default:
 		p.advance(evidence.StepRecovering, "every writer that is to move is released and detached")
 	}
 }
 
+// awaitSuccessors resolves the incident when every application serves elsewhere. A writer that stays while others have moved
+// keeps it from that.
+func (p *planner) awaitSuccessors() {
+	p.out.Next = nextSuspect
+	someStay := false
+	for _, w := range p.seen.UnreleasedOf(p.policy.Stays) {
+		if no := byOwnSettings.ask(p.ofWriter(w)); no != nil {
+			p.refuseRelease(w, no)
+			someStay = true
+		}
+	}
+	if someStay {
+		return
+	}
+	if no := beforeResolved.ask(p.facts); no != nil {
+		p.refuse(IntentResolve, no)
+		return
+	}
+	p.advance(evidence.StepResolved, "every application serves elsewhere")
+}
+
+// awaitHost waits for the host of a resolved incident, and retires the incident if the host will not return.
+func (p *planner) awaitHost() {
+	willNotReturn := p.seen.Node.Missing || p.deviceReadsGone()
+	switch no := beforeRetired.ask(p.facts); {
+	case willNotReturn && no != nil:
+		p.refuseEnd(IntentRetire, no)
+	case p.seen.Node.Read && p.seen.Node.Missing:
+		p.advance(evidence.StepRetired, "the Node was removed for good")
+	case p.deviceReadsGone() && !p.attempts.unsettled():
+		p.advance(evidence.StepRetired, "the machine does not exist any more")
+	default:
+		p.out.Next = nextReturn
+		if p.provenByDetach() && p.seen.SameBoot() && p.kubeletHealthy() {
+			p.block(block{BlockSameBoot, "the node runs on in the boot from which its volumes were detached, and gets no pods: reboot it"})
+		}
+	}
+}
+
 // deviceReadsGone reports whether a trusted device says that the machine does not exist any more.
-func (p *planner) deviceReadsGone() bool {
-	return slices.ContainsFunc(p.seen.Power, func(device evidence.Power) bool {
-		return device.State == evidence.PowerGone && slices.Contains(p.found.ReadsOff, device.Method)
-	})
+func (f *facts) deviceReadsGone() bool {
+	return f.anyMethod(func(m methodFacts) bool { return m.device.State == evidence.PowerGone && m.readsOff() })
 }
 
 // recovered reports whether every app of the incident has a successor that serves.
-func (p *planner) recovered() bool {
-	for _, app := range p.seen.Journal.ExpectedPods {
+func recovered(seen *evidence.Snapshot) bool {
+	for _, app := range seen.Journal.ExpectedPods {
 		serves := func(s evidence.Successor) bool { return s.App == app && s.Serving == evidence.ServingYes }
-		if !slices.ContainsFunc(p.seen.Successors, serves) {
+		if !slices.ContainsFunc(seen.Successors, serves) {
 			return false
 		}
 	}
@@ -252,13 +264,13 @@ func (p *planner) recovered() bool {
 func (p *planner) tellUndeletable() {
 	for _, w := range p.toMove() {
 		if w.Removed {
-			p.blockedByFinalizer()
+			p.block(helpWithFinalizer(p.seen.Journal))
 		}
 		p.wants(Action{Kind: DeletePod, Target: w.UID}.Key())
 	}
 }
 
 // toMove returns the unreleased writers whose apps want them to move, also those that could not be deleted so far.
-func (p *planner) toMove() []evidence.Writer {
-	return p.seen.UnreleasedOf(func(app string) bool { return !p.policy.Stays(app) })
+func (f *facts) toMove() []evidence.Writer {
+	return f.seen.UnreleasedOf(func(app string) bool { return !f.policy.Stays(app) })
 }

@@ -4,42 +4,48 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// restorePointsOf returns the restore points of a writer's claims.
-func (p *planner) restorePointsOf(w evidence.Writer) (own []evidence.RestorePoint) {
+// restorePoints are the snapshots that the apps on the host want.
+type restorePoints []evidence.RestorePoint
+
+// of returns the restore points of a writer's claims.
+func (all restorePoints) of(w evidence.Writer) (own restorePoints) {
 	for _, v := range w.Volumes {
 		claim := w.Namespace + "/" + v.Claim
-		if i := slices.IndexFunc(p.seen.RestorePoints, func(point evidence.RestorePoint) bool { return point.Claim == claim }); i >= 0 {
-			own = append(own, p.seen.RestorePoints[i])
+		if i := slices.IndexFunc(all, func(point evidence.RestorePoint) bool { return point.Claim == claim }); i >= 0 {
+			own = append(own, all[i])
 		}
 	}
 	return own
 }
 
-// awaitedSnapshot says which snapshot the release of the chosen writer waits for, if any.
-func (p *planner) awaitedSnapshot() (because string, awaited bool) {
-	for _, point := range p.restorePointsOf(p.writer) {
-		if point.Awaited() {
-			return fmt.Sprintf("the snapshot of %s is not cut yet, after %s of %s", point.Claim, point.AskedFor.Round(100*time.Millisecond), point.Within), true
-		}
-	}
-	return "", false
+// anyUncreated reports whether a snapshot was asked for, and its object does not exist.
+func (all restorePoints) anyUncreated() bool {
+	return slices.ContainsFunc(all, func(point evidence.RestorePoint) bool {
+		return point.State == evidence.RestorePointAsked && !point.Exists
+	})
 }
 
-// takeRestorePoints asks for the snapshots of the chosen writer that do not exist yet. The proof is journalled first,
+// longestWait returns how long the release may wait for snapshots.
+func (all restorePoints) longestWait() (longest time.Duration) {
+	for _, point := range all {
+		longest = max(longest, point.Within)
+	}
+	return longest
+}
+
+// takeRestorePoints asks for the snapshots of a writer that do not exist yet. The proof is journalled first,
 // because an earlier snapshot could lack the last writes of the lost host.
-func (p *planner) takeRestorePoints() {
-	p.out.Next = nextFencing
+func (p *planner) takeRestorePoints(w evidence.Writer) {
 	if !p.seen.Journal.ProofRecorded {
 		return
 	}
-	for _, point := range p.restorePointsOf(p.writer) {
+	for _, point := range restorePoints(p.seen.RestorePoints).of(w) {
 		take := Action{Kind: TakeRestorePoint, Target: point.Claim, Because: "the lost node cannot write any more, and no other pod writes yet"}
 		if point.Awaited() && !point.Exists && !slices.Contains(p.out.Actions, take) {
 			p.add(take)
@@ -51,7 +57,7 @@ func (p *planner) takeRestorePoints() {
 // that goes without waiting. It comes before every action that lets another pod write, because a snapshot that is cut
 // later has that pod's writes.
 func (p *planner) finishRestorePoints(goes evidence.Writer) {
-	own := p.restorePointsOf(goes)
+	own := restorePoints(p.seen.RestorePoints).of(goes)
 	for _, point := range p.seen.RestorePoints {
 		switch {
 		case point.State != evidence.RestorePointAsked, point.Awaited() && !slices.Contains(own, point):
@@ -61,12 +67,4 @@ func (p *planner) finishRestorePoints(goes evidence.Writer) {
 			p.add(Action{Kind: MissRestorePoint, Target: point.Claim, Because: "the snapshot was not cut before another pod could write"})
 		}
 	}
-}
-
-// longestSnapshot returns how long the release may wait for snapshots.
-func (p *planner) longestSnapshot() (longest time.Duration) {
-	for _, point := range p.seen.RestorePoints {
-		longest = max(longest, point.Within)
-	}
-	return longest
 }

@@ -20,13 +20,29 @@ func (p *planner) planHealthy() {
 		return
 	}
 	p.out.Next = nextHeld
-	if !p.seen.SameBoot() && p.finishOldBoot() {
-		return
+	if !p.seen.SameBoot() {
+		if p.newBootFailsToo() {
+			p.closeOldBoot()
+			return
+		}
+		p.finishOldBoot()
 	}
-	if p.refused("Return", beforeReturn) {
+	if no := beforeReturn.ask(p.facts); no != nil {
+		p.refuseEnd(IntentReturn, no)
 		return
 	}
 	p.closeIncident(p.because())
+}
+
+// refuseEnd records an objection to the end of the incident, and removes the obstacle if it is of Holdfast's own making.
+func (p *planner) refuseEnd(what Intent, no *objection) {
+	p.refuse(what, no)
+	switch no.by {
+	case CheckNotCleanedUp:
+		p.cleanUp()
+	case CheckStillBanned:
+		p.liftBans()
+	}
 }
 
 // closeIncident removes holds and taints, and ends the incident.
@@ -40,84 +56,95 @@ func (p *planner) closeIncident(because string) {
 
 // kubeletHealthy reports whether this observer has seen the kubelet renew its lease in time, with the Node Ready. A
 // renewal must have been seen, because a new observer takes every lease for young.
-func (p *planner) kubeletHealthy() bool {
-	n := p.seen.Node
-	return n.Read && !n.Missing && n.Ready == evidence.ReadyTrue && p.seen.Lease.Read && p.seen.Lease.Moved && !p.policy.LeaseLate(p.seen.Lease)
+func (f *facts) kubeletHealthy() bool {
+	return f.kubeletReports() && f.seen.Lease.Moved
 }
 
 // kubeletReports reports whether the control plane still hears the kubelet: the Node is Ready and the lease not late.
-func (p *planner) kubeletReports() bool {
-	n := p.seen.Node
-	return n.Read && !n.Missing && n.Ready == evidence.ReadyTrue && p.seen.Lease.Read && !p.policy.LeaseLate(p.seen.Lease)
+func (f *facts) kubeletReports() bool {
+	n := f.seen.Node
+	return n.Read && !n.Missing && n.Ready == evidence.ReadyTrue && f.seen.Lease.Read && !f.leaseLate()
 }
 
 // disarmHolds ends the holds, except those of Paused apps. They outlast the incident, until the app is resumed or
 // the Node is gone.
 func (p *planner) disarmHolds() {
 	for _, w := range p.seen.Writers {
-		if (w.Held || w.HeldBy != "") && (!p.policy.Of(w.App).Paused || p.seen.Node.Missing) {
+		held := w.Held || w.HeldBy != ""
+		outlasts := p.policy.Of(w.App).Paused && !p.seen.Node.Missing
+		if held && !outlasts {
 			p.add(Action{Kind: DisarmHold, Target: w.UID, Because: p.because()})
 		}
 	}
 }
 
-// finishOldBoot completes the incident of a boot that a newer one has replaced, even if the newer one fails too. It
-// reports whether nothing is left to do.
-func (p *planner) finishOldBoot() bool {
-	proved := p.seen.Journal.ProofRecorded
-	shut := proved && p.seen.Node.FencedTaint // the taint has kept the new boot from starting pods
-	if (!shut || p.onlyNewBootMayWrite()) && !p.unsettled() && p.policy.LeaseLate(p.seen.Lease) {
-		if method, _ := p.keepsHostOff(); method != "" {
-			p.cleanUp()
-			return true
-		}
-		if p.refused("Return", []check{stillBanned}) {
-			return true
-		}
-		// The new boot fails too. It gets a verdict and an incident of its own.
-		p.closeIncident("the boot has ended; the next one fails too, and gets an incident of its own")
-		return true
+// newBootIsShut reports whether the taint has kept a boot that followed the proof from starting pods.
+func newBootIsShut(seen *evidence.Snapshot) bool {
+	return seen.Journal.ProofRecorded && seen.Node.FencedTaint
+}
+
+// newBootFailsToo reports whether the boot that has replaced that of the incident needs a verdict and an incident of its own.
+func (f *facts) newBootFailsToo() bool {
+	mayWrite := !newBootIsShut(&f.seen) || f.onlyNewBootMayWrite()
+	return mayWrite && !f.attempts.unsettled() && f.leaseLate()
+}
+
+// closeOldBoot ends the incident of a boot whose successor fails too.
+func (p *planner) closeOldBoot() {
+	if method, _ := p.devices.keepsHostOff(); method != "" {
+		p.cleanUp()
+		return
 	}
+	if no := (checks[*facts]{stillBanned}).ask(p.facts); no != nil {
+		p.refuseEnd(IntentReturn, no)
+		return
+	}
+	p.closeIncident("the boot has ended; the next one fails too, and gets an incident of its own")
+}
+
+// finishOldBoot completes the release for a boot that a newer one has replaced.
+func (p *planner) finishOldBoot() {
 	old := p.oldWriters()
 	switch {
-	case !proved || p.unsettled():
+	case !p.seen.Journal.ProofRecorded || p.attempts.unsettled():
 	case len(old) == 0 && !p.kubeletHealthy():
 		p.planAfterRelease()
-	case len(old) > 0 && shut:
+	case len(old) > 0 && newBootIsShut(&p.seen):
 		p.out.Next = nextRelease
 		p.advance(evidence.StepReleasing, p.because())
-		if next, due := p.nextOf(DeletePod, old); due {
+		p.wantsEach(DeletePod, old)
+		if next, due := nextOf(&p.seen, DeletePod, old); due {
 			p.finishRestorePoints(next)
 			p.add(Action{Kind: DeletePod, Target: next.UID, Because: "its boot has ended, and was proven off before"})
 		}
 	}
-	return false
 }
 
 // onlyNewBootMayWrite reports whether the old boot's pods and volumes have left, and a pod remains that the new boot may have
 // started in spite of the taint. Only a proof of the new boot can release that pod.
-func (p *planner) onlyNewBootMayWrite() bool {
+func (f *facts) onlyNewBootMayWrite() bool {
 	mayRun := func(w evidence.Writer) bool { return !w.Removed && !w.KeptOutByTaint }
-	return slices.ContainsFunc(p.seen.Unreleased(), mayRun) && len(p.oldWriters()) == 0 && len(p.attachmentsExcept(p.goesOnHere)) == 0
+	return slices.ContainsFunc(f.seen.Unreleased(), mayRun) && len(f.oldWriters()) == 0 && len(attachmentsExcept(&f.seen, f.goesOnHere)) == 0
 }
 
 // oldWriters returns the pods that the old boot ran, and that are replaced now: those that its incident holds or lists, unless they go
 // on where they are.
-func (p *planner) oldWriters() []evidence.Writer {
-	return slices.DeleteFunc(p.seen.Unreleased(), func(w evidence.Writer) bool {
-		return w.Removed || !w.Held && !slices.Contains(p.seen.Journal.UnreleasedPods, w.UID) || p.goesOn(w)
+func (f *facts) oldWriters() []evidence.Writer {
+	return slices.DeleteFunc(f.seen.Unreleased(), func(w evidence.Writer) bool {
+		ofOldBoot := w.Held || slices.Contains(f.seen.Journal.UnreleasedPods, w.UID)
+		return w.Removed || !ofOldBoot || f.ofWriter(w).goesOn()
 	})
 }
 
 // goesOn reports whether a pod of the old boot is left to the new one. That is so if its app is Paused, and if it tolerates the
 // taint: the new boot may then have started it, and the proof says nothing about that. A pod that cannot be deleted has no
 // successor, and must not keep the host from the other pods.
-func (p *planner) goesOn(w evidence.Writer) bool {
-	return p.policy.Of(w.App).Paused || !w.KeptOutByTaint || p.seen.Undeletable(w)
+func (f writerFacts) goesOn() bool {
+	return f.own().Paused || !f.writer.KeptOutByTaint || f.seen.Undeletable(f.writer)
 }
 
 // goesOnHere reports whether an app is Paused, or has such a pod.
-func (p *planner) goesOnHere(app string) bool {
-	return p.policy.Of(app).Paused ||
-		slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool { return w.App == app && p.goesOn(w) })
+func (f *facts) goesOnHere(app string) bool {
+	return f.policy.Of(app).Paused ||
+		slices.ContainsFunc(f.seen.Writers, func(w evidence.Writer) bool { return w.App == app && f.ofWriter(w).goesOn() })
 }

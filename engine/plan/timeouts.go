@@ -42,36 +42,38 @@ func StepTimeouts() []StepTimeout {
 	}
 }
 
-// stalled reports a step that takes too long.
-func (p *planner) stalled() {
-	j := p.seen.Journal
+// stalled says that a step takes too long. It is empty otherwise.
+func stalled(f *facts, plan Plan) string {
+	j := f.seen.Journal
 	i := slices.IndexFunc(StepTimeouts(), func(b StepTimeout) bool { return b.Step == j.Step })
 	if !j.Open() || i < 0 {
-		return
+		return ""
 	}
-	if r, _ := p.refusalOf("Return"); r.By == bannedByDriver.name {
-		return // it ends at a known time
+	if r, _ := plan.refusalOf(IntentReturn); r.By == CheckBannedByDriver {
+		return "" // it ends at a known time
 	}
 	bound := StepTimeouts()[i].Timeout
-	if j.Step == evidence.StepSuspected || j.Step == evidence.StepReleasing && j.DevicelessProof != "" {
-		bound += p.policy.ConfirmAfter
+	releasesOnStatement := j.Step == evidence.StepReleasing && j.DevicelessProof != ""
+	if j.Step == evidence.StepSuspected || releasesOnStatement {
+		bound += f.policy.ConfirmAfter
 	}
 	if j.Step == evidence.StepReleasing {
-		bound += p.longestSnapshot()
+		bound += restorePoints(f.seen.RestorePoints).longestWait()
 	}
 	if j.Step == evidence.StepReleasing && j.DevicelessProof == evidence.MethodProvider {
-		bound += verdict.DeletionTakes(p.seen.Host)
+		bound += verdict.DeletionTakes(f.seen.Host)
 	}
 	running := j.StepFor
-	if work := p.seen.Maintenance; work.Set && !p.fenceUnderway() {
+	if work := f.seen.Maintenance; work.Set && !f.fenceUnderway() {
 		running = min(running, -work.Left) // no progress is expected before its end
 	}
-	if running >= bound && !p.fenceUnderway() {
-		if ago, waited := p.sinceRebootWait(); waited {
+	if running >= bound && !f.fenceUnderway() {
+		if ago, waited := sinceRebootWait(f); waited {
 			running = min(running, ago)
 		}
 	}
 	if running >= bound {
-		p.out.Stalled = fmt.Sprintf("%s for more than %s", j.Step, bound)
+		return fmt.Sprintf("%s for more than %s", j.Step, bound)
 	}
+	return ""
 }

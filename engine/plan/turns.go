@@ -23,30 +23,36 @@ const (
 )
 
 // releaseTurn divides the pods that may be released into those of this plan, and those of later ones.
-type releaseTurn struct{ now, later []evidence.Writer }
+type releaseTurn struct {
+	now, later []evidence.Writer
+	// heldUpBy is set if pods are due, and all have to wait for earlier ones.
+	heldUpBy *objection
+}
 
-// nextReleases chooses the pods of this plan among those that no check refuses.
-func (p *planner) nextReleases(writers []evidence.Writer) releaseTurn {
-	due := p.inTurn(DeletePod, slices.DeleteFunc(slices.Clone(writers), func(w evidence.Writer) bool {
-		p.writer = w
-		return w.Removed || p.wouldRefuse(byOwnSettings) || p.wouldRefuse(beforeRelease)
-	}))
-	n := min(len(due), MaxReleases)
-	if p.wouldRefuse(beforeMoreReleases) {
-		n = 0
+// deletable returns the writers that are not deleted yet, and whose release no check refuses.
+func (f *facts) deletable(writers []evidence.Writer) []evidence.Writer {
+	return slices.DeleteFunc(slices.Clone(writers), func(w evidence.Writer) bool { return w.Removed || f.ofWriter(w).mustWait() })
+}
+
+// nextReleases chooses the pods of this plan among the deletable ones.
+func (f *facts) nextReleases(deletable []evidence.Writer) releaseTurn {
+	due := inTurn(&f.seen, DeletePod, deletable)
+	if no := beforeMoreReleases.ask(f); no != nil && len(due) > 0 {
+		return releaseTurn{later: due, heldUpBy: no}
 	}
+	n := min(len(due), MaxReleases)
 	return releaseTurn{now: due[:n], later: due[n:]}
 }
 
 // detachesLag returns how many volumes of released pods are still being detached, if the releases are ahead of the pace that a
 // stuck volume may enforce.
-func (p *planner) detachesLag() (volumes int) {
-	j := p.seen.Journal
+func detachesLag(seen *evidence.Snapshot) (volumes int) {
+	j := seen.Journal
 	if released := j.Pods - len(j.UnreleasedPods); released < MaxReleases*(1+int(j.StepFor/turnWithin)) {
 		return 0
 	}
-	for _, a := range p.seen.Attachments {
-		if a.BeingDetached() && !p.seen.InUse(a) {
+	for _, a := range seen.Attachments {
+		if a.BeingDetached() && !seen.InUse(a) {
 			volumes++
 		}
 	}
@@ -54,15 +60,15 @@ func (p *planner) detachesLag() (volumes int) {
 }
 
 // beforeMoreReleases refuses to release further pods of a full host.
-var beforeMoreReleases = []check{
+var beforeMoreReleases = checks[*facts]{
 	// The volumes of the pods that were released before are still being detached. A CSI attacher works through one queue, so
 	// further detaches would come before the attaches that these pods wait for.
 	//
 	// What ends it: The volumes are detached, or 2 s have passed. See docs/concepts/fencing.md#a-node-with-many-pods.
-	{name: "EarlierReleases", when: func(p *planner) (string, bool) {
-		n := p.detachesLag()
+	{name: CheckEarlierReleases, when: func(f *facts) (string, bool) {
+		n := detachesLag(&f.seen)
 		return fmt.Sprintf("the volumes of %d pods that were released before are still being detached", n), n > 0
-	}, onRefusal: func(p *planner) { p.out.Next = nextFencing }},
+	}, next: nextFencing},
 }
 
 // Overtaken reports whether the reading of a device has got too old since this decision, or the host has shown life. now is its

@@ -72,7 +72,7 @@ func inEnforce(pods []v1alpha1.IncidentPod, seen evidence.Snapshot, found verdic
 		}
 	}
 	if todo.Blocked != "" {
-		add(v1alpha1.WouldAskForHelp, todo.BlockedBy, todo.Blocked)
+		add(v1alpha1.WouldAskForHelp, string(todo.BlockedBy), todo.Blocked)
 	}
 	return out
 }

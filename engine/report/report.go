@@ -192,7 +192,7 @@ func proofReason(p *v1alpha1.Proof) string {
 }
 
 // blockedReasons has an entry for every reason in plan.BlockReasons.
-var blockedReasons = map[string]string{
+var blockedReasons = map[plan.BlockReason]string{
 	plan.BlockNoMethod:           v1alpha1.ReasonNoMethod,
 	plan.BlockDeviceContradicted: v1alpha1.ReasonDeviceContradicted,
 	plan.BlockNodeMissing:        v1alpha1.ReasonNodeMissing,

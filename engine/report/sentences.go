@@ -92,14 +92,14 @@ func describeAction(todo plan.Plan) string {
 }
 
 // notYet says what waits, by [plan.Refusal.What].
-var notYet = map[string]string{
-	"Fence":   "Holdfast has not fenced the node yet",
-	"Release": "the pods are not released yet",
-	"Return":  "the node is not cleared for new pods yet",
-	"Recover": "the applications have not started elsewhere yet",
-	"Resolve": "the incident is not resolved yet",
-	"Retire":  "the incident is not retired yet",
-	"Repair":  "the kubelet is not restarted yet",
+var notYet = map[plan.Intent]string{
+	plan.IntentFence:   "Holdfast has not fenced the node yet",
+	plan.IntentRelease: "the pods are not released yet",
+	plan.IntentReturn:  "the node is not cleared for new pods yet",
+	plan.IntentRecover: "the applications have not started elsewhere yet",
+	plan.IntentResolve: "the incident is not resolved yet",
+	plan.IntentRetire:  "the incident is not retired yet",
+	plan.IntentRepair:  "the kubelet is not restarted yet",
 }
 
 // Next says what ends the present state.
@@ -110,12 +110,12 @@ func Next(found verdict.Result, todo plan.Plan) string {
 	power := "" // the host may stay off for days
 	for _, r := range slices.Backward(todo.Refusals) {
 		switch {
-		case r.What == "Reschedule":
-		case r.What == "SwitchOn":
+		case r.What == plan.IntentReschedule:
+		case r.What == plan.IntentSwitchOn:
 			power = r.Because
 		case power != "":
 			return fmt.Sprintf("%s: %s (%s); %s", notYet[r.What], r.Because, r.By, power)
-		case r.What == "Fence" && r.By == "Maintenance": // the host may be off already
+		case r.What == plan.IntentFence && r.By == plan.CheckMaintenance: // the host may be off already
 			return fmt.Sprintf("the pods stay on the node: %s (%s)", r.Because, r.By)
 		default:
 			return fmt.Sprintf("%s: %s (%s)%s", notYet[r.What], r.Because, r.By, describeShadow(todo))

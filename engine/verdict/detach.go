@@ -13,7 +13,8 @@ import (
 // everything: that one can still be refuted.
 func (in *input) detachMayProve() bool {
 	detached := slices.ContainsFunc(in.Power, func(p evidence.Power) bool { return p.Detaches && p.State == evidence.PowerOff })
-	return detached && (!in.lossIsComplete() || in.Journal.Detached)
+	strongerStands := in.lossIsComplete() && !in.Journal.Detached
+	return detached && !strongerStands
 }
 
 func volumesDetached(in input) (string, bool) {

@@ -81,7 +81,8 @@ func newInput(s evidence.Snapshot, p Policy) input {
 // Until it has seen the lease change, the node lifecycle controller's condition decides, because that controller has
 // watched for longer.
 func (in input) kubeletLost() bool {
-	return in.leaseLate || (in.Node.Ready == evidence.ReadyUnknown && !in.Lease.Moved)
+	lostBeforeWeLooked := in.Node.Ready == evidence.ReadyUnknown && !in.Lease.Moved
+	return in.leaseLate || lostBeforeWeLooked
 }
 
 // isSuspected reports whether any evidence speaks against the host.
@@ -92,7 +93,8 @@ func (in input) isSuspected() bool {
 // nothingHeard reports whether an application, the lease or the peers raise a suspicion, and no source of this observer
 // shows a sign of life.
 func (in input) nothingHeard() bool {
-	if len(in.serving) > 0 || (len(in.failing) == 0 && !in.leaseLate && !in.peersReportDead) || in.portRank != evidence.RankNone {
+	suspected := len(in.failing) > 0 || in.leaseLate || in.peersReportDead
+	if len(in.serving) > 0 || !suspected || in.portRank != evidence.RankNone {
 		return false
 	}
 	if in.Port.Answer == evidence.AnswerUnread && in.WasReachable(in.Port.ProbeHistory) {

@@ -28,7 +28,8 @@ const noDevice = "no device reads Off for this machine"
 func (in *input) proveByDevices(withDetach bool) {
 	var proving []evidence.Power
 	for _, pw := range in.Power {
-		if !slices.Contains(in.readsOff, pw.Method) || pw.Detaches && !withDetach {
+		counts := withDetach || !pw.Detaches
+		if !counts || !slices.Contains(in.readsOff, pw.Method) {
 			continue
 		}
 		if missing := in.missingForOffProof(pw); missing != "" {
@@ -105,7 +106,10 @@ func (in *input) watchdogFailed() bool {
 	}
 	due := l.NotAfter + evidence.Instant(l.ResetCertainAfter())
 	_, spoke := in.AgentHeardSince(due)
-	return l.WatchdogFailed || (l.ResetCertainAfter() > 0 && (spoke || (in.Node.StatusSeen && in.SameBoot() && in.Node.StatusNotBefore >= due)))
+	posted := in.Node.StatusSeen && in.SameBoot() && in.Node.StatusNotBefore >= due
+	showedLife := spoke || posted
+	outlived := l.ResetCertainAfter() > 0 && showedLife
+	return l.WatchdogFailed || outlived
 }
 
 // proveByAttestation accepts an attestation as proof if no device gives one. It is the weakest proof. It needs
@@ -181,8 +185,8 @@ func (in *input) missingForStatement(from evidence.Instant, silenceConfirmed boo
 // whyNotOff names a trusted device of this machine that reads On, or has read On since the given instant.
 func (in *input) whyNotOff(from evidence.Instant) string {
 	for _, pw := range in.Power {
-		on := pw.SaysOn()
-		if (on || (pw.HasOn && pw.LastOn >= from)) && !in.Journal.Distrusts(pw.Method) {
+		wasOn := pw.HasOn && pw.LastOn >= from
+		if (pw.SaysOn() || wasOn) && !in.Journal.Distrusts(pw.Method) {
 			return pw.Method + " reads On, or has since"
 		}
 	}
@@ -272,16 +276,18 @@ func (in *input) contradictingDevice(off evidence.Power) string {
 // sameCoverage reports whether two methods cover the same thing, so that On of one contradicts Off of the other. A
 // volume may be cut off while its host is on. A method with unknown coverage may cover anything.
 func sameCoverage(a, b evidence.Power) bool {
-	if (!a.Covers("") && len(a.CoversDrivers) == 0) || (!b.Covers("") && len(b.CoversDrivers) == 0) || (a.Covers("") && b.Covers("")) {
-		return true
-	}
-	return !a.Covers("") && !b.Covers("") && slices.ContainsFunc(a.CoversDrivers, b.Covers)
+	unknown := func(p evidence.Power) bool { return !p.Covers("") && len(p.CoversDrivers) == 0 }
+	bothCoverHost := a.Covers("") && b.Covers("")
+	shareDriver := !a.Covers("") && !b.Covers("") && slices.ContainsFunc(a.CoversDrivers, b.Covers)
+	return unknown(a) || unknown(b) || bothCoverHost || shareDriver
 }
 
 // missingForOffProof says why a device's reading of Off does not yet prove that nothing on the host can write to what
 // the device cuts off (invariants I1, I3, I4). It is empty if it does.
 func (in *input) missingForOffProof(pw evidence.Power) string {
 	attempt, commanded := lastAccepted(in.Journal, pw.Method)
+	renewalNotDue := !in.Lease.Missing && in.Lease.Age <= RenewalDueAfter(in.Lease)
+	agentIsEnough := !in.policy.AwaitLease && in.AgentLeaseOverdue()
 	switch {
 	case !in.Node.Read || in.Node.Missing || !in.Lease.Read:
 		return "the Node or its Lease cannot be read"
@@ -307,7 +313,7 @@ func (in *input) missingForOffProof(pw evidence.Power) string {
 		return pw.WhyTooWeak(in.policy.MinimumProof)
 	case !in.leaseLate && !in.portUnansweredSince(pw.OffSince):
 		return "port 10250 has not failed to answer yet since " + pw.Method + " reads Off"
-	case !in.Lease.Missing && in.Lease.Age <= RenewalDueAfter(in.Lease) && (in.policy.AwaitLease || !in.AgentLeaseOverdue()):
+	case renewalNotDue && !agentIsEnough:
 		in.setProvableIn(RenewalDueAfter(in.Lease) - in.Lease.Age)
 		if within, counts := in.AgentLeaseOverdueIn(); counts && !in.policy.AwaitLease {
 			in.setProvableIn(within)
@@ -328,7 +334,8 @@ func (in *input) missingForOffProof(pw evidence.Power) string {
 // nobody guards.
 func (in *input) releaseFollows() bool {
 	step := in.Journal.Step
-	return len(in.policy.ToRelease(in.Snapshot)) > 0 || !in.Node.OutOfService && step != evidence.StepRecovering && step != evidence.StepResolved
+	taintFollows := !in.Node.OutOfService && step != evidence.StepRecovering && step != evidence.StepResolved
+	return len(in.policy.ToRelease(in.Snapshot)) > 0 || taintFollows
 }
 
 // awaitsOffEffect reports whether an accepted Off command may not have taken effect yet.
@@ -371,5 +378,7 @@ func lastAccepted(j evidence.Journal, method string) (taken evidence.Attempt, ok
 func (in *input) agentMayHaveWrittenSince(off evidence.Instant) bool {
 	l := in.AgentLease
 	ofBoot := in.AgentReports.Enabled && l.BootID == in.Host.BootID
-	return ofBoot && l.Moved && (l.Age < minSilence || l.NotAfter > off && l.Age < l.Interval+minSilence+in.WriteLag)
+	justArrived := l.Age < minSilence
+	nextMayFollow := l.NotAfter > off && l.Age < l.Interval+minSilence+in.WriteLag
+	return ofBoot && l.Moved && (justArrived || nextMayFollow)
 }

@@ -24,6 +24,18 @@ const (
 	RuleManyHostsLate = "ManyHostsLate"
 	// RulePodCannotEnd finds a pod that a kubelet which reports cannot end.
 	RulePodCannotEnd = "PodCannotEnd"
+	// RuleNodeMissing finds that the Node object is gone.
+	RuleNodeMissing = "NodeMissing"
+	// RuleNotObservable finds a late lease, and no other source that could show life.
+	RuleNotObservable = "NotObservable"
+	// RuleOtherMachine finds another machine under the Node's name.
+	RuleOtherMachine = "OtherMachine"
+	// RuleDeviceContradicted finds a sign of life after a reading of Off.
+	RuleDeviceContradicted = "DeviceContradicted"
+	// RulePowerReadsOff believes a reading of Off that is no proof yet.
+	RulePowerReadsOff = "PowerReadsOff"
+	// RuleNewBoot finds that the boot of the incident is over.
+	RuleNewBoot = "NewBoot"
 	// RuleNotEnoughSeen decides if no other rule does.
 	RuleNotEnoughSeen = "NotEnoughSeen"
 )
@@ -48,9 +60,9 @@ var rules = []rule{
 	{"VolumesDetached", Lost, volumesDetached},
 	// A different machine has registered under the Node's name, and the pods of the first machine are not released yet.
 	// The first machine may still be running. Pods that the new machine gets after the proof do not count.
-	{"OtherMachine", Unknown, otherMachine},
+	{RuleOtherMachine, Unknown, otherMachine},
 	// The Node's boot ID differs from the boot ID in the incident, so the node has rebooted.
-	{"NewBoot", Healthy, newBoot},
+	{RuleNewBoot, Healthy, newBoot},
 	// The loss was proven earlier, and every pod that is to move has been released.
 	{"LossStands", Lost, lossStands},
 	// The API server has not answered the manager for `blindness.apiSilentSeconds` of the GuardConfig, by default 5 s.
@@ -59,13 +71,13 @@ var rules = []rule{
 	// The manager could not read the Node or its Lease, or could not list the objects on the node, such as its pods.
 	{"NotRead", Unknown, notRead},
 	// The Node object has been deleted. The machine may still be running.
-	{"NodeMissing", Unknown, nodeMissing},
+	{RuleNodeMissing, Unknown, nodeMissing},
 	// A fence device reads Off, and the node has shown no sign of life since. A late Lease supports the reading. So
 	// does a silent port 10250, together with an application that fails its probes or witness agents that no longer
 	// reach the node.
-	{"PowerReadsOff", Silent, powerReadsOff},
+	{RulePowerReadsOff, Silent, powerReadsOff},
 	// The Lease is late and a fence device reads Off, but the node has shown a sign of life since that reading.
-	{"DeviceContradicted", Unknown, deviceContradicted},
+	{RuleDeviceContradicted, Unknown, deviceContradicted},
 	// The Leases of many nodes are late at once, so the fault may lie with the manager or the API server. See
 	// docs/concepts/how-it-decides.md#when-many-nodes-are-late.
 	{RuleManyHostsLate, Blind, manyHostsLate},
@@ -96,7 +108,7 @@ var rules = []rule{
 	{"NothingAnswers", Silent, nothingAnswers},
 	// The Lease is late, and the other sources did not answer even while the node was healthy. Holdfast therefore
 	// cannot conclude anything from their silence. See docs/concepts/how-it-decides.md#when-silence-counts.
-	{"NotObservable", Unknown, notObservable},
+	{RuleNotObservable, Unknown, notObservable},
 	// The Lease is fresh, but a guarded pod is still terminating a minute after its grace period, or a volume is still
 	// mounted a minute after its pod ended. Usually a process waits for its storage.
 	{RulePodCannotEnd, AppDown, podCannotEnd},
@@ -189,7 +201,8 @@ func (in input) latestOff(when func(evidence.Power) evidence.Instant) (latest ev
 		latest, seen = in.Journal.ProvenSince, true
 	}
 	for _, pw := range in.Power {
-		if at := when(pw); pw.HasOff && !in.Journal.Distrusts(pw.Method) && (!seen || at > latest) {
+		at := when(pw)
+		if later := !seen || at > latest; later && pw.HasOff && !in.Journal.Distrusts(pw.Method) {
 			latest, seen = at, true
 		}
 	}
@@ -234,7 +247,8 @@ func selfFenced(in input) (string, bool) {
 }
 
 func attestedDead(in input) (string, bool) {
-	if !in.proof.Fresh || in.proof.Strength != evidence.StrengthAttested && !in.proof.IsStrongAttestation() {
+	byHuman := in.proof.Strength == evidence.StrengthAttested || in.proof.IsStrongAttestation()
+	if !in.proof.Fresh || !byHuman {
 		return "", false
 	}
 	if in.proof.IsConfirmedOff() {
@@ -281,7 +295,8 @@ func newBoot(in input) (string, bool) {
 
 // lossStands keeps the verdict while nothing is left to release. It releases nothing.
 func lossStands(in input) (string, bool) {
-	if !in.lossIsComplete() || !in.Node.Read || len(in.outdatedOff) > 0 && !in.Journal.Detached {
+	doubtedByLife := len(in.outdatedOff) > 0 && !in.Journal.Detached
+	if !in.lossIsComplete() || !in.Node.Read || doubtedByLife {
 		return "", false
 	}
 	if in.Journal.Detached {
@@ -335,7 +350,9 @@ func powerReadsOff(in input) (string, bool) {
 	if len(off) == 0 || len(in.serving) > 0 || in.unprobedAppAnsweredRecently() {
 		return "", false
 	}
-	if !in.leaseLate && ((len(in.failing) == 0 && !in.peersReportDead) || !in.PortSilent()) {
+	othersMissIt := len(in.failing) > 0 || in.peersReportDead
+	portAgrees := othersMissIt && in.PortSilent()
+	if !in.leaseLate && !portAgrees {
 		return "", false
 	}
 	says := "Off"
@@ -454,7 +471,8 @@ func onlyLeaseMoves(in input) (string, bool) {
 // cut off from the host.
 func outOfOurReach(in input) (string, bool) {
 	rank, words := in.peerRank, in.peerSign
-	if in.leaseLate || len(in.failing) == 0 || !in.silentToUs() && !in.isUnreachable() || rank < evidence.RankUserspace {
+	unreached := in.silentToUs() || in.isUnreachable()
+	if in.leaseLate || len(in.failing) == 0 || !unreached || rank < evidence.RankUserspace {
 		return "", false
 	}
 	return "neither " + strings.Join(in.failing, ", ") + " nor port 10250 answers the manager; " + words + ": the node lives and cannot be reached", true

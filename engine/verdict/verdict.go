@@ -151,7 +151,9 @@ type Proof struct {
 
 // Satisfies reports whether an app with these settings accepts the proof.
 func (p Proof) Satisfies(s Settings) bool {
-	return (p.Strength >= s.MinimumProof || p.Overrides) && (p.Silence == 0 || p.Silence >= s.ConfirmAfter)
+	strongEnough := p.Strength >= s.MinimumProof || p.Overrides
+	silentLongEnough := p.Silence == 0 || p.Silence >= s.ConfirmAfter
+	return strongEnough && silentLongEnough
 }
 
 // Part is what one method contributes to a proof.
@@ -186,7 +188,8 @@ func (p Policy) leaseDuration(l evidence.Lease) time.Duration {
 // LeaseLate reports whether the kubelet has missed renewals: the lease did not change for three eighths of its
 // duration, or of StaleAfter if that is set. A kubelet renews at a quarter of the duration.
 func (p Policy) LeaseLate(l evidence.Lease) bool {
-	return l.Read && (l.Missing || l.Age > p.leaseDuration(l)*3/8+l.Lag)
+	tooOld := l.Age > p.leaseDuration(l)*3/8+l.Lag
+	return l.Read && (l.Missing || tooOld)
 }
 
 // LeaseLateIn is how long it takes until a lease is late without another renewal. It is zero if the lease is late

@@ -102,16 +102,16 @@ func (x *nameIndex) Refusals() (string, error) {
 	var rows [][]string
 	for i, r := range refusals {
 		if i == 0 || refusals[i-1].What != r.What {
-			blocks = append(blocks, "### "+r.What)
+			blocks = append(blocks, "### "+string(r.What))
 		}
 		for _, paragraph := range sources[i].introduction {
 			blocks = append(blocks, linkAddresses(paragraph))
 		}
-		paragraphs, err := x.plan.explanation(r.By, sources[i].node)
+		paragraphs, err := x.plan.explanation(string(r.By), sources[i].node)
 		if err != nil {
 			return "", err
 		}
-		rows = append(rows, []string{r.By, explanationCell(paragraphs)})
+		rows = append(rows, []string{string(r.By), explanationCell(paragraphs)})
 		if next := i + 1; next == len(refusals) || refusals[next].What != r.What || len(sources[next].introduction) > 0 {
 			blocks, rows = append(blocks, namesTable(rows, "Check", "What it means, and what ends it")), nil
 		}
@@ -152,7 +152,8 @@ func (x *nameIndex) Reasons(place, column string) string {
 func (x *nameIndex) BlockReasons(place string) (string, error) {
 	reasons := x.takeReasons(place)
 	var rows [][]string
-	for _, name := range slices.Sorted(slices.Values(plan.BlockReasons())) {
+	for _, reason := range slices.Sorted(slices.Values(plan.BlockReasons())) {
+		name := string(reason)
 		i := slices.IndexFunc(reasons, func(m placedMeaning) bool { return m.name == name })
 		if i < 0 {
 			return "", fmt.Errorf("explain %s at its constant in api/v1alpha1, in a paragraph that begins with %q", name, place+":")

@@ -28,7 +28,7 @@ func TestEveryVerdictHasAdvice(t *testing.T) {
 
 func TestEveryBlockReasonHasAdvice(t *testing.T) {
 	for _, reason := range plan.BlockReasons() {
-		if byReason[reason] == nil {
+		if byReason[string(reason)] == nil {
 			t.Errorf("reason %s has no advice", reason)
 		}
 	}

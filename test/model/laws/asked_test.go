@@ -30,7 +30,7 @@ func TestNotAskedIsNeverGoAhead(t *testing.T) {
 			s.OnRound = func(r scenario.Round) {
 				now := r.Found.Rule()
 				for _, refusal := range r.Plan.Refusals {
-					now += refusal.By
+					now += string(refusal.By)
 				}
 				if now == last {
 					return

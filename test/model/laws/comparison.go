@@ -313,8 +313,8 @@ func (c *comparison) help() bool {
 	if !w.Journal.Open() {
 		return false
 	}
-	c.blocked[p.BlockedBy] = true
-	played := func(r remedy) string { return p.BlockedBy + ": " + r.words }
+	c.blocked[string(p.BlockedBy)] = true
+	played := func(r remedy) string { return string(p.BlockedBy) + ": " + r.words }
 	offered := slices.DeleteFunc(slices.Clone(remedies), func(r remedy) bool {
 		tries := 0
 		for _, before := range c.helped {

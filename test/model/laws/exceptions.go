@@ -26,7 +26,7 @@ var exceptions = []exception{
 		return alone.MovedOnTimeout && w.Host.Powered && w.Host.Kernel && w.Journal.Step == evidence.StepHolding
 	}},
 	{"RebootAwaited", func(w, alone *run) bool {
-		waits := []string{plan.ShutdownAnnounced, plan.CommonOutage, plan.Drained, plan.MayBeBooting, plan.Rebooting}
+		waits := []plan.CheckName{plan.ShutdownAnnounced, plan.CommonOutage, plan.Drained, plan.MayBeBooting, plan.Rebooting}
 		return alone.MovedOnTimeout && slices.ContainsFunc(w.Last.Plan.Refusals, func(r plan.Refusal) bool { return slices.Contains(waits, r.By) })
 	}},
 	{"LossNotProven", func(w, alone *run) bool {

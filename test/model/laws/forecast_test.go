@@ -72,7 +72,7 @@ func TestForecastComesTrue(t *testing.T) {
 	for _, reason := range []string{"Fenced", "SelfFenced", "NoOtherHost", "ModePaused", "ModeShadow",
 		"ActionHold", "AwaitingApproval", forecast.ReasonNeighbour, "Maintenance",
 		"NoContrast", "NotObservable", "NoFencingMethod", "BudgetSpent", "HostStaysOff", forecast.ReasonDetached,
-		forecast.ReasonProofNotAccepted, forecast.ReasonVolumeNotCovered, plan.BlockWriteRefused} {
+		forecast.ReasonProofNotAccepted, forecast.ReasonVolumeNotCovered, string(plan.BlockWriteRefused)} {
 		if !reasons[reason] && !testing.Short() {
 			t.Errorf("no cluster has a forecast with the reason %s", reason)
 		}
@@ -198,7 +198,7 @@ func cameTrue(w *run, said forecast.Result, moved, back time.Duration) bool {
 		return back > 0 && back <= within && (moved > 0 || byItself)
 	case said.Outcome == forecast.StaysHeld:
 		return back == 0 || byItself
-	case said.Reason != plan.NoOtherHost:
+	case said.Reason != string(plan.NoOtherHost):
 		return back > 0 && rebooted
 	default:
 		return moved == 0 && (within == 0 && back == 0 || back > 0 && back <= within+w.Host.BootTime+world.RenewEvery)
