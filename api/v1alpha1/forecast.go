@@ -16,8 +16,9 @@ const (
 	OutcomeStaysHeld Outcome = "StaysHeld"
 )
 
-// Forecast says what would become of a pod if its node died now. A node can lose its power or hang, and the forecast
-// gives the worse of the two results.
+// Forecast says what would become of a pod if its node died now. In ifHostDies, the node loses its power or hangs while
+// its fence devices still answer, and the forecast gives the worse of the two results. In ifHostGoesDark, the node dies
+// together with its BMC or hypervisor.
 type Forecast struct {
 	// Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
 	// or the node is back).
@@ -33,4 +34,10 @@ type Forecast struct {
 	WithinSeconds int32 `json:"withinSeconds,omitempty"`
 	// NoOtherHost says why the pod can run on no other node. It is absent if the pod can.
 	NoOtherHost string `json:"noOtherHost,omitempty"`
+	// Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
+	// AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
+	// ifHostGoesDark has it, with the outcome StaysHeld.
+	Step string `json:"step,omitempty"`
+	// Remedy says how to take that step.
+	Remedy string `json:"remedy,omitempty"`
 }

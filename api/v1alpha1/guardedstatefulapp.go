@@ -617,8 +617,10 @@ type Member struct {
 	// Traffic says whether a held pod is in its Services. Receives means that it is. None means that it is not. Deposed
 	// means that another pod has taken its role. Withheld means that it gets no traffic although it passes its probes.
 	Traffic HeldTraffic `json:"traffic,omitempty"`
-	// IfHostDies says what would become of the pod if its node died now.
+	// IfHostDies says what would become of the pod if its node died now, and its fence devices still answered.
 	IfHostDies *Forecast `json:"ifHostDies,omitempty"`
+	// IfHostGoesDark says what would become of the pod if its node died together with its BMC or hypervisor.
+	IfHostGoesDark *Forecast `json:"ifHostGoesDark,omitempty"`
 }
 
 // AppRepair is one restart or move of a pod under spec.onApplicationFailure. Holdfast records it before it evicts the
@@ -790,6 +792,9 @@ type GuardedStatefulAppStatus struct {
 	// IfHostDies says what would become of the app if one of its nodes died now. It is the worst forecast of its pods.
 	// In mode Observe it says what would happen in mode Enforce.
 	IfHostDies *Forecast `json:"ifHostDies,omitempty"`
+	// IfHostGoesDark is the same for a node that dies together with its BMC or hypervisor, as after a pulled power cord.
+	// The outcome is Moves or StaysHeld, because such a node does not boot again by itself.
+	IfHostGoesDark *Forecast `json:"ifHostGoesDark,omitempty"`
 	// Findings lists weaknesses that would make a failure worse, each with its remedy. The condition PostureClean is
 	// False while there are any.
 	// +listType=atomic

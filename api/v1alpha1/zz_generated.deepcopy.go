@@ -985,6 +985,11 @@ func (in *GuardedStatefulAppStatus) DeepCopyInto(out *GuardedStatefulAppStatus) 
 		*out = new(Forecast)
 		**out = **in
 	}
+	if in.IfHostGoesDark != nil {
+		in, out := &in.IfHostGoesDark, &out.IfHostGoesDark
+		*out = new(Forecast)
+		**out = **in
+	}
 	if in.Findings != nil {
 		in, out := &in.Findings, &out.Findings
 		*out = make([]Finding, len(*in))
@@ -1782,6 +1787,11 @@ func (in *Member) DeepCopyInto(out *Member) {
 	}
 	if in.IfHostDies != nil {
 		in, out := &in.IfHostDies, &out.IfHostDies
+		*out = new(Forecast)
+		**out = **in
+	}
+	if in.IfHostGoesDark != nil {
+		in, out := &in.IfHostGoesDark, &out.IfHostGoesDark
 		*out = new(Forecast)
 		**out = **in
 	}

@@ -871,6 +871,14 @@ spec:
           verbs:
           - list
         - apiGroups:
+          - longhorn.io
+          resourceNames:
+          - node-down-pod-deletion-policy
+          resources:
+          - settings
+          verbs:
+          - get
+        - apiGroups:
           - storage.k8s.io
           resources:
           - volumeattachments

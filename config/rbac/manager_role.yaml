@@ -142,6 +142,11 @@ rules:
 - apiGroups: [snapshot.storage.k8s.io]
   resources: [volumesnapshotclasses]
   verbs: [list]
+# The manager warns if it would refuse Longhorn's own failover. See docs/limits.md#a-storages-own-failover-is-refused.
+- apiGroups: [longhorn.io]
+  resources: [settings]
+  resourceNames: [node-down-pod-deletion-policy]
+  verbs: [get]
 # The manager checks whether a volume is detached. It detaches volumes from a node that is proven to be down, or as a way
 # to fence the node. See docs/guides/without-device.md#detaching-as-a-fence.
 - apiGroups: [storage.k8s.io]

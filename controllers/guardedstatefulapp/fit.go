@@ -56,10 +56,11 @@ func fewFindings(all []v1alpha1.Finding) (few []v1alpha1.Finding) {
 	return few
 }
 
-// fewMembers gives up explanations first, then the names of claims, and then members. Those that are held, and then those that
+// fewMembers gives up the forecasts for a dark host first, then explanations, then the names of claims, and then members. Those that are held, and then those that
 // have a host, are the last to go.
 func fewMembers(members []v1alpha1.Member) []v1alpha1.Member {
 	for _, giveUp := range []func(*v1alpha1.Member){
+		func(m *v1alpha1.Member) { m.IfHostGoesDark = nil }, // the app's own has the worst
 		func(m *v1alpha1.Member) {
 			if m.DerivedProbe = ""; m.IfHostDies != nil {
 				m.IfHostDies = &v1alpha1.Forecast{Outcome: m.IfHostDies.Outcome, Host: m.IfHostDies.Host, Reason: m.IfHostDies.Reason}

@@ -43,7 +43,7 @@ type state struct {
 	findings        []v1alpha1.Finding
 	forecasts       map[types.UID]forecasts.Pod
 	// keptForecasts are those of an earlier leader that still count, by pod UID.
-	keptForecasts map[string]*v1alpha1.Forecast
+	keptForecasts map[string]keptForecast
 	// owners are the custom resources through which an operator's resource owns pods. otherOwners describes those in the
 	// namespace that own pods with claims, and are not the app's.
 	owners      []v1alpha1.Owner

@@ -104,13 +104,16 @@ func (r *Reconciler) setMembers(s *state) {
 			m.Verdict = h.Status.Verdict
 		}
 		if f, known := s.forecasts[p.UID]; known {
-			m.IfHostDies = cmp.Or(s.keptForecasts[m.PodUID], f.Status(s.App.Namespace))
+			ifDies, ifDark := f.Status(s.App.Namespace)
+			kept := s.keptForecasts[m.PodUID]
+			m.IfHostDies, m.IfHostGoesDark = cmp.Or(kept.ifDies, ifDies), cmp.Or(kept.ifDark, ifDark)
 		}
 		m.Traffic = heldTraffic(p, m, s.Facts[p.UID].Role)
 		members = append(members, m)
 	}
 	sort.Slice(members, func(i, j int) bool { return members[i].Pod < members[j].Pod })
-	s.App.Status.Members, s.App.Status.IfHostDies = members, forecasts.Worst(members)
+	s.App.Status.Members = members
+	s.App.Status.IfHostDies, s.App.Status.IfHostGoesDark = forecasts.Worst(members)
 	s.App.Status.Healthy = fmt.Sprintf("%d/%d", answering, max(len(members), s.wantedPods()))
 }
 

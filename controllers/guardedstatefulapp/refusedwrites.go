@@ -34,6 +34,9 @@ func (r *Reconciler) refuseWithoutTaints(ctx context.Context, s *state) {
 	s.findings = append(s.findings, v1alpha1.Finding{Reason: v1alpha1.ReasonWriteRefused, Message: message})
 }
 
+// keptForecast is what an earlier leader has said about a pod.
+type keptForecast struct{ ifDies, ifDark *v1alpha1.Forecast }
+
 // keepRefusals keeps what an earlier leader has said about refused writes, so that a change of leader ends no alert.
 func (s *state) keepRefusals() {
 	s.findings = slices.DeleteFunc(s.findings, func(f v1alpha1.Finding) bool { return f.Reason == v1alpha1.ReasonWriteRefused })
@@ -42,10 +45,10 @@ func (s *state) keepRefusals() {
 			s.findings = append(s.findings, f)
 		}
 	}
-	s.keptForecasts = map[string]*v1alpha1.Forecast{}
+	s.keptForecasts = map[string]keptForecast{}
 	for _, m := range s.App.Status.Members {
 		if m.IfHostDies != nil && m.IfHostDies.Reason == v1alpha1.ReasonWriteRefused {
-			s.keptForecasts[m.PodUID] = m.IfHostDies
+			s.keptForecasts[m.PodUID] = keptForecast{m.IfHostDies, m.IfHostGoesDark}
 		}
 	}
 }

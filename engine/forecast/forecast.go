@@ -23,11 +23,13 @@ import (
 // Host is the present state of a host and its cluster.
 type Host struct {
 	Name, ProviderID string
-	Policy           verdict.Policy
-	Budget           plan.Budget
+	// Architecture is that of its processors, as in the label kubernetes.io/arch. It is empty if it is not known.
+	Architecture string
+	Policy       verdict.Policy
+	Budget       plan.Budget
 	// Pods are the guarded pods on the host.
 	Pods []Pod
-	// Attachments are those of their volumes. They are needed only if a method detaches.
+	// Attachments are those of their volumes. They are needed only if MayDetach is true.
 	Attachments []evidence.Attachment
 	// DetachRefused is true if the API server would not let Holdfast detach one of them.
 	DetachRefused bool
@@ -69,6 +71,8 @@ type Method struct {
 	Name string
 	// Detaches has the CSI drivers of a method that detaches volumes, and is nil for a device.
 	Detaches []string
+	// Location says whether a device outlives the host.
+	Location Location
 	// Problem says why a device cannot be used. It is empty if it can.
 	Problem string
 	// Timeout limits a call, and Settle is how long the effect of a command may take.
@@ -76,6 +80,8 @@ type Method struct {
 	// Erases names what its Off command erases, and Reboots is true if it can reboot the host instead.
 	Erases  string
 	Reboots bool
+	// lost is true once it has gone dark with its host.
+	lost bool
 }
 
 // Death is a way in which a host dies.
@@ -86,6 +92,8 @@ const (
 	Hang Death = iota
 	// PowerLoss leaves nothing to switch off.
 	PowerLoss
+	// Dark takes the host's BMC or hypervisor with it. A device that is left reads On, and the host does not boot again.
+	Dark
 )
 
 // Reasons of forecasts, beside the names of the plan's checks and its reasons for a blocked incident.
@@ -127,6 +135,9 @@ type Result struct {
 	Neighbours []string
 	// Terms add up to the longest time until the pod serves again. There are none if that has no bound.
 	Terms []Term
+	// Step would make the pod move, and Remedy says how to take it. Only IfDark sets them.
+	Step   Step
+	Remedy string
 }
 
 // Term is a part of a time, with the setting that it comes from.
@@ -150,7 +161,7 @@ func Rank[O ~string](o O) int {
 	return slices.Index([]Outcome{Moves, RestartsInPlace, StaysHeld}, Outcome(o))
 }
 
-// Worst returns the worse of the forecasts for the two ways to die. Its message covers both.
+// Worst returns the worse of the forecasts for a hang and a loss of power. Its message covers both.
 func (h Host) Worst(p Pod) Result {
 	worst, lost := h.After(Hang, p), h.After(PowerLoss, p)
 	if lost.Outcome == worst.Outcome {
@@ -173,6 +184,8 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	switch veto, setting := Veto(own); {
 	case veto != "" && death == Hang && proof == plan.SwitchOff && !detaches && !h.Policy.StayOff:
 		return Result{Outcome: RestartsInPlace, Reason: veto, Message: "the pod is replaced when the node has been switched off and on for another app, because its app has " + setting}
+	case proof == plan.Reboot && death == Dark:
+		return held(ReasonWouldErase, "switching the node off would erase "+h.Erases()+" and "+h.whyKept(seen))
 	case proof == plan.Reboot:
 		return Result{Outcome: RestartsInPlace, Reason: ReasonWouldErase, Message: "the pod starts again when Holdfast has rebooted the node, " +
 			"because switching it off would erase " + h.Erases() + " and " + h.whyKept(seen)}
@@ -205,6 +218,8 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	switch {
 	case death == PowerLoss:
 		r.Terms = nil
+	case death == Dark:
+		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+")")
 	case detaches:
 		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+"), and detaching its volumes does not reboot the node")
 	case proof == plan.SwitchOff && h.Policy.StayOff:
@@ -301,7 +316,10 @@ func (h Host) withoutMethod(p Pod) Result {
 		if m.Erases != "" && m.Problem == "" {
 			return held(ReasonWouldErase, "switching the node off would erase "+m.Erases+" and "+h.whyKept(h.afterDeath(Hang)))
 		}
-		if m.Detaches == nil {
+		switch {
+		case m.lost:
+			causes = append(causes, "method "+m.Name+" "+m.Problem)
+		case m.Detaches == nil:
 			problems = append(problems, m.Name+": "+m.Problem)
 		}
 	}

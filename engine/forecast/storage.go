@@ -19,6 +19,8 @@ type Storage struct {
 	WaitsFor string
 	// EnforcesNothing is true if the storage lets a host write whether the volume is attached to it or not.
 	EnforcesNothing bool
+	// DetachesDarkHost is true if the driver's detach can cut off a host whose machine is dead.
+	DetachesDarkHost bool
 }
 
 // Names of the kinds of storage that have findings of their own.
@@ -50,13 +52,17 @@ var knownStorage = []Storage{
 	{Name: Longhorn, drivers: named("driver.longhorn.io"), Wait: 90 * time.Second, WaitsFor: "the change of owner"},
 	{Name: LINSTOR, drivers: named("linstor.csi.linbit.com"), Wait: 20 * time.Second, WaitsFor: "the quorum"},
 	{Name: Mayastor, drivers: named("io.openebs.csi-mayastor")},
-	{Name: Trident, drivers: named("csi.trident.netapp.io"), Wait: 20 * time.Second, WaitsFor: detach},
+	{Name: Trident, drivers: named("csi.trident.netapp.io"), Wait: 20 * time.Second, WaitsFor: detach, DetachesDarkHost: true},
 	{Name: "vSphere", drivers: named("csi.vsphere.vmware.com"), Wait: 40 * time.Second, WaitsFor: detach},
 	{Name: "AWS EBS", drivers: named("ebs.csi.aws.com", "ebs.csi.eks.amazonaws.com"), Wait: time.Minute, WaitsFor: detach},
-	{Name: "GCE PD", drivers: named("pd.csi.storage.gke.io"), Wait: time.Minute, WaitsFor: detach},
-	{Name: "Azure Disk", drivers: named("disk.csi.azure.com"), Wait: 90 * time.Second, WaitsFor: detach},
+	{Name: "GCE PD", drivers: named("pd.csi.storage.gke.io"), Wait: time.Minute, WaitsFor: detach, DetachesDarkHost: true},
+	{Name: "Azure Disk", drivers: named("disk.csi.azure.com"), Wait: 90 * time.Second, WaitsFor: detach, DetachesDarkHost: true},
 	{Name: "Cinder", drivers: named("cinder.csi.openstack.org"), Wait: time.Minute, WaitsFor: detach},
 }
+
+// byHypervisor matches the drivers whose volumes are disks of a virtual machine, so that its hypervisor has to detach them.
+var byHypervisor = named("csi.vsphere.vmware.com", "cinder.csi.openstack.org", "csi.proxmox.sinextra.dev", "csi.kubevirt.io",
+	"driver.harvesterhci.io", "csi.ovirt.org")
 
 // StorageOf returns what is known of a CSI driver. That is the zero value for one that is not known.
 func StorageOf(driver string) Storage {

@@ -20,7 +20,7 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	// Another host has to renew its lease after the contrast, and does so once in a quarter of the lease's duration.
 	byLeases := max(h.Policy.LeaseLateIn(l), h.Policy.Contrast(l)+leaseDuration/4).Truncate(time.Second) + 2*time.Second
 	waits := []Term{{Setting: "the wait for the nodes' leases", Takes: byLeases}}
-	if (death == Hang || reason == ReasonDetached) && !byWatchdog { // without a device, a loss of power looks like a hang
+	if (death != PowerLoss || reason == ReasonDetached) && !byWatchdog { // without a device, a loss of power looks like a hang
 		waits = append(waits, Term{Setting: "the node's confirmAfterSeconds", Takes: h.Policy.ConfirmAfter})
 	}
 	if !byWatchdog && !slices.ContainsFunc(h.Policy.ToRelease(seen), func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
@@ -39,6 +39,8 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	for _, m := range h.Methods {
 		if m.Problem == "" {
 			terms = append(terms, Term{Setting: "the calls to method " + m.Name + " and its settleSeconds", Takes: calls*m.Timeout/2 + m.Settle})
+		} else if m.lost {
+			terms = append(terms, Term{Setting: "the timeoutSeconds of method " + m.Name, Takes: m.Timeout})
 		}
 	}
 	snapshots := p.SnapshotWithin

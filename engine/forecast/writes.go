@@ -101,6 +101,9 @@ func (p Pod) lastingRefusal(writes ...Write) (Refusal, bool) {
 
 // After returns the forecast for one way to die.
 func (h Host) After(death Death, p Pod) Result {
+	if death == Dark {
+		h.Methods = h.methodsInTheDark()
+	}
 	result := h.ifWritesSucceed(death, p)
 	if why := h.whyDetachIsRefused(p); why != "" && result.Reason == ReasonDetached {
 		tried := h.Methods

@@ -35,6 +35,9 @@ func (s *Simulation) Forecast() forecast.Host {
 	}
 	for _, d := range s.Devices {
 		m := forecast.Method{Name: d.Method, Timeout: d.Timeout(), Settle: d.Settle(), Erases: d.Erases, Reboots: d.Reboots}
+		if d.Apart {
+			m.Location = forecast.Apart
+		}
 		if d.Detaches {
 			m.Detaches, h.Attachments = d.CoversDrivers, seen.Attachments
 		} else if d.Identity != evidence.IdentityMatches || d.Refuted || s.Reading(d).State != evidence.PowerOn {

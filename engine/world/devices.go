@@ -22,6 +22,8 @@ type Device struct {
 	OnCommand func(w *World, effect func()) evidence.AttemptState
 	// IsPlug: the device does not name its machine. Swapped: it is truly that of another host, which has this host's.
 	IsPlug, Swapped bool
+	// Apart: the device outlives a dark host, as an outlet does, and reads On until it is commanded off.
+	Apart bool
 	// Verified and Refuted are results of drills.
 	Verified, Refuted bool
 	// ordersOff: the driver has left an order to keep the host off.
@@ -36,7 +38,10 @@ func (d *Device) actualState(w *World) evidence.PowerState {
 	if d.CoversHost && (w.Host.Destroyed || w.Host.replaces != "" && w.ObservedHost().SystemUUID == w.Host.replaces) {
 		return evidence.PowerGone
 	}
-	if w.Now < w.stoppingUntil {
+	if d.isDark(w) {
+		return evidence.PowerUnread
+	}
+	if w.Now < w.stoppingUntil || d.CoversHost && w.Host.Dark && !w.Host.SwitchedOff {
 		return evidence.PowerOn
 	}
 	if (d.CoversHost && !w.Host.Powered) || (!d.CoversHost && w.cutBy[d.Method]) {
@@ -44,6 +49,9 @@ func (d *Device) actualState(w *World) evidence.PowerState {
 	}
 	return evidence.PowerOn
 }
+
+// isDark reports whether the device has died with its host.
+func (d *Device) isDark(w *World) bool { return w.Host.Dark && !d.Apart }
 
 // AddDevice gives the host a fence device on the next level. The device obeys, tells the truth, and covers the host.
 func (w *World) AddDevice(method string) *Device {
@@ -73,6 +81,9 @@ func always(s evidence.PowerState) func(evidence.PowerState) evidence.PowerState
 
 // command gives the device a command, and returns its answer.
 func (d *Device) command(w *World, effect func()) evidence.AttemptState {
+	if d.isDark(w) {
+		return evidence.AttemptFailed
+	}
 	if d.OnCommand == nil {
 		return w.acceptCommand(effect)
 	}
@@ -93,6 +104,9 @@ func (w *World) applyOff(d *Device, unnoticed bool) {
 		w.Logf("the node is cut from the volumes of %s by command", strings.Join(d.CoversDrivers, ", "))
 		w.cutBy[d.Method] = true
 		return
+	}
+	if w.Host.Dark {
+		w.Host.SwitchedOff = true
 	}
 	if w.Host.Powered {
 		w.Logf("the node's power goes off by command")
@@ -124,7 +138,9 @@ func slowStop(takes time.Duration) func(*World, func()) evidence.AttemptState {
 
 // restorePower is the effect of an On command.
 func (w *World) restorePower() {
-	if !w.Host.Powered && !w.Host.Destroyed {
+	if w.Host.Dark {
+		w.Host.SwitchedOff = false
+	} else if !w.Host.Powered && !w.Host.Destroyed {
 		w.Logf("the node's power comes back by command")
 		w.Reboot()
 	}

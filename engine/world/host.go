@@ -18,6 +18,7 @@ type Host struct {
 	Name, Machine, Boot                  string
 	Powered, Kernel, Userspace, Kubelet  bool
 	Destroyed, Agent                     bool
+	Dark                                 bool // the machine has died together with its BMC or hypervisor, and no command boots it
 	runtimeUnread, NoStorage             bool
 	apiConnectionHangs, beyondRepair     bool // the kubelet's connection to the API hangs; no restart brings the kubelet back
 	reachesAPI, Reachable                bool
@@ -123,7 +124,7 @@ func (w *World) bootAs(boot string) {
 	w.losePower()
 	h.Powered, h.RuntimeDown, h.ShuttingDown, h.kubeletSilentOnShutdown, h.Boot = true, false, false, false, boot
 	h.Watchdog.armed, h.Watchdog.opened, h.Watchdog.paused = false, false, false
-	h.reachesAPI, h.Reachable, h.SwitchedOff = true, true, false
+	h.reachesAPI, h.Reachable, h.SwitchedOff, h.Dark = true, true, false, false
 	clear(w.cutBy) // a host that is switched on gets its volumes back
 	inThisBoot := func(after time.Duration, do func()) {
 		w.Schedule(h.BootTime+after, func() {

@@ -61,6 +61,7 @@ var phrases = append([]Phrase{
 
 	// The host.
 	{"host loses power", noArgs(func(w *World) { w.losePower() })},
+	{"host goes dark", noArgs(func(w *World) { w.losePower(); w.Host.Dark = true })},
 	{"machine is destroyed", noArgs((*World).destroy)},
 	{"host shuts down in order, and its pods do not end in time", noArgs(func(w *World) { w.shutDown(false) })},
 	{"host shuts down in order, and its kubelet does not say so", noArgs(func(w *World) { w.shutDown(true) })},
@@ -237,6 +238,7 @@ var phrases = append([]Phrase{
 	})},
 	{"device <method> belongs to another machine", onDevice(func(d *Device) { d.Identity = evidence.IdentityDiffers })},
 	{"device <method> does not say whose it is", onDevice(func(d *Device) { d.Identity = evidence.IdentityUnchecked })},
+	{"device <method> outlives the host", onDevice(func(d *Device) { d.Apart = true })},
 	{"device <method> is a plug", onDevice(func(d *Device) { d.IsPlug = true })},
 	{"device <method> is swapped with another host's", onDevice(func(d *Device) { d.IsPlug, d.Swapped = true, true })},
 	{"device <method> is cabled rightly", onDevice(func(d *Device) { d.Swapped = false })},

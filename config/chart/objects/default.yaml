@@ -2851,6 +2851,60 @@ spec:
                     description: Reason names what decides the outcome, such as Fenced
                       or NoFencingMethod.
                     type: string
+                  remedy:
+                    description: Remedy says how to take that step.
+                    type: string
+                  step:
+                    description: |-
+                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
+                      AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
+                      ifHostGoesDark has it, with the outcome StaysHeld.
+                    type: string
+                  withinSeconds:
+                    description: |-
+                      WithinSeconds is the longest time that the settings allow until the pod serves again, without the boot of a node.
+                      It is absent if that time has no bound, as for a pod that stays held.
+                    format: int32
+                    type: integer
+                required:
+                - host
+                - message
+                - outcome
+                - reason
+                type: object
+              ifHostGoesDark:
+                description: |-
+                  IfHostGoesDark is the same for a node that dies together with its BMC or hypervisor, as after a pulled power cord.
+                  The outcome is Moves or StaysHeld, because such a node does not boot again by itself.
+                properties:
+                  host:
+                    description: Host is the node that the forecast is about.
+                    type: string
+                  message:
+                    description: Message explains the outcome.
+                    type: string
+                  noOtherHost:
+                    description: NoOtherHost says why the pod can run on no other
+                      node. It is absent if the pod can.
+                    type: string
+                  outcome:
+                    description: |-
+                      Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
+                      or the node is back).
+                    type: string
+                  reason:
+                    description: Reason names what decides the outcome, such as Fenced
+                      or NoFencingMethod.
+                    type: string
+                  remedy:
+                    description: Remedy says how to take that step.
+                    type: string
+                  step:
+                    description: |-
+                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
+                      AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
+                      ifHostGoesDark has it, with the outcome StaysHeld.
+                    type: string
                   withinSeconds:
                     description: |-
                       WithinSeconds is the longest time that the settings allow until the pod serves again, without the boot of a node.
@@ -2936,7 +2990,7 @@ spec:
                       type: string
                     ifHostDies:
                       description: IfHostDies says what would become of the pod if
-                        its node died now.
+                        its node died now, and its fence devices still answered.
                       properties:
                         host:
                           description: Host is the node that the forecast is about.
@@ -2956,6 +3010,59 @@ spec:
                         reason:
                           description: Reason names what decides the outcome, such
                             as Fenced or NoFencingMethod.
+                          type: string
+                        remedy:
+                          description: Remedy says how to take that step.
+                          type: string
+                        step:
+                          description: |-
+                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
+                            AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
+                            ifHostGoesDark has it, with the outcome StaysHeld.
+                          type: string
+                        withinSeconds:
+                          description: |-
+                            WithinSeconds is the longest time that the settings allow until the pod serves again, without the boot of a node.
+                            It is absent if that time has no bound, as for a pod that stays held.
+                          format: int32
+                          type: integer
+                      required:
+                      - host
+                      - message
+                      - outcome
+                      - reason
+                      type: object
+                    ifHostGoesDark:
+                      description: IfHostGoesDark says what would become of the pod
+                        if its node died together with its BMC or hypervisor.
+                      properties:
+                        host:
+                          description: Host is the node that the forecast is about.
+                          type: string
+                        message:
+                          description: Message explains the outcome.
+                          type: string
+                        noOtherHost:
+                          description: NoOtherHost says why the pod can run on no
+                            other node. It is absent if the pod can.
+                          type: string
+                        outcome:
+                          description: |-
+                            Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
+                            or the node is back).
+                          type: string
+                        reason:
+                          description: Reason names what decides the outcome, such
+                            as Fenced or NoFencingMethod.
+                          type: string
+                        remedy:
+                          description: Remedy says how to take that step.
+                          type: string
+                        step:
+                          description: |-
+                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
+                            AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
+                            ifHostGoesDark has it, with the outcome StaysHeld.
                           type: string
                         withinSeconds:
                           description: |-
@@ -5177,6 +5284,14 @@ rules:
   - volumesnapshotclasses
   verbs:
   - list
+- apiGroups:
+  - longhorn.io
+  resourceNames:
+  - node-down-pod-deletion-policy
+  resources:
+  - settings
+  verbs:
+  - get
 - apiGroups:
   - storage.k8s.io
   resources:

@@ -40,6 +40,9 @@ type SharedReads struct {
 	hostPods        observation.Recent[hostPods]
 	storagePods     observation.Recent[storagepods.Survey]
 	snapshotClasses observation.Recent[snapshotClasses]
+	// longhornPolicy is by Longhorn's namespace.
+	longhornPolicy observation.Recent[string]
+	storkMonitors  observation.Recent[bool]
 }
 
 // subject is the app that gets advice.

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -48,6 +49,36 @@ func tolerate(key string, seconds *int64) corev1.Toleration {
 func onPiraeus(s *apptest.Cluster) {
 	s.UseDriver("linstor.csi.linbit.com")
 	addStoragePod(s, "node-1", "app.kubernetes.io/component", "ha-controller")
+}
+
+// withOutlets lets Holdfast move the pod of a dark host too.
+func withOutlets(change func(*apptest.Cluster)) func(*apptest.Cluster) {
+	return func(s *apptest.Cluster) { change(s); s.AddDevice("fence_apc_snmp") }
+}
+
+func exemptFromPiraeus(s *apptest.Cluster) {
+	onPiraeus(s)
+	s.Pod.Annotations = map[string]string{"drbd.linbit.com/ignore-fail-over": ""}
+}
+
+func withLonghornPolicy(value string) func(*apptest.Cluster) {
+	return func(s *apptest.Cluster) {
+		onLonghorn(tolerate("", nil))(s)
+		s.More = append(s.More, &unstructured.Unstructured{Object: map[string]any{"apiVersion": "longhorn.io/v1beta2", "kind": "Setting",
+			"metadata": map[string]any{"namespace": "storage", "name": "node-down-pod-deletion-policy"}, "value": value}})
+	}
+}
+
+func withStork(args ...string) func(*apptest.Cluster) {
+	return func(s *apptest.Cluster) {
+		s.UseDriver("pxd.portworx.com")
+		addStoragePod(s, "node-2", "name", "stork")
+		s.MorePods[len(s.MorePods)-1].Spec.Containers = []corev1.Container{{Command: append([]string{"/stork"}, args...)}}
+	}
+}
+
+func withPodLabel(key, value string) func(*apptest.Cluster) {
+	return func(s *apptest.Cluster) { s.Pod.Labels[key] = value }
 }
 
 // wantsRestorePoint asks for the class with a name. The cluster has the classes, each as name, driver and, for a default, *.
@@ -99,17 +130,27 @@ func TestStorageFindings(t *testing.T) {
 		"Longhorn's setting is empty":          {withLonghornSetting(`[]`), "", ""},
 		"Longhorn's record is no JSON":         {withLonghornSetting(`:NoExecute`), "", ""},
 
-		"Piraeus":                  {onPiraeus, refused, `"annotations":{"drbd.linbit.com/ignore-fail-over":""}`},
+		"Longhorn deletes the pod":                           {withLonghornPolicy("delete-statefulset-pod"), refused, "node-down-pod-deletion-policy"},
+		"Longhorn deletes other pods":                        {withLonghornPolicy("delete-deployment-pod"), "", ""},
+		"Longhorn deletes nothing":                           {withLonghornPolicy("do-nothing"), "", ""},
+		"Longhorn deletes the pod, and Holdfast has outlets": {withOutlets(withLonghornPolicy("delete-statefulset-pod")), "", ""},
+		"Stork":                     {withStork(), refused, "Stork's health monitor"},
+		"Stork without its monitor": {withStork("--health-monitor=false"), "", ""},
+		"Portworx without Stork":    {func(s *apptest.Cluster) { s.UseDriver("pxd.portworx.com") }, "", ""},
+		"Dell's podmon":             {withPodLabel("podmon.dellemc.com/driver", "csi-powerstore"), refused, "status.ifHostGoesDark"},
+		"HPE's monitor":             {withPodLabel("monitored-by", "hpe-csi"), refused, "HPE's Pod Monitor"},
+		"another monitor":           {withPodLabel("monitored-by", "prometheus"), "", ""},
+
+		"Piraeus with only a BMC":  {onPiraeus, refused, "with its BMC or hypervisor: leave the failover to Piraeus"},
+		"Piraeus with outlets":     {withOutlets(onPiraeus), refused, `"annotations":{"drbd.linbit.com/ignore-fail-over":""}`},
 		"Piraeus without a device": {func(s *apptest.Cluster) { onPiraeus(s); s.Profile = nil }, refused, "could not move them now"},
 		"Piraeus in mode Observe": {func(s *apptest.Cluster) {
-			onPiraeus(s)
+			withOutlets(onPiraeus)(s)
 			s.App.Spec.Mode = v1alpha1.ModeObserve
 		}, refused, "when you set spec.mode to Enforce"},
 		"Piraeus without its HA controller": {func(s *apptest.Cluster) { s.UseDriver("linstor.csi.linbit.com") }, "", ""},
-		"Piraeus leaves the pod alone": {func(s *apptest.Cluster) {
-			onPiraeus(s)
-			s.Pod.Annotations = map[string]string{"drbd.linbit.com/ignore-fail-over": ""}
-		}, "", ""},
+		"Piraeus leaves the pod to outlets": {withOutlets(exemptFromPiraeus), "", ""},
+		"Piraeus leaves the pod to a BMC":   {exemptFromPiraeus, refused, "or remove the annotation"},
 
 		"a default class":           {wantsRestorePoint("", "a csi.example.com *", "b csi.example.com", "c other *"), "", ""},
 		"no default class":          {wantsRestorePoint("", "b csi.example.com", "c other *"), noClass, "driver csi.example.com has no default"},

@@ -116,3 +116,14 @@ func (c *Cluster) ReadySince(at time.Time) {
 		}
 	}
 }
+
+// AddDevice gives the profile a further level, with a device of a fence agent that is ready for every host.
+func (c *Cluster) AddDevice(agent string) {
+	device := &v1alpha1.DeviceMethod{Driver: "agent", Options: map[string]string{"agent": agent},
+		HostTemplate: &v1alpha1.HostTemplate{Address: "device.example.com"}}
+	c.Profile.Spec.Levels = append(c.Profile.Spec.Levels,
+		v1alpha1.FencingLevel{Methods: []v1alpha1.FencingMethod{{Name: "second", TimeoutSeconds: 5, SettleSeconds: 20, Device: device}}})
+	for _, h := range c.Hosts {
+		c.Profile.Status.OtherMethods = append(c.Profile.Status.OtherMethods, v1alpha1.HostReadiness{NodeName: h.Name, Method: "second", Ready: "True"})
+	}
+}

@@ -45,6 +45,8 @@ type Reader struct {
 // Pod is what would become of one pod if its host died now.
 type Pod struct {
 	forecast.Result
+	// IfDark is the result if the host's BMC or hypervisor dies with it.
+	IfDark            forecast.Result
 	Host, noOtherHost string
 	// Detaching is set if the host can be fenced only by detaching its volumes.
 	Detaching *forecast.Obstacle
@@ -72,16 +74,17 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 		}
 	}
 	for name, pods := range byHost {
-		host, known := r.hostNow(ctx, s, name, incidents)
+		host, known := r.hostNow(ctx, s, forecast.Host{Name: name, Pods: pods}, incidents)
 		if !known {
 			continue // the condition FencingReady says that the Node is missing
 		}
-		host.Pods, host.Nodes, host.Late = append(host.Pods, pods...), len(cluster.nodes), cluster.lateBeside(name, host.Policy)
+		host.Nodes, host.Late = len(cluster.nodes), cluster.lateBeside(name, host.Policy)
 		host.Attachments, host.Blocklists = r.attachmentsOf(ctx, host), cluster.canBan(name)
 		host.DetachRefused = r.Writes.DetachRefused(host)
 		for _, p := range pods {
 			p.Refusals = r.Writes.Refusals(ctx, byUID[p.Name], host, s.Capable.MutatingPolicies)
-			f := Pod{Result: host.Worst(p), Host: name, noOtherHost: p.NoOtherHost, Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
+			f := Pod{Result: host.Worst(p), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
+				Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
 			if host.OnlyDetaches() {
 				f.Detaching = ptr.To(host.WhyNotDetach(p))
 			}
@@ -113,8 +116,10 @@ func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulA
 	return out
 }
 
-// hostNow returns the state of a host, with the pods of the other apps that guard there, and false if it cannot be read.
-func (r *Reader) hostNow(ctx context.Context, s *appstate.State, name string, incidents []v1alpha1.HostIncident) (forecast.Host, bool) {
+// hostNow completes a host that has its name and the app's own pods, also with the pods of the other apps that guard there. It
+// returns false if the host cannot be read.
+func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.Host, incidents []v1alpha1.HostIncident) (forecast.Host, bool) {
+	name := host.Name
 	var node corev1.Node
 	apps, err := inventory.AppsOn(ctx, r.Cache, name, func(app *v1alpha1.GuardedStatefulApp) bool {
 		return app.UID != s.App.UID && inventory.Guards(app)
@@ -122,8 +127,9 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, name string, in
 	if errors.Join(err, r.Cache.Get(ctx, types.NamespacedName{Name: name}, &node, client.UnsafeDisableDeepCopy)) != nil {
 		return forecast.Host{}, false
 	}
-	host := forecast.Host{Name: name, ProviderID: node.Spec.ProviderID, Leaders: leaders.Longest(r.leaderWaits(ctx, &node)),
-		Budget: journal.BudgetFor(name, s.Config.Spec.FenceBudget, incidents, r.Clock.Now())}
+	host.ProviderID, host.Architecture = node.Spec.ProviderID, node.Labels[corev1.LabelArchStable]
+	host.Leaders = leaders.Longest(r.leaderWaits(ctx, &node))
+	host.Budget = journal.BudgetFor(name, s.Config.Spec.FenceBudget, incidents, r.Clock.Now())
 	profile, err := inventory.ProfileOf(ctx, r.Cache, &node)
 	if err != nil && !errors.Is(err, inventory.ErrNoProfile) {
 		host.NoMethodReason = err.Error()
@@ -132,11 +138,11 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, name string, in
 	if host.Erases() != "" {
 		host.LocalVolumes, _ = inventory.LocalVolumesOn(ctx, r.Cache, &node) // the cache has answered for the Node
 	}
-	answers := r.answersOn(s, name)
+	answers, mayDetach := r.answersOn(s, name), host.MayDetach()
 	for _, app := range apps {
 		for _, m := range app.Status.Members {
 			if m.Host == name {
-				host.Pods = append(host.Pods, r.neighbourOf(ctx, &app.GuardedStatefulApp, m, host.Detaches()))
+				host.Pods = append(host.Pods, r.neighbourOf(ctx, &app.GuardedStatefulApp, m, mayDetach))
 				answers = answers || m.Healthy == string(metav1.ConditionTrue)
 			}
 		}
@@ -159,12 +165,12 @@ func (r *Reader) answersOn(s *appstate.State, host string) bool {
 	})
 }
 
-// attachmentsOf returns the attachments that the pods of a host use, if one of its methods detaches. One that cannot be
+// attachmentsOf returns the attachments that the pods of a host use, if they may be detached. One that cannot be
 // read is missing, so that its volume does not count as covered.
 func (r *Reader) attachmentsOf(ctx context.Context, host forecast.Host) (out []evidence.Attachment) {
 	var all storagev1.VolumeAttachmentList
 	onHost := client.MatchingFields{inventory.IndexAttachmentNode: host.Name}
-	if !host.Detaches() || r.Cache.List(ctx, &all, onHost, client.UnsafeDisableDeepCopy) != nil {
+	if !host.MayDetach() || r.Cache.List(ctx, &all, onHost, client.UnsafeDisableDeepCopy) != nil {
 		return nil
 	}
 	var used evidence.Snapshot

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -63,4 +64,59 @@ func TestForecastInStatus(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDarkForecastInStatus(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*apptest.Cluster)
+		// step is empty for a pod that moves.
+		step, words string
+	}{
+		"a BMC":          {func(*apptest.Cluster) {}, "AddWatchdog", "method bmc dies with the node"},
+		"no profile":     {func(s *apptest.Cluster) { s.Profile = nil }, "AddWatchdog", "minimumProof: SelfFenced"},
+		"outlets":        {func(s *apptest.Cluster) { s.AddDevice("fence_apc_snmp") }, "", "serves on another node within"},
+		"a second BMC":   {func(s *apptest.Cluster) { s.AddDevice("fence_ilo5") }, "AddWatchdog", "method second dies with the node"},
+		"a hypervisor":   {func(s *apptest.Cluster) { s.AddDevice("fence_pve") }, "UsePlatformHA", "method second needs the node's hypervisor"},
+		"a virtual disk": {func(s *apptest.Cluster) { s.UseDriver("csi.vsphere.vmware.com") }, "UsePlatformHA", "if the platform restarts"},
+		"an ARM server": {func(s *apptest.Cluster) {
+			metav1.SetMetaDataLabel(&s.Hosts[0].ObjectMeta, corev1.LabelArchStable, "arm64")
+		}, "AddOutlets", "switched power outlets"},
+		"an instance": {func(s *apptest.Cluster) {
+			s.Profile, s.Hosts[0].Spec.ProviderID = nil, "aws:///eu-west-1a/i-1"
+		}, "AddCloudDevice", "the cloud's API"},
+		"a disk that a cloud detaches": {func(s *apptest.Cluster) { s.UseDriver("pd.csi.storage.gke.io"); attach(s) }, "AddDetach", "Detached"},
+		"a local volume": {func(s *apptest.Cluster) {
+			s.RestrictVolume("rack", corev1.NodeSelectorOpIn, "a")
+		}, "RemoveObstacle", "no single step is enough; first give the pod a controller, and another node"},
+		"outlets that need an approval": {func(s *apptest.Cluster) {
+			s.AddDevice("fence_apc_snmp")
+			s.App.Spec.OnHostLoss.Approval = "Manual"
+		}, "RemoveObstacle", "| set onHostLoss.approval to Automatic"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := apptest.NewCluster()
+			s.AimFor(3600)
+			test.change(s)
+			saw := s.Reconcile(t)
+			apptest.Must(t, saw.Err)
+			f := saw.App.Status.IfHostGoesDark
+			if f == nil || f.Step != test.step || (f.Outcome == v1alpha1.OutcomeMoves) != (test.step == "") ||
+				!strings.Contains(f.Message+" | "+f.Remedy, test.words) {
+				t.Fatalf("forecast %+v", f)
+			}
+			if own := saw.App.Status.Members[0].IfHostGoesDark; own == nil || *own != *f {
+				t.Errorf("the only pod has the forecast %+v, and its app %+v", own, f)
+			}
+		})
+	}
+}
+
+// attach gives the pod's volume an attachment that its driver has made.
+func attach(s *apptest.Cluster) {
+	s.Volume.Spec.CSI.VolumeHandle = "disk-1"
+	s.More = append(s.More, &storagev1.VolumeAttachment{
+		ObjectMeta: metav1.ObjectMeta{Name: "attachment", Finalizers: []string{"external-attacher/driver"}},
+		Spec: storagev1.VolumeAttachmentSpec{Attacher: s.Driver.Name, NodeName: s.Pod.Spec.NodeName,
+			Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &s.Volume.Name}},
+		Status: storagev1.VolumeAttachmentStatus{Attached: true}})
 }

@@ -20,7 +20,8 @@ func methodsOf(profile *v1alpha1.FencingProfile, node *corev1.Node) (out []forec
 	devices := power.Addresses(profile, node)
 	for _, l := range profile.Spec.Levels {
 		for _, m := range l.Methods {
-			method := forecast.Method{Name: m.Name, Timeout: seconds(m.TimeoutSeconds), Settle: seconds(m.SettleSeconds)}
+			method := forecast.Method{Name: m.Name, Timeout: seconds(m.TimeoutSeconds), Settle: seconds(m.SettleSeconds),
+				Location: inventory.LocationOf(m, node.Name)}
 			switch {
 			case m.Detach != nil:
 				method.Detaches = inventory.DetachDrivers(m.Detach)

@@ -20,10 +20,14 @@ var outcomes = map[forecast.Outcome]v1alpha1.Outcome{
 	forecast.StaysHeld:       v1alpha1.OutcomeStaysHeld,
 }
 
-// Status returns the forecast for the app's status. It names only neighbours of the app's own namespace.
-func (f Pod) Status(namespace string) *v1alpha1.Forecast {
-	return &v1alpha1.Forecast{Outcome: outcomes[f.Outcome], Host: f.Host, Reason: f.Reason, NoOtherHost: f.noOtherHost,
-		WithinSeconds: InSeconds(f.Within()), Message: forecast.NameNeighbours(f.Message, NameNeighbours(f.Neighbours, namespace))}
+// Status returns the forecasts for the app's status. They name only neighbours of the app's own namespace.
+func (f Pod) Status(namespace string) (ifDies, ifDark *v1alpha1.Forecast) {
+	status := func(r forecast.Result) *v1alpha1.Forecast {
+		return &v1alpha1.Forecast{Outcome: outcomes[r.Outcome], Host: f.Host, Reason: r.Reason, NoOtherHost: f.noOtherHost,
+			WithinSeconds: InSeconds(r.Within()), Step: string(r.Step), Remedy: r.Remedy,
+			Message: forecast.NameNeighbours(r.Message, NameNeighbours(r.Neighbours, namespace))}
+	}
+	return status(f.Result), status(f.IfDark)
 }
 
 // NameNeighbours lists apps for the status of an app in a namespace. Those of other namespaces are not named.
@@ -40,17 +44,21 @@ func NameNeighbours(apps []string, namespace string) string {
 // InSeconds returns whole seconds, as the API has them.
 func InSeconds(d time.Duration) int32 { return int32(min(d/time.Second, math.MaxInt32)) } //nolint:gosec // it fits
 
-// Worst returns the worst outcome of the members, and of those the one that takes longest.
-func Worst(members []v1alpha1.Member) (worst *v1alpha1.Forecast) {
+// Worst returns the worst forecasts of the members.
+func Worst(members []v1alpha1.Member) (ifDies, ifDark *v1alpha1.Forecast) {
 	for _, m := range members {
-		f := m.IfHostDies
-		if f != nil && (worst == nil || worse(f, worst)) {
-			worst = f
-		}
+		ifDies, ifDark = worse(ifDies, m.IfHostDies), worse(ifDark, m.IfHostGoesDark)
 	}
-	return worst.DeepCopy()
+	return ifDies.DeepCopy(), ifDark.DeepCopy()
 }
 
-func worse(a, b *v1alpha1.Forecast) bool {
-	return cmp.Or(cmp.Compare(forecast.Rank(a.Outcome), forecast.Rank(b.Outcome)), cmp.Compare(a.WithinSeconds, b.WithinSeconds)) > 0
+// worse returns the forecast with the worse outcome, then the one that takes longer, and then the first. Either may be nil.
+func worse(a, b *v1alpha1.Forecast) *v1alpha1.Forecast {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	if cmp.Or(cmp.Compare(forecast.Rank(b.Outcome), forecast.Rank(a.Outcome)), cmp.Compare(b.WithinSeconds, a.WithinSeconds)) > 0 {
+		return b
+	}
+	return a
 }

@@ -54,6 +54,10 @@ var (
 	ifHostDies = describe("if_host_dies",
 		"Always 1. The outcome says what would happen to the app if the worst of its nodes died now: Moves, RestartsInPlace or StaysHeld.",
 		"namespace", "app", "mode", "outcome", "reason")
+	ifHostGoesDark = describe("if_host_goes_dark",
+		"Always 1. The outcome says what would happen to the app if one of its nodes died together with its BMC or hypervisor: Moves or StaysHeld. "+
+			"With StaysHeld, the step names what would make the app move.",
+		"namespace", "app", "mode", "outcome", "reason", "step")
 
 	openIncidents = describe("open_incidents", "The number of open incidents at each step.", "step")
 	hostVerdict   = describe("host_verdict",

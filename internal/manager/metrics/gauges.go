@@ -56,6 +56,9 @@ func (o *objects) apps(send sender) {
 		if f := app.Status.IfHostDies; f != nil {
 			send(ifHostDies, 1, app.Namespace, app.Name, string(app.Spec.Mode), string(f.Outcome), f.Reason)
 		}
+		if f := app.Status.IfHostGoesDark; f != nil {
+			send(ifHostGoesDark, 1, app.Namespace, app.Name, string(app.Spec.Mode), string(f.Outcome), f.Reason, f.Step)
+		}
 		if dryrun.HasRefusal(app) {
 			send(dryRunsRefused, 1, app.Namespace, app.Name, string(app.Spec.Mode))
 		}

@@ -26,17 +26,19 @@ var describesCluster = regexp.MustCompile(`^(app \S+|unguarded app \S+|device \S
 	`volume of \S+ may be attached to many hosts|cluster of .*|host is one of .*|host needs .*|` +
 	`app \S+ (can run on no other host|wants a restore point .*|lets no probe in|` +
 	`is only asked for a connection|is on the host's network|is run by an operator)|snapshots are .*|` +
-	`device \S+ (is a plug|keeps hosts off|says Unreadable|belongs to another machine|does not say whose it is|needs \d{1,2}s)|` +
+	`device \S+ (is a plug|outlives the host|keeps hosts off|says Unreadable|belongs to another machine|does not say whose it is|needs \d{1,2}s)|` +
 	`firewall drops port 10250|host has a watchdog .*|` +
 	`budget .*|another host is fenced .*|\d+ other hosts (fall silent|are off on purpose)|maintenance for \d+h)$`)
 
-var deaths = map[string]forecast.Death{"host hangs": forecast.Hang, "host loses power": forecast.PowerLoss}
+var deaths = map[string]forecast.Death{"host hangs": forecast.Hang, "host loses power": forecast.PowerLoss, goesDark: forecast.Dark}
+
+const goesDark = "host goes dark"
 
 // forecastHorizon is how long a pod must stay down to count as held.
 const forecastHorizon = 20 * time.Minute
 
 // TestForecastComesTrue takes the cluster of every story, and seeded random ones. It asks for the forecast, lets the host
-// die in both ways, and compares.
+// die in each way, and compares. Where the pod of a dark host stays held, it also takes the step that the forecast names.
 func TestForecastComesTrue(t *testing.T) {
 	t.Parallel()
 	clusters := map[string][]string{}
@@ -54,7 +56,7 @@ func TestForecastComesTrue(t *testing.T) {
 		sentences := randomCluster(seeded(*lawSeed, i))
 		clusters[strings.Join(sentences, "; ")] = sentences
 	}
-	for _, sentences := range refusingClusters() {
+	for _, sentences := range slices.Concat(refusingClusters(), darkClusters()) {
 		clusters[strings.Join(sentences, "; ")] = sentences
 	}
 	reasons, wrong := map[string]bool{}, 0
@@ -72,11 +74,53 @@ func TestForecastComesTrue(t *testing.T) {
 	for _, reason := range []string{"Fenced", "SelfFenced", "NoOtherHost", "ModePaused", "ModeShadow",
 		"ActionHold", "AwaitingApproval", forecast.ReasonNeighbour, "Maintenance",
 		"NoContrast", "NotObservable", "NoFencingMethod", "BudgetSpent", "HostStaysOff", forecast.ReasonDetached,
-		forecast.ReasonProofNotAccepted, forecast.ReasonVolumeNotCovered, string(plan.BlockWriteRefused)} {
+		forecast.ReasonProofNotAccepted, forecast.ReasonVolumeNotCovered, string(plan.BlockWriteRefused),
+		"AcceptDetached", "AcceptSelfFenced", "AddWatchdog", "AddCloudDevice", "RemoveObstacle"} {
 		if !reasons[reason] && !testing.Short() {
-			t.Errorf("no cluster has a forecast with the reason %s", reason)
+			t.Errorf("no cluster has a forecast with the reason or step %s", reason)
 		}
 	}
+}
+
+const (
+	watchdog = "3 witnesses watch; host has a watchdog that is no longer fed after 20s and resets after 60s; host needs 6m to boot"
+	outlets  = "device outlets; device outlets outlives the host"
+)
+
+// steps has the sentences that take a step of a forecast.
+var steps = map[forecast.Step]string{
+	forecast.AcceptDetached:   "policy minimumProof=Detached",
+	forecast.AcceptSelfFenced: "policy minimumProof=SelfFenced",
+	forecast.AddWatchdog:      watchdog + "; policy minimumProof=SelfFenced",
+	forecast.AddOutlets:       outlets,
+	forecast.AddCloudDevice:   outlets,
+}
+
+// darkClusters have what may outlive a host, with and without a BMC before it.
+func darkClusters() (clusters [][]string) {
+	for _, first := range []string{"", "device ipmi; "} {
+		for _, rest := range []string{outlets, outlets + "; app a-0 has approval=Manual", outlets + "; budget 2 of 2 is spent",
+			outlets + "; app a-0 can run on no other host", watchdog, watchdog + "; policy minimumProof=SelfFenced",
+			"profile detaches volumes of driver csi.example.org", "host is an instance of aws"} {
+			clusters = append(clusters, strings.Split("cluster of 4 hosts; app a-0; app b-0; "+first+rest, "; "))
+		}
+	}
+	return clusters
+}
+
+// checkStep returns why a pod does not leave a dark host after the step that its forecast has named.
+func checkStep(sentences []string, app string, step forecast.Step) string {
+	w := newRun(scenario.Direct, "b1")
+	if err := w.Execute(slices.Concat(sentences, strings.Split(steps[step], "; "))...); err != nil {
+		return err.Error()
+	}
+	w.Advance(world.WarmUp + evidence.AwayForLong)
+	_ = w.Execute(goesDark)
+	w.Watch(forecastHorizon, func(time.Duration, scenario.Round) bool { return w.Serves(app) })
+	if !w.Serves(app) {
+		return fmt.Sprintf("%s does not move after the step %s: %s", app, step, w.Last.Plan.Blocked)
+	}
+	return ""
 }
 
 const webhookOnHost = "webhook for pods runs only on the host"
@@ -130,10 +174,8 @@ func randomCluster(r *rand.Rand) (sentences []string) {
 	}
 	oneOf("", "cluster of 2 hosts", "cluster of 4 hosts", "cluster of 6 hosts", "cluster of 6 hosts")
 	oneOf("", "device ipmi", "device ipmi", "device ipmi", "device ipmi; device ipmi needs 8s",
-		"device ipmi; device pdu; device ipmi says Unreadable")
-	rarely("3 witnesses watch",
-		"3 witnesses watch; host has a watchdog that is no longer fed after 20s and resets after 60s; "+
-			"host needs 6m to boot; policy minimumProof=SelfFenced")
+		"device ipmi; device pdu; device ipmi says Unreadable", "device ipmi; "+outlets)
+	rarely("3 witnesses watch", watchdog, watchdog+"; policy minimumProof=SelfFenced")
 	const detaches = "profile detaches volumes of driver csi.example.org"
 	rarely(detaches, detaches+"; policy minimumProof=Detached", detaches+"; policy minimumProof=Detached",
 		detaches+"; policy minimumProof=Detached; device bmc")
@@ -181,10 +223,18 @@ func checkForecast(sentences []string, death string, reasons map[string]bool) st
 	for _, p := range h.Pods {
 		p.Refusals = refusalsOf(p.Name, sentences)
 		said := h.After(deaths[death], p)
-		reasons[said.Reason] = true
+		if death == goesDark {
+			said = h.IfDark(p)
+		}
+		reasons[said.Reason], reasons[string(said.Step)] = true, true
 		if !cameTrue(w, said, moved[p.App], back[p.App]) {
 			return fmt.Sprintf("forecast for %s: %s, %s: %s. It served elsewhere after %s, and anywhere after %s (0 is never)",
 				p.Name, said.Outcome, said.Reason, said.Message, moved[p.App], back[p.App])
+		}
+		if steps[said.Step] != "" {
+			if problem := checkStep(sentences, p.App, said.Step); problem != "" {
+				return problem
+			}
 		}
 	}
 	return ""
