@@ -30,7 +30,10 @@ type board struct {
 	privilege func(opened, asked byte) byte
 	// guid is what Get System GUID answers; without one it answers FFh, "unspecified error".
 	guid []byte
+	// tamper, if set, answers in the board's place. honest lets the board handle the datagram, and returns its answer.
+	tamper func(datagram []byte, honest func() []byte) []byte
 
+	controls     int // how many power commands it took
 	opened       byte
 	logins       byte // how often RAKP 1 was asked: each answer has another random number, as of OpenBMC
 	console      []byte
@@ -69,6 +72,13 @@ func (b *board) serve(t *testing.T) fencing.Target {
 }
 
 func (b *board) answer(datagram []byte) []byte {
+	if b.tamper != nil {
+		return b.tamper(datagram, func() []byte { return b.honestAnswer(datagram) })
+	}
+	return b.honestAnswer(datagram)
+}
+
+func (b *board) honestAnswer(datagram []byte) []byte {
 	kind := datagram[5]
 	if kind == sealed|payloadMessage {
 		return b.command(datagram)
@@ -136,6 +146,8 @@ func (b *board) command(datagram []byte) []byte {
 		if answer = append(answer, b.guid...); b.guid == nil {
 			answer[0] = 0xFF
 		}
+	case chassisControl.num:
+		b.controls++
 	case getChassisStatus.num:
 		answer = append(answer, bitPowerOn, 0, 0)
 	}

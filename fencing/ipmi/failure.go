@@ -47,6 +47,8 @@ func (e statusError) Error() string {
 	return fmt.Sprintf("%s (status %02Xh of %s)", words, e.status, e.step)
 }
 
+func (e statusError) sessionIsGone() bool { return e.status == 0x02 || e.status == 0x08 }
+
 // kind is the contract's error for the refusal. One that a repetition may have caused is never held against the credentials:
 // somebody would go and look for a fault in them.
 func (e statusError) kind() error {

@@ -8,6 +8,7 @@ import (
 	"context"
 	"crypto/hmac"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 
@@ -21,6 +22,16 @@ const (
 	// byNameOnly asks the BMC to find the account by its name and not by name and privilege.
 	byNameOnly = 0x10
 	role       = byNameOnly | privilege
+
+	// maxHandshakes limits the sessions that one call may leave half open, of which a BMC has few. The last handshake repeats
+	// its questions until the call's time is over, which a very slow BMC needs.
+	maxHandshakes = 3
+	// sendsBeforeStall is how often the earlier handshakes send a RAKP message.
+	sendsBeforeStall = 2
+
+	// The statuses with which we end a handshake (IPMI 2.0 table 13-15). Giving up does not use the one that speaks of the password.
+	statusNoResources = 0x01
+	statusWrongCode   = 0x0F
 )
 
 // handshake is the state of RMCP+ session activation (IPMI 2.0 §13.15 to §13.24).
@@ -28,6 +39,11 @@ type handshake struct {
 	line   *line
 	random io.Reader
 	access access
+
+	// attempt counts the handshakes of this call, from 1.
+	attempt int
+	// tag is that of the latest question. It goes on counting in a new handshake, so that a late refusal of the old one is not taken.
+	tag byte
 
 	// console is our session number, device the BMC's.
 	console, device uint32
@@ -37,9 +53,28 @@ type handshake struct {
 	guid []byte
 }
 
-// open activates a session. Both sides prove that they know the password: the BMC in RAKP 2, we in RAKP 3; RAKP 4 confirms the keys.
+// open activates a session. Some BMCs answer each RAKP message only once, so that only a new handshake gets over a lost answer.
+// That repeats no command, because there is no session for one yet, and all handshakes share the time of ctx.
 // Errors are those of the contract; no command has been given.
 func (h *handshake) open(ctx context.Context) (keys, error) {
+	for h.attempt = 1; ; h.attempt++ {
+		k, err := h.try(ctx)
+		if h.attempt == maxHandshakes || !stalled(err) {
+			return k, err
+		}
+		h.end(statusNoResources)
+	}
+}
+
+// stalled reports whether the BMC has ignored a repeated question, or no longer knew its session.
+func stalled(err error) bool {
+	refusal, refused := errors.AsType[statusError](err)
+	return errors.Is(err, errStalled) || (refused && refusal.resent && refusal.sessionIsGone())
+}
+
+// try is one handshake, with new random numbers. Both sides prove that they know the password: the BMC in RAKP 2, we in RAKP 3;
+// RAKP 4 confirms the keys.
+func (h *handshake) try(ctx context.Context) (keys, error) {
 	fresh := make([]byte, 4+16)
 	if _, err := io.ReadFull(h.random, fresh); err != nil {
 		return keys{}, fmt.Errorf("%w: no random numbers: %w", fencing.ErrUnreachable, err)
@@ -66,15 +101,18 @@ func (h *handshake) open(ctx context.Context) (keys, error) {
 // openSession proposes the cipher suite; an answer with another one is not taken. It names the privilege too: some boards (Supermicro X8, Intel S5500,
 // Dell C5220, Sun ILOM) make the codes of RAKP 2 to 4 with this one, and not with that of RAKP 1.
 func (h *handshake) openSession(ctx context.Context) error {
-	const tag = 1
 	s := h.access.suite
 	proposal := []byte{
 		0, 0, 0, 8, s.auth, 0, 0, 0,
 		1, 0, 0, 8, s.integrity, 0, 0, 0,
 		2, 0, 0, 8, s.confidentiality, 0, 0, 0,
 	}
-	body := append(binary.LittleEndian.AppendUint32([]byte{tag, privilege, 0, 0}, h.console), proposal...)
-	answer, err := h.ask(ctx, step{firstStep, payloadOpenRequest, payloadOpenResponse, 36}, body)
+	body := append(binary.LittleEndian.AppendUint32([]byte{h.nextTag(), privilege, 0, 0}, h.console), proposal...)
+	name := firstStep
+	if h.attempt > 1 {
+		name += " of a new handshake"
+	}
+	answer, err := h.ask(ctx, step{name, payloadOpenRequest, payloadOpenResponse, 36}, body)
 	if err != nil {
 		return err
 	}
@@ -86,9 +124,8 @@ func (h *handshake) openSession(ctx context.Context) error {
 }
 
 func (h *handshake) rakp12(ctx context.Context) error {
-	const tag = 2
 	s := h.access.suite
-	body := binary.LittleEndian.AppendUint32([]byte{tag, 0, 0, 0}, h.device)
+	body := binary.LittleEndian.AppendUint32([]byte{h.nextTag(), 0, 0, 0}, h.device)
 	body = append(append(body, h.ours...), role, 0, 0, byte(len(h.access.username)))
 	body = append(body, h.access.username...)
 	answer, err := h.ask(ctx, step{"RAKP 1", payloadRAKP1, payloadRAKP2, 40 + s.keyCode}, body)
@@ -98,22 +135,26 @@ func (h *handshake) rakp12(ctx context.Context) error {
 	h.theirs, h.guid = bytes.Clone(answer[8:24]), bytes.Clone(answer[24:40])
 	numbers := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, h.console), h.device)
 	if !hmac.Equal(answer[40:40+s.keyCode], s.mac(h.access.key, numbers, h.ours, h.theirs, h.guid, h.named())) {
-		h.refuse()
+		h.end(statusWrongCode)
 		return fmt.Errorf("%w: the device does not know this password: correct it", fencing.ErrDenied)
 	}
 	return nil
 }
 
-// refuse tells the BMC that its RAKP 2 was not believed (RAKP 3 with status 0Fh), so that it frees the session at once.
-func (h *handshake) refuse() {
-	body := binary.LittleEndian.AppendUint32([]byte{3, 0x0F, 0, 0}, h.device)
+func (h *handshake) nextTag() byte {
+	h.tag++
+	return h.tag
+}
+
+// end sends RAKP 3 with the status of an error, so that the BMC frees the session at once.
+func (h *handshake) end(status byte) {
+	body := binary.LittleEndian.AppendUint32([]byte{h.nextTag(), status, 0, 0}, h.device)
 	_ = h.line.send(setup(payloadRAKP3, body))
 }
 
 func (h *handshake) rakp34(ctx context.Context, session []byte) error {
-	const tag = 3
 	s := h.access.suite
-	body := binary.LittleEndian.AppendUint32([]byte{tag, 0, 0, 0}, h.device)
+	body := binary.LittleEndian.AppendUint32([]byte{h.nextTag(), 0, 0, 0}, h.device)
 	number := binary.LittleEndian.AppendUint32(nil, h.console)
 	body = append(body, s.mac(h.access.key, h.theirs, number, h.named())...)
 	answer, err := h.ask(ctx, step{"RAKP 3", payloadRAKP3, payloadRAKP4, 8 + s.sealCode}, body)
@@ -146,12 +187,15 @@ type step struct {
 // refusal that carries the tag.
 func (h *handshake) ask(ctx context.Context, s step, body []byte) ([]byte, error) {
 	var answer []byte
-	again := false
+	sent := 0
 	send := func() ([]byte, error) {
-		if again && s.question == payloadRAKP1 {
-			body[0]++ // some BMCs, as OpenBMC, answer each repetition with another random number, and go on with the last one
+		if sent == sendsBeforeStall && s.question != payloadOpenRequest && h.attempt < maxHandshakes {
+			return nil, errStalled
 		}
-		again = true
+		if sent > 0 && s.question == payloadRAKP1 {
+			body[0] = h.nextTag() // some BMCs, as OpenBMC, answer each repetition with another random number, and go on with the last one
+		}
+		sent++
 		return setup(s.question, body), nil
 	}
 	take := func(datagram []byte) error {

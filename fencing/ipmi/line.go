@@ -24,6 +24,9 @@ const (
 // errNotSent: nothing has left this machine.
 var errNotSent = errors.New("not sent")
 
+// errStalled: a question of the handshake and its repetition got no answer.
+var errStalled = errors.New("the handshake has stalled")
+
 // line is a datagram socket to one BMC. It is not for concurrent use.
 type line struct {
 	conn   net.Conn

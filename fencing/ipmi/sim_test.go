@@ -45,7 +45,7 @@ type setting struct{ password, guid string }
 func newSim(t testing.TB, machine string) *sim {
 	t.Helper()
 	if _, err := exec.LookPath("ipmi_sim"); err != nil {
-		t.Fatalf("these tests need ipmi_sim of the Debian package openipmi: run hack/debian-packages (%v)", err)
+		t.Fatalf("these tests need ipmi_sim of the Debian package openipmi: make test-servers installs it (%v)", err)
 	}
 	s := &sim{dir: t.TempDir(), port: freePort(t), machine: machine}
 	s.write(t, "on", "1")
