@@ -50,16 +50,39 @@ tagged = selection=$$(hack/tagged $(1)) && $(gotestsum) -count 1 $(2) $$selectio
 concurrent = ./agent/... ./cmd/manager ./cmd/witness ./fencing/... ./internal/host/... ./internal/manager/... ./internal/cluster/dryrun \
 	$(addprefix ./controllers/,drill fencingprofile guardconfig guardedstatefulapp hostincident podgate)
 raced_stories = TestStories/^(after-proof|devices|drills|full-node|power-lost|witnesses)$$
-debian_servers = postgresql fence-agents openipmi ipmitool mariadb-server-core mariadb-client-core redis-tools
-debian_lab = fence-agents python3-sushy
+# The Debian packages of the tests with the tags servers and lab. The fence agents are those of the manual's examples.
+debian_servers = postgresql openipmi mariadb-server-core mariadb-client-core redis-tools python3-sushy \
+	fence_apc_snmp fence_aws fence_ipmilan fence_pve fence_redfish fence_virsh fence_vmware_rest
+debian_lab = ipmitool iproute2
 # Tests that shape the network and start kubelets run one at a time on a machine, whatever the checkout.
 alone = flock /var/tmp/holdfast-lab-tests.lock
 # A suite that takes too long for make test-cluster.
 extended = go test -tags lab,extended -count 1 -v
 
+# su leaves out the directories that have nft and the other programs for root.
+ifeq ($(findstring :/usr/sbin:,:$(PATH):),)
+export PATH := $(PATH):/usr/sbin:/sbin
+endif
+without_go = help help-all check-cluster check-root install uninstall undeploy docker-build docker-push site
+ifneq ($(filter-out $(without_go),$(MAKECMDGOALS)),)
+go_dir := $(or $(shell PATH='$(PATH)' hack/find-go),$(error make $(MAKECMDGOALS) needs Go))
+go_flags := $(shell '$(go_dir)/go' env GOFLAGS)
+ifneq ($(go_dir)/go,$(shell command -v go))
+export PATH := $(go_dir):$(PATH)
+endif
+endif
+# Root works in the checkout of another user. Git would distrust it, and the owner could not replace root's files.
+ifeq ($(shell [ "$$(id -u)" = 0 ] && [ ! -O . ] && echo yes),yes)
+SHELL := hack/root-shell
+go_flags += -buildvcs=false
+export GIT_CONFIG_COUNT = 1
+export GIT_CONFIG_KEY_0 = safe.directory
+export GIT_CONFIG_VALUE_0 = $(CURDIR)
+endif
+
 # One setting for every build and test: packages are compiled once, also for another checkout, and binaries are static.
 export CGO_ENABLED = 0
-export GOFLAGS := $(strip $(shell go env GOFLAGS) -trimpath)
+export GOFLAGS := $(strip $(go_flags) -trimpath)
 # Compiler, linker and API servers collect garbage less often, until a process has 2 GiB.
 test-unit test-long test-envtest test-handover test-race mutate: export GOGC = 400
 test-unit test-long test-envtest test-handover test-race mutate: export GOMEMLIMIT = 2GiB
@@ -88,9 +111,13 @@ build: ## Build bin/manager, bin/kubectl-guard and bin/lab.
 	go build -trimpath -o bin/lab ./test/lab/cmd/lab
 
 .PHONY: demo
-demo: deps ## Watch both promises on a lab of three hosts (root; 20 minutes the first time, then two).
+demo: check-root deps ## Watch both promises on a lab of three hosts (root; 20 minutes the first time, then two).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@go run ./test/e2e/demo $(DEMOFLAGS)
+
+.PHONY: clean-caches
+clean-caches: ## Remove bin, out, and your caches: Holdfast's, the linter's and all of Go's. With sudo, remove those of root.
+	@hack/clean-caches
 
 ##@ Install
 
@@ -175,9 +202,15 @@ publish: site bin/cyclonedx-gomod bin/images bin/cosign ### Push and sign the re
 
 ##@ Change
 
+.PHONY: check-root
+check-root: ### Check that this is Linux and that you are root. The targets that start a lab do this first.
+	@[ "$$(uname)" = Linux ] || { echo "Linux is missing: a lab consists of its namespaces and cgroups." >&2; exit 1; }
+	@[ "$$(id -u)" = 0 ] || { echo "Root is missing: a lab creates namespaces, mounts and cgroups. Run: sudo make $(MAKECMDGOALS)" >&2; exit 1; }
+
 .PHONY: deps
-deps: ### Install the Debian packages that the lab and the tests need.
-	hack/debian-packages
+deps: ### Check that Go can build the lab, and install the Debian packages that every lab needs.
+	@hack/find-go test/lab/components/*/go.mod >/dev/null
+	@hack/debian-packages
 
 .PHONY: tools
 tools: $(filter-out bin/cosign bin/govulncheck,$(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod))) ### Build the tools of make verify into bin (15 minutes the first time).
@@ -231,7 +264,7 @@ test-unit: ## Run the same tests with fewer random cases, and without the linter
 	@go test -vet=off -p 4 -short $(TESTFLAGS) ./...
 
 .PHONY: test-cluster
-test-cluster: deps ## Test on real API servers, databases and labs, validate the packaging, and run the race detector (root; 20 minutes).
+test-cluster: check-root deps ## Test on real API servers, databases and labs, validate the packaging, and run the race detector (root; 20 minutes).
 	@hack/debian-packages $(debian_servers) $(debian_lab)
 	@# The two lists run side by side and take about equally long. The last one gets only the CPU that the other leaves.
 	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers test-race -- test-bundle test-envtest test-storage
@@ -243,11 +276,11 @@ test-long: bin/gotestsum ### Run the tests of make test, without the linter.
 
 .PHONY: test-servers
 test-servers: bin/gotestsum ### Test against real databases, fence agents, an IPMI simulator and promtool (installs Debian packages, as root).
-	@hack/debian-packages $(debian_servers) $(debian_lab)
+	@hack/debian-packages $(debian_servers)
 	@$(call tagged,servers,-p 3)
 
 .PHONY: test-storage
-test-storage: bin/gotestsum ### Test the lab's storage array and CSI driver (root).
+test-storage: check-root deps bin/gotestsum ### Test the lab's storage array and CSI driver (root).
 	@cd test/lab/storage && $(alone) ../../../$(gotestsum) -tags lab -count 1 -p 1 $(TESTFLAGS) ./...
 
 .PHONY: test-envtest
@@ -265,88 +298,90 @@ test-bundle: bin/gotestsum bin/kustomize ### Validate the images, the OLM bundle
 	@cd hack/images && ../../$(gotestsum) $(TESTFLAGS) ./...
 
 .PHONY: test-lab
-test-lab: bin/gotestsum ### Test the lab, and both promises on it (root).
+test-lab: check-root deps bin/gotestsum ### Test the lab, and both promises on it (root).
 	@hack/debian-packages $(debian_lab)
 	@$(call tagged,lab ':!test/lab/storage',-p 1 -timeout 40m -exec '$(alone)')
 
 .PHONY: test-race
 test-race: bin/gotestsum ### Run the concurrent packages and some stories under the race detector (needs gcc).
+	@command -v "$$(go env CC)" >/dev/null || hack/debian-packages gcc libc6-dev
 	@CGO_ENABLED=1 $(gotestsum) -race -short -p 2 $(TESTFLAGS) $(concurrent)
 	@CGO_ENABLED=1 $(gotestsum) -race -run '$(raced_stories)' $(TESTFLAGS) ./test/model/reconcilers
 
 .PHONY: test-install
-test-install: deps components ### Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1, and restore etcd (root; 20 minutes).
+test-install: check-root deps components ### Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1, and restore etcd (root; 20 minutes).
 	@hack/debian-packages curl
 	@$(alone) $(extended) -timeout 2h $(TESTFLAGS) ./test/e2e/install
 
 .PHONY: test-fence-agents
-test-fence-agents: deps components ### Build the image of the fence agents as a directory, start each listed agent in it, and switch a lab host off over SSH (root; 8 minutes the first time).
+test-fence-agents: check-root deps components ### Build the image of the fence agents as a directory, start each listed agent in it, and switch a lab host off over SSH (root; 8 minutes the first time).
 	@hack/debian-packages debootstrap
 	@$(extended) -timeout 30m -skip TestLab $(TESTFLAGS) ./test/e2e/fenceagents
 	@$(alone) $(extended) -run TestLab ./test/e2e/fenceagents
 
 .PHONY: test-hypervisors
-test-hypervisors: deps components ### Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 5 minutes).
+test-hypervisors: check-root deps components ### Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 5 minutes).
 	@$(alone) $(extended) -timeout 40m -run TestHypervisors $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-ec2
-test-ec2: deps components ### Test the EC2 driver against moto, and migrate the ledger by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
+test-ec2: check-root deps components ### Test the EC2 driver against moto, and migrate the ledger by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
 	@test -x "$(MOTO)" || micromamba create -y -q -p $(CURDIR)/out/moto -c conda-forge moto=5.1.22
 	@$(extended) -run TestConformance ./test/e2e/ec2 -args -moto "$(MOTO)"
 	@$(alone) $(extended) -timeout 30m -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
 
 .PHONY: test-neighbours
-test-neighbours: deps components ### Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 17 minutes).
+test-neighbours: check-root deps components ### Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 17 minutes).
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/neighbours
 
 .PHONY: test-refusals
-test-refusals: deps components ### Lose hosts while the API server refuses or delays writes (root; 10 minutes).
+test-refusals: check-root deps components ### Lose hosts while the API server refuses or delays writes (root; 10 minutes).
 	@$(alone) $(extended) -timeout 1h ./test/e2e/refusals $(TESTFLAGS)
 
 .PHONY: test-compact
-test-compact: deps components ### Lose the hosts of a cluster whose three nodes also run the control plane (root; installs HAProxy; 15 minutes).
+test-compact: check-root deps components ### Lose the hosts of a cluster whose three nodes also run the control plane (root; installs HAProxy; 15 minutes).
 	@$(alone) $(extended) -timeout 1h -skip TestSpeed ./test/e2e/compact $(TESTFLAGS)
 
 .PHONY: bench-compact
-bench-compact: deps components ### Measure failover on such a cluster, with and without its leaders (root; a quiet machine; 25 minutes).
+bench-compact: check-root deps components ### Measure failover on such a cluster, with and without its leaders (root; a quiet machine; 25 minutes).
 	@$(alone) $(extended) -timeout 2h -run TestSpeed ./test/e2e/compact $(TESTFLAGS)
 
 .PHONY: test-setup
-test-setup: deps components ### Follow kubectl guard setup on five kinds of cluster, and lose a host on each (root; installs HAProxy and Ceph; 10 minutes).
+test-setup: check-root deps components ### Follow kubectl guard setup on five kinds of cluster, and lose a host on each (root; installs HAProxy and Ceph; 10 minutes).
 	@$(alone) $(extended) -timeout 1h -skip TestRelease ./test/e2e/setup $(TESTFLAGS)
 
 .PHONY: test-release
-test-release: deps components release ### Install Holdfast from the files of make release alone, and lose a host (root; 3 minutes after the release).
+test-release: check-root deps components release ### Install Holdfast from the files of make release alone, and lose a host (root; 3 minutes after the release).
 	@$(alone) $(extended) -timeout 1h -run TestRelease ./test/e2e/setup $(TESTFLAGS)
 
 .PHONY: test-cni
-test-cni: deps components ### Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
+test-cni: check-root deps components ### Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
 	@$(alone) $(extended) -timeout 1h ./test/e2e/cni $(TESTFLAGS)
 
 .PHONY: test-versions
-test-versions: deps components ### Play both promises on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
+test-versions: check-root deps components ### Play both promises on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
 	@test -x "$(OLDEST_KUBERNETES)/kube-apiserver" || micromamba create -y -q -p $(CURDIR)/out/kubernetes-1.30 -c conda-forge kubernetes-server=1.30.3
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
 
 .PHONY: test-machines
-test-machines: deps components ### Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
-	@hack/debian-packages debootstrap qemu-system-x86 tgt postgresql
+test-machines: check-root deps components ### Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
+	@hack/debian-packages debootstrap qemu-system-x86 tgt iproute2 e2fsprogs
 	@$(alone) $(extended) -p 1 -timeout 2h ./test/e2e/machines/hosts ./test/e2e/machines/agent $(TESTFLAGS)
 
 .PHONY: test-cloud
-test-cloud: deps components ### Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
+test-cloud: check-root deps components ### Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
 	@$(alone) $(extended) -timeout 90m $(TESTFLAGS) ./test/e2e/cloud
 
 .PHONY: test-real-storage
-test-real-storage: deps components ### Lose hosts on Ceph, and fence by detaching with drivers that fail or lie (root; installs Ceph; 12 minutes).
+test-real-storage: check-root deps components ### Lose hosts on Ceph, and fence by detaching with drivers that fail or lie (root; installs Ceph; 12 minutes).
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/storage
 
 .PHONY: e2e
-e2e: deps components ### Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
+e2e: check-root deps components ### Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
 	@$(alone) $(extended) -timeout 12h -run TestCase ./test/e2e/failover -args -full $(E2EFLAGS)
 
 .PHONY: mutate
 mutate: deps components ## Break every invariant, promise and law, one at a time, and show which test notices (20 minutes).
+	@hack/debian-packages $(debian_lab)
 	go run ./hack/mutate $(MUTANTS)
 
 .PHONY: mutate-refresh
@@ -354,43 +389,43 @@ mutate-refresh: ### Merge the mutants that no longer apply onto the changed code
 	@go run ./hack/mutate -refresh $(MUTANTS)
 
 .PHONY: bench-devices
-bench-devices: deps components ### Measure how fast each driver proves a host off (root; 2 minutes).
-	@hack/debian-packages fence-agents
+bench-devices: check-root deps components ### Measure how fast each driver proves a host off (root; 2 minutes).
+	@hack/debian-packages fence_ipmilan fence_redfish ipmitool
 	@mkdir -p out && go build -trimpath -o out/devices ./test/measure/bench/devices
 	@$(alone) out/devices
 
 .PHONY: bench-failover
-bench-failover: deps components ### Measure failover after the loss of a host against what Kubernetes does by itself, also for a node with 60 apps, and what agents cost (root; 90 minutes).
+bench-failover: check-root deps components ### Measure failover after the loss of a host against what Kubernetes does by itself, also for a node with 60 apps, and what agents cost (root; 90 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench $(BENCHFLAGS)
 	@$(if $(BENCHFLAGS),,$(alone) out/bench full)
 
 .PHONY: bench-storage
-bench-storage: deps components ### Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 30 minutes).
+bench-storage: check-root deps components ### Measure failover on CephFS, after the loss of the attacher's leader, and with detaching as the proof (root; installs Ceph; 30 minutes).
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench storage $(BENCHFLAGS)
 
 .PHONY: bench-peers
-bench-peers: deps components ### Compare Holdfast with medik8s' NHC and FAR: NHC=DIR FAR=DIR name a built checkout of each (root; an hour).
-	@hack/debian-packages fence-agents
+bench-peers: check-root deps components ### Compare Holdfast with medik8s' NHC and FAR: NHC=DIR FAR=DIR name a built checkout of each (root; an hour).
+	@hack/debian-packages fence_ipmilan ipmitool
 	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
 	@mkdir -p out && go build -trimpath -o out/bench ./test/measure/bench
 	@$(alone) out/bench peers -nhc "$(NHC)" -far "$(FAR)" $(BENCHFLAGS)
 
 .PHONY: chaos
-chaos: deps components ### Break hosts with N faults drawn from SEED, between everyday work, and check verdicts, recovery and data races (root; hours; goes on where rows are missing).
+chaos: check-root deps components ### Break hosts with N faults drawn from SEED, between everyday work, and check verdicts, recovery and data races (root; hours; goes on where rows are missing).
 	@mkdir -p out && go build -trimpath -o out/chaos ./test/measure/chaos
 	@$(alone) out/chaos -seed $(or $(SEED),1) -n $(or $(N),200) $(CHAOSFLAGS)
 
 .PHONY: record-kubernetes
-record-kubernetes: deps components ### Record what Kubernetes does without Holdfast under each fault, which the model has to match (root; a quiet machine; 50 minutes).
+record-kubernetes: check-root deps components ### Record what Kubernetes does without Holdfast under each fault, which the model has to match (root; a quiet machine; 50 minutes).
 	@mkdir -p out && go build -trimpath -o out/record ./test/measure/record
 	@$(alone) out/record $(RECORDFLAGS)
 
 .PHONY: scale
-scale: deps components ### Measure what the manager costs and how fast it acts with 100, 1,000 and 2,500 hosts (root; a quiet machine).
+scale: check-root deps components ### Measure what the manager costs and how fast it acts with 100, 1,000 and 2,500 hosts (root; a quiet machine).
 	@mkdir -p out && go build -trimpath -o out/scale ./test/measure/scale
 	@$(alone) out/scale $(SCALEFLAGS)
 

@@ -67,7 +67,7 @@ func TestClients(t *testing.T) {
 			err = nil // how fence agents report a machine that is off
 		}
 		if err != nil {
-			t.Fatalf("%s %v: %v (it needs hack/debian-packages fence-agents python3-sushy)\n%s", program, args, err, output)
+			t.Fatalf("%s %v: %v (make test-servers installs it)\n%s", program, args, err, output)
 		}
 		return string(output)
 	}
