@@ -83,6 +83,7 @@ func (l *Lab) controllerManagerArgs() []string {
 		"--leader-elect=" + strconv.FormatBool(l.compact()),
 		"--bind-address=127.0.0.1",
 		"--profiling=false",
+		"--flex-volume-plugin-dir=" + l.path("volume-plugins"), // it would create the default one on the machine
 	}
 	if l.state.Timings == FastTimings {
 		args = append(args, "--node-monitor-grace-period=12s", "--node-monitor-period=1s")

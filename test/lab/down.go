@@ -49,20 +49,25 @@ func Down(ctx context.Context, name string) (found bool, err error) {
 		return false, err
 	}
 	defer lock.Close()
+	return true, remove(ctx, dir)
+}
+
+// remove removes the lab in dir. The caller holds its lock.
+func remove(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, downTimeout)
 	defer cancel()
 	log := filepath.Join(dir, "resources.jsonl")
 	if err := journal.Close(log); err != nil {
-		return true, err
+		return err
 	}
 	records, err := journal.Read(log)
 	if err != nil {
-		return true, err
+		return err
 	}
 	if err := undo(ctx, records); err != nil {
-		return true, err
+		return err
 	}
-	return true, removeState(dir)
+	return removeState(dir)
 }
 
 // lockLab prevents two commands from creating or removing the same lab at the same time. The lock ends with the

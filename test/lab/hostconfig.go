@@ -228,6 +228,9 @@ oom_score = -999
 [grpc]
   address = %q
 
+[plugins."io.containerd.internal.v1.opt"]
+  path = "/var/lib/containerd/opt"
+
 [plugins."io.containerd.cri.v1.images"]
   snapshotter = %q
   [plugins."io.containerd.cri.v1.images".pinned_images]

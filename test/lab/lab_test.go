@@ -626,9 +626,6 @@ func TestDownAfterKill(t *testing.T) {
 			if out, err := runCommand(t, "host", "power-off", "host-1", "--lab", name); err == nil && records == 0 {
 				t.Errorf("a lab without a host was switched: %s", out)
 			}
-			if out, err := runCommand(t, "up", "--lab", name); err == nil || !strings.Contains(out, "lab down") {
-				t.Errorf("up over the remains of a lab: %v, %q; want a hint to lab down", err, out)
-			}
 			killDown(t, name)
 			if out, err := runCommand(t, "down", "--lab", name); err != nil {
 				t.Fatalf("down: %v: %s", err, out)
@@ -636,6 +633,48 @@ func TestDownAfterKill(t *testing.T) {
 			c.awaitNothingLeft(t)
 		})
 	}
+}
+
+func TestUpReplacesAFailedLab(t *testing.T) {
+	requireRoot(t)
+	name := testName("f")
+	t.Cleanup(func() { _, _ = Down(context.Background(), name) }) // if the test ends before upLab
+	killUp(t, name, 10)
+	remains, err := journal.Read(filepath.Join(Home(), name, "resources.jsonl"))
+	must(t, err)
+	l, _ := upLab(t, Options{Name: name, Hosts: 1})
+	for _, r := range remains {
+		if r.Kind == journal.Process && r.Alive() {
+			t.Errorf("%s of the failed lab still runs", r.Name)
+		}
+	}
+	t.Run("status names the parts that have died", func(t *testing.T) {
+		attacher, err := l.Process("csi-attacher")
+		must(t, err)
+		must(t, attacher.Kill(t.Context()))
+		out, err := runCommand(t, "status", "--lab", name)
+		if err != nil || strings.Count(out, "DEAD") != 1 || !strings.Contains(out, "DEAD: csi-attacher does not run; see "+l.logPath("csi-attacher")) {
+			t.Errorf("status without the attacher: %v, %q", err, out)
+		}
+		must(t, l.startAttacher(t.Context(), "enforcing"))
+		must(t, l.Hosts()[0].KillRuntime(t.Context()))
+		status, err := l.Status(t.Context())
+		must(t, err)
+		if want := (DeadPart{Name: "host-1-containerd", Log: l.logPath("host-1-containerd")}); len(status.Dead) != 1 || status.Dead[0] != want {
+			t.Errorf("with a new attacher and without containerd, dead are %v, want %v", status.Dead, want)
+		}
+	})
+}
+
+func TestUpKeepsADirectoryThatIsNoLab(t *testing.T) {
+	requireRoot(t)
+	name := testName("n")
+	file := filepath.Join(Home(), name, "notes")
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, nil, 0o600)))
+	if out, err := runCommand(t, "up", "--lab", name); err == nil || !strings.Contains(out, "is no lab") {
+		t.Errorf("up in another directory: %v, %q", err, out)
+	}
+	must(t, os.Remove(file))
 }
 
 // killUp starts lab up and kills it once the journal has this number of records.

@@ -6,6 +6,8 @@
 package lab
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -23,13 +25,18 @@ var requiredPrograms = []struct{ program, debian string }{
 	{"mount", "mount"},
 	{"nft", "nftables"},
 	{"ipmi_sim", "openipmi"},
+	{"gcc", "gcc"},
+	{"pkg-config", "pkg-config"},
 }
 
 // maxSocketPath is the maximum length of a unix socket's path, minus the part that the lab appends to its directory.
 const maxSocketPath = 107 - len("/hosts/host-50/init.sock")
 
 // preflight returns an error with the remedy if a lab cannot run on this machine.
-func preflight(o Options) error {
+func preflight(ctx context.Context, o Options) error {
+	if err := findGo(ctx, o.Root); err != nil {
+		return err
+	}
 	var missing []string
 	for _, need := range requiredPrograms {
 		if _, err := exec.LookPath(need.program); err != nil {
@@ -37,7 +44,7 @@ func preflight(o Options) error {
 		}
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("missing Debian packages: %s; `make deps` installs them (hack/debian-packages)", strings.Join(missing, ", "))
+		return fmt.Errorf("missing Debian packages: %s; `sudo make deps` installs them", strings.Join(missing, ", "))
 	}
 	if err := checkKernel(); err != nil {
 		return err
@@ -49,6 +56,22 @@ func preflight(o Options) error {
 		return errors.New("/etc/machine-id does not exist, so hosts cannot replace it; `systemd-machine-id-setup` or `touch /etc/machine-id` makes it")
 	}
 	return checkStateDir(filepath.Join(Home(), o.Name))
+}
+
+// findGo puts a go command that can build the components into this process's PATH, from which sudo has removed it.
+func findGo(ctx context.Context, root string) error {
+	find := exec.CommandContext(ctx, "sh", "-c", "hack/find-go test/lab/components/*/go.mod")
+	var complaint strings.Builder
+	find.Dir, find.Stderr = root, &complaint
+	text, err := find.Output()
+	if err != nil {
+		return errors.New(cmp.Or(strings.TrimSpace(complaint.String()), "hack/find-go: "+err.Error()))
+	}
+	dir := strings.TrimSpace(string(text))
+	if found, err := exec.LookPath("go"); err == nil && filepath.Dir(found) == dir {
+		return nil
+	}
+	return os.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
 func checkKernel() error {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
+	"github.com/holdfast-dev/holdfast/test/lab/debianroot"
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 	"github.com/holdfast-dev/holdfast/test/lab/hostinit"
 )
@@ -91,6 +92,14 @@ func installDebian(ctx context.Context, root string, packages ...string) error {
 		return fmt.Errorf("install %v: %w\n%s", packages, err, text)
 	}
 	return nil
+}
+
+// Debian returns the root directory from which images get their files, with these packages installed in it.
+func (l *Lab) Debian(ctx context.Context, packages ...string) (debianroot.Root, error) {
+	if err := installDebian(ctx, l.Root(), "debootstrap"); err != nil {
+		return "", err
+	}
+	return debianroot.With(ctx, packages...)
 }
 
 // linkPrograms links components into the lab's bin directory.

@@ -33,6 +33,9 @@ func (l *Lab) Registry(ctx context.Context) (string, error) {
 	if known, _ := os.ReadDir(l.path(registriesDir)); len(known) > 0 {
 		return known[0].Name(), nil
 	}
+	if err := findGo(ctx, l.state.Root); err != nil {
+		return "", err
+	}
 	paths, err := pinned.Ensure(ctx, l.state.Root, []pinned.Spec{components.RegistrySpec()}, l.progress)
 	if err != nil {
 		return "", err
@@ -70,11 +73,13 @@ func (l *Lab) Registry(ctx context.Context) (string, error) {
 
 // LoadBusybox gives the hosts Debian's BusyBox under the name of the public image, which they cannot pull.
 func (l *Lab) LoadBusybox(ctx context.Context) error {
-	if err := installDebian(ctx, l.Root(), "busybox-static"); err != nil {
+	root, err := l.Debian(ctx, "busybox-static")
+	if err != nil {
 		return err
 	}
+	program := root.Path("/bin/busybox")
 	// The shell of this build runs the other commands without links to them.
-	files := []mkimage.File{{Source: "/bin/busybox", Target: "/bin/busybox"}, {Source: "/bin/busybox", Target: "/bin/sh"}}
+	files := []mkimage.File{{Source: program, Target: "/bin/busybox"}, {Source: program, Target: "/bin/sh"}}
 	tar := l.path("busybox.tar")
 	defer os.Remove(tar)
 	if err := (mkimage.Image{Reference: busyboxImage, Env: []string{"PATH=/bin"}, Files: files}).WriteFile(tar); err != nil {

@@ -146,7 +146,7 @@ func (s Shim) record() error {
 	if err != nil {
 		return err
 	}
-	return journal.Append(s.Journal, journal.Record{Kind: journal.Process, Name: s.Name, ID: id, KernelBoot: s.KernelBoot})
+	return journal.Append(s.Journal, journal.Record{Kind: journal.Process, Name: s.Name, Path: s.Cgroup, ID: id, KernelBoot: s.KernelBoot})
 }
 
 func (s Shim) execProgram() error {

@@ -72,7 +72,13 @@ type Lab struct {
 	progress io.Writer
 }
 
-// Open returns the lab with that name. It must be up.
+// IsUp reports whether Up has completed the lab with that name, since the machine was started.
+func IsUp(name string) bool {
+	l, err := Open(name)
+	return err == nil && l.state.Phase == phaseUp
+}
+
+// Open returns the lab with that name, also while Up creates it or after Up has failed.
 func Open(name string) (*Lab, error) {
 	if name == "" {
 		name = DefaultName

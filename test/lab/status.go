@@ -8,6 +8,7 @@ package lab
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/holdfast-dev/holdfast/test/lab/hostinit"
+	"github.com/holdfast-dev/holdfast/test/lab/journal"
 )
 
 // Status is the output of `lab status`.
@@ -31,6 +33,15 @@ type Status struct {
 	// APIServers has the URL on this machine and the state of each API server.
 	APIServers []APIServerStatus `json:"apiServers"`
 	Hosts      []HostStatus      `json:"hosts"`
+	// Dead has the parts of the lab that should run and do not.
+	Dead []DeadPart `json:"dead,omitempty"`
+}
+
+// DeadPart is a process of the control plane, the storage or the BMCs that has ended, or a service of a running host
+// other than its kubelet.
+type DeadPart struct {
+	Name string `json:"name"`
+	Log  string `json:"log"`
 }
 
 // APIServerStatus is the state of one API server. Error is empty if it is ready.
@@ -70,10 +81,36 @@ func (l *Lab) Status(ctx context.Context) (Status, error) {
 		}
 		s.APIServers = append(s.APIServers, status)
 	}
+	dead, err := l.endedProcesses()
+	if err != nil {
+		return s, err
+	}
 	for _, h := range l.Hosts() {
-		s.Hosts = append(s.Hosts, h.status(ctx, string(ready[h.entry.Name])))
+		status, down := h.status(ctx, string(ready[h.entry.Name]))
+		s.Hosts, dead = append(s.Hosts, status), append(dead, down...)
+	}
+	slices.Sort(dead)
+	for _, name := range dead {
+		s.Dead = append(s.Dead, DeadPart{Name: name, Log: l.logPath(name)})
 	}
 	return s, nil
+}
+
+// endedProcesses returns the names of the lab's own processes outside the hosts that have ended and were not started again.
+func (l *Lab) endedProcesses() (names []string, err error) {
+	records, err := journal.Read(l.journalPath())
+	latest := map[string]journal.Record{}
+	for _, r := range records {
+		if r.Kind == journal.Process && r.Path == l.cgroupName("control") {
+			latest[r.Name] = r
+		}
+	}
+	for name, r := range latest {
+		if !r.Alive() {
+			names = append(names, name)
+		}
+	}
+	return names, err
 }
 
 func (l *Lab) nodes(ctx context.Context, server int) (map[string]corev1.ConditionStatus, error) {
@@ -106,8 +143,9 @@ func clientFrom(kubeconfig string) (kubernetes.Interface, error) {
 	return kubernetes.NewForConfig(config)
 }
 
-func (h *Host) status(ctx context.Context, ready string) HostStatus {
-	s := HostStatus{
+// status also returns the host's other services that do not run, by the names of their logs.
+func (h *Host) status(ctx context.Context, ready string) (s HostStatus, down []string) {
+	s = HostStatus{
 		Name: h.entry.Name, Address: h.Address(), BMC: h.BMCAddress(), MachineID: h.MachineID(),
 		Power: "off", Kubelet: "down", Ready: ready,
 	}
@@ -119,7 +157,7 @@ func (h *Host) status(ctx context.Context, ready string) HostStatus {
 	}
 	s.BootID, _ = h.BootID() // empty before the first boot
 	if !h.Powered() {
-		return s
+		return s, nil
 	}
 	s.Power = "on"
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -131,7 +169,12 @@ func (h *Host) status(ctx context.Context, ready string) HostStatus {
 	case answer.Services[hostinit.Kubelet].Running:
 		s.Kubelet = "running"
 	}
-	return s
+	for name, service := range answer.Services {
+		if name != hostinit.Kubelet && !service.Running {
+			down = append(down, h.entry.Name+"-"+name)
+		}
+	}
+	return s, down
 }
 
 // String returns the status as a table.
@@ -151,5 +194,8 @@ func (s Status) String() string {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", h.Name, h.Address, h.BMC, h.Power, h.Kubelet, h.Ready, h.BootID)
 	}
 	_ = table.Flush() // writes to memory cannot fail
+	for _, part := range s.Dead {
+		fmt.Fprintf(&text, "DEAD: %s does not run; see %s\n", part.Name, part.Log)
+	}
 	return strings.TrimSuffix(text.String(), "\n")
 }

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -29,17 +30,20 @@ import (
 // upTimeout bounds the time from the built programs to the last Ready Node.
 const upTimeout = 4 * time.Minute
 
-// Up creates a lab and returns when all its Nodes are Ready. After an error everything stays until Down, so that the
-// logs can be read.
+// Up creates a lab and returns when all its Nodes are Ready. After an error everything stays until Down or the next Up,
+// so that the logs can be read.
 func Up(ctx context.Context, o Options) (*Lab, error) {
 	if os.Geteuid() != 0 {
-		return nil, errors.New("the lab creates namespaces, mounts and cgroups: run it as root")
+		return nil, errors.New("the lab creates namespaces, mounts and cgroups: run it as root, with sudo")
 	}
 	o, err := o.complete()
 	if err != nil {
 		return nil, err
 	}
-	if err := preflight(o); err != nil {
+	if err := preflight(ctx, o); err != nil {
+		return nil, err
+	}
+	if err := removeRemains(ctx, o.Name, o.Progress); err != nil {
 		return nil, err
 	}
 	l, lock, err := create(o)
@@ -60,7 +64,7 @@ func create(o Options) (*Lab, *os.File, error) {
 		return nil, nil, err
 	}
 	if err := os.Mkdir(l.dir, 0o755); errors.Is(err, os.ErrExist) {
-		return nil, nil, existsError(o.Name)
+		return nil, nil, fmt.Errorf("another `lab up` has just begun to create %s; wait for it or end it", l.dir)
 	} else if err != nil {
 		return nil, nil, err
 	}
@@ -74,12 +78,30 @@ func create(o Options) (*Lab, *os.File, error) {
 	return l, lock, nil
 }
 
-func existsError(name string) error {
-	existing, err := Open(name)
-	if err == nil && existing.state.Phase == phaseUp {
+// removeRemains removes a lab that is of no use: its Up has failed or was killed, or the machine was restarted under it.
+// It refuses a lab that is up or being created, and a directory that is no lab.
+func removeRemains(ctx context.Context, name string, progress io.Writer) error {
+	dir := filepath.Join(Home(), name)
+	lock, err := lockLab(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if IsUp(name) {
 		return fmt.Errorf("lab %q is already up: %s shows it, %s removes it", name, command("status", name), command("down", name))
 	}
-	return fmt.Errorf("lab %q is being created, or is incomplete; %s removes it", name, command("down", name))
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(dir, "resources.jsonl")); err != nil && len(entries) > 0 {
+		return fmt.Errorf("%s exists and is no lab; use another name, or another HOLDFAST_LAB_HOME", dir)
+	}
+	fmt.Fprintf(progress, "removing the remains of an earlier lab %q\n", name)
+	return remove(ctx, dir)
 }
 
 func (l *Lab) describe(o Options) error {

@@ -18,10 +18,15 @@ import (
 // programs are the paths of the programs built for the cluster.
 type programs struct{ manager, agent, fenceAgents, ledger, client, check string }
 
-// build compiles the programs into out/stage, and writes the images.
+// buildPath returns a path in the directory for the cluster's programs and images, which is removed with the lab.
+func (s *Cluster) buildPath(names ...string) string {
+	return filepath.Join(append([]string{s.Lab.StateDir(), "build"}, names...)...)
+}
+
+// build compiles the programs into the build directory of the lab, and writes the images.
 func (s *Cluster) build(ctx context.Context) error {
 	root := s.Lab.Root()
-	out := filepath.Join(root, "out", "stage")
+	out := s.buildPath()
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
@@ -45,6 +50,11 @@ func (s *Cluster) build(ctx context.Context) error {
 			err = gobuild.Program(ctx, b.dir, b.pkg, b.to)
 		}
 		if err != nil {
+			return err
+		}
+	}
+	if s.options.Databases {
+		if _, err := s.Lab.Debian(ctx, databasePackages...); err != nil {
 			return err
 		}
 	}
@@ -95,7 +105,7 @@ func (s *Cluster) loadImages(ctx context.Context) error {
 		if name == "manager.tar" && s.options.WithoutHoldfast || !s.needs(name) {
 			continue
 		}
-		tar := filepath.Join(s.Lab.Root(), "out", "stage", name)
+		tar := s.buildPath(name)
 		fresh, err := os.ReadFile(tar)
 		if err != nil {
 			return err

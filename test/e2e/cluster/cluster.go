@@ -74,6 +74,8 @@ type Options struct {
 	Agents bool
 	// FenceAgents installs Holdfast with the container for fence agents.
 	FenceAgents bool
+	// Databases fetches the packages for StartDatabase beforehand, which the first time takes longer than a test waits.
+	Databases bool
 	// RaceDetector builds the manager with Go's race detector, which reports to the manager's log.
 	RaceDetector bool
 	// FenceBudget is the number of Off commands that Holdfast may send per hour. Default: Holdfast's own.
@@ -182,8 +184,7 @@ func (s *Cluster) report(line string) { s.options.Progress(line) }
 // openLab reuses the running lab, or creates one.
 func (s *Cluster) openLab(ctx context.Context) error {
 	l, err := lab.Open(s.options.Lab)
-	s.reused = err == nil
-	if err != nil {
+	if s.reused = lab.IsUp(s.options.Lab); !s.reused {
 		s.report("making lab " + s.options.Lab)
 		lines := &lineWriter{to: s.options.Progress}
 		l, err = lab.Up(ctx, lab.Options{Name: s.options.Lab, Hosts: s.options.Hosts, Guests: s.options.Guests, APIServers: s.options.APIServers,

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"text/template"
@@ -96,27 +97,30 @@ func (s *Cluster) StatefulSet(name string) *App {
 	return &App{AppSpec: AppSpec{Name: name, Kind: "StatefulSet"}, cluster: s}
 }
 
-// loadDatabases makes one image with all servers, from this machine's Debian packages, and loads it into the hosts.
+var databasePackages = []string{"dash", "coreutils", "util-linux", "sed", "grep", "postgresql-15", "postgresql-client-15", "mariadb-server-core", "mariadb-client-core", "redis-tools"}
+
+// loadDatabases makes one image with all servers, from Debian's packages, and loads it into the hosts.
 func (s *Cluster) loadDatabases(ctx context.Context) error {
-	to := filepath.Join(s.Lab.Root(), "out", "stage", "databases.tar")
+	to := s.buildPath("databases.tar")
 	if _, err := os.Stat(filepath.Join(s.Lab.StateDir(), "images", filepath.Base(to))); err == nil {
 		return nil
 	}
-	packages := []string{"dash", "coreutils", "util-linux", "sed", "grep", "postgresql-15", "postgresql-client-15", "mariadb-server-core", "mariadb-client-core", "redis-tools"}
-	files, err := s.DebianFiles(ctx, packages)
+	files, err := s.DebianFiles(ctx, databasePackages)
 	if err != nil {
 		return err
 	}
-	users := filepath.Join(s.Lab.Root(), "out", "stage", "passwd")
+	users := s.buildPath("passwd")
 	if err := os.WriteFile(users, []byte("root:x:0:0::/root:/bin/sh\ndb:x:65532:65532::/tmp:/bin/sh\n"), 0o644); err != nil {
 		return err
 	}
-	groups := filepath.Join(s.Lab.Root(), "out", "stage", "group")
+	groups := s.buildPath("group")
 	if err := os.WriteFile(groups, []byte("root:x:0:\ndb:x:65532:\n"), 0o644); err != nil {
 		return err
 	}
-	files = append(files, mkimage.File{Source: users, Target: "/etc/passwd"}, mkimage.File{Source: groups, Target: "/etc/group"},
-		mkimage.File{Source: "/usr/bin/redis-check-rdb", Target: "/usr/bin/redis-server"}) // one program under two names
+	files = append(files, mkimage.File{Source: users, Target: "/etc/passwd"}, mkimage.File{Source: groups, Target: "/etc/group"})
+	if i := slices.IndexFunc(files, func(f mkimage.File) bool { return f.Target == "/usr/bin/redis-check-rdb" }); i >= 0 {
+		files = append(files, mkimage.File{Source: files[i].Source, Target: "/usr/bin/redis-server"}) // one program under two names
+	}
 	if err := (mkimage.Image{Reference: "holdfast.dev/lab/databases:dev", Files: files}).WriteFile(to); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // but not those of package fence-agents, which are the libraries of all clouds.
 var agentPackages = []string{"python3", "python3-pexpect", "python3-pycurl", "python3-requests", "ipmitool", "tini"}
 
-// fenceAgentImage returns an image with the agents for the lab's BMCs, made of this machine's installed Debian packages.
+// fenceAgentImage returns an image with the agents for the lab's BMCs, made of Debian's packages.
 // Package test/e2e/fenceagents tests the image that the Dockerfile builds.
 func (s *Cluster) fenceAgentImage(ctx context.Context, program string) (mkimage.Image, error) {
 	files, err := s.DebianFiles(ctx, agentPackages, "fence-agents")

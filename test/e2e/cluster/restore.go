@@ -31,7 +31,7 @@ func (s *Cluster) Velero(ctx context.Context, prefix string) (velero.Cluster, er
 		volumes++
 		return s.Lab.CreateVolume(ctx, lab.Volume{Name: prefix + "-" + strconv.Itoa(volumes), Namespace: claim.Namespace, Claim: claim.Name, Class: ledgerSpec.Class})
 	}
-	program := filepath.Join(s.Lab.Root(), "out", "stage", "restore-wait")
+	program := s.buildPath("restore-wait")
 	if err := gobuild.Program(ctx, s.Lab.Root(), "./test/doubles/velero/wait", program); err != nil {
 		return v, err
 	}

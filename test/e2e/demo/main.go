@@ -74,8 +74,8 @@ func run(ctx context.Context, args []string, out io.Writer) int {
 func perform(ctx context.Context, o options, t *printer) error {
 	if o.lab == "" {
 		o.lab = "demo"
-		if _, err := lab.Open(o.lab); err == nil {
-			return errors.New("lab demo is up already; remove it with: bin/lab down --lab demo")
+		if lab.IsUp(o.lab) {
+			return errors.New("lab demo is up already; remove it with: sudo bin/lab down --lab demo")
 		}
 	}
 	t.title("Holdfast", "a real cluster of three hosts on this machine")

@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 
 func setUp(ctx context.Context) (err error) {
 	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site),
-		APIServers: 2, FenceBudget: 50, Agents: *full, FenceAgents: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
+		APIServers: 2, FenceBudget: 50, Agents: *full, FenceAgents: *full, Databases: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
 		Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
 	if err == nil && *full && shared.CanProbeApps() { // this loads their image; scenarios enable them again
 		err = shared.Cluster.SetAgents(ctx, false)

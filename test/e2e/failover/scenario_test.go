@@ -78,7 +78,7 @@ type row struct {
 
 var rows []row
 
-// reportTimes prints the measured times as a Markdown table, and writes it to out/stage/times.md, because go test may hide
+// reportTimes prints the measured times as a Markdown table, and writes it to out/times.md, because go test may hide
 // the output of a passed run.
 func reportTimes() error {
 	if len(rows) == 0 {
@@ -103,7 +103,11 @@ func reportTimes() error {
 		return err
 	}
 	fmt.Print(out.String())
-	return os.WriteFile(filepath.Join(shared.Lab.Root(), "out", "stage", "times.md"), out.Bytes(), 0o644)
+	dir := filepath.Join(shared.Lab.Root(), "out")
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, "times.md"), out.Bytes(), 0o644)
 }
 
 // startScenario starts a scenario on a healthy cluster. The ledger runs on the host that choose returns, with one app

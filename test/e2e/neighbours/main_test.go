@@ -57,7 +57,7 @@ func setUp(ctx context.Context) error {
 
 func openLab(ctx context.Context) (*lab.Lab, error) {
 	l, err := lab.Open(shared.LabName)
-	if err != nil {
+	if err != nil || !lab.IsUp(shared.LabName) {
 		return lab.Up(ctx, lab.Options{Name: shared.LabName, Hosts: hosts, AddOns: true, Progress: os.Stderr})
 	}
 	if len(l.Hosts()) != hosts || !l.AddOns() || l.Timings() != lab.DefaultTimings {

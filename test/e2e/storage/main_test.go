@@ -28,7 +28,7 @@ var shared struct {
 func TestMain(m *testing.M) { os.Exit(shared.Run("storage", m.Run)) }
 
 func setUp(ctx context.Context) (err error) {
-	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Hosts: 4, Storage: []string{lab.CephClass}, FenceBudget: 20,
+	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Hosts: 4, Storage: []string{lab.CephClass}, FenceBudget: 20, Databases: true,
 		WithoutLedger: true, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
 	if err != nil {
 		return err

@@ -40,8 +40,10 @@ func (r Release) Specs() []pinned.Spec {
 			Dir:     "test/lab/components/runc",
 			Package: "github.com/opencontainers/runc",
 			// containerd needs a seccomp profile, and libseccomp is a C library.
-			Tags: []string{"seccomp", "urfave_cli_no_docs"},
+			Tags: []string{"seccomp", "urfave_cli_no_docs", "netgo", "osusergo"},
 			CGO:  true,
+			// Guests run it too, and their C library may be older than this machine's.
+			LDFlags: []string{"-linkmode=external", "-extldflags=-static"},
 		},
 		plugin("ptp", "main"),
 		plugin("loopback", "main"),

@@ -29,7 +29,7 @@ type Kind string
 
 // The kinds of records.
 const (
-	// Process has PID, Start and KernelBoot.
+	// Process has PID, Start and KernelBoot, and as Path the cgroup that it joined, if any.
 	Process Kind = "process"
 	// NetNS has the Path of the bind mount that keeps a network namespace.
 	NetNS Kind = "netns"

@@ -94,7 +94,7 @@ func choose(all []alone.Fault, names string) (chosen []*alone.Fault, err error) 
 
 // record plays faults on a new lab, and replaces their observations. A fault whose run fails keeps the old ones.
 func (o *options) record(ctx context.Context, faults []*alone.Fault) (err error) {
-	if _, err := lab.Open(o.Lab); err == nil {
+	if lab.IsUp(o.Lab) {
 		return fmt.Errorf("a recording needs a new lab; remove the old one with: bin/lab down --lab %s", o.Lab)
 	}
 	s, err := cluster.SetUp(ctx, cluster.Options{Lab: o.Lab, Hosts: len(faults) + spareHosts, Timings: lab.DefaultTimings,

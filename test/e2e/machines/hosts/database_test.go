@@ -143,7 +143,8 @@ func (db *database) write(ctx context.Context) {
 func (db *database) execute(ctx context.Context, pod *corev1.Pod, statement string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	_, err := output(ctx, "nsenter", "--net="+db.stage.Lab.NetNS("client"), programs+"/psql", "-h", pod.Status.PodIP, "-U", "db", "postgres", "-c", statement)
+	client := postgres("psql", "-h", pod.Status.PodIP, "-U", "db", "postgres", "-c", statement)
+	_, err := output(ctx, append([]string{"nsenter", "--net=" + db.stage.Lab.NetNS("client")}, client...)...)
 	return err
 }
 

@@ -17,28 +17,40 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/test/lab/debianroot"
 	"github.com/holdfast-dev/holdfast/test/lab/mkimage"
 )
 
-// Debian's PostgreSQL runs in the guests. This machine, which is much faster, creates the database and examines it.
+// Debian's PostgreSQL runs in the guests. This machine, which is much faster, creates the database and examines it, with
+// the same programs in their root directory.
 const (
 	programs = "/usr/lib/postgresql/15/bin"
 	image    = "holdfast.dev/lab/postgresql:dev"
 	nobody   = "65534"
 )
 
-var asNobody = []string{"setpriv", "--reuid=" + nobody, "--regid=" + nobody, "--clear-groups", "env", "--chdir=/"}
+// debian is the root directory with PostgreSQL. TestMain sets it.
+var debian debianroot.Root
+
+// postgres returns the command line of one of PostgreSQL's programs. Paths in its arguments are those within debian.
+func postgres(program string, args ...string) []string {
+	return append([]string{"env", "LC_ALL=C", "chroot", "--userspec=" + nobody + ":" + nobody, string(debian), programs + "/" + program}, args...)
+}
+
+// inside returns the path within debian of a path of this machine.
+func inside(path string) string { return strings.TrimPrefix(path, string(debian)) }
 
 // writeImage writes an image with only the server and its libraries, because guests import images slowly.
 func writeImage(ctx context.Context, tar string) error {
-	libraries, err := output(ctx, "ldd", programs+"/postgres")
+	libraries, err := debian.Lines(ctx, "ldd", programs+"/postgres")
 	if err != nil {
 		return err
 	}
 	server := mkimage.Image{Reference: image, User: nobody + ":" + nobody}
-	for _, file := range append(regexp.MustCompile(`/\S+`).FindAllString(libraries, -1), programs+"/postgres",
-		"/usr/lib/postgresql/15/lib/plpgsql.so", "/usr/share/postgresql/15/timezonesets/Default") {
-		server.Files = append(server.Files, mkimage.File{Source: file, Target: file})
+	server.Files, err = debian.Files(ctx, append(regexp.MustCompile(`/\S+`).FindAllString(strings.Join(libraries, " "), -1), programs+"/postgres",
+		"/usr/lib/postgresql/15/lib/plpgsql.so", "/usr/share/postgresql/15/timezonesets/Default")...)
+	if err != nil {
+		return err
 	}
 	return server.WriteFile(tar)
 }
@@ -48,7 +60,7 @@ func (s *stage) makeDisk(disk string) {
 	s.T.Helper()
 	root := s.scratch()
 	data := filepath.Join(root, "db")
-	s.command(append(asNobody, programs+"/initdb", "--no-sync", "--no-locale", "--auth=trust", "--username=db", data)...)
+	s.command(postgres("initdb", "--no-sync", "--no-locale", "--auth=trust", "--username=db", inside(data))...)
 	s.Must(errors.Join(
 		os.WriteFile(data+"/pg_hba.conf", []byte("local all all trust\nhost all all all trust\n"), 0o600),
 		os.WriteFile(data+"/postgresql.conf", []byte("autovacuum = off\njit = off\nshared_buffers = 16MB\n"), 0o600),
@@ -86,7 +98,7 @@ func (db *database) examine() state {
 		if err == nil {
 			rows = strings.Fields(text)
 		}
-		_, found.amcheck = output(s.Ctx, programs+"/pg_amcheck", "-h", root, "-U", "db", "--heapallindexed", "--parent-check", "postgres")
+		_, found.amcheck = output(s.Ctx, postgres("pg_amcheck", "-h", inside(root), "-U", "db", "--heapallindexed", "--parent-check", "postgres")...)
 	})
 	for row := range db.acknowledged {
 		if !slices.Contains(rows, strconv.Itoa(row)) {
@@ -100,7 +112,7 @@ func (db *database) examine() state {
 // withServer calls a function while a server runs on root/db, with only a socket in root. It returns why that did not start.
 func (s *stage) withServer(root string, do func()) error {
 	s.T.Helper()
-	control := append(asNobody, programs+"/pg_ctl", "--pgdata="+root+"/db", "--log="+root+"/log", "--options=-h '' -k "+root)
+	control := slices.Clip(postgres("pg_ctl", "--pgdata="+inside(root)+"/db", "--log="+inside(root)+"/log", "--options=-h '' -k "+inside(root)))
 	if _, err := output(s.Ctx, append(control, "start")...); err != nil {
 		log, _ := os.ReadFile(root + "/log")
 		return fmt.Errorf("%w%s", err, log)
@@ -111,13 +123,13 @@ func (s *stage) withServer(root string, do func()) error {
 }
 
 func psql(socketDir, statement string) []string {
-	return []string{programs + "/psql", "-At", "-h", socketDir, "-U", "db", "postgres", "-c", statement}
+	return postgres("psql", "-At", "-h", inside(socketDir), "-U", "db", "postgres", "-c", statement)
 }
 
-// scratch returns a directory of the server's user. That user could not enter one of testing.T.
+// scratch returns a directory of the server's user within debian.
 func (s *stage) scratch() string {
 	s.T.Helper()
-	dir, err := os.MkdirTemp("", "holdfast-postgresql-")
+	dir, err := os.MkdirTemp(debian.Path("/tmp"), "holdfast-postgresql-")
 	s.Must(err)
 	s.T.Cleanup(func() { s.Must(os.RemoveAll(dir)) })
 	s.command("chown", nobody, dir)

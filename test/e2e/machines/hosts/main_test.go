@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/debianroot"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
@@ -26,6 +27,11 @@ var shared cluster.Shared
 
 func TestMain(m *testing.M) {
 	flag.Parse()
+	var err error
+	if debian, err = debianroot.With(context.Background(), "postgresql-15", "postgresql-client-15"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	os.Exit(shared.Run("machines", m.Run))
 }
 

@@ -29,7 +29,7 @@ func newUp() *cobra.Command {
 		Short: "Make the lab and wait until its Nodes are Ready",
 		Long: `Make the lab and wait until its Nodes are Ready.
 
-Progress goes to standard error. When it fails or is killed, "lab down" removes what was made.
+Progress goes to standard error. When it fails or is killed, "lab down" or the next "lab up" removes what was made.
 With --timings fast a silent host is NotReady after 12 s instead of 50 s, and its pods are evicted
 after 20 s instead of 300 s.`,
 		Args: cobra.NoArgs,
@@ -89,7 +89,7 @@ func newDown() *cobra.Command {
 func newStatus() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show power, boot ID, kubelet and Node of every host",
+		Short: "Show power, boot ID, kubelet and Node of every host, and the parts of the lab that have died",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := openLab(cmd)

@@ -48,7 +48,7 @@ func newImageRegistry() *cobra.Command {
 func newImageBusybox() *cobra.Command {
 	return &cobra.Command{
 		Use:   "busybox",
-		Short: "Install Debian's BusyBox, and load it into every host as the image busybox:stable",
+		Short: "Load Debian's BusyBox into every host as the image busybox:stable (a minute the first time)",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := openLab(cmd)
