@@ -158,7 +158,8 @@ func (i Image) layer() ([]byte, error) {
 			return nil, err
 		}
 	}
-	return out.Bytes(), w.Close()
+	err := w.Close() // it writes the end of the archive
+	return out.Bytes(), err
 }
 
 // collect adds the file, or every file below the directory, and their parent directories.
