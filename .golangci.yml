@@ -1,5 +1,6 @@
-# Two rules live here besides the usual checks: which standard and foreign packages a part may not import (depguard), and
-# who may look at a clock (forbidigo). hack/verify/laws breaks each on purpose and expects to be caught. The rules for
+# Three rules live here besides the usual checks: which standard and foreign packages a part may not import (depguard),
+# who may look at a clock (forbidigo), and that no switch forgets a kind of proof (exhaustive).
+# hack/verify/laws breaks each on purpose and expects to be caught. The rules for
 # imports among our own packages, and for what the engine may reach, are in hack/verify/imports_test.go.
 version: "2"
 run:
@@ -14,6 +15,7 @@ linters:
   - depguard
   - errcheck
   - errorlint
+  - exhaustive
   - forbidigo
   - goheader
   - gosec
@@ -26,6 +28,12 @@ linters:
   - unconvert
   - unused
   settings:
+    exhaustive:
+      check: [switch, map]
+      default-signifies-exhaustive: false
+      # Only evidence.ProofKind is checked: switches on other types leave values out on purpose. The linter has no list of
+      # types to check, so this matches every name that does not end in fKind.
+      ignore-enum-types: ([^d]|[^n]d|[^i]nd|[^K]ind|[^f]Kind)$
     goheader:
       template: |-
         Copyright The Holdfast Authors.

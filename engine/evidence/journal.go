@@ -4,6 +4,7 @@
 package evidence
 
 import (
+	"slices"
 	"time"
 )
 
@@ -117,16 +118,11 @@ type Journal struct {
 	// ProofRecorded is true when proof was established and recorded earlier in this incident. A release still needs a
 	// fresh reading.
 	ProofRecorded bool
-	// DevicelessProof is the method name of that proof if no device gave it: MethodSelfFence, MethodProvider, or
-	// that of an attestation. It is empty otherwise. ProvenSince is when this observer first saw a recorded proof.
-	DevicelessProof string
-	ProvenSince     Instant
+	// Proof is the kind of that proof, and ProvenSince when this observer first saw it.
+	Proof       ProofKind
+	ProvenSince Instant
 	// OnlyVolumesCut is true if that proof covers the guarded volumes and not the whole host, which may still run.
 	OnlyVolumesCut bool
-	// Detached is true if that proof is the detaching of the volumes. No sign of life refutes it.
-	Detached bool
-	// MachineGone is true if that proof is the report of a provider or a device that the machine does not exist any more.
-	MachineGone bool
 	// Pods counts the pods that were ever listed in the incident's boot. UnreleasedPods has the UIDs of those not released.
 	Pods           int
 	UnreleasedPods []string
@@ -153,13 +149,20 @@ func (j Journal) Open() bool {
 }
 
 // ProvenByMachine reports whether the recorded proof is a device's reading or a watchdog's reset, and not somebody's statement.
-func (j Journal) ProvenByMachine() bool {
-	return j.ProofRecorded && !j.Detached && (j.DevicelessProof == "" || j.DevicelessProof == MethodSelfFence)
-}
+func (j Journal) ProvenByMachine() bool { return j.ProofRecorded && j.Proof.ByMachine() }
+
+// Detached reports whether a proof is recorded that only keeps the volumes from a host which may still run.
+func (j Journal) Detached() bool { return j.ProofRecorded && j.Proof.HostMayRun() }
+
+// MachineGone reports whether the recorded proof says that the machine does not exist any more.
+func (j Journal) MachineGone() bool { return j.Proof.MachineGone() }
+
+// DevicelessProof returns the name of the recorded proof if no fencing method gave it. It is empty otherwise.
+func (j Journal) DevicelessProof() string { return j.Proof.Method() }
 
 // AttestationRefuted reports whether an attestation was refuted in this incident. No attestation counts after that.
 func (j Journal) AttestationRefuted() bool {
-	return j.Distrusts(MethodAttestation) || j.Distrusts(MethodConfirmedOff) || j.Distrusts(MethodMachineRemoved)
+	return slices.ContainsFunc(proofKinds, func(k ProofKind) bool { return k.ByHuman() && j.Distrusts(k.Method()) })
 }
 
 // Distrusts reports whether the method gave a false reading in this incident.
@@ -178,5 +181,5 @@ const keepNodeFor = time.Minute
 
 // AwaitsDetach reports whether Kubernetes may still need the Node of a machine that is gone.
 func (j Journal) AwaitsDetach() bool {
-	return j.MachineGone && (j.Step == StepReleasing || j.Step == StepRecovering) && j.StepFor < keepNodeFor
+	return j.MachineGone() && (j.Step == StepReleasing || j.Step == StepRecovering) && j.StepFor < keepNodeFor
 }

@@ -63,9 +63,14 @@ const (
 	StrengthGone
 )
 
+var strengthNames = [...]string{"None", "Detached", "Attested", "SelfFenced", "PowerOff", "Gone"}
+
 // String returns the name used in status.
-func (s Strength) String() string {
-	return [...]string{"None", "Detached", "Attested", "SelfFenced", "PowerOff", "Gone"}[s]
+func (s Strength) String() string { return strengthNames[s] }
+
+// StrengthNamed returns the strength that has this name in status and in settings, or StrengthNone.
+func StrengthNamed(name string) Strength {
+	return Strength(max(0, slices.Index(strengthNames[:], name)))
 }
 
 // Power is the latest reading of one fencing method, with the method's properties.
@@ -143,11 +148,6 @@ type Attestation struct {
 	Valid bool
 }
 
-// IsStrongAttestation reports whether the method name is of an attestation that is as strong as a device's reading.
-func IsStrongAttestation(method string) bool {
-	return method == MethodConfirmedOff || method == MethodMachineRemoved
-}
-
 // MaxOffGap is the longest time between two readings of Off that still counts as Off in between. No machine is switched
 // on, boots and answers within it. Open incidents are reconciled more often than that.
 const MaxOffGap = 6 * time.Second
@@ -223,17 +223,3 @@ func FewestMethods(writers []Writer, by []Power) []Power {
 	}
 	return nil
 }
-
-// MethodAttestation is the method name of an attestation in a proof, and in Journal.Distrusted once it was refuted.
-const MethodAttestation = "attestation"
-
-// MethodConfirmedOff is the method name of an attestation that confirms a device's Off command. No fencing method can
-// have this name.
-const MethodConfirmedOff = "device+attestation"
-
-// MethodMachineRemoved is the method name of an attestation that the machine is out of service for good. No fencing
-// method can have this name.
-const MethodMachineRemoved = "removal+attestation"
-
-// MethodSelfFence is the method name of a reset by the host's own watchdog.
-const MethodSelfFence = "self-fence"

@@ -8,10 +8,6 @@ import (
 	"time"
 )
 
-// MethodProvider is the method name of a provider's report in a proof, and in Journal.Distrusted once it was refuted. No
-// fencing method can have this name.
-const MethodProvider = "provider+silence"
-
 // ProviderReport is the statement of a cloud's own controller that the machine of a Node does not exist. The zero value
 // means that there is none. See docs/adr/0025-the-providers-report-is-a-proof.md.
 type ProviderReport struct {

@@ -70,7 +70,7 @@ func (h Host) WhyNotDetach(p Pod) Obstacle {
 }
 
 func (h Host) obstacleOf(p Pod) Obstacle {
-	if h.Policy.Of(p.App).MinimumProof > evidence.StrengthDetached {
+	if h.Policy.Of(p.App).MinimumProof > evidence.ProofDetached.Strength() {
 		return Obstacle{Reason: ReasonProofNotAccepted,
 			Message: "a detach is not accepted as proof: set both onHostLoss.minimumProof of the app and minimumProof of the FencingProfile to Detached"}
 	}

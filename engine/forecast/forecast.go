@@ -179,36 +179,30 @@ func (h Host) Worst(p Pod) Result {
 func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	seen := h.afterDeath(death)
 	todo := plan.Make(verdict.Decide(seen, h.Policy), seen, h.Budget)
-	own, proof := h.Policy.Of(p.App), todo.LastAction().Kind
-	detaches := todo.LastAction().Detach
+	own, proof := h.Policy.Of(p.App), proofAfter(todo.LastAction())
+	reboots := todo.LastAction().Kind == plan.Reboot
 	switch veto, setting := Veto(own); {
-	case veto != "" && death == Hang && proof == plan.SwitchOff && !detaches && !h.Policy.StayOff:
+	case veto != "" && death == Hang && proof == evidence.ProofPowerOff && !h.Policy.StayOff:
 		return Result{Outcome: RestartsInPlace, Reason: veto, Message: "the pod is replaced when the node has been switched off and on for another app, because its app has " + setting}
-	case proof == plan.Reboot && death == Dark:
+	case reboots && death == Dark:
 		return held(ReasonWouldErase, "switching the node off would erase "+h.Erases()+" and "+h.whyKept(seen))
-	case proof == plan.Reboot:
+	case reboots:
 		return Result{Outcome: RestartsInPlace, Reason: ReasonWouldErase, Message: "the pod starts again when Holdfast has rebooted the node, " +
 			"because switching it off would erase " + h.Erases() + " and " + h.whyKept(seen)}
 	case veto != "":
 		return held(veto, "its app has "+setting)
-	case proof != plan.SwitchOff && proof != plan.Taint:
+	case proof == evidence.ProofNone:
 		return h.refused(todo, p)
-	case proof == plan.Taint && own.MinimumProof > evidence.StrengthSelfFenced:
+	case proof == evidence.ProofSelfFenced && own.MinimumProof > proof.Strength():
 		return held(plan.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")
 	case p.Orphan:
 		return Result{Outcome: StaysHeld, Reason: string(plan.BlockNoSuccessor), Message: "the pod is deleted and not created again, because it has no controller"}
 	}
-	r := Result{Outcome: Moves, Reason: ReasonFenced}
-	switch {
-	case proof == plan.Taint:
-		r.Reason = ReasonSelfFenced
-	case detaches:
-		r.Reason = ReasonDetached
-	}
+	r := Result{Outcome: Moves, Reason: reasonToMove(proof)}
 	r.Terms = h.terms(death, p, seen, r.Reason)
 	if p.NoOtherHost == "" {
 		r.Message = fmt.Sprintf("the pod serves on another node within %s", r.Within())
-		if detaches {
+		if proof.HostMayRun() {
 			r.Message += ", after its volumes are detached from a node that may still run"
 		}
 		return r
@@ -220,14 +214,43 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 		r.Terms = nil
 	case death == Dark:
 		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+")")
-	case detaches:
+	case proof.HostMayRun():
 		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+"), and detaching its volumes does not reboot the node")
-	case proof == plan.SwitchOff && h.Policy.StayOff:
+	case proof == evidence.ProofPowerOff && h.Policy.StayOff:
 		return held(plan.BlockHostStaysOff, "it can run on no other node ("+p.NoOtherHost+"), and afterRelease of the FencingProfile is StayOff")
 	default:
 		r.Message += fmt.Sprintf("; that takes at most %s and one boot", r.Within())
 	}
 	return r
+}
+
+// proofAfter returns the proof to which the first step of a fence leads. In a forecast, only a watchdog proves without a command.
+func proofAfter(step plan.Action) evidence.ProofKind {
+	switch {
+	case step.Kind == plan.Taint:
+		return evidence.ProofSelfFenced
+	case step.Kind != plan.SwitchOff:
+		return evidence.ProofNone
+	case step.Detach:
+		return evidence.ProofDetached
+	default:
+		return evidence.ProofPowerOff
+	}
+}
+
+// reasonToMove returns the reason of a forecast by which a pod moves after such a proof.
+func reasonToMove(proof evidence.ProofKind) string {
+	switch proof {
+	case evidence.ProofPowerOff:
+		return ReasonFenced
+	case evidence.ProofSelfFenced:
+		return ReasonSelfFenced
+	case evidence.ProofDetached:
+		return ReasonDetached
+	case evidence.ProofNone, evidence.ProofAttested, evidence.ProofConfirmedOff, evidence.ProofDeviceGone, evidence.ProofProviderGone,
+		evidence.ProofMachineRemoved: // no forecast counts on these
+	}
+	return ""
 }
 
 func held[Name ~string](reason Name, because string) Result {

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
@@ -43,7 +44,7 @@ func (j *Journal) RecordProof(found verdict.Proof, readings []evidence.Power, id
 // coverage returns what one part of a proof cuts off.
 func coverage(part verdict.Part, readings []evidence.Power) (covers []string, known bool) {
 	switch reading := find(readings, func(p *evidence.Power) bool { return p.Method == part.Method }); {
-	case withoutDevice(part.Method, part.Strength) != "":
+	case evidence.ProofKindOf(part.Strength, part.Method).IsStatement():
 		return []string{coversHost}, true
 	case reading == nil:
 		return nil, false
@@ -54,28 +55,11 @@ func coverage(part verdict.Part, readings []evidence.Power) (covers []string, kn
 	}
 }
 
-// withoutDevice names the kind of a proof that is a human's attestation, a provider's report or the host's own watchdog. It
-// is empty for any other.
-func withoutDevice(method string, strength evidence.Strength) string {
-	switch {
-	case evidence.IsStrongAttestation(method), method == evidence.MethodProvider:
-		return method
-	case strength == evidence.StrengthAttested:
-		return evidence.MethodAttestation
-	case strength == evidence.StrengthSelfFenced:
-		return evidence.MethodSelfFence
-	default:
-		return ""
-	}
-}
-
 func (j *Journal) addProof(to *evidence.Journal, now evidence.Instant) {
 	proof := j.status.Proof
 	if proof == nil {
 		return
 	}
-	to.ProofRecorded, to.DevicelessProof = true, withoutDevice(proof.Method, strengths.seen(proof.Strength))
-	to.MachineGone = proof.Strength == v1alpha1.ProofGone && !evidence.IsStrongAttestation(proof.Method)
-	to.Detached, to.OnlyVolumesCut = proof.Strength == v1alpha1.ProofDetached, !slices.Contains(proof.Covers, coversHost)
+	to.ProofRecorded, to.Proof, to.OnlyVolumesCut = true, report.ProofKind(proof), !slices.Contains(proof.Covers, coversHost)
 	to.ProvenSince = j.memory.Proofs.Since(memory.Entry{Method: proof.Method, Second: proof.EstablishedAt.Unix()}, now)
 }

@@ -55,6 +55,21 @@ func (j *Journal) noteShutdown(seen *evidence.Snapshot, now Moment) {
 // version returns the lowest version that can express the journal. An older manager must not close an incident whose ban it
 // would not lift, or take a long call for ended.
 func (j *Journal) version() int32 {
+	return max(j.versionForCommands(), versionForProof(report.ProofKind(j.status.Proof)))
+}
+
+// versionForProof returns the lowest version whose managers know what a proof of this kind means.
+func versionForProof(kind evidence.ProofKind) int32 {
+	switch kind {
+	case evidence.ProofDetached:
+		return v1alpha1.JournalVersionStorage
+	case evidence.ProofNone, evidence.ProofAttested, evidence.ProofSelfFenced, evidence.ProofPowerOff, evidence.ProofConfirmedOff,
+		evidence.ProofDeviceGone, evidence.ProofProviderGone, evidence.ProofMachineRemoved:
+	}
+	return v1alpha1.JournalVersion
+}
+
+func (j *Journal) versionForCommands() int32 {
 	switch {
 	case slices.ContainsFunc(j.Bans(), func(b v1alpha1.Ban) bool { return !banStates.seen(b.State).Ended() }),
 		slices.ContainsFunc(j.status.Attempts, func(a v1alpha1.Attempt) bool { return a.Detach }):

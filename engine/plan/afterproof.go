@@ -19,7 +19,7 @@ import (
 // hostIsDown reports whether this snapshot proves that nothing runs on the host, and an app wants Holdfast to act on it.
 func (f *facts) hostIsDown() bool {
 	return f.found.Class == verdict.Lost && f.found.Proof.Fresh && f.seen.Journal.Open() && f.seen.SameBoot() &&
-		!f.found.Proof.OnlyVolumes && !f.seen.Journal.OnlyVolumesCut && !f.provenByDetach() && f.policy.Any(verdict.Settings.Enforced)
+		!f.found.Proof.OnlyVolumes && !f.seen.Journal.OnlyVolumesCut && !f.provenHostMayRun() && f.policy.Any(verdict.Settings.Enforced)
 }
 
 // endWaits ends the Leases of the host's leaders, and bans its storage clients. It comes before the first Detach,
@@ -68,7 +68,7 @@ func (p *planner) markNotReady() {
 }
 
 func (f *facts) machineIsGone() bool {
-	return f.seen.Journal.MachineGone || f.found.Proof.Strength == evidence.StrengthGone || f.deviceReadsGone()
+	return f.seen.Journal.MachineGone() || f.found.Proof.Strength == evidence.StrengthGone || f.deviceReadsGone()
 }
 
 // whyLift says why a ban has to end before the incident does. It is empty if the ban stays. A boot that was declared lost

@@ -112,7 +112,7 @@ const TryDeletionsWithin = 500 * time.Millisecond
 // that has not come back within AwaitReboot is fenced nevertheless, because that cures a hang.
 func (d *Decision) DeletionsToTryFirst(off Action) []evidence.Writer {
 	writers := d.Found.Policy.ToRelease(d.Seen)
-	mayComeBack := d.Seen.Journal.OpenFor < d.Found.Policy.AwaitReboot && d.Found.LossStatedBy == ""
+	mayComeBack := d.Seen.Journal.OpenFor < d.Found.Policy.AwaitReboot && !d.Found.LossStated()
 	if !d.TriesTaintFirst(off) || !mayComeBack || slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.Removed }) {
 		return nil
 	}

@@ -17,7 +17,7 @@ func (f methodFacts) whyNotDetach() string {
 		return f.device.Method + " cannot end a boot that was declared lost"
 	}
 	for _, w := range f.seen.Unreleased() {
-		if least := f.policy.Of(w.App).MinimumProof; least > evidence.StrengthDetached {
+		if least := f.policy.Of(w.App).MinimumProof; least > evidence.ProofDetached.Strength() {
 			return fmt.Sprintf("%s proves Detached, and minimumProof of app %s or of the FencingProfile is %s", f.device.Method, w.App, least)
 		}
 	}
@@ -33,12 +33,12 @@ func (f methodFacts) whyNotDetach() string {
 	return ""
 }
 
-// provenByDetach reports whether the best proof is that the volumes are detached.
-func (f *facts) provenByDetach() bool {
+// provenHostMayRun reports whether the best proof only keeps the volumes from a host that may still run.
+func (f *facts) provenHostMayRun() bool {
 	if f.found.Proof.Fresh {
-		return f.found.Proof.Strength == evidence.StrengthDetached
+		return f.found.Proof.Kind.HostMayRun()
 	}
-	return f.seen.Journal.Detached
+	return f.seen.Journal.Detached()
 }
 
 // letAttachmentsEnd removes Holdfast's finalizer from the attachments that no proof needs any more. While it is there,

@@ -68,7 +68,7 @@ func (f *facts) hostFaultFor() time.Duration {
 // overrulesApps reports whether a fence goes on although an app is against it. A host that is off already costs that app
 // nothing. One that was declared lost and shows life may be the second writer of an app that has moved.
 func (f *facts) overrulesApps() bool {
-	saidOff := f.found.LossStatedBy != "" || f.anyMethod(func(m methodFacts) bool { return m.device.Covers("") && m.readsOff() })
+	saidOff := f.found.LossStated() || f.anyMethod(func(m methodFacts) bool { return m.device.Covers("") && m.readsOff() })
 	saidOn := slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool { return device.SaysOn() && !f.devices.distrusts(device.Method) })
 	offWithPodsToMove := saidOff && !saidOn && len(f.policy.ToRelease(f.seen)) > 0
 	return f.policy.AnyMoves() && (f.found.ProofRefuted || offWithPodsToMove)
@@ -132,7 +132,7 @@ func (p *planner) planSilent() {
 		p.refuse(IntentFence, no)
 		return
 	}
-	confirmed := p.found.Rule() == verdict.RulePowerReadsOff || p.found.LossStatedBy != "" || p.devices.wasReadOff()
+	confirmed := p.found.Rule() == verdict.RulePowerReadsOff || p.found.LossStated() || p.devices.wasReadOff()
 	if no := beforeSilentFence.ask(p.facts); no != nil && !confirmed {
 		p.refuse(IntentFence, no)
 		p.out.Next = nextSuspect
@@ -160,7 +160,7 @@ func (p *planner) fence(because string) {
 	if no != nil {
 		p.refuse(IntentFence, no)
 		onlyStopsCommands := no.block.reason == BlockUnsettledAttempt || no.block.reason == BlockOtherMachine
-		if p.found.LossStatedBy == "" || !onlyStopsCommands {
+		if !p.found.LossStated() || !onlyStopsCommands {
 			return
 		}
 	}
@@ -175,7 +175,7 @@ func (p *planner) approachProof(because string, mayCommand bool) {
 		p.taint(because) // the next reading after the taint is the proof
 		return
 	}
-	if mayCommand && p.found.LossStatedBy != evidence.MethodProvider { // nothing is left to command
+	if mayCommand && !p.found.Statement.MachineGone() { // nothing is left to command
 		device, found, obstacle := p.chooseMethod()
 		if !found {
 			p.out.Next = nextHeld
@@ -187,7 +187,7 @@ func (p *planner) approachProof(because string, mayCommand bool) {
 			return
 		}
 	}
-	if p.found.LossStatedBy == "" {
+	if !p.found.LossStated() {
 		p.rebootInstead(because)
 		return
 	}

@@ -15,7 +15,7 @@ import (
 // wantsOutOfService reports whether the out-of-service taint is missing, and may be set. After a proof by detaching it may be
 // set only if Kubernetes can take every other volume from the host in the same way.
 func (f *facts) wantsOutOfService() bool {
-	othersAreCovered := !f.provenByDetach() || f.seen.DetachCoversHost()
+	othersAreCovered := !f.provenHostMayRun() || f.seen.DetachCoversHost()
 	exposed := func(w evidence.Writer) bool { return f.ofWriter(w).exposedByOutOfService() }
 	return !f.seen.Node.OutOfService && othersAreCovered && !slices.ContainsFunc(f.seen.Unreleased(), exposed)
 }
@@ -48,7 +48,7 @@ func (f writerFacts) exposedByOutOfService() bool {
 // after Kubernetes has given them to others.
 func (f *facts) othersMayWrite() bool {
 	switch {
-	case f.provenByDetach():
+	case f.provenHostMayRun():
 		return !f.seen.DetachCoversHost()
 	case f.seen.Journal.ProofRecorded:
 		return f.seen.Journal.OnlyVolumesCut

@@ -472,7 +472,7 @@ func anyAttestation(t *rapid.T, read evidence.Instant) evidence.Attestation {
 }
 
 func anyJournal(t *rapid.T) evidence.Journal {
-	j := evidence.Journal{Name: "i", ProofRecorded: oneIn(t, 3, "proof"), DevicelessProof: rapid.SampledFrom([]string{"", "", evidence.MethodAttestation, evidence.MethodMachineRemoved, evidence.MethodSelfFence}).Draw(t, "proof without device"), ProvenSince: ago(span(t, "proven since")), Approved: oneIn(t, 2, "approved"), ExpectedPods: []string{"ns/app"},
+	j := evidence.Journal{Name: "i", ProofRecorded: oneIn(t, 3, "proof"), Proof: rapid.SampledFrom([]evidence.ProofKind{evidence.ProofPowerOff, evidence.ProofPowerOff, evidence.ProofAttested, evidence.ProofMachineRemoved, evidence.ProofSelfFenced}).Draw(t, "kind of proof"), ProvenSince: ago(span(t, "proven since")), Approved: oneIn(t, 2, "approved"), ExpectedPods: []string{"ns/app"},
 		Step: rapid.SampledFrom([]evidence.IncidentStep{evidence.StepSuspected, evidence.StepHolding, evidence.StepConfirmed, evidence.StepFencing, evidence.StepReleasing,
 			evidence.StepRecovering, evidence.StepResolved, evidence.StepClosed}).Draw(t, "step")}
 	for i := range rapid.IntRange(0, 3).Draw(t, "attempts") {

@@ -18,7 +18,7 @@ import (
 func TestMaxReadingAge(t *testing.T) {
 	resolved := releasable()
 	resolved.seen.Writers, resolved.seen.Journal.Step, resolved.seen.Journal.ProofRecorded = nil, evidence.StepResolved, true
-	resolved.seen.Journal.ProvenSince = ago(10 * time.Second)
+	resolved.seen.Journal.Proof, resolved.seen.Journal.ProvenSince = evidence.ProofPowerOff, ago(10*time.Second)
 	renewing := resolved // since its last reading, which begins a new run of Off
 	renewing.seen.Lease = evidence.Lease{Read: true, At: now, Duration: 40 * time.Second, Age: time.Second, Moved: true, NotBefore: ago(2 * time.Second)}
 	renewing.seen.Power = slices.Clone(resolved.seen.Power)

@@ -74,7 +74,7 @@ func sinceShutdown(f *facts) (string, time.Duration) {
 // sinceOutage does not apply to a host that a human or its watchdog has declared dead, or whose kubelet reports.
 func sinceOutage(f *facts) (string, time.Duration) {
 	other, ago, found := f.seen.CommonOutage()
-	if !found || !f.leaseLate() || f.found.LossStatedBy != "" {
+	if !found || !f.leaseLate() || f.found.LossStated() {
 		return "", 0
 	}
 	return fmt.Sprintf("the node has not been heard since an outage after which %s has rebooted; it probably boots too", other), ago
@@ -83,7 +83,7 @@ func sinceOutage(f *facts) (string, time.Duration) {
 // sinceSilentWithoutPlace applies to a silent host if no pod on it could run elsewhere. If the host is still silent
 // after the wait, it is switched off and on again, which cures a hang.
 func sinceSilentWithoutPlace(f *facts) (string, time.Duration) {
-	if f.found.Class != verdict.Silent || f.found.LossStatedBy != "" || !f.seen.Journal.Open() {
+	if f.found.Class != verdict.Silent || f.found.LossStated() || !f.seen.Journal.Open() {
 		return "", 0
 	}
 	writers := f.policy.ToRelease(f.seen)
@@ -104,7 +104,7 @@ func sinceSilentWithoutPlace(f *facts) (string, time.Duration) {
 func sinceSilentAfterDrain(f *facts) (string, time.Duration) {
 	writers := f.seen.Unreleased()
 	drained := f.seen.Node.Cordoned && len(writers) > 0 && writers[0].UID == ""
-	return reasonIf(drained && f.found.Class == verdict.Silent && f.found.LossStatedBy == "", "the node was drained, so it probably reboots"),
+	return reasonIf(drained && f.found.Class == verdict.Silent && !f.found.LossStated(), "the node was drained, so it probably reboots"),
 		f.seen.SilentFor()
 }
 

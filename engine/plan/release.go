@@ -23,18 +23,18 @@ func (p *planner) planLost() {
 	because := "proof by " + p.found.Proof.Methods()
 	writers, j := p.toMove(), p.seen.Journal
 	// An app that did not accept the word of a human or a watchdog is released by a later proof.
-	replacesStatement := j.DevicelessProof != "" && j.DevicelessProof != p.found.Proof.Methods() && len(writers) > 0
-	replacesDetach := j.Detached && !p.provenByDetach()
+	replacesStatement := j.Proof.IsStatement() && j.DevicelessProof() != p.found.Proof.Methods() && len(writers) > 0
+	replacesDetach := j.Detached() && !p.provenHostMayRun()
 	if !j.ProofRecorded || replacesStatement || replacesDetach {
 		p.add(Action{Kind: RecordProof, Target: p.found.Proof.Methods(), Because: p.because()})
 	}
 	deletable := p.deletable(writers)
 	p.wantsEach(DeletePod, deletable)
 	turn := p.nextReleases(deletable)
-	if !p.provenByDetach() || len(writers) == 0 {
+	if !p.provenHostMayRun() || len(writers) == 0 {
 		p.noteOutOfService()
 	}
-	goesWithoutTaint := !p.provenByDetach() && !p.needsOutOfService()
+	goesWithoutTaint := !p.provenHostMayRun() && !p.needsOutOfService()
 	mayDetach := p.seen.Node.OutOfService || goesWithoutTaint
 	if mayDetach && j.ProofRecorded { // the proof is journalled first
 		p.detach(turn, because)
@@ -237,7 +237,7 @@ func (p *planner) awaitHost() {
 		p.advance(evidence.StepRetired, "the machine does not exist any more")
 	default:
 		p.out.Next = nextReturn
-		if p.provenByDetach() && p.seen.SameBoot() && p.kubeletHealthy() {
+		if p.provenHostMayRun() && p.seen.SameBoot() && p.kubeletHealthy() {
 			p.block(block{BlockSameBoot, "the node runs on in the boot from which its volumes were detached, and gets no pods: reboot it"})
 		}
 	}

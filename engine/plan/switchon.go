@@ -179,7 +179,7 @@ func (p *planner) switchOn() {
 
 // powerOwed reports whether this incident has switched the host off while it ran, or may have.
 func powerOwed(j evidence.Journal) bool {
-	return j.PowerBack.State != evidence.PowerBackNone && j.DevicelessProof != evidence.MethodMachineRemoved
+	return j.PowerBack.State != evidence.PowerBackNone && j.Proof != evidence.ProofMachineRemoved
 }
 
 // appsNeedHost reports whether an application cannot start elsewhere: a volume is not detached, or a successor has no
@@ -196,7 +196,7 @@ func appsNeedHost(seen *evidence.Snapshot) bool {
 // whyNotOwed says why the journal does not tell Holdfast to switch the host on.
 func whyNotOwed(j evidence.Journal) string {
 	switch {
-	case j.DevicelessProof == evidence.MethodMachineRemoved:
+	case j.Proof == evidence.ProofMachineRemoved:
 		return "an attestation says that the machine is out of service"
 	case len(j.Attempts) > 0 && j.Attempts[0].PowerBefore == evidence.PowerOff:
 		return "it was off before Holdfast commanded its device"

@@ -20,7 +20,7 @@ func switchOnOwed() situation {
 	s.seen.Writers, s.seen.Apps = nil, nil
 	j := &s.seen.Journal
 	j.Step, j.ProofRecorded, j.PowerBack = evidence.StepResolved, true, evidence.PowerBack{State: evidence.PowerBackOwed}
-	j.Attempts[0].PowerBefore = evidence.PowerOn
+	j.Proof, j.Attempts[0].PowerBefore = evidence.ProofPowerOff, evidence.PowerOn
 	return s
 }
 

@@ -53,14 +53,14 @@ func stalled(f *facts, plan Plan) string {
 		return "" // it ends at a known time
 	}
 	bound := StepTimeouts()[i].Timeout
-	releasesOnStatement := j.Step == evidence.StepReleasing && j.DevicelessProof != ""
+	releasesOnStatement := j.Step == evidence.StepReleasing && j.Proof.IsStatement()
 	if j.Step == evidence.StepSuspected || releasesOnStatement {
 		bound += f.policy.ConfirmAfter
 	}
 	if j.Step == evidence.StepReleasing {
 		bound += restorePoints(f.seen.RestorePoints).longestWait()
 	}
-	if j.Step == evidence.StepReleasing && j.DevicelessProof == evidence.MethodProvider {
+	if j.Step == evidence.StepReleasing && j.Proof == evidence.ProofProviderGone {
 		bound += verdict.DeletionTakes(f.seen.Host)
 	}
 	running := j.StepFor

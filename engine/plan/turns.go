@@ -92,7 +92,7 @@ func (d *Decision) StillPermitsRelease(now evidence.Snapshot) error {
 		return errors.New("the reading is too old")
 	case !now.SameBoot():
 		return errors.New("the Node is in another boot now")
-	case d.Found.Proof.Strength != evidence.StrengthDetached && d.lifeShown(now):
+	case d.Found.Proof.Kind.RefutedByLife() && d.lifeShown(now):
 		return errors.New("the node has shown life since the reading")
 	default:
 		return nil

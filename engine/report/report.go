@@ -151,7 +151,8 @@ func conditions(status *v1alpha1.HostIncidentStatus, found verdict.Result, todo 
 	if len(found.Findings) > 0 {
 		first = found.Findings[0].Because
 	}
-	set(v1alpha1.ConditionProofEstablished, status.Proof != nil, [2]string{proofReason(status.Proof), v1alpha1.ReasonNotEstablished}, first)
+	proof := ProofKind(status.Proof)
+	set(v1alpha1.ConditionProofEstablished, proof != evidence.ProofNone, [2]string{proof.Reason(), v1alpha1.ReasonNotEstablished}, first)
 	released, all := 0, len(status.Pods)
 	for _, p := range status.Pods {
 		if p.ReleasedAt != nil {
@@ -176,19 +177,12 @@ func describeRefutation(found verdict.Result) string {
 	return "no sign of life contradicts a proof"
 }
 
-func proofReason(p *v1alpha1.Proof) string {
-	switch {
-	case p != nil && (p.Strength == v1alpha1.ProofAttested || evidence.IsStrongAttestation(p.Method)):
-		return v1alpha1.ReasonAttested
-	case p != nil && p.Strength == v1alpha1.ProofGone:
-		return v1alpha1.ReasonVerifiedGone
-	case p != nil && p.Strength == v1alpha1.ProofDetached:
-		return v1alpha1.ReasonVolumesDetached
-	case p != nil && p.Strength == v1alpha1.ProofSelfFenced:
-		return v1alpha1.ReasonSelfFenced
-	default:
-		return v1alpha1.ReasonVerifiedOff
+// ProofKind returns the kind of a stored proof, which may be nil. Nothing else infers a proof's meaning from its stored fields.
+func ProofKind(p *v1alpha1.Proof) evidence.ProofKind {
+	if p == nil {
+		return evidence.ProofNone
 	}
+	return evidence.ProofKindOf(evidence.StrengthNamed(string(p.Strength)), p.Method)
 }
 
 // blockedReasons has an entry for every reason in plan.BlockReasons.

@@ -5,16 +5,16 @@ package verdict
 
 import "github.com/holdfast-dev/holdfast/engine/evidence"
 
-// attestationStrength returns the strength of an attestation as proof. A plain attestation is the weakest proof. One
+// attestationKind returns the kind of an attestation as proof. A plain attestation is the weakest proof. One
 // that confirms an Off command is as strong as a reading of Off: the device had read the power of this machine in this
 // boot and accepted the command, and the human has seen the effect that the device cannot report. missing says why the
 // attestation does not count.
-func (in *input) attestationStrength(a evidence.Attestation) (strength evidence.Strength, missing string) {
+func (in *input) attestationKind(a evidence.Attestation) (kind evidence.ProofKind, missing string) {
 	if a.MachineRemoved != "" {
-		return in.removalStrength(a)
+		return in.removalKind(a)
 	}
 	if a.ConfirmsOff == "" {
-		return evidence.StrengthAttested, ""
+		return evidence.ProofAttested, ""
 	}
 	for _, x := range in.Journal.Attempts {
 		if in.Journal.Name+"/"+x.ID != a.ConfirmsOff {
@@ -23,35 +23,26 @@ func (in *input) attestationStrength(a evidence.Attestation) (strength evidence.
 		pw := in.power(x.Method)
 		switch {
 		case !x.Accepted():
-			return evidence.StrengthNone, "the device is not known to have taken " + x.ID
+			return evidence.ProofNone, "the device is not known to have taken " + x.ID
 		case x.PowerBefore != evidence.PowerOn && x.PowerBefore != evidence.PowerOff:
-			return evidence.StrengthNone, "the device had not read the power of this machine before " + x.ID
+			return evidence.ProofNone, "the device had not read the power of this machine before " + x.ID
 		case a.FirstSeen < x.StateSince:
-			return evidence.StrengthNone, "it was written before the device took " + x.ID
+			return evidence.ProofNone, "it was written before the device took " + x.ID
 		case in.Journal.Distrusts(x.Method):
-			return evidence.StrengthNone, x.Method + " gave a false reading in this incident"
+			return evidence.ProofNone, x.Method + " gave a false reading in this incident"
 		case !pw.CoversHost || pw.Strength < evidence.StrengthPowerOff:
-			return evidence.StrengthNone, x.Method + " does not switch the node off"
+			return evidence.ProofNone, x.Method + " does not switch the node off"
 		}
-		return evidence.StrengthPowerOff, ""
+		return evidence.ProofConfirmedOff, ""
 	}
-	return evidence.StrengthNone, "this incident has no Off command " + a.ConfirmsOff
-}
-
-// attestationMethod returns the method name of an attestation of that strength.
-func attestationMethod(strength evidence.Strength) string {
-	return map[evidence.Strength]string{evidence.StrengthAttested: evidence.MethodAttestation, evidence.StrengthPowerOff: evidence.MethodConfirmedOff, evidence.StrengthGone: evidence.MethodMachineRemoved}[strength]
+	return evidence.ProofNone, "this incident has no Off command " + a.ConfirmsOff
 }
 
 // IsConfirmedOff reports whether the proof is a device's Off command that an attestation confirms.
-func (p Proof) IsConfirmedOff() bool {
-	return len(p.Parts) == 1 && p.Parts[0].Method == evidence.MethodConfirmedOff
-}
+func (p Proof) IsConfirmedOff() bool { return p.Kind == evidence.ProofConfirmedOff }
 
 // IsStrongAttestation reports whether the proof is an attestation that is as strong as a device's reading.
-func (p Proof) IsStrongAttestation() bool {
-	return len(p.Parts) == 1 && evidence.IsStrongAttestation(p.Parts[0].Method)
-}
+func (p Proof) IsStrongAttestation() bool { return evidence.IsStrongAttestation(p.Kind.Method()) }
 
 // overrides reports whether an attestation counts whatever minimumProof says.
 func (in *input) overrides(a evidence.Attestation) bool { return in.missingForOverride(a) == "" }

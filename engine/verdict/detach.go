@@ -13,12 +13,12 @@ import (
 // everything: that one can still be refuted.
 func (in *input) detachMayProve() bool {
 	detached := slices.ContainsFunc(in.Power, func(p evidence.Power) bool { return p.Detaches && p.State == evidence.PowerOff })
-	strongerStands := in.lossIsComplete() && !in.Journal.Detached
+	strongerStands := in.lossIsComplete() && in.Journal.Proof.Strength() > evidence.ProofDetached.Strength()
 	return detached && !strongerStands
 }
 
 func volumesDetached(in input) (string, bool) {
-	if !in.proof.Fresh || in.proof.Strength != evidence.StrengthDetached {
+	if in.provingRule() != ruleVolumesDetached {
 		return "", false
 	}
 	return "the CSI drivers have confirmed that the guarded volumes are detached (" + in.proof.Methods() + "), and the Node is tainted; the machine may still run", true

@@ -16,25 +16,24 @@ type input struct {
 	// policy has the lowest MinimumProof of the writers to release. statements has their lowest ConfirmAfter too.
 	policy, statements Policy
 
-	leaseLate          bool
-	portRank           evidence.Rank // what the port's latest answer shows
-	silentSources      []string      // sources that were reachable while the kubelet still reported, and are silent now
-	heardByPeer        string        // current sign of life that a peer has, as text; empty if none has any
-	peerRank           evidence.Rank // strongest current sign of life of this boot that a peer has
-	peerSign           string        // that sign, as text
-	peersReportDead    bool          // a majority of the peers reports the host dead, and none has a sign of life
-	serving            []string      // pods that pass their probes
-	failing            []string      // pods that fail their probes
-	readsOff           []string      // methods whose reading of Off is believed
-	contradicted       []string      // methods that read Off although the host has shown a sign of life since
-	outdatedOff        []string      // methods that last read Off, before a sign of life, and have no later reading
-	proof              Proof
-	missingForProof    string // why there is no proof yet
-	provableIn         time.Duration
-	proofWithoutDevice string // attestation, provider or watchdog that is proof, or would be once the Node is tainted
-	attested           bool   // whether that is an attestation
-	machineRemoved     bool   // whether that attestation says that the machine is out of service for good
-	replacedBy         string // statement by which another machine has the Node's name for good
+	leaseLate       bool
+	portRank        evidence.Rank // what the port's latest answer shows
+	silentSources   []string      // sources that were reachable while the kubelet still reported, and are silent now
+	heardByPeer     string        // current sign of life that a peer has, as text; empty if none has any
+	peerRank        evidence.Rank // strongest current sign of life of this boot that a peer has
+	peerSign        string        // that sign, as text
+	peersReportDead bool          // a majority of the peers reports the host dead, and none has a sign of life
+	serving         []string      // pods that pass their probes
+	failing         []string      // pods that fail their probes
+	readsOff        []string      // methods whose reading of Off is believed
+	contradicted    []string      // methods that read Off although the host has shown a sign of life since
+	outdatedOff     []string      // methods that last read Off, before a sign of life, and have no later reading
+	proof           Proof
+	missingForProof string // why there is no proof yet
+	provableIn      time.Duration
+	statement       evidence.ProofKind // attestation, provider or watchdog that is proof, or would be once the Node is tainted
+	statedBy        string             // that statement, as text
+	replacedBy      string             // statement by which another machine has the Node's name for good
 }
 
 func newInput(s evidence.Snapshot, p Policy) input {
@@ -64,10 +63,10 @@ func newInput(s evidence.Snapshot, p Policy) input {
 	if !in.proof.Fresh {
 		in.proveByProvider()
 	}
-	if !in.proof.Fresh && in.proofWithoutDevice == "" {
+	if !in.proof.Fresh && in.statement == evidence.ProofNone {
 		in.proveByWatchdog()
 	}
-	if !in.proof.Fresh && in.proofWithoutDevice == "" {
+	if !in.proof.Fresh && in.statement == evidence.ProofNone {
 		in.proveByAttestation()
 	}
 	if !in.proof.Fresh && in.detachMayProve() {

@@ -57,6 +57,7 @@ func (in *input) proveByDevices(withDetach bool) {
 			in.proof.Strength = pw.Proves()
 		}
 	}
+	in.proof.Kind = evidence.ProofKindOf(in.proof.Strength, in.proof.Methods())
 }
 
 // proveByWatchdog accepts a reset by the host's own watchdog as proof if no device gives one. The agent announced that
@@ -70,18 +71,18 @@ func (in *input) proveByWatchdog() {
 		in.missingForProof = "self-fence: " + missing
 		return
 	}
-	in.proofWithoutDevice = evidence.MethodSelfFence
+	in.statement, in.statedBy = evidence.ProofSelfFenced, evidence.MethodSelfFence
 	if !in.Node.FencedTaint {
 		in.missingForProof = "self-fence: the Node does not carry the fenced taint yet"
 		return
 	}
-	in.proof = Proof{Fresh: true, Silence: in.SilentFor(), Strength: evidence.StrengthSelfFenced, Parts: []Part{{Method: evidence.MethodSelfFence, Attempt: evidence.MethodSelfFence, Strength: evidence.StrengthSelfFenced}}}
+	in.proof = proofByStatement(in.statement, evidence.MethodSelfFence, in.SilentFor())
 }
 
 // missingForWatchdogProof says why an announced reset is no proof. It is empty if only the taint may be missing.
 func (in *input) missingForWatchdogProof(l evidence.AgentLease) string {
 	switch {
-	case in.policy.MinimumProof > evidence.StrengthSelfFenced:
+	case in.policy.MinimumProof > evidence.ProofSelfFenced.Strength():
 		return fmt.Sprintf("minimumProof is %s", in.policy.MinimumProof)
 	case in.Journal.Distrusts(evidence.MethodSelfFence) || in.watchdogFailed():
 		return "the node has outlived its watchdog in this incident"
@@ -116,9 +117,9 @@ func (in *input) watchdogFailed() bool {
 // everything that is needed to fence a host whose power reads On, and no device that contradicts it.
 func (in *input) proveByAttestation() {
 	for _, a := range in.Attestations {
-		strength, missing := in.attestationStrength(a)
+		kind, missing := in.attestationKind(a)
 		if missing == "" {
-			missing = in.missingForAttestation(a, strength)
+			missing = in.missingForAttestation(a, kind.Strength())
 		}
 		silence := in.statements.confirmedSilenceSince(in.Snapshot, a.FirstSeen)
 		if missing == "" {
@@ -128,13 +129,13 @@ func (in *input) proveByAttestation() {
 			in.missingForProof = "attestation " + a.Name + ": " + missing
 			continue
 		}
-		in.proofWithoutDevice, in.attested, in.machineRemoved = "attestation "+a.Name, true, a.MachineRemoved != ""
+		in.statement, in.statedBy = kind, "attestation "+a.Name
 		if !in.Node.FencedTaint {
 			in.missingForProof = "attestation " + a.Name + ": the Node does not carry the fenced taint yet"
 			continue
 		}
-		in.proof = Proof{Fresh: true, Silence: silence, Strength: strength, Overrides: in.overrides(a),
-			Parts: []Part{{Method: attestationMethod(strength), Attempt: a.Name, Strength: strength}}}
+		in.proof = proofByStatement(kind, a.Name, silence)
+		in.proof.Overrides = in.overrides(a)
 		return
 	}
 }

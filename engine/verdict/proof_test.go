@@ -156,7 +156,7 @@ func TestDecideAgentRefutesProof(t *testing.T) {
 	} {
 		s, p := provenOff()
 		ago := func(d time.Duration) evidence.Instant { return s.At - evidence.Instant(d) }
-		s.Journal.ProofRecorded, s.Journal.ProvenSince = true, ago(30*time.Second)
+		s.Journal.ProofRecorded, s.Journal.Proof, s.Journal.ProvenSince = true, evidence.ProofPowerOff, ago(30*time.Second)
 		s.Apps = nil
 		pw := &s.Power[0]
 		pw.State, pw.Identity, pw.LastState = evidence.PowerUnread, evidence.IdentityUnchecked, evidence.PowerUnread
@@ -187,7 +187,7 @@ func TestDecideStatusRefutesProof(t *testing.T) {
 	} {
 		s, p := provenOff()
 		ago := func(d time.Duration) evidence.Instant { return s.At - evidence.Instant(d) }
-		s.Journal.ProofRecorded = true
+		s.Journal.ProofRecorded, s.Journal.Proof = true, evidence.ProofPowerOff
 		s.Node.Ready, s.Node.StatusSeen, s.Node.StatusNotBefore = evidence.ReadyTrue, true, ago(c.posted)
 		pw := &s.Power[0]
 		pw.State, pw.LastState, pw.HasOn, pw.LastOn = evidence.PowerOn, evidence.PowerOn, true, s.At
@@ -203,7 +203,7 @@ func TestDecideOldStatusKeepsProof(t *testing.T) {
 	for posted, refuted := range map[time.Duration]bool{2 * time.Minute: false, 31 * time.Second: false, 10 * time.Second: true} {
 		s, p := provenOff()
 		ago := func(d time.Duration) evidence.Instant { return s.At - evidence.Instant(d) }
-		s.Journal.ProofRecorded, s.Journal.ProvenSince = true, ago(30*time.Second)
+		s.Journal.ProofRecorded, s.Journal.Proof, s.Journal.ProvenSince = true, evidence.ProofPowerOff, ago(30*time.Second)
 		s.Node.StatusSeen, s.Node.StatusNotBefore = true, ago(posted)
 		pw := &s.Power[0]
 		pw.State, pw.Identity, pw.LastState, pw.HasOff = evidence.PowerUnread, evidence.IdentityUnchecked, evidence.PowerUnread, false

@@ -122,7 +122,7 @@ func TestDecideDistrustsFailedWatchdog(t *testing.T) {
 		}
 	}
 	s, p := provenReset()
-	s.Journal.ProofRecorded, s.Journal.DevicelessProof, s.Journal.ProvenSince = true, evidence.MethodSelfFence, s.At-evidence.Instant(10*time.Second)
+	s.Journal.ProofRecorded, s.Journal.Proof, s.Journal.ProvenSince = true, evidence.ProofSelfFenced, s.At-evidence.Instant(10*time.Second)
 	s.AgentLease.Moved, s.AgentLease.NotBefore, s.AgentLease.NotAfter = true, s.At, s.At
 	if found := verdict.Decide(s, p); !found.ProofRefuted || !slices.Equal(found.Untrusted, []string{evidence.MethodSelfFence}) {
 		t.Errorf("with a Lease update after the proof: got %s by %s, untrusted %v", found.Class, found.Rule(), found.Untrusted)

@@ -24,7 +24,7 @@ func DeletionTakes(h evidence.Host) time.Duration {
 // DeletionLeft returns how much longer a writer may write although this is the proof. An attachment protects a volume meanwhile,
 // because the machine keeps it to its end.
 func (p Proof) DeletionLeft(s *evidence.Snapshot, w evidence.Writer) time.Duration {
-	if !p.isProviderReport() || w.AttachedOnly || w.UID == "" {
+	if p.Kind != evidence.ProofProviderGone || w.AttachedOnly || w.UID == "" {
 		return 0
 	}
 	return max(0, DeletionTakes(s.Host)-s.At.Sub(s.Machine.Gone.FirstSeen))
@@ -48,8 +48,8 @@ func (in *input) proveByProvider() {
 		missing = in.missingForStatement(report.FirstSeen, silence > 0)
 	}
 	if missing == "" {
-		if in.proofWithoutDevice = evidence.MethodProvider; in.Node.FencedTaint {
-			in.proof = Proof{Fresh: true, Silence: silence, Strength: evidence.StrengthGone, Parts: []Part{{Method: evidence.MethodProvider, Attempt: report.By, Strength: evidence.StrengthGone}}}
+		if in.statement, in.statedBy = evidence.ProofProviderGone, evidence.MethodProvider; in.Node.FencedTaint {
+			in.proof = proofByStatement(in.statement, report.By, silence)
 			return
 		}
 		missing = "the Node does not carry the fenced taint yet"
@@ -87,14 +87,10 @@ func (in *input) providerContradicted() bool {
 }
 
 func providerReportsGone(in input) (string, bool) {
-	if !in.proof.Fresh || !in.proof.isProviderReport() {
+	if in.provingRule() != ruleProviderReportsGone {
 		return "", false
 	}
 	return in.Machine.Gone.By + ReportsGone + ", the node is silent while others answer, and it is tainted", true
-}
-
-func (p Proof) isProviderReport() bool {
-	return len(p.Parts) == 1 && p.Parts[0].Method == evidence.MethodProvider
 }
 
 // replacedAtProvider reports whether the first machine is gone because another one has its name, in a pool whose names
@@ -106,14 +102,14 @@ func (in *input) replacedAtProvider() bool {
 // machineGone reports whether a provider or a trusted device says that the machine does not exist any more, or has in this
 // incident.
 func (in *input) machineGone() bool {
-	return in.Journal.MachineGone || in.proofWithoutDevice == evidence.MethodProvider ||
+	return in.Journal.MachineGone() || in.statement.MachineGone() ||
 		slices.ContainsFunc(in.readsOff, func(method string) bool { return in.power(method).State == evidence.PowerGone })
 }
 
 // inputFor returns the input under the policy that applies. Kubernetes alone gets the pods of a machine that is gone back,
 // so mode Shadow does not keep them there.
 func inputFor(s evidence.Snapshot, p Policy) input {
-	said := s.Journal.MachineGone || s.Machine.Gone.By != "" || slices.ContainsFunc(s.Power, func(pw evidence.Power) bool { return pw.State == evidence.PowerGone })
+	said := s.Journal.MachineGone() || s.Machine.Gone.By != "" || slices.ContainsFunc(s.Power, func(pw evidence.Power) bool { return pw.State == evidence.PowerGone })
 	if said {
 		if in := newInput(s, p.withoutShadow()); in.machineGone() {
 			return in

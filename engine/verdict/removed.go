@@ -10,17 +10,17 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// removalStrength returns the strength of an attestation that a machine is out of service for good. It is as strong as
+// removalKind returns the kind of an attestation that a machine is out of service for good. It is as strong as
 // a provider's report that the machine is gone. It must name the machine, so that nobody gives it by mistake. It does
 // not count while the host's fence devices are not known, because none could contradict it.
-func (in *input) removalStrength(a evidence.Attestation) (strength evidence.Strength, missing string) {
+func (in *input) removalKind(a evidence.Attestation) (kind evidence.ProofKind, missing string) {
 	if !strings.EqualFold(a.MachineRemoved, in.Host.SystemUUID) {
-		return evidence.StrengthNone, "it says that machine " + a.MachineRemoved + " is removed, and the incident is of machine " + in.Host.SystemUUID
+		return evidence.ProofNone, "it says that machine " + a.MachineRemoved + " is removed, and the incident is of machine " + in.Host.SystemUUID
 	}
 	if why := in.whyDevicesUnknown(); why != "" {
-		return evidence.StrengthNone, why
+		return evidence.ProofNone, why
 	}
-	return evidence.StrengthGone, ""
+	return evidence.ProofMachineRemoved, ""
 }
 
 // whyDevicesUnknown says why a device of the host may read On without the observer knowing. It is empty if none may.
@@ -46,11 +46,11 @@ func (in *input) checkReplacement() {
 		return
 	}
 	for _, a := range in.Attestations {
-		strength, missing := in.attestationStrength(a)
+		kind, missing := in.attestationKind(a)
 		if missing == "" {
-			missing = in.missingForAttestation(a, strength)
+			missing = in.missingForAttestation(a, kind.Strength())
 		}
-		if missing == "" && !in.overrides(a) && in.policy.Any(func(s Settings) bool { return s.MinimumProof > strength }) {
+		if missing == "" && !in.overrides(a) && in.policy.Any(func(s Settings) bool { return s.MinimumProof > kind.Strength() }) {
 			missing = "it would end the incident for all apps, and one has a higher minimumProof"
 		}
 		if missing == "" {

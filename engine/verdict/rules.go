@@ -40,24 +40,51 @@ const (
 	RuleNotEnoughSeen = "NotEnoughSeen"
 )
 
+// Names of the rules that find a proof.
+const (
+	ruleVerifiedOff         = "VerifiedOff"
+	ruleProviderReportsGone = "ProviderReportsGone"
+	ruleSelfFenced          = "SelfFenced"
+	ruleAttestedDead        = "AttestedDead"
+	ruleVolumesDetached     = "VolumesDetached"
+)
+
+// provingRule names the rule that fires for the proof of this snapshot. It is empty if there is no proof.
+func (in input) provingRule() string {
+	switch in.proof.Kind {
+	case evidence.ProofPowerOff, evidence.ProofDeviceGone:
+		return ruleVerifiedOff
+	case evidence.ProofProviderGone:
+		return ruleProviderReportsGone
+	case evidence.ProofSelfFenced:
+		return ruleSelfFenced
+	case evidence.ProofAttested, evidence.ProofConfirmedOff, evidence.ProofMachineRemoved:
+		return ruleAttestedDead
+	case evidence.ProofDetached:
+		return ruleVolumesDetached
+	case evidence.ProofNone:
+	}
+	return ""
+}
+
 // rules are in order of precedence. The comment on each says when it applies, and goes into docs/reference/names.md.
 var rules = []rule{
 	// The proof has turned out to be false: the node showed a sign of life without having rebooted, or the device that
 	// gave the proof reads wrongly. Holdfast fences the node again at once, because a second writer may be running.
 	{"ProofRefuted", Unknown, proofRefuted},
 	// A fence device proves that the machine is off. See docs/concepts/fencing.md#what-counts-as-proof.
-	{"VerifiedOff", Lost, verifiedOff},
+	{ruleVerifiedOff, Lost, verifiedOff},
 	// The cloud provider reports that the machine no longer exists. See
 	// docs/guides/clouds.md#the-providers-report-is-a-proof.
-	{"ProviderReportsGone", Lost, providerReportsGone},
+	{ruleProviderReportsGone, Lost, providerReportsGone},
 	// The node's hardware watchdog must have reset the machine by now. See
 	// docs/guides/without-device.md#when-a-reset-counts-as-proof.
-	{"SelfFenced", Lost, selfFenced},
+	{ruleSelfFenced, Lost, selfFenced},
 	// A person has confirmed with a HostAttestation that the machine is down. See docs/runbooks/blocked.md#the-node-is-dead-and-no-fence-device-works.
-	{"AttestedDead", Lost, attestedDead},
+	{ruleAttestedDead, Lost, attestedDead},
 	// The CSI drivers have confirmed that the guarded volumes are detached from the node. The node itself may still be
 	// running. See docs/guides/without-device.md#detaching-as-a-fence.
-	{"VolumesDetached", Lost, volumesDetached},
+	{ruleVolumesDetached, Lost, volumesDetached},
 	// A different machine has registered under the Node's name, and the pods of the first machine are not released yet.
 	// The first machine may still be running. Pods that the new machine gets after the proof do not count.
 	{RuleOtherMachine, Unknown, otherMachine},
@@ -121,7 +148,7 @@ var rules = []rule{
 }
 
 func proofRefuted(in input) (string, bool) {
-	if !in.Journal.Open() || !in.Journal.ProofRecorded || in.Journal.Detached || !in.SameBoot() || in.Node.Missing {
+	if !in.Journal.Open() || !in.Journal.ProofRecorded || !in.Journal.Proof.RefutedByLife() || !in.SameBoot() || in.Node.Missing {
 		return "", false
 	}
 	if method := in.untrustedInProof(); method != "" {
@@ -197,7 +224,7 @@ func (in input) power(method string) evidence.Power {
 // latestOff returns the latest result of when for the trusted devices that this observer has read Off in this boot. For
 // a proof without a device, it is at least the time at which the proof was first seen.
 func (in input) latestOff(when func(evidence.Power) evidence.Instant) (latest evidence.Instant, seen bool) {
-	if in.Journal.DevicelessProof != "" {
+	if in.Journal.Proof.IsStatement() {
 		latest, seen = in.Journal.ProvenSince, true
 	}
 	for _, pw := range in.Power {
@@ -221,7 +248,7 @@ func offBegan(p evidence.Power) evidence.Instant {
 func lastOff(p evidence.Power) evidence.Instant { return p.LastOff }
 
 func verifiedOff(in input) (string, bool) {
-	if !in.proof.Fresh || in.proof.Strength < evidence.StrengthPowerOff || in.proof.IsStrongAttestation() || in.proof.isProviderReport() {
+	if in.provingRule() != ruleVerifiedOff {
 		return "", false
 	}
 	var parts []string
@@ -239,7 +266,7 @@ func verifiedOff(in input) (string, bool) {
 }
 
 func selfFenced(in input) (string, bool) {
-	if !in.proof.Fresh || in.proof.Strength != evidence.StrengthSelfFenced {
+	if in.provingRule() != ruleSelfFenced {
 		return "", false
 	}
 	return fmt.Sprintf("the watchdog resets the node within %s of the agent's last Lease update, which was %s ago; the node is silent while others answer, and it is tainted",
@@ -247,14 +274,13 @@ func selfFenced(in input) (string, bool) {
 }
 
 func attestedDead(in input) (string, bool) {
-	byHuman := in.proof.Strength == evidence.StrengthAttested || in.proof.IsStrongAttestation()
-	if !in.proof.Fresh || !byHuman {
+	if in.provingRule() != ruleAttestedDead {
 		return "", false
 	}
 	if in.proof.IsConfirmedOff() {
 		return "a device accepted the Off command, a human attests that the machine is off (" + in.proof.Parts[0].Attempt + "), the node is silent while others answer, and it is tainted", true
 	}
-	if in.machineRemoved {
+	if in.proof.Kind == evidence.ProofMachineRemoved {
 		return "a human attests that the machine is out of service for good (" + in.proof.Parts[0].Attempt + "), the node is silent while others answer, and it is tainted", true
 	}
 	return "a human attests that the node is dead in this boot (" + in.proof.Parts[0].Attempt + "), the node is silent while others answer, and it is tainted", true
@@ -295,11 +321,11 @@ func newBoot(in input) (string, bool) {
 
 // lossStands keeps the verdict while nothing is left to release. It releases nothing.
 func lossStands(in input) (string, bool) {
-	doubtedByLife := len(in.outdatedOff) > 0 && !in.Journal.Detached
+	doubtedByLife := len(in.outdatedOff) > 0 && in.Journal.Proof.RefutedByLife()
 	if !in.lossIsComplete() || !in.Node.Read || doubtedByLife {
 		return "", false
 	}
-	if in.Journal.Detached {
+	if in.Journal.Proof == evidence.ProofDetached {
 		return "the volumes were detached, and every writer that is to move is released", true
 	}
 	return "proof was established, every writer that is to move is released, and this boot has shown no sign of life since", true

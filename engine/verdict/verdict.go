@@ -92,8 +92,9 @@ type Result struct {
 	// ProvableIn is how long it takes until a device's reading of Off is believed or becomes proof, if nothing else
 	// changes. It is zero if time alone changes nothing.
 	ProvableIn time.Duration
-	// LossStatedBy names the attestation, the provider or the watchdog that proves the loss without a device, or would once the
-	// Node is tainted.
+	// Statement is the kind of the attestation, the provider's report or the watchdog's reset that proves the loss without a
+	// device, or would once the Node is tainted. LossStatedBy names it for people.
+	Statement    evidence.ProofKind
 	LossStatedBy string
 	// Attested is true if that is an attestation.
 	Attested bool
@@ -124,6 +125,9 @@ func (f Result) Rule() string {
 	return f.Findings[0].Rule
 }
 
+// LossStated reports whether a statement proves the loss, or would once the Node is tainted.
+func (f Result) LossStated() bool { return f.Statement != evidence.ProofNone }
+
 // Blind reports whether the observer's own view was found bad, whatever the class.
 func (f Result) Blind() bool {
 	return f.Deaf() || f.hasFinding(RuleManyHostsLate) || f.hasFinding("WitnessesSilent")
@@ -134,6 +138,8 @@ func (f Result) Deaf() bool { return f.hasFinding("ObserverDeaf") }
 
 // Proof shows that nothing on the host can still write in its boot. The zero value is no proof.
 type Proof struct {
+	// Kind is that of the weakest part.
+	Kind evidence.ProofKind
 	// Parts are the methods that together cut off every volume of every unreleased writer, in order of level.
 	Parts []Part
 	// Strength is the strength of the weakest part.
@@ -153,7 +159,13 @@ type Proof struct {
 func (p Proof) Satisfies(s Settings) bool {
 	strongEnough := p.Strength >= s.MinimumProof || p.Overrides
 	silentLongEnough := p.Silence == 0 || p.Silence >= s.ConfirmAfter
-	return strongEnough && silentLongEnough
+	return p.Kind != evidence.ProofNone && strongEnough && silentLongEnough
+}
+
+// proofByStatement returns the proof that a statement gives. source names the statement in the journal.
+func proofByStatement(kind evidence.ProofKind, source string, silence time.Duration) Proof {
+	return Proof{Kind: kind, Strength: kind.Strength(), Fresh: true, Silence: silence,
+		Parts: []Part{{Method: kind.Method(), Attempt: source, Strength: kind.Strength()}}}
 }
 
 // Part is what one method contributes to a proof.
@@ -260,7 +272,8 @@ func (p Policy) HasContrast(s evidence.Snapshot) bool {
 // Decide returns the verdict. It evaluates every rule, and the first that fires gives the class.
 func Decide(s evidence.Snapshot, p Policy) Result {
 	in := inputFor(s, p)
-	found := Result{Policy: in.policy, LossStatedBy: in.proofWithoutDevice, Attested: in.attested, MachineRemoved: in.machineRemoved, MachineGone: in.machineGone(),
+	found := Result{Policy: in.policy, Statement: in.statement, LossStatedBy: in.statedBy, Attested: in.statement.ByHuman(),
+		MachineRemoved: in.statement == evidence.ProofMachineRemoved, MachineGone: in.machineGone(),
 		MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
 	if !in.proof.Fresh {
 		found.MissingForProof = in.missingForProof
@@ -272,10 +285,10 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 	}
 	found.Class = found.Findings[0].Class
 	switch found.Rule() {
-	case "VerifiedOff", "ProviderReportsGone", "SelfFenced", "AttestedDead", "VolumesDetached":
+	case in.provingRule():
 		found.Proof = in.proof
 	case "LossStands":
-		found.Proof = Proof{Parts: in.proof.Parts, Strength: in.proof.Strength}
+		found.Proof = Proof{Kind: in.proof.Kind, Parts: in.proof.Parts, Strength: in.proof.Strength}
 	}
 	found.ProofRefuted = found.hasFinding("ProofRefuted")
 	found.Untrusted = in.untrustedMethods(found.ProofRefuted)
@@ -289,8 +302,8 @@ func (in input) untrustedMethods(refuted bool) []string {
 		return nil
 	}
 	out := slices.Clone(in.contradicted)
-	if refuted && in.Journal.DevicelessProof != "" {
-		out = append(out, in.Journal.DevicelessProof)
+	if refuted && in.Journal.Proof.IsStatement() {
+		out = append(out, in.Journal.DevicelessProof())
 	}
 	if in.watchdogFailed() && !slices.Contains(out, evidence.MethodSelfFence) {
 		out = append(out, evidence.MethodSelfFence)

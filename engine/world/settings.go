@@ -61,14 +61,8 @@ func setSetting(s *verdict.Settings, setting string) error {
 		s.FenceIfStuck = true
 	case "onIsolation=Fence":
 		s.OnIsolation = verdict.Act
-	case "minimumProof=Detached":
-		s.MinimumProof = evidence.StrengthDetached
-	case "minimumProof=PowerOff":
-		s.MinimumProof = evidence.StrengthPowerOff
-	case "minimumProof=Attested":
-		s.MinimumProof = evidence.StrengthAttested
-	case "minimumProof=SelfFenced":
-		s.MinimumProof = evidence.StrengthSelfFenced
+	case "minimumProof=Detached", "minimumProof=Attested", "minimumProof=SelfFenced", "minimumProof=PowerOff":
+		s.MinimumProof = evidence.StrengthNamed(strings.TrimPrefix(setting, "minimumProof="))
 	case "approval=Manual":
 		s.ManualApproval = true
 	case "traffic=None":

@@ -120,7 +120,7 @@ func (w *World) SetTaints(fencedBy string, outOfService bool) {
 // Release is the manager's deletion of a pod with grace period 0.
 func (w *World) Release(p *Pod) {
 	own := w.SettingsOf(p.App)
-	own.Shadow = own.Shadow && !w.Journal.MachineGone
+	own.Shadow = own.Shadow && !w.Journal.MachineGone()
 	w.never(own.Paused || !own.Moves() && w.Host.Node.BootID == w.IncidentHost.BootID,
 		"pod "+p.Name+" is moved although its app does not want that")
 	w.deletePod(p)

@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
 // wording has the texts that take the place of the usual ones, which are for a host that is switched off.
@@ -68,7 +69,7 @@ var gone = wording{
 func wordingOf(s *cluster.State, h *v1alpha1.HostIncident) wording {
 	switch st := &h.Status; {
 	case st.Proof != nil:
-		return map[v1alpha1.ProofStrength]wording{v1alpha1.ProofDetached: detached, v1alpha1.ProofGone: gone}[st.Proof.Strength]
+		return wordingAfter(report.ProofKind(st.Proof))
 	case len(st.Attempts) > 0 && st.Attempts[len(st.Attempts)-1].Detach, len(st.Attempts) == 0 && s.DetachesFirst(h.Spec.NodeName):
 		return detached
 	default:
@@ -76,13 +77,25 @@ func wordingOf(s *cluster.State, h *v1alpha1.HostIncident) wording {
 	}
 }
 
+// wordingAfter returns the wording for an incident with a proof of this kind.
+func wordingAfter(proof evidence.ProofKind) wording {
+	switch proof {
+	case evidence.ProofDetached:
+		return detached
+	case evidence.ProofDeviceGone, evidence.ProofProviderGone, evidence.ProofMachineRemoved:
+		return gone
+	case evidence.ProofNone, evidence.ProofAttested, evidence.ProofSelfFenced, evidence.ProofPowerOff, evidence.ProofConfirmedOff:
+	}
+	return wording{}
+}
+
 // describeProof says in words what a proof shows, if its name does not.
 func describeProof(p *v1alpha1.Proof) string {
 	words := string(p.Strength) + " by " + p.Method
-	switch {
-	case p.Method == evidence.MethodProvider:
+	switch kind := report.ProofKind(p); {
+	case kind == evidence.ProofProviderGone:
 		return words + " (the provider reports that the machine is gone, and the node is silent)"
-	case p.Strength == v1alpha1.ProofDetached:
+	case kind.HostMayRun():
 		return words + " (the node may still run)"
 	default:
 		return words

@@ -54,6 +54,11 @@ var violations = []lintCase{
 		"a controller uses the clock of Kubernetes", "internal/cluster/inventory",
 		"import metav1 \"k8s.io/apimachinery/pkg/apis/meta/v1\"\nvar At = metav1.Now()\n", "forbidigo", "injected clock",
 	},
+	{
+		"a switch leaves kinds of proofs to its default", "engine/report",
+		"import \"github.com/holdfast-dev/holdfast/engine/evidence\"\nfunc F(k evidence.ProofKind) { switch k { case evidence.ProofPowerOff: default: } }\n",
+		"exhaustive", "evidence.ProofDetached",
+	},
 	{"no licence", "engine/plan", "", "goheader", ""},
 }
 
@@ -121,7 +126,7 @@ type finding struct {
 
 func lint(t *testing.T, binary, root string) []finding {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), binary, "run", "--enable-only", "depguard,forbidigo,goheader",
+	command := exec.CommandContext(t.Context(), binary, "run", "--enable-only", "depguard,exhaustive,forbidigo,goheader",
 		"--output.json.path", "stdout", "--show-stats=false", "--issues-exit-code", "0",
 		"./api/...", "./engine/...", "./fencing/...", "./admission/...", "./agent/...", "./controllers/...", "./internal/...", "./cmd/...")
 	command.Dir = root

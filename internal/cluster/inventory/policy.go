@@ -149,16 +149,10 @@ func DecidedSettings(apps []App, profile *v1alpha1.FencingProfile, config v1alph
 
 // proofStrength returns the strength for a MinimumProof. An unknown value means PowerOff.
 func proofStrength(m v1alpha1.MinimumProof) evidence.Strength {
-	switch m {
-	case v1alpha1.MinimumProofDetached:
-		return evidence.StrengthDetached
-	case v1alpha1.MinimumProofAttested:
-		return evidence.StrengthAttested
-	case v1alpha1.MinimumProofSelfFenced:
-		return evidence.StrengthSelfFenced
-	default:
-		return evidence.StrengthPowerOff
+	if named := evidence.StrengthNamed(string(m)); named != evidence.StrengthNone {
+		return min(named, evidence.StrengthPowerOff)
 	}
+	return evidence.StrengthPowerOff
 }
 
 func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }

@@ -187,7 +187,7 @@ func TestWatchdogReleasesNoWriter(t *testing.T) {
 			h.execute(rapid.SampledFrom(happens).Draw(t, "what"))
 		}
 		h.runFor(2 * time.Minute)
-		if h.Journal.DevicelessProof == evidence.MethodSelfFence ||
+		if h.Journal.Proof == evidence.ProofSelfFenced ||
 			strings.Contains(strings.Join(h.lines, "\n"), "RecordProof "+evidence.MethodSelfFence) {
 			proven++
 		}
