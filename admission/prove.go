@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +19,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -54,6 +57,8 @@ type Canary struct {
 	Version Version
 	// Timeout is how long a server may take until it refuses every request; zero means five seconds.
 	Timeout time.Duration
+	// MayBeDown names the servers that need not answer. Any answer that one of them gives still has to be right.
+	MayBeDown []string
 }
 
 // Proof is the result for each API server.
@@ -61,6 +66,8 @@ type Proof struct {
 	// Version is the version that was proven.
 	Version Version
 	Servers []ServerProof
+	// Down names the servers of [Canary.MayBeDown] that have not answered. They are not in Servers.
+	Down []string
 	// Stored lists differences between the stored policies and the expected ones. Test requests would not reveal them.
 	Stored []Unproven
 }
@@ -71,6 +78,8 @@ type ServerProof struct {
 	// Proven lists the checks that passed, in order.
 	Proven   []string
 	Unproven []Unproven
+	// Silent is true if checks are unproven, and all of them only because the server has given no answer.
+	Silent bool
 }
 
 // Unproven is one check that failed or could not be made.
@@ -128,6 +137,15 @@ func Prove(ctx context.Context, c Canary) (proof Proof, err error) {
 	for _, s := range c.Servers {
 		proof.Servers = append(proof.Servers, c.proveServer(ctx, s))
 	}
+	if slices.ContainsFunc(proof.Servers, func(s ServerProof) bool { return !s.Silent }) {
+		proof.Servers = slices.DeleteFunc(proof.Servers, func(s ServerProof) bool {
+			down := s.Silent && slices.Contains(c.MayBeDown, s.Server)
+			if down {
+				proof.Down = append(proof.Down, s.Server)
+			}
+			return down
+		})
+	}
 	return proof, ctx.Err()
 }
 
@@ -137,13 +155,13 @@ func (c Canary) proveServer(ctx context.Context, s Server) ServerProof {
 	limited, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	checks := c.checks()
-	problems := make([]string, len(checks))
+	problems, answered := make([]string, len(checks)), make([]bool, len(checks))
 	var all sync.WaitGroup
 	for i, p := range checks {
 		all.Go(func() {
-			problems[i] = c.try(ctx, s.Probe, p)
-			for problems[i] != "" && wait(limited, retryEvery) {
-				problems[i] = c.try(ctx, s.Probe, p)
+			for again := true; again; again = problems[i] != "" && wait(limited, retryEvery) {
+				err := p.try(ctx, s.Probe)
+				problems[i], answered[i] = c.judge(p, err), answered[i] || !unanswered(err)
 			}
 		})
 	}
@@ -154,9 +172,16 @@ func (c Canary) proveServer(ctx context.Context, s Server) ServerProof {
 			result.Proven = append(result.Proven, p.name)
 			continue
 		}
+		result.Silent = !answered[i] && (result.Silent || len(result.Unproven) == 0)
 		result.Unproven = append(result.Unproven, Unproven{Check: p.name, Problem: what})
 	}
 	return result
+}
+
+// unanswered reports whether a request has failed because its server could not be reached, or has not answered in time.
+func unanswered(err error) bool {
+	_, ofConnection := errors.AsType[*net.OpError](err)
+	return ofConnection || utilnet.IsTimeout(err) || errors.Is(err, io.EOF) || utilnet.IsHTTP2ConnectionLost(err)
 }
 
 // wait returns true after d, or false as soon as ctx is done.
@@ -178,9 +203,8 @@ type check struct {
 	try  func(ctx context.Context, c client.Client) error
 }
 
-// try makes a check. It returns what is wrong with the answer, or "".
-func (c Canary) try(ctx context.Context, probe client.Client, p check) string {
-	err := p.try(ctx, probe)
+// judge returns what is wrong with the answer to a check, or "".
+func (c Canary) judge(p check, err error) string {
 	if p.rule.name == "" {
 		if err != nil {
 			return err.Error()

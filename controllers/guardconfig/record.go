@@ -63,7 +63,7 @@ func (r *Reconciler) setStatus(s *state) {
 		ObservedGeneration: s.config.Generation, LastTransitionTime: now}
 	switch {
 	case s.proven:
-		c.Message = "proven at " + st.PoliciesProvenAt.UTC().Format("2006-01-02T15:04:05Z")
+		c.Message = "proven at " + st.PoliciesProvenAt.UTC().Format("2006-01-02T15:04:05Z") + r.describeDown()
 	case errors.As(s.err, new(*admission.RefusedError)):
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, v1alpha1.ReasonCanaryRefused, s.err.Error()
 	case s.err != nil:
@@ -75,7 +75,7 @@ func (r *Reconciler) setStatus(s *state) {
 			meta.RemoveStatusCondition(&st.Conditions, c.Type)
 		}
 		st.PolicyVersion, st.PoliciesProvenAt = s.installed.Version.String(), &now
-		c.Message = fmt.Sprintf("the admission policies refused every test request, on %d API server(s)", len(s.proof.Servers))
+		c.Message = fmt.Sprintf("the admission policies refused every test request, on %d API server(s)", len(s.proof.Servers)) + r.describeDown()
 	}
 	c.Message = foreign.Cut(c.Message, 4000)
 	report.SetCondition(&st.Conditions, c)
@@ -88,4 +88,12 @@ func (r *Reconciler) setStatus(s *state) {
 	mutating := s.capability.condition()
 	mutating.ObservedGeneration, mutating.LastTransitionTime = s.config.Generation, now
 	report.SetCondition(&st.Conditions, mutating)
+}
+
+// describeDown names the API servers that the last proof has left out, for the end of a message.
+func (r *Reconciler) describeDown() string {
+	if len(r.down) == 0 {
+		return ""
+	}
+	return "; not tested, because they do not answer: " + strings.Join(r.down, ", ")
 }
