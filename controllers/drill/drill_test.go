@@ -240,6 +240,28 @@ func (s *rack) expect(p v1alpha1.FencingProfile, step v1alpha1.DrillStep, says s
 	}
 }
 
+func TestDrillWaitsForLonghornToLiftItsBudget(t *testing.T) {
+	for _, lifted := range []bool{true, false} {
+		manager := newPod("instance-manager", "a", "InstanceManager")
+		manager.OwnerReferences[0].APIVersion = "longhorn.io/v1beta2"
+		s := newRack(t, [2]string{"pdu-a", "pdu-b"}, newPod("db-0", "a", "StatefulSet"), manager)
+		s.budget = manager.Name
+		s.expect(s.run(3*lookEvery), v1alpha1.DrillDraining, manager.Name)
+		if !s.node("a").Spec.Unschedulable || !slices.Equal(s.evicted, []string{"db-0"}) {
+			t.Fatalf("cordoned %v, evicted %v", s.node("a").Spec.Unschedulable, s.evicted)
+		}
+		if lifted {
+			s.budget = ""
+			s.expect(s.run(3*lookEvery), v1alpha1.DrillAwaitingShutdown, "shuts down")
+			continue
+		}
+		s.expect(s.run(stepTimeout+lookEvery), v1alpha1.DrillRefused, "was not drained")
+		if s.node("a").Spec.Unschedulable {
+			t.Error("the node stays cordoned")
+		}
+	}
+}
+
 func TestDrillVerifiesDevice(t *testing.T) {
 	s := newRack(t, [2]string{"pdu-a", "pdu-b"}, newPod("db-0", "a", "StatefulSet"), newPod("log-1", "a", "DaemonSet"))
 	p := s.run(3 * lookEvery)

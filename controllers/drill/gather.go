@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -193,6 +194,8 @@ func (r *Reconciler) gatherPods(ctx context.Context, s *state) error {
 		}
 		if metav1.GetControllerOf(&pod) == nil {
 			d.Undrainable = fmt.Sprintf("pod %s/%s has no controller and would not come back: move it yourself", pod.Namespace, pod.Name)
+		} else if d.Step == "" && budgetEndsWithCordon(&pod) {
+			continue
 		} else if err := inventory.Evict(ctx, r.Client, &pod, true); errors.Is(err, inventory.ErrNotEvicted) {
 			d.Undrainable = err.Error()
 		} else if err != nil {
@@ -202,6 +205,13 @@ func (r *Reconciler) gatherPods(ctx context.Context, s *state) error {
 		}
 	}
 	return nil
+}
+
+// budgetEndsWithCordon reports whether a pod that has a controller is an instance manager of Longhorn. Longhorn removes its
+// PodDisruptionBudget only once the node is cordoned and its volumes have left, so a refusal before the drain says nothing.
+func budgetEndsWithCordon(pod *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	return owner.Kind == "InstanceManager" && strings.HasPrefix(owner.APIVersion, "longhorn.io/")
 }
 
 func (r *Reconciler) gatherMode(ctx context.Context, d *drill.Snapshot, pod *corev1.Pod) error {
