@@ -19,6 +19,8 @@ CONTAINER_TOOL ?= docker
 RUNFLAGS ?=
 # Whether the managers of deploy, install-yaml and bundle have the container for fence agents.
 FENCE_AGENTS ?= false
+# Whether deploy and install-yaml include the namespace and the rights of the witness agents.
+WITNESS_RIGHTS ?= true
 # What a test run may take beyond what is written here, such as TESTFLAGS='-run TestDefaults -v'.
 TESTFLAGS ?=
 # What the demo may be told, such as DEMOFLAGS=--keep or DEMOFLAGS='--site hardened'.
@@ -145,10 +147,16 @@ uninstall: ## Delete the CRDs, and so all of Holdfast's resources. If managers a
 run: ## Run the manager on this machine, for kubectl's cluster.
 	@hack/run $(RUNFLAGS)
 
+# The folder of config for each WITNESS_RIGHTS and FENCE_AGENTS.
+overlay_true_false := default
+overlay_true_true := fence-agents
+overlay_false_false := without-witness
+overlay_false_true := fence-agents/without-witness
+
 .PHONY: install-yaml
 install-yaml: bin/kustomize $(if $(REGISTRY),bin/images) ## Write out/install.yaml for kubectl apply. With REGISTRY, it names the pushed images by digest.
 	@mkdir -p out
-	@bin/kustomize build config/$(if $(filter true,$(FENCE_AGENTS)),fence-agents,default) -o out/default.yaml
+	@bin/kustomize build config/$(or $(overlay_$(WITNESS_RIGHTS)_$(if $(filter true,$(FENCE_AGENTS)),true,false)),$(error WITNESS_RIGHTS has to be true or false)) -o out/default.yaml
 ifneq ($(REGISTRY),)
 	$(images) pin '$(REGISTRY)' '$(TAG)' <out/default.yaml >out/install.yaml
 else

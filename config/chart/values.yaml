@@ -32,6 +32,8 @@ priorityClassName: holdfast
 verbose: false
 # HOST:PORT of each API server, if the cluster has several. Holdfast then tests its admission policies on each of them.
 apiServers: []
+# Annotations of the ServiceAccount holdfast-manager, such as the IAM role for the fence driver ec2.
+serviceAccountAnnotations: {}
 
 fenceAgents:
   # Adds a container to the managers that runs Pacemaker's fence agents. Enable it for a fence device for which Holdfast
@@ -44,7 +46,7 @@ fenceAgents:
   volumes: []
   # Where the container for fence agents mounts those volumes.
   volumeMounts: []
-  # Annotations of the ServiceAccount holdfast-manager, for a cloud's workload identity.
+  # Further annotations of the ServiceAccount holdfast-manager, for the workload identity of fence agents.
   serviceAccountAnnotations: {}
   # Further labels of the managers' pods, for a cloud's workload identity.
   podLabels: {}

@@ -26,6 +26,9 @@ chart cannot differ from `kubectl apply`. Values change only what values.yaml li
 {{- else if eq $kind "Deployment" }}
 {{- include "holdfast.customize" (dict "deployment" $object "values" $.Values) }}
 {{- else if eq $kind "ServiceAccount" }}
+{{- if and $.Values.serviceAccountAnnotations (eq $object.metadata.name "holdfast-manager") }}
+{{- $_ := set $object.metadata "annotations" (merge ($object.metadata.annotations | default dict) $.Values.serviceAccountAnnotations) }}
+{{- end }}
 {{- if and $.Values.fenceAgents.enabled $.Values.fenceAgents.serviceAccountAnnotations (eq $object.metadata.name "holdfast-manager") }}
 {{- $_ := set $object.metadata "annotations" (merge ($object.metadata.annotations | default dict) $.Values.fenceAgents.serviceAccountAnnotations) }}
 {{- end }}

@@ -143,6 +143,7 @@ func TestChartEqualsConfig(t *testing.T) {
 		"Prometheus":              {set: values{"prometheus": values{"enabled": true}}, config: []string{"default", "prometheus"}},
 		"no agents":               {set: values{"witness": values{"enabled": false}}, config: []string{"default"}, without: agents},
 		"no agents, by Kustomize": {set: values{"witness": values{"enabled": false}}, config: []string{"without-witness"}},
+		"only fence agents":       {set: values{"witness": values{"enabled": false}, "fenceAgents": values{"enabled": true}}, config: []string{"fence-agents/without-witness"}},
 		"bindings": {set: values{"bindings": values{"blocklist": true, "csiLeases": []any{"rook-ceph"}, "controlPlaneLeases": []any{"kube-system"},
 			"metal3": []any{"metal3"}, "witnessSCC": true, "onCall": []any{values{"kind": "Group", "name": "on-call"}},
 			"metricsReaders": []any{values{"kind": "ServiceAccount", "namespace": "monitoring", "name": "prometheus-k8s"}}}},
@@ -352,5 +353,18 @@ func TestNamespaceIsNeverDefault(t *testing.T) {
 	_, err = engine.RenderWithClientProvider(holdfast, all, anyCluster{})
 	if err == nil || !strings.Contains(err.Error(), "-n holdfast-system --create-namespace") {
 		t.Errorf("installation into the namespace default: %v", err)
+	}
+}
+
+func TestTheManagerGetsAnIAMRoleWithoutFenceAgents(t *testing.T) {
+	const key = "eks.amazonaws.com/role-arn"
+	var annotated []string
+	for _, o := range installed(t, values{"serviceAccountAnnotations": values{key: "role"}}) {
+		if o.GetAnnotations()[key] == "role" {
+			annotated = append(annotated, o.GetKind()+" "+o.GetName())
+		}
+	}
+	if !slices.Equal(annotated, []string{"ServiceAccount holdfast-manager"}) {
+		t.Errorf("these objects have the role: %q", annotated)
 	}
 }
