@@ -9,3 +9,5 @@ annotations:
   operators.operatorframework.io.metrics.builder: operator-sdk-v1.42.2
   operators.operatorframework.io.metrics.mediatype.v1: metrics+v1
   operators.operatorframework.io.metrics.project_layout: go.kubebuilder.io/v4
+
+  com.redhat.openshift.versions: v4.17

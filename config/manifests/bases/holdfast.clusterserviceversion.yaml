@@ -11,6 +11,8 @@ metadata:
     # Pinned, so that the same sources give the same bundle.
     createdAt: "2026-01-01T00:00:00Z"
     description: Moves stateful applications off failed hosts, only when the host is proven unable to write.
+    # hack/bundle writes the version here.
+    olm.skipRange: <0.0.0
     repository: https://github.com/holdfast-dev/holdfast
     support: The Holdfast Authors
     operators.operatorframework.io/internal-objects: '["hostincidents.guard.holdfast.dev", "hostremediations.guard.holdfast.dev"]'
@@ -50,12 +52,21 @@ spec:
     ## Before you install
 
     * Kubernetes 1.30 or later. From 1.36 on, pods are labelled as they are created.
-    * A management controller (BMC) with IPMI over LAN or Redfish for every host that is to be fenced, and a Secret with
-      its credentials in Holdfast's namespace. With Metal3, Holdfast uses the BMC and credentials of the BareMetalHost.
-      Other devices need a bundle that was built with the container for fence agents.
+    * At least three nodes, and volumes that more than one of them can use.
+    * A way to prove that a node cannot write. Drivers for IPMI, Redfish, Metal3, vSphere, Proxmox VE and Amazon EC2 are
+      built in. Holdfast can also use a hardware watchdog, or detach a node's volumes. Other devices, such as power
+      outlets, need a bundle that was built with the container for fence agents.
 
     Install Holdfast into its own namespace, preferably `holdfast-system`. Any user who may create pods there has the
     same rights as Holdfast.
+
+    ## After you install
+
+    A bundle cannot contain the FlowSchemas, or the namespace and the rights of the optional witness agents.
+    [Apply them from a clone of the repository](https://github.com/holdfast-dev/holdfast/blob/main/docs/install.md#with-the-operator-lifecycle-manager),
+    now and after each upgrade. Without them, there are no witness agents.
+
+    Then run `kubectl guard setup`. It says what your cluster still needs, and prints the objects for it.
   icon:
   - base64data: PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9zdmciIHZpZXdCb3g9IjAgMCA2NCA2NCIgd2lkdGg9IjY0IiBoZWlnaHQ9IjY0Ij4KICA8cmVjdCB3aWR0aD0iNjQiIGhlaWdodD0iNjQiIHJ4PSIxMiIgZmlsbD0iIzE1MzI0YiIvPgogIDxwYXRoIGQ9Ik0zMiA4djI4IiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIgc3Ryb2tlLWxpbmVjYXA9InJvdW5kIi8+CiAgPGNpcmNsZSBjeD0iMzIiIGN5PSIxMiIgcj0iNSIgZmlsbD0ibm9uZSIgc3Ryb2tlPSIjZjJjMTRlIiBzdHJva2Utd2lkdGg9IjQiLz4KICA8cGF0aCBkPSJNMjAgMjRoMjQiIHN0cm9rZT0iI2YyYzE0ZSIgc3Ryb2tlLXdpZHRoPSI1IiBzdHJva2UtbGluZWNhcD0icm91bmQiLz4KICA8cGF0aCBkPSJNMTIgMzZjMiAxMyAxMCAxOSAyMCAxOXMxOC02IDIwLTE5IiBmaWxsPSJub25lIiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIgc3Ryb2tlLWxpbmVjYXA9InJvdW5kIi8+CiAgPHBhdGggZD0iTTMyIDM2djE4IiBzdHJva2U9IiNmMmMxNGUiIHN0cm9rZS13aWR0aD0iNSIvPgo8L3N2Zz4K
     mediatype: image/svg+xml

@@ -252,3 +252,18 @@ func containers(csv *v1alpha1.ClusterServiceVersion) []string {
 	}
 	return images
 }
+
+// OpenShift's community catalog has these checks beyond those of the operator framework.
+func TestACatalogOfOpenShiftTakesItAsTheFirstVersion(t *testing.T) {
+	csv := load(t).CSV
+	if got, want := csv.Annotations["olm.skipRange"], "<"+csv.Spec.Version.String(); got != want || csv.Spec.Replaces != "" {
+		t.Errorf("it skips %q and replaces %q, want it to skip %q and to need no other version", got, csv.Spec.Replaces, want)
+	}
+	first, known := map[string]string{"1.30.0": "v4.17"}[csv.Spec.MinKubeVersion]
+	for file, want := range map[string]string{"metadata/annotations.yaml": ": " + first, "../bundle.Dockerfile": "=" + first} {
+		text, err := os.ReadFile(filepath.Join(dir, file))
+		if err != nil || !known || strings.Count(string(text), "com.redhat.openshift.versions"+want+"\n") != 1 {
+			t.Errorf("%s does not name the first OpenShift with Kubernetes %s once: %v", file, csv.Spec.MinKubeVersion, err)
+		}
+	}
+}
