@@ -27,8 +27,12 @@ const (
 	maxProblems = 10
 )
 
-// BMC is the device of one Node. Username, Password and Driver are empty if the list has no such column.
-type BMC struct{ Node, Address, Username, Password, Driver string }
+// BMC is the device of one Node. Its Address has the port, if the list gives one. Driver is that of its column, of the address's
+// scheme or of IPMI's port. Secret is the name of its Secret. The last four are empty if the list does not say.
+type BMC struct{ Node, Address, Username, Password, Driver, Secret string }
+
+// Heading is the heading in a file that was taken for a column.
+type Heading struct{ Column, Text string }
 
 // List is what a file says.
 type List struct {
@@ -36,6 +40,17 @@ type List struct {
 	BMCs []BMC
 	// Strangers is the number of rows that name no Node.
 	Strangers int
+	Headings  []Heading
+	// named has the names in all rows, without their domains.
+	named map[string]bool
+}
+
+// Mentions reports whether a row may be about a node, also if the cluster has no such Node now.
+func (l List) Mentions(node string) bool { return l.named[shortName(node)] }
+
+func shortName(name string) string {
+	short, _, _ := strings.Cut(strings.ToLower(name), ".")
+	return short
 }
 
 // Read reads a list. It fails if a row of one of the Nodes is wrong or ambiguous.
@@ -48,7 +63,8 @@ func Read(r io.Reader, nodes []corev1.Node) (List, error) {
 	if err != nil {
 		return List{}, err
 	}
-	c := collector{nodes: indexNodes(nodes), guessedEncoding: guessed, byNode: map[string]entry{}, byAddress: map[string]entry{}}
+	c := collector{nodes: indexNodes(nodes), guessedEncoding: guessed, byNode: map[string]entry{}, byAddress: map[string]entry{},
+		bySecret: map[string]entry{}, named: map[string]bool{}}
 	var problems []string
 	for len(problems) < maxProblems {
 		row, err := t.next()
@@ -69,7 +85,7 @@ func Read(r io.Reader, nodes []corev1.Node) (List, error) {
 	case len(c.byNode) > MaxBMCs:
 		return List{}, fmt.Errorf("it has %d Nodes, and the limit is %d: split the list", len(c.byNode), MaxBMCs)
 	}
-	list := List{Strangers: c.strangers}
+	list := List{Strangers: c.strangers, Headings: t.taken, named: c.named}
 	for _, node := range slices.Sorted(maps.Keys(c.byNode)) {
 		list.BMCs = append(list.BMCs, c.byNode[node].BMC)
 	}
@@ -83,16 +99,18 @@ type entry struct {
 
 // collector has the rows so far.
 type collector struct {
-	nodes             nodeIndex
-	guessedEncoding   bool
-	byNode, byAddress map[string]entry
-	strangers         int
+	nodes                       nodeIndex
+	guessedEncoding             bool
+	byNode, byAddress, bySecret map[string]entry
+	named                       map[string]bool
+	strangers                   int
 }
 
 func (c *collector) add(r row) error {
 	if trim(strings.Join(r.cells, "")) == "" {
 		return nil
 	}
+	c.named[shortName(r.cell(nodeColumn))] = true
 	node, err := c.nodes.find(r.cell(nodeColumn))
 	if node == nil {
 		c.strangers++
@@ -108,7 +126,11 @@ func (c *collector) add(r row) error {
 	if earlier, twice := c.byAddress[bmc.Address]; twice && earlier.Node != bmc.Node {
 		return fmt.Errorf("%s is also the BMC of %s in line %d: correct one of the two", bmc.Address, earlier.Node, earlier.line)
 	}
-	c.byNode[bmc.Node], c.byAddress[bmc.Address] = entry{bmc, r.line}, entry{bmc, r.line}
+	if earlier, twice := c.bySecret[bmc.Secret]; twice && bmc.Secret != "" && !earlier.SameAccount(bmc) {
+		return fmt.Errorf("line %d has the same Secret and another account: give each account a Secret of its own", earlier.line)
+	}
+	e := entry{bmc, r.line}
+	c.byNode[bmc.Node], c.byAddress[bmc.Address], c.bySecret[bmc.Secret] = e, e, e
 	return nil
 }
 
@@ -121,7 +143,7 @@ type nodeIndex struct {
 func indexNodes(nodes []corev1.Node) nodeIndex {
 	index := nodeIndex{map[string]*corev1.Node{}, map[string][]*corev1.Node{}}
 	for i := range nodes {
-		short, _, _ := strings.Cut(nodes[i].Name, ".")
+		short := shortName(nodes[i].Name)
 		index.byName[nodes[i].Name], index.byShortName[short] = &nodes[i], append(index.byShortName[short], &nodes[i])
 	}
 	return index
@@ -130,7 +152,6 @@ func indexNodes(nodes []corev1.Node) nodeIndex {
 // find allows for one of the two names to lack its domain. It returns nil for a machine that is no Node.
 func (x nodeIndex) find(name string) (*corev1.Node, error) {
 	name = strings.TrimSuffix(strings.ToLower(name), ".")
-	short, _, _ := strings.Cut(name, ".")
 	switch found := x.byShortName[name]; {
 	case x.byName[name] != nil:
 		return x.byName[name], nil
@@ -139,5 +160,5 @@ func (x nodeIndex) find(name string) (*corev1.Node, error) {
 	case len(found) == 1:
 		return found[0], nil
 	}
-	return x.byName[short], nil
+	return x.byName[shortName(name)], nil
 }

@@ -27,7 +27,7 @@ func nodesNamed(names ...string) (nodes []corev1.Node) {
 
 var (
 	nodes = nodesNamed("node-1", "node-2.example.com", "twin.a.example.com", "twin.b.example.com")
-	want  = []BMC{{"node-1", "192.0.2.11", "fencer", `s3cret,;"x`, ""}, {"node-2.example.com", "bmc-2.example.com", "fencer", "007s3cret", ""}}
+	want  = []BMC{{"node-1", "192.0.2.11", "fencer", `s3cret,;"x`, "", ""}, {"node-2.example.com", "bmc-2.example.com", "fencer", "007s3cret", "", ""}}
 )
 
 // layouts say the same. The separator is written as ¦.
@@ -70,30 +70,63 @@ func TestTypedList(t *testing.T) {
 	}
 }
 
+func TestPortsAndSchemesCount(t *testing.T) {
+	for file, want := range map[string]BMC{
+		"bmc\nipmi://bmc-1:6230":                           {Address: "ipmi://bmc-1:6230", Driver: IPMI},
+		"bmc\nidrac-virtualmedia+https://bmc-1/redfish/v1": {Address: "idrac-virtualmedia+https://bmc-1/redfish/v1", Driver: Redfish},
+		"bmc\nbmc-1:623":                                   {Address: "bmc-1:623", Driver: IPMI},
+		"bmc,driver\nhttps://bmc-1/login,IPMI 2.0":         {Address: "https://bmc-1/login", Driver: IPMI},
+		"bmc_ip,bmc_port,port\n192.0.2.11,8443,Gi1/0/3":    {Address: "192.0.2.11:8443"},
+		"bmc,port\n2001:db8::1,623":                        {Address: "[2001:db8::1]:623", Driver: IPMI},
+		"bmc,port\nhttps://bmc-1/start,8443":               {Address: "https://bmc-1:8443/start"},
+		"bmc,port\nbmc-1,":                                 {Address: "bmc-1"},
+		"bmc,secret,secret name\nbmc-1,s3cret,rack-a":      {Address: "bmc-1", Secret: "rack-a"},
+		"ip,power,power_address,power_type,power_driver,power_user,power_pass\n198.51.100.1,on,bmc-1,ipmi,LAN_2_0,u,p": {Address: "bmc-1", Driver: IPMI, Username: "u", Password: "p"},
+	} {
+		want.Node = "node-1"
+		got, err := Read(strings.NewReader("node,"+strings.Replace(file, "\n", "\nnode-1,", 1)), nodes)
+		if err != nil || !slices.Equal(got.BMCs, []BMC{want}) {
+			t.Errorf("%q: %+v, %v", file, got.BMCs, err)
+		}
+	}
+}
+
 func TestErrorsNameLineAndCause(t *testing.T) {
 	const head = "node,address,username,password\n"
 	for file, says := range map[string]string{
-		"":                                                               "begin with a line such as",
-		"node-1,192.0.2.11,fencer,s3cret":                                "begin with a line such as",
-		"PK\x03\x04s3cret":                                               "workbook",
-		"node,iLO,BMC IP\n":                                              `both "iLO" and "BMC IP"`,
-		head + "node-9,192.0.2.11,u,s3cret":                              "no row names a Node",
-		head + "twin,192.0.2.11,u,s3cret":                                "line 2: twin may be the Node twin.a.example.com or twin.b.example.com",
-		head + "node-1,192168100101,u,s3cret":                            "line 2: the BMC of node-1 has no valid address",
-		head + "node-1,192.0.2,u,s3cret":                                 "no valid address",
-		head + "node-1,,u,s3cret":                                        "no valid address",
-		head + "node-1,https://u:s3cret@bmc/,u,s3cret":                   "no valid address",
-		head + "node-1,198.51.100.1,u,s3cret":                            "the node itself",
-		head + "node-1,192.0.2.11,u,s3cret,more":                         "line 2: it has more cells",
-		head + "\nnode-1,192.0.2.11,u,s3cret\"":                          "line 3 has a quotation mark",
-		head + "node-1,192.0.2.11,u,s3cret ":                             "begins or ends with a space",
-		head + "node-1,192.0.2.11,u,1.23457E+11":                         "rounded",
-		head + "node-1,192.0.2.11,u,s3cret\xe4":                          "save it as CSV UTF-8",
-		head + "node-1,192.0.2.11,,s3cret":                               "user name is missing",
-		head + "node-1,192.0.2.11,u,s3cret\nnode-2,192.0.2.12,u,":        "line 3: the password is missing",
-		head + "node-1,192.0.2.11,u,s3cret\nnode-1,192.0.2.12,u,s3cret":  "line 3: line 2 says something else about node-1",
-		head + "node-1,192.0.2.11,u,s3cret\nnode-2,192.0.2.011,u,s3cret": "line 3: 192.0.2.11 is also the BMC of node-1 in line 2",
-		"node,bmc,protocol\nnode-1,192.0.2.11,telnet":                    "neither redfish nor ipmi",
+		"":                                                                               "begin with a line such as",
+		"node-1,192.0.2.11,fencer,s3cret":                                                "begin with a line such as",
+		"PK\x03\x04s3cret":                                                               "workbook",
+		"node,iLO,BMC IP\n":                                                              `both "iLO" and "BMC IP"`,
+		head + "node-9,192.0.2.11,u,s3cret":                                              "no row names a Node",
+		head + "twin,192.0.2.11,u,s3cret":                                                "line 2: twin may be the Node twin.a.example.com or twin.b.example.com",
+		head + "node-1,192168100101,u,s3cret":                                            "line 2: the BMC of node-1 has no valid address",
+		head + "node-1,192.0.2,u,s3cret":                                                 "no valid address",
+		head + "node-1,,u,s3cret":                                                        "no valid address",
+		head + "node-1,https://u:s3cret@bmc/,u,s3cret":                                   "no valid address",
+		head + "node-1,198.51.100.1,u,s3cret":                                            "the node itself",
+		head + "node-1,192.0.2.11,u,s3cret,more":                                         "line 2: it has more cells",
+		head + "\nnode-1,192.0.2.11,u,s3cret\"":                                          "line 3 has a quotation mark",
+		head + "node-1,192.0.2.11,u,s3cret ":                                             "begins or ends with a space",
+		head + "node-1,192.0.2.11,u,1.23457E+11":                                         "rounded",
+		head + "node-1,192.0.2.11,u,s3cret\xe4":                                          "save it as CSV UTF-8",
+		head + "node-1,192.0.2.11,,s3cret":                                               "user name is missing",
+		head + "node-1,192.0.2.11,u,s3cret\nnode-2,192.0.2.12,u,":                        "line 3: the password is missing",
+		head + "node-1,192.0.2.11,u,s3cret\nnode-1,192.0.2.12,u,s3cret":                  "line 3: line 2 says something else about node-1",
+		head + "node-1,192.0.2.11,u,s3cret\nnode-2,192.0.2.011,u,s3cret":                 "line 3: 192.0.2.11 is also the BMC of node-1 in line 2",
+		"node,bmc,protocol\nnode-1,192.0.2.11,telnet":                                    "neither redfish nor ipmi",
+		"node,bmc\nnode-1,ssh://192.0.2.11":                                              "no driver speaks ssh://",
+		"node,bmc\nnode-1,redfish+http://192.0.2.11":                                     "only spoken over TLS",
+		"node,bmc\nnode-1,192.0.2.11:70000":                                              "no number from 1 to 65535",
+		"node,bmc\nnode-1,https://198.51.100.1/":                                         "the node itself",
+		"node,bmc,driver\nnode-1,ipmi://192.0.2.11,redfish":                              "begins with ipmi://, and the driver is redfish",
+		"node,bmc,driver,port\nnode-1,192.0.2.11,ipmi,443":                               "is that of web pages",
+		"node,bmc,driver,port\nnode-1,192.0.2.11,redfish,623":                            "is that of IPMI",
+		"node,bmc,port\nnode-1,192.0.2.11,s3cret":                                        "rename the column",
+		"node,bmc,port\nnode-1,192.0.2.11,0":                                             "no number from 1 to 65535",
+		"node,bmc,port\nnode-1,192.0.2.11:8443,443":                                      "has the port 8443, and the column has 443",
+		"node,bmc,secret name\nnode-1,192.0.2.11,s3cret!":                                "no name of a Secret",
+		"node,bmc,secretName,user,pass\nnode-1,bmc-1,a,u,s3cret\nnode-2,bmc-2,a,u,other": "line 3: line 2 has the same Secret and another account",
 	} {
 		if _, err := Read(strings.NewReader(file), nodes); err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%q: the error is %v, want %q and no password", file, err, says)

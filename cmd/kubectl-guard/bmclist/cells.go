@@ -6,8 +6,6 @@ package bmclist
 import (
 	"errors"
 	"fmt"
-	"net/netip"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,9 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
-
-// Drivers are the fence drivers for BMCs.
-var Drivers = []string{"redfish", "ipmi"}
 
 func (r row) bmcOf(node *corev1.Node, guessedEncoding bool) (BMC, error) {
 	if len(r.cells) > r.width && trim(strings.Join(r.cells[r.width:], "")) != "" {
@@ -29,7 +24,7 @@ func (r row) bmcOf(node *corev1.Node, guessedEncoding bool) (BMC, error) {
 			return BMC{}, fmt.Errorf("the %s has %d bytes, and the limit is %d: correct the cell", h.column, len(r.cells[i]), maxCell)
 		}
 	}
-	bmc := BMC{Node: node.Name, Username: r.cell(userColumn), Password: r.raw(passwordColumn), Driver: strings.ToLower(r.cell(driverColumn))}
+	bmc := BMC{Node: node.Name, Username: r.cell(userColumn), Password: r.raw(passwordColumn), Secret: r.cell(secretColumn)}
 	if r.padded {
 		bmc.Password = trim(bmc.Password)
 	}
@@ -37,14 +32,23 @@ func (r row) bmcOf(node *corev1.Node, guessedEncoding bool) (BMC, error) {
 	switch bmc.Address, valid = cleanAddress(r.cell(addressColumn)); {
 	case !valid || len(bmc.Address) > validation.DNS1123SubdomainMaxLength: // not quoted, since the columns may have slipped
 		return BMC{}, fmt.Errorf("the BMC of %s has no valid address: write an IP address, a DNS name or a URL without credentials, in a cell that is formatted as text", node.Name)
-	case slices.ContainsFunc(node.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == bmc.Address }):
+	case slices.ContainsFunc(node.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == HostOf(bmc.Address) }):
 		return BMC{}, fmt.Errorf("%s is the address of the node itself: name the column with the BMCs' addresses \"BMC address\"", bmc.Address)
-	case bmc.Driver != "" && !slices.Contains(Drivers, bmc.Driver):
-		return BMC{}, fmt.Errorf("the driver is neither %s: write one of them, or nothing", strings.Join(Drivers, " nor "))
-	case r.has(passwordColumn):
-		return bmc, bmc.checkCredentials(guessedEncoding)
+	case bmc.Secret != "" && len(validation.IsDNS1123Subdomain(bmc.Secret)) > 0:
+		return BMC{}, errors.New("the secretName is no name of a Secret: use lower-case letters, digits, hyphens and dots")
 	}
-	return bmc, nil
+	if err := bmc.setPort(r.cell(portColumn)); err != nil {
+		return BMC{}, err
+	}
+	if err := bmc.setDriver(r.cell(driverColumn)); err != nil || !r.has(passwordColumn) {
+		return bmc, err
+	}
+	return bmc, bmc.checkCredentials(guessedEncoding)
+}
+
+// SameAccount reports whether two rows have the same credentials.
+func (b BMC) SameAccount(other BMC) bool {
+	return b.Username == other.Username && b.Password == other.Password
 }
 
 // rounded is what a spreadsheet makes of a long number.
@@ -64,35 +68,4 @@ func (b BMC) checkCredentials(guessedEncoding bool) error {
 		return errors.New("the credentials have a character beyond ASCII, and the file does not say how it is encoded: save it as CSV UTF-8")
 	}
 	return nil
-}
-
-var (
-	paddedIPv4 = regexp.MustCompile(`^0*(\d+)\.0*(\d+)\.0*(\d+)\.0*(\d+)(/\d+)?$`)
-	// A name has a letter in its last label. Spreadsheets turn some IP addresses into numbers.
-	endsInNumber = regexp.MustCompile(`(^|\.)\d+$`)
-)
-
-// cleanAddress returns an address without the length of its network, which CMDBs add, and without padding zeros.
-func cleanAddress(cell string) (address string, valid bool) {
-	cell = paddedIPv4.ReplaceAllString(cell, "$1.$2.$3.$4")
-	if network, err := netip.ParsePrefix(cell); err == nil {
-		return network.Addr().String(), true
-	}
-	if ip, err := netip.ParseAddr(cell); err == nil {
-		return ip.String(), true
-	}
-	asURL := cell
-	if !strings.Contains(cell, "://") {
-		cell = strings.ToLower(cell)
-		asURL = "https://" + cell
-	}
-	u, err := url.Parse(asURL)
-	if err != nil || u.User != nil {
-		return "", false
-	}
-	host := strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
-	if _, err := netip.ParseAddr(host); err == nil {
-		return cell, true
-	}
-	return cell, len(validation.IsDNS1123Subdomain(host)) == 0 && !endsInNumber.MatchString(host)
 }

@@ -21,6 +21,8 @@ const (
 	userColumn     column = "username"
 	passwordColumn column = "password"
 	driverColumn   column = "driver"
+	portColumn     column = "port"
+	secretColumn   column = "secretName"
 )
 
 const bmcWord = `(bmc|ipmi|redfish|idrac|drac|ilo|xcc|imm|cimc|irmc|oob|mgmt|management)`
@@ -32,10 +34,13 @@ var headings = []struct {
 	patterns []*regexp.Regexp
 }{
 	{nodeColumn, whole(`(k8s|kubernetes)?node(name)?`, `host(name)?|fqdn`, `(server|machine|device)(name)?|name`)},
-	{addressColumn, whole(bmcWord+`(ip(v4|v6)?|url)?(address)?`, bmcWord+`(host(name)?|fqdn)`, `address|ip(v4|v6)?(address)?|url`)},
-	{userColumn, whole(bmcWord+`(user(name)?|login|account)`, `user(name)?|login|account`)},
-	{passwordColumn, whole(bmcWord+`(pass(word|wd)?|pwd?)`, `pass(word|wd)?|pwd?`)},
-	{driverColumn, whole(bmcWord + `?(driver|protocol)`)},
+	{addressColumn, whole(bmcWord+`(ip(v4|v6)?|url)?(address)?`, bmcWord+`(host(name)?|fqdn)|poweraddress`, `address|ip(v4|v6)?(address)?|url`)},
+	{userColumn, whole(bmcWord+`(user(name)?|login|account)|poweruser(name)?`, `user(name)?|login|account`)},
+	{passwordColumn, whole(bmcWord+`(pass(word|wd)?|pwd?)|powerpass(word)?`, `pass(word|wd)?|pwd?`)},
+	{driverColumn, whole(bmcWord+`?(driver|protocol)`, `powertype`)},
+	{portColumn, whole(`(`+bmcWord+`|power)port`, `port`)},
+	// Not "secret" alone: such a column may have passwords, and the names of Secrets go into git.
+	{secretColumn, whole(bmcWord + `?(credentials)?secret(name|ref)`)},
 }
 
 func whole(patterns ...string) (all []*regexp.Regexp) {
@@ -51,7 +56,9 @@ var punctuation = regexp.MustCompile(`[^a-z0-9]`)
 type table struct {
 	reader  *csv.Reader
 	columns map[column]int
-	width   int
+	// taken has the headings of those columns.
+	taken []Heading
+	width int
 	// padded is true if spaces follow the separators, as in a list that was typed.
 	padded bool
 }
@@ -81,7 +88,7 @@ func openTable(text string) (*table, error) {
 }
 
 func (t *table) readHeadings(cells []string) (found bool, ambiguous error) {
-	t.columns, t.width, t.padded = map[column]int{}, len(cells), false
+	t.columns, t.taken, t.width, t.padded = map[column]int{}, nil, len(cells), false
 	words := make([]string, len(cells))
 	for i, cell := range cells {
 		if len(cell) <= maxCell {
@@ -100,6 +107,7 @@ func (t *table) readHeadings(cells []string) (found bool, ambiguous error) {
 				t.columns[h.column], t.padded = i, t.padded || cell != trim(cell)
 			}
 			if t.has(h.column) {
+				t.taken = append(t.taken, Heading{string(h.column), trim(cells[t.columns[h.column]])})
 				break
 			}
 		}

@@ -37,6 +37,8 @@ type Cluster struct {
 	Types meta.RESTMapper
 	// Now is the time by the cluster's clock.
 	Now func() time.Time
+	// ServerVersion asks the API server for its version, which is empty if it does not say. It may be nil.
+	ServerVersion func() string
 	// Logs reads the log of a container.
 	Logs func(ctx context.Context, namespace, pod string, options *corev1.PodLogOptions) ([]byte, error)
 }
@@ -83,7 +85,15 @@ func Connect(flags *genericclioptions.ConfigFlags) (*Cluster, error) {
 	logs := func(ctx context.Context, namespace, pod string, options *corev1.PodLogOptions) ([]byte, error) {
 		return core.Pods(namespace).GetLogs(pod, options).DoRaw(ctx)
 	}
-	return &Cluster{Client: c, Namespace: namespace, Chosen: chosen, Types: types, Now: clock.now, Logs: logs}, nil
+	serverVersion := func() string {
+		if servers, err := flags.ToDiscoveryClient(); err == nil {
+			if v, err := servers.ServerVersion(); err == nil {
+				return v.GitVersion
+			}
+		}
+		return ""
+	}
+	return &Cluster{Client: c, ServerVersion: serverVersion, Namespace: namespace, Chosen: chosen, Types: types, Now: clock.now, Logs: logs}, nil
 }
 
 // unconfigured reports whether nothing names a cluster. kubectl's libraries would then try a port of this machine.

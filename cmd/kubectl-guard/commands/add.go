@@ -128,6 +128,8 @@ func (a *adding) newApps(workloads []*scan.Workload, existing []v1alpha1.Guarded
 		switch has := w.Apps(existing); {
 		case len(has) > 0:
 			a.remark("%s in %s is left out: it has the app %s", w, w.Namespace, has[0].Name)
+		case (a.all || a.everywhere) && w.IsStorage():
+			a.remark("%s in %s is left out: it is the cluster's storage, whose own operator moves its daemons", w, w.Namespace)
 		case !w.Guardable():
 			a.remark("%s in %s is left out: spec.workloadRef cannot name a %s, so write an app with spec.podSelector for it", w, w.Namespace, w.Kind)
 		default:

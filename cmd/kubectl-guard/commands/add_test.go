@@ -101,6 +101,15 @@ func TestAddTakesNamesAsKubectlDoes(t *testing.T) {
 	}
 }
 
+func TestAddAllLeavesOutTheStorageItself(t *testing.T) {
+	b := newWorkloadBench(t)
+	b.statefulSet("db", "")
+	b.statefulSet("osd", "StorageCluster ceph")
+	if b.expect(0, "add -A", "name: db", "storagecluster.ocs.openshift.io/ceph in shop is left out"); strings.Contains(b.out, "StorageCluster") {
+		t.Errorf("add prints\n%s", b.out)
+	}
+}
+
 func TestAddAll(t *testing.T) {
 	b := newWorkloadBench(t)
 	long := strings.Repeat("a", 53) + "." + strings.Repeat("b", 20)

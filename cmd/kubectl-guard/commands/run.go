@@ -65,6 +65,7 @@ func newRoot(sh *shell) *cobra.Command {
 		Use:           "kubectl-guard",
 		Short:         "Show what Holdfast holds, why, and what you can do",
 		Long:          help,
+		Version:       fullVersion(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl guard"},
@@ -84,7 +85,7 @@ func newRoot(sh *shell) *cobra.Command {
 	}
 	_ = root.RegisterFlagCompletionFunc("context", sh.contexts) // it fails only without the flag
 	for title, commands := range map[string][]*cobra.Command{
-		"Look:": {newStatus(sh), newSetup(sh), newScan(sh), newExplain(sh), newTimeline(sh), newSimulate(sh), newSupportBundle(sh), newImportTemplate(sh)},
+		"Look:": {newStatus(sh), newSetup(sh), newScan(sh), newExplain(sh), newTimeline(sh), newSimulate(sh), newSupportBundle(sh), newImportTemplate(sh), newVersion(sh)},
 		"Act:":  {newAdd(sh), newApprove(sh), newAttest(sh), newMaintenance(sh), newDrill(sh), newOverride(sh), newPinCertificates(sh), newImportSecrets(sh)},
 	} {
 		for _, cmd := range commands {

@@ -4,7 +4,7 @@
 package commands
 
 import (
-	"context"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/setup"
@@ -20,8 +19,8 @@ import (
 
 // setupFlags has the flags of setup.
 type setupFlags struct {
-	bmcs, driver string
-	secrets      bool
+	bmcs, driver                 string
+	secrets, agents, resetAlerts bool
 }
 
 func newSetup(sh *shell) *cobra.Command {
@@ -29,59 +28,91 @@ func newSetup(sh *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "setup",
 		Short: "Print what Holdfast needs in this cluster, and the time to expect for a lost node",
-		Long: `Print what Holdfast needs in this cluster, as YAML for kubectl apply or for git.
-Its comments list the steps that are left, and the time to expect for a lost node. Nothing is changed.
-It works before Holdfast is installed. Run it again to see what is still missing. With -n, name Holdfast's namespace.`,
-		Example: `  kubectl guard setup > holdfast.yaml
+		Long: `Print what Holdfast needs in this cluster. Nothing is changed, and Holdfast need not be installed.
+
+The terminal shows what prevents a failover, the steps that are left, and the time to expect for a lost node.
+Send the output to a file or a pipe to get the objects, as YAML for kubectl apply or for git.
+
+Run it again at any time, also without the earlier flags. It prints what the cluster has as it is, and only a flag changes that.
+Before Holdfast is installed, name its namespace with -n, unless that is holdfast-system.`,
+		Example: `  kubectl guard setup
   kubectl guard setup --bmcs servers.csv > holdfast.yaml`,
 		Args:              usage(cobra.NoArgs),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return sh.setUp(cmd.Context(), f) },
+		RunE:              func(cmd *cobra.Command, _ []string) error { return sh.setUp(cmd, f) },
 	}
-	cmd.Flags().StringVar(&f.bmcs, "bmcs", "", "a CSV file with the columns node and address, and optionally username, password and driver")
-	cmd.Flags().StringVar(&f.driver, "driver", bmclist.Drivers[0], "how to reach the BMCs that name no driver: "+strings.Join(bmclist.Drivers, " or "))
+	cmd.Flags().StringVar(&f.bmcs, "bmcs", "", "a CSV file with the columns node and address, and optionally username, password, driver, port and secretName")
+	cmd.Flags().StringVar(&f.driver, "driver", bmclist.Drivers[0],
+		"how to reach the BMCs of --bmcs that name no driver: "+strings.Join(bmclist.Drivers, " or ")+"; without this flag, a stored BMC keeps its driver")
 	cmd.Flags().BoolVar(&f.secrets, "secrets", false, "print only the Secrets with the passwords of --bmcs, for a pipe to kubectl apply")
+	cmd.Flags().BoolVar(&f.agents, "witness-agents", false,
+		"turn the witness agents on, or with =false decline them; without this flag, they are turned on only in a GuardConfig that nobody has changed")
+	cmd.Flags().BoolVar(&f.resetAlerts, "reset-alerts", false, "replace the alerts in the stored PrometheusRule by those of this version")
 	return cmd
 }
 
-func (sh *shell) setUp(ctx context.Context, f setupFlags) error {
-	if f.driver = strings.ToLower(f.driver); !slices.Contains(bmclist.Drivers, f.driver) {
-		return cluster.Problemf(cluster.CodeUsage, "there is no --driver %q for BMCs: use %s", f.driver, strings.Join(bmclist.Drivers, " or "))
+// options returns what the flags ask for. The default of a flag asks for nothing.
+func (f setupFlags) options(cmd *cobra.Command) (setup.Options, error) {
+	o := setup.Options{BMCFile: f.bmcs, ResetAlerts: f.resetAlerts}
+	if cmd.Flags().Changed("witness-agents") {
+		o.WitnessAgents = &f.agents
+	}
+	if cmd.Flags().Changed("driver") {
+		if o.Driver = strings.ToLower(f.driver); !slices.Contains(bmclist.Drivers, o.Driver) {
+			return o, cluster.Problemf(cluster.CodeUsage, "there is no --driver %q for BMCs: use %s", f.driver, strings.Join(bmclist.Drivers, " or "))
+		}
+	}
+	return o, nil
+}
+
+func (sh *shell) setUp(cmd *cobra.Command, f setupFlags) error {
+	o, err := f.options(cmd)
+	if err != nil {
+		return err
 	}
 	c, err := sh.connect(sh.flags)
 	if err != nil {
 		return err
 	}
 	var nodes corev1.NodeList
-	if err := c.List(ctx, &nodes); err != nil {
+	if err := c.List(cmd.Context(), &nodes); err != nil {
 		return cluster.Explain(cluster.ActionSetUp, err)
 	}
-	o := setup.Options{Namespace: holdfastNamespace(ctx, c), Driver: f.driver}
-	o.Command = "kubectl guard setup -n " + setup.Quote(o.Namespace) + " --bmcs " + setup.Quote(f.bmcs)
+	if c.Chosen {
+		o.Namespace = c.Namespace
+	}
+	if c.ServerVersion != nil {
+		o.ServerVersion = c.ServerVersion()
+	}
 	if f.bmcs != "" {
 		if o.BMCs, err = readBMCs(f.bmcs, nodes.Items); err != nil {
 			return cluster.Problemf(cluster.CodeUsage, "cannot use --bmcs %s: %v", f.bmcs, err)
 		}
 	}
-	if f.secrets {
-		return sh.printSecrets(o)
+	if f.secrets && (len(o.BMCs.BMCs) == 0 || o.BMCs.BMCs[0].Password == "") {
+		return cluster.Problemf(cluster.CodeUsage, "--secrets needs --bmcs with a list that has a column named password")
 	}
-	plan, err := setup.Make(ctx, c, nodes.Items, o)
-	if err != nil {
+	plan, err := setup.Make(cmd.Context(), c, nodes.Items, o)
+	switch {
+	case err != nil:
 		return cluster.Explain(cluster.ActionSetUp, err)
+	case f.secrets:
+		return sh.printSecrets(plan.Secrets)
 	}
-	return plan.Write(sh.Out)
+	return sh.printPlan(plan)
 }
 
-// holdfastNamespace returns the chosen namespace, or else that of the managers, or else the default.
-func holdfastNamespace(ctx context.Context, c *cluster.Cluster) string {
-	if c.Chosen {
-		return c.Namespace
+// printPlan keeps the objects off a terminal, where they would push what matters out of sight.
+func (sh *shell) printPlan(plan setup.Plan) error {
+	if !isTerminal(sh.Out) {
+		_ = plan.WriteSummary(sh.ErrOut) // the file has it too
+		return plan.Write(sh.Out)
 	}
-	if leases := c.ManagersLeases(ctx); len(leases) == 1 {
-		return leases[0].Namespace
+	if err := plan.WriteSummary(sh.Out); err != nil {
+		return err
 	}
-	return admission.DefaultNamespace
+	_, err := fmt.Fprintln(sh.Out, "#\n# To get the file with the objects, add > holdfast.yaml to this command.")
+	return err
 }
 
 func readBMCs(path string, nodes []corev1.Node) (bmclist.List, error) {
@@ -93,12 +124,12 @@ func readBMCs(path string, nodes []corev1.Node) (bmclist.List, error) {
 	return bmclist.Read(file, nodes)
 }
 
-func (sh *shell) printSecrets(o setup.Options) error {
+func (sh *shell) printSecrets(secrets setup.Secrets) error {
 	switch {
-	case len(o.BMCs.BMCs) == 0 || o.BMCs.BMCs[0].Password == "":
-		return cluster.Problemf(cluster.CodeUsage, "--secrets needs --bmcs with a list that has a column named password")
 	case isTerminal(sh.Out):
 		return cluster.Problemf(cluster.CodeUsage, "--secrets would show the passwords on this terminal: add | kubectl apply --server-side -f -")
+	case secrets.NamespaceUnknown:
+		return cluster.Problemf(cluster.CodeForbidden, "you may not read the cluster's roles, which say where the passwords belong: name Holdfast's namespace with -n")
 	}
-	return setup.WriteObjects(sh.Out, setup.Secrets(o.BMCs, o.Namespace))
+	return secrets.Write(sh.Out, sh.ErrOut)
 }

@@ -65,7 +65,8 @@ func newWorkloadBench(t *testing.T) *bench {
 func (b *bench) put(kind, name, owner, fields string) {
 	b.t.Helper()
 	versions := map[string]string{"StatefulSet": "apps/v1", "Deployment": "apps/v1", "ReplicaSet": "apps/v1", "Job": "batch/v1", "CSIDriver": "storage.k8s.io/v1",
-		"Pod": "v1", "PersistentVolumeClaim": "v1", "PersistentVolume": "v1", "Cluster": "db.example.com/v1", "PodSet": "db.example.com/v1", "Platform": "db.example.com/v1"}
+		"Pod": "v1", "PersistentVolumeClaim": "v1", "PersistentVolume": "v1", "Cluster": "db.example.com/v1", "PodSet": "db.example.com/v1", "Platform": "db.example.com/v1",
+		"StorageCluster": "ocs.openshift.io/v1"}
 	o := &unstructured.Unstructured{}
 	if err := yaml.Unmarshal(fmt.Appendf(nil, "{apiVersion: %s, kind: %s, %s}", versions[kind], kind, fields), &o.Object); err != nil {
 		b.t.Fatal(err)

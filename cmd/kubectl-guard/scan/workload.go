@@ -35,6 +35,11 @@ func (r Ref) Guardable() bool {
 	return r.custom() || r.APIVersion == "apps/v1" && (r.Kind == "StatefulSet" || r.Kind == "Deployment")
 }
 
+// IsStorage reports whether the object is a resource of a storage system, such as the cluster that owns Ceph's OSDs.
+func (r Ref) IsStorage() bool {
+	return slices.Contains([]string{"ceph.rook.io", "ocs.openshift.io", "core.libopenstorage.org", "longhorn.io", "piraeus.io"}, r.groupKind().Group)
+}
+
 // String returns the name as kubectl takes it, such as statefulset/db or cluster.postgresql.cnpg.io/db.
 func (r Ref) String() string {
 	if r.custom() {

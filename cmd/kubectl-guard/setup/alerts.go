@@ -6,42 +6,91 @@ package setup
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/config/prometheus"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
-// planAlerts has the first Prometheus of the Prometheus operator scrape the managers, and gives it the alerts.
+const monitoringV1 = "monitoring.coreos.com/v1"
+
+// planAlerts has a Prometheus of the Prometheus operator scrape the managers, and gives it the alerts.
 func (p *planner) planAlerts() {
-	servers, _ := p.list("monitoring.coreos.com/v1", "Prometheus")
-	if len(servers) == 0 {
-		p.step("Have your monitoring scrape the managers and load the alerts, or nobody is told when an incident needs a person: " + manual("runbooks/monitoring.md") + ".")
+	server := p.findPrometheus()
+	if server == nil {
+		if page := "runbooks/monitoring.md"; !p.grants.bound(metricsRole) {
+			if p.runs(openShift) {
+				page = "guides/openshift.md#monitoring"
+			}
+			p.step("Have your monitoring scrape the managers and load the alerts, or nobody is told when an incident needs a person: " + manual(page) + ".")
+		}
 		return
 	}
-	server := &servers[0]
 	p.found("The Prometheus operator runs %s/%s.", server.GetNamespace(), server.GetName())
 	p.want("Prometheus finds the managers by this Service.", p.manifest("service.yaml"))
 
 	monitor := p.selectedBy(server, "serviceMonitor", p.manifest("service_monitor.yaml"))
 	if monitor.GetNamespace() != p.Namespace {
-		_ = unstructured.SetNestedStringSlice(monitor.Object, []string{p.Namespace}, "spec", "namespaceSelector", "matchNames") // spec is a map
+		set(monitor, []string{p.Namespace}, "spec", "namespaceSelector", "matchNames")
 	}
 	p.want("Prometheus scrapes the managers.", monitor)
-	p.want("These are Holdfast's alerts.", p.selectedBy(server, "rule", p.manifest("alerts.yaml")))
+	p.planRules(p.selectedBy(server, "rule", p.manifest("alerts.yaml")))
 
-	const discovery = "holdfast-discovery"
-	scraper := account(server.GetNamespace(), cmp.Or(text(server, "spec", "serviceAccountName"), "default"))
-	read := []string{"get", "list", "watch"}
-	p.bind("Prometheus may read the metrics.", "holdfast-metrics-reader", "", scraper)
-	p.want("This role allows finding the managers.", newObject(rbacV1, "Role", p.Namespace, discovery, fields{"rules": []fields{
+	scraper, read := account(server.GetNamespace(), accountOf(server)), []string{"get", "list", "watch"}
+	p.bind("Prometheus may read the metrics.", metricsRole, "", scraper)
+	p.want("This role allows finding the managers.", newObject(rbacV1, "Role", p.Namespace, discoveryRole, fields{"rules": []fields{
 		{"apiGroups": []string{""}, "resources": []string{"services", "endpoints", "pods"}, "verbs": read},
 		{"apiGroups": []string{"discovery.k8s.io"}, "resources": []string{"endpointslices"}, "verbs": read},
 	}}))
-	p.bindAs("Prometheus may find the managers.", discovery, p.Namespace, "Role", discovery, scraper)
+	p.want("Prometheus may find the managers.", newBinding(discoveryRole, p.Namespace, fields{"kind": "Role", "name": discoveryRole}, scraper))
+}
+
+func (p *planner) planRules(rules *unstructured.Unstructured) {
+	const why = "These are Holdfast's alerts."
+	if stored := p.get(monitoringV1, rules.GetKind(), rules.GetNamespace(), rules.GetName()); stored != nil && p.ResetAlerts {
+		o := asWritten(stored)
+		set(o, rules.Object["spec"], "spec")
+		p.put(why, stored, o)
+	} else if !p.want(why, rules) {
+		p.found("The %s differs from the alerts of this version, and is kept as it is. --reset-alerts replaces its alerts.", nameOf(rules))
+	}
+}
+
+func accountOf(server *unstructured.Unstructured) string {
+	return cmp.Or(text(server, "spec", "serviceAccountName"), "default")
+}
+
+// findPrometheus returns the one that may read Holdfast's metrics, or else the first that may watch the whole cluster. A tenant's
+// may do neither. OpenShift's own take no monitor or rule of this form. It is nil if there is none.
+func (p *planner) findPrometheus() *unstructured.Unstructured {
+	servers, _ := p.list(monitoringV1, "Prometheus")
+	servers = slices.DeleteFunc(servers, func(s unstructured.Unstructured) bool {
+		return s.GetNamespace() == "openshift-monitoring" || s.GetNamespace() == "openshift-user-workload-monitoring"
+	})
+	for _, accounts := range [][]rbacv1.Subject{
+		p.grants.accountsOf(func(role string) bool { return role == metricsRole }),
+		p.grants.accountsOf(func(role string) bool {
+			return p.grants.allows(role, "get", "", "nodes/metrics") || p.grants.allows(role, "list", "", "pods")
+		}),
+	} {
+		for i := range servers {
+			if s := &servers[i]; slices.ContainsFunc(accounts, func(a rbacv1.Subject) bool { return a.Namespace == s.GetNamespace() && a.Name == accountOf(s) }) {
+				return s
+			}
+		}
+	}
+	if len(servers) > 0 {
+		p.found("No Prometheus has rights in the whole cluster, so each may be a tenant's. To choose one, bind the ClusterRole %s to its ServiceAccount.", metricsRole)
+	}
+	return nil
 }
 
 // manifest returns an object of config/prometheus, in Holdfast's namespace.
@@ -55,19 +104,53 @@ func (p *planner) manifest(file string) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: content}
 }
 
-// selectedBy gives an object the labels that a Prometheus selects. Unless that looks in all namespaces, the object goes into its own.
-func (p *planner) selectedBy(server *unstructured.Unstructured, selector string, o *unstructured.Unstructured) *unstructured.Unstructured {
-	if labels, _, _ := unstructured.NestedStringMap(server.Object, "spec", selector+"Selector", "matchLabels"); len(labels) > 0 {
+// selectedBy gives an object the labels and a namespace that a Prometheus selects. A step says if that is not enough.
+func (p *planner) selectedBy(server *unstructured.Unstructured, prefix string, o *unstructured.Unstructured) *unstructured.Unstructured {
+	objects, namespaces := p.selectorIn(server, prefix+"Selector"), p.selectorIn(server, prefix+"NamespaceSelector")
+	looksIn := func(name string) bool {
+		if namespaces == nil {
+			return name == server.GetNamespace()
+		}
+		labels := map[string]string{corev1.LabelMetadataName: name}
+		if stored := p.get("v1", "Namespace", "", name); stored != nil {
+			maps.Copy(labels, stored.GetLabels())
+		}
+		return inventory.Selects(namespaces, labels)
+	}
+	if !looksIn(p.Namespace) && looksIn(server.GetNamespace()) {
+		o.SetNamespace(server.GetNamespace())
+	}
+	if labels := labelsFor(objects); len(labels) > 0 {
 		maps.Copy(labels, o.GetLabels())
 		o.SetLabels(labels)
 	}
-	namespaces, set, _ := unstructured.NestedMap(server.Object, "spec", selector+"NamespaceSelector")
-	if !set || len(namespaces) > 0 {
-		o.SetNamespace(server.GetNamespace())
-	}
-	expressions, _, _ := unstructured.NestedSlice(server.Object, "spec", selector+"Selector", "matchExpressions")
-	if len(expressions) > 0 || len(namespaces) > 0 {
-		p.step("Check that spec." + selector + "Selector and spec." + selector + "NamespaceSelector of your Prometheus select the " + o.GetKind() + " above.")
+	stored := cmp.Or(p.get(monitoringV1, o.GetKind(), o.GetNamespace(), o.GetName()), o)
+	if objects == nil || !inventory.Selects(objects, stored.GetLabels()) || !looksIn(o.GetNamespace()) {
+		p.step("Have spec." + prefix + "Selector and spec." + prefix + "NamespaceSelector of the " + nameOf(server) + " select the " + nameOf(o) + ".")
 	}
 	return o
+}
+
+// selectorIn returns nil if a Prometheus lacks the selector.
+func (p *planner) selectorIn(server *unstructured.Unstructured, name string) *metav1.LabelSelector {
+	selector, has, _ := unstructured.NestedMap(server.Object, "spec", name)
+	if !has {
+		return nil
+	}
+	return new(typed[metav1.LabelSelector](p, &unstructured.Unstructured{Object: selector}))
+}
+
+// labelsFor returns labels with the values that a selector asks for.
+func labelsFor(s *metav1.LabelSelector) map[string]string {
+	labels := map[string]string{}
+	if s == nil {
+		return labels
+	}
+	for _, e := range s.MatchExpressions {
+		if e.Operator == metav1.LabelSelectorOpIn && len(e.Values) > 0 {
+			labels[e.Key] = e.Values[0]
+		}
+	}
+	maps.Copy(labels, s.MatchLabels)
+	return labels
 }

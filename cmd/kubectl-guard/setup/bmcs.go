@@ -5,18 +5,20 @@ package setup
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/fencing/redfish"
 )
 
 const (
@@ -30,232 +32,229 @@ const (
 	bmcTimeoutSeconds = 15
 )
 
-// bmcGroup is one profile for the list.
-type bmcGroup struct {
-	name string
-	// stored is empty if the cluster has no such profile.
-	stored v1alpha1.FencingProfile
-	bmcs   []bmclist.BMC
+var bmcProfileName = regexp.MustCompile(`^(` + bmcProfile + `|` + bmcPart + `\d+)$`)
+
+func isBMCProfile(f *profile) bool { return bmcProfileName.MatchString(f.Name) }
+
+func (p *planner) bmcProfiles() []*profile {
+	return slices.DeleteFunc(slices.Clone(p.profiles), func(f *profile) bool { return !isBMCProfile(f) })
 }
 
-// planBMCs writes the profiles for the nodes of the list that no other profile selects.
+// merger works the rows of a list into the stored profiles. A row changes only what it says.
+type merger struct {
+	*planner
+	// stored has the entries of each node, the first level first. secrets has the name of each row's Secret.
+	stored  map[string][]entry
+	secrets map[string]string
+	// members has the nodes that each profile lists.
+	members map[*profile][]string
+	// usual is the driver of a new BMC that names none.
+	usual string
+	// sources counts the rows by their driver and its source, and webPages those of IPMI that are URLs.
+	sources  map[string]int
+	webPages int
+}
+
+// planBMCs gives the nodes of the list their BMCs, unless another profile or Metal3 has them.
 func (p *planner) planBMCs() {
-	groups := p.takeBMCProfiles()
-	bmcs := p.unclaimedBMCs()
-	p.found("The list has the BMCs of %d nodes.", len(p.BMCs.BMCs))
-	if claimed := len(p.BMCs.BMCs) - len(bmcs); claimed+p.BMCs.Strangers > 0 {
-		p.found("Of its rows, %d are left out because another FencingProfile selects their Nodes, and %d because they name no Node.", claimed, p.BMCs.Strangers)
+	if len(p.BMCs.BMCs) == 0 {
+		return
 	}
-	if groups = divide(groups, bmcs); len(groups) > 1 {
-		p.found("They are divided among %d FencingProfiles, so that each has room for its status.", len(groups))
-	}
-	for _, g := range groups {
-		if len(g.bmcs) == 0 && g.stored.Name != "" {
-			p.addProfile(g.stored)
-		}
-	}
-	if len(bmcs) > 0 {
-		p.askForSecrets(bmcs[0])
-	}
-	for _, g := range groups {
-		if len(g.bmcs) > 0 {
-			p.planBMCGroup(g, &groups[0].stored)
-		}
-	}
-}
-
-// takeBMCProfiles returns a group for the first profile, and for each further one that the cluster has.
-func (p *planner) takeBMCProfiles() []bmcGroup {
-	groups := []bmcGroup{{name: bmcProfile}}
-	for n := 2; n <= maxBMCParts; n++ {
-		if name := bmcPart + strconv.Itoa(n); slices.ContainsFunc(p.profiles, func(o knownProfile) bool { return o.Name == name }) {
-			groups = append(groups, bmcGroup{name: name})
-		}
-	}
-	for i := range groups {
-		groups[i].stored = p.takeProfile(groups[i].name)
-	}
-	return groups
-}
-
-// maxBMCParts is the number of profiles that the longest list needs.
-const maxBMCParts = bmclist.MaxBMCs / bmcsPerProfile
-
-// divide leaves each node in the profile that lists it, however large that is, because its status has the results of the node's
-// drills. Other nodes go to the first profile with room.
-func divide(groups []bmcGroup, bmcs []bmclist.BMC) []bmcGroup {
-	listedIn := map[string]int{}
-	for i := range groups {
-		for _, driver := range bmclist.Drivers {
-			for _, h := range ptr.Deref(deviceNamed(&groups[i].stored, driver), v1alpha1.DeviceMethod{}).Hosts {
-				listedIn[h.NodeName] = i
+	m := p.newMerger()
+	var taken []bmclist.BMC
+	var leftOut []string
+	for _, b := range p.BMCs.BMCs {
+		e, listed := m.entryFor(b)
+		if !listed {
+			if e.of = m.profileFor(p.linuxNodes[b.Node]); e.of == nil {
+				leftOut = append(leftOut, b.Node)
+				continue
 			}
 		}
+		m.merge(b, e)
+		taken = append(taken, b)
 	}
-	var others []bmclist.BMC
-	for _, b := range bmcs {
-		if i, listed := listedIn[b.Node]; listed {
-			groups[i].bmcs = append(groups[i].bmcs, b)
-		} else {
-			others = append(others, b)
+	m.removeFormerNodes()
+	for _, f := range p.bmcProfiles() {
+		if f.dropEmptyMethods(); f.stored == nil {
+			f.Spec.NodeSelector = p.selectorOf(m.members[f])
 		}
+		f.setSelector(f.Spec.NodeSelector)
 	}
-	for _, b := range others {
-		i := slices.IndexFunc(groups, func(g bmcGroup) bool { return len(g.bmcs) < bmcsPerProfile })
-		for n := 2; i < 0; n++ {
-			if name := bmcPart + strconv.Itoa(n); !slices.ContainsFunc(groups, func(g bmcGroup) bool { return g.name == name }) {
-				i, groups = len(groups), append(groups, bmcGroup{name: name})
-			}
-		}
-		groups[i].bmcs = append(groups[i].bmcs, b)
-	}
-	for _, g := range groups {
-		slices.SortFunc(g.bmcs, func(a, b bmclist.BMC) int { return strings.Compare(a.Node, b.Node) })
-	}
-	return groups
+	m.describe(leftOut)
+	m.planSecrets(taken)
 }
 
-// planBMCGroup writes one profile. A new one has the settings of the first, such as the rights of apps.
-func (p *planner) planBMCGroup(g bmcGroup, first *v1alpha1.FencingProfile) {
-	model := &g.stored
-	if g.stored.Name == "" {
-		model = first
-	}
-	spec := model.Spec.DeepCopy() // with what was added to it
-	if spec.NodeSelector = p.selectorOf(g.bmcs); len(spec.Levels) == 0 {
-		spec.Levels = make([]v1alpha1.FencingLevel, 1)
-	}
-	methods := &spec.Levels[0].Methods
-	for _, driver := range bmclist.Drivers {
-		device := p.deviceFor(driver, g.bmcs, model)
-		switch i := slices.IndexFunc(*methods, func(m v1alpha1.FencingMethod) bool { return m.Name == driver }); {
-		case i >= 0 && len(device.Hosts) == 0:
-			*methods = slices.Delete(*methods, i, i+1)
-		case i >= 0:
-			(*methods)[i].Device = &device
-		case len(device.Hosts) > 0:
-			*methods = append(*methods, v1alpha1.FencingMethod{Name: driver, TimeoutSeconds: bmcTimeoutSeconds, Device: &device})
-		}
-	}
-	if g.stored.Name != "" {
-		p.addProfile(g.stored)
-	}
-	missing := p.wantProfile("Holdfast powers a lost node off through its BMC. Before each command, it checks that the BMC belongs to that node.", g.name, *spec)
-	if len(Untrusted(&g.stored)) > 0 || missing && slices.ContainsFunc(*methods, func(m v1alpha1.FencingMethod) bool { return m.Name == "redfish" }) {
-		p.step("When the manager has tried the BMCs, compare the fingerprints of their certificates with those in their consoles, and pin them. This plan then includes them.",
-			"kubectl guard pin-certificates "+g.name)
-	}
-	if missing {
-		p.awaitProfile(g.name)
-	}
-}
-
-// linuxNodes returns them by name.
-func (p *planner) linuxNodes() map[string]*corev1.Node {
-	nodes := map[string]*corev1.Node{}
-	for i := range p.nodes {
-		if isLinux(&p.nodes[i]) {
-			nodes[p.nodes[i].Name] = &p.nodes[i]
-		}
-	}
-	return nodes
-}
-
-// unclaimedBMCs returns the BMCs of the nodes without a profile.
-func (p *planner) unclaimedBMCs() []bmclist.BMC {
-	nodes := p.linuxNodes()
-	return slices.DeleteFunc(slices.Clone(p.BMCs.BMCs), func(b bmclist.BMC) bool { return nodes[b.Node] == nil || p.profileOf(nodes[b.Node]) != nil })
-}
-
-// selectorOf returns a selector for the nodes of these BMCs. If they are all nodes, it also selects those that join later, so
-// that the profile's status reports their missing BMCs.
-func (p *planner) selectorOf(bmcs []bmclist.BMC) metav1.LabelSelector {
-	nodes := p.linuxNodes()
-	if len(bmcs) == len(nodes) {
-		return allLinux()
-	}
-	named := metav1.LabelSelectorRequirement{Key: corev1.LabelHostname, Operator: metav1.LabelSelectorOpIn}
-	for _, b := range bmcs {
-		named.Values = append(named.Values, nodes[b.Node].Labels[corev1.LabelHostname])
-	}
-	return metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{named}}
-}
-
-// deviceFor returns the BMCs of one driver. One that has kept its address keeps what was added to it, such as its fingerprint.
-func (p *planner) deviceFor(driver string, bmcs []bmclist.BMC, stored *v1alpha1.FencingProfile) v1alpha1.DeviceMethod {
-	device, known := v1alpha1.DeviceMethod{Driver: driver}, map[string]v1alpha1.HostDevice{}
-	if before := deviceNamed(stored, driver); before != nil {
-		device.Port, device.Options = before.Port, before.Options
-		for _, h := range before.Hosts {
-			known[h.NodeName] = h
-		}
-	}
-	shared := oneForAll(p.BMCs)
-	if shared {
-		device.CredentialsSecretRef = &v1alpha1.SecretReference{Name: bmcProfile}
-	}
-	for _, b := range bmcs {
-		if cmp.Or(b.Driver, p.Driver) != driver {
+func (p *planner) newMerger() *merger {
+	m := &merger{planner: p, stored: map[string][]entry{}, members: map[*profile][]string{}, sources: map[string]int{}, usual: bmclist.Redfish}
+	uses := map[string]int{}
+	for _, e := range entriesOf(p.bmcProfiles()...) {
+		if m.stored[e.NodeName] = append(m.stored[e.NodeName], e); len(m.stored[e.NodeName]) > 1 {
 			continue
 		}
-		host := known[b.Node]
-		if host.Address != b.Address {
-			host = v1alpha1.HostDevice{NodeName: b.Node, Address: b.Address}
-		}
-		if host.CredentialsSecretRef = nil; !shared {
-			host.CredentialsSecretRef = &v1alpha1.SecretReference{Name: secretOf(b)}
-		}
-		device.Hosts = append(device.Hosts, host)
-	}
-	return device
-}
-
-// deviceNamed returns the device of a method, or nil.
-func deviceNamed(profile *v1alpha1.FencingProfile, method string) *v1alpha1.DeviceMethod {
-	for _, level := range profile.Spec.Levels {
-		if i := slices.IndexFunc(level.Methods, func(m v1alpha1.FencingMethod) bool { return m.Name == method }); i >= 0 {
-			return level.Methods[i].Device
+		m.members[e.of] = append(m.members[e.of], e.NodeName)
+		if uses[e.in.driver]++; uses[e.in.driver] > uses[m.usual] {
+			m.usual = e.in.driver
 		}
 	}
-	return nil
+	m.secrets = m.chooseSecrets()
+	return m
 }
 
-func oneForAll(list bmclist.List) bool {
-	first := list.BMCs[0]
-	return first.Password == "" || !slices.ContainsFunc(list.BMCs, func(b bmclist.BMC) bool { return b.Username != first.Username || b.Password != first.Password })
+// entryFor returns the entry that a row is about. A node may have one for each driver.
+func (m *merger) entryFor(b bmclist.BMC) (e entry, listed bool) {
+	all := m.stored[b.Node]
+	if len(all) == 0 {
+		return entry{HostDevice: v1alpha1.HostDevice{NodeName: b.Node}}, false
+	}
+	i := slices.IndexFunc(all, func(e entry) bool { return e.in.driver == cmp.Or(b.Driver, m.Driver) })
+	if i < 0 {
+		i = slices.IndexFunc(all, func(e entry) bool { return bmclist.HostOf(e.Address) == bmclist.HostOf(b.Address) })
+	}
+	return all[max(i, 0)], true
 }
 
-func secretOf(b bmclist.BMC) string { return "bmc-" + b.Node }
-
-// askForSecrets lists the step that creates the Secrets, unless all exist. It reads only their names.
-func (p *planner) askForSecrets(first bmclist.BMC) {
-	stored := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
-	p.read("Secret", p.from.List(p.ctx, stored, client.InNamespace(p.Namespace)))
-	exists := map[string]bool{}
-	for _, s := range stored.Items {
-		exists[s.Name] = true
+// profileFor returns the profile for a node that none lists, and has it select the node. It is nil if the node is not the list's to fence.
+// A listed node never leaves its profile, however large that is, because the status has the results of its drills.
+func (m *merger) profileFor(n *corev1.Node) *profile {
+	if n == nil || m.byMetal3[n.Name] {
+		return nil
 	}
-	switch {
-	case !slices.ContainsFunc(Secrets(p.BMCs, p.Namespace), func(s *unstructured.Unstructured) bool { return !exists[s.GetName()] }):
-	case first.Password == "":
-		p.Before = append(p.Before, Step{"Store the account of the BMCs, which needs the role Operator. Replace FILE with a file that has the password.", []string{
-			"kubectl -n " + p.Namespace + " create secret generic " + bmcProfile + " --from-literal=username=" + Quote(cmp.Or(first.Username, "USER")) + " --from-file=password=FILE"}})
-	default:
-		p.Before = append(p.Before, Step{"Store the passwords of the list in Secrets. They are not in this file, and do not belong in git.",
-			[]string{p.Command + " --secrets | kubectl apply --server-side -f -"}})
+	selecting := m.profilesOf(n)
+	if slices.ContainsFunc(selecting, func(f *profile) bool { return !isBMCProfile(f) }) {
+		return nil
+	}
+	f := cmp.Or(selecting...)
+	if f != nil && len(m.members[f]) >= bmcsPerProfile && reflect.DeepEqual(f.Spec.NodeSelector, allLinux()) {
+		f.setSelector(m.byName(m.members[f]))
+		f = nil
+	}
+	if f == nil {
+		if f = m.profileWithRoom(); f.stored != nil {
+			named := &f.Spec.NodeSelector.MatchExpressions[0]
+			named.Values = append(named.Values, hostnameOf(n))
+		}
+	}
+	m.members[f] = append(m.members[f], n.Name)
+	return f
+}
+
+// profileWithRoom returns one that selects its nodes by name. A new one has the settings of the first, such as the rights of apps.
+func (m *merger) profileWithRoom() *profile {
+	all := m.bmcProfiles()
+	for _, f := range all {
+		if len(m.members[f]) < bmcsPerProfile && (f.stored == nil || selectsByName(f.Spec.NodeSelector)) {
+			return f
+		}
+	}
+	var spec v1alpha1.FencingProfileSpec
+	if len(all) > 0 {
+		spec = *all[0].Spec.DeepCopy()
+	}
+	spec.NodeSelector = metav1.LabelSelector{} // until its nodes are known
+	for _, method := range bmcMethodsOf(&spec) {
+		*method.hosts = nil
+	}
+	name := bmcProfile
+	for n := 2; m.profileNamed(name) != nil; n++ {
+		name = fmt.Sprint(bmcPart, n)
+	}
+	return m.addProfile(name, spec)
+}
+
+func selectsByName(s metav1.LabelSelector) bool {
+	return len(s.MatchLabels) == 0 && len(s.MatchExpressions) == 1 &&
+		s.MatchExpressions[0].Key == corev1.LabelHostname && s.MatchExpressions[0].Operator == metav1.LabelSelectorOpIn
+}
+
+// merge writes a row into its entry, which has no method yet if it is new.
+func (m *merger) merge(b bmclist.BMC, e entry) {
+	driver, secret, isNew := m.driverOf(b, e), m.secrets[b.Node], e.in.hosts == nil
+	if err := b.CheckDriver(driver); err != nil {
+		m.failure = cmp.Or(m.failure, cluster.Problemf(cluster.CodeUsage, "cannot use --bmcs %s with the driver %s: %v", m.BMCFile, driver, err))
+	}
+	if driver == bmclist.IPMI && b.IsWebPage() {
+		m.webPages++
+	}
+	if !isNew && secret == m.stored[b.Node][0].secret() {
+		secret = e.secret()
+	}
+	sameBMC, saysOnlyHost := bmclist.HostOf(e.Address) == bmclist.HostOf(b.Address), b.Address == bmclist.HostOf(b.Address)
+	if !sameBMC { // what vouched for another device must not vouch for this one
+		delete(e.Options, redfish.OptionCertificateSHA256)
+		e.IdentityCheck = ""
+	}
+	if !sameBMC || !saysOnlyHost || driver != e.in.driver {
+		e.Address = b.Address
+	}
+	if driver != e.in.driver {
+		if !isNew {
+			e.remove()
+		} else if secret == bmcProfile {
+			e.in.secret = secret
+		}
+		e.in, e.Options = e.of.methodFor(driver, e.in), nil // each driver has options of its own
+	}
+	if e.secret() != secret {
+		e.CredentialsSecretRef = &v1alpha1.SecretReference{Name: secret}
+	}
+	e.write()
+}
+
+// driverOf returns the driver of a row, and counts where that comes from.
+func (m *merger) driverOf(b bmclist.BMC, e entry) string {
+	for _, source := range [][2]string{
+		{b.Driver, "the list names it in a column, a scheme or a port"}, {m.Driver, "--driver says so"}, {e.in.driver, "the stored profile has it"},
+	} {
+		if source[0] != "" {
+			m.sources[source[0]+", because "+source[1]]++
+			return source[0]
+		}
+	}
+	why := ", because that is the default and --driver names no other"
+	if len(m.stored) > 0 {
+		why = ", because most stored BMCs have it and --driver names no other"
+	}
+	m.sources[m.usual+why]++
+	return m.usual
+}
+
+// removeFormerNodes removes the BMCs that have neither a Node nor a row. A list of only some nodes leaves the others as they are.
+func (m *merger) removeFormerNodes() {
+	former := func(node string) bool { return m.linuxNodes[node] == nil && !m.BMCs.Mentions(node) }
+	for node, entries := range m.stored {
+		for _, e := range entries {
+			// A profile cannot be without a device.
+			if former(node) && slices.ContainsFunc(m.members[e.of], func(other string) bool { return !former(other) }) {
+				e.remove()
+			}
+		}
 	}
 }
 
-// Secrets returns the Secrets that the profile for a list names.
-func Secrets(list bmclist.List, namespace string) (secrets []*unstructured.Unstructured) {
-	secret := func(name string, b bmclist.BMC) *unstructured.Unstructured {
-		return newObject("v1", "Secret", namespace, name, fields{"data": map[string][]byte{"username": []byte(b.Username), "password": []byte(b.Password)}})
+// describe says how the list was understood.
+func (m *merger) describe(leftOut []string) {
+	var columns []string
+	for _, h := range m.BMCs.Headings {
+		columns = append(columns, fmt.Sprintf("%s from %q", h.Column, h.Text))
 	}
-	if oneForAll(list) {
-		return append(secrets, secret(bmcProfile, list.BMCs[0]))
+	m.found("The list has the BMCs of %d nodes. These columns are read: %s.", len(m.BMCs.BMCs), strings.Join(columns, ", "))
+	for _, source := range slices.Sorted(maps.Keys(m.sources)) {
+		m.found("For %d of them, the driver is %s.", m.sources[source], source)
 	}
-	for _, b := range list.BMCs {
-		secrets = append(secrets, secret(secretOf(b), b))
+	if m.webPages > 0 {
+		m.found("For %d of them, the address is that of a web page. IPMI uses its host, with the port 623.", m.webPages)
 	}
-	return secrets
+	if m.BMCs.Strangers > 0 {
+		m.found("%d of its rows name no Node, and are left out.", m.BMCs.Strangers)
+	}
+	if len(leftOut) > 0 {
+		m.found("The rows of %s are left out, because another FencingProfile selects those nodes, Metal3 manages their power, or they do not run Linux.", some(leftOut))
+	}
+	if kept := m.namesOf(func(n *corev1.Node) bool { return len(m.stored[n.Name]) > 0 && !m.BMCs.Mentions(n.Name) }); len(kept) > 0 {
+		m.found("The list lacks %s, whose stored BMCs are kept.", some(kept))
+	}
+	if count := len(m.bmcProfiles()); count > 1 {
+		m.found("The BMCs are divided among %d FencingProfiles.", count)
+	}
 }

@@ -50,3 +50,13 @@ func Untrusted(profile *v1alpha1.FencingProfile) (found []Certificate) {
 	}
 	return found
 }
+
+// deviceNamed returns the device of a method, or nil.
+func deviceNamed(profile *v1alpha1.FencingProfile, method string) *v1alpha1.DeviceMethod {
+	for _, level := range profile.Spec.Levels {
+		if i := slices.IndexFunc(level.Methods, func(m v1alpha1.FencingMethod) bool { return m.Name == method }); i >= 0 {
+			return level.Methods[i].Device
+		}
+	}
+	return nil
+}

@@ -9,10 +9,11 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
@@ -23,6 +24,8 @@ const (
 	openShift = "OpenShift"
 	talos     = "Talos"
 	autopilot = "GKE Autopilot"
+	eks       = "EKS"
+	aks       = "AKS"
 )
 
 // distribution recognises a distribution of Kubernetes by one of its Nodes. It is empty for any other.
@@ -35,9 +38,9 @@ func distribution(n *corev1.Node) string {
 	case strings.HasPrefix(n.Name, "gk3-"):
 		return autopilot
 	case n.Labels["kubernetes.azure.com/cluster"] != "":
-		return "AKS"
+		return aks
 	}
-	for _, d := range [][2]string{{"+k3s", "k3s"}, {"+rke2", "RKE2"}, {"-eks-", "EKS"}, {"-gke.", "GKE"}} {
+	for _, d := range [][2]string{{"+k3s", "k3s"}, {"+rke2", "RKE2"}, {"-eks-", eks}, {"-gke.", "GKE"}} {
 		if strings.Contains(n.Status.NodeInfo.KubeletVersion, d[0]) {
 			return d[1]
 		}
@@ -52,63 +55,7 @@ func (p *planner) runs(name string) bool {
 // provider returns the scheme of a Node's provider ID, or "".
 func provider(n *corev1.Node) string { return evidence.Host{ProviderID: n.Spec.ProviderID}.Provider() }
 
-// survey reads what all parts of the plan need.
-func (p *planner) survey() {
-	if len(p.nodes) > 0 {
-		n := &p.nodes[0]
-		p.found("The cluster runs %s %s on %d nodes.", cmp.Or(distribution(n), "Kubernetes"), n.Status.NodeInfo.KubeletVersion, len(p.nodes))
-		if provider(n) != "" {
-			p.found("The provider of its machines is %s.", provider(n))
-		}
-	}
-	drivers, _ := p.list("storage.k8s.io/v1", "CSIDriver")
-	for _, d := range drivers {
-		p.drivers = append(p.drivers, d.GetName())
-	}
-	p.found("Its CSI drivers are: %s.", cmp.Or(strings.Join(p.drivers, ", "), "none"))
-
-	p.leases, _ = p.list("coordination.k8s.io/v1", "Lease", client.MatchingFieldsSelector{Selector: leaders.NotOfHosts})
-
-	var profiles v1alpha1.FencingProfileList
-	p.read("FencingProfile", p.from.List(p.ctx, &profiles))
-	for _, profile := range profiles.Items {
-		p.addProfile(profile)
-	}
-	p.installed = p.read("GuardConfig", p.from.Get(p.ctx, client.ObjectKey{Name: v1alpha1.GuardConfigName}, &p.config))
-	if !p.installed {
-		p.Before = append(p.Before, Step{"Install Holdfast, as " + manual("install.md") + " describes, and wait for its manager.",
-			[]string{"kubectl wait --for=create guardconfig/cluster --timeout=5m"}})
-	}
-	if p.runs(autopilot) {
-		p.Before = append(p.Before, Step{Text: "Use GKE Standard. Autopilot restricts changes to Nodes, so Holdfast can guard nothing there."})
-	}
-}
-
-// planAgents enables the witness agents, unless the cluster does not admit them.
-func (p *planner) planAgents() {
-	if p.runs(autopilot) {
-		return
-	}
-	if p.installed && p.get("v1", "ServiceAccount", wire.Namespace, "holdfast-witness") == nil {
-		p.Shorten = append(p.Shorten, "Witness agents would notice a lost node sooner, but Holdfast was installed without their rights: see "+manual("guides/witness-agents.md")+".")
-		return
-	}
-	// The settings that exist are written too, because applying a file removes those that an earlier file had.
-	spec := p.config.Spec
-	spec.Witness.Enabled = true
-	if p.runs(talos) {
-		spec.Witness.AnnounceShutdowns = new(false) // it needs systemd
-	}
-	if p.runs(openShift) {
-		p.bindAs("Witness agents need the SCC privileged.", "holdfast-witness-scc", wire.Namespace, "ClusterRole", "system:openshift:scc:privileged",
-			account(wire.Namespace, "holdfast-witness"))
-	}
-	if !p.want("Witness agents run as root on every node. They notice a lost node sooner, and tell a reboot from a failure.",
-		newObject(v1alpha1.GroupVersion.String(), "GuardConfig", "", v1alpha1.GuardConfigName, fields{"spec": spec})) {
-		p.step("Wait for the witness agents. Firewalls must allow their two ports: "+manual("guides/witness-agents.md#ports")+".",
-			"kubectl wait guardconfig/cluster --for=condition=WitnessesReady --timeout=5m")
-	}
-}
+func isLinux(n *corev1.Node) bool { return n.Labels[corev1.LabelOSStable] == "linux" }
 
 // compact reports whether a Node runs the control plane and takes other pods too.
 func compact(n corev1.Node) bool {
@@ -117,24 +64,106 @@ func compact(n corev1.Node) bool {
 	})
 }
 
+// takesApps reports whether guarded pods may run on a Node.
+func takesApps(n *corev1.Node) bool {
+	return isLinux(n) && (!leaders.RunsControlPlane(n) || compact(*n))
+}
+
+// namesOf returns the names of the Nodes that pass a test.
+func (p *planner) namesOf(test func(*corev1.Node) bool) (names []string) {
+	for i := range p.nodes {
+		if test(&p.nodes[i]) {
+			names = append(names, p.nodes[i].Name)
+		}
+	}
+	return names
+}
+
+// survey reads what all parts of the plan need.
+func (p *planner) survey() {
+	p.linuxNodes = map[string]*corev1.Node{}
+	for i := range p.nodes {
+		if isLinux(&p.nodes[i]) {
+			p.linuxNodes[p.nodes[i].Name] = &p.nodes[i]
+		}
+	}
+	if len(p.nodes) > 0 {
+		n := &p.nodes[0]
+		p.found("The cluster runs %s %s on %d nodes.", cmp.Or(distribution(n), "Kubernetes"), cmp.Or(p.ServerVersion, n.Status.NodeInfo.KubeletVersion), len(p.nodes))
+		if provider(n) != "" {
+			p.found("The provider of its machines is %s.", provider(n))
+		}
+	}
+	p.grants = p.readGrants()
+	p.findNamespace()
+	if p.runs(autopilot) {
+		p.obstacle("GKE Autopilot restricts changes to Nodes, so Holdfast can guard nothing there. Use GKE Standard.")
+	}
+	p.checkVersions()
+	p.readDrivers()
+	p.checkNodes()
+	p.leases, _ = p.list("coordination.k8s.io/v1", "Lease", client.MatchingFieldsSelector{Selector: leaders.NotOfHosts})
+	p.readProfiles()
+	p.readConfig()
+}
+
+// The first version of Kubernetes that Holdfast runs on, and the first that gives it all it needs.
+const oldestKubernetes, completeKubernetes = "1.30", "1.36"
+
+// older is false for a version that cannot be read.
+func older(is, than string) bool {
+	v, err := version.ParseGeneric(is)
+	return err == nil && v.LessThan(version.MustParseGeneric(than))
+}
+
+func (p *planner) checkVersions() {
+	old := p.namesOf(func(n *corev1.Node) bool { return older(n.Status.NodeInfo.KubeletVersion, oldestKubernetes) })
+	switch {
+	case older(p.ServerVersion, oldestKubernetes):
+		p.obstacle("The API server has version %s, and Holdfast needs Kubernetes %s or later. Upgrade the cluster first.", p.ServerVersion, oldestKubernetes)
+	case len(old) > 0:
+		p.obstacle("The kubelets of %s are older than Kubernetes %s, which Holdfast needs. Upgrade them first.", some(old), oldestKubernetes)
+	}
+	if older(p.ServerVersion, completeKubernetes) {
+		p.found("The protection is complete only from Kubernetes %s on: %s.", completeKubernetes, manual("concepts/hold.md#versions-of-kubernetes"))
+	}
+}
+
+func (p *planner) checkNodes() {
+	if len(p.nodes) < 3 {
+		p.obstacle("The cluster has fewer than three nodes, so Holdfast cannot tell a node that hangs from its own lost network, and does not fence it. Add nodes.")
+	}
+	if takers := p.namesOf(takesApps); len(takers) < 2 {
+		p.obstacle("No pod has another node to move to, because the Linux nodes that take applications are only: %s.", cmp.Or(some(takers), "none"))
+	}
+	switch servers := p.namesOf(leaders.RunsControlPlane); len(servers) {
+	case 1:
+		p.obstacle("%s is the only node of the control plane. If it is lost, the API server is too, and no pod moves. Run the control plane on three nodes.", servers[0])
+	case 2:
+		p.obstacle("The control plane has only the nodes %s. If they run etcd, it loses its quorum with either, and no pod moves. Run the control plane on three nodes.", some(servers))
+	}
+}
+
 func (p *planner) planControlPlane() {
 	if !slices.ContainsFunc(p.nodes, compact) {
 		return
 	}
 	p.found("Applications may run on the nodes of the control plane.")
-	for _, namespace := range namespacesOf(p.leases, func(l *unstructured.Unstructured) bool { return leaders.OfControlPlane(client.ObjectKeyFromObject(l)) }) {
+	for _, namespace := range namespacesOf(p.leases, func(l *unstructured.Unstructured) bool {
+		// Elsewhere than on OpenShift, a tenant may have a namespace with one of its names.
+		return leaders.OfControlPlane(client.ObjectKeyFromObject(l)) && (l.GetNamespace() == metav1.NamespaceSystem || p.runs(openShift))
+	}) {
 		p.bind("A standby of the control plane takes over at once when its leader's node is proven off.", leaders.Role, namespace, p.manager())
 	}
 }
 
 // planPeople has the steps that are about people and their applications.
 func (p *planner) planPeople() {
-	bindings, _ := p.list(rbacV1, "ClusterRoleBinding")
-	if !slices.ContainsFunc(bindings, func(b unstructured.Unstructured) bool { return text(&b, "roleRef", "name") == "holdfast-on-call" }) {
+	if !p.grants.bound("holdfast-on-call") {
 		p.step("Let the people on call finish an incident. Replace GROUP with the name of their group.",
 			"kubectl create clusterrolebinding holdfast-on-call --clusterrole=holdfast-on-call --group=GROUP")
 	}
-	if apps, _ := p.list(v1alpha1.GroupVersion.String(), "GuardedStatefulApp"); len(apps) == 0 {
+	if apps, _ := p.list(v1alpha1.GroupVersion.String(), "GuardedStatefulApp", client.Limit(1)); len(apps) == 0 {
 		p.step("See which workloads are worth guarding. kubectl guard add then writes their GuardedStatefulApps.", "kubectl guard scan")
 	}
 }

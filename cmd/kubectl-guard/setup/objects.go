@@ -6,7 +6,10 @@ package setup
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
+	"maps"
+	"path"
+	"reflect"
+	"regexp"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -42,29 +45,90 @@ func asJSON(value any) string {
 	return string(text)
 }
 
-// want adds an object to the plan, and reports whether the cluster has it.
-func (p *planner) want(why string, o *unstructured.Unstructured) (inPlace bool) {
-	if stored := p.get(o.GetAPIVersion(), o.GetKind(), o.GetNamespace(), o.GetName()); stored != nil {
-		// Both take the same way through JSON, so that their numbers have the same type.
-		has := newObject(o.GetAPIVersion(), o.GetKind(), o.GetNamespace(), o.GetName(), stored.Object)
-		inPlace = equality.Semantic.DeepDerivative(o.Object, has.Object)
+// want adds an object to the plan: as the cluster has it, or else as given. It reports whether the result has all given values.
+func (p *planner) want(why string, o *unstructured.Unstructured) bool {
+	stored := p.get(o.GetAPIVersion(), o.GetKind(), o.GetNamespace(), o.GetName())
+	if stored == nil {
+		p.put(why, nil, o)
+		return true
 	}
-	p.Objects = append(p.Objects, Object{o, why, inPlace})
-	return inPlace
+	kept := asWritten(stored)
+	p.put(why, stored, kept)
+	same := equality.Semantic.DeepDerivative(bodyOf(o), bodyOf(kept))
+	if !same && o.GetKind() != "PrometheusRule" {
+		p.found("The %s differs from what setup would write, and is kept as it is. To have it written anew, delete it first.", nameOf(o))
+	}
+	return same
 }
 
-// bind binds a ClusterRole to a ServiceAccount, in a namespace or in the whole cluster. The binding has the role's name.
-func (p *planner) bind(why, role, in string, to fields) {
-	p.bindAs(why, role, in, "ClusterRole", role, to)
+// put adds an object to the plan, in place of the stored one, which may be nil. It reports whether the two are equal.
+func (p *planner) put(why string, stored, o *unstructured.Unstructured) (inPlace bool) {
+	planned := Object{Unstructured: o, Why: why}
+	if stored != nil {
+		before := asWritten(stored)
+		planned.InPlace, planned.Changes = reflect.DeepEqual(before.Object, o.Object), changes("", bodyOf(before), bodyOf(o))
+	}
+	p.Objects = append(p.Objects, planned)
+	return planned.InPlace
 }
 
-func (p *planner) bindAs(why, name, in, kind, role string, to fields) {
-	binding := "RoleBinding"
+// ofTools matches the labels and annotations that programs keep for themselves. Writing them into a file would undo their changes.
+var ofTools = regexp.MustCompile(`^(guard\.holdfast\.dev/|kubectl\.kubernetes\.io/|meta\.helm\.sh/|helm\.sh/chart$|applyset\.kubernetes\.io/|kapp\.k14s\.io/|` +
+	`(kustomize|helm)\.toolkit\.fluxcd\.io/name(space)?$|argocd\.argoproj\.io/(tracking-id|instance|installation-id)$|` +
+	`app\.kubernetes\.io/(instance|managed-by)$|objectset\.rio\.cattle\.io/|velero\.io/(backup|restore)-name$)`)
+
+// asWritten returns what people have set of a stored object. It keeps fields that this version does not know, and zeros.
+func asWritten(stored *unstructured.Unstructured) *unstructured.Unstructured {
+	o := newObject(stored.GetAPIVersion(), stored.GetKind(), stored.GetNamespace(), stored.GetName(), bodyOf(stored))
+	own := func(all map[string]string) map[string]string {
+		if maps.DeleteFunc(all, func(key, _ string) bool { return key != annotationNamespaces && ofTools.MatchString(key) }); len(all) == 0 {
+			return nil
+		}
+		return all
+	}
+	o.SetLabels(own(stored.GetLabels()))
+	o.SetAnnotations(own(stored.GetAnnotations()))
+	return o
+}
+
+// bodyOf returns an object without its type, metadata and status. The values are shared.
+func bodyOf(o *unstructured.Unstructured) fields {
+	body := maps.Clone(o.Object)
+	for _, key := range []string{"apiVersion", "kind", "metadata", "status"} {
+		delete(body, key)
+	}
+	return body
+}
+
+// set writes a field. The value may have the types of an API.
+func set(o *unstructured.Unstructured, value any, at ...string) {
+	_ = unstructured.SetNestedField(o.Object, newObject("", "", "", "", fields{"value": value}).Object["value"], at...) // the path leads through maps
+}
+
+// typed converts an object to a type of an API.
+func typed[T any](p *planner, o *unstructured.Unstructured) (out T) {
+	p.failure = cmp.Or(p.failure, json.Unmarshal([]byte(asJSON(o.Object)), &out))
+	return out
+}
+
+// nameOf returns the kind and name of an object, for a sentence.
+func nameOf(o *unstructured.Unstructured) string {
+	return o.GetKind() + " " + path.Join(o.GetNamespace(), o.GetName())
+}
+
+// bind binds a ClusterRole to a ServiceAccount, in a namespace or in the whole cluster. The binding has the role's name. It
+// returns false if a stored binding of that name says something else.
+func (p *planner) bind(why, role, in string, to fields) bool {
+	return p.want(why, newBinding(role, in, fields{"kind": "ClusterRole", "name": role}, to))
+}
+
+func newBinding(name, in string, role, to fields) *unstructured.Unstructured {
+	kind := "RoleBinding"
 	if in == "" {
-		binding = "ClusterRoleBinding"
+		kind = "ClusterRoleBinding"
 	}
-	p.want(why, newObject(rbacV1, binding, in, name, fields{
-		"roleRef": fields{"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": role}, "subjects": []fields{to}}))
+	role["apiGroup"] = "rbac.authorization.k8s.io"
+	return newObject(rbacV1, kind, in, name, fields{"roleRef": role, "subjects": []fields{to}})
 }
 
 const rbacV1 = "rbac.authorization.k8s.io/v1"
@@ -98,8 +162,8 @@ func (p *planner) read(kind string, err error) bool {
 	switch {
 	case err == nil, apierrors.IsNotFound(err), meta.IsNoMatchError(err):
 	case apierrors.IsForbidden(err):
-		if says := fmt.Sprintf("You may not read the kind %s, so this plan may be incomplete: run the command as an administrator.", kind); !slices.Contains(p.Found, says) {
-			p.Found = append(p.Found, says)
+		if !slices.Contains(p.Unread, kind) {
+			p.Unread = append(p.Unread, kind)
 		}
 	default:
 		p.failure = cmp.Or(p.failure, err)
@@ -108,8 +172,8 @@ func (p *planner) read(kind string, err error) bool {
 }
 
 // text returns a field of an object, or "".
-func text(o *unstructured.Unstructured, path ...string) string {
-	value, _, _ := unstructured.NestedString(o.Object, path...)
+func text(o *unstructured.Unstructured, at ...string) string {
+	value, _, _ := unstructured.NestedString(o.Object, at...)
 	return value
 }
 

@@ -2,6 +2,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package setup looks at a cluster, and says what Holdfast needs there. It only reads.
+//
+// Its output may be applied with pruning, again and again. So an object that the cluster has is written as the cluster has it,
+// and only an option changes it. Objects that the admin of one namespace can create never decide where a password or a right goes.
 package setup
 
 import (
@@ -18,26 +21,35 @@ import (
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
 )
 
-// Options is what the cluster cannot tell.
+// Options is what the cluster cannot tell. The zero value changes nothing that the cluster has.
 type Options struct {
-	// Namespace is Holdfast's.
+	// Namespace is Holdfast's. It is looked up if it is empty.
 	Namespace string
-	// BMCs may be empty. Driver is for those that name none.
-	BMCs   bmclist.List
-	Driver string
-	// Command is this command with its flags, for the steps that repeat it.
-	Command string
+	// BMCs is what BMCFile says. Driver is for its rows that name none.
+	BMCFile string
+	BMCs    bmclist.List
+	Driver  string
+	// WitnessAgents turns them on or off.
+	WitnessAgents *bool
+	// ResetAlerts replaces the stored alerts by those of this version.
+	ResetAlerts bool
+	// ServerVersion is that of the API server, or empty.
+	ServerVersion string
 }
 
 // Plan is what a cluster needs.
 type Plan struct {
-	// Found says what was recognised, a sentence each.
-	Found   []string
-	Objects []Object
+	// Obstacles say what prevents a failover, and Found what was recognised.
+	Obstacles, Found []string
+	Objects          []Object
 	// Before are the steps before the objects can be applied, and After the others.
 	Before, After []Step
 	// Expect says how long a failover takes, and Shorten what would make it faster.
 	Expect, Shorten []string
+	// Unread are the kinds that the caller may not read. The objects may then lack what the cluster has.
+	Unread []string
+	// Secrets is no part of the file.
+	Secrets Secrets
 }
 
 // Object is an object to apply.
@@ -46,6 +58,8 @@ type Object struct {
 	Why string
 	// InPlace is true if the cluster has it, with these values.
 	InPlace bool
+	// Changes name the stored values that applying it removes or replaces.
+	Changes []string
 }
 
 // Step is something that a person has to do.
@@ -61,16 +75,25 @@ type planner struct {
 	ctx   context.Context //nolint:containedctx // a planner lasts for one call
 	from  client.Reader
 	nodes []corev1.Node
-	// drivers are the names of the CSI drivers.
-	drivers []string
+	// linuxNodes has those of them that Holdfast can guard, by name.
+	linuxNodes map[string]*corev1.Node
+	grants     grants
+	// drivers are the names of the CSI drivers whose volumes can move. sharedStorage is true if any volume can.
+	drivers       []string
+	sharedStorage bool
 	// leases are those of leader elections.
 	leases []unstructured.Unstructured
-	// profiles are those of the cluster, as they will be once the plan is applied.
-	profiles []knownProfile
+	// profiles and config are those of the cluster, as they will be once the plan is applied.
+	profiles []*profile
 	config   v1alpha1.GuardConfig
-	// installed is true if Holdfast's manager has run, and blocklists if it will be able to ban a node's storage clients.
-	installed, blocklists bool
-	// failure is the first read that has failed for another reason than a missing kind or right.
+	// storedConfig is nil until Holdfast's manager has run.
+	storedConfig *unstructured.Unstructured
+	// byMetal3 has the nodes whose power Metal3 manages, and unmanaged those whose BareMetalHost the driver metal3 cannot use.
+	byMetal3  map[string]bool
+	unmanaged []string
+	// blocklists is true if Holdfast will be able to ban a node's storage clients.
+	blocklists bool
+	// failure is the first read that has failed for another reason than a missing kind or right, or a wrong option.
 	failure error
 }
 
@@ -78,6 +101,7 @@ type planner struct {
 func Make(ctx context.Context, from client.Reader, nodes []corev1.Node, o Options) (Plan, error) {
 	p := &planner{Options: o, ctx: ctx, from: from, nodes: nodes}
 	p.survey()
+	p.planBudget()
 	p.planAgents()
 	p.planFencing()
 	p.planControlPlane()
@@ -85,8 +109,14 @@ func Make(ctx context.Context, from client.Reader, nodes []corev1.Node, o Option
 	p.planWebhooks()
 	p.planAlerts()
 	p.planPeople()
+	p.keepEarlierObjects()
+	p.writeConfig()
 	p.forecast()
 	return p.Plan, p.failure
+}
+
+func (p *planner) obstacle(format string, args ...any) {
+	p.Obstacles = append(p.Obstacles, fmt.Sprintf(format, args...))
 }
 
 func (p *planner) found(format string, args ...any) {
@@ -110,4 +140,13 @@ func Quote(text string) string {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// some names the first few of a list.
+func some(names []string) string {
+	const named = 3
+	if len(names) > named {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
+	}
+	return strings.Join(names, ", ")
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
@@ -25,7 +26,7 @@ func TestDefaultsAreThoseOfTheAPI(t *testing.T) {
 	}{
 		{"guardedstatefulapp", "ConfirmAfterSeconds", defaultConfirmAfterSeconds}, {"guardedstatefulapp", "StartupSeconds", defaultStartupSeconds},
 		{"fencingprofile", "TimeoutSeconds", defaultTimeoutSeconds}, {"fencingprofile", "SettleSeconds", defaultSettleSeconds},
-		{"guardconfig", "Trusted", "{" + strings.Join(defaultProviders, ",") + "}"},
+		{"guardconfig", "Count", defaultFenceBudget}, {"guardconfig", "Trusted", "{" + strings.Join(defaultProviders, ",") + "}"},
 	} {
 		source, err := os.ReadFile("../../../api/v1alpha1/" + c.file + ".go")
 		if err != nil {
@@ -40,7 +41,7 @@ func TestDefaultsAreThoseOfTheAPI(t *testing.T) {
 func TestTextFromTheClusterStaysAComment(t *testing.T) {
 	const hostile = "x\n---\nkind: Secret\u2028kind: Pod\rkind: Job"
 	var out strings.Builder
-	if err := (Plan{Found: []string{hostile}, After: []Step{{hostile, []string{hostile}}}, Expect: []string{hostile}}).Write(&out); err != nil {
+	if err := (Plan{Obstacles: []string{hostile}, Found: []string{hostile}, After: []Step{{hostile, []string{hostile}}}, Expect: []string{hostile}}).Write(&out); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range strings.FieldsFunc(out.String(), func(r rune) bool { return strings.ContainsRune("\n\r\u2028", r) }) {
@@ -54,7 +55,7 @@ func TestTextFromTheClusterStaysAComment(t *testing.T) {
 type emptyCluster struct{}
 
 func (emptyCluster) Get(context.Context, client.ObjectKey, client.Object, ...client.GetOption) error {
-	return nil
+	return &meta.NoKindMatchError{}
 }
 
 func (emptyCluster) List(context.Context, client.ObjectList, ...client.ListOption) error { return nil }

@@ -4,12 +4,17 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
@@ -17,63 +22,60 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
 
-const csiAddons = "csiaddons.openshift.io/v1alpha1"
+// immobile matches the CSI drivers whose volumes are on one node's own disks, or hold no data of an application.
+var immobile = regexp.MustCompile(`topolvm|hostpath|directpv|(^|[.-])(local|zfs|lvm|rawfile)\.csi\.|secrets-store|spiffe|cert-manager|sharedresource`)
+
+// readDrivers finds the storage whose volumes can move. Not every driver has a CSIDriver, so the volumes count too.
+func (p *planner) readDrivers() {
+	var drivers storagev1.CSIDriverList
+	var volumes corev1.PersistentVolumeList
+	p.read("CSIDriver", p.from.List(p.ctx, &drivers))
+	p.read("PersistentVolume", p.from.List(p.ctx, &volumes))
+	var all []string
+	for _, d := range drivers.Items {
+		if !slices.Equal(d.Spec.VolumeLifecycleModes, []storagev1.VolumeLifecycleMode{storagev1.VolumeLifecycleEphemeral}) {
+			all = append(all, d.Name)
+		}
+	}
+	for i := range volumes.Items {
+		if v := &volumes.Items[i].Spec; v.CSI != nil {
+			all = append(all, v.CSI.Driver)
+		} else if v.Local == nil && v.HostPath == nil {
+			p.sharedStorage = true
+		}
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	p.found("Its CSI drivers are: %s.", cmp.Or(strings.Join(all, ", "), "none"))
+	p.drivers = slices.DeleteFunc(all, immobile.MatchString)
+	if p.sharedStorage = p.sharedStorage || len(p.drivers) > 0; !p.sharedStorage {
+		p.obstacle("The cluster has no CSI driver or volume that a second node can use, and a pod with a local volume never moves. Install such storage: %s.", manual("guides/storage.md"))
+	}
+}
 
 func (p *planner) planStorage() {
-	for _, namespace := range namespacesOf(p.leases, func(l *unstructured.Unstructured) bool {
-		return strings.HasPrefix(l.GetName(), leaders.AttacherPrefix)
-	}) {
+	p.planAttachers()
+	p.planBlocklist()
+	p.planDaemons()
+	p.planLonghorn()
+}
+
+// planAttachers believes a Lease only in a namespace that has an account with the rights of an attacher.
+func (p *planner) planAttachers() {
+	attachers := p.grants.accountsOf(func(role string) bool {
+		return p.grants.allows(role, "patch", storagev1.GroupName, "volumeattachments", "volumeattachments/status")
+	})
+	var ignored []string
+	for _, namespace := range namespacesOf(p.leases, func(l *unstructured.Unstructured) bool { return strings.HasPrefix(l.GetName(), leaders.AttacherPrefix) }) {
+		if !slices.ContainsFunc(attachers, func(a rbacv1.Subject) bool { return a.Namespace == namespace }) {
+			ignored = append(ignored, namespace)
+			continue
+		}
 		p.bind("A standby of a CSI controller takes over at once when its leader's node is proven off. The role allows the deletion of any Lease in this namespace.",
 			leaders.CSIRole, namespace, p.manager())
 	}
-	p.planBlocklist()
-	p.planDaemons()
-	if slices.ContainsFunc(p.drivers, func(d string) bool { return forecast.StorageOf(d).Name == forecast.Longhorn }) {
-		p.step("Before you guard an application on Longhorn, give its instance managers tolerations, unless they have them already: " + manual("guides/longhorn.md") + ".")
-	}
-}
-
-// planBlocklist lets Holdfast ban the storage clients of a lost node, where csi-addons can do that.
-func (p *planner) planBlocklist() {
-	classes, served := p.list(csiAddons, "NetworkFenceClass")
-	ceph := slices.ContainsFunc(p.drivers, storagepods.IsCeph)
-	if !served || len(classes) == 0 && !ceph {
-		if ceph {
-			p.Shorten = append(p.Shorten, "With csi-addons, Ceph would not wait for the lost node's client. Install it, and run this command again: "+manual("guides/ceph.md")+".")
-		}
-		return
-	}
-	p.found("csi-addons is installed.")
-	p.planFenceClasses(classes)
-	p.bind("Holdfast puts a node that is proven off on the storage's blocklist, so that the storage does not wait for its client.", "holdfast-blocklist", "", p.manager())
-	sidecars, _ := p.list(csiAddons, "CSIAddonsNode")
-	if p.blocklists = len(sidecars) > 0; !p.blocklists {
-		p.step("Run the sidecar of csi-addons with the CSI driver. With Ceph's CSI operator, replace NAMESPACE and DRIVER with those that kubectl get drivers.csi.ceph.io -A shows.",
-			`kubectl -n NAMESPACE patch drivers.csi.ceph.io DRIVER --type merge -p '{"spec":{"deployCsiAddons":true}}'`)
-	}
-}
-
-// planFenceClasses writes one NetworkFenceClass for each Ceph cluster that has none, from one of its StorageClasses.
-func (p *planner) planFenceClasses(stored []unstructured.Unstructured) {
-	covered := map[string]bool{}
-	for i := range stored {
-		id := text(&stored[i], "spec", "parameters", "clusterID")
-		covered[id] = covered[id] || !strings.HasPrefix(stored[i].GetName(), "holdfast-")
-	}
-	classes, _ := p.list("storage.k8s.io/v1", "StorageClass")
-	for i := range classes {
-		class := &classes[i]
-		driver, id := text(class, "provisioner"), text(class, "parameters", "clusterID")
-		if !storagepods.IsCeph(driver) || id == "" || covered[id] {
-			continue
-		}
-		covered[id] = true
-		p.want(fmt.Sprintf("csi-addons reaches the Ceph cluster %s as the StorageClass %s does.", id, class.GetName()),
-			newObject(csiAddons, "NetworkFenceClass", "", "holdfast-"+class.GetName(), fields{"spec": fields{"provisioner": driver, "parameters": fields{
-				"clusterID": id,
-				"csiaddons.openshift.io/networkfence-secret-name":      text(class, "parameters", "csi.storage.k8s.io/provisioner-secret-name"),
-				"csiaddons.openshift.io/networkfence-secret-namespace": text(class, "parameters", "csi.storage.k8s.io/provisioner-secret-namespace"),
-			}}}))
+	if len(ignored) > 0 {
+		p.found("Leases with the name of a CSI attacher's are ignored in %s, because no ServiceAccount there may attach volumes.", some(ignored))
 	}
 }
 
@@ -93,26 +95,53 @@ func (p *planner) planDaemons() {
 			continue
 		}
 		places = append(places, d.SetIn)
-		p.step(fmt.Sprintf("Let %s return to a fenced node. Add these tolerations to %s, in git if it comes from there: %s", d.Name, d.SetIn, asJSON(tolerations)),
-			p.rookPatches(d.SetIn)...)
+		if commands, setIn := p.rookPatches(d.SetIn); setIn != "" {
+			p.step(fmt.Sprintf("Let %s return to a fenced node. Add the tolerations %s to %s. Make the change in git if the object comes from there. See %s.",
+				d.Name, asJSON(tolerations), setIn, manual("guides/storage.md#2-let-the-storages-daemons-run-on-a-fenced-node")), commands...)
+		}
 	}
 }
 
-// rookPatches returns commands that add the tolerations to those of Rook's monitors or OSDs.
-func (p *planner) rookPatches(setIn string) (commands []string) {
+// rookPatches returns commands that add the tolerations to those of Rook's monitors or OSDs. It returns where they are to be set,
+// which is empty if every CephCluster has them, and only its pods are still to be replaced.
+func (p *planner) rookPatches(setIn string) (commands []string, where string) {
 	path, ofRook := strings.CutSuffix(setIn, " of the CephCluster")
 	if !ofRook {
-		return nil
+		return nil, setIn
 	}
 	daemon := strings.TrimPrefix(path, "spec.placement.")
 	clusters, _ := p.list("ceph.rook.io/v1", "CephCluster")
-	for _, c := range clusters {
-		all, _, _ := unstructured.NestedSlice(c.Object, "spec", "placement", daemon, "tolerations")
-		for _, t := range tolerations {
-			all = append(all, t)
-		}
-		patch := fields{"spec": fields{"placement": fields{daemon: fields{"tolerations": all}}}}
-		commands = append(commands, fmt.Sprintf("kubectl -n %s patch cephcluster %s --type merge -p %s", c.GetNamespace(), c.GetName(), Quote(asJSON(patch))))
+	if len(clusters) == 0 {
+		return nil, setIn
 	}
-	return commands
+	for _, c := range clusters {
+		has, _, _ := unstructured.NestedSlice(c.Object, "spec", "placement", daemon, "tolerations")
+		pod, all := typed[corev1.Pod](p, &unstructured.Unstructured{Object: fields{"spec": fields{"tolerations": has}}}), []any{}
+		for _, t := range tolerations {
+			if !storagepods.Tolerates(&pod, t.Key) {
+				all = append(all, t) // in front, because Kubernetes goes by the first that matches
+			}
+		}
+		switch owners := c.GetOwnerReferences(); {
+		case len(all) == 0:
+		case len(owners) > 0:
+			where = fmt.Sprintf("the %s %s/%s, whose operator overwrites %s", owners[0].Kind, c.GetNamespace(), owners[0].Name, setIn)
+		default:
+			patch := fields{"spec": fields{"placement": fields{daemon: fields{"tolerations": append(all, has...)}}}}
+			commands = append(commands, fmt.Sprintf("kubectl -n %s patch cephcluster %s --type merge -p %s", c.GetNamespace(), c.GetName(), Quote(asJSON(patch))))
+			where = cmp.Or(where, setIn)
+		}
+	}
+	return commands, where
+}
+
+func (p *planner) planLonghorn() {
+	if !slices.ContainsFunc(p.drivers, func(d string) bool { return forecast.StorageOf(d).Name == forecast.Longhorn }) {
+		return
+	}
+	var managers corev1.PodList
+	p.read("Pod", p.from.List(p.ctx, &managers, client.MatchingLabels{storagepods.LonghornComponent: storagepods.LonghornInstanceManager}))
+	if len(managers.Items) == 0 || slices.ContainsFunc(managers.Items, func(pod corev1.Pod) bool { return storagepods.EvictedWithoutKubelet(&pod) }) {
+		p.step("Before you guard an application on Longhorn, give its instance managers tolerations: " + manual("guides/longhorn.md") + ".")
+	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 )
@@ -27,70 +27,120 @@ const (
 	defaultStartupSeconds      = 120
 	defaultTimeoutSeconds      = 5
 	defaultSettleSeconds       = 20
+	defaultFenceBudget         = 2
 )
 
 var defaultProviders = []string{"aws", "azure", "gce", "hcloud"}
+
+// maxKinds limits the kinds of node that get a forecast.
+const maxKinds = 6
 
 func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }
 
 // forecast asks the manager's forecast about an app with default settings, on one node of each kind.
 func (p *planner) forecast() {
-	pod := forecast.Pod{App: "some/app", Name: "pod", StartsWithin: seconds(defaultStartupSeconds)}
-	for _, driver := range p.drivers {
-		pod.Volumes = append(pod.Volumes, evidence.Volume{Driver: driver})
+	if p.runs(autopilot) || older(p.ServerVersion, oldestKubernetes) {
+		return
 	}
-	type kind struct {
-		profile  *v1alpha1.FencingProfile
-		provider string
-		compact  bool
-	}
-	seen := map[kind]bool{}
+	pod, servers := p.typicalPod(), p.namesOf(leaders.RunsControlPlane)
+	kinds, said := map[string]bool{}, map[string]bool{}
 	for i := range p.nodes {
 		n := &p.nodes[i]
-		k := kind{p.profileOf(n), provider(n), compact(*n)}
-		if seen[k] || !isLinux(n) || leaders.RunsControlPlane(n) && !k.compact {
+		if !takesApps(n) {
 			continue
 		}
-		seen[k] = true
-		host := p.hostLike(n, k.profile, pod)
-		result := host.Worst(pod)
-		p.expect(fmt.Sprintf("If a node like %s is lost, %s.", n.Name, result.Message), result)
-		if gone, trusted := host.OnceGone(pod); trusted && result.Outcome != forecast.Moves {
-			p.expect(fmt.Sprintf("If it is terminated, and older than providers.minNodeAgeSeconds of the GuardConfig, %s.", gone.Message), gone)
+		if slices.Equal(servers, []string{n.Name}) {
+			p.Expect = append(p.Expect, fmt.Sprintf("If %s is lost, no pod moves, because it runs the only API server.", n.Name))
+			continue
+		}
+		selecting := p.profilesOf(n)
+		kind := fmt.Sprint(selecting, provider(n), compact(*n), n.Labels[corev1.LabelArchStable], cmp.Or(selecting...).methodsOf(n))
+		if kinds[kind] {
+			continue
+		}
+		kinds[kind] = true
+		sentences := p.describe(p.hostLike(n, pod), pod)
+		if compact(*n) && len(servers) == 2 {
+			sentences[0] += " All that needs an etcd that does not run on the two nodes of the control plane."
+		}
+		if all := strings.Join(sentences, " "); !said[all] && len(said) < maxKinds {
+			said[all], sentences[0] = true, "If a node like "+n.Name+" is lost, "+sentences[0]
+			p.Expect = append(p.Expect, sentences...)
 		}
 	}
-	p.Shorten = append(p.Shorten, "Each part is a limit that is rarely used up. To lower the limits, set health.startupSeconds of an app to the time that its start takes, and timeoutSeconds of a method to what its devices need.")
 }
 
-func (p *planner) expect(sentence string, r forecast.Result) {
+// typicalPod has a volume of each driver.
+func (p *planner) typicalPod() forecast.Pod {
+	pod := forecast.Pod{App: "some/app", Name: "pod", StartsWithin: seconds(defaultStartupSeconds)}
+	for _, driver := range p.drivers {
+		pod.Volumes = append(pod.Volumes, evidence.Volume{Claim: "data", Driver: driver, Handle: "volume"})
+	}
+	if !p.sharedStorage {
+		pod.NoOtherHost = "its volume is on the node's own disk"
+	} else if len(p.namesOf(takesApps)) < 2 {
+		pod.NoOtherHost = "no other node takes applications"
+	}
+	return pod
+}
+
+// describe words the forecasts for a host. The first sentence lacks its beginning.
+func (p *planner) describe(host forecast.Host, pod forecast.Pod) []string {
+	agents, worst := p.config.Spec.Witness.Enabled, host.Worst(pod)
+	sentences := []string{worst.Message + "."}
+	if worst.Outcome == forecast.Moves {
+		sentences[0] = fmt.Sprintf("the pod typically starts on another node after %s if the node loses power, and after %s if it hangs. %s",
+			host.Typical(forecast.PowerLoss, pod, agents), host.Typical(forecast.Hang, pod, agents), limitOf(worst))
+	}
+	if gone, trusted := host.OnceGone(pod); trusted && worst.Outcome != forecast.Moves && pod.NoOtherHost == "" {
+		sentences = append(sentences, fmt.Sprintf("If it is terminated, and older than providers.minNodeAgeSeconds of the GuardConfig, the pod typically starts on another node after %s. %s",
+			host.TypicalOnceGone(pod), limitOf(gone)))
+	}
+	if pod.NoOtherHost == "" {
+		sentences = append(sentences, describeDark(host.IfDark(pod)))
+	}
+	return sentences
+}
+
+func describeDark(r forecast.Result) string {
+	sentence := "If it dies together with its BMC or hypervisor, as after a pulled cord, " + r.Message + "."
+	if r.Remedy != "" {
+		sentence += " To change that, " + strings.ReplaceAll(r.Remedy, "docs/", manual("")) + "."
+	}
+	return sentence
+}
+
+func limitOf(r forecast.Result) string {
 	var parts []string
 	for _, t := range r.Terms {
 		parts = append(parts, fmt.Sprintf("%s for %s", t.Takes, t.Setting))
 	}
-	if len(parts) > 0 {
-		sentence += " That is " + strings.Join(parts, ", ") + "."
-	}
-	p.Expect = append(p.Expect, sentence)
+	return fmt.Sprintf("The application's start comes on top. If every timeout is used up, %s. That is %s.", r.Message, strings.Join(parts, ", "))
 }
 
-// hostLike returns a node as it will be when the plan is applied, and its fence devices answer.
-func (p *planner) hostLike(n *corev1.Node, profile *v1alpha1.FencingProfile, pod forecast.Pod) forecast.Host {
+// hostLike returns a node as it will be when the plan is applied.
+func (p *planner) hostLike(n *corev1.Node, pod forecast.Pod) forecast.Host {
 	var app inventory.App
 	app.Namespace, app.Name, _ = strings.Cut(pod.App, "/")
 	app.Spec.OnHostLoss.ConfirmAfterSeconds = defaultConfirmAfterSeconds
 	config := p.config.Spec
 	config.Providers = cmp.Or(config.Providers, &v1alpha1.Providers{Trusted: defaultProviders})
-	host := forecast.Host{Name: n.Name, ProviderID: n.Spec.ProviderID, Nodes: len(p.nodes), Pods: []forecast.Pod{pod}, Blocklists: p.blocklists,
-		Policy: inventory.PolicyFor([]inventory.App{app}, profile, config), Budget: plan.Budget{Max: 1}}
-	if profile != nil {
-		for _, level := range profile.Spec.Levels {
-			for _, m := range level.Methods {
-				if m.Detach == nil && (m.Device == nil || hasDevice(m.Device, n.Name)) {
-					host.Methods = append(host.Methods, forecast.Method{Name: m.Name,
-						Timeout: seconds(cmp.Or(m.TimeoutSeconds, defaultTimeoutSeconds)), Settle: seconds(cmp.Or(m.SettleSeconds, defaultSettleSeconds))})
-				}
-			}
-		}
+	host := forecast.Host{Name: n.Name, ProviderID: n.Spec.ProviderID, Architecture: n.Labels[corev1.LabelArchStable], Nodes: len(p.nodes),
+		Pods: []forecast.Pod{pod}, Blocklists: p.blocklists, Budget: journal.BudgetFor(n.Name, config.FenceBudget, nil, time.Time{})}
+	var selected *v1alpha1.FencingProfile
+	if selecting := p.profilesOf(n); len(selecting) > 1 {
+		host.NoMethodReason = inventory.ErrConflicted.Error()
+	} else if len(selecting) == 1 {
+		selected, host.Methods = &selecting[0].FencingProfile, selecting[0].methodsOf(n)
+	}
+	host.Policy = inventory.PolicyFor([]inventory.App{app}, selected, config)
+	for _, v := range pod.Volumes {
+		host.Attachments = append(host.Attachments, evidence.Attachment{Name: v.Driver, Volume: v.Claim, Driver: v.Driver, Handle: v.Handle, App: pod.App,
+			OneHost: true, Attached: true, DriverFinalizer: true})
+	}
+	if w := config.Witness; w.Enabled && w.Watchdog != nil {
+		// Only its presence counts, since an app with default settings accepts no watchdog.
+		host.ResetWithin = seconds(w.Watchdog.ContactSeconds + w.Watchdog.TimeoutSeconds)
 	}
 	if compact(*n) {
 		host.Leaders = leaders.Longest(leaders.Waits(p.ctx, p.from, func(client.ObjectKey) bool { return true }))
@@ -98,6 +148,35 @@ func (p *planner) hostLike(n *corev1.Node, profile *v1alpha1.FencingProfile, pod
 	return host
 }
 
-func hasDevice(d *v1alpha1.DeviceMethod, node string) bool {
-	return len(d.Hosts) == 0 || d.HostTemplate != nil || slices.ContainsFunc(d.Hosts, func(h v1alpha1.HostDevice) bool { return h.NodeName == node })
+// methodsOf returns the methods of a node as the manager reads them. Devices that the manager has yet to try are taken to answer.
+// The profile may be nil.
+func (f *profile) methodsOf(n *corev1.Node) []forecast.Method {
+	if f == nil {
+		return nil
+	}
+	seen := f.FencingProfile
+	if f.changed() || seen.Status.ObservedGeneration != seen.Generation || len(seen.Status.Readiness) == 0 {
+		seen.Status = v1alpha1.FencingProfileStatus{Readiness: []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "True"}}}
+	}
+	methods := inventory.MethodsOf(&seen, n, func(m v1alpha1.FencingMethod) bool { return covers(m, n.Name) })
+	for i := range methods {
+		m := &methods[i]
+		m.Timeout, m.Settle = cmp.Or(m.Timeout, seconds(defaultTimeoutSeconds)), cmp.Or(m.Settle, seconds(defaultSettleSeconds))
+	}
+	return methods
+}
+
+// covers reports whether a method names devices for a node. The profile's status says whether their addresses are any good.
+func covers(m v1alpha1.FencingMethod, node string) bool {
+	lacks := func(d v1alpha1.DeviceMethod) bool {
+		forAll := d.HostTemplate != nil || d.Address != "" || d.Driver == "ec2"
+		return !forAll && !slices.ContainsFunc(d.Hosts, func(h v1alpha1.HostDevice) bool { return h.NodeName == node })
+	}
+	switch {
+	case m.Device != nil:
+		return !lacks(*m.Device)
+	case m.IPMI != nil:
+		return !lacks(v1alpha1.DeviceMethod{Hosts: m.IPMI.Hosts})
+	}
+	return !slices.ContainsFunc(m.Devices, lacks)
 }

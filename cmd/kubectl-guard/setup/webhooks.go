@@ -5,52 +5,62 @@ package setup
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/admission"
 )
 
-// engines are the policy engines that write their webhook configurations themselves, by the start of those names.
-var engines = []struct {
-	prefix, name, chart string
-	values              []string
-}{
-	{"kyverno-", "Kyverno", "kyverno/kyverno", []string{"config.matchConditions"}},
-	{"gatekeeper-", "Gatekeeper", "gatekeeper/gatekeeper", []string{"validatingWebhookMatchConditions", "mutatingWebhookMatchConditions"}},
-}
+// webhook has the fields that validating and mutating webhooks share.
+type webhook = admissionv1.ValidatingWebhook
 
 // planWebhooks exempts the manager from the webhooks that could hold up a failover. Others manage those, so these are steps.
 func (p *planner) planWebhooks() {
-	user := admission.Identity{Namespace: p.Namespace}.Username()
-	exempt := admissionv1.MatchCondition{Name: "exempt-holdfast", Expression: fmt.Sprintf("request.userInfo.username != %q", user)}
-	asked := map[string]bool{}
-	for _, kind := range []string{"ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"} {
-		configurations, _ := p.list(admissionv1.SchemeGroupVersion.String(), kind)
+	var kyverno []webhook
+	var gatekeeper []string
+	var gatekeeperIn string
+	for _, kind := range []string{"Validating", "Mutating"} {
+		configurations, _ := p.list(admissionv1.SchemeGroupVersion.String(), kind+"WebhookConfiguration")
 		for i := range configurations {
 			c := &configurations[i]
-			inTheWay := webhooksInTheWay(c, user)
-			if len(inTheWay) > 0 && !p.askEngine(c.GetName(), inTheWay[0], exempt, asked) {
-				p.askToPatch(c, inTheWay, exempt)
+			switch inTheWay := p.webhooksInTheWay(c); {
+			case len(inTheWay) == 0:
+			case strings.HasPrefix(c.GetName(), "kyverno-resource-"):
+				kyverno = append(kyverno, inTheWay...)
+			case strings.HasPrefix(c.GetName(), "gatekeeper-") && !ofOperator(c) && !p.runs(aks): // AKS runs one as Azure Policy
+				gatekeeper = append(gatekeeper, p.setConditions(strings.ToLower(kind)+"WebhookMatchConditions", inTheWay[0].MatchConditions))
+				gatekeeperIn = namespaceOf(inTheWay[0])
+			default:
+				p.askToPatch(c, inTheWay)
 			}
 		}
 	}
+	p.askKyverno(kyverno)
+	if len(gatekeeper) > 0 {
+		p.askEngine("Gatekeeper", gatekeeperIn, gatekeeper...)
+	}
 }
 
-// webhooksInTheWay returns the webhooks of a configuration that see the manager's writes. Both kinds have these fields.
-func webhooksInTheWay(c *unstructured.Unstructured, user string) []admissionv1.ValidatingWebhook {
-	var typed admissionv1.ValidatingWebhookConfiguration
-	if runtime.DefaultUnstructuredConverter.FromUnstructured(c.Object, &typed) != nil {
-		return nil
+func (p *planner) exemption() admissionv1.MatchCondition {
+	return admissionv1.MatchCondition{Name: "exempt-holdfast", Expression: fmt.Sprintf("request.userInfo.username != %q", p.username())}
+}
+
+func (p *planner) username() string { return admission.Identity{Namespace: p.Namespace}.Username() }
+
+// webhooksInTheWay returns the webhooks of a configuration that see the manager's writes.
+func (p *planner) webhooksInTheWay(c *unstructured.Unstructured) []webhook {
+	exempts := func(m admissionv1.MatchCondition) bool {
+		return strings.Contains(m.Expression, p.username()) && strings.Contains(m.Expression, "!")
 	}
-	return slices.DeleteFunc(typed.Webhooks, func(w admissionv1.ValidatingWebhook) bool {
-		exempts := func(m admissionv1.MatchCondition) bool { return strings.Contains(m.Expression, user) }
+	return slices.DeleteFunc(typed[admissionv1.ValidatingWebhookConfiguration](p, c).Webhooks, func(w webhook) bool {
 		return !slices.ContainsFunc(w.Rules, seesFailover) || slices.ContainsFunc(w.MatchConditions, exempts)
 	})
 }
@@ -64,37 +74,75 @@ func hasAny[T comparable](list []T, wanted ...T) bool {
 	return slices.ContainsFunc(list, func(one T) bool { return slices.Contains(wanted, one) })
 }
 
-// askEngine lists the step for a policy engine once. It returns false for another webhook.
-func (p *planner) askEngine(configuration string, w admissionv1.ValidatingWebhook, exempt admissionv1.MatchCondition, asked map[string]bool) bool {
-	for _, e := range engines {
-		if !strings.HasPrefix(configuration, e.prefix) {
-			continue
-		}
-		if !asked[e.name] {
-			namespace := cmp.Or(ptr.Deref(w.ClientConfig.Service, admissionv1.ServiceReference{}).Namespace, "NAMESPACE")
-			command := "helm upgrade RELEASE " + e.chart + " --version VERSION -n " + Quote(namespace) + " --reuse-values"
-			for _, value := range e.values {
-				command += " --set-json " + Quote(value+"="+asJSON(append(w.MatchConditions, exempt)))
-			}
-			p.found("%s is installed.", e.name)
-			p.step("Exempt Holdfast from "+e.name+", which could refuse a failover or die with the node. helm list shows RELEASE and VERSION. See "+
-				manual("guides/policy-engines.md")+".", command)
-		}
-		asked[e.name] = true
-		return true
-	}
-	return false
+func namespaceOf(w webhook) string {
+	return cmp.Or(ptr.Deref(w.ClientConfig.Service, admissionv1.ServiceReference{}).Namespace, "NAMESPACE")
 }
 
-func (p *planner) askToPatch(c *unstructured.Unstructured, webhooks []admissionv1.ValidatingWebhook, exempt admissionv1.MatchCondition) {
+// setConditions returns the flag of helm that adds the exemption to the conditions in a value.
+func (p *planner) setConditions(value string, has []admissionv1.MatchCondition) string {
+	others := slices.DeleteFunc(slices.Clone(has), func(m admissionv1.MatchCondition) bool { return m.Name == p.exemption().Name })
+	return "--set-json " + Quote(value+"="+asJSON(append(others, p.exemption())))
+}
+
+// forAllPolicies matches the webhooks that have Kyverno's global conditions. Any other has those of one policy, which would limit
+// all policies if they became the global ones.
+var forAllPolicies = regexp.MustCompile(`^(validate|mutate)\.kyverno\.svc(-fail|-ignore)?$`)
+
+func (p *planner) askKyverno(inTheWay []webhook) {
+	if i := slices.IndexFunc(inTheWay, func(w webhook) bool { return forAllPolicies.MatchString(w.Name) }); i >= 0 {
+		namespace, global := namespaceOf(inTheWay[i]), inTheWay[i].MatchConditions
+		if settings := p.get("v1", "ConfigMap", namespace, "kyverno"); settings != nil {
+			var stored []admissionv1.MatchCondition
+			if list := cmp.Or(text(settings, "data", "matchConditions"), "[]"); json.Unmarshal([]byte(list), &stored) == nil {
+				global = stored
+			}
+		}
+		p.askEngine("Kyverno", namespace, p.setConditions("config.matchConditions", global))
+	}
+	var ofOnePolicy []string
+	for _, w := range inTheWay {
+		if !forAllPolicies.MatchString(w.Name) {
+			ofOnePolicy = append(ofOnePolicy, w.Name)
+		}
+	}
+	if len(ofOnePolicy) > 0 {
+		p.step("Kyverno's global setting does not reach the policies behind these webhooks: " + some(ofOnePolicy) + ". Add the condition " +
+			asJSON(p.exemption()) + " to the match conditions of each such policy: " + manual("guides/policy-engines.md#kyverno") + ".")
+	}
+}
+
+func (p *planner) askEngine(name, namespace string, values ...string) {
+	chart := strings.ToLower(name)
+	p.found("%s is installed.", name)
+	p.step("Exempt Holdfast from "+name+", which could refuse a failover or die with the node. helm list shows RELEASE and VERSION. If "+name+
+		" comes from git, make the change there. See "+manual("guides/policy-engines.md")+".",
+		"helm upgrade RELEASE "+chart+"/"+chart+" --version VERSION -n "+Quote(namespace)+" --reuse-values "+strings.Join(values, " "))
+}
+
+// ofOperator reports whether an operator or the platform would undo a change to an object.
+func ofOperator(o *unstructured.Unstructured) bool {
+	labels := o.GetLabels()
+	writesIt := func(m metav1.ManagedFieldsEntry) bool {
+		// Others only put their certificate into it.
+		return strings.Contains(m.Manager, "operator") && m.FieldsV1 != nil && strings.Contains(asJSON(m.FieldsV1), `"f:rules"`)
+	}
+	return len(o.GetOwnerReferences()) > 0 || labels["olm.owner"] != "" || labels["addonmanager.kubernetes.io/mode"] == "Reconcile" ||
+		strings.HasSuffix(o.GetName(), ".openshift.io") || strings.HasPrefix(o.GetName(), "kyverno-") || slices.ContainsFunc(o.GetManagedFields(), writesIt)
+}
+
+func (p *planner) askToPatch(c *unstructured.Unstructured, webhooks []webhook) {
 	var patches []fields
 	for _, w := range webhooks {
 		if ptr.Deref(w.FailurePolicy, admissionv1.Fail) == admissionv1.Fail {
-			patches = append(patches, fields{"name": w.Name, "matchConditions": []admissionv1.MatchCondition{exempt}})
+			patches = append(patches, fields{"name": w.Name, "matchConditions": []admissionv1.MatchCondition{p.exemption()}})
 		}
 	}
-	if len(patches) > 0 {
-		p.step("Exempt Holdfast from the webhooks of "+c.GetName()+", which refuse a failover while they are down. If a chart or an operator manages them, make the change there.",
+	switch {
+	case len(patches) == 0:
+	case ofOperator(c), strings.HasPrefix(c.GetName(), "gatekeeper-"):
+		p.found("The webhooks of %s see Holdfast's writes, and their operator would undo an exemption. The status of an app says if they would stop its failover.", c.GetName())
+	default:
+		p.step("Exempt Holdfast from the webhooks of "+c.GetName()+", which refuse a failover while they are down. If they come from a chart or from git, make the change there.",
 			fmt.Sprintf("kubectl patch %s -p %s", Quote(strings.ToLower(c.GetKind())+"/"+c.GetName()), Quote(asJSON(fields{"webhooks": patches}))))
 	}
 }

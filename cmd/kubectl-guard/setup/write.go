@@ -6,6 +6,7 @@ package setup
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -19,33 +20,20 @@ const applyCommand = "kubectl apply --server-side --force-conflicts -f THIS-FILE
 
 const commentWidth = 116
 
-// Write writes the plan as YAML. All that is no object is a comment.
-func (p Plan) Write(to io.Writer) error {
+// changesInSummary limits the changes that the summary names. Each object has all its own.
+const changesInSummary = 10
+
+// WriteSummary writes all but the objects, the gravest first. Every line is a comment, so that it does no harm beside YAML.
+func (p Plan) WriteSummary(to io.Writer) error {
 	var d document
-	d.comment("", "This file was written by kubectl guard setup, which has changed nothing. The steps and the time to expect are at its end.")
-	for _, sentence := range p.Found {
-		d.comment("- ", sentence)
+	if len(p.Unread) > 0 {
+		d.comment("", "You may not read the kinds "+strings.Join(p.Unread, ", ")+", so all that follows may be wrong. Do not apply or commit the objects, "+
+			"because they may lack what the cluster has. Run the command as an administrator.")
 	}
-	missing := 0
-	for _, o := range p.Objects {
-		d.WriteString("---\n")
-		if o.InPlace {
-			o.Why += " This is in place."
-		} else {
-			missing++
-		}
-		d.comment("", o.Why)
-		if err := d.object(o.Unstructured); err != nil {
-			return err
-		}
-	}
-	steps := p.Before
-	if missing > 0 {
-		steps = append(steps, Step{fmt.Sprintf("Apply this file, or commit it where your cluster syncs from. Of its %d objects, %d are missing or differ.", len(p.Objects), missing),
-			[]string{applyCommand}})
-	}
-	if steps = append(steps, p.After...); len(steps) > 0 {
-		d.WriteString("\n# What is left to do\n")
+	d.list("What prevents a failover", p.Obstacles)
+	steps := p.steps()
+	if len(steps) > 0 {
+		d.title("What is left to do")
 	}
 	for i, s := range steps {
 		d.comment(fmt.Sprintf("%d. ", i+1), s.Text)
@@ -53,22 +41,82 @@ func (p Plan) Write(to io.Writer) error {
 			d.WriteString("#      $ " + show.Escape(command) + "\n")
 		}
 	}
-	d.list("What to expect then", p.Expect)
-	d.list("What would shorten it", p.Shorten)
+	d.list("What to expect", p.Expect)
+	d.list("What the file removes or replaces", p.changes())
+	d.list("What would shorten a failover", p.Shorten)
+	d.list("What was found", p.Found)
 	_, err := io.WriteString(to, d.String())
 	return err
 }
 
-// WriteObjects writes objects without comments.
-func WriteObjects(to io.Writer, objects []*unstructured.Unstructured) error {
+func (p Plan) steps() []Step {
+	missing := 0
+	for _, o := range p.Objects {
+		if !o.InPlace {
+			missing++
+		}
+	}
+	if missing == 0 || len(p.Unread) > 0 {
+		return slices.Concat(p.Before, p.After)
+	}
+	apply := fmt.Sprintf("Apply this file, which is the output of this command, or commit it where your cluster syncs from. Of its %d objects, %d are missing or differ.", len(p.Objects), missing)
+	if len(p.changes()) > 0 {
+		apply += " First read below what it removes or replaces."
+	}
+	return slices.Concat(p.Before, []Step{{apply, []string{applyCommand}}}, p.After)
+}
+
+func (p Plan) changes() (all []string) {
+	for _, o := range p.Objects {
+		for _, change := range o.Changes {
+			all = append(all, "In the "+nameOf(o.Unstructured)+", it "+change+".")
+		}
+	}
+	if more := len(all) - changesInSummary; more > 0 {
+		return append(all[:changesInSummary], fmt.Sprintf("The comments above the objects name %d more.", more))
+	}
+	return all
+}
+
+// Write writes the plan as YAML. All that is no object is a comment.
+func (p Plan) Write(to io.Writer) error {
 	var d document
-	for _, o := range objects {
+	d.comment("", "This file was written by kubectl guard setup, which has changed nothing.")
+	d.WriteString("#\n")
+	if err := p.WriteSummary(&d); err != nil {
+		return err
+	}
+	for _, o := range p.Objects {
 		d.WriteString("---\n")
-		if err := d.object(o); err != nil {
+		if o.InPlace {
+			o.Why += " This is in place."
+		}
+		d.comment("", o.Why)
+		for _, change := range o.Changes {
+			d.comment("- ", "It "+change+".")
+		}
+		if err := d.object(o.Unstructured); err != nil {
 			return err
 		}
 	}
 	_, err := io.WriteString(to, d.String())
+	return err
+}
+
+// Write writes the Secrets to one stream, and the remarks as comments to another.
+func (s Secrets) Write(to, remarks io.Writer) error {
+	var objects, comments document
+	for _, remark := range s.Remarks {
+		comments.comment("", remark)
+	}
+	for _, o := range s.Objects {
+		objects.WriteString("---\n")
+		if err := objects.object(o); err != nil {
+			return err
+		}
+	}
+	_, _ = io.WriteString(remarks, comments.String())
+	_, err := io.WriteString(to, objects.String())
 	return err
 }
 
@@ -80,8 +128,17 @@ func (d *document) object(o *unstructured.Unstructured) error {
 	return err
 }
 
+func (d *document) title(title string) {
+	if d.Len() > 0 {
+		d.WriteString("#\n")
+	}
+	d.WriteString("# " + title + "\n")
+}
+
 func (d *document) list(title string, sentences []string) {
-	d.WriteString("\n# " + title + "\n")
+	if len(sentences) > 0 {
+		d.title(title)
+	}
 	for _, sentence := range sentences {
 		d.comment("- ", sentence)
 	}

@@ -70,10 +70,9 @@ func (a *Adviser) storagePodsOn(ctx context.Context, host string) hostPods {
 		}
 		for i := range pods.Items {
 			switch p := &pods.Items[i]; {
-			case p.Labels["longhorn.io/component"] == "instance-manager":
+			case p.Labels[storagepods.LonghornComponent] == storagepods.LonghornInstanceManager:
 				found.longhornNamespace = p.Namespace
-				found.longhornEvicted = found.longhornEvicted || !storagepods.Tolerates(p, corev1.TaintNodeUnreachable) ||
-					!storagepods.Tolerates(p, corev1.TaintNodeNotReady)
+				found.longhornEvicted = found.longhornEvicted || storagepods.EvictedWithoutKubelet(p)
 				found.longhornPinned = found.longhornPinned || storagepods.Tolerates(longhornTemplate(p), corev1.TaintNodeUnreachable)
 			// by the operator, or by the chart
 			case p.Labels["app.kubernetes.io/component"] == "ha-controller", p.Labels["app.kubernetes.io/name"] == "piraeus-ha-controller":

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 // Reader reads the input of forecasts.
@@ -134,7 +135,9 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 	if err != nil && !errors.Is(err, inventory.ErrNoProfile) {
 		host.NoMethodReason = err.Error()
 	}
-	host.Policy, host.Methods = inventory.PolicyFor(append(apps, s.Guarded), profile, s.Config.Spec), methodsOf(profile, &node)
+	devices := power.Addresses(profile, &node)
+	host.Methods = inventory.MethodsOf(profile, &node, func(m v1alpha1.FencingMethod) bool { return devices[m.Name] != "" })
+	host.Policy = inventory.PolicyFor(append(apps, s.Guarded), profile, s.Config.Spec)
 	if host.Erases() != "" {
 		host.LocalVolumes, _ = inventory.LocalVolumesOn(ctx, r.Cache, &node) // the cache has answered for the Node
 	}

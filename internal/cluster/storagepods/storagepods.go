@@ -25,7 +25,7 @@ import (
 
 // Daemon is a pod of the storage that belongs to one host, and that does not tolerate Holdfast's taints.
 type Daemon struct {
-	// Name is "pod NAMESPACE/NAME", or "DaemonSet NAMESPACE/NAME". OnEveryHost is true for the latter.
+	// Name is "pod NAMESPACE/NAME", or the kind and name of a controller such as a DaemonSet. OnEveryHost is true for the latter.
 	Name, Host  string
 	OnEveryHost bool
 	// SetIn says where its tolerations are set.
@@ -50,6 +50,12 @@ var ceph = regexp.MustCompile(`csi\.ceph\.com$`)
 // IsCeph reports whether a CSI driver is one of ceph-csi.
 func IsCeph(driver string) bool { return ceph.MatchString(driver) }
 
+// DataFoundation is the namespace of OpenShift Data Foundation. Its operator overwrites the CephCluster and the CSI drivers.
+const DataFoundation = "openshift-storage"
+
+const inDataFoundation = "spec.placement.mon and spec.storageDeviceSets[].placement of the StorageCluster, " +
+	"beside a copy of the placement that its CephCluster has now"
+
 // daemons are the pods that hold a storage's data or its quorum. Longhorn has none here: it detaches from a host that is down, and
 // its setting for tolerations would also keep its attachers on that host.
 var daemons = []struct {
@@ -60,7 +66,8 @@ var daemons = []struct {
 	{ceph, "app", "rook-ceph-osd", "spec.placement.osd of the CephCluster"},
 	{regexp.MustCompile(`^linstor\.csi\.linbit\.com$`), "app.kubernetes.io/component", "linstor-satellite", "the podTemplate of a LinstorSatelliteConfiguration"},
 	{regexp.MustCompile(`^io\.openebs\.csi-mayastor$`), "app", "io-engine", "io_engine.tolerations of Mayastor's chart"},
-	{regexp.MustCompile(`^pxd\.portworx\.com$`), "name", "portworx", "spec.placement of the StorageCluster"},
+	{regexp.MustCompile(`^pxd\.portworx\.com$`), "name", "portworx",
+		"a ComponentK8sConfig for Portworx's storage pods alone, since spec.placement of the StorageCluster would keep its CSI controller on a dead node"},
 }
 
 // controllers are those of Ceph that need a recent version.
@@ -92,7 +99,9 @@ func Find(ctx context.Context, cache, live client.Reader) (found Survey) {
 	for _, kind := range daemons {
 		for _, p := range list(kind.drivers, kind.label, kind.value) {
 			if d, bound := daemonOf(&p); bound && !(Tolerates(&p, v1alpha1.TaintFenced) && Tolerates(&p, v1alpha1.TaintOutOfService)) {
-				d.SetIn = kind.setIn
+				if d.SetIn = kind.setIn; kind.drivers == ceph && p.Namespace == DataFoundation {
+					d.SetIn = inDataFoundation
+				}
 				found.Intolerant = append(found.Intolerant, d)
 			}
 		}
@@ -110,8 +119,9 @@ func Find(ctx context.Context, cache, live client.Reader) (found Survey) {
 
 // daemonOf reports whether a pod can run only on one host. One that can move must not tolerate the taints.
 func daemonOf(p *corev1.Pod) (d Daemon, bound bool) {
-	if owner := metav1.GetControllerOfNoCopy(p); owner != nil && owner.Kind == "DaemonSet" {
-		return Daemon{Name: "DaemonSet " + p.Namespace + "/" + owner.Name, Host: p.Spec.NodeName, OnEveryHost: true}, true
+	// Portworx's operator runs the pods of its StorageCluster as a DaemonSet would.
+	if owner := metav1.GetControllerOfNoCopy(p); owner != nil && (owner.Kind == "DaemonSet" || owner.Kind == "StorageCluster") {
+		return Daemon{Name: owner.Kind + " " + p.Namespace + "/" + owner.Name, Host: p.Spec.NodeName, OnEveryHost: true}, true
 	}
 	host := p.Spec.NodeSelector[corev1.LabelHostname]
 	return Daemon{Name: "pod " + p.Namespace + "/" + p.Name, Host: cmp.Or(p.Spec.NodeName, host)}, host != ""
@@ -162,6 +172,14 @@ func Tolerates(p *corev1.Pod, taint string) bool {
 		}
 	}
 	return false
+}
+
+// The label of the pods that serve Longhorn's volumes on a host.
+const LonghornComponent, LonghornInstanceManager = "longhorn.io/component", "instance-manager"
+
+// EvictedWithoutKubelet reports whether Kubernetes would evict a pod after its kubelet has failed.
+func EvictedWithoutKubelet(p *corev1.Pod) bool {
+	return !Tolerates(p, corev1.TaintNodeUnreachable) || !Tolerates(p, corev1.TaintNodeNotReady)
 }
 
 // BansByItself reports whether a pod is a node plugin of ceph-csi with its own fencing.

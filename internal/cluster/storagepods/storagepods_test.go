@@ -59,6 +59,20 @@ func TestDaemonsThatTheTaintsKeepAway(t *testing.T) {
 	}
 }
 
+func TestTolerationsGoWhereTheyLastAndPinNoController(t *testing.T) {
+	portworx := pod("px-a", "name", "portworx", func(p *corev1.Pod) {
+		p.Spec.NodeName, p.OwnerReferences = "a", []metav1.OwnerReference{{Kind: "StorageCluster", Name: "px", Controller: new(true)}}
+	})
+	monitor := pod("mon-a", "app", "rook-ceph-mon", func(p *corev1.Pod) {
+		p.Namespace, p.Spec.NodeSelector = storagepods.DataFoundation, map[string]string{corev1.LabelHostname: "a"}
+	})
+	for driver, want := range map[string]string{"pxd.portworx.com": "a ComponentK8sConfig", "openshift-storage.rbd.csi.ceph.com": "of the StorageCluster"} {
+		if got := survey(t, driver, portworx, monitor).Intolerant; len(got) != 1 || got[0].Host != "a" || !strings.Contains(got[0].SetIn, want) {
+			t.Errorf("with %s: got %+v, want %q", driver, got, want)
+		}
+	}
+}
+
 func TestOutdatedControllers(t *testing.T) {
 	for image, want := range map[string]string{
 		"quay.io/csiaddons/k8s-controller:v0.13.0":               "0.13.0",

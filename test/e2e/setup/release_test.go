@@ -28,5 +28,5 @@ func TestReleaseFilesAreEnough(t *testing.T) {
 	s.Run("wait", "--for=create", "guardconfig/cluster", "--timeout=3m")
 	promised := followPlan(s)
 	took, _ := loseHost(s, "enforcing")
-	t.Logf("the ledger serves again after %s, and the plan said %s", took, promised)
+	promised.compare(t, took)
 }

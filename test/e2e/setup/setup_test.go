@@ -27,8 +27,21 @@ var (
 	command = regexp.MustCompile(`(?m)^# +\$ (.*)$`)
 	// placeholder marks a command that needs something which the lab does not have, such as an account of AWS.
 	placeholder = regexp.MustCompile(`\b[A-Z]{3,}\b`)
-	promise     = regexp.MustCompile(`serves on another node within (\w+)`)
+	// promise matches the typical time for a node that hangs or is terminated, and the limit.
+	promise = regexp.MustCompile(`after (\w+)(?: if it hangs)?\. The application's start .*? serves on another node within (\w+)`)
 )
+
+// times are those that a plan gives.
+type times struct{ typical, limit time.Duration }
+
+// compare fails if a failover has taken longer than the limit, or differs from the typical time by more than a factor of two. The
+// ledger starts at once.
+func (p times) compare(t *testing.T, took time.Duration) {
+	t.Logf("the ledger serves again after %s, and the plan said typically %s and at most %s", took, p.typical, p.limit)
+	if took > p.limit || took > 2*p.typical || 2*took < p.typical {
+		t.Error("that is not what the plan said")
+	}
+}
 
 func TestSetupLeadsToAFailover(t *testing.T) {
 	for name, o := range map[string]cluster.Options{
@@ -40,9 +53,7 @@ func TestSetupLeadsToAFailover(t *testing.T) {
 			s.Must(s.InstallPlugin(s.Ctx))
 			promised := followPlan(s)
 			took, incident := loseHost(s, append(o.Storage, "enforcing")[0])
-			if t.Logf("the ledger serves again after %s, and the plan said %s", took, promised); took > promised {
-				t.Error("that is later than promised")
-			}
+			promised.compare(t, took)
 			if ban := incident.Status.AfterProof.Bans; name == "ceph" && len(ban) == 0 {
 				t.Error("the host was not put on the blocklist")
 			}
@@ -66,8 +77,8 @@ func newStage(t *testing.T, o cluster.Options) *cluster.Stage {
 	})
 }
 
-// followPlan runs the commands that the plan lists, and returns the time that it promises.
-func followPlan(s *cluster.Stage) time.Duration {
+// followPlan runs the commands that the plan lists, and returns the times that it promises.
+func followPlan(s *cluster.Stage) times {
 	shell := func(commands string) string {
 		out, err := s.Shell(s.Ctx, commands)
 		s.Must(err)
@@ -82,7 +93,7 @@ func followPlan(s *cluster.Stage) time.Duration {
 		s.Must(os.WriteFile(filepath.Join(s.Lab.StateDir(), "servers.csv"), []byte(list), 0o600))
 		setup += " --bmcs servers.csv"
 	}
-	plan := shell(setup + " | tee plan.yaml")
+	plan := shell(setup + " 2>summary.txt | tee plan.yaml")
 	s.T.Log(plan)
 	fill := strings.NewReplacer("THIS-FILE", "plan.yaml", "GROUP", "on-call")
 	for _, found := range command.FindAllStringSubmatch(plan, -1) {
@@ -90,16 +101,20 @@ func followPlan(s *cluster.Stage) time.Duration {
 			shell(step)
 		}
 	}
-	if again := shell(setup); strings.Contains(again, "kubectl apply") {
-		s.T.Errorf("after its steps, the plan is:\n%s", again)
+	for _, again := range []string{shell(setup), shell("kubectl guard setup")} {
+		if strings.Contains(again, "kubectl apply") || strings.Count(again, "\n---\n") != strings.Count(plan, "\n---\n") {
+			s.T.Errorf("after its steps, the plan is:\n%s", again)
+		}
 	}
 	found := promise.FindStringSubmatch(strings.Join(slices.DeleteFunc(strings.Fields(plan), func(word string) bool { return word == "#" }), " "))
 	if found == nil {
 		s.T.Fatal("the plan promises no time")
 	}
-	promised, err := time.ParseDuration(found[1])
+	typical, err := time.ParseDuration(found[1])
 	s.Must(err)
-	return promised
+	limit, err := time.ParseDuration(found[2])
+	s.Must(err)
+	return times{typical, limit}
 }
 
 // loseHost guards a ledger, and returns how long it is down when its host hangs, or when its instance is terminated.

@@ -19,8 +19,8 @@ func TestBareMetal(t *testing.T) {
 
 	s.install()
 	setup := []string{"setup", "--bmcs", s.write("servers.csv", servers)}
-	s.want(s.guard(setup...), "no Install Holdfast", "no s3cret", "no czNjcmV0", "no minimumProof", "--secrets | kubectl apply", "pin-certificates bmcs",
-		"If a node like node-1 is lost, the pod serves on another node within 3m29s")
+	s.want(s.guard(setup...), "no Install Holdfast", "no s3cret", "no czNjcmV0", "no   minimumProof", "--secrets | kubectl apply", "pin-certificates bmcs",
+		"If a node like node-1 is lost, the pod typically starts on another node", "within 3m29s", "Kubernetes v1.3", "enabled: true")
 	s.apply(s.guard(append(setup, "--secrets")...))
 	s.want(s.follow(setup...), "no --secrets", "within 3m29s")
 	s.want(s.run(`kubectl get gc cluster -o yaml; kubectl -n holdfast-system get secret bmc-node-2 -o go-template='{{.data.password | base64decode}}'`), "count: 7", "s3cret-2")
@@ -34,6 +34,8 @@ func TestBareMetal(t *testing.T) {
 	s.run(`kubectl patch fp bmcs --type=merge -p '{"spec":{"floors":{"confirmAfterSeconds":77}}}'`)
 	s.want(s.guard(setup...), "confirmAfterSeconds: 77")
 	s.want(s.guard("setup", "--bmcs", s.write("moved.csv", strings.Replace(servers, "192.0.2.2", "192.0.2.9", 1))), "no certificateSHA256")
+	s.run(`kubectl patch fp bmcs --type=merge -p '{"spec":{"awaitRebootSeconds":7}}'; kubectl patch gc cluster --type=merge -p '{"spec":{"witness":{"enabled":false}}}'`)
+	s.want(s.follow(append(setup, "--driver=ipmi")...), "driver: ipmi", "no driver: redfish", "awaitRebootSeconds: 7", "enabled: false")
 }
 
 // Neither of two profiles would fence a node that both select.
@@ -50,11 +52,11 @@ func TestCompactOpenShiftWithMetal3(t *testing.T) {
 	s := newSite(t, "node-role.kubernetes.io/master: '', node.openshift.io/os_id: rhcos", "spec: {providerID: 'baremetalhost:///default/NAME/uid'}")
 	s.install()
 	s.define("metal3.io", "v1alpha1", "BareMetalHost", "baremetalhosts", "Namespaced")
-	s.apply(`{apiVersion: metal3.io/v1alpha1, kind: BareMetalHost, metadata: {name: node-1}}
+	s.apply(`{apiVersion: metal3.io/v1alpha1, kind: BareMetalHost, metadata: {name: node-1}, spec: {bmc: {address: 192.0.2.1}}, status: {provisioning: {state: provisioned}}}
 ---
 {apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: kube-scheduler, namespace: kube-system}, spec: {leaseDurationSeconds: 15}}`)
 	s.want(s.follow("setup"), "runs OpenShift", "scc:privileged", "driver: metal3", "name: holdfast-fencer", "name: holdfast-control-plane-leases",
-		"6s for the takeover by a standby of kube-scheduler", "no Nothing can fence")
+		"6s for the takeover by a standby of kube-scheduler", "Nothing can fence node-2, node-3,")
 }
 
 func TestClouds(t *testing.T) {
@@ -62,7 +64,7 @@ func TestClouds(t *testing.T) {
 	s.install()
 	s.want(s.follow("setup"), "weaker proof", "no kind: FencingProfile", "If it is terminated")
 
-	s = newSite(t, "", "spec: {providerID: 'aws:///lab-1a/i-NAME'}")
+	s = newSite(t, "", "spec: {providerID: 'aws:///lab-1a/i-NAME'}, status: {nodeInfo: {kubeletVersion: v1.36.1-eks-1}}")
 	s.install()
 	s.want(s.follow("setup"), "create-pod-identity-association", "no kind: FencingProfile", "within 3m0s")
 	s.apply(`{apiVersion: v1, kind: Pod, metadata: {name: manager, namespace: holdfast-system}, spec: {serviceAccountName: holdfast-manager,
@@ -86,11 +88,13 @@ func TestRook(t *testing.T) {
 ---
 {apiVersion: v1, kind: Pod, metadata: {name: mon-a, labels: {app: rook-ceph-mon}}, spec: {nodeSelector: {kubernetes.io/hostname: node-1}, containers: [{name: mon, image: any}]}}`)
 	setup := []string{"setup", "--bmcs", s.write("servers.csv", servers)}
+	s.want(s.guard(setup...), "no name: holdfast-csi-leases")
+	s.grant("attacher", "patch", "volumeattachments")
 	s.want(s.guard(setup...), "With csi-addons", "40s for the timeout of the old client", "name: holdfast-csi-leases", "no holdfast-blocklist")
 
 	s.define("csiaddons.openshift.io", "v1alpha1", "NetworkFenceClass", "networkfenceclasses", "Cluster")
 	s.define("csiaddons.openshift.io", "v1alpha1", "CSIAddonsNode", "csiaddonsnodes", "Namespaced")
-	s.apply("{apiVersion: csiaddons.openshift.io/v1alpha1, kind: CSIAddonsNode, metadata: {name: node-1}}")
+	s.apply("{apiVersion: csiaddons.openshift.io/v1alpha1, kind: CSIAddonsNode, metadata: {name: node-1}, spec: {driver: {name: rook.rbd.csi.ceph.com}}}")
 	s.want(s.follow(setup...), "networkfence-secret-name: admin", "name: holdfast-blocklist", "5s for the blocklist")
 	s.want(s.run("kubectl get cephcluster rook -o yaml"), "key: mine", "key: guard.holdfast.dev/fenced")
 }
@@ -103,9 +107,10 @@ func TestWebhooksAndPrometheus(t *testing.T) {
 	}
 	s.apply(`{apiVersion: monitoring.coreos.com/v1, kind: Prometheus, metadata: {name: main},
 		spec: {serviceAccountName: scraper, ruleSelector: {matchLabels: {release: stack}}, ruleNamespaceSelector: {}}}`)
+	s.grant("scraper", "list", "pods")
 	// The selector keeps the API server from calling these webhooks.
 	for _, name := range []string{"kyverno-resource-validating-webhook-cfg", "own"} {
-		s.apply(`{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: ` + name + `}, webhooks: [{name: a.example.com,
+		s.apply(`{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: ` + name + `}, webhooks: [{name: validate.kyverno.svc-fail,
 			sideEffects: None, admissionReviewVersions: [v1], clientConfig: {service: {namespace: policy, name: any}}, objectSelector: {matchLabels: {never: set}},
 			matchConditions: [{name: theirs, expression: "true"}], rules: [{apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [DELETE]}]}]}`)
 	}

@@ -42,6 +42,7 @@ func newSite(t *testing.T, labels, node string) *site {
 		s.apply(strings.ReplaceAll(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: NAME, labels: {kubernetes.io/os: linux, kubernetes.io/hostname: NAME, %s}}, %s}",
 			labels, node), "NAME", fmt.Sprint("node-", i+1)))
 	}
+	s.apply("{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: csi.example.com}}")
 	return s
 }
 
@@ -83,13 +84,19 @@ func (s *site) define(group, version, kind, plural, scope string) {
 	s.run("kubectl wait --for=condition=Established crd/" + plural + "." + group)
 }
 
+// grant gives a ServiceAccount in the namespace default a verb in the whole cluster.
+func (s *site) grant(account, verb, resource string) {
+	s.run(fmt.Sprintf(`kubectl create clusterrole %s --verb=%s --resource=%s
+		kubectl create clusterrolebinding %[1]s --clusterrole=%[1]s --serviceaccount=default:%[1]s`, account, verb, resource))
+}
+
 // guard runs the plugin, which must succeed.
 func (s *site) guard(args ...string) string {
 	s.t.Helper()
-	var out bytes.Buffer
+	var out, errOut bytes.Buffer
 	args = append([]string{"kubectl-guard", "--kubeconfig", s.kubeconfig, "--cache-dir", s.dir}, args...)
-	if code := commands.Run(args, genericiooptions.IOStreams{In: strings.NewReader(""), Out: &out, ErrOut: &out}, plugin.Connect); code != 0 {
-		s.t.Fatalf("%q ends with %d:\n%s", args, code, &out)
+	if code := commands.Run(args, genericiooptions.IOStreams{In: strings.NewReader(""), Out: &out, ErrOut: &errOut}, plugin.Connect); code != 0 {
+		s.t.Fatalf("%q ends with %d:\n%s", args, code, &errOut)
 	}
 	return out.String()
 }
@@ -119,5 +126,15 @@ func (s *site) follow(args ...string) string {
 	}
 	left := s.guard(args...)
 	s.want(left, "no Apply this file")
+	again := s.guard("setup")
+	s.want(again, "no Apply this file")
+	if strings.Count(again, "\n---\n") != strings.Count(plan, "\n---\n") {
+		s.t.Errorf("without flags, the objects are others than in the first plan:\n%s\n%s", again, plan)
+	}
+	const stored = "kubectl get guardconfigs,fencingprofiles -o jsonpath='{.items[*].spec}'"
+	before := s.run(stored)
+	if s.apply(again); s.run(stored) != before {
+		s.t.Errorf("applying the plan again changes %s to %s", before, s.run(stored))
+	}
 	return left
 }

@@ -1,31 +1,29 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package forecasts
+package inventory
 
 import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
-	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
-// methodsOf returns the fencing methods of a host, as the last check of its profile has found them.
-func methodsOf(profile *v1alpha1.FencingProfile, node *corev1.Node) (out []forecast.Method) {
+// MethodsOf returns the fencing methods of a host for a forecast, as the last check of its profile has found them. hasDevices
+// reports whether a method has devices for the host. The profile may be nil.
+func MethodsOf(profile *v1alpha1.FencingProfile, node *corev1.Node, hasDevices func(v1alpha1.FencingMethod) bool) (out []forecast.Method) {
 	if profile == nil {
 		return nil
 	}
-	devices := power.Addresses(profile, node)
 	for _, l := range profile.Spec.Levels {
 		for _, m := range l.Methods {
 			method := forecast.Method{Name: m.Name, Timeout: seconds(m.TimeoutSeconds), Settle: seconds(m.SettleSeconds),
-				Location: inventory.LocationOf(m, node.Name)}
+				Location: LocationOf(m, node.Name)}
 			switch {
 			case m.Detach != nil:
-				method.Detaches = inventory.DetachDrivers(m.Detach)
-			case devices[m.Name] != "":
+				method.Detaches = DetachDrivers(m.Detach)
+			case hasDevices(m):
 				method.Problem = problemOf(profile, node.Name, m.Name)
 				method.Erases, method.Reboots = erasureOf(profile, node.Name, m.Name)
 			default:

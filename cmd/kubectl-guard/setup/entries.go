@@ -1,0 +1,135 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package setup
+
+import (
+	"cmp"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
+)
+
+// bmcMethod is a method of a profile that lists BMCs, whatever its name and level.
+type bmcMethod struct {
+	v1alpha1.FencingMethod
+	level  int
+	driver string
+	// hosts points into the profile. secret is for those that name none.
+	hosts  *[]v1alpha1.HostDevice
+	secret string
+}
+
+// bmcMethodOf returns false for a method of another kind.
+func bmcMethodOf(m v1alpha1.FencingMethod, level int) (bmcMethod, bool) {
+	switch {
+	case m.IPMI != nil:
+		return bmcMethod{m, level, bmclist.IPMI, &m.IPMI.Hosts, secretName(m.IPMI.CredentialsSecretRef)}, true
+	case m.Device != nil && slices.Contains(bmclist.Drivers, m.Device.Driver):
+		return bmcMethod{m, level, m.Device.Driver, &m.Device.Hosts, secretName(m.Device.CredentialsSecretRef)}, true
+	}
+	return bmcMethod{}, false
+}
+
+func secretName(ref *v1alpha1.SecretReference) string {
+	return ptr.Deref(ref, v1alpha1.SecretReference{}).Name
+}
+
+func bmcMethodsOf(spec *v1alpha1.FencingProfileSpec) (methods []bmcMethod) {
+	for i, level := range spec.Levels {
+		for _, m := range level.Methods {
+			if method, is := bmcMethodOf(m, i); is {
+				methods = append(methods, method)
+			}
+		}
+	}
+	return methods
+}
+
+// entry is the BMC of one node in a profile.
+type entry struct {
+	v1alpha1.HostDevice
+	of *profile
+	in bmcMethod
+}
+
+// secret returns the name of the Secret that the manager uses for it.
+func (e entry) secret() string { return cmp.Or(secretName(e.CredentialsSecretRef), e.in.secret) }
+
+// entriesOf returns a copy of all BMCs that some profiles list.
+func entriesOf(profiles ...*profile) (entries []entry) {
+	for _, f := range profiles {
+		for _, m := range bmcMethodsOf(&f.Spec) {
+			for _, h := range *m.hosts {
+				entries = append(entries, entry{*h.DeepCopy(), f, m})
+			}
+		}
+	}
+	return entries
+}
+
+// write puts the entry into its method, in place of the node's.
+func (e entry) write() {
+	if i := slices.IndexFunc(*e.in.hosts, e.ofSameNode); i >= 0 {
+		(*e.in.hosts)[i] = e.HostDevice
+		return
+	}
+	*e.in.hosts = append(*e.in.hosts, e.HostDevice)
+}
+
+func (e entry) remove() { *e.in.hosts = slices.DeleteFunc(*e.in.hosts, e.ofSameNode) }
+
+func (e entry) ofSameNode(h v1alpha1.HostDevice) bool { return h.NodeName == e.NodeName }
+
+// methodFor returns the profile's first method with a driver. If it has none, it gets one on the level and with the times of like.
+func (f *profile) methodFor(driver string, like bmcMethod) bmcMethod {
+	all := bmcMethodsOf(&f.Spec)
+	if i := slices.IndexFunc(all, func(m bmcMethod) bool { return m.driver == driver }); i >= 0 {
+		return all[i]
+	}
+	m := v1alpha1.FencingMethod{Name: driver, TimeoutSeconds: cmp.Or(like.TimeoutSeconds, bmcTimeoutSeconds), SettleSeconds: like.SettleSeconds,
+		Device: &v1alpha1.DeviceMethod{Driver: driver}}
+	for f.hasMethod(m.Name) {
+		m.Name += "-bmcs"
+	}
+	if like.secret != "" {
+		m.Device.CredentialsSecretRef = &v1alpha1.SecretReference{Name: like.secret}
+	}
+	if len(f.Spec.Levels) == 0 {
+		f.Spec.Levels = make([]v1alpha1.FencingLevel, 1)
+	}
+	f.Spec.Levels[like.level].Methods = append(f.Spec.Levels[like.level].Methods, m)
+	added, _ := bmcMethodOf(m, like.level)
+	return added
+}
+
+func (f *profile) hasMethod(name string) bool {
+	return slices.ContainsFunc(f.Spec.Levels, func(l v1alpha1.FencingLevel) bool {
+		return slices.ContainsFunc(l.Methods, func(m v1alpha1.FencingMethod) bool { return m.Name == name })
+	})
+}
+
+// dropEmptyMethods removes the methods that have lost their last BMC, which the API would refuse.
+func (f *profile) dropEmptyMethods() {
+	for i := range f.Spec.Levels {
+		f.Spec.Levels[i].Methods = slices.DeleteFunc(f.Spec.Levels[i].Methods, func(m v1alpha1.FencingMethod) bool {
+			method, is := bmcMethodOf(m, i)
+			return is && len(*method.hosts) == 0 && (m.Device == nil || m.Device.HostTemplate == nil)
+		})
+	}
+	f.Spec.Levels = slices.DeleteFunc(f.Spec.Levels, func(l v1alpha1.FencingLevel) bool { return len(l.Methods) == 0 })
+}
+
+// hasNewRedfishBMC reports whether the plan gives the profile a Redfish device that the manager has not tried yet.
+func (f *profile) hasNewRedfishBMC() bool {
+	tried := map[string]bool{}
+	for _, m := range bmcMethodsOf(&f.before) {
+		for _, h := range *m.hosts {
+			tried[m.driver+" "+h.Address] = true
+		}
+	}
+	return slices.ContainsFunc(entriesOf(f), func(e entry) bool { return e.in.driver == bmclist.Redfish && !tried[e.in.driver+" "+e.Address] })
+}

@@ -1,0 +1,53 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package forecast
+
+import (
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
+
+// What the parts of a failover usually take. They are rounded medians of docs/results, and make test-setup compares their sum
+// with a failover on each kind of cluster.
+const (
+	// usuallyProvenOff is the time until a loss of power is proven, and usuallyProvenOffWithAgents that with witness agents.
+	usuallyProvenOff           = 7 * time.Second
+	usuallyProvenOffWithAgents = 4 * time.Second
+	// usuallySwitchedOff is the time from the decision to fence until the proof.
+	usuallySwitchedOff = time.Second
+	// usuallySlowAPI is what the loss of an API server and of a member of etcd adds to a proof.
+	usuallySlowAPI = 5 * time.Second
+	// usuallyMounted is the time from the proof until another kubelet has mounted the volume, at its next status update.
+	usuallyMounted = 6 * time.Second
+	// usuallyReportedGone is the time until the cloud controller reports a terminated instance.
+	usuallyReportedGone = 50 * time.Second
+)
+
+// Typical returns how long it usually takes until a pod begins to start on another host, if a fence method moves it. The sum of
+// a result's terms is a limit instead, in which every timeout is used up.
+func (h Host) Typical(death Death, p Pod, withAgents bool) time.Duration {
+	proven, silent := usuallyProvenOffWithAgents, h.Policy.ConfirmAfter
+	if !withAgents || h.Policy.AwaitLease {
+		proven, silent = usuallyProvenOff, max(silent, h.Policy.LeaseLateIn(evidence.Lease{Read: true, Duration: leaseDuration}))
+	}
+	if death != PowerLoss || h.OnlyDetaches() {
+		proven = silent + usuallySwitchedOff
+	}
+	if h.Leaders.Takes > 0 {
+		proven += usuallySlowAPI + h.Leaders.Takes/2
+	}
+	return (proven + h.usuallyMoved(p)).Round(time.Second)
+}
+
+// TypicalOnceGone is Typical for the forecast of OnceGone.
+func (h Host) TypicalOnceGone(p Pod) time.Duration { return usuallyReportedGone + h.usuallyMoved(p) }
+
+// usuallyMoved counts the whole wait of the storage, which is mostly a timeout. A ban runs beside the mount.
+func (h Host) usuallyMoved(p Pod) time.Duration {
+	if wait := storageTerm(p, h.Blocklists).Takes; wait > blocklistTakes {
+		return wait + usuallyMounted
+	}
+	return usuallyMounted
+}
