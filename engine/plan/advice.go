@@ -24,6 +24,9 @@ type advice struct {
 // with a remedy. So no state that needs a human is left without one, whichever check has led to it.
 func advise(f *facts, plan Plan) advice {
 	a := advice{stalled: stalled(f, plan), block: plan.block()}
+	if a.block.reason == BlockNoMethod && f.found.WatchdogProofAt != 0 && !f.found.ProofRefuted {
+		a = advice{} // it ends at a known time, and needs nobody
+	}
 	overdue := a.stalled != "" || staysOffUnasked(f, plan)
 	if a.block.reason == "" && overdue && !plan.makesProgress() && !plan.waitsForWrite() {
 		a.block = remedy(f, plan)

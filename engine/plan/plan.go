@@ -250,6 +250,7 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	}
 	help := advise(p.facts, p.out)
 	p.out.Stalled = help.stalled
+	p.unblock() // the advice has the last word
 	p.block(help.block)
 	return p.out
 }

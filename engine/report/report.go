@@ -42,6 +42,9 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	if found.Class == verdict.Hung {
 		status.Next = strings.Replace(status.Next, EndsWhen(verdict.Hung), describeHung(seen, found.Policy), 1)
 	}
+	if AwaitsWatchdog(seen, found, todo) {
+		status.Next = fmt.Sprintf("%s at %s; if the node stays silent, Holdfast then releases its pods", WatchdogDue, wall(found.WatchdogProofAt).UTC().Format(time.RFC3339))
+	}
 	if advice := EndsWhen(verdict.KubeletDown); seen.PortRank() == evidence.RankUserspace {
 		status.Next = strings.Replace(status.Next, advice, KubeletCutOff, 1)
 	}
@@ -64,6 +67,15 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 
 // KubeletCutOff is status.next if a kubelet that does not report answers on its port.
 const KubeletCutOff = "the kubelet runs and does not reach the API server: check the network between them and the kubelet's certificate, or restart the kubelet"
+
+// WatchdogDue begins status.next while an incident waits for nothing but the node's watchdog.
+const WatchdogDue = "no fence device can be used, and the proof by the node's watchdog is due"
+
+// AwaitsWatchdog reports whether the proof is to come from the host's watchdog, at found.WatchdogProofAt.
+func AwaitsWatchdog(seen evidence.Snapshot, found verdict.Result, todo plan.Plan) bool {
+	usesDevice := todo.LastAction().Kind.Irreversible() || slices.ContainsFunc(seen.Power, func(p evidence.Power) bool { return p.BeingRead })
+	return found.WatchdogProofAt != 0 && !usesDevice && Next(found, todo) == EndsWhen(verdict.Silent)
+}
 
 // MayServe is part of status.next if a host seems to hang only because a probe may be wrong.
 const MayServe = "it may be serving"

@@ -30,6 +30,7 @@ type input struct {
 	outdatedOff     []string      // methods that last read Off, before a sign of life, and have no later reading
 	proof           Proof
 	missingForProof string // why there is no proof yet
+	watchdogProofAt evidence.Instant
 	provableIn      time.Duration
 	statement       evidence.ProofKind // attestation, provider or watchdog that is proof, or would be once the Node is tainted
 	statedBy        string             // that statement, as text

@@ -68,7 +68,7 @@ func (in *input) proveByWatchdog() {
 		return
 	}
 	if missing := in.missingForWatchdogProof(in.AgentLease); missing != "" {
-		in.missingForProof = "self-fence: " + missing
+		in.missingForProof, in.watchdogProofAt = "self-fence: "+missing, in.watchdogDue(in.AgentLease)
 		return
 	}
 	in.statement, in.statedBy = evidence.ProofSelfFenced, evidence.MethodSelfFence
@@ -79,8 +79,32 @@ func (in *input) proveByWatchdog() {
 	in.proof = proofByStatement(in.statement, evidence.MethodSelfFence, in.SilentFor())
 }
 
+// watchdogDue returns when an announced reset becomes a proof, or zero if more than time is missing.
+func (in *input) watchdogDue(l evidence.AgentLease) evidence.Instant {
+	if in.whyWatchdogCannotProve(l) != "" || l.UnchangedFor() >= l.ResetCertainAfter() || in.missingAfterReset(l) != "" {
+		return 0
+	}
+	return l.NotAfter + evidence.Instant(l.ResetCertainAfter())
+}
+
 // missingForWatchdogProof says why an announced reset is no proof. It is empty if only the taint may be missing.
 func (in *input) missingForWatchdogProof(l evidence.AgentLease) string {
+	switch why := in.whyWatchdogCannotProve(l); {
+	case why != "":
+		return why
+	case l.UnchangedFor() < l.ResetCertainAfter():
+		return fmt.Sprintf("the agent's Lease has not changed for %s; the watchdog has certainly reset the node after %s", formatDuration(l.UnchangedFor()), formatDuration(l.ResetCertainAfter()))
+	}
+	return in.missingAfterReset(l)
+}
+
+// missingAfterReset says what contradicts that the host is dead from its announced reset on.
+func (in *input) missingAfterReset(l evidence.AgentLease) string {
+	return in.missingForStatement(l.NotAfter+evidence.Instant(l.ResetCertainAfter()), in.statements.SilenceConfirmed(in.Snapshot))
+}
+
+// whyWatchdogCannotProve says why an announced reset does not count, however long ago it was announced.
+func (in *input) whyWatchdogCannotProve(l evidence.AgentLease) string {
 	switch {
 	case in.policy.MinimumProof > evidence.ProofSelfFenced.Strength():
 		return fmt.Sprintf("minimumProof is %s", in.policy.MinimumProof)
@@ -92,10 +116,8 @@ func (in *input) missingForWatchdogProof(l evidence.AgentLease) string {
 		return "the Lease is of boot " + shortID(l.BootID) + ", and not of the one in question"
 	case l.Asked < in.Node.At:
 		return "the Lease was read before the Node"
-	case l.UnchangedFor() < l.ResetCertainAfter():
-		return fmt.Sprintf("the agent's Lease has not changed for %s; the watchdog has certainly reset the node after %s", formatDuration(l.UnchangedFor()), formatDuration(l.ResetCertainAfter()))
 	}
-	return in.missingForStatement(l.NotAfter+evidence.Instant(l.ResetCertainAfter()), in.statements.SilenceConfirmed(in.Snapshot))
+	return ""
 }
 
 // watchdogFailed reports whether this boot has shown a sign of life after its watchdog should have reset it. A sign of

@@ -92,6 +92,9 @@ type Result struct {
 	// ProvableIn is how long it takes until a device's reading of Off is believed or becomes proof, if nothing else
 	// changes. It is zero if time alone changes nothing.
 	ProvableIn time.Duration
+	// WatchdogProofAt is when the host's watchdog gives a proof, if the host stays silent. It is zero unless only time is missing
+	// for that.
+	WatchdogProofAt evidence.Instant
 	// Statement is the kind of the attestation, the provider's report or the watchdog's reset that proves the loss without a
 	// device, or would once the Node is tainted. LossStatedBy names it for people.
 	Statement    evidence.ProofKind
@@ -276,7 +279,7 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 		MachineRemoved: in.statement == evidence.ProofMachineRemoved, MachineGone: in.machineGone(),
 		MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
 	if !in.proof.Fresh {
-		found.MissingForProof = in.missingForProof
+		found.MissingForProof, found.WatchdogProofAt = in.missingForProof, in.watchdogProofAt
 	}
 	for _, r := range rules {
 		if because, fires := r.when(in); fires {

@@ -41,6 +41,10 @@ var ifMayServe = []string{"correct the probes named above, and leave HOST on unt
 // ifCutOff takes the place of the advice for a kubelet that is down, if it answers on its port.
 var ifCutOff = []string{"repair the network from HOST to the API server, and look at the kubelet's log for an expired certificate", "if both are well, restart the kubelet on HOST"}
 
+// ifWatchdogDue takes the place of the advice for a silent host whose watchdog will give the proof.
+var ifWatchdogDue = []string{"wait until the time above: the pods then move by themselves",
+	"to move them sooner, repair the fence device of HOST, or make sure that HOST is off and say so: ATTEST"}
+
 // ifInMaintenance takes the place of all advice by verdict, because somebody may be working on the host.
 var ifInMaintenance = []string{"leave HOST alone: it is in maintenance. Its pods, or their replacements on other nodes, wait until it is back",
 	"if it will not come back, end the maintenance: kubectl annotate node HOST " + v1alpha1.AnnotationMaintenance + "-"}
@@ -106,6 +110,9 @@ func Advice(s *cluster.State, h *v1alpha1.HostIncident) []string {
 	}
 	if strings.Contains(h.Status.Next, report.KubeletCutOff) {
 		advice = ifCutOff
+	}
+	if strings.HasPrefix(h.Status.Next, report.WatchdogDue) {
+		advice = ifWatchdogDue
 	}
 	if h.Status.Proof == nil && slices.ContainsFunc(h.Status.Evidence, func(e v1alpha1.EvidenceRecord) bool { return e.Source == report.SourceMaintenance }) {
 		advice = ifInMaintenance

@@ -55,6 +55,14 @@ func TestAdviceLeavesHostOnIfProbeMayBeWrong(t *testing.T) {
 	}
 }
 
+func TestAdviceIsToWaitForWatchdog(t *testing.T) {
+	h := &v1alpha1.HostIncident{}
+	report.UpdateStatus(&h.Status, evidence.Snapshot{}, verdict.Result{Class: verdict.Silent, WatchdogProofAt: 1}, plan.Plan{}, func(evidence.Instant) time.Time { return time.Time{} })
+	if advice := Advice(&cluster.State{}, h); !strings.HasPrefix(advice[0], "wait until the time above") {
+		t.Errorf("next is %q, and the advice is %q", h.Status.Next, advice)
+	}
+}
+
 func TestAdviceLeavesHostInMaintenanceAlone(t *testing.T) {
 	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Verdict: "Silent", Evidence: []v1alpha1.EvidenceRecord{{Source: report.SourceMaintenance}}}}
 	if advice := strings.Join(Advice(&cluster.State{}, h), "\n"); !strings.Contains(advice, "end the maintenance") || strings.Contains(advice, "switch") {

@@ -12,9 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
@@ -252,5 +256,37 @@ func cameTrue(w *run, said forecast.Result, moved, back time.Duration) bool {
 		return back > 0 && rebooted
 	default:
 		return moved == 0 && (within == 0 && back == 0 || back > 0 && back <= within+w.Host.BootTime+world.RenewEvery)
+	}
+}
+
+// TestIncidentSaysWhenWatchdogIsDue checks that nobody is called for a dark host whose watchdog will do, and that the time is right.
+func TestIncidentSaysWhenWatchdogIsDue(t *testing.T) {
+	t.Parallel()
+	for more, isDue := range map[string]bool{
+		"policy minimumProof=SelfFenced":              true,
+		"policy minimumProof=SelfFenced; device ipmi": true,
+		"device ipmi": false,
+		"policy minimumProof=SelfFenced; device ipmi; device ipmi says On; device ipmi refuses commands": false,
+	} {
+		w := newRun(scenario.Direct, "b1")
+		if err := w.Execute(strings.Split("app a-0; "+watchdog+"; "+more, "; ")...); err != nil {
+			t.Fatal(err)
+		}
+		w.Advance(world.WarmUp)
+		_ = w.Execute(goesDark)
+		w.Watch(3*time.Minute, func(time.Duration, scenario.Round) bool { return false })
+		var status v1alpha1.HostIncidentStatus
+		report.UpdateStatus(&status, w.Last.Seen, w.Last.Found, w.Last.Plan, func(at evidence.Instant) time.Time { return world.Epoch.Add(at.Sub(0)) })
+		after, named := strings.CutPrefix(status.Next, report.WatchdogDue+" at ")
+		blocked := meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionBlocked)
+		stalled := meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionStalled)
+		if named != isDue || blocked == isDue || stalled && isDue {
+			t.Errorf("%s: blocked is %t, stalled is %t, and next is %q", more, blocked, stalled, status.Next)
+		}
+		w.Watch(10*time.Minute, func(time.Duration, scenario.Round) bool { return w.Journal.ProofRecorded })
+		due, _ := time.Parse(time.RFC3339, strings.Split(after, ";")[0])
+		if late := w.Moment().Wall.Sub(due); w.Journal.ProofRecorded != isDue || isDue && (late < 0 || late > 7*time.Second) {
+			t.Errorf("%s: proof is %t at %s, after %q", more, w.Journal.ProofRecorded, w.Moment().Wall, status.Next)
+		}
 	}
 }
