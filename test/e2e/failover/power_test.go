@@ -70,9 +70,19 @@ func (s *scenario) checkStandbyLeads(lostAt time.Time) {
 	}
 }
 
-// deadDevice: the host cannot be proven off, and nothing is released until it can.
+// deadDevice: the host goes dark. It cannot be proven off, as the app has said beforehand, and nothing is released until it can.
 func deadDevice(t *testing.T) {
 	s := startScenario(t, freeHost)
+	app, err := s.AwaitGuard(s.waitContext(), "the forecast that the ledger moves while its BMC answers", func(g *v1alpha1.GuardedStatefulApp) bool {
+		f := g.Status.IfHostDies
+		return f != nil && f.Host == s.host.Name() && f.Outcome == v1alpha1.OutcomeMoves
+	})
+	s.Must(err)
+	dark := app.Status.IfHostGoesDark
+	if dark == nil || dark.Outcome != v1alpha1.OutcomeStaysHeld || dark.Reason != v1alpha1.ReasonNoMethod || dark.Remedy == "" {
+		s.Fatalf("the forecast for a dark host is %+v, want StaysHeld with a remedy", dark)
+	}
+	t.Logf("the app says beforehand: %s, %s. Step %s", dark.Outcome, dark.Message, dark.Step)
 	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
 	s.markFault()
 	s.Must(s.host.PowerOff(s.ctx))

@@ -30,7 +30,7 @@ func TestCase4LostHost(t *testing.T) {
 	runCase(t, 4,
 		variant{"a lost boot speaks again", false, singleDeviceLimit},
 		variant{"powered on by hand during release", true, poweredOnDuringRelease},
-		variant{"a dead device", false, deadDevice}, // every run of make test has one in the tests of the demo
+		variant{"a dead device", true, deadDevice},
 		variant{"a person on call attests", false, onCallAttests},
 		variant{"two devices swapped", false, devicesSwapped},
 		variant{"a device with another machine's identity", false, wrongIdentity},
