@@ -57,3 +57,10 @@ func TestCompletion(t *testing.T) {
 	t.Setenv("KUBECONFIG", config)
 	b.expect(0, "__complete status --context=", "production\ntest\n")
 }
+
+func TestExplainSaysWhichLossesNeedAPerson(t *testing.T) {
+	b := newBench(t)
+	for _, name := range []string{"node-3", "orders-db"} {
+		b.expect(0, "explain "+name, "if it died", "serves on another node", "with its BMC", "stays held", "To change that: add switched power outlets")
+	}
+}

@@ -32,6 +32,7 @@ type shell struct {
 
 const help = `Show what Holdfast holds, why, and what you can do.
 
+To see what Holdfast does, without a cluster: kubectl guard simulate --example
 If pods are held or do not move, begin with: kubectl guard status
 To see what is worth guarding, also before Holdfast is installed: kubectl guard scan
 To see what Holdfast needs in this cluster: kubectl guard setup`

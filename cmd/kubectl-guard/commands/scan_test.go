@@ -5,6 +5,7 @@ package commands
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -127,4 +128,14 @@ func TestMissingRightsToScan(t *testing.T) {
 	b.expect(0, "scan -n shop", "you may not list PersistentVolumes", "statefulset/orders-db")
 	b.forbid("guardedstatefulapp")
 	b.expect(0, "scan -n shop", "taken for unguarded", "StaysDown")
+}
+
+func TestScanSaysWhichLossesNeedAPerson(t *testing.T) {
+	b := newWorkloadBench(t)
+	b.expect(0, "scan", "together with its BMC or hypervisor", "shop/orders-db  StaysHeld  AddOutlets", "AddOutlets  add switched power outlets")
+	b.expect(0, "scan -o json", `"ifHostGoesDark"`, `"step": "AddOutlets"`)
+	b.now = b.now.Add(time.Hour)
+	if b.expect(0, "scan"); strings.Contains(b.out, "its BMC") {
+		t.Errorf("without a manager, the scan says:\n%s", b.out)
+	}
 }

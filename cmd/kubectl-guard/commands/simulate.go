@@ -4,6 +4,8 @@
 package commands
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -21,28 +23,61 @@ func newSimulate(sh *shell) *cobra.Command {
 		means = append(means, "  "+f.Name+strings.Repeat(" ", 11-len(f.Name))+f.Means)
 	}
 	var fault string
-	cmd := sh.newView(&cobra.Command{
+	var example bool
+	cmd := &cobra.Command{
 		Use:   "simulate NODE",
 		Short: "Show what would happen if a node failed now",
 		Long: `Show what would happen if a node failed now, without changing anything.
 
 The rules that decide in the manager are run here, on the present state of the cluster.
+With --example, they are run on a built-in example, which needs no cluster.
 
 Faults:
 ` + strings.Join(means, "\n"),
-		Example:           "  kubectl guard simulate node-3 --fault kubelet",
-		Args:              usage(cobra.ExactArgs(1)),
+		Example: "  kubectl guard simulate node-3 --fault kubelet\n  kubectl guard simulate --example",
+		Args: usage(func(cmd *cobra.Command, args []string) error {
+			switch {
+			case example && (len(args) > 0 || cmd.Flags().Changed("fault")):
+				return errors.New("--example has its own node and faults, and takes neither NODE nor --fault")
+			case example:
+				return nil
+			case len(args) == 0:
+				return errors.New("name a node, or use --example, which needs no cluster")
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		}),
 		ValidArgsFunction: sh.complete((*cluster.State).Hosts),
-	}, func(out *output, state *cluster.State, args []string) error {
+	}
+	out := addOutput(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := out.check(); err != nil {
+			return err
+		}
+		if example {
+			return sh.simulateExample(out)
+		}
+		_, state, err := sh.read(cmd)
+		if err != nil {
+			return fmt.Errorf("%w. Without a cluster, try: kubectl guard simulate --example", err)
+		}
 		result, err := simulated(state, args[0], fault)
 		if err != nil {
 			return err
 		}
 		return out.print(sh, result, func(p *show.Page) { show.Simulation(p, state, result) })
-	})
+	}
+	cmd.Flags().BoolVar(&example, "example", false, "play three failures on a built-in example, with and without Holdfast; needs no cluster")
 	cmd.Flags().StringVar(&fault, "fault", names[0], "what fails: "+strings.Join(names, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("fault", cobra.FixedCompletions(names, cobra.ShellCompDirectiveNoFileComp)) // it fails only without the flag
 	return cmd
+}
+
+func (sh *shell) simulateExample(out *output) error {
+	played, err := simulate.PlayExample()
+	if err != nil {
+		return err
+	}
+	return out.print(sh, played, func(p *show.Page) { show.Example(p, played) })
 }
 
 func simulated(s *cluster.State, name, fault string) (*simulate.Result, error) {

@@ -56,7 +56,9 @@ func Play(lasted time.Duration, sentences ...string) (Objects, error) {
 	round := w.Look()
 	o := healthy(Began.Add(lasted))
 	o.App.Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeMoves, Host: Host, Reason: "Fenced", Message: "the pod serves on another node within 2m49s", WithinSeconds: 169}
-	o.App.Status.Members[0].IfHostDies = o.App.Status.IfHostDies
+	o.App.Status.IfHostGoesDark = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Host: Host, Reason: v1alpha1.ReasonNoMethod,
+		Message: "the pod stays held, because method bmc dies with the node", Step: "AddOutlets", Remedy: "add switched power outlets"}
+	o.App.Status.Members[0].IfHostDies, o.App.Status.Members[0].IfHostGoesDark = o.App.Status.IfHostDies, o.App.Status.IfHostGoesDark
 	wall := func(at evidence.Instant) time.Time { return o.Now.Add(time.Duration(at - round.Seen.At)) }
 	st := &o.Incident.Status
 	st.Step = v1alpha1.IncidentStep(round.Seen.Journal.Step)

@@ -79,8 +79,9 @@ type App struct {
 	Mode v1alpha1.Mode `json:"mode"`
 	// Refused is true if the manager has not accepted the app.
 	Refused bool `json:"refused,omitempty"`
-	// IfHostDies is that of its status. In mode Observe it says what Enforce would do.
-	IfHostDies *v1alpha1.Forecast `json:"ifHostDies,omitempty"`
+	// IfHostDies and IfHostGoesDark are those of its status. In mode Observe they say what Enforce would do.
+	IfHostDies     *v1alpha1.Forecast `json:"ifHostDies,omitempty"`
+	IfHostGoesDark *v1alpha1.Forecast `json:"ifHostGoesDark,omitempty"`
 }
 
 // Judge returns what a failure would do to the workload, with the apps that the state has for it.
@@ -88,7 +89,8 @@ func (w *Workload) Judge(s *cluster.State) Row {
 	row := Row{Namespace: w.Namespace, Workload: w.Ref}
 	apps := w.Apps(s.Apps)
 	for _, app := range apps {
-		row.Apps = append(row.Apps, App{app.Name, app.Spec.Mode, meta.IsStatusConditionFalse(app.Status.Conditions, v1alpha1.ConditionAccepted), app.Status.IfHostDies})
+		row.Apps = append(row.Apps, App{app.Name, app.Spec.Mode, meta.IsStatusConditionFalse(app.Status.Conditions, v1alpha1.ConditionAccepted),
+			app.Status.IfHostDies, app.Status.IfHostGoesDark})
 	}
 	hosts := map[string]bool{}
 	for _, p := range w.parts {

@@ -50,13 +50,17 @@ type AppState struct {
 	Problems []Problem          `json:"problems"`
 	Findings []v1alpha1.Finding `json:"findings"`
 	// Forecast says what would happen if the worst of its hosts died now.
-	Forecast string                    `json:"forecast,omitempty"`
+	Forecast string `json:"forecast,omitempty"`
+	// IfDark is the same for a host that dies together with its BMC or hypervisor.
+	IfDark   string                    `json:"ifDark,omitempty"`
 	Evidence []v1alpha1.EvidenceRecord `json:"evidence"`
 }
 
 // HostState is what is known of a host.
 type HostState struct {
 	Host `json:",inline"`
+	// IfDark says what would happen if the host died together with its BMC or hypervisor.
+	IfDark string `json:"ifDark,omitempty"`
 	// Past are the incidents that are over, the newest first.
 	Past []string `json:"past"`
 	// Drill is how far the last drill of the host is.
@@ -81,7 +85,7 @@ func Explain(s *cluster.State, of cluster.Subject) Explanation {
 			}
 		}
 	default:
-		out.Host = &HostState{Host: describeHost(s, of.Host), Past: []string{}, Drill: drillOf(s, of.Host)}
+		out.Host = &HostState{IfDark: ifDark(s, of.Host), Host: describeHost(s, of.Host), Past: []string{}, Drill: drillOf(s, of.Host)}
 		for _, h := range s.IncidentsOf(of.Host) {
 			if h.Status.Step.Over() {
 				out.Host.Past = append(out.Host.Past, h.Name)
@@ -134,6 +138,9 @@ func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
 	out := &AppState{App: describeApp(s, app), Problems: []Problem{}, Findings: app.Status.Findings, Evidence: app.Status.Evidence}
 	if f := app.Status.IfHostDies; f != nil {
 		out.Forecast = f.Host + ": " + describeForecast(s, app, f)
+	}
+	if f := app.Status.IfHostGoesDark; f != nil {
+		out.IfDark = f.Host + ": " + describeDark(s, app, f)
 	}
 	goodIfTrue := []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected, v1alpha1.ConditionApplicationHealthy, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable}
 	goodIfFalse := []string{v1alpha1.ConditionReconciling} // Stalled and Conflicted repeat the message of Accepted
@@ -233,9 +240,13 @@ func printEvidence(p *Page, s *cluster.State, evidence []v1alpha1.EvidenceRecord
 	p.Table([]string{"SOURCE", "AGE", "LAST SHOWED", "READING"}, rows)
 }
 
+// withItsDevice names the line for a dark host. It continues the line "if it died".
+const withItsDevice = "with its BMC"
+
 func (a AppState) print(p *Page, s *cluster.State, alone bool) {
 	p.Title("App " + a.Name)
-	p.pairs([][2]string{{"verdict", cmp.Or(a.Verdict, "none")}, {"healthy", a.Healthy}, {"held", plural(a.Held, "pod")}, {"mode", a.Mode}, {"if it died", a.Forecast}, {"old", a.StaleFor}})
+	p.pairs([][2]string{{"verdict", cmp.Or(a.Verdict, "none")}, {"healthy", a.Healthy}, {"held", plural(a.Held, "pod")}, {"mode", a.Mode}, {"if it died", a.Forecast},
+		{withItsDevice, a.IfDark}, {"old", a.StaleFor}})
 	for _, problem := range a.Problems {
 		p.Line("  - %s: %s: %s", problem.Object, problem.Reason, problem.Message)
 	}
@@ -252,5 +263,6 @@ func (a AppState) print(p *Page, s *cluster.State, alone bool) {
 
 func (h HostState) print(p *Page) {
 	p.Title("Node " + h.Name)
-	p.pairs([][2]string{{"verdict", h.Verdict}, {"guarded", plural(h.Pods, "pod")}, {"if it died", h.IfLost}, {"drill", h.Drill}, {"past", strings.Join(h.Past, ", ")}})
+	p.pairs([][2]string{{"verdict", h.Verdict}, {"guarded", plural(h.Pods, "pod")}, {"if it died", h.IfLost},
+		{withItsDevice, h.IfDark}, {"drill", h.Drill}, {"past", strings.Join(h.Past, ", ")}})
 }

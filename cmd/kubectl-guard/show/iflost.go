@@ -27,6 +27,33 @@ func IfLost(s *cluster.State, host string) string {
 	case h != nil && h.Status.Step != v1alpha1.StepHolding:
 		return "it may be dead already: see incident " + h.Name
 	}
+	return cmp.Or(describePods(s, host, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
+		return describeForecast(s, app, m.IfHostDies)
+	}), "nothing moves, as no guarded pod is known on it")
+}
+
+// ifDark says what would happen if a host died now together with its BMC or hypervisor. It is empty if the forecasts are old, or
+// the host is in trouble already.
+func ifDark(s *cluster.State, host string) string {
+	if s.Old() != "" || OpenIncident(s, host) != nil {
+		return ""
+	}
+	return describePods(s, host, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
+		return describeDark(s, app, m.IfHostGoesDark)
+	})
+}
+
+// describeDark returns the message of a forecast for a dark host, and its step.
+func describeDark(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) string {
+	words := describeForecast(s, app, f)
+	if f != nil && f.Remedy != "" {
+		words += ". To change that: " + f.Remedy
+	}
+	return words
+}
+
+// describePods says something about each pod on a host. Pods with the same words share a sentence.
+func describePods(s *cluster.State, host string, describe func(*v1alpha1.GuardedStatefulApp, v1alpha1.Member) string) string {
 	var messages []string
 	pods := map[string][]string{}
 	for _, app := range s.AppsOn(host) {
@@ -34,7 +61,7 @@ func IfLost(s *cluster.State, host string) string {
 			if m.Host != host {
 				continue
 			}
-			message := describeForecast(s, app, m.IfHostDies)
+			message := describe(app, m)
 			if pods[message] == nil {
 				messages = append(messages, message)
 			}
@@ -44,7 +71,7 @@ func IfLost(s *cluster.State, host string) string {
 	for i, message := range messages {
 		messages[i] = strings.Join(pods[message], ", ") + ": " + message
 	}
-	return cmp.Or(strings.Join(messages, ". "), "nothing moves, as no guarded pod is known on it")
+	return strings.Join(messages, ". ")
 }
 
 // describeForecast returns the message of a forecast, with the names of the neighbours that the caller may see.

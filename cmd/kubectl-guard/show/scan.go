@@ -22,11 +22,13 @@ type Scan struct {
 	where     string
 	// hint says how to guard the rest. It is empty if there is no rest.
 	hint string
+	// old is true if no manager keeps the forecasts up to date.
+	old bool
 }
 
 // NewScan judges the workloads that have a claim for one host.
 func NewScan(found *scan.Found, s *cluster.State) Scan {
-	out := Scan{Warnings: found.Warnings, Workloads: []scan.Row{}, where: found.Where()}
+	out := Scan{Warnings: found.Warnings, Workloads: []scan.Row{}, where: found.Where(), old: s.Old() != ""}
 	for _, w := range found.Workloads {
 		if !w.HasClaimForOneHost() {
 			continue
@@ -77,9 +79,42 @@ func (s Scan) Print(p *Page) {
 	if slices.ContainsFunc(s.Workloads, func(r scan.Row) bool { return r.Hosts > 1 }) {
 		p.Line("  Pods on other nodes run on. An application that replicates its data may fail over to them.")
 	}
+	if !s.old {
+		s.printDark(p)
+	}
 	if s.hint != "" {
 		p.Title("Next")
 		p.Line("  %s prints a GuardedStatefulApp in mode Observe for each workload without one.", s.hint)
+	}
+}
+
+// printDark writes the apps' forecasts for a dark host, and each remedy once.
+func (s Scan) printDark(p *Page) {
+	var rows [][]string
+	var remedies [][2]string
+	for _, r := range s.Workloads {
+		for _, app := range r.Apps {
+			f := app.IfHostGoesDark
+			if f == nil || app.Refused {
+				continue
+			}
+			outcome := string(f.Outcome)
+			if app.Mode == v1alpha1.ModeObserve {
+				outcome = "in Enforce: " + outcome
+			}
+			rows = append(rows, []string{r.Namespace + "/" + app.Name, outcome, f.Step})
+			if remedy := [2]string{f.Step, f.Remedy}; f.Step != "" && !slices.Contains(remedies, remedy) {
+				remedies = append(remedies, remedy)
+			}
+		}
+	}
+	if len(rows) > 0 {
+		p.Title("If a node dies together with its BMC or hypervisor")
+		p.Table([]string{"APP", "OUTCOME", "STEP"}, rows)
+	}
+	if len(remedies) > 0 {
+		p.Title("The step to a failover")
+		p.pairs(remedies)
 	}
 }
 

@@ -16,6 +16,9 @@ func Simulation(p *Page, s *cluster.State, r *simulate.Result) {
 		p.Warn(w)
 	}
 	p.Title(r.Outcome)
+	for _, remedy := range r.Remedies {
+		p.Line("  To change that: %s", remedy)
+	}
 	var rows [][]string
 	for _, e := range r.Events {
 		rows = append(rows, []string{fmt.Sprintf("%.1f s", e.After), e.What})

@@ -26,10 +26,17 @@ type Fault struct {
 	sentences   []string
 }
 
+const (
+	faultPower   = "power"
+	faultDark    = "dark"
+	faultKubelet = "kubelet"
+)
+
 // Faults are all of them.
 var Faults = []Fault{
-	{"power", "the node loses power", []string{"host loses power"}},
-	{"kubelet", "only the kubelet dies", []string{"kubelet dies"}},
+	{faultPower, "the node loses power", []string{"host loses power"}},
+	{faultDark, "the node dies together with its BMC or hypervisor", []string{"host goes dark"}},
+	{faultKubelet, "only the kubelet dies", []string{"kubelet dies"}},
 	{"hang", "the node hangs: its power is on and nothing answers", []string{"host hangs"}},
 	{"partition", "the node runs, and nobody reaches it", []string{"host loses the API", "host cannot be reached", "host is cut from the witnesses"}},
 }
@@ -45,8 +52,10 @@ type Result struct {
 	Host  string `json:"host"`
 	Fault string `json:"fault"`
 	// Outcome is the end in one sentence.
-	Outcome string  `json:"outcome"`
-	Events  []Event `json:"events"`
+	Outcome string `json:"outcome"`
+	// Remedies say what would make the pods of a dark host move.
+	Remedies []string `json:"remedies,omitempty"`
+	Events   []Event  `json:"events"`
 	// Notes say what the simulation assumes, and what it cannot know.
 	Notes []string `json:"notes"`
 }
@@ -60,11 +69,11 @@ const (
 
 // Run returns what would happen if a host failed now.
 func Run(s *cluster.State, host string, fault Fault) (*Result, error) {
-	w, err := simulationOf(s, host)
+	w, err := simulationOf(s, host, fault)
 	if err != nil {
 		return nil, fmt.Errorf("cannot simulate %s: %w", host, err)
 	}
-	out := &Result{Host: host, Fault: fault.Name, Events: []Event{}, Notes: notes(s, host)}
+	out := &Result{Host: host, Fault: fault.Name, Events: []Event{}, Notes: notes(s, host, fault)}
 	pods := len(w.Pods)
 	if pods == 0 {
 		out.Outcome = "Holdfast does nothing: no guarded pod is on " + host
@@ -81,6 +90,9 @@ func Run(s *cluster.State, host string, fault Fault) (*Result, error) {
 	out.Outcome = t.outcome()
 	if death, dies := deaths[fault.Name]; dies && t.servedAfter == 0 {
 		out.Outcome = describeForecast(before, death)
+	}
+	if fault.Name == faultDark && t.servedAfter == 0 {
+		out.Remedies = remedies(s, before)
 	}
 	if refused := refusedFailovers(s, host); refused != "" && len(w.Successors) > 0 {
 		out.Outcome = refused + ". If the API server accepted every write: " + out.Outcome
@@ -102,7 +114,7 @@ func refusedFailovers(s *cluster.State, host string) string {
 }
 
 // deaths are the faults for which the engine makes forecasts.
-var deaths = map[string]forecast.Death{"power": forecast.PowerLoss, "hang": forecast.Hang}
+var deaths = map[string]forecast.Death{faultPower: forecast.PowerLoss, faultDark: forecast.Dark, "hang": forecast.Hang}
 
 // describeForecast says what becomes of each pod.
 func describeForecast(h forecast.Host, death forecast.Death) string {
@@ -123,8 +135,39 @@ func describeForecast(h forecast.Host, death forecast.Death) string {
 	return strings.Join(parts, ". ")
 }
 
-func notes(s *cluster.State, host string) []string {
+// darkForecasts returns what the manager has said about the pods of a host, if it goes dark.
+func darkForecasts(s *cluster.State, host string) (out []*v1alpha1.Forecast) {
+	for _, app := range s.AppsOn(host) {
+		for _, m := range app.Status.Members {
+			if m.Host == host && m.IfHostGoesDark != nil {
+				out = append(out, m.IfHostGoesDark)
+			}
+		}
+	}
+	return out
+}
+
+// remedies returns the steps for the pods of a dark host. The manager's come first, because it also knows the platform and the
+// storage. An older manager names none.
+func remedies(s *cluster.State, h forecast.Host) (out []string) {
+	said := darkForecasts(s, h.Name)
+	for _, f := range said {
+		out = append(out, f.Remedy)
+	}
+	if len(said) == 0 {
+		for _, p := range h.Pods {
+			out = append(out, h.IfDark(p).Remedy)
+		}
+	}
+	slices.Sort(out)
+	return slices.DeleteFunc(slices.Compact(out), func(remedy string) bool { return remedy == "" })
+}
+
+func notes(s *cluster.State, host string, fault Fault) []string {
 	out := []string{"assumed: nodes without an incident are healthy, kubelets have default settings, and a pod starts within 4 s"}
+	if fault.Name == faultPower {
+		out = append(out, "assumed: the node's fence devices still answer. --fault dark shows what happens if they die with it")
+	}
 	if s.DetachesFirst(host) {
 		out = append(out, "assumed: the driver detaches at once. The forecast of each app counts how long that may take")
 	}
@@ -156,7 +199,9 @@ type teller struct {
 	// servedAfter is when all pods served elsewhere.
 	servedAfter time.Duration
 	switchedOff bool
-	last        scenario.Round
+	// watchdogAt is when the watchdog's proof is due, once that was told.
+	watchdogAt time.Duration
+	last       scenario.Round
 }
 
 func (t *teller) tell(at time.Duration, what string) {
@@ -178,12 +223,16 @@ func (t *teller) hear(at time.Duration, r scenario.Round) bool {
 			t.tell(at, "Holdfast needs you: "+t.blocked)
 		}
 	}
+	if t.watchdogAt == 0 && report.AwaitsWatchdog(r.Seen, r.Found, r.Plan) {
+		t.watchdogAt = at + r.Found.WatchdogProofAt.Sub(r.Seen.At)
+		t.tell(at, fmt.Sprintf("%s in %s", report.WatchdogDue, (t.watchdogAt-at).Round(time.Second)))
+	}
 	if t.servedAfter == 0 && served(r.Seen.Successors) >= t.pods {
 		t.servedAfter = at
 	}
 	t.switchedOff = t.switchedOff || slices.ContainsFunc(r.Done, func(a plan.Action) bool { return a.Kind == plan.SwitchOff && !a.Detach })
 	t.last = r
-	return at > t.lastEvent+quietFor || at > time.Minute && !r.Seen.Journal.Open()
+	return at > max(t.lastEvent, t.watchdogAt)+quietFor || at > time.Minute && !r.Seen.Journal.Open()
 }
 
 func served(successors []evidence.Successor) (n int) {

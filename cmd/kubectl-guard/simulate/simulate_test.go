@@ -24,7 +24,7 @@ func tellOf(t *testing.T, s *cluster.State, host, fault string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lines := []string{r.Outcome}
+		lines := append([]string{r.Outcome}, r.Remedies...)
 		for _, e := range r.Events {
 			lines = append(lines, e.What)
 		}
@@ -43,6 +43,19 @@ func TestFaults(t *testing.T) {
 		never  string
 	}{
 		{"power", nil, []string{"would serve elsewhere after", "the node loses power", "orders-db-0 is held", off, "the loss of the node is proven", "is released"}, "needs you"},
+		{"power", nil, []string{"fence devices still answer. --fault dark"}, "outlets"},
+		{"dark", nil, []string{"the pod stays held", "dies with the node", "needs you", "add switched power outlets"}, "is released"},
+		{"dark", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Status.Members[0].IfHostGoesDark = nil }, []string{"hardware watchdog"}, "is released"},
+		{"dark", withOutlets, []string{"would serve elsewhere after", off + " by outlets"}, "add switched"},
+		{"dark", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			s.Config.Spec.Witness = v1alpha1.Witness{Enabled: true, Watchdog: &v1alpha1.WitnessWatchdog{TimeoutSeconds: 240}}
+			s.Profiles[0].Spec.MinimumProof, app.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofSelfFenced, v1alpha1.MinimumProofSelfFenced
+		}, []string{"would serve elsewhere after 13m", "watchdog is due in 13m"}, "needs you"},
+		{"dark", detachOnly, []string{"would serve elsewhere after", "volumes detached"}, "needs you"},
+		{"dark", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			detachOnly(s, app)
+			app.Status.Members[0].IfHostGoesDark.Step = string(forecast.UsePlatformHA)
+		}, []string{"the pod stays held"}, "volumes detached"},
 		{"kubelet", nil, []string{"would stay on node-3 and go on serving", "orders-db-0 is held"}, off},
 		{"hang", nil, []string{"would serve elsewhere after", off, "switches the node on again"}, "needs you"},
 		{"partition", nil, []string{"would serve elsewhere after", off}, "needs you"},
@@ -96,6 +109,12 @@ func detachOnly(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
 	p.Spec.MinimumProof, app.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofDetached, v1alpha1.MinimumProofDetached
 	p.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "volumes", Detach: &v1alpha1.DetachMethod{Drivers: []string{"disk"}}}}}}
 	p.Status.Readiness[0].Method = "volumes"
+}
+
+func withOutlets(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
+	p, device := &s.Profiles[0], &v1alpha1.DeviceMethod{Driver: "agent", Options: map[string]string{"agent": "fence_apc_snmp"}}
+	p.Spec.Levels = append(p.Spec.Levels, v1alpha1.FencingLevel{Methods: []v1alpha1.FencingMethod{{Name: "outlets", Device: device}}})
+	p.Status.OtherMethods = []v1alpha1.HostReadiness{{NodeName: recorded.Host, Method: "outlets", Ready: "True"}}
 }
 
 func localVolume(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {

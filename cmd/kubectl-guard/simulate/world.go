@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
@@ -32,9 +33,9 @@ const askedAgents = 5
 
 // simulationOf returns a simulation of a host with its guarded pods and its fence device, as the status of a cluster has them.
 // Apps in mode Observe count as if they were in mode Enforce. Kubelets have default settings.
-func simulationOf(s *cluster.State, host string) (*scenario.Simulation, error) {
+func simulationOf(s *cluster.State, host string, fault Fault) (*scenario.Simulation, error) {
 	w := scenario.New(host, "1")
-	err := errors.Join(addSettings(w, s, host), addPods(w, s, host), addMethods(w, s, host))
+	err := errors.Join(addSettings(w, s, host), addPods(w, s, host), addMethods(w, s, host, fault))
 	return w, err
 }
 
@@ -115,31 +116,42 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 	return w.Execute(sentences...)
 }
 
-// addMethods gives the host its first fence device, and the detaching of volumes if that is ready.
-func addMethods(w *scenario.Simulation, s *cluster.State, host string) (err error) {
+// addMethods gives the host its first fence device, those that outlive it, and the detaching of volumes if that is ready.
+func addMethods(w *scenario.Simulation, s *cluster.State, host string, fault Fault) (err error) {
 	profiles := s.ProfilesOf(host)
 	if len(profiles) != 1 {
 		return nil // two profiles for a host are as good as none
 	}
+	// Only the manager knows whether a detach needs the hypervisor.
+	detachFails := fault.Name == faultDark &&
+		slices.ContainsFunc(darkForecasts(s, host), func(f *v1alpha1.Forecast) bool { return f.Step == string(forecast.UsePlatformHA) })
 	hasDevice, detaches := false, false
 	for _, r := range slices.Concat(profiles[0].Status.Readiness, profiles[0].Status.OtherMethods) {
 		switch {
 		case r.NodeName != host:
 		case s.Detaches(host, r.Method):
-			if !detaches && r.Ready == string(metav1.ConditionTrue) {
+			if !detaches && !detachFails && r.Ready == string(metav1.ConditionTrue) {
 				detaches, err = true, errors.Join(err, w.Execute("profile detaches volumes of driver "+coveredDriver))
 			}
-		case !hasDevice:
+		case !hasDevice, outlivesHost(profiles[0], r):
 			hasDevice, err = true, errors.Join(err, addDevice(w, profiles[0], r))
 		}
 	}
 	return err
 }
 
+func outlivesHost(profile *v1alpha1.FencingProfile, r v1alpha1.HostReadiness) bool {
+	return slices.ContainsFunc(profile.Spec.Levels, func(l v1alpha1.FencingLevel) bool {
+		return slices.ContainsFunc(l.Methods, func(m v1alpha1.FencingMethod) bool {
+			return m.Name == r.Method && inventory.LocationOf(m, r.NodeName) == forecast.Apart
+		})
+	})
+}
+
 // addDevice adds a device in the state in which it was found.
 func addDevice(w *scenario.Simulation, profile *v1alpha1.FencingProfile, r v1alpha1.HostReadiness) error {
 	method := cmp.Or(r.Method, "device")
-	w.AddDevice(method)
+	w.AddDevice(method).Apart = outlivesHost(profile, r)
 	if r.Ready != string(metav1.ConditionTrue) {
 		return w.Execute("device "+method+" says Unreadable", "device "+method+" refuses commands")
 	}
