@@ -220,10 +220,12 @@ func checkForecast(sentences []string, death string, reasons map[string]bool) st
 				back[p.App] = at
 			}
 		}
-		mayGoOn := w.Host.Watchdog.Exists() || w.Host.Boot != w.FirstBoot || w.Journal.Step == evidence.StepReleasing ||
+		mayReset := w.Host.Watchdog.Exists() && !w.Host.Dark
+		mayGoOn := mayReset || w.Host.Boot != w.FirstBoot || w.Journal.Step == evidence.StepReleasing ||
 			w.Journal.Step == evidence.StepFencing || w.expectsEvents()
 		return len(back) == len(h.Pods) || r.Plan.Blocked != "" && at > 2*time.Minute && !mayGoOn
 	})
+	app, step := "", forecast.Step("")
 	for _, p := range h.Pods {
 		p.Refusals = refusalsOf(p.Name, sentences)
 		said := h.After(deaths[death], p)
@@ -236,10 +238,11 @@ func checkForecast(sentences []string, death string, reasons map[string]bool) st
 				p.Name, said.Outcome, said.Reason, said.Message, moved[p.App], back[p.App])
 		}
 		if steps[said.Step] != "" {
-			if problem := checkStep(sentences, p.App, said.Step); problem != "" {
-				return problem
-			}
+			app, step = p.App, said.Step
 		}
+	}
+	if step != "" { // for one pod, because that takes another simulation
+		return checkStep(sentences, app, step)
 	}
 	return ""
 }
