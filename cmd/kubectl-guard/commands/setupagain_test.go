@@ -265,7 +265,7 @@ func (d *drawn) values() map[string]any {
 	for _, key := range d.applied {
 		add(key+" ", d.stored[key].Object)
 	}
-	delete(all, "GuardConfig /cluster .metadata.annotations.guard.holdfast.dev/setup-namespaces")
+	delete(all, "GuardConfig /cluster .metadata.annotations.setup.holdfast.dev/namespaces")
 	return all
 }
 

@@ -15,8 +15,8 @@ import (
 )
 
 // annotationNamespaces on the GuardConfig lists the namespaces in which the file has objects, separated by commas. Unlike a label
-// on those objects, only an administrator can write it.
-const annotationNamespaces = "guard.holdfast.dev/setup-namespaces"
+// on those objects, only an administrator can write it. Admission keeps keys with the prefix of the API group for the manager.
+const annotationNamespaces = "setup.holdfast.dev/namespaces"
 
 // The names of objects that several parts of the plan know.
 const (

@@ -81,7 +81,7 @@ var ofTools = regexp.MustCompile(`^(guard\.holdfast\.dev/|kubectl\.kubernetes\.i
 func asWritten(stored *unstructured.Unstructured) *unstructured.Unstructured {
 	o := newObject(stored.GetAPIVersion(), stored.GetKind(), stored.GetNamespace(), stored.GetName(), bodyOf(stored))
 	own := func(all map[string]string) map[string]string {
-		if maps.DeleteFunc(all, func(key, _ string) bool { return key != annotationNamespaces && ofTools.MatchString(key) }); len(all) == 0 {
+		if maps.DeleteFunc(all, func(key, _ string) bool { return ofTools.MatchString(key) }); len(all) == 0 {
 			return nil
 		}
 		return all
