@@ -244,10 +244,10 @@ func TestDrillWaitsForLonghornToLiftItsBudget(t *testing.T) {
 	for _, lifted := range []bool{true, false} {
 		manager := newPod("instance-manager", "a", "InstanceManager")
 		manager.OwnerReferences[0].APIVersion = "longhorn.io/v1beta2"
-		s := newRack(t, [2]string{"pdu-a", "pdu-b"}, newPod("db-0", "a", "StatefulSet"), manager)
+		s := newRack(t, [2]string{"pdu-a", "pdu-b"}, newPod("zk-0", "a", "StatefulSet"), manager) // zk-0 is listed last
 		s.budget = manager.Name
 		s.expect(s.run(3*lookEvery), v1alpha1.DrillDraining, manager.Name)
-		if !s.node("a").Spec.Unschedulable || !slices.Equal(s.evicted, []string{"db-0"}) {
+		if !s.node("a").Spec.Unschedulable || !slices.Equal(s.evicted, []string{"zk-0"}) {
 			t.Fatalf("cordoned %v, evicted %v", s.node("a").Spec.Unschedulable, s.evicted)
 		}
 		if lifted {

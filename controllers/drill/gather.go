@@ -189,7 +189,9 @@ func (r *Reconciler) gatherPods(ctx context.Context, s *state) error {
 			return err
 		}
 		// Beside another drill this one is refused, and slow dry runs would only delay the other.
-		if pod.DeletionTimestamp != nil || d.Undrainable != "" || d.OtherDrill != "" {
+		// During the drain, one pod's budget may wait for the pods after it, so a refusal ends only the test beforehand.
+		refused := d.OtherDrill != "" || (d.Undrainable != "" && d.Step == "")
+		if pod.DeletionTimestamp != nil || refused {
 			continue
 		}
 		if metav1.GetControllerOf(&pod) == nil {
