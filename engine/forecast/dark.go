@@ -41,6 +41,8 @@ func (h Host) methodsInTheDark() []Method {
 		switch {
 		case m.Detaches != nil && h.hasVirtualDisks():
 			m.Detaches, m.Problem = nil, "needs the node's hypervisor to detach a volume"
+		case m.Detaches != nil && h.detachNeedsMachine():
+			m.Detaches, m.Problem = nil, "may never detach a volume from a dead machine"
 		case m.Detaches != nil, m.Location == Apart:
 			continue
 		case m.Location == InHypervisor:
@@ -67,6 +69,14 @@ func (h Host) drivers() (drivers []string) {
 
 func (h Host) hasVirtualDisks() bool {
 	return slices.ContainsFunc(h.drivers(), byHypervisor.MatchString)
+}
+
+// detachNeedsMachine reports whether the detach of a volume is known to wait for the machine, as that of EBS does.
+func (h Host) detachNeedsMachine() bool {
+	return slices.ContainsFunc(h.drivers(), func(driver string) bool {
+		s := StorageOf(driver)
+		return s.WaitsFor == detach && !s.DetachesDarkHost
+	})
 }
 
 // MayDetach reports whether a forecast depends on the attachments and on the volumes of all pods: a method detaches, or

@@ -16,6 +16,7 @@ import (
 // The simulation has no hypervisors, so TestForecastComesTrue cannot check this.
 func TestDetachOfDarkHost(t *testing.T) {
 	for driver, want := range map[string]string{
+		"ebs.csi.aws.com":          "method volumes may never detach a volume from a dead machine",
 		"csi.trident.netapp.io":    "after its volumes are detached",
 		"csi.vsphere.vmware.com":   "method volumes needs the node's hypervisor to detach a volume",
 		"cinder.csi.openstack.org": "method volumes needs the node's hypervisor to detach a volume",

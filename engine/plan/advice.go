@@ -24,7 +24,10 @@ type advice struct {
 // with a remedy. So no state that needs a human is left without one, whichever check has led to it.
 func advise(f *facts, plan Plan) advice {
 	a := advice{stalled: stalled(f, plan), block: plan.block()}
-	if a.block.reason == BlockNoMethod && f.found.WatchdogProofAt != 0 && !f.found.ProofRefuted {
+	awaitsWatchdog := a.block.reason == BlockNoMethod && f.found.WatchdogProofAt != 0 && !f.found.ProofRefuted
+	// Each new leader measures the wait anew, so changes of the leader could put the proof off for ever.
+	putOff := f.seen.Journal.StepFor > 2*f.seen.AgentLease.ResetCertainAfter()
+	if awaitsWatchdog && !putOff {
 		a = advice{} // it ends at a known time, and needs nobody
 	}
 	overdue := a.stalled != "" || staysOffUnasked(f, plan)

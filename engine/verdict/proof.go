@@ -84,6 +84,13 @@ func (in *input) watchdogDue(l evidence.AgentLease) evidence.Instant {
 	if in.whyWatchdogCannotProve(l) != "" || l.UnchangedFor() >= l.ResetCertainAfter() || in.missingAfterReset(l) != "" {
 		return 0
 	}
+	staysAfterProof := func(w evidence.Writer) bool {
+		own := in.policy.Of(w.App)
+		return !own.Moves() || own.MinimumProof > evidence.StrengthSelfFenced
+	}
+	if slices.ContainsFunc(in.Unreleased(), staysAfterProof) {
+		return 0
+	}
 	return l.NotAfter + evidence.Instant(l.ResetCertainAfter())
 }
 

@@ -136,3 +136,24 @@ func TestWatchdogResetCertainAfter(t *testing.T) {
 		}
 	}
 }
+
+// TestWatchdogIsDueOnlyIfEveryWriterThenMoves: an incident that names a due time calls nobody.
+func TestWatchdogIsDueOnlyIfEveryWriterThenMoves(t *testing.T) {
+	s, p := provenReset()
+	s.AgentLease.NotAfter += evidence.Instant(10 * time.Second)
+	s.Writers = append(s.Writers, evidence.Writer{App: "shop/other", UID: "other"})
+	for name, change := range map[string]func(*verdict.Settings){
+		"is like the first": nil,
+		"is in Shadow":      func(other *verdict.Settings) { other.Shadow = true },
+		"wants PowerOff":    func(other *verdict.Settings) { other.MinimumProof = evidence.StrengthPowerOff },
+	} {
+		other := p.Settings
+		if change != nil {
+			change(&other)
+		}
+		p.Apps = map[string]verdict.Settings{s.Writers[0].App: p.Settings, "shop/other": other}
+		if found := verdict.Decide(s, p); (found.WatchdogProofAt != 0) != (change == nil) {
+			t.Errorf("the second app %s: the proof is due at %d; %s", name, found.WatchdogProofAt, found.MissingForProof)
+		}
+	}
+}

@@ -93,7 +93,7 @@ type Result struct {
 	// changes. It is zero if time alone changes nothing.
 	ProvableIn time.Duration
 	// WatchdogProofAt is when the host's watchdog gives a proof, if the host stays silent. It is zero unless only time is missing
-	// for that.
+	// for that, and for the release of every writer.
 	WatchdogProofAt evidence.Instant
 	// Statement is the kind of the attestation, the provider's report or the watchdog's reset that proves the loss without a
 	// device, or would once the Node is tainted. LossStatedBy names it for people.

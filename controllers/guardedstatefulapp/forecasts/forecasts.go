@@ -81,7 +81,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 		}
 		host.Nodes, host.Late = len(cluster.nodes), cluster.lateBeside(name, host.Policy)
 		host.Attachments, host.Blocklists = r.attachmentsOf(ctx, host), cluster.canBan(name)
-		host.DetachRefused = r.Writes.DetachRefused(host)
+		host.DetachRefused = host.Detaches() && r.Writes.DetachRefused(host)
 		for _, p := range pods {
 			p.Refusals = r.Writes.Refusals(ctx, byUID[p.Name], host, s.Capable.MutatingPolicies)
 			f := Pod{Result: host.Worst(p), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
