@@ -219,6 +219,10 @@ type GuardConfigStatus struct {
 	// PoliciesProvenAt is when the manager's test last showed that the admission policies refuse what they must. The
 	// test runs every 5 minutes.
 	PoliciesProvenAt *metav1.Time `json:"policiesProvenAt,omitempty"`
+	// ProvenAPIServers names the API servers that have passed the test of policyVersion, and have not failed it since. Only
+	// these may be down while the policies count as proven.
+	// +listType=atomic
+	ProvenAPIServers []string `json:"provenAPIServers,omitempty"`
 	// Leader names the replica of the manager that is the leader.
 	Leader string `json:"leader,omitempty"`
 	// LastObserved is when the leader last wrote this status, which it does every 30 s.

@@ -831,6 +831,11 @@ func (in *GuardConfigStatus) DeepCopyInto(out *GuardConfigStatus) {
 		in, out := &in.PoliciesProvenAt, &out.PoliciesProvenAt
 		*out = (*in).DeepCopy()
 	}
+	if in.ProvenAPIServers != nil {
+		in, out := &in.ProvenAPIServers, &out.ProvenAPIServers
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.LastObserved != nil {
 		in, out := &in.LastObserved, &out.LastObserved
 		*out = (*in).DeepCopy()

@@ -50,31 +50,21 @@ func (r *Reconciler) act(ctx context.Context, s *state) {
 		return
 	}
 	canary := admission.Canary{Identity: id, Holdfast: r.Direct, Servers: r.Servers, Capabilities: caps, Version: s.installed.Version,
-		MayBeDown: r.mayBeDown(s)}
+		MayBeDown: mayBeDown(s)}
 	if canary.Manager, s.err = r.ownPod(ctx); s.err != nil {
 		return
 	}
 	proof, err := admission.Prove(ctx, canary)
 	s.proof, s.err, r.accounts, r.capable, r.down = &proof, err, id.Providers, caps, proof.Down
-	if r.failed == nil {
-		r.failed = map[string]bool{}
-	}
-	for _, server := range proof.Servers {
-		if !server.Silent {
-			r.failed[server.Server] = len(server.Unproven) > 0
-		}
-	}
 }
 
-// mayBeDown returns the servers whose silence casts no doubt on the policies: this version was proven before, and the server has not
-// failed a test since. A server that is down admits nothing, and it reads the stored policies before it serves again.
-func (r *Reconciler) mayBeDown(s *state) (names []string) {
-	for _, server := range r.Servers {
-		if s.config.Status.PolicyVersion == s.installed.Version.String() && !r.failed[server.Name] {
-			names = append(names, server.Name)
-		}
+// mayBeDown returns the servers whose silence casts no doubt on the policies: each has passed the test of this version, and has not
+// failed one since. A server that is down admits nothing, and it reads the stored policies before it serves again.
+func mayBeDown(s *state) []string {
+	if s.config.Status.PolicyVersion != s.installed.Version.String() {
+		return nil
 	}
-	return names
+	return s.config.Status.ProvenAPIServers
 }
 
 // providerAccounts returns the user names that may report a machine as gone.

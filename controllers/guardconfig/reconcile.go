@@ -41,8 +41,6 @@ type Reconciler struct {
 	accounts  []string
 	capable   admission.Capabilities
 	unanimity unanimity
-	// failed is true for the servers whose last answers to the test of the policies were wrong.
-	failed map[string]bool
 	// down are the servers that the last proof has left out.
 	down []string
 }

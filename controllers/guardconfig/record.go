@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -77,6 +78,9 @@ func (r *Reconciler) setStatus(s *state) {
 		st.PolicyVersion, st.PoliciesProvenAt = s.installed.Version.String(), &now
 		c.Message = fmt.Sprintf("the admission policies refused every test request, on %d API server(s)", len(s.proof.Servers)) + r.describeDown()
 	}
+	if s.proof != nil {
+		st.ProvenAPIServers = provenServers(st.ProvenAPIServers, *s.proof, c.Status == metav1.ConditionTrue)
+	}
 	c.Message = foreign.Cut(c.Message, 4000)
 	report.SetCondition(&st.Conditions, c)
 	ready := metav1.Condition{Type: v1alpha1.ConditionReady, Status: c.Status, Reason: c.Reason, Message: c.Message, ObservedGeneration: s.config.Generation, LastTransitionTime: now}
@@ -88,6 +92,24 @@ func (r *Reconciler) setStatus(s *state) {
 	mutating := s.capability.condition()
 	mutating.ObservedGeneration, mutating.LastTransitionTime = s.config.Generation, now
 	report.SetCondition(&st.Conditions, mutating)
+}
+
+// provenServers returns the servers that count as proven after a test. Only a test that has passed as a whole adds one,
+// because only that one sets the status' policyVersion.
+func provenServers(before []string, proof admission.Proof, passed bool) []string {
+	names := slices.Clone(before)
+	if passed {
+		names = slices.Clone(proof.Down)
+	}
+	for _, server := range proof.Servers {
+		if passed {
+			names = append(names, server.Server)
+		} else if len(server.Unproven) > 0 && !server.Silent {
+			names = slices.DeleteFunc(names, func(name string) bool { return name == server.Server })
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // describeDown names the API servers that the last proof has left out, for the end of a message.

@@ -1701,6 +1701,14 @@ spec:
                 description: PolicyVersion is the version of the admission policies
                   that last passed the manager's test.
                 type: string
+              provenAPIServers:
+                description: |-
+                  ProvenAPIServers names the API servers that have passed the test of policyVersion, and have not failed it since. Only
+                  these may be down while the policies count as proven.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         type: object
         x-kubernetes-validations:

@@ -40,11 +40,12 @@ func TestOverrideCountsWhileAListedAPIServerIsDown(t *testing.T) {
 	installPolicies(t)
 	policiesEffective(t, "", v1alpha1.ReasonPoliciesEffective)
 	manager, canary, dead := as(t, admission.DefaultManager), as(t, "holdfast-canary"), deadServer(t)
-	r := &guardconfig.Reconciler{Client: manager, Direct: manager, Clock: observation.NewClock(clock.RealClock{})}
 	config := &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}}
 	expect := func(when string, first, second client.Client, counts bool) *metav1.Condition {
 		t.Helper()
-		r.Self, r.Servers = when, []admission.Server{{Name: "first", Probe: first}, {Name: "second", Probe: second}} // a new name makes it test again
+		// Each test is made by a new leader, which knows only the status.
+		r := &guardconfig.Reconciler{Client: manager, Direct: manager, Clock: observation.NewClock(clock.RealClock{}), Self: when,
+			Servers: []admission.Server{{Name: "first", Probe: first}, {Name: "second", Probe: second}}}
 		_, err := r.Reconcile(t.Context(), ctrl.Request{})
 		must(t, err)
 		must(t, manager.Get(t.Context(), client.ObjectKeyFromObject(config), config))
@@ -54,6 +55,8 @@ func TestOverrideCountsWhileAListedAPIServerIsDown(t *testing.T) {
 		}
 		return c
 	}
+	expect("with a listed server that has never answered", canary, dead, false)
+	expect("when both have passed", canary, canary, true)
 	if c := expect("with one server down", canary, dead, true); !strings.HasSuffix(c.Message, "do not answer: second") {
 		t.Errorf("the condition does not name the server: %s", c.Message)
 	}
