@@ -19,12 +19,19 @@ import (
 //go:embed manifests/csi-addons.yaml
 var addonsDefinitions string
 
-// fenceClass is the NetworkFenceClass of the class ceph, and has its name.
+// fenceClass is the NetworkFenceClass of the class ceph, and has its name. As with Rook, the namespace of the CSIAddonsNodes has an
+// account with an attacher's rights, without which kubectl guard setup would take them for a tenant's.
 const fenceClass = `
 apiVersion: csiaddons.openshift.io/v1alpha1
 kind: NetworkFenceClass
 metadata: {name: %s}
 spec: {provisioner: %s}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "lab:ceph-attacher"}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "lab:csi-attacher"}
+subjects: [{kind: ServiceAccount, name: ceph-attacher, namespace: ` + StorageNamespace + `}]
 `
 
 // blocklistSeconds is how long ceph-csi bans an address: five years.

@@ -41,6 +41,8 @@ type List struct {
 	// Strangers is the number of rows that name no Node.
 	Strangers int
 	Headings  []Heading
+	// OtherPorts are the headings that speak of a port, but do not say that it is the BMC's. Their columns are not read.
+	OtherPorts []string
 	// named has the names in all rows, without their domains.
 	named map[string]bool
 }
@@ -85,7 +87,7 @@ func Read(r io.Reader, nodes []corev1.Node) (List, error) {
 	case len(c.byNode) > MaxBMCs:
 		return List{}, fmt.Errorf("it has %d Nodes, and the limit is %d: split the list", len(c.byNode), MaxBMCs)
 	}
-	list := List{Strangers: c.strangers, Headings: t.taken, named: c.named}
+	list := List{Strangers: c.strangers, Headings: t.taken, OtherPorts: t.otherPorts, named: c.named}
 	for _, node := range slices.Sorted(maps.Keys(c.byNode)) {
 		list.BMCs = append(list.BMCs, c.byNode[node].BMC)
 	}

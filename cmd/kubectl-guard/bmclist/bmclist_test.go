@@ -72,15 +72,16 @@ func TestTypedList(t *testing.T) {
 
 func TestPortsAndSchemesCount(t *testing.T) {
 	for file, want := range map[string]BMC{
-		"bmc\nipmi://bmc-1:6230":                           {Address: "ipmi://bmc-1:6230", Driver: IPMI},
-		"bmc\nidrac-virtualmedia+https://bmc-1/redfish/v1": {Address: "idrac-virtualmedia+https://bmc-1/redfish/v1", Driver: Redfish},
-		"bmc\nbmc-1:623":                                   {Address: "bmc-1:623", Driver: IPMI},
-		"bmc,driver\nhttps://bmc-1/login,IPMI 2.0":         {Address: "https://bmc-1/login", Driver: IPMI},
-		"bmc_ip,bmc_port,port\n192.0.2.11,8443,Gi1/0/3":    {Address: "192.0.2.11:8443"},
-		"bmc,port\n2001:db8::1,623":                        {Address: "[2001:db8::1]:623", Driver: IPMI},
-		"bmc,port\nhttps://bmc-1/start,8443":               {Address: "https://bmc-1:8443/start"},
-		"bmc,port\nbmc-1,":                                 {Address: "bmc-1"},
-		"bmc,secret,secret name\nbmc-1,s3cret,rack-a":      {Address: "bmc-1", Secret: "rack-a"},
+		"bmc\nipmi://bmc-1:6230":                            {Address: "ipmi://bmc-1:6230", Driver: IPMI},
+		"bmc\nidrac-virtualmedia+https://bmc-1/redfish/v1":  {Address: "idrac-virtualmedia+https://bmc-1/redfish/v1", Driver: Redfish},
+		"bmc\nbmc-1:623":                                    {Address: "bmc-1:623", Driver: IPMI},
+		"bmc,driver\nhttps://bmc-1/login,IPMI 2.0":          {Address: "https://bmc-1/login", Driver: IPMI},
+		"bmc_ip,bmc_port,port\n192.0.2.11,8443,Gi1/0/3":     {Address: "192.0.2.11:8443"},
+		"bmc,bmcPort\n2001:db8::1,623":                      {Address: "[2001:db8::1]:623", Driver: IPMI},
+		"bmc,bmcPort\nhttps://bmc-1/start,8443":             {Address: "https://bmc-1:8443/start"},
+		"bmc,bmcPort\nbmc-1,":                               {Address: "bmc-1"},
+		"bmc,Port,Power Port,Mgmt Port\nbmc-1,12,3,Gi1/0/3": {Address: "bmc-1"},
+		"bmc,secret,secret name\nbmc-1,s3cret,rack-a":       {Address: "bmc-1", Secret: "rack-a"},
 		"ip,power,power_address,power_type,power_driver,power_user,power_pass\n198.51.100.1,on,bmc-1,ipmi,LAN_2_0,u,p": {Address: "bmc-1", Driver: IPMI, Username: "u", Password: "p"},
 	} {
 		want.Node = "node-1"
@@ -120,11 +121,11 @@ func TestErrorsNameLineAndCause(t *testing.T) {
 		"node,bmc\nnode-1,192.0.2.11:70000":                                              "no number from 1 to 65535",
 		"node,bmc\nnode-1,https://198.51.100.1/":                                         "the node itself",
 		"node,bmc,driver\nnode-1,ipmi://192.0.2.11,redfish":                              "begins with ipmi://, and the driver is redfish",
-		"node,bmc,driver,port\nnode-1,192.0.2.11,ipmi,443":                               "is that of web pages",
-		"node,bmc,driver,port\nnode-1,192.0.2.11,redfish,623":                            "is that of IPMI",
-		"node,bmc,port\nnode-1,192.0.2.11,s3cret":                                        "rename the column",
-		"node,bmc,port\nnode-1,192.0.2.11,0":                                             "no number from 1 to 65535",
-		"node,bmc,port\nnode-1,192.0.2.11:8443,443":                                      "has the port 8443, and the column has 443",
+		"node,bmc,driver,bmcPort\nnode-1,192.0.2.11,ipmi,443":                            "is that of web pages",
+		"node,bmc,driver,bmcPort\nnode-1,192.0.2.11,redfish,623":                         "is that of IPMI",
+		"node,bmc,bmcPort\nnode-1,192.0.2.11,s3cret":                                     "rename the column",
+		"node,bmc,bmcPort\nnode-1,192.0.2.11,0":                                          "no number from 1 to 65535",
+		"node,bmc,bmcPort\nnode-1,192.0.2.11:8443,443":                                   "has the port 8443, and the column has 443",
 		"node,bmc,secret name\nnode-1,192.0.2.11,s3cret!":                                "no name of a Secret",
 		"node,bmc,secretName,user,pass\nnode-1,bmc-1,a,u,s3cret\nnode-2,bmc-2,a,u,other": "line 3: line 2 has the same Secret and another account",
 	} {

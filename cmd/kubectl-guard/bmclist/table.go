@@ -25,7 +25,13 @@ const (
 	secretColumn   column = "secretName"
 )
 
-const bmcWord = `(bmc|ipmi|redfish|idrac|drac|ilo|xcc|imm|cimc|irmc|oob|mgmt|management)`
+const (
+	bmcNames = `bmc|ipmi|redfish|idrac|drac|ilo|xcc|imm|cimc|irmc`
+	bmcWord  = `(` + bmcNames + `|oob|mgmt|management)`
+)
+
+// anyPort matches the headings that speak of a port.
+var anyPort = regexp.MustCompile(`(?i:(^|[^a-z]|power|switch|` + bmcWord + `)port)|Port`)
 
 // headings match the heading of each column, in lower case and without punctuation. An earlier pattern wins, because a list
 // may have the address of the node beside that of its BMC.
@@ -38,7 +44,8 @@ var headings = []struct {
 	{userColumn, whole(bmcWord+`(user(name)?|login|account)|poweruser(name)?`, `user(name)?|login|account`)},
 	{passwordColumn, whole(bmcWord+`(pass(word|wd)?|pwd?)|powerpass(word)?`, `pass(word|wd)?|pwd?`)},
 	{driverColumn, whole(bmcWord+`?(driver|protocol)`, `powertype`)},
-	{portColumn, whole(`(`+bmcWord+`|power)port`, `port`)},
+	// Any other port may be that of a switch, or an outlet.
+	{portColumn, whole(`(` + bmcNames + `)(tcp|udp)?port`)},
 	// Not "secret" alone: such a column may have passwords, and the names of Secrets go into git.
 	{secretColumn, whole(bmcWord + `?(credentials)?secret(name|ref)`)},
 }
@@ -58,7 +65,9 @@ type table struct {
 	columns map[column]int
 	// taken has the headings of those columns.
 	taken []Heading
-	width int
+	// otherPorts has the headings of the ports that are not read.
+	otherPorts []string
+	width      int
 	// padded is true if spaces follow the separators, as in a list that was typed.
 	padded bool
 }
@@ -110,6 +119,12 @@ func (t *table) readHeadings(cells []string) (found bool, ambiguous error) {
 				t.taken = append(t.taken, Heading{string(h.column), trim(cells[t.columns[h.column]])})
 				break
 			}
+		}
+	}
+	t.otherPorts = nil
+	for i, cell := range cells {
+		if words[i] != "" && anyPort.MatchString(cell) && (!t.has(portColumn) || t.columns[portColumn] != i) {
+			t.otherPorts = append(t.otherPorts, trim(cell))
 		}
 	}
 	found = t.has(nodeColumn) && t.has(addressColumn)

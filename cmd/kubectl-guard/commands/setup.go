@@ -41,7 +41,7 @@ Before Holdfast is installed, name its namespace with -n, unless that is holdfas
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return sh.setUp(cmd, f) },
 	}
-	cmd.Flags().StringVar(&f.bmcs, "bmcs", "", "a CSV file with the columns node and address, and optionally username, password, driver, port and secretName")
+	cmd.Flags().StringVar(&f.bmcs, "bmcs", "", "a CSV file with the columns node and address, and optionally username, password, driver, bmcPort and secretName")
 	cmd.Flags().StringVar(&f.driver, "driver", bmclist.Drivers[0],
 		"how to reach the BMCs of --bmcs that name no driver: "+strings.Join(bmclist.Drivers, " or ")+"; without this flag, a stored BMC keeps its driver")
 	cmd.Flags().BoolVar(&f.secrets, "secrets", false, "print only the Secrets with the passwords of --bmcs, for a pipe to kubectl apply")
@@ -53,7 +53,7 @@ Before Holdfast is installed, name its namespace with -n, unless that is holdfas
 
 // options returns what the flags ask for. The default of a flag asks for nothing.
 func (f setupFlags) options(cmd *cobra.Command) (setup.Options, error) {
-	o := setup.Options{BMCFile: f.bmcs, ResetAlerts: f.resetAlerts}
+	o := setup.Options{BMCFile: f.bmcs, OnlySecrets: f.secrets, ResetAlerts: f.resetAlerts}
 	if cmd.Flags().Changed("witness-agents") {
 		o.WitnessAgents = &f.agents
 	}
@@ -104,6 +104,11 @@ func (sh *shell) setUp(cmd *cobra.Command, f setupFlags) error {
 
 // printPlan keeps the objects off a terminal, where they would push what matters out of sight.
 func (sh *shell) printPlan(plan setup.Plan) error {
+	if kinds := plan.Incomplete(); len(kinds) > 0 {
+		_ = plan.WriteSummary(sh.ErrOut) // the error matters more
+		return cluster.Problemf(cluster.CodeForbidden, "you may not read the kinds %s, so a file would lack objects that the cluster has: run the command as an administrator",
+			strings.Join(kinds, ", "))
+	}
 	if !isTerminal(sh.Out) {
 		_ = plan.WriteSummary(sh.ErrOut) // the file has it too
 		return plan.Write(sh.Out)

@@ -156,11 +156,16 @@ func TestSetupFindsTheNamespaceByTheManagersRights(t *testing.T) {
 	s.expect(cluster.CodeForbidden, "setup "+secrets, "-n")
 }
 
-func TestSetupWarnsOfAFileThatMayLackAProfile(t *testing.T) {
+func TestSetupPrintsNoFileThatMayLackStoredObjects(t *testing.T) {
 	s := newSite(t, "", "")
-	s.forbidden = "FencingProfile"
+	for _, s.forbidden = range []string{"FencingProfile", "GuardConfig", "RoleBinding"} {
+		if s.expect(cluster.CodeForbidden, "setup", "may not read the kinds "+s.forbidden); s.out != "" {
+			t.Errorf("without the kind %s, it prints:\n%s", s.forbidden, s.out)
+		}
+	}
+	s.forbidden = "Lease"
 	s.setUp("")
-	s.says("You may not read the kinds FencingProfile", "no: Apply this file")
+	s.says("You may not read the kinds Lease", "no: Apply this file")
 }
 
 func (s *site) webhooks(key, metadata string, namesAndConditions ...string) {
@@ -251,6 +256,7 @@ func TestSetupForgetsFinishedSteps(t *testing.T) {
 const managerWithRole = "spec: {serviceAccountName: holdfast-manager, containers: [{env: [{name: AWS_ROLE_ARN}]}]}"
 
 func (s *site) addCeph(withSidecar ...string) {
+	s.grant("rook", "attacher", ofAttacher)
 	for _, kind := range []string{"cephfs", "rbd"} {
 		s.add("CSIDriver /"+kind+".csi.ceph.com", "")
 		s.add("StorageClass /"+kind, "provisioner: "+kind+".csi.ceph.com, parameters: {clusterID: one}")
@@ -292,4 +298,113 @@ func TestSetupNamesABindingThatItLeavesOut(t *testing.T) {
 	s.add("RoleBinding shop/holdfast-csi-leases", "")
 	s.setUp("")
 	s.says("leaves out RoleBinding shop/holdfast-csi-leases", "no: namespace: shop")
+}
+
+func TestSetupKeepsTheLabelsThatPrometheusSelects(t *testing.T) {
+	for _, label := range []string{"app.kubernetes.io/instance: stack", "app.kubernetes.io/managed-by: Helm"} {
+		s := newSite(t, "", "")
+		s.add("Prometheus monitoring/main", "spec: {ruleSelector: {matchLabels: {"+label+"}}, serviceMonitorSelector: {matchLabels: {"+label+"}}}")
+		s.grant("monitoring", "default", ofPrometheus)
+		for i, flags := range []string{"", "", "--reset-alerts", ""} {
+			if i == 3 {
+				delete(s.stored, "Prometheus monitoring/main")
+			}
+			s.sync(flags)
+			s.says("kind: ServiceMonitor", label, "kind: PrometheusRule", label)
+		}
+	}
+}
+
+func TestSetupTakesOnlyChangedBMCsToAnswer(t *testing.T) {
+	s := newSite(t, "", "")
+	s.sync(s.file(threeBMCs))
+	s.stored["FencingProfile /bmcs"].Object["status"] = s.parse(`{unready: 1, readiness: [{nodeName: node-1, ready: "True"}, {nodeName: node-3, ready: "True"},
+		{nodeName: node-2, method: redfish, ready: "False", reason: DeviceUnreadable}]}`)
+	s.setUp(s.file("node,bmc\nnode-1,192.0.2.9\n"))
+	s.says("cannot fence 1 of its nodes", "like node-1 is lost, the pod typically", "like node-2 is lost, the pod stays held")
+	s.setUp(s.file("node,bmc\nnode-2,192.0.2.9\n"))
+	s.says("typically", "no: cannot fence", "no: DeviceUnreadable")
+}
+
+func TestSetupNamesWhatKeepsMetal3FromFencing(t *testing.T) {
+	for cause, machine := range map[string]string{
+		"does not show their BareMetalHosts": "",
+		"have spec.disablePowerOff":          strings.Replace(managedMachine, "spec: {", "spec: {disablePowerOff: true, ", 1),
+		"are not provisioned":                strings.Replace(managedMachine, "provisioned", "available", 1),
+	} {
+		s := newSite(t, "", "spec: {providerID: 'metal3://machines/NAME/a'}")
+		for n := 1; n <= 3 && machine != ""; n++ {
+			s.add(fmt.Sprint("BareMetalHost machines/node-", n), machine)
+		}
+		s.setUp("")
+		s.says("Nothing can fence node-1, node-2, node-3", cause, "What to expect", "no: --bmcs", "no: typically")
+		s.setUp(s.file(threeBMCs))
+		s.says("Metal3 may power node-1, node-2, node-3 on again", cause, "may stay held", "nodeName: node-1", "no: typically")
+	}
+}
+
+func TestSetupCountsOnlyNodesThatTakeThePod(t *testing.T) {
+	for why, node := range map[string]string{
+		"has the taint infra": "spec: {taints: [{key: infra, effect: NoSchedule}]}",
+		"is cordoned":         "spec: {unschedulable: true}",
+		"is not Ready":        "status: {conditions: [{type: Ready, status: Unknown}]}",
+	} {
+		s := newSite(t, "", node)
+		s.addNode(1, "", "")
+		s.setUp(s.file(threeBMCs))
+		s.says("No pod has another node to move to", "node-2 "+why, "no: typically")
+		s.setUp("")
+		s.says("Nothing can fence node-1, node-2, node-3")
+	}
+}
+
+func TestSetupCountsNoWatchdogWithoutAgents(t *testing.T) {
+	s := newSite(t, "", "")
+	s.add("GuardConfig /cluster", "spec: {witness: {enabled: true, watchdog: {}}}")
+	s.setUp("")
+	s.says("Their watchdogs", "no: Nothing can fence")
+	s.setUp("--witness-agents=false")
+	s.says("Nothing can fence", "no: Their watchdogs")
+	delete(s.stored, "ServiceAccount holdfast-witness/holdfast-witness")
+	s.setUp("")
+	s.says("Nothing can fence", "no: Their watchdogs")
+}
+
+func TestSetupPrintsSecretsWithAnyDriver(t *testing.T) {
+	s := newSite(t, "", "")
+	list := s.file(strings.ReplaceAll(threeBMCs, ",192", ",http://192"))
+	s.setUp("--driver ipmi" + list)
+	s.says("--driver ipmi --secrets | kubectl apply")
+	for _, driver := range []string{"", " --driver ipmi"} {
+		s.setUp("--secrets" + driver + list)
+		s.says("kind: Secret", "name: bmcs")
+	}
+}
+
+const ofHelm = "metadata: {labels: {app.kubernetes.io/managed-by: Helm}}"
+
+func TestSetupLeavesOutTheObjectsOfOthers(t *testing.T) {
+	for _, metadata := range []string{ofHelm, "metadata: {ownerReferences: [{kind: Operator}]}"} {
+		s := newSite(t, "", "")
+		s.add("Lease storage/external-attacher-leader-csi-example-com", "")
+		s.grant("storage", "attacher", ofAttacher)
+		s.add("RoleBinding storage/holdfast-csi-leases", metadata)
+		s.setUp("")
+		s.says("storage/holdfast-csi-leases belongs to a Helm release or an operator", "no: kind: RoleBinding")
+	}
+}
+
+func TestSetupBelievesNoTenantsSidecar(t *testing.T) {
+	s := newSite(t, "", "")
+	s.addCeph()
+	s.add("CSIAddonsNode shop/node-1", "spec: {driver: {name: cephfs.csi.ceph.com}}")
+	s.add("Driver shop/rbd.csi.ceph.com", "")
+	s.setUp(s.file(threeBMCs))
+	s.says("Run the sidecar", "CSIAddonsNodes are ignored in shop", "provisioner: rbd", "no: provisioner: cephfs", "no: kubectl -n shop")
+}
+
+func TestSetupNamesThePortsThatItLeavesAside(t *testing.T) {
+	s := newSite(t, "", "")
+	s.setUp(s.file("node,bmc,Port,Power Port,Support\nnode-1,192.0.2.1,12,3,gold\n"))
+	s.says(`column "Port" is not read`, `column "Power Port" is not read`, "address: 192.0.2.1\n", "no: Support")
 }

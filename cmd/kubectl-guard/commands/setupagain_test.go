@@ -22,10 +22,11 @@ func TestSetupCanAlwaysBeRunAgain(t *testing.T) {
 	for seed := range uint64(200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			d := drawSite(t, seed)
-			first := d.drawFlags()
+			first, byHelm := d.drawFlags(), d.stored[helmsObjects[0]] != nil
 			d.applySecrets(first)
 			d.sync(first.String())
 			d.wantSoundProfiles()
+			d.wantOthersLeftAlone(byHelm)
 			for range d.IntN(6) {
 				d.changeByHand()
 			}
@@ -36,6 +37,7 @@ func TestSetupCanAlwaysBeRunAgain(t *testing.T) {
 			d.sync(second.String())
 			d.wantOnlyAskedChanges(before, second)
 			d.wantSoundProfiles()
+			d.wantOthersLeftAlone(byHelm)
 
 			settled := d.values()
 			d.sync("")
@@ -53,16 +55,34 @@ type drawn struct {
 	*rand.Rand
 	nodes     int
 	namespace string
-	// againstList is true once somebody has changed what the list says of a BMC.
-	againstList bool
+	// againstList has the nodes of whose BMCs somebody has changed what the list says.
+	againstList map[any]bool
+	// removed is the name of a Node that was deleted, or empty.
+	removed string
 }
 
 func (d *drawn) maybe() bool { return d.IntN(2) == 0 }
 
 func (d *drawn) oneOf(all ...string) string { return all[d.IntN(len(all))] }
 
+var helmsObjects = []string{"RoleBinding storage/holdfast-csi-leases", "RoleBinding machines/holdfast-metal3", "ClusterRoleBinding /holdfast-blocklist"}
+
+// toolsLabel is one that a tool puts on the objects that it applies.
+const toolsLabel = "kustomize.toolkit.fluxcd.io/name"
+
+// wantOthersLeftAlone checks that the last file has no object of Helm, and no label of a tool that Prometheus cannot need.
+func (d *drawn) wantOthersLeftAlone(byHelm bool) {
+	for _, key := range d.applied {
+		o := d.stored[key]
+		if byHelm && slices.Contains(helmsObjects, key) || o.GetLabels()[toolsLabel] != "" && !strings.HasPrefix(o.GetAPIVersion(), "monitoring.") {
+			d.t.Errorf("the file takes over what others keep of the %s:\n%s", key, d.out)
+		}
+	}
+}
+
 func drawSite(t *testing.T, seed uint64) *drawn {
 	d := &drawn{site: newSite(t, "", ""), Rand: rand.New(rand.NewPCG(seed, 0))} //nolint:gosec // a seed repeats the case
+	d.againstList = map[any]bool{}
 	d.nodes, d.namespace = 3+d.IntN(3), d.oneOf(admission.DefaultNamespace, "operators")
 	d.grant(d.namespace, admission.DefaultManager, ofManager)
 	labels := d.oneOf("", "", "node.openshift.io/os_id: rhcos", "node-role.kubernetes.io/control-plane: ''")
@@ -75,13 +95,19 @@ func drawSite(t *testing.T, seed uint64) *drawn {
 	for _, add := range []func(){
 		func() { d.add("Pod "+d.namespace+"/manager", managerWithRole) },
 		func() { d.add("Lease kube-system/kube-scheduler", "spec: {leaseDurationSeconds: 15}") },
+		func() {
+			for _, key := range helmsObjects {
+				d.add(key, ofHelm)
+			}
+		},
 		func() { d.addCeph(d.oneOf("rbd", "cephfs", "nfs")) },
 		func() {
 			d.add("Lease storage/external-attacher-leader-csi-example-com", "")
 			d.grant("storage", "attacher", ofAttacher)
 		},
 		func() {
-			d.add("Prometheus monitoring/main", "spec: {ruleSelector: {matchLabels: {release: a}}, "+d.oneOf("", "ruleNamespaceSelector: {}")+"}")
+			label := d.oneOf("release: a", "app.kubernetes.io/instance: a", "app.kubernetes.io/managed-by: Helm")
+			d.add("Prometheus monitoring/main", "spec: {ruleSelector: {matchLabels: {"+label+"}}, "+d.oneOf("", "ruleNamespaceSelector: {}")+"}")
 			d.grant("monitoring", "default", ofPrometheus)
 		},
 	} {
@@ -192,15 +218,18 @@ func (d *drawn) changeProfile(o *object, spec fields) {
 		host["options"] = fields{"certificateSHA256": "AB"}
 	case 1:
 		host["credentialsSecretRef"] = fields{"name": "its-own"}
-		d.againstList = true
+		d.againstList[host["nodeName"]] = true
 	case 2:
-		host["address"], d.againstList = "moved", true
+		host["address"], d.againstList[host["nodeName"]] = "moved", true
 	case 3:
 		method["name"], method["timeoutSeconds"] = "renamed", 9.0
 	case 4:
 		device["options"], host["pinnedSystemUUID"] = fields{"cipherSuite": "17"}, "uuid"
 	case 5:
-		device["driver"], d.againstList = "ipmi", true
+		for _, h := range hosts {
+			d.againstList[at(h, "nodeName")] = d.againstList[at(h, "nodeName")] || device["driver"] != "ipmi"
+		}
+		device["driver"] = "ipmi"
 	default:
 		if len(spec["levels"].([]any)) == 1 {
 			spec["levels"] = append(spec["levels"].([]any), d.parse("{methods: [{name: outlet, device: {driver: agent, hosts: [{nodeName: node-1, address: pdu}]}}]}"))
@@ -208,7 +237,7 @@ func (d *drawn) changeProfile(o *object, spec fields) {
 	}
 }
 
-// changeByItself takes away what setup has gone by, and adds a Node.
+// changeByItself takes away what setup has gone by, adds and removes a Node, and labels the objects as a tool does.
 func (d *drawn) changeByItself() {
 	for _, key := range slices.Sorted(maps.Keys(d.stored)) {
 		passing := []string{"Lease", "Pod", "Prometheus", "BareMetalHost", "CSIAddonsNode", "StorageClass", "ServiceAccount"}
@@ -218,6 +247,17 @@ func (d *drawn) changeByItself() {
 	}
 	if d.IntN(4) == 0 {
 		d.addNode(d.nodes+2, "", "")
+	}
+	if d.IntN(4) == 0 {
+		d.removed = fmt.Sprint("node-", d.nodes)
+		delete(d.stored, "Node /"+d.removed)
+	}
+	if d.maybe() {
+		for _, key := range d.applied {
+			labels := map[string]string{toolsLabel: "cluster"}
+			maps.Copy(labels, d.stored[key].GetLabels())
+			d.stored[key].SetLabels(labels)
+		}
 	}
 }
 
@@ -235,6 +275,7 @@ func (d *drawn) wantTenantsIgnored(f flags) {
 		"Lease a/" + admission.ManagersLease: "", "Lease a/external-attacher-leader-csi-example-com": "", "Lease a/kube-scheduler": "",
 		"ServiceAccount a/" + admission.DefaultManager: "", "Pod a/manager": managerWithRole, "BareMetalHost a/node-1": managedMachine,
 		"Prometheus a/main": "", "PrometheusRule a/holdfast": "", "ServiceMonitor a/holdfast-manager": "", "Secret a/bmcs": "",
+		"CSIAddonsNode a/node-1":            "spec: {driver: {name: cephfs.csi.ceph.com}}",
 		"RoleBinding a/holdfast-csi-leases": "subjects: [{kind: User, name: tenant}]",
 	} {
 		d.add(key, body)
@@ -264,9 +305,29 @@ func (d *drawn) values() map[string]any {
 	}
 	for _, key := range d.applied {
 		add(key+" ", d.stored[key].Object)
+		delete(all, key+" .metadata.labels."+toolsLabel)
 	}
 	delete(all, "GuardConfig /cluster .metadata.annotations.setup.holdfast.dev/namespaces")
 	return all
+}
+
+// listAsksFor reports whether a list may change a value of a profile. That is one of a BMC that somebody has edited, of a BMC with
+// neither a Node nor a row, or of a method that has gone with its last BMC.
+func (d *drawn) listAsksFor(path string, f flags, after map[string]any) bool {
+	level, rest, inMethod := strings.Cut(path, ".methods[")
+	method, rest, _ := strings.Cut(rest, "]")
+	if !inMethod || method == "outlet" {
+		return false
+	}
+	rest, ofBMC := strings.CutPrefix(rest, ".device.hosts[")
+	if !ofBMC {
+		return after[level+".methods["+method+"].name"] == nil
+	}
+	node, _, _ := strings.Cut(rest, "]")
+	if slices.ContainsFunc(f.rows, func(row []string) bool { return row[0] == node }) {
+		return d.againstList[node] && node != d.removed
+	}
+	return node == d.removed
 }
 
 func (d *drawn) wantOnlyAskedChanges(before map[string]any, f flags) {
@@ -278,7 +339,7 @@ func (d *drawn) wantOnlyAskedChanges(before map[string]any, f flags) {
 		if now, kept := after[path]; kept && now == value {
 			continue
 		}
-		byList := ofList(path) && d.againstList && strings.Contains(path, ".methods[") && !strings.Contains(path, "[outlet]")
+		byList := ofList(path) && d.listAsksFor(path, f, after)
 		if !byList && (f.agents == "" || !strings.Contains(path, ".spec.witness.")) {
 			d.t.Errorf("with the flags %q, %s goes from %v to %v", f, path, value, after[path])
 		}

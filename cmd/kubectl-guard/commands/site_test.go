@@ -152,6 +152,9 @@ func answer(values fields, into any) error {
 }
 
 func (s *site) get(_ context.Context, _ client.WithWatch, key client.ObjectKey, into client.Object, _ ...client.GetOption) error {
+	if kindOf(into) == s.forbidden {
+		return apierrors.NewForbidden(schema.GroupResource{}, key.Name, nil)
+	}
 	o := s.stored[kindOf(into)+" "+key.String()]
 	if o == nil {
 		return apierrors.NewNotFound(schema.GroupResource{}, key.Name)

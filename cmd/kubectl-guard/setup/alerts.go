@@ -55,11 +55,14 @@ func (p *planner) planAlerts() {
 
 func (p *planner) planRules(rules *unstructured.Unstructured) {
 	const why = "These are Holdfast's alerts."
-	if stored := p.get(monitoringV1, rules.GetKind(), rules.GetNamespace(), rules.GetName()); stored != nil && p.ResetAlerts {
-		o := asWritten(stored)
+	switch stored := p.get(monitoringV1, rules.GetKind(), rules.GetNamespace(), rules.GetName()); {
+	case stored == nil || ofOthers(stored):
+		p.want(why, rules)
+	case p.ResetAlerts:
+		o := p.asWritten(stored)
 		set(o, rules.Object["spec"], "spec")
 		p.put(why, stored, o)
-	} else if !p.want(why, rules) {
+	case !p.want(why, rules):
 		p.found("The %s differs from the alerts of this version, and is kept as it is. --reset-alerts replaces its alerts.", nameOf(rules))
 	}
 }
@@ -107,6 +110,7 @@ func (p *planner) manifest(file string) *unstructured.Unstructured {
 // selectedBy gives an object the labels and a namespace that a Prometheus selects. A step says if that is not enough.
 func (p *planner) selectedBy(server *unstructured.Unstructured, prefix string, o *unstructured.Unstructured) *unstructured.Unstructured {
 	objects, namespaces := p.selectorIn(server, prefix+"Selector"), p.selectorIn(server, prefix+"NamespaceSelector")
+	p.selectors[o.GetKind()] = objects
 	looksIn := func(name string) bool {
 		if namespaces == nil {
 			return name == server.GetNamespace()
@@ -129,6 +133,16 @@ func (p *planner) selectedBy(server *unstructured.Unstructured, prefix string, o
 		p.step("Have spec." + prefix + "Selector and spec." + prefix + "NamespaceSelector of the " + nameOf(server) + " select the " + nameOf(o) + ".")
 	}
 	return o
+}
+
+// maySelectBy reports whether Prometheus may find an object by a label. While no Prometheus can be seen, that is any label.
+func (p *planner) maySelectBy(o *unstructured.Unstructured, label string) bool {
+	s, seen := p.selectors[o.GetKind()]
+	if s == nil {
+		return !seen && o.GetAPIVersion() == monitoringV1
+	}
+	_, has := s.MatchLabels[label]
+	return has || slices.ContainsFunc(s.MatchExpressions, func(e metav1.LabelSelectorRequirement) bool { return e.Key == label })
 }
 
 // selectorIn returns nil if a Prometheus lacks the selector.

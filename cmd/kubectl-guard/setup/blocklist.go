@@ -28,7 +28,10 @@ func (p *planner) planBlocklist() {
 		return
 	}
 	p.found("csi-addons is installed.")
-	sidecars, _ := p.list(csiAddons, "CSIAddonsNode")
+	sidecars, ignored := p.listOfStorage(csiAddons, "CSIAddonsNode")
+	if len(ignored) > 0 {
+		p.found("CSIAddonsNodes are ignored in %s, because no ServiceAccount there may attach volumes.", some(ignored))
+	}
 	hasSidecar := map[string]bool{}
 	for i := range sidecars {
 		hasSidecar[text(&sidecars[i], "spec", "driver", "name")] = true
@@ -44,9 +47,17 @@ func (p *planner) planBlocklist() {
 	}
 }
 
+// listOfStorage returns the objects in the namespaces of CSI drivers, and the other namespaces that have some, which may be tenants'.
+func (p *planner) listOfStorage(apiVersion, kind string) (items []unstructured.Unstructured, ignored []string) {
+	items, _ = p.list(apiVersion, kind)
+	attachers := p.grants.attachersNamespaces()
+	ignored = namespacesOf(items, func(o *unstructured.Unstructured) bool { return !attachers[o.GetNamespace()] })
+	return slices.DeleteFunc(items, func(o unstructured.Unstructured) bool { return !attachers[o.GetNamespace()] }), ignored
+}
+
 func (p *planner) askForSidecar(driver string) {
 	problem := "Run the sidecar of csi-addons with the CSI driver " + driver + ", or no node is banned. "
-	operated, _ := p.list("csi.ceph.io/v1", "Driver")
+	operated, _ := p.listOfStorage("csi.ceph.io/v1", "Driver")
 	i := slices.IndexFunc(operated, func(d unstructured.Unstructured) bool { return d.GetName() == driver })
 	if i < 0 || len(operated[i].GetOwnerReferences()) > 0 || operated[i].GetNamespace() == storagepods.DataFoundation {
 		p.step(problem + "Turn it on in the chart or the operator that deploys the driver: " + manual("guides/ceph.md") + ".")

@@ -170,7 +170,7 @@ func selectsByName(s metav1.LabelSelector) bool {
 // merge writes a row into its entry, which has no method yet if it is new.
 func (m *merger) merge(b bmclist.BMC, e entry) {
 	driver, secret, isNew := m.driverOf(b, e), m.secrets[b.Node], e.in.hosts == nil
-	if err := b.CheckDriver(driver); err != nil {
+	if err := b.CheckDriver(driver); err != nil && !m.OnlySecrets {
 		m.failure = cmp.Or(m.failure, cluster.Problemf(cluster.CodeUsage, "cannot use --bmcs %s with the driver %s: %v", m.BMCFile, driver, err))
 	}
 	if driver == bmclist.IPMI && b.IsWebPage() {
@@ -239,6 +239,9 @@ func (m *merger) describe(leftOut []string) {
 		columns = append(columns, fmt.Sprintf("%s from %q", h.Column, h.Text))
 	}
 	m.found("The list has the BMCs of %d nodes. These columns are read: %s.", len(m.BMCs.BMCs), strings.Join(columns, ", "))
+	for _, heading := range m.BMCs.OtherPorts {
+		m.found("The column %q is not read, because it may be about a switch or an outlet. To give the BMCs' TCP or UDP ports, name their column \"BMC port\".", heading)
+	}
 	for _, source := range slices.Sorted(maps.Keys(m.sources)) {
 		m.found("For %d of them, the driver is %s.", m.sources[source], source)
 	}

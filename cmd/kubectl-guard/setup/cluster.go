@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 )
 
@@ -64,9 +65,22 @@ func compact(n corev1.Node) bool {
 	})
 }
 
-// takesApps reports whether guarded pods may run on a Node.
-func takesApps(n *corev1.Node) bool {
+// mayRunApps reports whether guarded pods may run on a Node, if only those with tolerations or from before a cordon.
+func mayRunApps(n *corev1.Node) bool {
 	return isLinux(n) && (!leaders.RunsControlPlane(n) || compact(*n))
+}
+
+// takesApps reports whether a pod without tolerations can move to a Node.
+func takesApps(n *corev1.Node) bool { return isLinux(n) && whyUnfit(n) == "" }
+
+// whyUnfit is the forecast's reading of a Node, for a pod without tolerations. One that has yet to report is taken to become Ready.
+func whyUnfit(n *corev1.Node) string {
+	if len(n.Status.Conditions) == 0 {
+		n = n.DeepCopy()
+		n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+		n.Spec.Taints = slices.DeleteFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeNotReady })
+	}
+	return inventory.NeedsOf(&corev1.Pod{}, nil).WhyUnfit(n)
 }
 
 // namesOf returns the names of the Nodes that pass a test.
@@ -135,6 +149,13 @@ func (p *planner) checkNodes() {
 	}
 	if takers := p.namesOf(takesApps); len(takers) < 2 {
 		p.obstacle("No pod has another node to move to, because the Linux nodes that take applications are only: %s.", cmp.Or(some(takers), "none"))
+		var unfit []string
+		for _, name := range p.namesOf(func(n *corev1.Node) bool { return isLinux(n) && !takesApps(n) }) {
+			unfit = append(unfit, name+" "+whyUnfit(p.linuxNodes[name]))
+		}
+		if len(unfit) > 0 {
+			p.obstacle("A pod without tolerations cannot move to the others: %s.", some(unfit))
+		}
 	}
 	switch servers := p.namesOf(leaders.RunsControlPlane); len(servers) {
 	case 1:

@@ -73,7 +73,7 @@ func (p *planner) planAgents() {
 	case !w.Enabled:
 		p.Shorten = append(p.Shorten, "Witness agents would notice a lost node sooner. The GuardConfig has them off, and --witness-agents turns them on.")
 	}
-	if !w.Enabled || withoutRights {
+	if p.agents = w.Enabled && !withoutRights; !p.agents {
 		return
 	}
 	if p.runs(openShift) {
@@ -94,7 +94,7 @@ func (p *planner) planAgents() {
 func (p *planner) writeConfig() {
 	o := newObject(v1alpha1.GroupVersion.String(), "GuardConfig", "", v1alpha1.GuardConfigName, fields{})
 	if p.storedConfig != nil {
-		o = asWritten(p.storedConfig)
+		o = p.asWritten(p.storedConfig)
 	}
 	w := p.config.Spec.Witness
 	if was, _, _ := unstructured.NestedBool(o.Object, "spec", "witness", "enabled"); was != w.Enabled || p.storedConfig == nil {

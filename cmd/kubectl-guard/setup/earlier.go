@@ -55,9 +55,9 @@ func (p *planner) keepEarlierObjects() {
 	for _, o := range p.storedWithOurNames() {
 		switch {
 		case slices.ContainsFunc(p.Objects, func(planned Object) bool { return nameOf(planned.Unstructured) == nameOf(o) }):
-		case o.GetLabels()["app.kubernetes.io/managed-by"] == "Helm" || len(o.GetOwnerReferences()) > 0:
+		case ofOthers(o):
 		case slices.Contains(trusted, o.GetNamespace()):
-			p.put("This is kept as the cluster has it.", o, asWritten(o))
+			p.put("This is kept as the cluster has it.", o, p.asWritten(o))
 		default:
 			leftOut = append(leftOut, nameOf(o))
 		}
@@ -95,4 +95,13 @@ func (p *planner) namespaces() string {
 	}
 	slices.Sort(all)
 	return strings.Join(slices.Compact(all), ",")
+}
+
+// Incomplete returns the kinds that the file may have and that the caller may not read. Pruning would remove their objects.
+func (p Plan) Incomplete() []string {
+	kinds := []string{"FencingProfile", "GuardConfig"}
+	for _, w := range written {
+		kinds = append(kinds, w.kind)
+	}
+	return slices.DeleteFunc(kinds, func(kind string) bool { return !slices.Contains(p.Unread, kind) })
 }

@@ -5,6 +5,7 @@ package setup
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 
 	"k8s.io/utils/ptr"
@@ -132,4 +133,17 @@ func (f *profile) hasNewRedfishBMC() bool {
 		}
 	}
 	return slices.ContainsFunc(entriesOf(f), func(e entry) bool { return e.in.driver == bmclist.Redfish && !tried[e.in.driver+" "+e.Address] })
+}
+
+// changesBMC reports whether the plan adds, changes or removes the BMC of a node in a method.
+func (f *profile) changesBMC(method, node string) bool {
+	in := func(spec *v1alpha1.FencingProfileSpec) *v1alpha1.HostDevice {
+		for _, m := range bmcMethodsOf(spec) {
+			if i := slices.IndexFunc(*m.hosts, func(h v1alpha1.HostDevice) bool { return h.NodeName == node }); i >= 0 && m.Name == method {
+				return &(*m.hosts)[i]
+			}
+		}
+		return nil
+	}
+	return !reflect.DeepEqual(in(&f.before), in(&f.Spec))
 }

@@ -68,6 +68,7 @@ func (p *planner) planFencing() {
 	p.planMetal3()
 	p.planBMCs()
 	p.planEC2()
+	p.checkMetal3()
 	for _, f := range p.profiles {
 		switch {
 		case isBMCProfile(f):
@@ -86,7 +87,7 @@ func (p *planner) planFencing() {
 func (p *planner) writeProfile(f *profile, why string) {
 	o := newObject(v1alpha1.GroupVersion.String(), "FencingProfile", "", f.Name, fields{"spec": f.Spec})
 	if f.stored != nil {
-		o = asWritten(f.stored)
+		o = p.asWritten(f.stored)
 		if !reflect.DeepEqual(f.before.NodeSelector, f.Spec.NodeSelector) {
 			set(o, f.Spec.NodeSelector, "spec", "nodeSelector")
 		}
@@ -103,14 +104,25 @@ func (p *planner) checkProfile(f *profile) {
 		p.step("When the manager has tried the devices, compare the fingerprints of their certificates with those in their consoles, and pin them. The next run of setup includes them.",
 			"kubectl guard pin-certificates "+f.Name)
 	}
-	switch {
-	case f.changed():
+	if f.changed() {
 		p.step("Wait until every fence device answers. If one does not, the profile's status says why.",
 			"kubectl wait fencingprofile/"+f.Name+" --for=condition=Ready --timeout=2m")
-	case f.Status.Unready > 0:
-		p.obstacle("The FencingProfile %s cannot fence %d of its nodes now.", f.Name, f.Status.Unready)
+	}
+	if unready := p.stillUnready(f); unready > 0 {
+		p.obstacle("The FencingProfile %s cannot fence %d of its nodes now.", f.Name, unready)
 		p.step("Mend what the status of the FencingProfile "+f.Name+" names.", "kubectl describe fencingprofile "+f.Name)
 	}
+}
+
+// stillUnready counts the nodes that a profile cannot fence, without those whose BMCs the plan changes.
+func (p *planner) stillUnready(f *profile) int32 {
+	unready, methods := f.Status.Unready, slices.Concat(bmcMethodsOf(&f.before), bmcMethodsOf(&f.Spec))
+	for _, h := range f.Status.Readiness {
+		if h.Ready != "True" && slices.ContainsFunc(methods, func(m bmcMethod) bool { return f.changesBMC(m.Name, h.NodeName) }) {
+			unready--
+		}
+	}
+	return unready
 }
 
 // checkFencing names the nodes that have no fence method, and says how they get one.
@@ -120,7 +132,7 @@ func (p *planner) checkFencing() {
 	for i := range p.nodes {
 		n := &p.nodes[i]
 		switch selecting := p.profilesOf(n); {
-		case !takesApps(n):
+		case !mayRunApps(n):
 		case len(selecting) > 1:
 			contested = append(contested, fmt.Sprintf("%s (%s and %s)", n.Name, selecting[0].Name, selecting[1].Name))
 		case len(selecting) == 0 || len(selecting[0].methodsOf(n)) == 0:

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	rbacv1 "k8s.io/api/rbac/v1"
+	storagev1 "k8s.io/api/storage/v1"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -64,6 +65,17 @@ func (g grants) managersNamespaces() (namespaces []string) {
 		if a.Name == admission.DefaultManager && !slices.Contains(namespaces, a.Namespace) {
 			namespaces = append(namespaces, a.Namespace)
 		}
+	}
+	return namespaces
+}
+
+// attachersNamespaces returns the namespaces that have an account with the rights of a CSI attacher.
+func (g grants) attachersNamespaces() map[string]bool {
+	namespaces := map[string]bool{}
+	for _, a := range g.accountsOf(func(role string) bool {
+		return g.allows(role, "patch", storagev1.GroupName, "volumeattachments", "volumeattachments/status")
+	}) {
+		namespaces[a.Namespace] = true
 	}
 	return namespaces
 }

@@ -45,27 +45,41 @@ func asJSON(value any) string {
 	return string(text)
 }
 
-// want adds an object to the plan: as the cluster has it, or else as given. It reports whether the result has all given values.
+// want adds an object to the plan: as the cluster has it, or else as given. It leaves out one that a chart or an operator
+// keeps. It reports whether the result has all given values.
 func (p *planner) want(why string, o *unstructured.Unstructured) bool {
 	stored := p.get(o.GetAPIVersion(), o.GetKind(), o.GetNamespace(), o.GetName())
 	if stored == nil {
 		p.put(why, nil, o)
 		return true
 	}
-	kept := asWritten(stored)
-	p.put(why, stored, kept)
-	same := equality.Semantic.DeepDerivative(bodyOf(o), bodyOf(kept))
+	same := equality.Semantic.DeepDerivative(bodyOf(o), bodyOf(stored))
+	if ofOthers(stored) {
+		p.found("The %s belongs to a Helm release or an operator, so this file leaves it out.", nameOf(o))
+		if !same {
+			p.found("The %s differs from what setup would write. Change it where it comes from.", nameOf(o))
+		}
+		return same
+	}
+	p.put(why, stored, p.asWritten(stored))
 	if !same && o.GetKind() != "PrometheusRule" {
 		p.found("The %s differs from what setup would write, and is kept as it is. To have it written anew, delete it first.", nameOf(o))
 	}
 	return same
 }
 
+// ofOthers reports whether Helm or an operator keeps a stored object. Where a Prometheus selects Helm's label, setup writes that itself.
+func ofOthers(o *unstructured.Unstructured) bool {
+	labels := o.GetLabels()
+	return len(o.GetOwnerReferences()) > 0 || o.GetAnnotations()["meta.helm.sh/release-name"] != "" ||
+		labels["app.kubernetes.io/managed-by"] == "Helm" && (o.GetAPIVersion() != monitoringV1 || labels["helm.sh/chart"] != "")
+}
+
 // put adds an object to the plan, in place of the stored one, which may be nil. It reports whether the two are equal.
 func (p *planner) put(why string, stored, o *unstructured.Unstructured) (inPlace bool) {
 	planned := Object{Unstructured: o, Why: why}
 	if stored != nil {
-		before := asWritten(stored)
+		before := p.asWritten(stored)
 		planned.InPlace, planned.Changes = reflect.DeepEqual(before.Object, o.Object), changes("", bodyOf(before), bodyOf(o))
 	}
 	p.Objects = append(p.Objects, planned)
@@ -78,7 +92,7 @@ var ofTools = regexp.MustCompile(`^(guard\.holdfast\.dev/|kubectl\.kubernetes\.i
 	`app\.kubernetes\.io/(instance|managed-by)$|objectset\.rio\.cattle\.io/|velero\.io/(backup|restore)-name$)`)
 
 // asWritten returns what people have set of a stored object. It keeps fields that this version does not know, and zeros.
-func asWritten(stored *unstructured.Unstructured) *unstructured.Unstructured {
+func (p *planner) asWritten(stored *unstructured.Unstructured) *unstructured.Unstructured {
 	o := newObject(stored.GetAPIVersion(), stored.GetKind(), stored.GetNamespace(), stored.GetName(), bodyOf(stored))
 	own := func(all map[string]string) map[string]string {
 		if maps.DeleteFunc(all, func(key, _ string) bool { return ofTools.MatchString(key) }); len(all) == 0 {
@@ -88,6 +102,11 @@ func asWritten(stored *unstructured.Unstructured) *unstructured.Unstructured {
 	}
 	o.SetLabels(own(stored.GetLabels()))
 	o.SetAnnotations(own(stored.GetAnnotations()))
+	for key, value := range stored.GetLabels() {
+		if p.maySelectBy(stored, key) {
+			set(o, value, "metadata", "labels", key)
+		}
+	}
 	return o
 }
 

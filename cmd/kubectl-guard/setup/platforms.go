@@ -4,6 +4,7 @@
 package setup
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -30,6 +31,10 @@ const (
 	// onBareMetal is also a machine of which nothing is known.
 	onBareMetal platform = iota
 	onMetal3
+	// The next three are machines of Metal3 that the driver metal3 cannot fence: see beyondMetal3.
+	onUnseenMachine
+	onNeverOff
+	onUnprovisioned
 	onAWS
 	// onUnstoppable is an instance of AWS that the driver ec2 must not or cannot stop.
 	onUnstoppable
@@ -48,6 +53,9 @@ func (p *planner) platformOf(n *corev1.Node) platform {
 	case "", "k3s", "rke2", "talos", "sidero", "tinkerbell", "maas", "byoh", "metal3", "baremetalhost", "eks-hybrid":
 		if p.byMetal3[n.Name] {
 			return onMetal3
+		}
+		if on, unmanaged := p.unmanaged[n.Name]; unmanaged {
+			return on
 		}
 		return onBareMetal
 	case "aws":
@@ -70,7 +78,7 @@ func (p *planner) platformOf(n *corev1.Node) platform {
 // askForFencing names nodes without a fence method. It has a step only where one can be taken.
 func (p *planner) askForFencing(on platform, nodes string) {
 	problem := "Nothing can fence " + nodes + ", so the pods of such a node stay held when it hangs or loses power."
-	if p.config.Spec.Witness.Watchdog != nil && on == onBareMetal {
+	if p.agents && p.config.Spec.Witness.Watchdog != nil && on == onBareMetal {
 		p.found("No device can fence %s. Their watchdogs move only the apps that have onHostLoss.minimumProof SelfFenced.", nodes)
 		return
 	}
@@ -80,6 +88,8 @@ func (p *planner) askForFencing(on platform, nodes string) {
 			manual("guides/vsphere-proxmox.md")+".", "kubectl guard setup --bmcs FILE")
 	case onMetal3:
 		p.step("Have a FencingProfile with the driver metal3 select " + nodes + ": " + manual("guides/bare-metal.md#metal3") + ".")
+	case onUnseenMachine, onNeverOff, onUnprovisioned:
+		problem += " " + beyondMetal3[on] + " Metal3 may undo a fence through their BMCs: " + manual("guides/bare-metal.md#metal3") + "."
 	case onAWS:
 		p.askForEC2(nodes)
 	case onUnstoppable:
@@ -119,20 +129,40 @@ func oneMethod(name string, device v1alpha1.DeviceMethod) []v1alpha1.FencingLeve
 	return []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: name, Device: &device}}}}
 }
 
+func ofMetal3(n *corev1.Node) bool { return provider(n) == "metal3" || provider(n) == "baremetalhost" }
+
 // machineOf returns "namespace/name" of the BareMetalHost that a Node's provider ID names, or "".
 func machineOf(n *corev1.Node) string {
 	_, path, _ := strings.Cut(n.Spec.ProviderID, "://")
-	if parts := strings.Split(strings.TrimPrefix(path, "/"), "/"); len(parts) >= 2 && hasAny([]string{provider(n)}, "metal3", "baremetalhost") {
+	if parts := strings.Split(strings.TrimPrefix(path, "/"), "/"); len(parts) >= 2 && ofMetal3(n) {
 		return parts[0] + "/" + parts[1]
 	}
 	return ""
 }
 
-// managesPower reports whether the driver metal3 can keep the server of a BareMetalHost off.
-func managesPower(machine *unstructured.Unstructured) bool {
+// beyondMetal3 says why the driver metal3 cannot fence a node of Metal3. Unless its BareMetalHost lacks a BMC, Metal3 still has its power.
+var beyondMetal3 = map[platform]string{
+	onBareMetal:     "Their BareMetalHosts have no BMC.",
+	onUnseenMachine: "This cluster does not show their BareMetalHosts, which Cluster API keeps in the management cluster.",
+	onNeverOff:      "Their BareMetalHosts have spec.disablePowerOff.",
+	onUnprovisioned: "Their BareMetalHosts are not provisioned.",
+}
+
+// platformOfMachine returns onMetal3 if the driver metal3 can keep the server of a BareMetalHost off. The BareMetalHost may be nil.
+func platformOfMachine(machine *unstructured.Unstructured) platform {
+	if machine == nil {
+		return onUnseenMachine
+	}
 	neverOff, _, _ := unstructured.NestedBool(machine.Object, "spec", "disablePowerOff")
-	state := text(machine, "status", "provisioning", "state")
-	return text(machine, "spec", "bmc", "address") != "" && !neverOff && (state == "provisioned" || state == "externally provisioned")
+	switch state := text(machine, "status", "provisioning", "state"); {
+	case text(machine, "spec", "bmc", "address") == "":
+		return onBareMetal
+	case neverOff:
+		return onNeverOff
+	case state != "provisioned" && state != "externally provisioned":
+		return onUnprovisioned
+	}
+	return onMetal3
 }
 
 // planMetal3 goes by the BareMetalHosts that Nodes name, because a tenant can create others.
@@ -144,13 +174,14 @@ func (p *planner) planMetal3() {
 	}
 	var used []unstructured.Unstructured
 	var unclaimed []string
-	p.byMetal3 = map[string]bool{}
+	p.byMetal3, p.unmanaged = map[string]bool{}, map[string]platform{}
 	for i := range p.nodes {
 		n := &p.nodes[i]
-		switch machine := machines[machineOf(n)]; {
-		case machine == nil || !isLinux(n):
-		case !managesPower(machine):
-			p.unmanaged = append(p.unmanaged, n.Name)
+		machine := machines[machineOf(n)]
+		switch on := platformOfMachine(machine); {
+		case !ofMetal3(n) || !isLinux(n):
+		case on != onMetal3:
+			p.unmanaged[n.Name] = on
 		default:
 			if p.byMetal3[n.Name], used = true, append(used, *machine); len(p.profilesOf(n)) == 0 {
 				unclaimed = append(unclaimed, n.Name)
@@ -167,24 +198,61 @@ func (p *planner) planMetal3() {
 		p.addProfile(metal3Profile, v1alpha1.FencingProfileSpec{NodeSelector: p.selectorOf(unclaimed),
 			Levels: oneMethod("bmc", v1alpha1.DeviceMethod{Driver: "metal3", HostTemplate: &v1alpha1.HostTemplate{Address: "${spec.providerID}"}})})
 	}
-	p.checkMetal3()
 }
 
 // checkMetal3 names the nodes whose profile does not suit their BareMetalHost.
 func (p *planner) checkMetal3() {
-	if len(p.unmanaged) > 0 {
-		p.found("The driver metal3 cannot fence %s. Their BareMetalHosts have no BMC, are not provisioned, or have disablePowerOff.", some(p.unmanaged))
-	}
-	if metal := p.profileNamed(metal3Profile); metal != nil {
-		if wrong := slices.DeleteFunc(slices.Clone(p.unmanaged), func(name string) bool { return !metal.selects(p.linuxNodes[name]) }); len(wrong) > 0 {
-			p.obstacle("The FencingProfile %s selects %s, which its driver cannot fence. Give their BareMetalHosts a BMC, or take them out of it and use --bmcs.", metal.Name, some(wrong))
+	for on := range platforms {
+		those := func(test func(*corev1.Node) bool) string {
+			return some(p.namesOf(func(n *corev1.Node) bool {
+				is, unmanaged := p.unmanaged[n.Name]
+				return unmanaged && is == on && test(n)
+			}))
+		}
+		all := those(isLinux)
+		if all == "" {
+			continue
+		}
+		p.found("The driver metal3 cannot fence %s. %s", all, beyondMetal3[on])
+		if wrong := those(p.inMetal3Profile); wrong != "" {
+			advice := beyondMetal3[on]
+			if on == onBareMetal {
+				advice = "Give their BareMetalHosts a BMC, or take them out of it and use --bmcs."
+			}
+			p.obstacle("The FencingProfile %s selects %s, which its driver cannot fence. %s", metal3Profile, wrong, advice)
+		}
+		if undone := those(p.fencedOnlyByBMC); undone != "" && on != onBareMetal {
+			p.obstacle("Metal3 may power %s on again after a fence through the BMC, before the loss is proven. %s", undone, beyondMetal3[on])
 		}
 	}
 	if undone := p.namesOf(func(n *corev1.Node) bool {
-		return p.byMetal3[n.Name] && slices.ContainsFunc(p.profilesOf(n), isBMCProfile)
+		return p.byMetal3[n.Name] && (slices.ContainsFunc(p.profilesOf(n), isBMCProfile) || p.fencedOnlyByBMC(n))
 	}); len(undone) > 0 {
 		p.obstacle("Metal3 powers %s on again after a fence through the BMC. Take them out of their FencingProfile, so that they get the driver metal3.", some(undone))
 	}
+}
+
+func (p *planner) inMetal3Profile(n *corev1.Node) bool {
+	metal := p.profileNamed(metal3Profile)
+	return metal != nil && metal.selects(n) && !p.fencedOnlyByBMC(n)
+}
+
+// fencedOnlyByBMC reports whether a node has fence methods, and all of them have the driver redfish or ipmi.
+func (p *planner) fencedOnlyByBMC(n *corev1.Node) bool {
+	f := cmp.Or(p.profilesOf(n)...)
+	methods := f.methodsOf(n)
+	for _, m := range methods {
+		if !slices.ContainsFunc(bmcMethodsOf(&f.Spec), func(b bmcMethod) bool { return b.Name == m.Name }) {
+			return false
+		}
+	}
+	return len(methods) > 0
+}
+
+// thwartedByMetal3 reports whether a node has fence methods, and none of them keeps it off against Metal3.
+func (p *planner) thwartedByMetal3(n *corev1.Node) bool {
+	on, unmanaged := p.unmanaged[n.Name]
+	return (p.byMetal3[n.Name] || unmanaged && on != onBareMetal) && p.fencedOnlyByBMC(n) || unmanaged && on != onBareMetal && p.inMetal3Profile(n)
 }
 
 // stoppable selects the instances that the driver ec2 may stop.

@@ -101,8 +101,12 @@ func (m *merger) planSecrets(taken []bmclist.BMC) {
 		}
 	}
 	if len(byFlag) > 0 {
+		list := "--bmcs " + Quote(m.BMCFile)
+		if m.Driver != "" {
+			list += " --driver " + Quote(m.Driver)
+		}
 		m.Before = append(m.Before, Step{"Store the passwords of the list in Secrets. They are not in this file, and do not belong in git.",
-			[]string{"kubectl guard setup -n " + Quote(m.Namespace) + " --bmcs " + Quote(m.BMCFile) + " --secrets | kubectl apply --server-side -f -"}})
+			[]string{"kubectl guard setup -n " + Quote(m.Namespace) + " " + list + " --secrets | kubectl apply --server-side -f -"}})
 	}
 	if len(byHand) > 0 {
 		m.Before = append(m.Before, Step{"Store the accounts of the BMCs, which need the role Operator, in these Secrets: " + some(byHand) +

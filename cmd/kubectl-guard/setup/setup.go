@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -29,6 +30,8 @@ type Options struct {
 	BMCFile string
 	BMCs    bmclist.List
 	Driver  string
+	// OnlySecrets is true if the caller takes only the Secrets, which are the same with any driver.
+	OnlySecrets bool
 	// WitnessAgents turns them on or off.
 	WitnessAgents *bool
 	// ResetAlerts replaces the stored alerts by those of this version.
@@ -90,7 +93,11 @@ type planner struct {
 	storedConfig *unstructured.Unstructured
 	// byMetal3 has the nodes whose power Metal3 manages, and unmanaged those whose BareMetalHost the driver metal3 cannot use.
 	byMetal3  map[string]bool
-	unmanaged []string
+	unmanaged map[string]platform
+	// agents is true if the witness agents will run.
+	agents bool
+	// selectors has those of the chosen Prometheus, by the kind that they select.
+	selectors map[string]*metav1.LabelSelector
 	// blocklists is true if Holdfast will be able to ban a node's storage clients.
 	blocklists bool
 	// failure is the first read that has failed for another reason than a missing kind or right, or a wrong option.
@@ -99,7 +106,7 @@ type planner struct {
 
 // Make returns the plan for a cluster with these Nodes.
 func Make(ctx context.Context, from client.Reader, nodes []corev1.Node, o Options) (Plan, error) {
-	p := &planner{Options: o, ctx: ctx, from: from, nodes: nodes}
+	p := &planner{Options: o, ctx: ctx, from: from, nodes: nodes, selectors: map[string]*metav1.LabelSelector{}}
 	p.survey()
 	p.planBudget()
 	p.planAgents()

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -62,12 +61,10 @@ func (p *planner) planStorage() {
 
 // planAttachers believes a Lease only in a namespace that has an account with the rights of an attacher.
 func (p *planner) planAttachers() {
-	attachers := p.grants.accountsOf(func(role string) bool {
-		return p.grants.allows(role, "patch", storagev1.GroupName, "volumeattachments", "volumeattachments/status")
-	})
+	attachers := p.grants.attachersNamespaces()
 	var ignored []string
 	for _, namespace := range namespacesOf(p.leases, func(l *unstructured.Unstructured) bool { return strings.HasPrefix(l.GetName(), leaders.AttacherPrefix) }) {
-		if !slices.ContainsFunc(attachers, func(a rbacv1.Subject) bool { return a.Namespace == namespace }) {
+		if !attachers[namespace] {
 			ignored = append(ignored, namespace)
 			continue
 		}

@@ -43,24 +43,27 @@ func (p *planner) forecast() {
 		return
 	}
 	pod, servers := p.typicalPod(), p.namesOf(leaders.RunsControlPlane)
+	anyTakes := len(p.namesOf(takesApps)) > 0
 	kinds, said := map[string]bool{}, map[string]bool{}
 	for i := range p.nodes {
 		n := &p.nodes[i]
-		if !takesApps(n) {
+		if !takesApps(n) && (anyTakes || !mayRunApps(n)) {
 			continue
 		}
 		if slices.Equal(servers, []string{n.Name}) {
 			p.Expect = append(p.Expect, fmt.Sprintf("If %s is lost, no pod moves, because it runs the only API server.", n.Name))
 			continue
 		}
-		selecting := p.profilesOf(n)
-		kind := fmt.Sprint(selecting, provider(n), compact(*n), n.Labels[corev1.LabelArchStable], cmp.Or(selecting...).methodsOf(n))
+		selecting, thwarted := p.profilesOf(n), p.thwartedByMetal3(n)
+		kind := fmt.Sprint(selecting, thwarted, provider(n), compact(*n), n.Labels[corev1.LabelArchStable], cmp.Or(selecting...).methodsOf(n))
 		if kinds[kind] {
 			continue
 		}
 		kinds[kind] = true
 		sentences := p.describe(p.hostLike(n, pod), pod)
-		if compact(*n) && len(servers) == 2 {
+		if thwarted {
+			sentences = []string{"the pod may stay held, because Holdfast cannot keep Metal3 from powering the node on again."}
+		} else if compact(*n) && len(servers) == 2 {
 			sentences[0] += " All that needs an etcd that does not run on the two nodes of the control plane."
 		}
 		if all := strings.Join(sentences, " "); !said[all] && len(said) < maxKinds {
@@ -86,11 +89,11 @@ func (p *planner) typicalPod() forecast.Pod {
 
 // describe words the forecasts for a host. The first sentence lacks its beginning.
 func (p *planner) describe(host forecast.Host, pod forecast.Pod) []string {
-	agents, worst := p.config.Spec.Witness.Enabled, host.Worst(pod)
+	worst := host.Worst(pod)
 	sentences := []string{worst.Message + "."}
 	if worst.Outcome == forecast.Moves {
 		sentences[0] = fmt.Sprintf("the pod typically starts on another node after %s if the node loses power, and after %s if it hangs. %s",
-			host.Typical(forecast.PowerLoss, pod, agents), host.Typical(forecast.Hang, pod, agents), limitOf(worst))
+			host.Typical(forecast.PowerLoss, pod, p.agents), host.Typical(forecast.Hang, pod, p.agents), limitOf(worst))
 	}
 	if gone, trusted := host.OnceGone(pod); trusted && worst.Outcome != forecast.Moves && pod.NoOtherHost == "" {
 		sentences = append(sentences, fmt.Sprintf("If it is terminated, and older than providers.minNodeAgeSeconds of the GuardConfig, the pod typically starts on another node after %s. %s",
@@ -138,7 +141,7 @@ func (p *planner) hostLike(n *corev1.Node, pod forecast.Pod) forecast.Host {
 		host.Attachments = append(host.Attachments, evidence.Attachment{Name: v.Driver, Volume: v.Claim, Driver: v.Driver, Handle: v.Handle, App: pod.App,
 			OneHost: true, Attached: true, DriverFinalizer: true})
 	}
-	if w := config.Witness; w.Enabled && w.Watchdog != nil {
+	if w := config.Witness; p.agents && w.Watchdog != nil {
 		// Only its presence counts, since an app with default settings accepts no watchdog.
 		host.ResetWithin = seconds(w.Watchdog.ContactSeconds + w.Watchdog.TimeoutSeconds)
 	}
@@ -154,13 +157,14 @@ func (f *profile) methodsOf(n *corev1.Node) []forecast.Method {
 	if f == nil {
 		return nil
 	}
-	seen := f.FencingProfile
-	if f.changed() || seen.Status.ObservedGeneration != seen.Generation || len(seen.Status.Readiness) == 0 {
-		seen.Status = v1alpha1.FencingProfileStatus{Readiness: []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "True"}}}
-	}
-	methods := inventory.MethodsOf(&seen, n, func(m v1alpha1.FencingMethod) bool { return covers(m, n.Name) })
+	behind := f.changed() || f.Status.ObservedGeneration != f.Generation || len(f.Status.Readiness) == 0
+	untried := behind && !slices.ContainsFunc(f.Status.Readiness, func(h v1alpha1.HostReadiness) bool { return h.NodeName == n.Name })
+	methods := inventory.MethodsOf(&f.FencingProfile, n, func(m v1alpha1.FencingMethod) bool { return covers(m, n.Name) })
 	for i := range methods {
 		m := &methods[i]
+		if untried || f.changesBMC(m.Name, n.Name) {
+			m.Problem = ""
+		}
 		m.Timeout, m.Settle = cmp.Or(m.Timeout, seconds(defaultTimeoutSeconds)), cmp.Or(m.Settle, seconds(defaultSettleSeconds))
 	}
 	return methods
