@@ -9,15 +9,16 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// What the parts of a failover usually take. They are rounded medians of docs/results, and make test-setup compares their sum
-// with a failover on each kind of cluster.
+// What the parts of a failover usually take. They come from docs/results, and make test-setup compares their sum with a failover
+// on each kind of cluster.
 const (
 	// usuallyProvenOff is the time until a loss of power is proven, and usuallyProvenOffWithAgents that with witness agents.
 	usuallyProvenOff           = 7 * time.Second
 	usuallyProvenOffWithAgents = 4 * time.Second
-	// usuallySwitchedOff is the time from the decision to fence until the proof.
-	usuallySwitchedOff = time.Second
-	// usuallySlowAPI is what the loss of an API server and of a member of etcd adds to a proof.
+	// usuallySwitchedOff is the time from the decision to fence until the proof. That is 1 s with a BMC that answers at once, and
+	// 20 s with one that is slow and limits its sessions. Nothing tells beforehand which it is, so this lies between them.
+	usuallySwitchedOff = 9 * time.Second
+	// usuallySlowAPI is what the loss of an API server and of a member of etcd adds to the proof of a loss of power.
 	usuallySlowAPI = 5 * time.Second
 	// usuallyMounted is the time from the proof until another kubelet has mounted the volume, at its next status update.
 	usuallyMounted = 6 * time.Second
@@ -34,11 +35,10 @@ func (h Host) Typical(death Death, p Pod, withAgents bool) time.Duration {
 	}
 	if death != PowerLoss || h.OnlyDetaches() {
 		proven = silent + usuallySwitchedOff
+	} else if h.Leaders.Takes > 0 {
+		proven += usuallySlowAPI
 	}
-	if h.Leaders.Takes > 0 {
-		proven += usuallySlowAPI + h.Leaders.Takes/2
-	}
-	return (proven + h.usuallyMoved(p)).Round(time.Second)
+	return (proven + h.Leaders.Takes/2 + h.usuallyMoved(p)).Round(time.Second)
 }
 
 // TypicalOnceGone is Typical for the forecast of OnceGone.

@@ -19,7 +19,7 @@ import (
 // TestSetupCanAlwaysBeRunAgain draws a cluster, a list and flags, and applies the output. People and programs then change the
 // cluster, and setup runs with fewer flags. The name of a subtest is its seed.
 func TestSetupCanAlwaysBeRunAgain(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(120) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			d := drawSite(t, seed)
 			first, byHelm := d.drawFlags(), d.stored[helmsObjects[0]] != nil

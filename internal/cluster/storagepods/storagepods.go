@@ -175,7 +175,10 @@ func Tolerates(p *corev1.Pod, taint string) bool {
 }
 
 // The label of the pods that serve Longhorn's volumes on a host.
-const LonghornComponent, LonghornInstanceManager = "longhorn.io/component", "instance-manager"
+const (
+	LonghornComponent       = "longhorn.io/component"
+	LonghornInstanceManager = "instance-manager"
+)
 
 // EvictedWithoutKubelet reports whether Kubernetes would evict a pod after its kubelet has failed.
 func EvictedWithoutKubelet(p *corev1.Pod) bool {
