@@ -10,31 +10,35 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // TestConditionsAreUsed: conditions and reasons are part of the API, so code must set each. make docs checks that each is
 // explained.
 func TestConditionsAreUsed(t *testing.T) {
-	var declared []string
+	declared := map[string]string{}
 	for _, file := range trackedFiles(t, "api/v1alpha1/*.go") {
 		for _, match := range conditionOrReason.FindAllStringSubmatch(read(t, file), -1) {
-			declared = append(declared, match[1])
+			declared[match[1]] = match[2]
 		}
 	}
 	if len(declared) < 40 {
 		t.Fatalf("found only %d constants: does this test still read the right files?", len(declared))
 	}
 	used := selections(t, "v1alpha1", "controllers", "internal", "engine", "cmd", "admission")
-	for _, name := range declared {
-		if !used[name] {
+	for name, value := range declared {
+		ofProof := slices.ContainsFunc(evidence.ProofKinds(), func(kind evidence.ProofKind) bool { return kind.Reason() == value })
+		if !used[name] && !ofProof {
 			t.Errorf("nothing sets v1alpha1.%s: use it or remove it", name)
 		}
 	}
 }
 
-var conditionOrReason = regexp.MustCompile(`(?m)^(?:\t|const )((?:Condition|Reason)\w+) += "`)
+var conditionOrReason = regexp.MustCompile(`(?m)^(?:\t|const )((?:Condition|Reason)\w+) += "(\w*)`)
 
 // selections returns every X of qualifier.X in the code of some directories, without tests.
 func selections(t *testing.T, qualifier string, directories ...string) map[string]bool {
