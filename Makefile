@@ -280,7 +280,8 @@ test-cluster: check-root deps ## Test on real API servers, databases and labs, v
 .PHONY: test-long
 test-long: bin/gotestsum ### Run the tests of make test, without the linter.
 	@# Many tests wait for timers, so more packages run at once than there may be CPUs.
-	@$(gotestsum) -p 4 -timeout 40m $(TESTFLAGS) ./...
+	@# The model takes longest, and comes first so that it does not run alone at the end.
+	@$(gotestsum) -p 4 -timeout 40m $(TESTFLAGS) ./test/model/... ./...
 
 .PHONY: test-servers
 test-servers: bin/gotestsum ### Test against real databases, fence agents, an IPMI simulator and promtool (installs Debian packages, as root).

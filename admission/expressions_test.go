@@ -147,7 +147,9 @@ func newPolicyCompiler(t *testing.T, minor uint, name string) *policyCompiler {
 	t.Helper()
 	env := environment.MustBaseEnvSet(version.MajorMinor(1, minor-1))
 	composing, err := plugincel.NewCompositedCompiler(env)
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return &policyCompiler{name: name, withVariables: composing, withoutVariables: plugincel.NewCompiler(env)}
 }
 
