@@ -48,6 +48,8 @@ type merger struct {
 	secrets map[string]string
 	// members has the nodes that each profile lists.
 	members map[*profile][]string
+	// leaving counts those of them that are former nodes.
+	leaving map[*profile]int
 	// usual is the driver of a new BMC that names none.
 	usual string
 	// sources counts the rows by their driver and its source, and webPages those of IPMI that are URLs.
@@ -86,13 +88,17 @@ func (p *planner) planBMCs() {
 }
 
 func (p *planner) newMerger() *merger {
-	m := &merger{planner: p, stored: map[string][]entry{}, members: map[*profile][]string{}, sources: map[string]int{}, usual: bmclist.Redfish}
+	m := &merger{planner: p, stored: map[string][]entry{}, members: map[*profile][]string{}, leaving: map[*profile]int{},
+		sources: map[string]int{}, usual: bmclist.Redfish}
 	uses := map[string]int{}
 	for _, e := range entriesOf(p.bmcProfiles()...) {
 		if m.stored[e.NodeName] = append(m.stored[e.NodeName], e); len(m.stored[e.NodeName]) > 1 {
 			continue
 		}
 		m.members[e.of] = append(m.members[e.of], e.NodeName)
+		if m.isFormer(e.NodeName) {
+			m.leaving[e.of]++
+		}
 		if uses[e.in.driver]++; uses[e.in.driver] > uses[m.usual] {
 			m.usual = e.in.driver
 		}
@@ -125,7 +131,7 @@ func (m *merger) profileFor(n *corev1.Node) *profile {
 		return nil
 	}
 	f := cmp.Or(selecting...)
-	if f != nil && len(m.members[f]) >= bmcsPerProfile && reflect.DeepEqual(f.Spec.NodeSelector, allLinux()) {
+	if f != nil && m.sizeOf(f) >= bmcsPerProfile && reflect.DeepEqual(f.Spec.NodeSelector, allLinux()) {
 		f.setSelector(m.byName(m.members[f]))
 		f = nil
 	}
@@ -143,7 +149,7 @@ func (m *merger) profileFor(n *corev1.Node) *profile {
 func (m *merger) profileWithRoom() *profile {
 	all := m.bmcProfiles()
 	for _, f := range all {
-		if len(m.members[f]) < bmcsPerProfile && (f.stored == nil || selectsByName(f.Spec.NodeSelector)) {
+		if m.sizeOf(f) < bmcsPerProfile && (f.stored == nil || selectsByName(f.Spec.NodeSelector)) {
 			return f
 		}
 	}
@@ -161,6 +167,9 @@ func (m *merger) profileWithRoom() *profile {
 	}
 	return m.addProfile(name, spec)
 }
+
+// sizeOf counts the nodes that a profile keeps.
+func (m *merger) sizeOf(f *profile) int { return len(m.members[f]) - m.leaving[f] }
 
 func selectsByName(s metav1.LabelSelector) bool {
 	return len(s.MatchLabels) == 0 && len(s.MatchExpressions) == 1 &&
@@ -219,13 +228,17 @@ func (m *merger) driverOf(b bmclist.BMC, e entry) string {
 	return m.usual
 }
 
-// removeFormerNodes removes the BMCs that have neither a Node nor a row. A list of only some nodes leaves the others as they are.
+// isFormer reports whether a stored BMC has neither a Node nor a row.
+func (m *merger) isFormer(node string) bool {
+	return m.linuxNodes[node] == nil && !m.BMCs.Mentions(node)
+}
+
+// removeFormerNodes removes the BMCs of former nodes. A list of only some nodes leaves the others as they are.
 func (m *merger) removeFormerNodes() {
-	former := func(node string) bool { return m.linuxNodes[node] == nil && !m.BMCs.Mentions(node) }
 	for node, entries := range m.stored {
 		for _, e := range entries {
 			// A profile cannot be without a device.
-			if former(node) && slices.ContainsFunc(m.members[e.of], func(other string) bool { return !former(other) }) {
+			if m.isFormer(node) && m.sizeOf(e.of) > 0 {
 				e.remove()
 			}
 		}

@@ -18,6 +18,8 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -116,7 +118,12 @@ func planned(t *testing.T, listed []int, stored ...client.Object) map[string]*v1
 	}
 	list, err := bmclist.Read(strings.NewReader(rows.String()), nodes)
 	must(t, err)
-	plan, err := setup.Make(t.Context(), newCluster(t, stored...), nodes, setup.Options{BMCs: list, Driver: "redfish"})
+	// setup reads objects without their types, which the store cannot serve. The fake client knows no selectors for fields.
+	withoutSelector := func(ctx context.Context, c client.WithWatch, list client.ObjectList, _ ...client.ListOption) error {
+		return c.List(ctx, list)
+	}
+	api := fake.NewClientBuilder().WithScheme(newCluster(t).scheme).WithObjects(stored...).WithInterceptorFuncs(interceptor.Funcs{List: withoutSelector}).Build()
+	plan, err := setup.Make(t.Context(), api, nodes, setup.Options{BMCs: list, Driver: "redfish"})
 	must(t, err)
 	profiles := map[string]*v1alpha1.FencingProfile{}
 	for _, o := range plan.Objects {
