@@ -6,6 +6,7 @@ package laws
 import (
 	"flag"
 	"os"
+	"runtime/debug"
 	"testing"
 )
 
@@ -18,5 +19,6 @@ func TestMain(m *testing.M) {
 		}
 	}
 	flag.Parse()
+	debug.SetGCPercent(400) // the heap is small, and collecting it would take much of the ten minutes that go test allows
 	os.Exit(m.Run())
 }
