@@ -275,7 +275,7 @@ test-unit: ## Run the same tests with fewer random cases, and without the linter
 test-cluster: check-root deps ## Test on real API servers, databases and labs, validate the packaging, and run the race detector (root; 20 minutes).
 	@hack/debian-packages $(debian_servers) $(debian_lab)
 	@# The two lists run side by side and take about equally long. The last one gets only the CPU that the other leaves.
-	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers test-race -- test-bundle test-envtest test-storage
+	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers -- test-bundle test-envtest test-storage test-race
 
 .PHONY: test-long
 test-long: bin/gotestsum ### Run the tests of make test, without the linter.

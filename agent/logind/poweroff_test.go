@@ -9,6 +9,7 @@ import (
 	"errors"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/agent/unit/fake"
@@ -19,17 +20,16 @@ func TestPowerOff(t *testing.T) {
 	if err := (Host{Socket: socket}).PowerOff(t.Context()); !errors.Is(err, errNoLogind) {
 		t.Errorf("without a bus: %v", err)
 	}
-	logind, orders := fake.NewLogind(longTimeout), 0
+	logind, orders := fake.NewLogind(longTimeout), new(atomic.Int32)
 	logind.PowerOff = func() error {
-		orders++
-		if orders > 1 {
+		if orders.Add(1) > 1 {
 			return errors.New("there is already an operation in progress")
 		}
 		return nil
 	}
 	defer serve(t, socket, logind)()
-	if err := (Host{Socket: socket}).PowerOff(t.Context()); err != nil || orders != 1 {
-		t.Errorf("%d orders, %v", orders, err)
+	if err := (Host{Socket: socket}).PowerOff(t.Context()); err != nil || orders.Load() != 1 {
+		t.Errorf("%d orders, %v", orders.Load(), err)
 	}
 	if err := (Host{Socket: socket}).PowerOff(t.Context()); err == nil || !strings.Contains(err.Error(), "in progress") {
 		t.Errorf("a refusal of logind: %v", err)
