@@ -49,7 +49,8 @@ gotestsum = bin/gotestsum --format standard-quiet --hide-summary skipped -- -vet
 # $(call tagged,TAG PATHSPECS,FLAGS) runs the tests that have a build tag. Go's cache does not know the programs that they start.
 tagged = selection=$$(hack/tagged $(1)) && $(gotestsum) -count 1 $(2) $$selection $(TESTFLAGS)
 # The packages in which goroutines share memory, and the stories that the real reconcilers play under the race detector.
-concurrent = ./agent/... ./cmd/manager ./cmd/witness ./fencing/... ./internal/host/... ./internal/manager/... ./internal/cluster/dryrun \
+concurrent = ./agent/... ./cmd/manager ./cmd/witness ./internal/host/... ./internal/manager/... ./internal/cluster/dryrun \
+	./fencing $(addprefix ./fencing/,agents/runner conformance ec2 fake internal/hypervisor names proxmox redfish) \
 	$(addprefix ./controllers/,drill fencingprofile guardconfig guardedstatefulapp hostincident podgate)
 raced_stories = TestStories/^(after-proof|devices|drills|full-node|power-lost|witnesses)$$
 # The Debian packages of the tests with the tags servers and lab. The fence agents are those of the manual's examples.
