@@ -168,6 +168,6 @@ func (s *site) command(script string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "bash", "-ec", strings.ReplaceAll(script, " && ", "\n"))
 	cmd.Dir, cmd.WaitDelay = s.checkout, time.Second
 	cmd.Env = append(os.Environ(), "REGISTRY=", "VERSION="+newVersion, "KUBECONFIG="+s.Lab.Kubeconfig(), "KUBECACHEDIR="+filepath.Join(s.dir, "kubectl"),
-		"PATH="+filepath.Join(s.dir, "bin")+":"+filepath.Join(s.Lab.StateDir(), "bin")+":"+os.Getenv("PATH"))
+		"GOBIN="+filepath.Join(s.dir, "bin"), "PATH="+filepath.Join(s.dir, "bin")+":"+filepath.Join(s.Lab.StateDir(), "bin")+":"+os.Getenv("PATH"))
 	return cmd
 }
