@@ -263,7 +263,7 @@ docs: bin/crd-ref-docs ## Generate docs/reference from the code, the manifests a
 ##@ Check
 
 .PHONY: test
-test: ## Lint, and run all tests that need only Go: the stories, both laws, the real reconcilers (five minutes).
+test: ## Lint, and run all tests that need only Go: the stories, both laws, the real reconcilers (eight minutes).
 	@MAKE=$(MAKE) hack/stages verify-mutants lint test-long; result=$$?; \
 		printf '\n%s\n%s\n' "Not run: the tests that need an API server, real servers or a lab, the packaging and the race detector." \
 			"make test-cluster runs them, as root. make help-all lists the longer suites."; exit $$result
