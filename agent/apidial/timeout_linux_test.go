@@ -1,6 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux && lab
+
 package apidial
 
 import (
@@ -25,7 +27,7 @@ func onSocket(t *testing.T, conn net.Conn, do func(fd int) error) {
 	}
 }
 
-// dialDeafServer returns a connection whose server drops every packet.
+// dialDeafServer returns a connection whose server drops every packet. Current kernels let only root filter a TCP socket.
 func dialDeafServer(t *testing.T) net.Conn {
 	t.Helper()
 	config := net.ListenConfig{KeepAlive: -1}
