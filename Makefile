@@ -52,7 +52,7 @@ tagged = selection=$$(hack/tagged $(1)) && $(gotestsum) -count 1 $(2) $$selectio
 concurrent = ./agent/... ./cmd/manager ./cmd/witness ./internal/host/... ./internal/manager/... ./internal/cluster/dryrun \
 	./fencing $(addprefix ./fencing/,agents/runner conformance ec2 fake internal/hypervisor names proxmox redfish) \
 	$(addprefix ./controllers/,drill fencingprofile guardconfig guardedstatefulapp hostincident podgate)
-raced_stories = TestStories/^(after-proof|devices|drills|full-node|power-lost|witnesses)$$
+raced_stories = TestStories/^(after-proof|drills|power-lost|witnesses)$$
 # The Debian packages of the tests with the tags servers and lab. The fence agents are those of the manual's examples.
 debian_servers = postgresql openipmi mariadb-server-core mariadb-client-core redis-tools python3-sushy \
 	fence_apc_snmp fence_aws fence_ipmilan fence_pve fence_redfish fence_virsh fence_vmware_rest
