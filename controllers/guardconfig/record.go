@@ -97,16 +97,17 @@ func (r *Reconciler) setStatus(s *state) {
 // provenServers returns the servers that count as proven after a test. Only a test that has passed as a whole adds one,
 // because only that one sets the status' policyVersion.
 func provenServers(before []string, proof admission.Proof, passed bool) []string {
-	names := slices.Clone(before)
-	if passed {
-		names = slices.Clone(proof.Down)
+	if !passed {
+		return slices.DeleteFunc(slices.Clone(before), func(name string) bool {
+			return slices.ContainsFunc(proof.Servers, func(s admission.ServerProof) bool {
+				answeredWrongly := len(s.Unproven) > 0 && !s.Silent
+				return s.Server == name && answeredWrongly
+			})
+		})
 	}
+	names := slices.Clone(proof.Down)
 	for _, server := range proof.Servers {
-		if passed {
-			names = append(names, server.Server)
-		} else if len(server.Unproven) > 0 && !server.Silent {
-			names = slices.DeleteFunc(names, func(name string) bool { return name == server.Server })
-		}
+		names = append(names, server.Server)
 	}
 	slices.Sort(names)
 	return names
