@@ -66,10 +66,10 @@ type Shutdown struct {
 type Heartbeat struct {
 	// Interval is the longest time between two renewals.
 	Interval time.Duration
-	// BeginContact is called before a write. The function that it returns is called once the API has taken the write.
-	BeginContact func() (taken func())
-	// ResetWithin returns the value for the next Renewal.
-	ResetWithin func() time.Duration
+	// Begin is called before a write, and returns its ResetWithin. ended is called once Write has returned.
+	Begin func() (resetWithin time.Duration, ended func(taken bool))
+	// Outdated signals that the Lease does not say what it should. The next renewal then does not wait for Interval.
+	Outdated <-chan struct{}
 }
 
 // Config configures Run.
@@ -95,7 +95,8 @@ type renewer struct {
 	// isolatedSince is when the agent became isolated, and zero while it is not. lastWritten is the start of the last
 	// write that was taken, and lastTried that of the last write.
 	isolatedSince, lastWritten, lastTried time.Time
-	failed                                bool
+	// failed is true if the last write failed, and hurried if Heartbeat.Outdated was signalled since it began.
+	failed, hurried bool
 	// lastRenewal is the last renewal that was taken.
 	lastRenewal Renewal
 	// shutdown is the last known state. unwritten is not nil until the API has taken it.
@@ -125,6 +126,8 @@ func Run(ctx context.Context, c Config) {
 			}
 		case r := <-k.answers:
 			k.noteAnswer(ctx, r)
+		case <-c.Heartbeat.Outdated:
+			k.hurried = true
 		case <-c.Touch:
 			k.touch(ctx)
 		case s := <-c.Shutdowns:
@@ -242,9 +245,10 @@ func (k *renewer) writeNow(ctx context.Context) {
 
 func (k *renewer) hasHeartbeat() bool { return k.Heartbeat.Interval > 0 }
 
-// due reports whether the interval since the last renewal is over. After a failed write the next one is due sooner.
+// due reports whether the interval since the last renewal is over. After a failed or outdated write the next one is due
+// sooner.
 func (k *renewer) due(now time.Time, every time.Duration) bool {
-	if k.failed {
+	if k.failed || k.hurried {
 		return now.Sub(k.lastTried) >= minRetryDelay
 	}
 	return now.Sub(k.lastWritten) >= every

@@ -263,7 +263,7 @@ func TestHeartbeatWhileOthersAreHeard(t *testing.T) {
 		asked, taken := 0, 0
 		var s *testAgent
 		bound := time.Duration(0)
-		s = startAgentWith(t, false, Heartbeat{Interval: 5 * time.Second, BeginContact: func() func() { asked++; return func() { taken++ } }, ResetWithin: func() time.Duration { return bound }})
+		s = startAgentWith(t, false, Heartbeat{Interval: 5 * time.Second, Begin: counting(&asked, &taken, &bound)})
 		s.advance(checkPeriod)
 		bound = 40 * time.Second
 		s.advance(12 * time.Second)
@@ -288,12 +288,38 @@ func TestHeartbeatWhileOthersAreHeard(t *testing.T) {
 	})
 }
 
+// counting returns a Heartbeat.Begin that counts the writes.
+func counting(asked, taken *int, bound *time.Duration) func() (time.Duration, func(bool)) {
+	return func() (time.Duration, func(bool)) {
+		*asked++
+		return *bound, func(accepted bool) {
+			if accepted {
+				*taken++
+			}
+		}
+	}
+}
+
+// A host that has armed its watchdog has no proof until its Lease says so.
+func TestOutdatedLeaseIsRenewedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		outdated := make(chan struct{}, 1)
+		s := startAgentWith(t, false, Heartbeat{Interval: time.Minute, Begin: counting(new(0), new(0), new(time.Duration)), Outdated: outdated})
+		s.advance(10 * time.Second)
+		outdated <- struct{}{}
+		s.advance(30 * time.Second)
+		if at, _ := s.renewalTimes(); !slices.Equal(at, []time.Duration{10*time.Second + checkPeriod}) {
+			t.Errorf("outdated after 10 s it renews at %v", at)
+		}
+	})
+}
+
 // The manager counts the time to the reset from each write of the Lease. So with a heartbeat each write must be a full
 // renewal, which is a contact only if the API takes it.
 func TestTouchWithHeartbeatIsRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, taken := 0, 0
-		s := startAgentWith(t, false, Heartbeat{Interval: 20 * time.Second, BeginContact: func() func() { asked++; return func() { taken++ } }, ResetWithin: func() time.Duration { return 40 * time.Second }})
+		s := startAgentWith(t, false, Heartbeat{Interval: 20 * time.Second, Begin: counting(&asked, &taken, new(40*time.Second))})
 		s.advance(10 * time.Second)
 		s.touch <- struct{}{}
 		<-s.wrote
@@ -334,7 +360,7 @@ func TestTouchWithHeartbeatIsRenewal(t *testing.T) {
 // An agent that has been isolated for a minute renews every five seconds. A shorter heartbeat must limit that interval.
 func TestHeartbeatLimitsSlowInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startAgentWith(t, false, Heartbeat{Interval: 2500 * time.Millisecond, BeginContact: func() func() { return func() {} }, ResetWithin: func() time.Duration { return 0 }})
+		s := startAgentWith(t, false, Heartbeat{Interval: 2500 * time.Millisecond, Begin: counting(new(0), new(0), new(time.Duration))})
 		s.set(hearsNobody(s.clock.Now(), 2), false)
 		s.advance(2 * time.Minute)
 		at, every := s.renewalTimes()

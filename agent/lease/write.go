@@ -32,18 +32,17 @@ type request struct {
 // cancelled, a slow API server would take no write at all, and every host with a watchdog would reset itself.
 func (k *renewer) write(ctx context.Context, w Renewal) (taken bool) {
 	k.lastTried, w.BootID, w.Shutdown = k.Clock.Now(), k.BootID, k.shutdown
-	contact := func() {}
-	if k.hasHeartbeat() {
-		contact, w.ResetWithin = k.Heartbeat.BeginContact(), k.Heartbeat.ResetWithin()
+	ended := func(bool) {}
+	if k.hurried = false; k.hasHeartbeat() {
+		w.ResetWithin, ended = k.Heartbeat.Begin()
 	}
 	call, cancel := context.WithTimeout(ctx, writeTimeout)
 	sent := &request{Renewal: w, cancel: cancel}
 	k.open = append(k.open, sent)
 	go func() {
 		defer cancel()
-		if sent.err = k.Write(call, w); sent.err == nil {
-			contact()
-		}
+		sent.err = k.Write(call, w)
+		ended(sent.err == nil)
 		k.answers <- sent
 	}()
 	for over := time.After(patience); ; {

@@ -122,6 +122,24 @@ func (h Hardware) Open() (Device, error) {
 	return device, nil
 }
 
+// Inspect returns why Open would fail, as far as that is known without opening the device. The settings must be valid.
+func (h Hardware) Inspect() error {
+	if err := errors.Join(h.checkNotVirtual(), h.checkDriver()); err != nil || h.open != nil {
+		return err
+	}
+	if _, err := os.Stat(h.Path); err != nil {
+		return fmt.Errorf("find the watchdog: %w; privileged containers must get the host's devices", err)
+	}
+	return nil
+}
+
+// Running reports whether the timer may run, because a program has opened the device and has not disarmed it. The
+// settings must be valid.
+func (h Hardware) Running() bool {
+	state, err := h.attribute("state")
+	return err != nil || state != "inactive"
+}
+
 // checkNotVirtual refuses virtual machines. The watchdog of a paused one stops, and the machine writes to its disks
 // again when it resumes.
 func (h Hardware) checkNotVirtual() error {

@@ -10,9 +10,7 @@ package watchdog
 
 import (
 	"context"
-	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -32,9 +30,12 @@ type Device interface {
 
 // Config configures a Feeder. All fields but ReachesMajority, BeforeDisarm, Log and Now are required.
 type Config struct {
-	// Open arms the device, which also feeds it. It is called after the first contact with the API, and again a second
-	// after an error.
+	// Open arms the device, which also feeds it. It is called only while there is contact, and again after an error.
 	Open func() (Device, error)
+	// Inspect returns why Open would fail, as far as that is known without opening the device.
+	Inspect func() error
+	// Running reports whether the device's timer may run already.
+	Running func() bool
 	// ContactTimeout is the maximum age of the last contact at which the device is still fed.
 	ContactTimeout time.Duration
 	// ReachesMajority asks the other agents until more than half of all known hosts, this one included, have answered,
@@ -46,32 +47,39 @@ type Config struct {
 	// CheckTakeover returns an error if another program, such as systemd at a reboot, may open the device after this
 	// process has closed it, or if that is unknown. There is no bound then.
 	CheckTakeover func(ctx context.Context) error
-	// OnBound is called when the bound of [Feeder.ResetWithin] or the error of CheckTakeover changes.
-	OnBound func(bound time.Duration, takeover error)
-	// BeforeDisarm announces that the device is about to be disarmed. After an error the device stays armed. It is nil
-	// if the bound was never announced.
+	// OnChange is called after [Feeder.State] has changed.
+	OnChange func(State)
+	// BeforeDisarm withdraws the bound when the agent stops, and no renewal is under way. After an error the device
+	// stays armed. It is nil if the bound was never announced.
 	BeforeDisarm func(ctx context.Context) error
 	Log          logr.Logger
 	// Now is a clock that goes on while the host sleeps. The default is CLOCK_BOOTTIME.
 	Now func() time.Duration
 }
 
-// Feeder feeds the watchdog while there is contact. Once it has stopped it never feeds again.
+// Feeder arms the watchdog while guarded pods may run, and feeds it while there is contact.
 type Feeder struct {
 	config Config
+	// device is nil while it is not armed. It belongs to Run, and to Close once Run has returned.
+	device Device
+	// contact signals a contact, and changed that the State may have changed.
+	contact, changed chan struct{}
 
-	mu          sync.Mutex
+	// mu guards the rest. It is never held during a call to the device.
+	mu sync.Mutex
+	// lastContact is when the latest request was sent that is known to be answered.
 	contacted   bool
 	lastContact time.Duration
-	device      Device
-	stopped     bool
-	// firstContact wakes Run at the first contact, and armed wakes watchTakeover once the device is armed.
-	firstContact, armed chan struct{}
-
-	// bound is that of the armed device, and zero without one. exclusive is true if the last CheckTakeover found that
-	// no other program opens the device. They are not guarded by mu, which a slow feed holds.
-	bound     atomic.Int64
-	exclusive atomic.Bool
+	// bound is that of the armed device, and zero without one.
+	bound time.Duration
+	// standby is true while no guarded pod needs a device that seems usable. It may still be armed.
+	standby bool
+	// exclusive is true if the last CheckTakeover found that no other program opens the device. takeover is its error.
+	exclusive bool
+	takeover  error
+	// outlived is true once the host has run for longer than the bound without a contact.
+	outlived bool
+	promises promises
 }
 
 const (
@@ -79,9 +87,9 @@ const (
 	// asked per ContactTimeout.
 	feedsPerTimeout      = 4
 	peerChecksPerTimeout = 4
-	// openRetryDelay is the pause after an error of Open. disarmTimeout bounds BeforeDisarm.
-	openRetryDelay = time.Second
-	disarmTimeout  = time.Second
+	// lastFeedLead is how long before the end of ContactTimeout the device is fed once more, so that the API has a whole
+	// timeout to come back.
+	lastFeedLead = 100 * time.Millisecond
 )
 
 // New returns a feeder that does nothing before Run.
@@ -89,7 +97,7 @@ func New(config Config) *Feeder {
 	if config.Now == nil {
 		config.Now = sinceBoot
 	}
-	return &Feeder{config: config, firstContact: make(chan struct{}, 1), armed: make(chan struct{}, 1)}
+	return &Feeder{config: config, contact: make(chan struct{}, 1), changed: make(chan struct{}, 1)}
 }
 
 // sinceBoot returns the time since boot, sleep included.
@@ -101,6 +109,9 @@ func sinceBoot() time.Duration {
 	return time.Duration(t.Nano())
 }
 
+// RenewalsPerTimeout is how often the Lease has to be renewed within ContactTimeout.
+const RenewalsPerTimeout = 4
+
 // LateFeeds is how many feeds may come after ContactTimeout, each as late as the device allows: one that was decided in
 // time, and the kernel's own when the agent's process ends.
 const LateFeeds = 2
@@ -109,175 +120,73 @@ const LateFeeds = 2
 // device's MaxResetDelay.
 func ResetWithin(span, longest time.Duration) time.Duration { return span + (LateFeeds+1)*longest }
 
-// ResetWithin returns the bound of the function [ResetWithin] while the device is armed and no other program can take
-// it over. Otherwise it returns zero.
-func (l *Feeder) ResetWithin() time.Duration {
-	if !l.exclusive.Load() {
-		return 0
-	}
-	return time.Duration(l.bound.Load())
-}
-
-// BeginContact is called before a request to the API. The function that it returns is called when the API has answered.
-// The contact counts from the start of the request.
-func (l *Feeder) BeginContact() (answered func()) {
-	asked := l.config.Now()
-	return func() { l.recordContact(asked) }
-}
-
-func (l *Feeder) recordContact(asked time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.contacted || asked > l.lastContact {
-		l.contacted, l.lastContact = true, asked
-	}
-	select {
-	case l.firstContact <- struct{}{}:
-	default:
-	}
-}
-
-// age returns the time since the last contact.
-func (l *Feeder) age() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.config.Now() - l.lastContact
-}
-
-// Stopped reports whether the feeder has stopped, so that the host will be reset.
-func (l *Feeder) Stopped() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.stopped
-}
-
-// Run arms the device after the first contact, and feeds it until ctx ends or contact is lost. It returns when ctx
-// ends. Close must be called then.
+// Run arms, feeds and disarms the device until ctx ends. Close must be called then.
 func (l *Feeder) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { l.watchTakeover(ctx) })
-	if !l.arm(ctx) {
+	tasks.Go(func() { l.reportChanges(ctx) })
+	select {
+	case <-l.contact:
+	case <-ctx.Done():
 		return
 	}
 	if l.config.ReachesMajority != nil {
 		tasks.Go(func() { l.askPeers(ctx) })
 	}
-	feed := time.NewTicker(l.device.Timeout() / feedsPerTimeout)
-	defer feed.Stop()
-	for l.feed() {
+	for l.arm(ctx) && l.feedUntilWithdrawn(ctx) {
+		l.config.Log.Info("The watchdog is disarmed, because no persistent volume is mounted")
+		if err := l.closeDevice(true); err != nil {
+			l.config.Log.Error(err, "Cannot disarm the watchdog; its timer is taken over again")
+		}
+	}
+}
+
+// feedUntilWithdrawn returns true when the device may be disarmed, and false when ctx ends. A slow look at the mounts
+// delays no feed.
+func (l *Feeder) feedUntilWithdrawn(ctx context.Context) bool {
+	var feeding sync.WaitGroup
+	defer feeding.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	feeding.Go(func() { l.feed(ctx) })
+	return l.awaitWithdrawal(ctx)
+}
+
+// feed feeds the device whenever there is contact, until ctx ends.
+func (l *Feeder) feed(ctx context.Context) {
+	for fedBefore := true; ; {
+		next := l.device.Timeout() / feedsPerTimeout
+		left := l.contactLeft()
+		feeds := left >= 0
+		if feeds {
+			if err := l.device.Feed(); err != nil {
+				l.config.Log.Error(err, "Cannot feed the watchdog")
+			}
+		}
+		if left > lastFeedLead {
+			next = min(next, left-lastFeedLead)
+		}
+		switch {
+		case feeds && !fedBefore:
+			l.config.Log.Info("Contact is back: the watchdog is fed again")
+		case !feeds && fedBefore:
+			l.config.Log.Info("Nobody answers: the watchdog is not fed, and resets this host unless contact returns", "timeoutSeconds", l.device.Timeout().Seconds())
+		}
+		fedBefore = feeds
 		select {
-		case <-feed.C:
+		case <-time.After(next):
+		case <-l.contact:
 		case <-ctx.Done():
 			return
 		}
 	}
-	<-ctx.Done()
 }
 
-// arm opens the device, which starts its timer. It waits for a contact first, since opening also feeds: an agent that
-// restarts on a host without contact would delay the reset.
-func (l *Feeder) arm(ctx context.Context) bool {
+// signal wakes the reader of a channel with room for one signal.
+func signal(c chan<- struct{}) {
 	select {
-	case <-l.firstContact:
-	case <-ctx.Done():
-		return false
+	case c <- struct{}{}:
+	default:
 	}
-	logged := "" // the last error: most last as long as the host runs
-	for {
-		if l.age() <= l.config.ContactTimeout {
-			device, err := l.config.Open()
-			if err == nil {
-				l.mu.Lock()
-				l.device = device
-				l.mu.Unlock()
-				l.config.Log.Info("The watchdog is armed: this host resets itself when it loses contact", "majorityCounts", l.config.ReachesMajority != nil)
-				l.bound.Store(int64(ResetWithin(l.config.ContactTimeout, device.MaxResetDelay())))
-				l.armed <- struct{}{}
-				return true
-			}
-			if err.Error() != logged {
-				l.config.Log.Error(err, "Cannot arm the watchdog; this host does not fence itself until a retry succeeds")
-				logged = err.Error()
-			}
-		}
-		select {
-		case <-time.After(openRetryDelay):
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
-
-// feed feeds the device, or stops for good if contact is lost.
-func (l *Feeder) feed() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	age := l.config.Now() - l.lastContact
-	if l.stopped || age > l.config.ContactTimeout {
-		l.stopped = true
-		l.config.Log.Info("Nobody answers: the watchdog is not fed any more, and resets this host", "silentSeconds", age.Seconds())
-		return false
-	}
-	if err := l.device.Feed(); err != nil {
-		l.config.Log.Error(err, "Cannot feed the watchdog")
-	}
-	return true
-}
-
-// askPeers asks the other agents while the API does not answer.
-func (l *Feeder) askPeers(ctx context.Context) {
-	period := l.config.ContactTimeout / peerChecksPerTimeout
-	every := time.NewTicker(period)
-	defer every.Stop()
-	for {
-		if l.age() >= period {
-			asked := l.config.Now()
-			askCtx, done := context.WithTimeout(ctx, period)
-			if l.config.ReachesMajority(askCtx) {
-				l.recordContact(asked)
-			}
-			done()
-		}
-		select {
-		case <-every.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// Close closes the device when the agent stops. It disarms the device only if no guarded pods run here, the feeder has
-// not stopped, and BeforeDisarm succeeded. Otherwise the timer goes on, and the next agent must reach the API and feed
-// the device in time.
-func (l *Feeder) Close() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.device == nil {
-		return nil
-	}
-	guarded, err := l.config.Guarded()
-	disarm := !guarded && err == nil && !l.stopped
-	if disarm && l.config.BeforeDisarm != nil {
-		word, said := context.WithTimeout(context.Background(), disarmTimeout)
-		defer said()
-		err = l.config.BeforeDisarm(word)
-		disarm = err == nil
-	}
-	if !disarm {
-		l.config.Log.Info("The watchdog stays armed: guarded pods may run here, contact was lost, or the disarming could not be announced", "timeoutSeconds", l.device.Timeout().Seconds(), "why", errorText(err))
-	}
-	if err := l.device.Close(disarm); err != nil {
-		return fmt.Errorf("close the watchdog: %w", err)
-	}
-	l.device = nil
-	l.bound.Store(0)
-	return nil
-}
-
-func errorText(err error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
 }

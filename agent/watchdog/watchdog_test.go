@@ -27,6 +27,7 @@ const (
 	intelIdentity = "iTCO_wdt"
 	timeout       = 8 * time.Second
 	span          = 20 * time.Second
+	bound         = span + 3*timeout
 )
 
 // fakeDriver is an emulated watchdog driver. It resets the host if it is not fed in time.
@@ -144,7 +145,12 @@ func (b *fakeDriver) hardware(t *testing.T) Hardware {
 	}
 	write(t, filepath.Join(dir, "watchdog0", "identity"), b.identity+"\n")
 	write(t, filepath.Join(dir, "watchdog0", "nowayout"), "0\n")
-	b.state = filepath.Join(dir, "watchdog0", "state")
+	if b.state == "" {
+		b.state = filepath.Join(dir, "watchdog0", "state")
+		write(t, b.state, "inactive\n")
+	} else if err := os.Symlink(b.state, filepath.Join(dir, "watchdog0", "state")); err != nil {
+		t.Fatal(err)
+	}
 	write(t, filepath.Join(dir, "cpuinfo"), "processor\t: 0\nflags\t\t: fpu vme sse2 constant_tsc\n")
 	return Hardware{Path: "/dev/watchdog0", Identities: []string{amdIdentity, intelIdentity, "wdat_wdt"}, Timeout: timeout, Sys: dir, CPU: filepath.Join(dir, "cpuinfo"), open: b.open}
 }
@@ -166,7 +172,6 @@ type host struct {
 	majority   bool
 	guarded    bool
 	guardedErr error
-	bound      time.Duration
 	asked      int
 	end        context.CancelFunc
 	tasks      sync.WaitGroup
@@ -176,13 +181,13 @@ func newHost(t *testing.T, b *fakeDriver) *host { return newHostWith(t, b, func(
 
 func newHostWith(t *testing.T, b *fakeDriver, change func(*Config)) *host {
 	hardware := b.hardware(t)
-	h := &host{driver: b, began: time.Now()}
+	h := &host{driver: b, began: time.Now(), guarded: true}
 	config := Config{
-		Open: hardware.Open, ContactTimeout: span, Log: logr.Discard(),
+		Open: hardware.Open, Inspect: hardware.Inspect, Running: hardware.Running, ContactTimeout: span, Log: logr.Discard(),
 		ReachesMajority: func(context.Context) bool { h.mu.Lock(); defer h.mu.Unlock(); h.asked++; return h.majority },
 		Guarded:         func() (bool, error) { h.mu.Lock(); defer h.mu.Unlock(); return h.guarded, h.guardedErr },
 		CheckTakeover:   func(context.Context) error { return nil },
-		OnBound:         func(bound time.Duration, _ error) { h.bound = bound },
+		OnChange:        func(State) {},
 		Now:             func() time.Duration { return time.Since(h.began) },
 	}
 	change(&config)
@@ -214,12 +219,18 @@ func (h *host) setMajority(answer bool) {
 	h.majority = answer
 }
 
+func (h *host) setGuarded(guarded bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.guarded = guarded
+}
+
 func TestFeederFeedsWhileAPIAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t, newFakeDriver())
 		h.answerFor(10 * time.Minute)
-		if !h.driver.resetAt().IsZero() || h.Stopped() || h.bound != span+3*timeout {
-			t.Errorf("reset at %v, stopped %v, bound %s", h.driver.resetAt(), h.Stopped(), h.bound)
+		if !h.driver.resetAt().IsZero() || h.State().ResetWithin != bound {
+			t.Errorf("reset at %v, state %+v", h.driver.resetAt(), h.State())
 		}
 		if h.asked != 0 {
 			t.Errorf("peers were asked %d times while the API answered", h.asked)
@@ -233,9 +244,9 @@ func TestFeederResetsIsolatedHostInTime(t *testing.T) {
 		h := newHost(t, newFakeDriver())
 		h.answerFor(time.Minute)
 		last := time.Now().Add(-2 * time.Second)
-		time.Sleep(2 * h.bound)
-		if reset := h.driver.resetAt(); reset.IsZero() || reset.Sub(last) > h.bound || reset.Sub(last) < span {
-			t.Errorf("reset %s after the last contact; the bound is %s", reset.Sub(last), h.bound)
+		time.Sleep(2 * bound)
+		if reset := h.driver.resetAt(); reset.IsZero() || reset.Sub(last) > bound || reset.Sub(last) < span {
+			t.Errorf("reset %s after the last contact; the bound is %s", reset.Sub(last), bound)
 		}
 		h.leave(t)
 	})
@@ -247,47 +258,13 @@ func TestFeederFeedsWhileMajorityAnswers(t *testing.T) {
 		h.answerFor(time.Minute)
 		h.setMajority(true)
 		time.Sleep(time.Hour)
-		if h.Stopped() || !h.driver.resetAt().IsZero() {
+		if !h.driver.resetAt().IsZero() {
 			t.Error("the host was reset although a majority answered")
 		}
 		h.setMajority(false)
-		time.Sleep(2 * h.bound)
+		time.Sleep(2 * bound)
 		if h.driver.resetAt().IsZero() {
 			t.Error("the host was not reset although neither the API nor a majority answered")
-		}
-		h.leave(t)
-	})
-}
-
-// The announced reset must happen, since the manager may rely on it.
-func TestFeederNeverFeedsAfterStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := newHost(t, newFakeDriver())
-		h.answerFor(time.Minute)
-		for !h.Stopped() {
-			time.Sleep(100 * time.Millisecond)
-		}
-		fed := len(h.driver.fed)
-		h.setMajority(true)
-		h.answerFor(time.Minute)
-		if got := len(h.driver.fed); got != fed || h.driver.resetAt().IsZero() {
-			t.Errorf("it was fed %d times after the feeder had stopped; reset at %v", got-fed, h.driver.resetAt())
-		}
-		h.leave(t)
-	})
-}
-
-// A contact counts from the start of the request. A late answer says nothing about later.
-func TestContactCountsFromRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := newHost(t, newFakeDriver())
-		h.answerFor(time.Minute)
-		answered := h.BeginContact()
-		time.Sleep(span - time.Second)
-		answered()
-		time.Sleep(2 * timeout)
-		if !h.Stopped() {
-			t.Error("a late answer counts from its arrival")
 		}
 		h.leave(t)
 	})
@@ -300,8 +277,8 @@ func TestContactIgnoresOlderRequest(t *testing.T) {
 		old := h.BeginContact()
 		h.answerFor(time.Minute)
 		old()
-		time.Sleep(timeout)
-		if h.Stopped() {
+		time.Sleep(span)
+		if !h.driver.resetAt().IsZero() {
 			t.Error("an older answer replaced a later contact")
 		}
 		h.leave(t)
@@ -365,7 +342,7 @@ func TestResetWithinHoldsForLateFeeds(t *testing.T) {
 				h := newHostWith(t, b, func(c *Config) { c.ReachesMajority = nil })
 				h.answerFor(time.Minute)
 				last, longest := time.Now().Add(-2*time.Second), b.longest()
-				time.Sleep(time.Until(last.Add(span - time.Millisecond)))
+				time.Sleep(time.Until(last.Add(span - lastFeedLead - time.Millisecond)))
 				b.mu.Lock()
 				// The previous feed was a quarter of the timeout earlier.
 				b.feedDelay = longest - timeout/feedsPerTimeout - time.Millisecond
@@ -375,9 +352,10 @@ func TestResetWithinHoldsForLateFeeds(t *testing.T) {
 				if err := b.close(false); err != nil {
 					t.Error(err)
 				}
-				time.Sleep(2 * h.bound)
-				if reset := b.resetAt(); reset.Sub(last) > h.bound || reset.Sub(last) < h.bound-timeout/2 {
-					t.Errorf("reset %s after the last contact; the bound is %s", reset.Sub(last), h.bound)
+				bound := h.State().ResetWithin
+				time.Sleep(2 * bound)
+				if reset := b.resetAt(); reset.Sub(last) > bound || reset.Sub(last) < bound-timeout/2 {
+					t.Errorf("reset %s after the last contact; the bound is %s", reset.Sub(last), bound)
 				}
 				h.leave(t)
 			})
@@ -387,15 +365,13 @@ func TestResetWithinHoldsForLateFeeds(t *testing.T) {
 
 func TestCloseDisarmsOnlyUnguardedHost(t *testing.T) {
 	for name, c := range map[string]struct {
-		guarded, stopped bool
-		cri              error
-		disarms          bool
+		guarded bool
+		cri     error
+		disarms bool
 	}{
-		"nothing guarded":        {disarms: true},
-		"something guarded":      {guarded: true},
-		"the runtime is silent":  {cri: errors.New("no answer")},
-		"the feeder has stopped": {stopped: true},
-		"guarded, and stopped":   {guarded: true, stopped: true},
+		"nothing guarded":       {disarms: true},
+		"something guarded":     {guarded: true},
+		"the runtime is silent": {cri: errors.New("no answer")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -404,9 +380,6 @@ func TestCloseDisarmsOnlyUnguardedHost(t *testing.T) {
 				h.mu.Lock()
 				h.guarded, h.guardedErr = c.guarded, c.cri
 				h.mu.Unlock()
-				for c.stopped && !h.Stopped() {
-					time.Sleep(100 * time.Millisecond)
-				}
 				h.leave(t)
 				time.Sleep(2 * timeout)
 				if got := h.driver.resetAt().IsZero(); got != c.disarms {
@@ -427,8 +400,8 @@ func TestFeederIgnoresPeersWithoutMajority(t *testing.T) {
 		h.setMajority(true)
 		h.answerFor(time.Minute)
 		last := time.Now().Add(-2 * time.Second)
-		time.Sleep(2 * h.bound)
-		if reset := h.driver.resetAt(); reset.IsZero() || reset.Sub(last) > h.bound || h.asked != 0 {
+		time.Sleep(2 * bound)
+		if reset := h.driver.resetAt(); reset.IsZero() || reset.Sub(last) > bound || h.asked != 0 {
 			t.Errorf("reset %s after the API's last answer, peers asked %d times", reset.Sub(last), h.asked)
 		}
 		h.leave(t)
@@ -438,15 +411,15 @@ func TestFeederIgnoresPeersWithoutMajority(t *testing.T) {
 func TestResetWithinOnlyWhileArmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t, newFakeDriver())
-		if got := h.ResetWithin(); got != 0 {
+		if got := h.State().ResetWithin; got != 0 {
 			t.Errorf("%s before anything was opened", got)
 		}
 		h.answerFor(time.Minute)
-		if got := h.ResetWithin(); got != span+3*timeout {
+		if got := h.State().ResetWithin; got != span+3*timeout {
 			t.Errorf("%s while it is armed", got)
 		}
 		h.leave(t)
-		if got := h.ResetWithin(); got != 0 {
+		if got := h.State().ResetWithin; got != 0 {
 			t.Errorf("%s after it was closed", got)
 		}
 	})
@@ -468,6 +441,7 @@ func TestCloseAnnouncesBeforeDisarm(t *testing.T) {
 					}
 				})
 				h.answerFor(time.Minute)
+				h.setGuarded(false)
 				h.leave(t)
 				time.Sleep(2 * timeout)
 				if disarmed := b.resetAt().IsZero(); disarmed != (refused == nil) || said != 1 {
@@ -480,27 +454,8 @@ func TestCloseAnnouncesBeforeDisarm(t *testing.T) {
 		h := newHostWith(t, newFakeDriver(), func(c *Config) {
 			c.BeforeDisarm = func(context.Context) error { t.Error("a disarming was announced that does not happen"); return nil }
 		})
-		h.guarded = true
 		h.answerFor(time.Minute)
 		h.leave(t)
-	})
-}
-
-// A new agent has one timeout to reach the API and feed the device that the previous agent left armed.
-func TestNewFeederTakesOverDevice(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newFakeDriver()
-		first := newHost(t, b)
-		first.guarded = true
-		first.answerFor(time.Minute)
-		first.leave(t)
-		time.Sleep(timeout / 2)
-		second := newHost(t, b)
-		second.answerFor(time.Minute)
-		if !b.resetAt().IsZero() || b.opened != 2 {
-			t.Errorf("reset at %v, opened %d times", b.resetAt(), b.opened)
-		}
-		second.leave(t)
 	})
 }
 
@@ -517,7 +472,7 @@ func TestFeederContinuesAfterFeedError(t *testing.T) {
 		h.driver.feedErr = nil
 		h.driver.mu.Unlock()
 		h.answerFor(time.Minute)
-		if !h.driver.resetAt().IsZero() || h.Stopped() {
+		if !h.driver.resetAt().IsZero() {
 			t.Error("the host was reset after a temporary error")
 		}
 		h.leave(t)

@@ -30,6 +30,9 @@ const (
 	// AnnotationSelfFenceFeeds is the number of late feeds that AnnotationSelfFence includes. It is absent from older
 	// agents, which included one, and did not allow for hardware that takes twice its timeout.
 	AnnotationSelfFenceFeeds = "guard.holdfast.dev/self-fence-feeds"
+	// AnnotationStandby is "true" if the agent's watchdog seems usable, and is to be armed once a persistent volume is
+	// mounted. It promises no reset.
+	AnnotationStandby = "guard.holdfast.dev/watchdog-standby"
 	// AnnotationPulse is "true" on a heartbeat: a renewal that an agent with a watchdog writes although it is not
 	// isolated.
 	AnnotationPulse = "guard.holdfast.dev/pulse"

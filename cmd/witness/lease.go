@@ -36,10 +36,12 @@ type leaseClient struct {
 	namespace, node string
 	// unavailable is written with each renewal: see wire.AnnotationUnable.
 	unavailable []string
-	// mu guards takeover, version, uid and shutdown. It is not held during a request.
+	// outdated signals that the Lease does not say the present state of the watchdog.
+	outdated chan struct{}
+	// mu guards dog, version, uid and shutdown. It is not held during a request.
 	mu sync.Mutex
-	// takeover is why the watchdog has no bound, or nil. It is written together with unavailable.
-	takeover error
+	// dog is the state of the watchdog. Its bound is not used: each renewal brings its own.
+	dog watchdog.State
 	// version is the resource version of this agent's last write, and empty if somebody else has written since. uid is
 	// the Lease's UID: with a version alone, a deleted Lease would be created again.
 	version, uid string
@@ -91,9 +93,12 @@ func (l *leaseClient) Write(ctx context.Context, w lease.Renewal) error {
 		wanted.Metadata.Annotations[wire.AnnotationUnable] = text
 	}
 	l.mu.Lock()
-	version, uid := l.version, l.uid
+	version, uid, standby := l.version, l.uid, l.dog.Standby
 	l.shutdown = w.Shutdown
 	l.mu.Unlock()
+	if standby {
+		wanted.Metadata.Annotations[wire.AnnotationStandby] = "true"
+	}
 	if text := w.Shutdown.String(); text != "" {
 		wanted.Metadata.Annotations[wire.AnnotationShutdown] = text
 	}
@@ -111,14 +116,25 @@ func (l *leaseClient) Write(ctx context.Context, w lease.Renewal) error {
 	if err != nil {
 		return err
 	}
-	return l.noteAnswer(version, code, text)
+	if err = l.noteAnswer(version, code, text); err == nil && w.ResetWithin > 0 && version == "" {
+		l.hurry() // the bound was left out
+	}
+	return err
 }
 
-// setTakeover sets why the watchdog has no bound, for all further renewals.
-func (l *leaseClient) setTakeover(why error) {
+// setWatchdog sets the state of the watchdog for all further renewals, and asks for one.
+func (l *leaseClient) setWatchdog(s watchdog.State) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.takeover = why
+	l.dog = s
+	l.hurry()
+}
+
+func (l *leaseClient) hurry() {
+	select {
+	case l.outdated <- struct{}{}:
+	default: // a signal is waiting already
+	}
 }
 
 // limitations returns the value of wire.AnnotationUnable.
@@ -126,8 +142,8 @@ func (l *leaseClient) limitations() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := slices.Clone(l.unavailable)
-	if l.takeover != nil {
-		all = append(all, wire.UnableWatchdog+l.takeover.Error())
+	if l.dog.NoProof != nil {
+		all = append(all, wire.UnableWatchdog+l.dog.NoProof.Error())
 	}
 	return strings.Join(all, "; ")
 }
@@ -170,7 +186,7 @@ func (a *agent) renewLease(ctx context.Context) {
 	}
 	config := lease.Config{BootID: a.boot, Touch: a.pingFailed, Shutdowns: a.shutdowns, Reachability: a.member.Reachability, Write: a.certificate.leases.Write, Clock: clock.RealClock{}, Log: a.log.WithName("lease")}
 	if a.feeder != nil && !a.watchdog.majority {
-		config.Heartbeat = lease.Heartbeat{Interval: a.watchdog.contactTimeout / renewalsPerTimeout, BeginContact: a.feeder.BeginContact, ResetWithin: a.feeder.ResetWithin}
+		config.Heartbeat = lease.Heartbeat{Interval: a.watchdog.contactTimeout / watchdog.RenewalsPerTimeout, Begin: a.feeder.BeginRenewal, Outdated: a.certificate.leases.outdated}
 	}
 	lease.Run(ctx, config)
 }

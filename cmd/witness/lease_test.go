@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/agent/lease"
+	"github.com/holdfast-dev/holdfast/agent/watchdog"
 	"github.com/holdfast-dev/holdfast/agent/wire"
 )
 
@@ -95,6 +96,32 @@ func TestLeaseAnnouncesSelfFence(t *testing.T) {
 	}
 }
 
+// A renewal is asked for whenever the Lease lags behind the watchdog, and only then.
+func TestLeaseFollowsTheWatchdog(t *testing.T) {
+	s, l := newFakeLeaseAPI(t)
+	l.outdated = make(chan struct{}, 1)
+	asked := func() bool {
+		select {
+		case <-l.outdated:
+			return true
+		default:
+			return false
+		}
+	}
+	bounded := lease.Renewal{BootID: "b1", Interval: time.Second, ResetWithin: 40 * time.Second}
+	if must(t, l.Write(t.Context(), bounded)); !asked() {
+		t.Error("no renewal follows one that had to leave the bound out")
+	}
+	if must(t, l.Write(t.Context(), bounded)); asked() || s.lease.Annotations[wire.AnnotationStandby] != "" {
+		t.Errorf("another renewal is asked for, or the armed watchdog stands by: %q", s.lease.Annotations)
+	}
+	l.setWatchdog(watchdog.State{Standby: true})
+	must(t, l.Write(t.Context(), lease.Renewal{BootID: "b1", Interval: time.Second}))
+	if !asked() || s.selfFence() != "" || s.lease.Annotations[wire.AnnotationStandby] != "true" {
+		t.Errorf("no renewal was asked for, or the watchdog does not stand by: %q", s.lease.Annotations)
+	}
+}
+
 // A bound that systemd can exceed is withdrawn, and the Lease says why for as long as that lasts.
 func TestLeaseSaysWhyThereIsNoBound(t *testing.T) {
 	s, l := newFakeLeaseAPI(t)
@@ -102,12 +129,12 @@ func TestLeaseSaysWhyThereIsNoBound(t *testing.T) {
 	bounded := lease.Renewal{BootID: "b1", Interval: time.Second, ResetWithin: 40 * time.Second}
 	must(t, l.Write(t.Context(), bounded))
 	must(t, l.Write(t.Context(), bounded))
-	l.setTakeover(errors.New("set RebootWatchdogSec=0"))
+	l.setWatchdog(watchdog.State{NoProof: errors.New("set RebootWatchdogSec=0")})
 	must(t, l.Write(t.Context(), lease.Renewal{BootID: "b1", Interval: time.Second}))
 	if s.selfFence() != "" || s.lease.Annotations[wire.AnnotationUnable] != "it has no nf_tables; its watchdog gives no proof: set RebootWatchdogSec=0" {
 		t.Errorf("with the setting the annotations are %q", s.lease.Annotations)
 	}
-	l.setTakeover(nil)
+	l.setWatchdog(watchdog.State{})
 	must(t, l.Write(t.Context(), bounded))
 	if s.selfFence() != "40" || s.lease.Annotations[wire.AnnotationUnable] != "it has no nf_tables" {
 		t.Errorf("without the setting the annotations are %q", s.lease.Annotations)

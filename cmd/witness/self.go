@@ -103,7 +103,7 @@ func (o *options) newLeaseClient(url string, server *tls.Config) *leaseClient {
 	if o.leases == "" {
 		return nil
 	}
-	return &leaseClient{namespace: o.leases, node: o.node,
+	return &leaseClient{namespace: o.leases, node: o.node, outdated: make(chan struct{}, 1),
 		apiServer: apiServer{url: url, token: o.token, client: &http.Client{
 			Transport: &http.Transport{TLSClientConfig: server, IdleConnTimeout: idleConnTimeout, DialContext: apidial.Dial}}}}
 }

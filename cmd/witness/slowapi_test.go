@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/gossip"
 	"github.com/holdfast-dev/holdfast/agent/lease"
+	"github.com/holdfast-dev/holdfast/agent/watchdog"
 )
 
 // slowLeaseAPI delays each request by what its number says. It also notes how old the watchdog's last contact gets.
@@ -49,12 +50,14 @@ func (s *slowLeaseAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer.Result(), nil
 }
 
-func (s *slowLeaseAPI) beginContact() func() {
+func (s *slowLeaseAPI) beginRenewal() (time.Duration, func(bool)) {
 	began := time.Now()
-	return func() {
+	return time.Minute, func(taken bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.oldest, s.lastContact = max(s.oldest, time.Since(s.lastContact)), began
+		if taken {
+			s.oldest, s.lastContact = max(s.oldest, time.Since(s.lastContact)), began
+		}
 	}
 }
 
@@ -74,14 +77,14 @@ func TestSlowAPIResetsNoHost(t *testing.T) {
 			api, client := newFakeLeaseAPI(t)
 			synctest.Test(t, func(t *testing.T) {
 				slow := &slowLeaseAPI{api: api, delay: c.delay, lastContact: time.Now()}
-				client.client = &http.Client{Transport: slow}
+				client.client, client.outdated = &http.Client{Transport: slow}, make(chan struct{}, 1)
 				ctx, done := context.WithTimeout(t.Context(), 5*time.Minute)
 				defer done()
 				lease.Run(ctx, lease.Config{BootID: "b1", Write: client.Write, Clock: clock.RealClock{}, Log: logr.Discard(),
 					Reachability: func() gossip.Reachability { return gossip.Reachability{} },
-					Heartbeat: lease.Heartbeat{Interval: c.contact / renewalsPerTimeout, BeginContact: slow.beginContact,
-						ResetWithin: func() time.Duration { return time.Minute }}})
-				if slow.beginContact()(); slow.oldest >= c.contact || api.selfFence() != "60" {
+					Heartbeat:    lease.Heartbeat{Interval: c.contact / watchdog.RenewalsPerTimeout, Begin: slow.beginRenewal, Outdated: client.outdated}})
+				slow.oldest = max(slow.oldest, time.Since(slow.lastContact))
+				if slow.oldest >= c.contact || api.selfFence() != "60" {
 					t.Errorf("the last contact got %s old, and the Lease announces a reset within %q s", slow.oldest, api.selfFence())
 				}
 				t.Logf("%d requests; the last contact got %s old", slow.requests, slow.oldest)

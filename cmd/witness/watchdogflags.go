@@ -32,10 +32,10 @@ type watchdogFlags struct {
 }
 
 func (l *watchdogFlags) register() {
-	flag.StringVar(&l.device, "watchdog", "", "hardware watchdog, such as /dev/watchdog0, that is fed only while the API takes this agent's Lease; empty: none, and this host does not fence itself")
+	flag.StringVar(&l.device, "watchdog", "", "hardware watchdog, such as /dev/watchdog0, that is armed while a persistent volume is mounted, and fed only while the API takes this agent's Lease; empty: none, and this host does not fence itself")
 	flag.StringVar(&l.identities, "watchdog-identities", "", "identities that the watchdog may have, separated by commas, as in /sys/class/watchdog/watchdog0/identity")
 	flag.DurationVar(&l.timeout, "watchdog-timeout", time.Minute, "timeout of the watchdog; after an agent stops, the next one must feed the watchdog within it")
-	flag.DurationVar(&l.contactTimeout, "watchdog-contact", 20*time.Second, "stop feeding the watchdog after the API has not answered for this long; the host is then reset")
+	flag.DurationVar(&l.contactTimeout, "watchdog-contact", 20*time.Second, "stop feeding the watchdog after the API has not answered for this long; the host is then reset, unless the API answers within --watchdog-timeout")
 	flag.StringVar(&l.initName, "init-name-file", "", "file with the name of this host's first process, its /proc/1/comm; unless that names another program than systemd, a reset is announced only while systemd says that it leaves the watchdog alone")
 	flag.BoolVar(&l.majority, "watchdog-majority", false, "once the API has taken this agent's Lease, feed the watchdog also while the API answers any request or a majority of agents answers; the host then announces no reset, and its silence proves nothing")
 }
@@ -44,8 +44,6 @@ func (l *watchdogFlags) register() {
 const (
 	minContactTimeout = 10 * time.Second
 	maxContactTimeout = 10 * time.Minute
-	// renewalsPerTimeout is how often the Lease is renewed within --watchdog-contact.
-	renewalsPerTimeout = 4
 )
 
 func (l watchdogFlags) hardware() watchdog.Hardware {
@@ -83,13 +81,15 @@ func (o options) newFeeder(leases *leaseClient, member func() *gossip.Member, lo
 	if o.watchdog.device == "" {
 		return nil
 	}
+	hardware := o.watchdog.hardware()
 	config := watchdog.Config{
-		Open: o.watchdog.open(leases), ContactTimeout: o.watchdog.contactTimeout, Log: log.WithName("watchdog"),
+		Open: o.watchdog.open(leases), Inspect: hardware.Inspect, Running: hardware.Running,
+		ContactTimeout: o.watchdog.contactTimeout, Log: log.WithName("watchdog"),
 		Guarded:       func() (bool, error) { return facts.HasPersistentVolume(o.mounts) },
 		CheckTakeover: unit.Init{NameFile: o.watchdog.initName, Socket: o.bus}.CheckLeavesWatchdog,
-		OnBound: func(bound time.Duration, takeover error) {
-			leases.setTakeover(takeover)
-			local().SetSelfFence(bound)
+		OnChange: func(s watchdog.State) {
+			leases.setWatchdog(s)
+			local().SetSelfFence(s.ResetWithin)
 		},
 	}
 	if o.watchdog.majority {

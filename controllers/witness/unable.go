@@ -39,7 +39,8 @@ func (r *Reconciler) limitations(ctx context.Context, s *state) (string, error) 
 			continue
 		}
 		why := l.Annotations[wire.AnnotationUnable]
-		if s.config.Spec.Witness.Watchdog != nil && l.Annotations[wire.AnnotationSelfFence] == "" && !strings.Contains(why, wire.UnableWatchdog) {
+		explained := l.Annotations[wire.AnnotationStandby] == "true" || strings.Contains(why, wire.UnableWatchdog)
+		if s.config.Spec.Witness.Watchdog != nil && l.Annotations[wire.AnnotationSelfFence] == "" && !explained {
 			hosts[notArmed] = append(hosts[notArmed], l.Name)
 		}
 		if why != "" {

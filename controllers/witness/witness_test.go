@@ -316,13 +316,17 @@ type leaseClient struct {
 	limitations map[string]string
 }
 
+// withoutVolumes is a host whose watchdog stands by.
+const withoutVolumes = "cos-1"
+
 func (c leaseClient) List(ctx context.Context, list client.ObjectList, options ...client.ListOption) error {
 	leases, ok := list.(*coordinationv1.LeaseList)
 	if !ok {
 		return c.Client.List(ctx, list, options...)
 	}
 	for host, why := range c.limitations {
-		leases.Items = append(leases.Items, coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: host, Annotations: map[string]string{wire.AnnotationUnable: why}}})
+		leases.Items = append(leases.Items, coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: host, Annotations: map[string]string{
+			wire.AnnotationUnable: why, wire.AnnotationStandby: fmt.Sprint(host == withoutVolumes)}}})
 	}
 	return nil
 }
@@ -342,7 +346,7 @@ func TestWitnessesReadyNamesHostsThatLackSomething(t *testing.T) {
 	s.reconciler.Client = leaseClient{s.Client, unable}
 	s.reconcile()
 	s.expectCondition(metav1.ConditionFalse, v1alpha1.ReasonRollingOut, "; on talos: it has no systemd; on cos-0, cos-1, cos-2, cos-3, cos-4 and 2 more: its kernel has no nf_tables")
-	s.reconciler.Client = leaseClient{s.Client, map[string]string{"well": "", "cos-0": wire.UnableWatchdog + "set RebootWatchdogSec=0"}}
+	s.reconciler.Client = leaseClient{s.Client, map[string]string{"well": "", withoutVolumes: "", "cos-0": wire.UnableWatchdog + "set RebootWatchdogSec=0"}}
 	s.updateSettings(func(w *v1alpha1.Witness) {
 		w.Watchdog = &v1alpha1.WitnessWatchdog{Device: "/dev/watchdog0", Identities: []string{"iTCO_wdt"}}
 	})

@@ -45,7 +45,9 @@ type Host struct {
 	Unobservable bool
 	// ResetWithin is what the host's agent announces for its watchdog. It is zero without one.
 	ResetWithin time.Duration
-	Maintenance evidence.Maintenance
+	// WantsWatchdog is true if the GuardConfig turns watchdogs on. That of this host need not be armed.
+	WantsWatchdog bool
+	Maintenance   evidence.Maintenance
 	// Leaders is the longest wait for a standby of the control plane, if the host is a member and may be the leader when it dies.
 	Leaders Term
 	// LocalVolumes are the PersistentVolumes on its own disks. They are needed only if a method erases.

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
@@ -41,8 +40,6 @@ const (
 	whereToAccept = " in the FencingProfile, if there is one, and under onHostLoss of the node's apps"
 	detachGuide   = "; see docs/guides/without-device.md#detaching-as-a-fence"
 	watchdogGuide = "docs/guides/without-device.md#hardware-watchdog"
-	// defaultResetWithin is what an agent announces with the default settings.
-	defaultResetWithin = 200 * time.Second
 )
 
 // proofSteps are tried in order, the least effort first.
@@ -59,10 +56,7 @@ var proofSteps = []proofStep{
 	{AddCloudDevice, Host.inCloud, Host.withDeviceApart,
 		"let the FencingProfile stop the instance through the cloud's API; see docs/guides/clouds.md"},
 	{AddWatchdog, Host.mayHaveWatchdog,
-		func(h Host) Host {
-			h.ResetWithin, h.Unobservable = defaultResetWithin, false
-			return h.accepting(evidence.StrengthSelfFenced)
-		},
+		func(h Host) Host { return h.armed().accepting(evidence.StrengthSelfFenced) },
 		"if the node is a physical machine, turn on its hardware watchdog, and set minimumProof: SelfFenced" + whereToAccept +
 			"; first read the risks in " + watchdogGuide},
 	{AddOutlets, Host.mayBePhysical, Host.withDeviceApart,
@@ -92,6 +86,9 @@ var obstacles = map[string]string{
 func (h Host) stepInTheDark(p Pod, now Result) (step Step, remedy string) {
 	for _, s := range proofSteps {
 		if s.possible(h) && s.taken(h).After(Dark, p).Outcome == Moves {
+			if s.step == AddWatchdog && h.WantsWatchdog {
+				return s.step, armWatchdog
+			}
 			return s.step, s.remedy
 		}
 	}

@@ -107,8 +107,7 @@ func (w *World) renewAgentLease() {
 		every = agentSlowInterval
 	}
 	alone := w.LastGossip > 0 && silence > agentIsolatedAfter
-	feeds := h.Watchdog.Exists() && (!h.Watchdog.opened || w.Now-h.leaseEntry.At >= h.Watchdog.feedTimeout/4)
-	if h.leaseEntry.Boot != h.Boot || (alone && w.Now-h.leaseEntry.At >= every) || feeds {
+	if h.leaseEntry.Boot != h.Boot || (alone && w.Now-h.leaseEntry.At >= every) || w.renewalDue() {
 		w.writeAgentLease(leaseEntry{Interval: every, Heartbeat: !alone && h.Watchdog.Exists()})
 	}
 }
@@ -131,7 +130,7 @@ func (w *World) writeAgentLease(x leaseEntry) bool {
 	}
 	x.Boot, x.At, x.Count = h.Boot, w.Now, h.leaseEntry.Count+1
 	if x.Interval > 0 {
-		x.ResetWithin = h.Watchdog.resetWithin()
+		x.ResetWithin = h.Watchdog.resetWithin(w.Now)
 	}
 	h.leaseEntry = x
 	if h.Watchdog.Exists() {

@@ -123,7 +123,7 @@ func (w *World) bootAs(boot string) {
 	}
 	w.losePower()
 	h.Powered, h.RuntimeDown, h.ShuttingDown, h.kubeletSilentOnShutdown, h.Boot = true, false, false, false, boot
-	h.Watchdog.armed, h.Watchdog.opened, h.Watchdog.paused = false, false, false
+	h.Watchdog.armed, h.Watchdog.feeder = false, feeder{}
 	h.reachesAPI, h.Reachable, h.SwitchedOff, h.Dark = true, true, false, false
 	clear(w.cutBy) // a host that is switched on gets its volumes back
 	inThisBoot := func(after time.Duration, do func()) {

@@ -116,6 +116,8 @@ var phrases = append([]Phrase{
 		w.Host.Watchdog = watchdog{feedTimeout: span, timeout: timeout}
 		return errors.Join(wrong, wrongToo)
 	}},
+	{"agent sees no volume", noArgs(func(w *World) { w.Host.Watchdog.volumesUnseen = true })},
+	{"agent sees the volumes", noArgs(func(w *World) { w.Host.Watchdog.volumesUnseen = false })},
 	{"watchdog resets nothing", noArgs(func(w *World) { w.Host.Watchdog.broken = true })},
 	{"watchdog is <n> percent slow", func(w *World, a []string) error { return parseNumber(a[0], &w.Host.Watchdog.slowPercent) }},
 	{"agent returns", noArgs(func(w *World) { w.Host.Agent = w.Host.Powered })},

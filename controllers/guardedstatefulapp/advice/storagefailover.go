@@ -73,6 +73,9 @@ const piraeusExempt = "drbd.linbit.com/ignore-fail-over"
 func (s *subject) piraeusFindings(p *corev1.Pod) []v1alpha1.Finding {
 	const reason = v1alpha1.ReasonStorageFailoverRefused
 	const refused = "Piraeus' HA controller moves the pods of a lost node by itself" + refusedByHold
+	if _, foretold := s.forecasts[p.UID]; !foretold {
+		return nil
+	}
 	var held, heldIfDark bool
 	for _, f := range s.forecasts {
 		held, heldIfDark = held || f.Outcome == forecast.StaysHeld, heldIfDark || f.IfDark.Outcome == forecast.StaysHeld

@@ -50,6 +50,7 @@ type Cluster struct {
 	// LeaseStaleSeconds is a setting of the GuardConfig.
 	LeaseStaleSeconds int32
 	Budget            v1alpha1.FenceBudget
+	Witness           v1alpha1.Witness
 	// Accounts are the service accounts in kube-system.
 	Accounts []string
 	// Effective is the status of the GuardConfig's condition PoliciesEffective; empty if there is no GuardConfig.
@@ -172,7 +173,7 @@ func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 			mutating.Status = metav1.ConditionFalse
 		}
 		objects = append(objects, &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName},
-			Spec: v1alpha1.GuardConfigSpec{LeaseStaleSeconds: c.LeaseStaleSeconds, FenceBudget: c.Budget}, Status: v1alpha1.GuardConfigStatus{
+			Spec: v1alpha1.GuardConfigSpec{LeaseStaleSeconds: c.LeaseStaleSeconds, FenceBudget: c.Budget, Witness: c.Witness}, Status: v1alpha1.GuardConfigStatus{
 				Conditions: []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: c.Effective, Message: "what the canary found"}, mutating}}})
 	}
 	return inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithRESTMapper(mapper).

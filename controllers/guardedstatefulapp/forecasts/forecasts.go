@@ -84,6 +84,9 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 		host.DetachRefused = host.Detaches() && r.Writes.DetachRefused(host)
 		for _, p := range pods {
 			p.Refusals = r.Writes.Refusals(ctx, byUID[p.Name], host, s.Capable.MutatingPolicies)
+			if byUID[p.Name].Status.Phase == corev1.PodPending && host.AwaitsArming(p) {
+				continue // as for a pod that has no host yet
+			}
 			f := Pod{Result: host.Worst(p), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
 				Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
 			if host.OnlyDetaches() {
@@ -152,6 +155,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 	}
 	host.Maintenance.Left, _, err = v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now())
 	host.Maintenance.Set = err == nil
+	host.WantsWatchdog = s.Config.Spec.Witness.Enabled && s.Config.Spec.Witness.Watchdog != nil
 	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !s.Config.Spec.Witness.Enabled || r.Prober.Leases == nil {
 		host.Unobservable = len(unreachable) > 0 && !answers
 	} else if l := r.Prober.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == observation.BootID(&node) {

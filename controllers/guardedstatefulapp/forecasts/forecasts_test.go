@@ -111,6 +111,35 @@ func TestDarkForecastInStatus(t *testing.T) {
 	}
 }
 
+// A node arms its watchdog when the first volume is mounted. Until then the app is neither warned nor promised anything.
+func TestForecastBeforeWatchdogIsArmed(t *testing.T) {
+	for name, test := range map[string]struct {
+		phase    corev1.PodPhase
+		accepts  v1alpha1.MinimumProof
+		foretold bool
+	}{
+		"the pod starts":                   {corev1.PodPending, v1alpha1.MinimumProofSelfFenced, false},
+		"the pod runs on an unarmed node":  {corev1.PodRunning, v1alpha1.MinimumProofSelfFenced, true},
+		"the app would not accept a reset": {corev1.PodPending, v1alpha1.MinimumProofPowerOff, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := apptest.NewCluster()
+			s.AimFor(3600)
+			s.Witness = v1alpha1.Witness{Enabled: true, Watchdog: &v1alpha1.WitnessWatchdog{}}
+			s.Profile, s.Pod.Status.Phase, s.App.Spec.OnHostLoss.MinimumProof = nil, test.phase, test.accepts
+			saw := s.Reconcile(t)
+			apptest.Must(t, saw.Err)
+			f := saw.App.Status.IfHostGoesDark
+			if (f != nil) != test.foretold {
+				t.Fatalf("forecast %+v", f)
+			}
+			if f != nil && (f.Outcome != v1alpha1.OutcomeStaysHeld || !strings.Contains(f.Remedy, "it is armed only while")) {
+				t.Errorf("forecast %+v", f)
+			}
+		})
+	}
+}
+
 // attach gives the pod's volume an attachment that its driver has made.
 func attach(s *apptest.Cluster) {
 	s.Volume.Spec.CSI.VolumeHandle = "disk-1"

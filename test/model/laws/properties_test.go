@@ -162,7 +162,8 @@ func TestWatchdogReleasesNoWriter(t *testing.T) {
 	happens := append(slices.Clone(hostFaults), "agent dies", "agent returns", "agent leaves in order",
 		"agent leaves in order", "host is cut from the witnesses", "host reaches the witnesses",
 		"userspace freezes", "host thaws", "witness w1 falls silent", "witness w1 answers",
-		"device ipmi says Unreadable", "device ipmi tells the truth")
+		"device ipmi says Unreadable", "device ipmi tells the truth",
+		"host reaches the API", "host loses the API", "agent sees no volume", "agent sees the volumes")
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHistory(t)
 		h.AddPeers(3 - len(h.Peers))
@@ -171,6 +172,10 @@ func TestWatchdogReleasesNoWriter(t *testing.T) {
 			" and resets after " + rapid.SampledFrom([]string{"4s", "10s", "30s"}).Draw(t, "timeout"))
 		h.execute(fmt.Sprintf("watchdog is %d percent slow", rapid.IntRange(0, 9).Draw(t, "slow")))
 		h.runFor(time.Duration(rapid.IntRange(0, 20).Draw(t, "before")) * time.Second)
+		if rapid.IntRange(1, 5).Draw(t, "disarms") == 1 { // the faults meet the withdrawal of the deadline
+			h.execute("agent sees no volume")
+			h.runFor(time.Duration(rapid.IntRange(40, 65).Draw(t, "unseen")) * time.Second)
+		}
 		for _, d := range h.Devices {
 			if rapid.IntRange(1, 4).Draw(t, "device") > 1 {
 				h.execute("device " + d.Method + " says Unreadable")

@@ -15,6 +15,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -123,25 +124,37 @@ func (s *fakeAPI) read() *coordinationv1.Lease {
 
 // writer writes the agent's Lease, as cmd/witness does over HTTP.
 type writer struct {
-	*fakeAPI
-	version int
+	apply    func(ctx context.Context, wanted *coordinationv1.Lease, version int) (int, error)
+	known    atomic.Int64
+	outdated chan struct{}
+}
+
+func (w *writer) hurry() {
+	select {
+	case w.outdated <- struct{}{}:
+	default:
+	}
 }
 
 func (w *writer) write(ctx context.Context, renewal lease.Renewal) error {
 	written := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "host", Annotations: map[string]string{}}, Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr.To(renewal.BootID),
 		RenewTime: ptr.To(metav1.NewMicroTime(renewal.At)), LeaseDurationSeconds: ptr.To(int32((renewal.Interval + time.Second - 1) / time.Second))}}
 	version := 0
-	if renewal.ResetWithin > 0 && w.version != 0 {
-		version = w.version
+	if renewal.ResetWithin > 0 {
+		version = int(w.known.Load())
+	}
+	if version != 0 {
 		written.Annotations[wire.AnnotationSelfFence] = strconv.Itoa(int((renewal.ResetWithin + time.Second - 1) / time.Second))
 		written.Annotations[wire.AnnotationSelfFenceFeeds] = strconv.Itoa(watchdog.LateFeeds)
 	}
 	taken, err := w.apply(ctx, written, version)
 	if errors.Is(err, errConflict) {
-		w.version = 0
+		w.known.CompareAndSwap(int64(version), 0)
 	}
 	if err == nil {
-		w.version = taken
+		if w.known.Store(int64(taken)); renewal.ResetWithin > 0 && version == 0 {
+			w.hurry()
+		}
 	}
 	return err
 }
@@ -152,6 +165,8 @@ type hardware struct {
 	*randomSource
 	clockLag         float64
 	timeout, longest time.Duration
+	// prompt is true if every feed takes effect at once.
+	prompt bool
 
 	mu     sync.Mutex
 	timer  *time.Timer
@@ -172,6 +187,12 @@ func (h *hardware) open() (watchdog.Device, error) {
 	h.isOpen = true
 	h.restartTimer()
 	return &device{hardware: h}, nil
+}
+
+func (h *hardware) running() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.timer != nil
 }
 
 // restartTimer must be called with mu held.
@@ -201,7 +222,7 @@ type device struct {
 // allows.
 func (d *device) Feed() error {
 	late := time.Duration(0)
-	if d.oneIn(2) {
+	if !d.prompt && d.oneIn(2) {
 		late = d.upTo(d.realTime(d.longest))
 	}
 	time.AfterFunc(late, func() {
@@ -220,9 +241,13 @@ func (d *device) MaxResetDelay() time.Duration { return d.hardware.longest }
 func (d *device) Close(disarm bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.closed {
+		return nil
+	}
 	d.isOpen, d.closed = false, true
 	if disarm {
 		d.timer.Stop()
+		d.timer = nil
 	} else if d.reset.IsZero() {
 		d.restartTimer() // the kernel feeds a device that it does not stop
 	}
@@ -239,7 +264,7 @@ type agent struct {
 
 func (w *scenario) start() *agent {
 	a := &agent{}
-	out := &writer{fakeAPI: w.api}
+	out := &writer{apply: w.apply, outdated: make(chan struct{}, 1)}
 	began := time.Now()
 	a.feeder = watchdog.New(watchdog.Config{
 		Open: func() (watchdog.Device, error) {
@@ -249,9 +274,10 @@ func (w *scenario) start() *agent {
 			}
 			return d, err
 		},
-		ContactTimeout: w.span, Log: logr.Discard(), OnBound: func(time.Duration, error) {},
+		Inspect: func() error { return nil }, Running: w.hardware.running,
+		ContactTimeout: w.span, Log: logr.Discard(), OnChange: func(watchdog.State) { out.hurry() },
 		CheckTakeover: func(context.Context) error { return nil },
-		Guarded:       func() (bool, error) { return w.oneIn(2), nil },
+		Guarded:       func() (bool, error) { return !w.unmounted.Load(), nil },
 		BeforeDisarm: func(ctx context.Context) error {
 			return out.write(ctx, lease.Renewal{BootID: boot, At: time.Now(), Interval: time.Second, Heartbeat: true})
 		},
@@ -260,11 +286,13 @@ func (w *scenario) start() *agent {
 	ctx, stop := context.WithCancel(context.Background())
 	a.stop = stop
 	missed := make(chan struct{})
-	a.tasks.Go(func() { w.touchLease(ctx, missed) })
+	if w.touches {
+		a.tasks.Go(func() { w.touchLease(ctx, missed) })
+	}
 	a.tasks.Go(func() { a.feeder.Run(ctx) })
 	a.tasks.Go(func() {
 		lease.Run(ctx, lease.Config{BootID: boot, Reachability: func() gossip.Reachability { return gossip.Reachability{} }, Write: out.write, Clock: clock.RealClock{}, Log: logr.Discard(), Touch: missed,
-			Heartbeat: lease.Heartbeat{Interval: w.span / 4, BeginContact: a.feeder.BeginContact, ResetWithin: a.feeder.ResetWithin}})
+			Heartbeat: lease.Heartbeat{Interval: w.span / watchdog.RenewalsPerTimeout, Begin: a.feeder.BeginRenewal, Outdated: out.outdated}})
 	})
 	return a
 }
@@ -306,18 +334,31 @@ type scenario struct {
 	api      *fakeAPI
 	hardware *hardware
 	span     time.Duration
+	// apply takes the agent's writes. touches is true if the agent also writes between its heartbeats.
+	apply   func(ctx context.Context, wanted *coordinationv1.Lease, version int) (int, error)
+	touches bool
+	// unmounted is true while the host has no persistent volume.
+	unmounted atomic.Bool
 	// proven is the time of the manager's conclusion, or zero.
 	proven time.Time
 }
 
-// run cuts and restores the connection to the API and restarts the agent, at random, until the host is reset or
-// maxDuration is over.
+// run cuts and restores the connection to the API, mounts and unmounts volumes, and restarts the agent, at random,
+// until the host is reset or maxDuration is over.
 func (w *scenario) run(t *testing.T) {
 	end := time.Now().Add(maxDuration)
 	a := w.start()
 	for w.hardware.resetAt().IsZero() && time.Now().Before(end) {
 		time.Sleep(w.upTo(20 * time.Second))
-		switch what := w.upTo(9); {
+		if w.oneIn(5) {
+			w.unmounted.Store(!w.unmounted.Load())
+		}
+		switch what := w.upTo(10); {
+		case what == 10: // the API is cut about when the deadline is withdrawn
+			w.api.set(false)
+			w.unmounted.Store(true)
+			time.Sleep(watchdog.DisarmAfter - w.upTo(8*time.Second))
+			w.api.set(true)
 		case what < 3:
 			w.api.set(true)
 		case what < 6:
@@ -390,6 +431,7 @@ func TestSelfFenceProvenOnlyAfterReset(t *testing.T) {
 				d := &randomSource{rng: rand.New(rand.NewPCG(seed, 1))}
 				w := &scenario{randomSource: d, api: &fakeAPI{randomSource: d}, span: 10*time.Second + d.upTo(20*time.Second),
 					hardware: &hardware{randomSource: d, timeout: (4 + d.upTo(16)) * time.Second, clockLag: float64(d.upTo(2)) * 0.045}}
+				w.apply, w.touches = w.api.apply, true
 				w.hardware.longest = w.hardware.timeout * (1 + d.upTo(1))
 				over := make(chan struct{})
 				var watching sync.WaitGroup

@@ -97,7 +97,7 @@ func (h *host) playAPIServer() {
 // startAgent runs the agent as the unit witness, and returns once it answers the manager.
 func (h *host) startAgent(flags ...string) {
 	h.t.Helper()
-	h.run("mkdir /run/holdfast; systemd-run --unit=witness -E KUBERNETES_SERVICE_HOST=" + apiAddress + " -E KUBERNETES_SERVICE_PORT=443 " +
+	h.run("mkdir -p /run/holdfast; systemd-run --unit=witness -E KUBERNETES_SERVICE_HOST=" + apiAddress + " -E KUBERNETES_SERVICE_PORT=443 " +
 		"/usr/local/bin/witness --node=" + node + " --address=" + guestAddress + " --lease-namespace=" + wire.Namespace +
 		" --authority=/etc/holdfast/agents.crt --api-ca=/etc/holdfast/api.crt --token=/etc/holdfast/token " + strings.Join(flags, " "))
 	h.boot = h.awaitFacts("an answer", func(wire.Facts) bool { return true }).BootID

@@ -35,10 +35,10 @@ func (s *systemd) configure(c *Config) {
 		s.mu.Unlock()
 		return answer(ctx)
 	}
-	c.OnBound = func(bound time.Duration, takeover error) {
+	c.OnChange = func(now State) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.bound, s.takeover = bound, takeover
+		s.bound, s.takeover = now.ResetWithin, now.NoProof
 	}
 }
 
@@ -58,7 +58,7 @@ func TestNoBoundWhileDeviceCanBeTakenOver(t *testing.T) {
 		h := newHostWith(t, newFakeDriver(), s.configure)
 		defer h.leave(t)
 		h.answerFor(takeoverTimeout / 2)
-		if got := h.ResetWithin(); got != 0 || h.driver.opened != 1 {
+		if got := h.State().ResetWithin; got != 0 || h.driver.opened != 1 {
 			t.Errorf("before the first answer the bound is %s, and the device was opened %d times", got, h.driver.opened)
 		}
 		for _, step := range []struct {
@@ -75,11 +75,11 @@ func TestNoBoundWhileDeviceCanBeTakenOver(t *testing.T) {
 		} {
 			s.set(step.answer)
 			h.answerFor(takeoverPeriod + takeoverTimeout + time.Second)
-			if bound, why := s.reported(); h.ResetWithin() != step.bound || bound != step.bound || !errors.Is(why, step.why) {
-				t.Errorf("%s: the bound is %s, and reported are %s, %v", step.name, h.ResetWithin(), bound, why)
+			if bound, why := s.reported(); h.State().ResetWithin != step.bound || bound != step.bound || !errors.Is(why, step.why) {
+				t.Errorf("%s: the bound is %s, and reported are %s, %v", step.name, h.State().ResetWithin, bound, why)
 			}
 		}
-		if h.Stopped() || !h.driver.resetAt().IsZero() {
+		if !h.driver.resetAt().IsZero() {
 			t.Error("the host was reset although the API answered")
 		}
 	})
