@@ -87,6 +87,7 @@ func TestOverdueResetIsNeverPrevented(t *testing.T) {
 		h := newLeaseHost(t, newFakeDriver(), true)
 		h.renewFor(time.Minute, true)
 		time.Sleep(bound) // the emulated reset ends nothing
+		synctest.Wait()
 		fed := len(h.driver.fed)
 		h.setGuarded(false)
 		announced := h.renewFor(2*DisarmAfter, true)
