@@ -11,7 +11,7 @@ import (
 )
 
 // attachToFencedHost: A VolumeAttachment for any volume, guarded or not, cannot be created for a node that was fenced
-// by detaching its volumes. The node's old processes may still run.
+// by detaching its volumes, or by Ceph's blocklist. The node's old processes may still run.
 //
 // Remedy: Reboot the node. The refusal ends with the node's incident. See docs/guides/without-device.md#detaching-as-a-fence.
 var attachToFencedHost = rule{
@@ -20,7 +20,7 @@ var attachToFencedHost = rule{
 	allow: "params.spec.nodeName != object.spec.nodeName || !has(params.status) || !has(params.status.attempts) || params.status.step in " +
 		quoteAll([]string{string(v1alpha1.StepClosed), string(v1alpha1.StepRetired)}) +
 		" || !params.status.attempts.exists(a, has(a.detach) && a.detach && a.state != " + quote(string(v1alpha1.AttemptFailed)) + ")",
-	message: "'attaching a volume to host ' + object.spec.nodeName + ' is refused: Holdfast has fenced it by detaching its volumes, and its old " +
+	message: "'attaching a volume to host ' + object.spec.nodeName + ' is refused: Holdfast has fenced it by taking its volumes away, and its old " +
 		"processes may still run. Reboot the host: kubectl get hi ' + params.metadata.name",
 }
 

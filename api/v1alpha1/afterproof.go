@@ -5,7 +5,8 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// AfterProof records what Holdfast did so that the storage does not wait for a node that is proven to be down.
+// AfterProof records what Holdfast did so that the storage does not wait for a node that is proven to be down. It also has
+// the bans that are themselves the fence, and so come before the proof.
 type AfterProof struct {
 	// InspectedAt is when Holdfast searched for the node's CSI controllers and plugins, which it does once.
 	InspectedAt *metav1.Time `json:"inspectedAt,omitempty"`
@@ -67,6 +68,18 @@ type Ban struct {
 	Since metav1.Time `json:"since"`
 	// Message is the last error.
 	Message string `json:"message,omitempty"`
+	// AsFence is set if the ban is the node's fence. It is then lifted only when the node's boot is known to have ended.
+	AsFence *BanAsFence `json:"asFence,omitempty"`
+}
+
+// BanAsFence says what a ban proves once it is in force.
+type BanAsFence struct {
+	// Mounts are the mounts that use one of the banned addresses, each as "pod UID/PersistentVolume".
+	// +listType=atomic
+	Mounts []string `json:"mounts"`
+	// AfterOutOfService is true if the Node had the out-of-service taint before the ban was confirmed. Ceph may then
+	// have kept an entry of ceph-csi, which ends by itself, so the ban proves nothing.
+	AfterOutOfService bool `json:"afterOutOfService,omitempty"`
 }
 
 // DriverBan is the ban that ceph-csi sets when it detaches a volume from a Node that is out of service.

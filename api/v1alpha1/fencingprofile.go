@@ -150,10 +150,15 @@ type DetachMethod struct {
 	Drivers []string `json:"drivers"`
 }
 
+// BlocklistMethod fences a node by putting it on Ceph's blocklist, through csi-addons. It covers the volumes that the
+// node's kernel has mapped as RBD images, which the node's witness agent reports. The node stays on. Drills skip such
+// a method. It has no settings.
+type BlocklistMethod struct{}
+
 // FencingMethod is one way to fence a node, which alone is enough to prove that the node cannot write. A method has
-// exactly one of ipmi, device, devices and detach.
+// exactly one of ipmi, device, devices, detach and blocklist.
 // +kubebuilder:validation:XValidation:rule="self.timeoutSeconds >= 20 || (!has(self.device) || self.device.driver != 'agent') && (!has(self.devices) || self.devices.all(d, d.driver != 'agent'))",message="fence agents are slow: set timeoutSeconds to 20 or more, and settleSeconds not lower"
-// +kubebuilder:validation:XValidation:rule="(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1 : 0) + (has(self.devices) ? 1 : 0) + (has(self.detach) ? 1 : 0) == 1",message="a method has one kind of device: set either ipmi or device or devices or detach"
+// +kubebuilder:validation:XValidation:rule="(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1 : 0) + (has(self.devices) ? 1 : 0) + (has(self.detach) ? 1 : 0) + (has(self.blocklist) ? 1 : 0) == 1",message="a method has one kind of device: set either ipmi or device or devices or detach or blocklist"
 // +kubebuilder:validation:XValidation:rule="self.settleSeconds >= self.timeoutSeconds",message="settleSeconds must not be shorter than timeoutSeconds: raise settleSeconds or lower timeoutSeconds"
 type FencingMethod struct {
 	// Name identifies the method in status, events and messages. It must be unique over all levels.
@@ -186,7 +191,13 @@ type FencingMethod struct {
 	// Detach fences a node by detaching its guarded volumes, and needs no device. The node stays on. The profile and
 	// the apps must accept this with minimumProof: Detached.
 	Detach *DetachMethod `json:"detach,omitempty"`
+	// Blocklist fences a node by putting it on Ceph's blocklist, and needs no device. Write it as blocklist: {}. The
+	// node stays on. The profile and the apps must accept this with minimumProof: Detached.
+	Blocklist *BlocklistMethod `json:"blocklist,omitempty"`
 }
+
+// ByStorage reports whether the method has no device, and has the storage cut the node off.
+func (m FencingMethod) ByStorage() bool { return m.Detach != nil || m.Blocklist != nil }
 
 // FencingLevel is a group of methods. Holdfast goes through the levels in order, and commands the first usable method.
 type FencingLevel struct {
@@ -274,7 +285,7 @@ type FencingProfileSpec struct {
 	Floors Floors `json:"floors,omitempty,omitzero"`
 	// MinimumProof is the weakest proof that apps on the selected nodes may accept. PowerOff needs a fence device, or a
 	// machine that is gone. SelfFenced also allows a hardware watchdog, Attested also a HostAttestation, and Detached
-	// also detached volumes. An app must accept the proof too, in onHostLoss.minimumProof.
+	// also detached volumes and Ceph's blocklist. An app must accept the proof too, in onHostLoss.minimumProof.
 	// +kubebuilder:default=PowerOff
 	MinimumProof MinimumProof `json:"minimumProof,omitempty"`
 	// AfterRelease says what happens to a node that Holdfast has powered off, once its pods are released to start

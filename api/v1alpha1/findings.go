@@ -176,6 +176,17 @@ const (
 	// docs/guides/ceph.md#a-ban-that-ceph-csi-sets-by-itself.
 	ReasonDriverBanStays = "DriverBanStays"
 
+	// As a finding: Holdfast's test to lift a ban from Ceph's blocklist has failed, so it sets no ban.
+	//
+	// Remedy: Give the Ceph user of the NetworkFenceClass the rights that the message names. See
+	// docs/guides/ceph.md#the-rights-of-the-ceph-user.
+	ReasonBanCannotBeLifted = "BanCannotBeLifted"
+
+	// As a finding: A node of the app has an address that is on Ceph's blocklist as the fence of another node.
+	//
+	// Remedy: Give the node another address, or end that ban. See docs/runbooks/blocked.md#banmuststay.
+	ReasonAddressBanned = "AddressBanned"
+
 	// As a finding: A failover would wait for something that Holdfast could end after a proof, if a ClusterRole were
 	// bound.
 	//

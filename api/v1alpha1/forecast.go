@@ -34,9 +34,9 @@ type Forecast struct {
 	WithinSeconds int32 `json:"withinSeconds,omitempty"`
 	// NoOtherHost says why the pod can run on no other node. It is absent if the pod can.
 	NoOtherHost string `json:"noOtherHost,omitempty"`
-	// Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-	// AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-	// ifHostGoesDark has it, with the outcome StaysHeld.
+	// Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+	// AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+	// enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
 	Step string `json:"step,omitempty"`
 	// Remedy says how to take that step.
 	Remedy string `json:"remedy,omitempty"`

@@ -90,8 +90,10 @@ type Attempt struct {
 	Level int32 `json:"level"`
 	// State is how far the command got. Settled means that the device accepted it and then read Off.
 	State AttemptState `json:"state"`
-	// Detach is true if the command detaches the guarded volumes, and leaves the node on.
+	// Detach is true if the command takes the guarded volumes from the node, and leaves the node on.
 	Detach bool `json:"detach,omitempty"`
+	// Blocklist is true as well if it does so by Ceph's blocklist. Its bans are in afterProof.bans.
+	Blocklist bool `json:"blocklist,omitempty"`
 	// Device is the address and port of the commanded device. Only readings of this device can settle the attempt.
 	Device string `json:"device,omitempty"`
 	// IntendedAt is when the command was recorded.
@@ -228,6 +230,8 @@ type Proof struct {
 	Strength ProofStrength `json:"strength"`
 	// Method names the methods of all parts, separated by commas.
 	Method string `json:"method"`
+	// Blocklist is true if Ceph's blocklist is one of the parts. The strength is then Detached.
+	Blocklist bool `json:"blocklist,omitempty"`
 	// Covers is what the parts cut off together: Host for the whole node, or the volumes of the listed CSI drivers.
 	// +listType=set
 	Covers []string `json:"covers"`
@@ -401,8 +405,11 @@ const (
 	// JournalVersionStorage is the version of a journal whose incident has acted on the storage: by detaching volumes
 	// as its fence, or by a blocklist that has to be lifted.
 	JournalVersionStorage = 3
+	// JournalVersionBlocklist is the version of a journal whose incident has used the blocklist as its fence. An older
+	// manager would lift that ban while the node may still run.
+	JournalVersionBlocklist = 4
 	// JournalVersionNewest is the newest version that this code knows.
-	JournalVersionNewest = JournalVersionStorage
+	JournalVersionNewest = JournalVersionBlocklist
 )
 
 // HostIncidentStatus is the journal of the incident: its evidence, verdict and actions. Holdfast records each action

@@ -95,6 +95,15 @@ const (
 	AnnotationStorageClients = "guard.holdfast.dev/storage-clients"
 	// AnnotationBannedBoot on a NetworkFence that Holdfast has created names the Node and the boot, as "node/boot".
 	AnnotationBannedBoot = "guard.holdfast.dev/banned-boot"
+	// LabelFence marks a NetworkFence whose ban is a node's fence; the value is "true". It must not be lifted while the
+	// node's boot may run.
+	LabelFence = "guard.holdfast.dev/fence"
+	// AnnotationFencedBoot on such a NetworkFence names the Node, the machine and the boot, as "node/system UUID/boot".
+	// It takes the place of AnnotationBannedBoot, by which older managers would lift the ban too early.
+	AnnotationFencedBoot = "guard.holdfast.dev/fenced-boot"
+	// LabelLiftTest marks a NetworkFence that bans nobody, and shows whether the bans of its class can be lifted; the
+	// value is "true".
+	LabelLiftTest = "guard.holdfast.dev/lift-test"
 	// TaintOutOfService is the taint of Kubernetes that releases attachments at once.
 	TaintOutOfService = "node.kubernetes.io/out-of-service"
 )

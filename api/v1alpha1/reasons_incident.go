@@ -12,6 +12,10 @@ const (
 	// detached.
 	ReasonVolumesDetached = "VolumesDetached"
 
+	// On a HostIncident, with ProofEstablished=True: csi-addons has confirmed that the addresses from which the node
+	// mounts the guarded volumes are on Ceph's blocklist.
+	ReasonBlocklisted = "Blocklisted"
+
 	// On a HostIncident, with ProofEstablished=True: The machine is proven to no longer exist.
 	ReasonVerifiedGone = "VerifiedGone"
 
@@ -116,4 +120,8 @@ const (
 
 	// On a blocked incident: The node is still on its storage's blocklist.
 	ReasonBanNotLifted = "BanNotLifted"
+
+	// On a blocked incident: Ceph's blocklist is all that keeps the node's machine from writing, and its Node is gone,
+	// or another machine has its name or its address.
+	ReasonBanMustStay = "BanMustStay"
 )

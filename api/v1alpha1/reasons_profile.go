@@ -131,6 +131,16 @@ const (
 	// `FencingReady`.
 	ReasonDetachReady = "DetachReady"
 
+	// On a ready method: Holdfast can put the node on Ceph's blocklist, and has shown that it can lift that ban. To see
+	// whether the ban covers all volumes of an app, read that app's `status.ifHostGoesDark`.
+	ReasonBlocklistReady = "BlocklistReady"
+
+	// On a misconfigured method: The witness agents are off, csi-addons has reported no address of the node, or Holdfast
+	// has not shown that it can lift a ban.
+	//
+	// Remedy: Do what the message says. See docs/guides/ceph.md#the-blocklist-as-a-fence.
+	ReasonBlocklistUnready = "BlocklistUnready"
+
 	// On a misconfigured method: None of the CSI drivers in `detach.drivers` can detach, and at least one has no
 	// CSIDriver object.
 	//

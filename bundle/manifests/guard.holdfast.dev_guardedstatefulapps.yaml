@@ -1142,9 +1142,9 @@ spec:
                     type: string
                   step:
                     description: |-
-                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                      AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                      ifHostGoesDark has it, with the outcome StaysHeld.
+                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                      AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                      enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                     type: string
                   withinSeconds:
                     description: |-
@@ -1187,9 +1187,9 @@ spec:
                     type: string
                   step:
                     description: |-
-                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                      AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                      ifHostGoesDark has it, with the outcome StaysHeld.
+                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                      AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                      enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                     type: string
                   withinSeconds:
                     description: |-
@@ -1302,9 +1302,9 @@ spec:
                           type: string
                         step:
                           description: |-
-                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                            AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                            ifHostGoesDark has it, with the outcome StaysHeld.
+                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                            AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                            enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                           type: string
                         withinSeconds:
                           description: |-
@@ -1346,9 +1346,9 @@ spec:
                           type: string
                         step:
                           description: |-
-                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                            AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                            ifHostGoesDark has it, with the outcome StaysHeld.
+                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                            AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                            enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                           type: string
                         withinSeconds:
                           description: |-

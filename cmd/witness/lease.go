@@ -38,7 +38,7 @@ type leaseClient struct {
 	unavailable []string
 	// outdated signals that the Lease does not say the present state of the watchdog.
 	outdated chan struct{}
-	// mu guards dog, version, uid and shutdown. It is not held during a request.
+	// mu guards dog, version, uid, shutdown and the mappings. It is not held during a request.
 	mu sync.Mutex
 	// dog is the state of the watchdog. Its bound is not used: each renewal brings its own.
 	dog watchdog.State
@@ -47,6 +47,8 @@ type leaseClient struct {
 	version, uid string
 	// shutdown is the shutdown state of the last write.
 	shutdown wire.Shutdown
+	// mappings is the value of wire.AnnotationMappings for the next write, and mappingsWritten that of the Lease.
+	mappings, mappingsWritten string
 	// written is true once the API has taken a write of this agent. From then on the Lease has no announcement of an
 	// earlier agent.
 	written atomic.Bool
@@ -94,7 +96,9 @@ func (l *leaseClient) Write(ctx context.Context, w lease.Renewal) error {
 	}
 	l.mu.Lock()
 	version, uid, standby := l.version, l.uid, l.dog.Standby
-	l.shutdown = w.Shutdown
+	if l.shutdown = w.Shutdown; l.mappings != "" {
+		wanted.Metadata.Annotations[wire.AnnotationMappings] = l.mappings
+	}
 	l.mu.Unlock()
 	if standby {
 		wanted.Metadata.Annotations[wire.AnnotationStandby] = "true"
@@ -116,10 +120,18 @@ func (l *leaseClient) Write(ctx context.Context, w lease.Renewal) error {
 	if err != nil {
 		return err
 	}
-	if err = l.noteAnswer(version, code, text); err == nil && w.ResetWithin > 0 && version == "" {
+	if err = l.noteAnswer(wanted, version, code, text); err == nil && w.ResetWithin > 0 && version == "" {
 		l.hurry() // the bound was left out
 	}
 	return err
+}
+
+// setMappings sets the host's RBD mappings for all further writes, and reports whether the Lease has them already.
+func (l *leaseClient) setMappings(text string) (written bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mappings = text
+	return l.mappingsWritten == text
 }
 
 // setWatchdog sets the state of the watchdog for all further renewals, and asks for one.
@@ -149,7 +161,7 @@ func (l *leaseClient) limitations() string {
 }
 
 // noteAnswer takes the answer to a write that was sent when the Lease had the given version.
-func (l *leaseClient) noteAnswer(version string, code int, text []byte) error {
+func (l *leaseClient) noteAnswer(sent leaseApply, version string, code int, text []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if code/100 == 4 && code != http.StatusTooManyRequests && l.version == version {
@@ -166,6 +178,7 @@ func (l *leaseClient) noteAnswer(version string, code int, text []byte) error {
 		return errors.New("the API server wrote nothing, because this host's clock has not advanced since the last renewal")
 	}
 	l.version, l.uid = taken.Metadata.Version, taken.Metadata.UID
+	l.mappingsWritten = sent.Metadata.Annotations[wire.AnnotationMappings]
 	l.written.Store(true)
 	return nil
 }
@@ -184,10 +197,14 @@ func (a *agent) renewLease(ctx context.Context) {
 	if a.certificate.leases == nil {
 		return
 	}
-	config := lease.Config{BootID: a.boot, Touch: a.pingFailed, Shutdowns: a.shutdowns, Reachability: a.member.Reachability, Write: a.certificate.leases.Write, Clock: clock.RealClock{}, Log: a.log.WithName("lease")}
+	config := lease.Config{BootID: a.boot, Touch: a.touch, Shutdowns: a.shutdowns, Reachability: a.member.Reachability, Write: a.certificate.leases.Write, Clock: clock.RealClock{}, Log: a.log.WithName("lease")}
 	if a.feeder != nil && !a.watchdog.majority {
 		config.Heartbeat = lease.Heartbeat{Interval: a.watchdog.contactTimeout / watchdog.RenewalsPerTimeout, Begin: a.feeder.BeginRenewal, Outdated: a.certificate.leases.outdated}
 	}
+	a.readMappings() // the first write must not take those of an earlier agent away
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { a.reportMappings(ctx) })
 	lease.Run(ctx, config)
 }
 

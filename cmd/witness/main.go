@@ -181,7 +181,7 @@ func run(o options) error {
 		return errors.Join(err, member.Close())
 	}
 	self.setUnavailable(able.unavailable)
-	agent := &agent{options: o, pingFailed: make(chan struct{}, 1), shutdowns: make(chan lease.Shutdown), boot: local.Facts().BootID, certificate: self, actions: able.Actions, member: member, feeder: feeder, log: log}
+	agent := &agent{options: o, touch: make(chan struct{}, 1), shutdowns: make(chan lease.Shutdown), boot: local.Facts().BootID, certificate: self, actions: able.Actions, member: member, feeder: feeder, log: log}
 	tasks, life := errgroup.WithContext(life)
 	tasks.Go(func() error { local.Run(life); return nil })
 	tasks.Go(func() error { return agent.serveAPI(life) })
@@ -225,8 +225,8 @@ func (o options) contactHook(feeder *watchdog.Feeder) func() (answered func()) {
 type agent struct {
 	options
 	boot string
-	// pingFailed signals that a host did not answer the manager's ping.
-	pingFailed chan struct{}
+	// touch asks for a write of the Lease: a host did not answer the manager's ping, or the RBD mappings have changed.
+	touch chan struct{}
 	// shutdowns passes shutdowns of the host to the Lease.
 	shutdowns   chan lease.Shutdown
 	certificate certificateSource
@@ -250,7 +250,7 @@ func (a *agent) serveAPI(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	served := api.New(pingReporter{a.member, a.pingFailed}, who, a.log.WithName("api"))
+	served := api.New(pingReporter{a.member, a.touch}, who, a.log.WithName("api"))
 	served.SetActions(a.actions)
 	a.ready.Store(true)
 	tasks, life := errgroup.WithContext(ctx)

@@ -100,6 +100,9 @@ func (r *Reconciler) checkHost(ctx context.Context, s *state, n *corev1.Node) []
 		h.NodeName = n.Name
 		methods = append(methods, h)
 	}
+	for _, method := range s.blocklists {
+		methods = append(methods, s.checkBlocklist(method, n))
+	}
 	slices.SortStableFunc(methods, func(a, b v1alpha1.HostReadiness) int { return s.rankOf(a.Method) - s.rankOf(b.Method) })
 	if i := slices.IndexFunc(methods, isReady); i > 0 {
 		return slices.Concat(methods[i:i+1], methods[:i], methods[i+1:])

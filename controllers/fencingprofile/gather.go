@@ -5,6 +5,7 @@ package fencingprofile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -32,6 +33,9 @@ type state struct {
 	readiness, otherMethods []v1alpha1.HostReadiness
 	// detaching has the readiness of the methods that detach volumes, without a host.
 	detaching []v1alpha1.HostReadiness
+	// blocklists names the methods that ban a host. hasAgents is read only for them.
+	blocklists []string
+	hasAgents  bool
 	// again is true if a device is to be checked again soon.
 	again atomic.Bool
 
@@ -104,7 +108,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 		}
 	}
 	sort.Slice(s.nodes, func(i, j int) bool { return s.nodes[i].Name < s.nodes[j].Name })
-	return s, r.gatherDetaching(ctx, s)
+	return s, errors.Join(r.gatherDetaching(ctx, s), r.gatherBlocklists(ctx, s))
 }
 
 // conflict returns a message about the first host that another profile selects too, or says that there is none.

@@ -54,15 +54,16 @@ func trustChanged() predicate.Predicate {
 }
 
 // hostChanged passes the events of Nodes in a new boot, in which their devices have to read On, and of those whose labels
-// changed. LabelCarries does not count: Holdfast changes it itself, mostly when hosts are lost.
+// or addresses at the storage changed. LabelCarries does not count: Holdfast changes it itself, mostly when hosts are lost.
 func hostChanged() predicate.Predicate {
 	others := func(o client.Object) map[string]string {
 		labels := maps.Clone(o.GetLabels())
 		delete(labels, v1alpha1.LabelCarries)
 		return labels
 	}
+	clients := func(o client.Object) string { return o.GetAnnotations()[v1alpha1.AnnotationStorageClients] }
 	boot := func(o client.Object) string { return observation.BootID(o.(*corev1.Node)) }
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		return boot(e.ObjectOld) != boot(e.ObjectNew) || !maps.Equal(others(e.ObjectOld), others(e.ObjectNew))
+		return boot(e.ObjectOld) != boot(e.ObjectNew) || clients(e.ObjectOld) != clients(e.ObjectNew) || !maps.Equal(others(e.ObjectOld), others(e.ObjectNew))
 	}}
 }

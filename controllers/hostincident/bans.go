@@ -5,16 +5,52 @@ package hostincident
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 func (r *round) fences() blocklist.Fences {
-	return blocklist.Fences{Client: r.Client, Live: r.Hosts.Live, Host: r.Seen.Host.Node, BootID: r.Seen.Host.BootID}
+	return blocklist.Fences{Client: r.Client, Live: r.Hosts.Live, Host: r.Seen.Host}
+}
+
+// banHost is the Off command of a method with a blocklist. Its bans are in the journal. It tries them as dry runs, checks the host
+// once more, taints the Node, and creates their NetworkFences.
+func (r *round) banHost(ctx context.Context, call offCall) power.Result {
+	ctx, cancel := context.WithTimeout(ctx, r.timeLeft(call))
+	defer cancel()
+	bans := r.Journal.FenceBans()
+	if len(bans) == 0 {
+		return power.Withdraw(errors.New("the journal has lost the bans: apply the HostIncident CRD of this version of Holdfast"))
+	}
+	forEach := func(send func(context.Context, v1alpha1.Ban) error) error {
+		return r.write(ctx, plan.CreateBans, func(ctx context.Context) error {
+			for _, ban := range bans {
+				if err := send(ctx, ban); err != nil {
+					return fmt.Errorf("create NetworkFence %s: %w", ban.NetworkFence, err)
+				}
+			}
+			return nil
+		})
+	}
+	err := forEach(r.fences().DryRun)
+	if err == nil {
+		err = r.beginCut(ctx, call)
+	}
+	if err != nil {
+		return power.Withdraw(err)
+	}
+	if err := forEach(r.fences().Request); err != nil {
+		return power.Answered(evidence.AttemptUnclear, err.Error())
+	}
+	return power.Answered(evidence.AttemptAccepted, fmt.Sprintf("NetworkFences created: %d", len(bans)))
 }
 
 // intendBan adds a ban to the journal. A later reconcile, which has read it there, creates the NetworkFence. The dry run

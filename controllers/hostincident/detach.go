@@ -29,13 +29,7 @@ func (r *round) detachVolumes(ctx context.Context, call offCall) power.Result {
 		return err
 	})
 	if err == nil {
-		err = r.permit(ctx)
-	}
-	if err == nil {
-		err = r.checkLead()
-	}
-	if err == nil && call.action.TaintNode { // a new boot must not start a pod whose volume is about to be taken away
-		err = r.taintBeforeOff(ctx, call.action.Because)
+		err = r.beginCut(ctx, call)
 	}
 	if err != nil {
 		return power.Withdraw(err)
@@ -50,6 +44,18 @@ func (r *round) detachVolumes(ctx context.Context, call offCall) power.Result {
 		}
 	}
 	return power.Answered(evidence.AttemptAccepted, fmt.Sprintf("VolumeAttachments deleted: %d", len(kept)))
+}
+
+// beginCut checks the host and the lead once more, and taints the Node: a new boot must not start a pod whose volume is about
+// to be taken away.
+func (r *round) beginCut(ctx context.Context, call offCall) error {
+	if err := r.permit(ctx); err != nil {
+		return err
+	}
+	if err := r.checkLead(); err != nil || !call.action.TaintNode {
+		return err
+	}
+	return r.taintBeforeOff(ctx, call.action.Because)
 }
 
 // keepAttachments adds Holdfast's finalizer to the attachments that the method has to delete, and returns them.

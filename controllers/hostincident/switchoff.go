@@ -61,7 +61,7 @@ func (r *round) recordOffIntent(ctx context.Context, action plan.Action) (offCal
 	defer r.offMu.Unlock()
 	host, begun := r.Seen.Host.Node, r.Hosts.Now()
 	intent := journal.OffIntent{Action: action, Address: r.Methods.Named(action.Target).Address, Before: r.Seen.PowerOf(action.Target),
-		WriteLag: r.Seen.WriteLag, Attachments: len(r.Attached)}
+		WriteLag: r.Seen.WriteLag, Attachments: len(r.Attached), Bans: r.Seen.BansToOrder()}
 	if d, usable := r.Device(action.Target); usable {
 		intent.Timeout, intent.Slow = d.Timeout, r.Devices.Slow(d, r.Hosts.CallDeadline/2)
 	}
@@ -77,6 +77,8 @@ func (r *round) recordOffIntent(ctx context.Context, action plan.Action) (offCal
 		return offCall{}, err
 	}
 	switch {
+	case a.Blocklist:
+		r.event("Warning", "Isolate", "node %s is to be put on Ceph's blocklist by %s (%s): %s", host, a.Method, a.ID, a.Because)
 	case a.Detach:
 		r.event("Warning", "Isolate", "the guarded volumes of node %s are to be detached by %s (%s): %s", host, a.Method, a.ID, a.Because)
 	case intent.Before == evidence.PowerOff:
@@ -104,6 +106,9 @@ func (r *round) recheckAndSwitchOff(ctx context.Context, call offCall) power.Res
 	}
 	if err := r.Journal.CheckAttempt(call.attempt, r.Seen.PowerOf(call.attempt.Method)); err != nil {
 		return power.Withdraw(err)
+	}
+	if call.attempt.Blocklist {
+		return r.banHost(ctx, call)
 	}
 	if call.attempt.Detach {
 		return r.detachVolumes(ctx, call)

@@ -15,7 +15,9 @@ type Storage struct {
 	Leaders []string
 	// Clients are the addresses at which the storage has seen the host.
 	Clients []StorageClient
-	Bans    []Ban
+	// Mappings are what the host's agent has last reported in the boot of the snapshot. They are read only if a method bans.
+	Mappings []Mapping
+	Bans     []Ban
 	// DriverBan names the host's plugin if its driver bans the host by itself. The driver does not lift that ban for
 	// DriverBanLeft.
 	DriverBan     string
@@ -27,19 +29,23 @@ type Storage struct {
 
 // StorageClient is an address that was recorded for the host while it was healthy.
 type StorageClient struct {
-	// Class names the storage, by its NetworkFenceClass.
-	Class   string
-	Address string
+	// Class names the storage, by its NetworkFenceClass. Driver is the CSI driver of that class, and Cluster the ID of its
+	// Ceph cluster.
+	Class, Driver, Cluster string
+	Address                string
+	// CanLift is true if a test has shown that a ban of the class can be lifted.
+	CanLift bool
 	// BootID is the boot in which the host had the address. It is empty if that is not certain.
 	BootID string
 	// Shared is true if another host has the address too, or if the other hosts could not be read.
 	Shared bool
 }
 
-// BannableAddresses returns the addresses of a class that only this host had, in the boot of the snapshot.
+// BannableAddresses returns the addresses of a class that only this host had, in the boot of the snapshot. There are none unless
+// their ban could be lifted.
 func (s Snapshot) BannableAddresses(class string) (out []string) {
 	for _, c := range s.Storage.Clients {
-		if c.Class == class && !c.Shared && c.BootID != "" && c.BootID == s.Host.BootID {
+		if c.Class == class && c.CanLift && !c.Shared && c.BootID != "" && c.BootID == s.Host.BootID {
 			out = append(out, c.Address)
 		}
 	}
@@ -73,7 +79,26 @@ type Ban struct {
 	Failure string
 	// TakenBy names another host that has one of its addresses now.
 	TakenBy string
+	// IsFence is true if the ban is the host's fence. Only such a ban has the remaining fields.
+	IsFence bool
+	// Mounts use one of its addresses.
+	Mounts []Mount
+	// First is true unless the Node had the out-of-service taint before the ban was confirmed.
+	First bool
+	// Request is what its NetworkFence has shown for this snapshot.
+	Request BanRequest
 }
+
+// BanRequest is the state of a NetworkFence that is to ban a host.
+type BanRequest uint8
+
+const (
+	// RequestUnread: it could not be read, or it no longer asks for the ban.
+	RequestUnread BanRequest = iota
+	RequestMissing
+	RequestPending
+	RequestConfirmed
+)
 
 // storageExpectedWithin is how long an incident lasts at most if the storage does its part at once.
 const storageExpectedWithin = 45 * time.Second

@@ -90,20 +90,26 @@ func (s Snapshot) ToDetach(drivers []string) []Attachment {
 	})
 }
 
-// DetachCoversHost reports whether detaching takes every volume from the host, guarded or not.
+// DetachCoversHost reports whether every volume of the host, guarded or not, is taken from it by a detach, or cut off by a ban.
 func (s Snapshot) DetachCoversHost() bool {
 	covered := func(driver string) bool {
-		return slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches && p.Covers(driver) })
+		return slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches && !p.Blocklists && p.Covers(driver) })
 	}
+	uncovered := func(a Attachment) bool { return !a.OneHost || !covered(a.Driver) && !s.BanCovers(a.Volume) }
 	return s.Listed && slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches }) &&
-		!slices.ContainsFunc(s.OtherVolumes, func(v Volume) bool { return !covered(v.Driver) }) &&
-		!slices.ContainsFunc(s.Attachments, func(a Attachment) bool { return !a.OneHost || !covered(a.Driver) })
+		!slices.ContainsFunc(s.OtherVolumes, func(v Volume) bool { return !covered(v.Driver) && (!v.OneHost || !s.BanCovers(v.Name)) }) &&
+		!slices.ContainsFunc(s.Attachments, uncovered)
 }
 
 // LastDetach returns the latest command to detach the volumes that may have been carried out.
-func (j Journal) LastDetach() (Attempt, bool) {
+func (j Journal) LastDetach() (Attempt, bool) { return j.lastByStorage(false) }
+
+// LastBan is LastDetach for the commands to ban the host.
+func (j Journal) LastBan() (Attempt, bool) { return j.lastByStorage(true) }
+
+func (j Journal) lastByStorage(blocklist bool) (Attempt, bool) {
 	for _, a := range slices.Backward(j.Attempts) {
-		if a.Detach && a.State != AttemptFailed {
+		if a.Detach && a.Blocklist == blocklist && a.State != AttemptFailed {
 			return a, true
 		}
 	}

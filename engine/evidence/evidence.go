@@ -78,8 +78,10 @@ type Snapshot struct {
 	// Attachments are the volumes of guarded claims that the API still shows attached to the host.
 	Attachments []Attachment
 	// OtherVolumes are the volumes that are attached to the host or used on it, and that no app guards. Their Driver is empty
-	// unless detaching takes them from the host. They are read only if a method detaches.
+	// unless detaching takes them from the host. They are read only if a method has no device.
 	OtherVolumes []Volume
+	// OtherMounts says which pods use those volumes, and is read together with them.
+	OtherMounts []Mount
 	// Successors are guarded pods of the incident's apps on other hosts.
 	Successors []Successor
 	// SuccessorObstacle says what keeps a successor from serving, such as the scheduler's message. It is empty if
@@ -352,6 +354,9 @@ type Volume struct {
 	Claim  string
 	Driver string
 	Handle string
+	// Name is that of its PersistentVolume. OneHost is true if its access modes let only one host use it at a time.
+	Name    string
+	OneHost bool
 	// Inline is true if the volume has no claim. Claim is then its name in the pod, and it has no driver.
 	Inline bool
 }

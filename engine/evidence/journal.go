@@ -66,8 +66,8 @@ type Attempt struct {
 	Method string
 	Level  int
 	State  AttemptState
-	// Detach is true if the command detaches volumes, and leaves the host on.
-	Detach bool
+	// Detach is true if the command takes the volumes away, and leaves the host on. Blocklist is true as well if it does so by a ban.
+	Detach, Blocklist bool
 	// EffectOverdue is true when the time that the driver allows for the command to take effect has passed, since this
 	// observer first saw the attempt.
 	EffectOverdue bool

@@ -50,7 +50,7 @@ type Strength uint8
 const (
 	// StrengthNone proves nothing.
 	StrengthNone Strength = iota
-	// StrengthDetached: the CSI drivers have confirmed that the volumes are detached. The processes may live on.
+	// StrengthDetached: the storage has confirmed that the host is cut off from the volumes. The processes may live on.
 	StrengthDetached
 	// StrengthAttested: a human attests the loss, and no evidence contradicts it.
 	StrengthAttested
@@ -81,9 +81,10 @@ type Power struct {
 	Strength      Strength
 	CoversHost    bool
 	CoversDrivers []string
-	// Detaches is true for a method without a device, which has the CSI drivers detach the volumes. Its readings come from
-	// [Snapshot.ReadDetach], and say nothing about the host.
-	Detaches bool
+	// Detaches is true for a method without a device, which has the storage take the volumes from the host. Its readings come
+	// from [Snapshot.ReadDetach], and say nothing about the host. Blocklists is true as well if it bans the host instead of
+	// deleting attachments. Its readings then come from [Snapshot.ReadBlocklist].
+	Detaches, Blocklists bool
 	// KeepsOff is empty unless an Off command leaves something behind that keeps the host off. It then follows the words
 	// "To switch it on, ".
 	KeepsOff string

@@ -17,6 +17,8 @@ const (
 	ProofNone ProofKind = iota
 	// ProofDetached: the CSI drivers have confirmed that the guarded volumes are detached.
 	ProofDetached
+	// ProofBlocklisted: Ceph refuses the addresses from which the host mounts the guarded volumes. Other volumes may be detached.
+	ProofBlocklisted
 	// ProofAttested: a human attests that the host is dead in this boot.
 	ProofAttested
 	// ProofSelfFenced: the host's own watchdog must have reset it by now.
@@ -64,6 +66,8 @@ type proofRow struct {
 	// of this kind from another of its strength.
 	method        string
 	knownByMethod bool
+	// byBan is true if a stored proof of this kind says that the blocklist is one of its parts.
+	byBan bool
 	// stopsHost is true if nothing runs on the host any more, as far as the proof covers it.
 	stopsHost bool
 	// survivesLife is true if a sign of life does not refute the proof.
@@ -75,6 +79,7 @@ type proofRow struct {
 var proofs = map[ProofKind]proofRow{
 	ProofNone:           {},
 	ProofDetached:       {strength: StrengthDetached, reason: "VolumesDetached", giver: byStorage, survivesLife: true},
+	ProofBlocklisted:    {strength: StrengthDetached, reason: "Blocklisted", giver: byStorage, survivesLife: true, byBan: true},
 	ProofAttested:       {strength: StrengthAttested, reason: "AttestedDead", giver: byHuman, stopsHost: true, method: MethodAttestation},
 	ProofSelfFenced:     {strength: StrengthSelfFenced, reason: "SelfFenced", giver: byWatchdog, stopsHost: true, method: MethodSelfFence},
 	ProofPowerOff:       {strength: StrengthPowerOff, reason: "VerifiedOff", giver: byDevice, stopsHost: true},
@@ -89,14 +94,15 @@ var proofKinds = slices.Sorted(maps.Keys(proofs))[1:]
 // ProofKinds lists all kinds but ProofNone.
 func ProofKinds() []ProofKind { return slices.Clone(proofKinds) }
 
-// ProofKindOf derives the kind of a proof from its strength and the names of its methods, which are what an incident stores.
-func ProofKindOf(strength Strength, method string) ProofKind {
+// ProofKindOf derives the kind of a proof from what an incident stores: its strength, the names of its methods, and whether
+// the blocklist is one of them.
+func ProofKindOf(strength Strength, method string, byBan bool) ProofKind {
 	ofStrength := ProofNone
 	for _, kind := range proofKinds {
 		switch row := proofs[kind]; {
 		case row.knownByMethod && row.method == method:
 			return kind
-		case !row.knownByMethod && row.strength == strength:
+		case !row.knownByMethod && row.strength == strength && row.byBan == byBan:
 			ofStrength = kind
 		}
 	}
@@ -128,6 +134,9 @@ func (k ProofKind) ByMachine() bool { return k.givenBy(byDevice, byWatchdog) }
 // ByHuman reports whether the proof is an attestation.
 func (k ProofKind) ByHuman() bool { return k.givenBy(byHuman) }
 
+// ByBan reports whether the proof rests on Ceph's blocklist.
+func (k ProofKind) ByBan() bool { return proofs[k].byBan }
+
 // IsStatement reports whether the proof is the word of a human, a provider or a watchdog, which no fencing method reads back.
 // It counts only together with the host's silence.
 func (k ProofKind) IsStatement() bool { return k.givenBy(byHuman, byProvider, byWatchdog) }
@@ -135,4 +144,6 @@ func (k ProofKind) IsStatement() bool { return k.givenBy(byHuman, byProvider, by
 func (k ProofKind) givenBy(givers ...giver) bool { return slices.Contains(givers, proofs[k].giver) }
 
 // IsStrongAttestation reports whether the method name is of an attestation that is as strong as a device's reading.
-func IsStrongAttestation(method string) bool { return ProofKindOf(StrengthNone, method).ByHuman() }
+func IsStrongAttestation(method string) bool {
+	return ProofKindOf(StrengthNone, method, false).ByHuman()
+}

@@ -6,7 +6,7 @@ package evidence
 import "testing"
 
 func TestUnknownProofPermitsNothing(t *testing.T) {
-	for _, kind := range []ProofKind{ProofNone, 200, ProofKindOf(StrengthNamed("Banned"), "ceph")} {
+	for _, kind := range []ProofKind{ProofNone, 200, ProofKindOf(StrengthNamed("Banned"), "ceph", true)} {
 		j := Journal{ProofRecorded: true, Proof: kind}
 		for what, so := range map[string]bool{
 			"it has no strength":           kind.Strength() == StrengthNone,
@@ -27,7 +27,7 @@ func TestUnknownProofPermitsNothing(t *testing.T) {
 // TestEveryProofIsReadBackAsItself fails for a new kind that an incident would store like another one.
 func TestEveryProofIsReadBackAsItself(t *testing.T) {
 	for _, kind := range ProofKinds() {
-		if got := ProofKindOf(StrengthNamed(kind.Strength().String()), kind.Method()); got != kind {
+		if got := ProofKindOf(StrengthNamed(kind.Strength().String()), kind.Method(), kind.ByBan()); got != kind {
 			t.Errorf("kind %d (%s) is read back as kind %d", kind, kind.Reason(), got)
 		}
 		if kind.Strength() == StrengthNone || kind.Reason() == "" || proofs[kind].giver == 0 {

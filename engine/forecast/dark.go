@@ -43,7 +43,7 @@ func (h Host) methodsInTheDark() []Method {
 			m.Detaches, m.Problem = nil, "needs the node's hypervisor to detach a volume"
 		case m.Detaches != nil && h.detachNeedsMachine():
 			m.Detaches, m.Problem = nil, "may never detach a volume from a dead machine"
-		case m.Detaches != nil, m.Location == Apart:
+		case !m.hasDevice(), m.Location == Apart:
 			continue
 		case m.Location == InHypervisor:
 			m.Problem = "needs the node's hypervisor"
@@ -79,9 +79,9 @@ func (h Host) detachNeedsMachine() bool {
 	})
 }
 
-// MayDetach reports whether a forecast depends on the attachments and on the volumes of all pods: a method detaches, or
-// adding one may be the step for a dark host.
-func (h Host) MayDetach() bool { return h.Detaches() || h.couldDetachInTheDark() }
+// MayDetach reports whether a forecast depends on the attachments and on the volumes of all pods: a method has no device, or
+// adding such a method may be the step for a dark host.
+func (h Host) MayDetach() bool { return h.fencesByStorage() || h.couldDetachInTheDark() || h.onlyRBD() }
 
 func (h Host) couldDetachInTheDark() bool {
 	drivers := h.drivers()

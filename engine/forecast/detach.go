@@ -13,13 +13,13 @@ import (
 
 // Reasons why a host cannot be fenced by detaching its volumes, beside ReasonNeighbour.
 const (
-	// In a forecast, with StaysHeld: The only usable way to fence the node is to detach its volumes, and `minimumProof`
-	// does not accept that as proof.
+	// In a forecast, with StaysHeld: The only usable way to fence the node is to detach its volumes or to put it on
+	// Ceph's blocklist, and `minimumProof` does not accept that as proof.
 	//
 	// Remedy: Set `onHostLoss.minimumProof: Detached` in the app, or use a fence device. See docs/guides/without-device.md#detaching-as-a-fence.
 	ReasonProofNotAccepted = "ProofNotAccepted"
-	// In a forecast, with StaysHeld: The only usable way to fence the node is to detach its volumes, and one of the
-	// volumes cannot be detached in this way.
+	// In a forecast, with StaysHeld: The only usable way to fence the node is to detach its volumes or to put it on
+	// Ceph's blocklist, and that does not cover one of the volumes.
 	//
 	// Remedy: Do what the message says for that volume, or use a fence device. See docs/guides/without-device.md#detaching-as-a-fence.
 	ReasonVolumeNotCovered = "VolumeNotCovered"
@@ -44,12 +44,14 @@ func (h Host) detachDrivers() (drivers []string) {
 // Detaches reports whether the host has a method that detaches.
 func (h Host) Detaches() bool { return len(h.detachDrivers()) > 0 }
 
-// OnlyDetaches reports whether the host has a method that detaches, and no device that is ready.
+func (h Host) fencesByStorage() bool { return h.Detaches() || h.Bans() }
+
+// OnlyDetaches reports whether the host has a method that detaches or bans, and no device that is ready.
 func (h Host) OnlyDetaches() bool {
-	return h.Detaches() && !slices.ContainsFunc(h.Methods, func(m Method) bool { return m.Detaches == nil && m.Problem == "" })
+	return h.fencesByStorage() && !slices.ContainsFunc(h.Methods, func(m Method) bool { return m.hasDevice() && m.Problem == "" })
 }
 
-// WhyNotDetach explains to the app of a pod why the plan would not detach the volumes of its host.
+// WhyNotDetach explains to the app of a pod why the plan would neither detach the volumes of its host nor ban it.
 func (h Host) WhyNotDetach(p Pod) Obstacle {
 	if own := h.obstacleOf(p); own.Reason != "" {
 		return own
@@ -62,25 +64,38 @@ func (h Host) WhyNotDetach(p Pod) Obstacle {
 			return its
 		case !slices.Contains(o.Neighbours, other.App):
 			o.Reason, o.Neighbours = ReasonNeighbour, append(o.Neighbours, other.App)
-			o.Message = anotherApp + " does not accept a detach as proof, or has a volume that it does not cover"
+			o.Message = anotherApp + " does not accept " + h.storageFence() + " as proof, or has a volume that it does not cover"
 		}
 	}
 	slices.Sort(o.Neighbours)
 	return o
 }
 
+// storageFence names the fence without a device that the host has.
+func (h Host) storageFence() string {
+	if h.Detaches() {
+		return "a detach"
+	}
+	return "a ban"
+}
+
 func (h Host) obstacleOf(p Pod) Obstacle {
 	if h.Policy.Of(p.App).MinimumProof > evidence.ProofDetached.Strength() {
 		return Obstacle{Reason: ReasonProofNotAccepted,
-			Message: "a detach is not accepted as proof: set both onHostLoss.minimumProof of the app and minimumProof of the FencingProfile to Detached"}
+			Message: h.storageFence() + " is not accepted as proof: set both onHostLoss.minimumProof of the app and minimumProof of the FencingProfile to Detached"}
 	}
 	drivers := h.detachDrivers()
 	for _, v := range p.Volumes {
-		if v.Inline {
+		switch {
+		case v.Inline:
 			return Obstacle{Reason: ReasonVolumeNotCovered,
 				Message: "volume " + v.Claim + " of the pod has no claim, so no detach cuts a node off from it: use a fence device"}
-		}
-		if !slices.Contains(drivers, v.Driver) {
+		case slices.Contains(drivers, v.Driver):
+		case h.Bans():
+			if why := h.whyNoBanFor(p, v); why != "" {
+				return Obstacle{Reason: ReasonVolumeNotCovered, Message: "claim " + v.Claim + " " + why + ": if that lasts, see " + blocklistGuide}
+			}
+		default:
 			return Obstacle{Reason: ReasonVolumeNotCovered,
 				Message: "detach.drivers of the FencingProfile does not cover claim " + v.Claim + " (" + cmp.Or(v.Driver, "no CSI volume") + "): add its driver if its detach cuts a node off, or use a fence device"}
 		}

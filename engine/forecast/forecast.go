@@ -22,7 +22,7 @@ import (
 
 // Host is the present state of a host and its cluster.
 type Host struct {
-	Name, ProviderID string
+	Name, BootID, ProviderID string
 	// Architecture is that of its processors, as in the label kubernetes.io/arch. It is empty if it is not known.
 	Architecture string
 	Policy       verdict.Policy
@@ -35,6 +35,10 @@ type Host struct {
 	DetachRefused bool
 	// Blocklists is true if Holdfast can ban the host's storage clients once the whole host is proven to be down.
 	Blocklists bool
+	// Storage has its clients and mappings. They are needed only if a method bans it.
+	Storage evidence.Storage
+	// CSIAddons is the longest wait for a ban if a part of csi-addons dies with the host. It is zero if none runs there.
+	CSIAddons Term
 	// Methods are its fencing methods in order. NoMethodReason says why it has none although a profile exists.
 	Methods        []Method
 	NoMethodReason string
@@ -73,6 +77,8 @@ type Method struct {
 	Name string
 	// Detaches has the CSI drivers of a method that detaches volumes, and is nil for a device.
 	Detaches []string
+	// Blocklists is true for a method that bans the host.
+	Blocklists bool
 	// Location says whether a device outlives the host.
 	Location Location
 	// Problem says why a device cannot be used. It is empty if it can.
@@ -85,6 +91,8 @@ type Method struct {
 	// lost is true once it has gone dark with its host.
 	lost bool
 }
+
+func (m Method) hasDevice() bool { return m.Detaches == nil && !m.Blocklists }
 
 // Death is a way in which a host dies.
 type Death uint8
@@ -106,6 +114,9 @@ const (
 	ReasonSelfFenced = "SelfFenced"
 	// In a forecast, with Moves: Holdfast would get the proof by detaching the volumes. See docs/guides/without-device.md#detaching-as-a-fence.
 	ReasonDetached = "Detached"
+	// In a forecast, with Moves: Holdfast would get the proof by putting the node on Ceph's blocklist. See
+	// docs/guides/ceph.md#the-blocklist-as-a-fence.
+	ReasonBlocklisted = "Blocklisted"
 	// In a forecast, with StaysHeld: Another app on the node has a `mode`, `onHostLoss.action` or `onHostLoss.approval`
 	// that keeps Holdfast from acting alone.
 	//
@@ -204,7 +215,9 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	r.Terms = h.terms(death, p, seen, r.Reason)
 	if p.NoOtherHost == "" {
 		r.Message = fmt.Sprintf("the pod serves on another node within %s", r.Within())
-		if proof.HostMayRun() {
+		if proof.ByBan() {
+			r.Message += ", after Ceph has banned a node that may still run"
+		} else if proof.HostMayRun() {
 			r.Message += ", after its volumes are detached from a node that may still run"
 		}
 		return r
@@ -217,7 +230,7 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	case death == Dark:
 		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+")")
 	case proof.HostMayRun():
-		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+"), and detaching its volumes does not reboot the node")
+		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+"), and taking its volumes away does not reboot the node")
 	case proof == evidence.ProofPowerOff && h.Policy.StayOff:
 		return held(plan.BlockHostStaysOff, "it can run on no other node ("+p.NoOtherHost+"), and afterRelease of the FencingProfile is StayOff")
 	default:
@@ -233,6 +246,8 @@ func proofAfter(step plan.Action) evidence.ProofKind {
 		return evidence.ProofSelfFenced
 	case step.Kind != plan.SwitchOff:
 		return evidence.ProofNone
+	case step.Blocklist:
+		return evidence.ProofBlocklisted
 	case step.Detach:
 		return evidence.ProofDetached
 	default:
@@ -249,6 +264,8 @@ func reasonToMove(proof evidence.ProofKind) string {
 		return ReasonSelfFenced
 	case evidence.ProofDetached:
 		return ReasonDetached
+	case evidence.ProofBlocklisted:
+		return ReasonBlocklisted
 	case evidence.ProofNone, evidence.ProofAttested, evidence.ProofConfirmedOff, evidence.ProofDeviceGone, evidence.ProofProviderGone,
 		evidence.ProofMachineRemoved: // no forecast counts on these
 	}
@@ -344,7 +361,7 @@ func (h Host) withoutMethod(p Pod) Result {
 		switch {
 		case m.lost:
 			causes = append(causes, "method "+m.Name+" "+m.Problem)
-		case m.Detaches == nil:
+		case m.hasDevice():
 			problems = append(problems, m.Name+": "+m.Problem)
 		}
 	}
@@ -352,9 +369,9 @@ func (h Host) withoutMethod(p Pod) Result {
 		causes = append(causes, "no fence device of the node is ready ("+strings.Join(problems, "; ")+")")
 	}
 	var o Obstacle
-	if h.Detaches() {
+	if h.fencesByStorage() {
 		o = h.WhyNotDetach(p)
-		causes = append(causes, cmp.Or(o.Message, "its volumes cannot be detached"))
+		causes = append(causes, cmp.Or(o.Message, "its volumes cannot be taken from the node"))
 	}
 	r := held(cmp.Or(o.Reason, string(plan.BlockNoMethod)), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the node"))
 	r.Neighbours = o.Neighbours

@@ -16,11 +16,12 @@ const (
 	// diedAt and lookedAt are far enough apart for every wait that a setting allows to be over.
 	diedAt   = evidence.Instant(time.Hour)
 	lookedAt = diedAt + evidence.Instant(7*24*time.Hour)
+	lastBoot = "this boot"
 )
 
 // afterDeath returns what the manager would see long after the host has died, if it had done nothing but hold the pods.
 func (h Host) afterDeath(death Death) evidence.Snapshot {
-	const boot, before = "this boot", diedAt - evidence.Instant(time.Second)
+	const boot, before = lastBoot, diedAt - evidence.Instant(time.Second)
 	s := evidence.Snapshot{At: lookedAt, Listed: true, Asked: evidence.AllAsked, NoMethodReason: h.NoMethodReason, Attachments: h.Attachments,
 		Host:    evidence.Host{Node: h.Name, BootID: boot},
 		Node:    evidence.Node{Read: true, At: lookedAt, BootID: boot, Ready: evidence.ReadyUnknown},
@@ -46,6 +47,11 @@ func (h Host) afterDeath(death Death) evidence.Snapshot {
 			FitsElsewhere: evidence.FactOf(p.NoOtherHost == ""), NoOtherHost: p.NoOtherHost, Volumes: p.Volumes})
 	}
 	for i, m := range h.Methods {
+		if m.Blocklists {
+			s.Storage = h.storageNow()
+			s.Power = append(s.Power, s.ReadBlocklist(m.Name, i+1, lookedAt))
+			continue
+		}
 		if m.Detaches != nil {
 			s.Power = append(s.Power, s.ReadDetach(m.Name, i+1, m.Detaches, lookedAt))
 			continue

@@ -20,6 +20,7 @@ const (
 	AcceptSelfFenced Step = "AcceptSelfFenced"
 	AcceptDetached   Step = "AcceptDetached"
 	AddDetach        Step = "AddDetach"
+	AddBlocklist     Step = "AddBlocklist"
 	AddWatchdog      Step = "AddWatchdog"
 	AddOutlets       Step = "AddOutlets"
 	AddCloudDevice   Step = "AddCloudDevice"
@@ -44,7 +45,7 @@ const (
 
 // proofSteps are tried in order, the least effort first.
 var proofSteps = []proofStep{
-	{AcceptDetached, Host.Detaches,
+	{AcceptDetached, Host.fencesByStorage,
 		func(h Host) Host { return h.accepting(evidence.StrengthDetached) },
 		"set minimumProof: Detached" + whereToAccept + detachGuide},
 	{AcceptSelfFenced, func(h Host) bool { return h.ResetWithin > 0 },
@@ -53,6 +54,8 @@ var proofSteps = []proofStep{
 	{AddDetach, Host.couldDetachInTheDark,
 		func(h Host) Host { return h.with(Method{Detaches: h.drivers()}).accepting(evidence.StrengthDetached) },
 		"add a method that detaches the volumes, and set minimumProof: Detached" + whereToAccept + detachGuide},
+	{AddBlocklist, Host.onlyRBD, Host.WithBlocklist,
+		"if the node's kernel maps the RBD images, make Ceph's blocklist a fence: run kubectl guard setup --proof blocklist; see " + blocklistGuide},
 	{AddCloudDevice, Host.inCloud, Host.withDeviceApart,
 		"let the FencingProfile stop the instance through the cloud's API; see docs/guides/clouds.md"},
 	{AddWatchdog, Host.mayHaveWatchdog,

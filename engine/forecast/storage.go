@@ -23,8 +23,9 @@ type Storage struct {
 	DetachesDarkHost bool
 }
 
-// Names of the kinds of storage that have findings of their own.
+// Names of the kinds of storage that have findings or a fence of their own.
 const (
+	CephRBD  = "Ceph RBD"
 	Longhorn = "Longhorn"
 	LINSTOR  = "LINSTOR"
 	Trident  = "Trident"
@@ -45,7 +46,7 @@ const (
 
 // knownStorage is searched in order.
 var knownStorage = []Storage{
-	{Name: "Ceph RBD", drivers: named("rbd.csi.ceph.com"), Wait: 40 * time.Second, WaitsFor: oldClient, EnforcesNothing: true},
+	{Name: CephRBD, drivers: named("rbd.csi.ceph.com"), Wait: 40 * time.Second, WaitsFor: oldClient, EnforcesNothing: true},
 	{Name: "CephFS", drivers: named("cephfs.csi.ceph.com"), Wait: 70 * time.Second, WaitsFor: oldClient, EnforcesNothing: true},
 	{Name: "NFS", drivers: regexp.MustCompile(`(^|[.-])nfs\.csi\.(k8s\.io|ceph\.com)$|democratic-csi.*nfs`), Wait: 90 * time.Second, WaitsFor: "the lease of the old locks", EnforcesNothing: true},
 	{Name: "democratic-csi", drivers: regexp.MustCompile(`democratic-csi`), EnforcesNothing: true},

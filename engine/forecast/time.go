@@ -20,7 +20,7 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	// Another host has to renew its lease after the contrast, and does so once in a quarter of the lease's duration.
 	byLeases := max(h.Policy.LeaseLateIn(l), h.Policy.Contrast(l)+leaseDuration/4).Truncate(time.Second) + 2*time.Second
 	waits := []Term{{Setting: "the wait for the nodes' leases", Takes: byLeases}}
-	if (death != PowerLoss || reason == ReasonDetached) && !byWatchdog { // without a device, a loss of power looks like a hang
+	if (death != PowerLoss || reason == ReasonDetached || reason == ReasonBlocklisted) && !byWatchdog { // without a device, a loss of power looks like a hang
 		waits = append(waits, Term{Setting: "the node's confirmAfterSeconds", Takes: h.Policy.ConfirmAfter})
 	}
 	if !byWatchdog && !slices.ContainsFunc(h.Policy.ToRelease(seen), func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
@@ -52,8 +52,14 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	if snapshots > 0 {
 		terms = append(terms, Term{Setting: "onHostLoss.restorePoint.withinSeconds", Takes: snapshots})
 	}
-	if t := storageTerm(p, h.Blocklists && reason != ReasonDetached); t.Takes > 0 {
+	if t := h.storageTerm(p, reason); t.Takes > 0 {
 		terms = append(terms, t)
+	}
+	if reason == ReasonBlocklisted {
+		terms = append(terms, attachmentsChecked)
+	}
+	if reason == ReasonBlocklisted && h.CSIAddons.Takes > 0 {
+		terms = append(terms, h.CSIAddons)
 	}
 	if h.Leaders.Takes > 0 {
 		terms = append(terms, h.Leaders)
@@ -69,7 +75,7 @@ const cloudControllerLooksAfter = (50 + 5 + 5) * time.Second
 // if such a report is no proof.
 func (h Host) OnceGone(p Pod) (r Result, trusted bool) {
 	r = Result{Outcome: Moves, Terms: []Term{{Setting: "the report of the cloud controller", Takes: cloudControllerLooksAfter}}}
-	if t := storageTerm(p, h.Blocklists); t.Takes > 0 {
+	if t := h.storageTerm(p, ReasonFenced); t.Takes > 0 {
 		r.Terms = append(r.Terms, t)
 	}
 	r.Terms = append(r.Terms, Term{Setting: "health.startupSeconds", Takes: p.StartsWithin})
@@ -77,8 +83,9 @@ func (h Host) OnceGone(p Pod) (r Result, trusted bool) {
 	return r, h.Policy.Trusts(evidence.Host{ProviderID: h.ProviderID})
 }
 
-// storageTerm returns the longest wait for one of the pod's volumes. They wait at the same time.
-func storageTerm(p Pod, blocklisted bool) (longest Term) {
+// storageTerm returns the longest wait for one of the pod's volumes, after a proof of that kind. They wait at the same time.
+func (h Host) storageTerm(p Pod, reason string) (longest Term) {
+	blocklisted := reason == ReasonBlocklisted || h.bansAtOnce() && reason != ReasonDetached
 	for _, v := range p.Volumes {
 		s := StorageOf(v.Driver)
 		if blocklisted && s.WaitsFor == oldClient {
@@ -86,7 +93,7 @@ func storageTerm(p Pod, blocklisted bool) (longest Term) {
 		}
 		if s.Wait > longest.Takes {
 			longest = Term{Setting: s.WaitsFor + " in driver " + v.Driver, Takes: s.Wait}
-			if s.WaitsFor == oldClient {
+			if s.WaitsFor == oldClient && !h.Blocklists {
 				longest.ShortenedBy = "holdfast-blocklist"
 			}
 		}

@@ -46,7 +46,7 @@ func (h Host) TypicalOnceGone(p Pod) time.Duration { return usuallyReportedGone 
 
 // usuallyMoved counts the whole wait of the storage, which is mostly a timeout. A ban runs beside the mount.
 func (h Host) usuallyMoved(p Pod) time.Duration {
-	if wait := storageTerm(p, h.Blocklists).Takes; wait > blocklistTakes {
+	if wait := h.storageTerm(p, ReasonFenced).Takes; wait > blocklistTakes {
 		return wait + usuallyMounted
 	}
 	return usuallyMounted

@@ -30,6 +30,8 @@ type OffIntent struct {
 	// WriteLag is that of the snapshot, and Attachments is how many the host has.
 	WriteLag    time.Duration
 	Attachments int
+	// Bans are those that a method with a blocklist adds to the journal.
+	Bans []evidence.BanOrder
 }
 
 // IntendOff adds an Off command. It must be stored before it is sent (invariant I2).
@@ -43,13 +45,16 @@ func (j *Journal) IntendOff(off OffIntent, now Moment) v1alpha1.Attempt {
 	length += off.slowAPIAllowance()
 	a := v1alpha1.Attempt{
 		ID:     nextID("off-", j.status.Attempts, func(a v1alpha1.Attempt) string { return a.ID }),
-		Method: off.Target, Level: clampInt32(off.Level), Device: off.Address, Detach: off.Detach, Because: off.Because,
+		Method: off.Target, Level: clampInt32(off.Level), Device: off.Address, Detach: off.Detach, Blocklist: off.Blocklist, Because: off.Because,
 		State: v1alpha1.AttemptIntended, IntendedAt: *now.stamp(), By: j.leader.Self, PowerBefore: off.Before.String(),
 		CallSeconds: int32(math.Ceil(length.Seconds())),
 	}
 	j.memory.Forget(memory.Command(a.ID)) // a journal that was restored from a backup gives an ID again
 	j.status.Attempts = append(j.status.Attempts, a)
 	j.owePower(a)
+	if off.Blocklist {
+		j.intendFenceBans(off.Bans, now)
+	}
 	return a
 }
 
@@ -62,6 +67,8 @@ func (off OffIntent) slowAPIAllowance() time.Duration {
 	switch {
 	case off.WriteLag == 0:
 		return 0
+	case off.Blocklist: // each ban is tried as a dry run, and created
+		return time.Duration(writesBeforeOff+2*max(1, len(off.Bans))) * off.WriteLag
 	case off.Detach: // each attachment gets a finalizer, and is deleted
 		return time.Duration(writesBeforeOff+2*off.Attachments) * off.WriteLag
 	case off.Slow: // its last reading gets too old meanwhile
@@ -81,7 +88,8 @@ func (l Leader) CallLength(a v1alpha1.Attempt) time.Duration {
 // CheckAttempt returns an error if the stored attempt is not the one that was journalled, or if its method reads otherwise
 // now.
 func (j *Journal) CheckAttempt(a v1alpha1.Attempt, reads evidence.PowerState) error {
-	if stored := j.attempt(a.ID); stored == nil || j.leader.CallLength(*stored) < j.leader.CallLength(a) || stored.Detach != a.Detach {
+	if stored := j.attempt(a.ID); stored == nil || j.leader.CallLength(*stored) < j.leader.CallLength(a) ||
+		stored.Detach != a.Detach || stored.Blocklist != a.Blocklist {
 		return errors.New("the journal has lost the length of the call or its kind: apply the HostIncident CRD of this version of Holdfast")
 	}
 	if reads.String() != a.PowerBefore { // the budget counts by the journalled power state
@@ -141,7 +149,7 @@ func (j *Journal) attemptEvidence(a v1alpha1.Attempt, methods Methods, now evide
 	first := j.memory.Attempts.Since(memory.AttemptState{ID: id, State: state}, now)
 	own, settle, length := a.By == j.leader.Self, methods.Named(a.Method).Settle, j.leader.CallLength(a)
 	out := evidence.Attempt{
-		ID: a.ID, Method: j.methodOf(a, methods), Level: int(a.Level), State: state, Detach: a.Detach, Own: own,
+		ID: a.ID, Method: j.methodOf(a, methods), Level: int(a.Level), State: state, Detach: a.Detach, Blocklist: a.Blocklist, Own: own,
 		CallEnded:  own && !j.awaitsAnswer(id, a.State == v1alpha1.AttemptIntended) || !own && now.Sub(first) > length,
 		StateSince: first, EffectOverdue: now.Sub(first) > settle, EffectDue: first + evidence.Instant(settle),
 		PowerBefore: powerStates.seen(a.PowerBefore), CleanedUp: a.CleanedUp, CleanUpError: a.CleanUpError,

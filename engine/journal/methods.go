@@ -17,6 +17,9 @@ const DefaultSettle = 20 * time.Second
 // that later gets the method's name.
 const DetachAddress = "the CSI drivers"
 
+// BlocklistAddress is the same for a command to ban the host.
+const BlocklistAddress = "Ceph's blocklist"
+
 // Method is a fencing method as the host's profile has it now.
 type Method struct {
 	Name string

@@ -19,8 +19,8 @@ const coversHost = "Host"
 // RecordProof writes the proof of a verdict. identity returns the identity of the machine that a method's device had to
 // report, or the host's own for a method without a device. Nothing is written if a device of the proof has no reading.
 func (j *Journal) RecordProof(found verdict.Proof, readings []evidence.Power, identity func(method string) string, now Moment) {
-	proof := v1alpha1.Proof{Strength: strengths.stored(found.Strength), Method: found.Methods(),
-		BootID: j.incident.Spec.BootID, EstablishedAt: *now.stamp()}
+	proof := v1alpha1.Proof{Strength: strengths.stored(found.Strength), Method: found.Methods(), Blocklist: found.Kind.ByBan(),
+		Covers: []string{}, BootID: j.incident.Spec.BootID, EstablishedAt: *now.stamp()}
 	for _, part := range found.Parts {
 		covers, known := coverage(part, readings)
 		if !known {
@@ -44,14 +44,14 @@ func (j *Journal) RecordProof(found verdict.Proof, readings []evidence.Power, id
 // coverage returns what one part of a proof cuts off.
 func coverage(part verdict.Part, readings []evidence.Power) (covers []string, known bool) {
 	switch reading := find(readings, func(p *evidence.Power) bool { return p.Method == part.Method }); {
-	case evidence.ProofKindOf(part.Strength, part.Method).IsStatement():
+	case evidence.ProofKindOf(part.Strength, part.Method, false).IsStatement():
 		return []string{coversHost}, true
 	case reading == nil:
 		return nil, false
 	case part.Strength == evidence.StrengthGone || reading.CoversHost:
 		return []string{coversHost}, true
 	default:
-		return reading.CoversDrivers, true
+		return append([]string{}, reading.CoversDrivers...), true // a ban covers no driver once all pods have ended
 	}
 }
 

@@ -96,7 +96,14 @@ func (j *Journal) Ban(class string) v1alpha1.Ban { return *j.ban(class) }
 // BanEvidence returns that ban as the plan sees it. The caller adds who else has its addresses.
 func (j *Journal) BanEvidence(class string, now Moment) evidence.Ban {
 	b := j.ban(class)
-	return evidence.Ban{Class: class, Object: b.NetworkFence, State: banStates.seen(b.State), For: now.since(b.Since), Failure: b.Message}
+	seen := evidence.Ban{Class: class, Object: b.NetworkFence, State: banStates.seen(b.State), For: now.since(b.Since), Failure: b.Message}
+	if fence := b.AsFence; fence != nil {
+		seen.IsFence, seen.First = true, !fence.AfterOutOfService
+		for _, text := range fence.Mounts {
+			seen.Mounts = append(seen.Mounts, ParseMount(text))
+		}
+	}
+	return seen
 }
 
 // IntendBan adds a ban. A later round, which has read it there, requests it.

@@ -61,6 +61,8 @@ func (j *Journal) version() int32 {
 // versionForProof returns the lowest version whose managers know what a proof of this kind means.
 func versionForProof(kind evidence.ProofKind) int32 {
 	switch kind {
+	case evidence.ProofBlocklisted:
+		return v1alpha1.JournalVersionBlocklist
 	case evidence.ProofDetached:
 		return v1alpha1.JournalVersionStorage
 	case evidence.ProofNone, evidence.ProofAttested, evidence.ProofSelfFenced, evidence.ProofPowerOff, evidence.ProofConfirmedOff,
@@ -71,6 +73,8 @@ func versionForProof(kind evidence.ProofKind) int32 {
 
 func (j *Journal) versionForCommands() int32 {
 	switch {
+	case slices.ContainsFunc(j.status.Attempts, func(a v1alpha1.Attempt) bool { return a.Blocklist }), slices.ContainsFunc(j.Bans(), isFence):
+		return v1alpha1.JournalVersionBlocklist
 	case slices.ContainsFunc(j.Bans(), func(b v1alpha1.Ban) bool { return !banStates.seen(b.State).Ended() }),
 		slices.ContainsFunc(j.status.Attempts, func(a v1alpha1.Attempt) bool { return a.Detach }):
 		return v1alpha1.JournalVersionStorage

@@ -30,6 +30,9 @@ func advise(f *facts, plan Plan) advice {
 	if awaitsWatchdog && !putOff {
 		a = advice{} // it ends at a known time, and needs nobody
 	}
+	if reused := helpWithReusedAddress(f); reused.reason != "" && (a.block.reason == "" || a.block.reason == BlockBanMustStay) {
+		a.block = reused
+	}
 	overdue := a.stalled != "" || staysOffUnasked(f, plan)
 	if a.block.reason == "" && overdue && !plan.makesProgress() && !plan.waitsForWrite() {
 		a.block = remedy(f, plan)

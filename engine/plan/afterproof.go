@@ -79,7 +79,7 @@ func (f *facts) whyLift(b evidence.Ban) string {
 		return ""
 	case b.State == evidence.BanLifting:
 		return "the end of the ban is not confirmed yet"
-	case f.found.ProofRefuted:
+	case f.found.ProofRefuted, f.bansMustStay():
 		return ""
 	case f.machineIsGone():
 		return "the machine does not exist any more, and another may get its address"
@@ -101,6 +101,11 @@ func (p *planner) liftStaleBans() {
 
 // liftBans lifts all bans, so that the incident can end.
 func (p *planner) liftBans() {
+	if p.bansMustStay() {
+		p.out.Next = nextReturn
+		p.block(helpWithLastingBan(p.facts))
+		return
+	}
 	for _, b := range p.seen.Storage.Bans {
 		if !b.State.Ended() {
 			p.lift(b, "the boot that was banned has ended")
@@ -140,8 +145,8 @@ func describeBan(b evidence.Ban) string {
 // stillBanned: The node's addresses are still on Ceph's blocklist, where Holdfast had put them. Holdfast calls this a
 // ban.
 //
-// What ends it: csi-addons confirms that the addresses are off the blocklist. See
-// docs/guides/ceph.md#when-a-ban-ends.
+// What ends it: csi-addons confirms that the addresses are off the blocklist. A ban that is the node's fence is lifted
+// only once the node's boot is known to have ended. See docs/guides/ceph.md#when-a-ban-ends.
 //
 // Implementation: The incident must not end before that, because nothing else would lift the ban.
 var stillBanned = check[*facts]{name: CheckStillBanned, when: func(f *facts) (string, bool) {

@@ -53,12 +53,18 @@ func attemptOutcome(f *facts, a evidence.Attempt) (as evidence.AttemptState, bec
 	if a.Detach && state == evidence.PowerOff {
 		reads = "the drivers have confirmed that the volumes are detached"
 	}
+	callOver := a.Unsettled() && a.CallEnded
 	overdue := a.EffectOverdue && begun >= a.EffectDue
 	proofStillNeeded := func() bool { return len(f.policy.ToRelease(f.seen)) > 0 || !f.seen.Listed }
 	switch {
-	case a.Unsettled() && a.CallEnded && a.EffectOverdue && f.machineReplaced():
+	case callOver && a.EffectOverdue && f.machineReplaced():
 		return evidence.AttemptSuperseded, "the command was given to machine " + f.seen.Host.SystemUUID + ", which no longer has the Node's name"
-	case a.Detach && a.Unsettled() && a.CallEnded && state != evidence.PowerOff && detachIsMoot(&f.seen):
+	case a.Blocklist && state == evidence.PowerOff && (callOver || a.State == evidence.AttemptAccepted):
+		// Only this incident's command can have created the NetworkFence, so its confirmation makes up for a lost answer.
+		return evidence.AttemptSettled, "csi-addons has confirmed the ban"
+	case a.Blocklist && callOver && (!f.seen.SameBoot() || f.found.BootEnded):
+		return evidence.AttemptSuperseded, "the boot that was to be banned is over"
+	case a.Detach && callOver && state != evidence.PowerOff && detachIsMoot(&f.seen):
 		return evidence.AttemptSuperseded, "the node has rebooted, and no driver has anything left to detach"
 	case f.devices.stopping(a.Method):
 		return "", ""

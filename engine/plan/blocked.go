@@ -19,6 +19,7 @@ const (
 	BlockUnsettledAttempt   BlockReason = "UnsettledAttempt"
 	BlockAwaitingApproval   BlockReason = "AwaitingApproval"
 	BlockBudgetSpent        BlockReason = "BudgetSpent"
+	BlockBanMustStay        BlockReason = "BanMustStay"
 
 	// The following states may still end by themselves at first. They count as blocked when they have lasted too long.
 
@@ -38,7 +39,7 @@ const (
 // BlockReasons lists the reasons.
 func BlockReasons() []BlockReason {
 	return []BlockReason{BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
-		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent,
+		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay,
 		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails,
 		BlockBanNotLifted, BlockWriteRefused}
 }

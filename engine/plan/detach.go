@@ -8,9 +8,10 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// whyNotDetach says why the volumes may not be detached as a fence. It is empty if they may. Every app on the host has to
+// whyNotDetach says why the volumes may not be detached, or the host banned, as a fence. It is empty if they may. Every app on the host has to
 // accept that proof, because no stronger one is sought while it stands.
 func (f methodFacts) whyNotDetach() string {
 	if f.found.ProofRefuted {
@@ -29,6 +30,9 @@ func (f methodFacts) whyNotDetach() string {
 	}
 	if f.device.State == evidence.PowerUnread {
 		return f.device.Method + " would prove nothing: " + f.device.UnreadReason
+	}
+	if f.device.Blocklists && f.found.Class != verdict.Silent { // a ban takes all its Ceph volumes until somebody reboots it
+		return f.device.Method + " bans only a node that does not answer"
 	}
 	return ""
 }

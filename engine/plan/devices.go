@@ -113,6 +113,9 @@ func (d devices) thatSwitchedOff() (out []evidence.Power) {
 
 func (d devices) describeUnsettled() string {
 	a, _ := d.attempts.firstUnsettled()
+	if a.Blocklist {
+		return fmt.Sprintf("command %s by %s is %s, and csi-addons has not confirmed the ban yet", a.ID, a.Method, a.State)
+	}
 	if a.Detach {
 		return fmt.Sprintf("command %s by %s is %s, and the CSI drivers have not confirmed yet that the volumes are detached", a.ID, a.Method, a.State)
 	}

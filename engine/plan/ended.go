@@ -61,5 +61,5 @@ func podWasOverridden(seen *evidence.Snapshot, a evidence.Attachment) bool {
 func (f *facts) nothingLeftToGuard() bool {
 	troubled := !slices.Contains([]verdict.Class{verdict.Healthy, verdict.AppDown, verdict.Lost}, f.found.Class)
 	return f.seen.Journal.Open() && troubled && f.seen.Listed && f.seen.SameMachine() && len(f.seen.Unreleased()) == 0 &&
-		!f.fenceUnderway() && !f.seen.Node.FencedTaint && !f.seen.Node.OwnOutOfService()
+		!f.fenceUnderway() && !f.seen.Node.FencedTaint && !f.seen.Node.OwnOutOfService() && !f.bansMustStay()
 }

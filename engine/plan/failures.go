@@ -47,6 +47,9 @@ func Rests(seen *evidence.Snapshot, key evidence.WriteKey) bool {
 // KeepAttachments is the first write of an Off command that detaches: Holdfast's finalizer on the attachments.
 var KeepAttachments = evidence.WriteKey{Action: "KeepAttachments"}
 
+// CreateBans is the write of an Off command that bans the host.
+var CreateBans = evidence.WriteKey{Action: "CreateBans"}
+
 // WriteJournal stores the incident's status. Every plan of an open incident wants it.
 var WriteJournal = evidence.WriteKey{Action: "WriteJournal"}
 
@@ -62,9 +65,10 @@ func (p *planner) wantsEach(kind Kind, writers []evidence.Writer) {
 	}
 }
 
-// wantsDetach notes that the plan wants the writes of a method that detaches. Its attempts say when they are tried again.
+// wantsDetach notes that the plan wants the writes of a method without a device. Its attempts say when they are tried again.
 func (p *planner) wantsDetach() {
 	p.wants(KeepAttachments)
+	p.wants(CreateBans)
 	p.wants(Action{Kind: Taint}.Key())
 	for _, a := range p.seen.Attachments {
 		p.wants(Action{Kind: Detach, Target: a.Name}.Key())
@@ -164,6 +168,8 @@ func objectOf(seen *evidence.Snapshot, key evidence.WriteKey) string {
 		return "the HostIncident"
 	case key == KeepAttachments:
 		return "a VolumeAttachment of the node"
+	case key == CreateBans:
+		return "a NetworkFence"
 	default:
 		return "Node " + seen.Host.Node
 	}

@@ -118,7 +118,11 @@ func (p *planner) planSilent() {
 		p.tellUndeletable()
 	}
 	if p.found.Rule() == verdict.RuleNodeMissing && len(p.seen.Unreleased()) == 0 && !p.attempts.unsettled() {
-		p.advance(evidence.StepRetired, "the Node was removed, and no guarded pod was left on it")
+		if no := beforeRetired.ask(p.facts); no != nil {
+			p.refuseEnd(IntentRetire, no)
+		} else {
+			p.advance(evidence.StepRetired, "the Node was removed, and no guarded pod was left on it")
+		}
 		return
 	}
 	if no := p.mayComeBack(); no != nil {
@@ -183,7 +187,8 @@ func (p *planner) approachProof(because string, mayCommand bool) {
 			device, found = p.lastResort()
 		}
 		if found {
-			p.takeFenceStep(p.ofMethod(device), Action{Kind: SwitchOff, Target: device.Method, Level: device.Level, Detach: device.Detaches, Because: because})
+			p.takeFenceStep(p.ofMethod(device), Action{Kind: SwitchOff, Target: device.Method, Level: device.Level,
+				Detach: device.Detaches, Blocklist: device.Blocklists, Because: because})
 			return
 		}
 	}

@@ -84,7 +84,7 @@ func helpWithAttempt(f *facts) block {
 		return block{}
 	}
 	unanswered := a.State != evidence.AttemptAccepted && a.CallEnded
-	if !a.EffectOverdue && !unanswered {
+	if !a.EffectOverdue && !unanswered || a.Blocklist && f.awaitsCSIAddons() {
 		return block{}
 	}
 	return block{BlockUnsettledAttempt, fmt.Sprintf("the effect of Off command %s by %s is not known, and %s%s", a.ID, a.Method, whyUnread(&f.seen, a.Method), attestationHint(f))}
@@ -95,7 +95,9 @@ func whyUnread(seen *evidence.Snapshot, method string) string {
 	for _, device := range seen.Power {
 		switch {
 		case device.Method != method:
-		case device.Detaches && slices.ContainsFunc(seen.Attachments, evidence.Attachment.BeingDetached):
+		case device.Blocklists && slices.ContainsFunc(seen.FenceBans(), isPending):
+			return device.UnreadReason + storageRemedy(seen, "Repair csi-addons and the CSI driver")
+		case device.Detaches && !device.Blocklists && slices.ContainsFunc(seen.Attachments, evidence.Attachment.BeingDetached):
 			return device.UnreadReason + storageRemedy(seen, "Repair the CSI driver or its storage, so that the volumes are detached")
 		case device.Detaches:
 			return device.UnreadReason + ": reboot the node, or switch the node off by hand and attest it"

@@ -91,7 +91,7 @@ const (
 	// AllowEviction lets others evict the held pod Target (a UID), or delete it gracefully. RefuseEviction takes that back.
 	AllowEviction
 	RefuseEviction
-	// SwitchOff sends an Off command by the method Target, or detaches the volumes if it is that kind of method.
+	// SwitchOff sends an Off command by the method Target, or detaches the volumes or bans the host if it is that kind of method.
 	SwitchOff
 	// TaintOutOfService makes Kubernetes detach the host's volumes at once.
 	TaintOutOfService
@@ -136,8 +136,8 @@ type Action struct {
 	// that the first reading after it can be the proof.
 	Level     int
 	TaintNode bool
-	// Detach is true for SwitchOff by a method that detaches the volumes.
-	Detach bool
+	// Detach is true for SwitchOff by a method that takes the volumes away, and Blocklist as well if it does so by a ban.
+	Detach, Blocklist bool
 	// Needs are the kinds of earlier actions in the plan without which this one does not run.
 	Needs Kinds
 	// Because is the reason, in words for people.

@@ -34,7 +34,7 @@ func (p *planner) planLost() {
 	if !p.provenHostMayRun() || len(writers) == 0 {
 		p.noteOutOfService()
 	}
-	goesWithoutTaint := !p.provenHostMayRun() && !p.needsOutOfService()
+	goesWithoutTaint := (!p.provenHostMayRun() || p.found.Proof.Kind.ByBan()) && !p.needsOutOfService()
 	mayDetach := p.seen.Node.OutOfService || goesWithoutTaint
 	if mayDetach && j.ProofRecorded { // the proof is journalled first
 		p.detach(turn, because)
@@ -141,7 +141,8 @@ func (p *planner) detach(turn releaseTurn, because string) {
 		return slices.IndexFunc(among, func(w evidence.Writer) bool { return w.Uses(a) })
 	}
 	due := slices.DeleteFunc(slices.Clone(p.seen.Attachments), func(a evidence.Attachment) bool {
-		return a.Ending || waits[a.App] || place(a, turn.later) >= 0
+		uncut := p.found.Proof.Kind.ByBan() && !p.seen.Node.OutOfService && !p.seen.BanCovers(a.Volume)
+		return a.Ending || waits[a.App] || uncut || place(a, turn.later) >= 0
 	})
 	slices.SortStableFunc(due, func(a, b evidence.Attachment) int { return place(a, turn.now) - place(b, turn.now) })
 	for _, a := range due {
@@ -238,7 +239,11 @@ func (p *planner) awaitHost() {
 	default:
 		p.out.Next = nextReturn
 		if p.provenHostMayRun() && p.seen.SameBoot() && p.kubeletHealthy() {
-			p.block(block{BlockSameBoot, "the node runs on in the boot from which its volumes were detached, and gets no pods: reboot it"})
+			how := "from which its volumes were detached"
+			if p.seen.Journal.Proof.ByBan() {
+				how = "that is on Ceph's blocklist"
+			}
+			p.block(block{BlockSameBoot, "the node runs on in the boot " + how + ", and gets no pods: reboot it"})
 		}
 	}
 }

@@ -49,7 +49,7 @@ func stalled(f *facts, plan Plan) string {
 	if !j.Open() || i < 0 {
 		return ""
 	}
-	if r, _ := plan.refusalOf(IntentReturn); r.By == CheckBannedByDriver {
+	if r, _ := plan.refusalOf(IntentReturn); r.By == CheckBannedByDriver || j.Step == evidence.StepFencing && f.awaitsCSIAddons() {
 		return "" // it ends at a known time
 	}
 	bound := StepTimeouts()[i].Timeout

@@ -23,6 +23,7 @@ func TestMeaningOfStoredProofs(t *testing.T) {
 		want     meaning
 	}{
 		{"Detached", "volumes", meaning{reason: v1alpha1.ReasonVolumesDetached, mayRun: true}},
+		{"Detached", "ban", meaning{reason: v1alpha1.ReasonBlocklisted, mayRun: true}},
 		{"Attested", "attestation", meaning{reason: v1alpha1.ReasonAttested, refutable: true}},
 		{"SelfFenced", "self-fence", meaning{reason: v1alpha1.ReasonSelfFenced, refutable: true, byMachine: true}},
 		{"PowerOff", "bmc, pdu", meaning{reason: v1alpha1.ReasonVerifiedOff, refutable: true, byMachine: true}},
@@ -32,7 +33,7 @@ func TestMeaningOfStoredProofs(t *testing.T) {
 		{"Gone", "provider+silence", meaning{reason: v1alpha1.ReasonVerifiedGone, refutable: true, gone: true}},
 		{"Gone", "removal+attestation", meaning{reason: v1alpha1.ReasonAttested, refutable: true}},
 	} {
-		kind := ProofKind(&v1alpha1.Proof{Strength: c.strength, Method: c.method})
+		kind := ProofKind(&v1alpha1.Proof{Strength: c.strength, Method: c.method, Blocklist: c.method == "ban"})
 		met[kind] = true
 		got := meaning{kind.Reason(), kind.HostMayRun(), kind.RefutedByLife(), kind.ByMachine(), kind.MachineGone()}
 		if got != c.want || kind.Strength().String() != string(c.strength) {

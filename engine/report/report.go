@@ -194,12 +194,13 @@ func ProofKind(p *v1alpha1.Proof) evidence.ProofKind {
 	if p == nil {
 		return evidence.ProofNone
 	}
-	return evidence.ProofKindOf(evidence.StrengthNamed(string(p.Strength)), p.Method)
+	return evidence.ProofKindOf(evidence.StrengthNamed(string(p.Strength)), p.Method, p.Blocklist)
 }
 
 // blockedReasons has an entry for every reason in plan.BlockReasons.
 var blockedReasons = map[plan.BlockReason]string{
 	plan.BlockNoMethod:           v1alpha1.ReasonNoMethod,
+	plan.BlockBanMustStay:        v1alpha1.ReasonBanMustStay,
 	plan.BlockDeviceContradicted: v1alpha1.ReasonDeviceContradicted,
 	plan.BlockNodeMissing:        v1alpha1.ReasonNodeMissing,
 	plan.BlockNotObservable:      v1alpha1.ReasonNotObservable,

@@ -60,7 +60,9 @@ var doing = map[plan.Kind]string{
 // describe says what an action does.
 func describe(a plan.Action) string {
 	words := doing[a.Kind]
-	if a.Detach {
+	if a.Blocklist {
+		words = "putting the node on Ceph's blocklist by %s"
+	} else if a.Detach {
 		words = "detaching the node's volumes by %s"
 	}
 	if strings.Contains(words, "%s") {
@@ -69,11 +71,17 @@ func describe(a plan.Action) string {
 	return words
 }
 
-// describeDetach puts the reading of a method that detaches into words.
+// describeDetach puts the reading of a method without a device into words.
 func describeDetach(p evidence.Power) string {
 	switch {
 	case p.State == evidence.PowerUnread:
 		return p.UnreadReason
+	case p.Blocklists && p.State == evidence.PowerOff:
+		return "banned"
+	case p.Blocklists && p.Stopping:
+		return "being banned"
+	case p.Blocklists:
+		return "not banned"
 	case p.State == evidence.PowerOff:
 		return "detached"
 	case p.Stopping:

@@ -54,7 +54,7 @@ func (all *readings) with(d *world.Device, one evidence.Power) evidence.Power {
 	return p
 }
 
-// gatherPower reads the devices as often as the plan needs, and adds what the attachments say to a method that detaches.
+// gatherPower reads the devices as often as the plan needs, and adds the readings of the methods without a device.
 func (r *round) gatherPower(began evidence.Instant) {
 	s := &r.Seen
 	devices := slices.DeleteFunc(slices.Clone(r.methods()), func(d *world.Device) bool { return d.Detaches })
@@ -62,11 +62,18 @@ func (r *round) gatherPower(began evidence.Instant) {
 		r.readDevices(devices)
 	}
 	for i, d := range r.methods() {
-		if d.Detaches {
+		if d.Blocklists {
+			s.Power = slices.Insert(s.Power, i, s.ReadBlocklist(d.Method, d.Level, began))
+		} else if d.Detaches {
 			s.Power = slices.Insert(s.Power, i, s.ReadDetach(d.Method, d.Level, d.CoversDrivers, began))
-			for _, p := range r.Unguarded {
-				s.OtherVolumes = append(s.OtherVolumes, p.Volumes...)
-			}
+		}
+	}
+	if len(devices) == len(r.methods()) {
+		return
+	}
+	for _, p := range r.Unguarded {
+		for _, v := range p.Volumes {
+			s.OtherVolumes, s.OtherMounts = append(s.OtherVolumes, v), append(s.OtherMounts, evidence.Mount{Pod: p.UID, Volume: v.Name})
 		}
 	}
 }

@@ -29,6 +29,9 @@ func (s *Simulation) Forecast() forecast.Host {
 	if local := s.LocalVolume(); local != "" {
 		h.LocalVolumes = []string{local}
 	}
+	if s.Blocklist.SidecarLeads {
+		h.CSIAddons = forecast.SidecarWait(world.DefaultDriver, world.SidecarLease)
+	}
 	for _, p := range s.Pods {
 		h.Pods = append(h.Pods, forecast.Pod{App: p.App, Name: p.Name, NoOtherHost: p.NoOtherHost, Volumes: p.Volumes,
 			SnapshotWithin: p.RestorePointWithin, StartsWithin: world.DetachTime + world.StartTime + world.ProbeEvery})
@@ -38,7 +41,9 @@ func (s *Simulation) Forecast() forecast.Host {
 		if d.Apart {
 			m.Location = forecast.Apart
 		}
-		if d.Detaches {
+		if d.Blocklists {
+			m.Blocklists, h.BootID, h.Storage = true, seen.Host.BootID, r.storageByPodName()
+		} else if d.Detaches {
 			m.Detaches, h.Attachments = d.CoversDrivers, seen.Attachments
 		} else if d.Identity != evidence.IdentityMatches || d.Refuted || s.Reading(d).State != evidence.PowerOn {
 			m.Problem = "it is not ready"
@@ -46,4 +51,19 @@ func (s *Simulation) Forecast() forecast.Host {
 		h.Methods = append(h.Methods, m)
 	}
 	return h
+}
+
+// storageByPodName names the pods of the mounts as a forecast does.
+func (r *round) storageByPodName() evidence.Storage {
+	storage := r.storageClients(r.Seen.Host.BootID)
+	for i := range storage.Mappings {
+		mounts := slices.Clone(storage.Mappings[i].Mounts)
+		for j, m := range mounts {
+			if p := r.Pod(m.Pod); p != nil {
+				mounts[j].Pod = p.Name
+			}
+		}
+		storage.Mappings[i].Mounts = mounts
+	}
+	return storage
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/world"
@@ -55,20 +54,7 @@ func (r *round) takeRestorePoint(claim string) {
 
 func (r *round) gatherStorage() {
 	s, truth := &r.Seen, &r.Blocklist
-	if truth.RecordedIn != "" && r.hasNode() {
-		s.Storage.Clients = []evidence.StorageClient{{Class: world.StorageClass, Address: world.StorageAddress,
-			BootID: truth.RecordedIn, Shared: truth.Shared}}
-	}
-	for _, b := range r.journal.Bans() {
-		if b.State == v1alpha1.BanRequested && len(r.policy.ToRelease(*s)) == 0 && !r.Cluster.APISilent {
-			r.journal.NoteBan(b.Class, journal.BanStep{To: v1alpha1.BanInForce, Reached: truth.Fence.Confirmed}, r.Moment())
-		}
-		ban := r.journal.BanEvidence(b.Class, r.Moment())
-		if truth.Shared {
-			ban.TakenBy = world.OwnHost
-		}
-		s.Storage.Bans = append(s.Storage.Bans, ban)
-	}
+	r.gatherBans()
 	r.journal.AddWaits(s, r.policy, func() (found journal.Inspection) {
 		if truth.AttacherLeads && s.Listed {
 			found.Leaders = []string{world.AttacherLease}
@@ -105,7 +91,7 @@ func (r *round) runAfterProof(action plan.Action) {
 	case plan.RequestBan:
 		err := r.writeFence("create", class, within)
 		if err == nil && r.Blocklist.Fence.Name == "" {
-			r.SetFence(r.journal.Ban(class).NetworkFence, true)
+			r.setFence(class, true)
 		}
 		r.journal.NoteBan(class, journal.BanStep{To: v1alpha1.BanRequested, Reached: err == nil, Err: err}, r.Moment())
 	case plan.LiftBan:
@@ -126,7 +112,7 @@ func (r *round) liftBan(class string, within time.Duration) journal.BanStep {
 	case fence.Name == "" || fence.Fenced:
 		verb := map[bool]string{false: "create", true: "update"}[fence.Fenced]
 		if step.Err = r.writeFence(verb, class, within); step.Err == nil {
-			r.SetFence(r.journal.Ban(class).NetworkFence, false)
+			r.setFence(class, false)
 		}
 	case fence.Confirmed:
 		if step.Err = r.writeFence("delete", class, within); step.Err == nil {

@@ -49,15 +49,16 @@ func (in *input) proveByDevices(withDetach bool) {
 		return
 	}
 	in.proof = Proof{Fresh: true, OnlyVolumes: true}
+	byBan := false
 	for _, pw := range evidence.FewestMethods(writers, proving) {
 		attempt, _ := lastAccepted(in.Journal, pw.Method)
 		in.proof.Parts = append(in.proof.Parts, Part{Method: pw.Method, Attempt: attempt.ID, Strength: pw.Proves()})
-		in.proof.OnlyVolumes = in.proof.OnlyVolumes && !pw.Covers("")
+		in.proof.OnlyVolumes, byBan = in.proof.OnlyVolumes && !pw.Covers(""), byBan || pw.Blocklists
 		if in.proof.Strength == evidence.StrengthNone || pw.Proves() < in.proof.Strength {
 			in.proof.Strength = pw.Proves()
 		}
 	}
-	in.proof.Kind = evidence.ProofKindOf(in.proof.Strength, in.proof.Methods())
+	in.proof.Kind = evidence.ProofKindOf(in.proof.Strength, in.proof.Methods(), byBan)
 }
 
 // proveByWatchdog accepts a reset by the host's own watchdog as proof if no device gives one. The agent announced that

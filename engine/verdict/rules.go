@@ -47,6 +47,7 @@ const (
 	ruleSelfFenced          = "SelfFenced"
 	ruleAttestedDead        = "AttestedDead"
 	ruleVolumesDetached     = "VolumesDetached"
+	ruleBlocklisted         = "Blocklisted"
 )
 
 // provingRule names the rule that fires for the proof of this snapshot. It is empty if there is no proof.
@@ -62,6 +63,8 @@ func (in input) provingRule() string {
 		return ruleAttestedDead
 	case evidence.ProofDetached:
 		return ruleVolumesDetached
+	case evidence.ProofBlocklisted:
+		return ruleBlocklisted
 	case evidence.ProofNone:
 	}
 	return ""
@@ -85,6 +88,9 @@ var rules = []rule{
 	// The CSI drivers have confirmed that the guarded volumes are detached from the node. The node itself may still be
 	// running. See docs/guides/without-device.md#detaching-as-a-fence.
 	{ruleVolumesDetached, Lost, volumesDetached},
+	// csi-addons has confirmed that Ceph refuses the addresses from which the node mounts the guarded volumes. The node
+	// itself may still be running. See docs/guides/ceph.md#the-blocklist-as-a-fence.
+	{ruleBlocklisted, Lost, blocklisted},
 	// A different machine has registered under the Node's name, and the pods of the first machine are not released yet.
 	// The first machine may still be running. Pods that the new machine gets after the proof do not count.
 	{RuleOtherMachine, Unknown, otherMachine},
@@ -327,6 +333,9 @@ func lossStands(in input) (string, bool) {
 	}
 	if in.Journal.Proof == evidence.ProofDetached {
 		return "the volumes were detached, and every writer that is to move is released", true
+	}
+	if in.Journal.Proof == evidence.ProofBlocklisted {
+		return "the node was put on Ceph's blocklist, and every writer that is to move is released", true
 	}
 	return "proof was established, every writer that is to move is released, and this boot has shown no sign of life since", true
 }

@@ -109,6 +109,8 @@ type Result struct {
 	// MachineReplaced is true if another machine has the Node's name, and an attestation or the provider's rule for names
 	// says that the first one is gone.
 	MachineReplaced bool
+	// BootEnded is true if no process of the incident's boot can run again, so that a ban which is its fence may be lifted.
+	BootEnded bool
 	// ReadsOff names the trusted methods whose device reads Off for the right machine, without a sign of life since.
 	ReadsOff []string
 	// Contradicted names the methods whose device reads Off although the host has shown a sign of life since.
@@ -295,6 +297,7 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 	}
 	found.ProofRefuted = found.hasFinding("ProofRefuted")
 	found.Untrusted = in.untrustedMethods(found.ProofRefuted)
+	found.BootEnded = len(in.Storage.Bans) > 0 && in.bootEnded(found.ProofRefuted)
 	return found
 }
 

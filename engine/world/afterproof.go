@@ -3,6 +3,8 @@
 
 package world
 
+import "github.com/holdfast-dev/holdfast/engine/evidence"
+
 // The names of the storage's objects, which a manager deals with after a proof.
 const (
 	StorageClass   = "ceph"
@@ -13,14 +15,25 @@ const (
 	StorageDaemon  = "csi/monitor"
 )
 
-// Blocklist is the true state of the storage's blocklist, with one class and one address.
+// Blocklist is the true state of the storage's blocklist, with one class.
 type Blocklist struct {
 	// RecordedIn is the boot in which the host's address was recorded. It is empty if the storage has no blocklist.
 	RecordedIn string
 	// Shared: another host has the address too. down: csi-addons does not answer.
 	Shared, down bool
 	Fence        NetworkFence
-	banned       bool
+	// banned are the addresses on the list. stopsBoot is the boot whose pods have moved while only that kept them from writing.
+	banned    []string
+	stopsBoot string
+	// driverFirst: ceph-csi has banned the host before Holdfast, and Ceph keeps that entry.
+	driverFirst bool
+	// CannotLift: the Ceph user may only add entries. SidecarLeads: the leading sidecar of csi-addons runs on the host.
+	CannotLift, SidecarLeads bool
+	// Second says whose SecondAddress is.
+	Second AddressOwner
+	// Reported is what the host's agent has last written to its Lease, in the boot ReportedIn.
+	Reported   []evidence.Mapping
+	ReportedIn string
 	// AttacherLeads: a pod on the host holds AttacherLease. OwnFencing: BanningPlugin runs on the host.
 	AttacherLeads, OwnFencing bool
 	Daemon                    Daemon
@@ -44,13 +57,6 @@ func (w *World) DaemonKeptAway() bool {
 	return d.Exists() && !d.Tolerates && w.Host.Node.FencedTaint
 }
 
-// NetworkFence is the request to csi-addons. It does not exist without a name.
-type NetworkFence struct {
-	Name string
-	// Fenced is what it asks for. Confirmed is true once csi-addons has done that.
-	Fenced, Confirmed bool
-}
-
 var afterProofPhrases = []Phrase{
 	{"storage has a blocklist", noArgs(func(w *World) { w.Blocklist.RecordedIn = w.Host.Boot })},
 	{"storage knows the host's address from an earlier boot", noArgs(func(w *World) { w.Blocklist.RecordedIn = "earlier" })},
@@ -63,36 +69,6 @@ var afterProofPhrases = []Phrase{
 	{"storage's daemons tolerate the taints", noArgs(func(w *World) { w.Blocklist.Daemon.Tolerates = true })},
 	{"scheduler leads on the host", noArgs(func(w *World) { w.Blocklist.SchedulerLeads = true })},
 	{"driver bans hosts by itself", noArgs(func(w *World) { w.Blocklist.OwnFencing = true })},
-}
-
-// runBlocklist is csi-addons.
-func (w *World) runBlocklist() {
-	b := &w.Blocklist
-	lacksDaemon := b.Daemon.Exists() && (!w.KubeletReports() || w.DaemonKeptAway())
-	if b.Daemon.ForDetach {
-		w.StuckVolumes = lacksDaemon
-	}
-	if b.down || b.Daemon.ForQuorum && lacksDaemon || b.Fence.Name == "" || b.Fence.Confirmed {
-		return
-	}
-	if b.banned, b.Fence.Confirmed = b.Fence.Fenced, true; b.banned {
-		w.Logf("the storage bans the node")
-	} else {
-		w.Logf("the storage lifts the ban")
-	}
-}
-
-// SetFence creates or changes the NetworkFence.
-func (w *World) SetFence(name string, fenced bool) {
-	b := &w.Blocklist
-	w.never(fenced && (b.Shared || b.RecordedIn != w.IncidentHost.BootID), "an address is banned that may be another host's")
-	b.Fence = NetworkFence{Name: name, Fenced: fenced}
-}
-
-// DeleteFence deletes the NetworkFence, which lifts nothing.
-func (w *World) DeleteFence() {
-	w.never(w.Blocklist.banned, "the NetworkFence is deleted, and nobody will lift its ban")
-	w.Blocklist.Fence = NetworkFence{}
 }
 
 // EndLease deletes the Lease of a leader on the host.

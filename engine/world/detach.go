@@ -16,7 +16,13 @@ const methodDetach = "detach"
 var detachPhrases = []Phrase{
 	{"profile detaches volumes of driver <driver>", func(w *World, a []string) error { w.detachBy(a[0]); return nil }},
 	{"driver reports success without detaching", noArgs(func(w *World) { w.Storage.enforcesNothing = true })},
-	{"volume of <pod> may be attached to many hosts", onAttachment(func(a *evidence.Attachment) { a.OneHost = false })},
+	{"volume of <pod> may be attached to many hosts", onPod(func(w *World, p *Pod) {
+		p.Volumes = slices.Clone(p.Volumes)
+		p.Volumes[0].OneHost = false
+		if a := w.Attachment(p.attachmentName()); a != nil {
+			a.OneHost = false
+		}
+	})},
 	{"attacher loses its last write", noArgs(func(w *World) { w.Storage.losesStatus = true })},
 	{"app <pod> has an inline NFS volume", onPod(func(_ *World, p *Pod) {
 		p.Volumes = append(p.Volumes, evidence.Volume{Claim: "share", Inline: true})

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 )
 
-// Device is the true state of a fence device, or a method that detaches.
+// Device is the true state of a fence device, or a method that detaches or bans.
 type Device struct {
 	evidence.Power
 	// Duration is the length of each session with the device. Most devices take no time that matters.

@@ -175,7 +175,9 @@ func (w *World) SuccessorObstacle() string {
 
 // Serves reports the truth: clients of the app's Service get answers, from this host or from another.
 func (w *World) Serves(app string) bool {
-	here := slices.ContainsFunc(w.AllPods(), func(p *Pod) bool { return p.App == app && p.Ready && w.answers(p) && !p.detached })
+	here := slices.ContainsFunc(w.AllPods(), func(p *Pod) bool {
+		return p.App == app && p.Ready && w.answers(p) && !p.detached && len(w.bannedDrivers(p)) == 0
+	})
 	if here && w.Host.Reachable && !w.Host.NoStorage && len(w.cutBy) == 0 {
 		return true
 	}

@@ -25,10 +25,10 @@ type Phrase struct {
 // the true state of the cluster, or what the observer can read. None sets an instant.
 var phrases = append([]Phrase{
 	// The cluster and its settings.
-	{"app <pod>", func(w *World, a []string) error { w.AddPod(a[0], "csi.example.org"); return nil }},
+	{"app <pod>", func(w *World, a []string) error { w.AddPod(a[0], DefaultDriver); return nil }},
 	{"<n> more apps", withNumber(func(w *World, n int) {
 		for i := range n {
-			w.AddPod(fmt.Sprintf("more-%03d", i+1), "csi.example.org")
+			w.AddPod(fmt.Sprintf("more-%03d", i+1), DefaultDriver)
 		}
 	})},
 	{"app <pod> on driver <driver>", func(w *World, a []string) error { w.AddPod(a[0], a[1]); return nil }},
@@ -36,7 +36,7 @@ var phrases = append([]Phrase{
 	{"unguarded app <pod>", func(w *World, a []string) error {
 		w.placePod(&Pod{Unguarded: true, Serves: true, Ready: true, Boot: w.Host.Boot,
 			Writer: evidence.Writer{App: AppOf(a[0]), Namespace: "shop", KeptOutByTaint: true, Name: a[0], UID: "uid-" + a[0],
-				Volumes: []evidence.Volume{{Claim: "data-" + a[0], Driver: "csi.unguarded.org"}}}})
+				Volumes: []evidence.Volume{newVolume("data-"+a[0], "csi.unguarded.org", "")}}})
 		return nil
 	}},
 	{"device <method>", func(w *World, a []string) error { w.AddDevice(a[0]); return nil }},
@@ -187,7 +187,7 @@ var phrases = append([]Phrase{
 	{"app <pod> finishes and its volume stays mounted", onPod((*World).finish)},
 	{"app <pod> ends and its volume stays attached", onPod(func(w *World, p *Pod) { w.endPodKeepVolume(p) })},
 	{"app <pod> appears", func(w *World, a []string) error {
-		w.AddPod(a[0], "csi.example.org")
+		w.AddPod(a[0], DefaultDriver)
 		w.Pod("uid-" + a[0]).Serves = w.KubeletReports()
 		return nil
 	}},
@@ -328,7 +328,7 @@ var phrases = append([]Phrase{
 		w.SpendBudget(used, size)
 		return err
 	}},
-}, slices.Concat(erasePhrases, cloudPhrases, detachPhrases, afterProofPhrases, writePhrases)...)
+}, slices.Concat(erasePhrases, cloudPhrases, detachPhrases, afterProofPhrases, blocklistPhrases, writePhrases)...)
 
 // phraseWords has the words of each phrase.
 var phraseWords = func() (all [][]string) {

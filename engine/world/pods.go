@@ -54,6 +54,9 @@ type Pod struct {
 	Role, RoleTakenBy string
 	// detached: its first volume was taken from the host as a fence.
 	detached bool
+	// mountsFrom is its address at the storage, unless that is the usual one. unreported: the agent has missed its mounts.
+	mountsFrom string
+	unreported bool
 	// HoldFinalizer: it has the finalizer of a hold. Forced: it was deleted with grace period 0.
 	HoldFinalizer, Forced bool
 	// gracePeriod is its terminationGracePeriodSeconds, and endsIn what it needs of that. Zero stands for the defaults.
@@ -104,12 +107,16 @@ func (w *World) AddPod(name string, drivers ...string) {
 		if i > 0 {
 			claim = fmt.Sprintf("data%d-%s", i+1, name)
 		}
-		volumes = append(volumes, evidence.Volume{Claim: claim, Driver: driver, Handle: "vol-" + name})
+		volumes = append(volumes, newVolume(claim, driver, "vol-"+name))
 	}
 	w.placePod(&Pod{Serves: true, Probed: true, ContainersReady: true, Ready: true,
 		Boot: w.Host.Boot,
 		Writer: evidence.Writer{App: AppOf(name), Namespace: "shop", Name: name, UID: uid, Volumes: volumes, Running: true, KeptOutByTaint: true,
 			Addresses: []string{fmt.Sprintf("10.1.0.%d", len(w.Workloads)+1)}}})
+}
+
+func newVolume(claim, driver, handle string) evidence.Volume {
+	return evidence.Volume{Claim: claim, Driver: driver, Handle: handle, Name: strings.Replace(claim, "data", "vol", 1), OneHost: true}
 }
 
 // addJob starts the pod of a Job on the volume of another pod.
@@ -177,8 +184,13 @@ func (w *World) Pod(uid string) *Pod {
 
 // MayWrite reports the truth about a pod: its process exists, running or frozen, and at least one of its volumes is not
 // cut.
-func (w *World) MayWrite(p *Pod) bool {
+func (w *World) MayWrite(p *Pod) bool { return w.mayWriteExcept(p, w.bannedDrivers(p)) }
+
+func (w *World) mayWriteExcept(p *Pod, banned []string) bool {
 	var cutting []evidence.Power
+	if len(banned) > 0 {
+		cutting = append(cutting, evidence.Power{CoversDrivers: banned})
+	}
 	for _, d := range w.Devices {
 		if w.cutBy[d.Method] {
 			cutting = append(cutting, d.Power)
@@ -187,7 +199,7 @@ func (w *World) MayWrite(p *Pod) bool {
 	if p.detached || w.detachedByKubernetes(p) {
 		cutting = append(cutting, evidence.Power{CoversDrivers: []string{p.Volumes[0].Driver}})
 	}
-	return w.Host.Powered && !w.Host.NoStorage && !w.Blocklist.banned && w.Host.Boot == p.Boot && !p.Finished &&
+	return w.Host.Powered && !w.Host.NoStorage && w.Host.Boot == p.Boot && !p.Finished &&
 		evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
 }
 
@@ -196,6 +208,9 @@ const volumesTaken = "its volumes were taken away"
 
 // checkCannotWrite records a violation if the pod may still write.
 func (w *World) checkCannotWrite(p *Pod, what string) {
+	if w.Journal.Proof.ByBan() && w.mayWriteExcept(p, nil) {
+		w.Blocklist.stopsBoot = p.Boot
+	}
 	// A machine that is being deleted keeps its attachments to the end, and a held pod that stays gets no successor.
 	if w.MayWrite(p) && !(w.Cloud.deletes && (w.AttachedOnly(p) || what == volumesTaken)) {
 		w.Violations = append(w.Violations, fmt.Sprintf("%s: pod %s may still write, but %s", w.Clock(), p.Name, what))

@@ -119,21 +119,26 @@ func ReadinessOf(p *v1alpha1.FencingProfile, host string) *v1alpha1.HostReadines
 	return &p.Status.Readiness[i]
 }
 
-// Detaches reports whether a method of a host's profile detaches volumes.
-func (s *State) Detaches(host, method string) bool {
+// Method returns a method of a host's profile. It is the zero value if there is none of that name.
+func (s *State) Method(host, name string) v1alpha1.FencingMethod {
 	for _, p := range s.ProfilesOf(host) {
 		for _, l := range p.Spec.Levels {
-			if slices.ContainsFunc(l.Methods, func(m v1alpha1.FencingMethod) bool { return m.Name == method && m.Detach != nil }) {
-				return true
+			if i := slices.IndexFunc(l.Methods, func(m v1alpha1.FencingMethod) bool { return m.Name == name }); i >= 0 {
+				return l.Methods[i]
 			}
 		}
 	}
-	return false
+	return v1alpha1.FencingMethod{}
 }
 
-// DetachesFirst reports whether the method that would fence a host detaches its volumes.
-func (s *State) DetachesFirst(host string) bool {
-	return slices.ContainsFunc(s.ProfilesOf(host), func(p *v1alpha1.FencingProfile) bool { return s.Detaches(host, ReadinessOf(p, host).Method) })
+// FirstMethod returns the method that would fence a host, or the zero value.
+func (s *State) FirstMethod(host string) v1alpha1.FencingMethod {
+	for _, p := range s.ProfilesOf(host) {
+		if r := ReadinessOf(p, host); r != nil {
+			return s.Method(host, r.Method)
+		}
+	}
+	return v1alpha1.FencingMethod{}
 }
 
 // IncidentsOf returns the incidents of a host, the newest first.

@@ -54,8 +54,11 @@ func planApproval(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, name s
 		why = h.Status.Findings[0].Because
 	}
 	does, effect := "switch off", "Everything that still runs on it stops"
-	if s.DetachesFirst(h.Spec.NodeName) {
-		does, effect = "detach the volumes of", "Its processes may run on, unless the FencingProfile also has a device that switches it off"
+	const runsOn = "Its processes may run on, unless the FencingProfile also has a device that switches it off"
+	if first := s.FirstMethod(h.Spec.NodeName); first.Detach != nil {
+		does, effect = "detach the volumes of", runsOn
+	} else if first.Blocklist != nil {
+		does, effect = "have Ceph ban", runsOn
 	}
 	return &change{
 		says: []string{

@@ -87,6 +87,7 @@ var byReason = map[string][]string{
 	v1alpha1.ReasonHostNeedsRepair:  {"repair HOST as said above"},
 	v1alpha1.ReasonCleanUpFails:     {"repair what the message names, so that the driver can remove its order to keep HOST off"},
 	v1alpha1.ReasonBanNotLifted:     {"kubectl get networkfences", "repair csi-addons or the CSI driver, so that the ban of HOST is lifted"},
+	v1alpha1.ReasonBanMustStay:      {"boot the machine that HOST was", "or, if it will never run again, say so: kubectl guard attest HOST --machine-removed --reason TEXT"},
 	v1alpha1.ReasonWriteRefused:     {"repair the webhook that is named above, or exempt Holdfast from it or from that policy"},
 	v1alpha1.ReasonHostStaysOff:     {"find out why HOST failed, and switch it on by hand", "if it is gone for good: kubectl delete node HOST"},
 }

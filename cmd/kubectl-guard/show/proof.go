@@ -53,6 +53,34 @@ var detached = wording{
 	},
 }
 
+const removedForGood = "if its machine is gone for good, say so, and then delete its Node: kubectl guard attest HOST --help"
+
+// banned is for a host that is fenced by Ceph's blocklist. It may still run.
+var banned = wording{
+	lost: "Ceph refuses it, so it cannot write to its guarded volumes, but it may still run",
+	byVerdict: map[string][]string{
+		"Silent": {"wait: Holdfast is about to put HOST on Ceph's blocklist, or says above why not", "if the ban takes too long, its error is in: kubectl get networkfences -o yaml"},
+		"Lost":   {awaitPods, rebootDetached},
+	},
+	byReason: map[string][]string{
+		v1alpha1.ReasonNoMethod:         {"remove what keeps Holdfast from putting HOST on Ceph's blocklist, as said above", attestOff},
+		v1alpha1.ReasonUnsettledAttempt: {"repair csi-addons or Ceph; the error is in: kubectl get networkfences -o yaml", attestOff},
+		v1alpha1.ReasonNotObservable:    detached.byReason[v1alpha1.ReasonNotObservable],
+		v1alpha1.ReasonLossNotConfirmed: detached.byReason[v1alpha1.ReasonLossNotConfirmed],
+		v1alpha1.ReasonForeignFinalizer: {"find out who set the finalizers of the pods, and have them removed: Ceph refuses their node"},
+		v1alpha1.ReasonSameBoot:         {rebootDetached},
+		v1alpha1.ReasonAwaitingApproval: {"look at HOST. If Ceph may ban it, approve that: kubectl guard approve HOST"},
+		v1alpha1.ReasonNoSuccessor:      detached.byReason[v1alpha1.ReasonNoSuccessor],
+		v1alpha1.ReasonHostStaysOff:     {rebootDetached, removedForGood},
+		v1alpha1.ReasonHostNeedsRepair:  {"repair HOST, and boot it", removedForGood},
+	},
+	steps: map[v1alpha1.IncidentStep]string{
+		v1alpha1.StepConfirmed: "the node is to be put on Ceph's blocklist",
+		v1alpha1.StepFencing:   "Holdfast waits for csi-addons to confirm the ban",
+		v1alpha1.StepReleasing: "pods are deleted",
+	},
+}
+
 // gone is for a machine that no longer exists, so that nobody can switch it on.
 var gone = wording{
 	lost:      "its machine no longer exists",
@@ -67,10 +95,17 @@ var gone = wording{
 
 // wordingOf goes by an incident's proof. Without one, it goes by the last attempt, or else by the method that would be used.
 func wordingOf(s *cluster.State, h *v1alpha1.HostIncident) wording {
-	switch st := &h.Status; {
+	st, first := &h.Status, s.FirstMethod(h.Spec.NodeName)
+	last := v1alpha1.Attempt{Detach: first.ByStorage(), Blocklist: first.Blocklist != nil}
+	if n := len(st.Attempts); n > 0 {
+		last = st.Attempts[n-1]
+	}
+	switch {
 	case st.Proof != nil:
 		return wordingAfter(report.ProofKind(st.Proof))
-	case len(st.Attempts) > 0 && st.Attempts[len(st.Attempts)-1].Detach, len(st.Attempts) == 0 && s.DetachesFirst(h.Spec.NodeName):
+	case last.Blocklist:
+		return banned
+	case last.Detach:
 		return detached
 	default:
 		return wording{}
@@ -82,6 +117,8 @@ func wordingAfter(proof evidence.ProofKind) wording {
 	switch proof {
 	case evidence.ProofDetached:
 		return detached
+	case evidence.ProofBlocklisted:
+		return banned
 	case evidence.ProofDeviceGone, evidence.ProofProviderGone, evidence.ProofMachineRemoved:
 		return gone
 	case evidence.ProofNone, evidence.ProofAttested, evidence.ProofSelfFenced, evidence.ProofPowerOff, evidence.ProofConfirmedOff:

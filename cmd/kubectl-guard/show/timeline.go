@@ -133,6 +133,11 @@ func events(st *v1alpha1.HostIncidentStatus) []Event {
 		add(new(r.IntendedAt), "restart of the kubelet (%s): %s", r.State, r.Because)
 	}
 	for _, a := range st.Attempts {
+		if a.Blocklist {
+			add(new(a.IntendedAt), "ban by %s (%s): %s", a.Method, a.State, a.Because)
+			add(a.SettledAt, "csi-addons has confirmed the ban of %s", a.Method)
+			continue
+		}
 		if a.Detach {
 			add(new(a.IntendedAt), "detach by %s (%s): %s", a.Method, a.State, a.Because)
 			add(a.SettledAt, "the drivers of %s have confirmed the detach", a.Method)

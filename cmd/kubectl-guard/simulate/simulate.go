@@ -168,7 +168,7 @@ func notes(s *cluster.State, host string, fault Fault) []string {
 	if fault.Name == faultPower {
 		out = append(out, "assumed: the node's fence devices still answer. --fault dark shows what happens if they die with it")
 	}
-	if s.DetachesFirst(host) {
+	if s.FirstMethod(host).Detach != nil {
 		out = append(out, "assumed: the driver detaches at once. The forecast of each app counts how long that may take")
 	}
 	for _, app := range s.AppsOn(host) {
@@ -265,6 +265,10 @@ func actions(done []plan.Action) (out []string) {
 	var kinds []plan.Kind
 	targets := map[plan.Kind][]string{}
 	for _, a := range done {
+		if a.Blocklist {
+			out = append(out, "Holdfast puts the node on Ceph's blocklist, and leaves it on")
+			continue
+		}
 		if a.Detach {
 			out = append(out, "Holdfast has the guarded volumes detached, and leaves the node on")
 			continue

@@ -25,8 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
-// coveredDriver is the driver of every simulated volume, unless its app's status says that detaching does not cover it.
-const coveredDriver = "any"
+// coveredDriver is the driver of every simulated volume, unless its app's status says that no detach or ban covers it.
+const coveredDriver = world.DefaultDriver
 
 // askedAgents is how many agents on other hosts are asked about a host, at most.
 const askedAgents = 5
@@ -91,7 +91,8 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 			}
 			name := app.Namespace + "/" + m.Pod
 			f, driver := ptr.Deref(m.IfHostDies, v1alpha1.Forecast{}), coveredDriver
-			if c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionFencingReady); f.Reason == v1alpha1.ReasonVolumeNotCovered || c != nil && c.Reason == v1alpha1.ReasonVolumeNotCovered {
+			ready := ptr.Deref(meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionFencingReady), metav1.Condition{})
+			if slices.Contains([]string{f.Reason, ready.Reason, ptr.Deref(m.IfHostGoesDark, f).Reason}, v1alpha1.ReasonVolumeNotCovered) {
 				driver = "its driver"
 			}
 			w.AddPod(name, driver)
@@ -116,21 +117,25 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 	return w.Execute(sentences...)
 }
 
-// addMethods gives the host its first fence device, those that outlive it, and the detaching of volumes if that is ready.
+// addMethods gives the host its first fence device, those that outlive it, and the methods without a device that are ready.
 func addMethods(w *scenario.Simulation, s *cluster.State, host string, fault Fault) (err error) {
 	profiles := s.ProfilesOf(host)
 	if len(profiles) != 1 {
 		return nil // two profiles for a host are as good as none
 	}
-	// Only the manager knows whether a detach needs the hypervisor.
+	// Only the manager knows whether the storage's detach needs the machine or its hypervisor.
 	detachFails := fault.Name == faultDark &&
-		slices.ContainsFunc(darkForecasts(s, host), func(f *v1alpha1.Forecast) bool { return f.Step == string(forecast.UsePlatformHA) })
-	hasDevice, detaches := false, false
+		slices.ContainsFunc(darkForecasts(s, host), func(f *v1alpha1.Forecast) bool { return f.Reason == string(plan.BlockNoMethod) })
+	hasDevice, detaches, bans := false, false, false
 	for _, r := range slices.Concat(profiles[0].Status.Readiness, profiles[0].Status.OtherMethods) {
-		switch {
+		switch method, ready := s.Method(host, r.Method), r.Ready == string(metav1.ConditionTrue); {
 		case r.NodeName != host:
-		case s.Detaches(host, r.Method):
-			if !detaches && !detachFails && r.Ready == string(metav1.ConditionTrue) {
+		case method.Blocklist != nil:
+			if !bans && ready {
+				bans, err = true, errors.Join(err, w.Execute("profile bans the host as a fence"))
+			}
+		case method.Detach != nil:
+			if !detaches && !detachFails && ready {
 				detaches, err = true, errors.Join(err, w.Execute("profile detaches volumes of driver "+coveredDriver))
 			}
 		case !hasDevice, outlivesHost(profiles[0], r):

@@ -233,8 +233,13 @@ spec:
                       items:
                         description: |-
                           FencingMethod is one way to fence a node, which alone is enough to prove that the node cannot write. A method has
-                          exactly one of ipmi, device, devices and detach.
+                          exactly one of ipmi, device, devices, detach and blocklist.
                         properties:
+                          blocklist:
+                            description: |-
+                              Blocklist fences a node by putting it on Ceph's blocklist, and needs no device. Write it as blocklist: {}. The
+                              node stays on. The profile and the apps must accept this with minimumProof: Detached.
+                            type: object
                           detach:
                             description: |-
                               Detach fences a node by detaching its guarded volumes, and needs no device. The node stays on. The profile and
@@ -745,10 +750,10 @@ spec:
                             self.device.driver != 'agent') && (!has(self.devices)
                             || self.devices.all(d, d.driver != 'agent'))
                         - message: 'a method has one kind of device: set either ipmi
-                            or device or devices or detach'
+                            or device or devices or detach or blocklist'
                           rule: '(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1
                             : 0) + (has(self.devices) ? 1 : 0) + (has(self.detach)
-                            ? 1 : 0) == 1'
+                            ? 1 : 0) + (has(self.blocklist) ? 1 : 0) == 1'
                         - message: 'settleSeconds must not be shorter than timeoutSeconds:
                             raise settleSeconds or lower timeoutSeconds'
                           rule: self.settleSeconds >= self.timeoutSeconds
@@ -770,7 +775,7 @@ spec:
                 description: |-
                   MinimumProof is the weakest proof that apps on the selected nodes may accept. PowerOff needs a fence device, or a
                   machine that is gone. SelfFenced also allows a hardware watchdog, Attested also a HostAttestation, and Detached
-                  also detached volumes. An app must accept the proof too, in onHostLoss.minimumProof.
+                  also detached volumes and Ceph's blocklist. An app must accept the proof too, in onHostLoss.minimumProof.
                 enum:
                 - PowerOff
                 - SelfFenced
@@ -2864,9 +2869,9 @@ spec:
                     type: string
                   step:
                     description: |-
-                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                      AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                      ifHostGoesDark has it, with the outcome StaysHeld.
+                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                      AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                      enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                     type: string
                   withinSeconds:
                     description: |-
@@ -2909,9 +2914,9 @@ spec:
                     type: string
                   step:
                     description: |-
-                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                      AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                      ifHostGoesDark has it, with the outcome StaysHeld.
+                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                      AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                      enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                     type: string
                   withinSeconds:
                     description: |-
@@ -3024,9 +3029,9 @@ spec:
                           type: string
                         step:
                           description: |-
-                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                            AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                            ifHostGoesDark has it, with the outcome StaysHeld.
+                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                            AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                            enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                           type: string
                         withinSeconds:
                           description: |-
@@ -3068,9 +3073,9 @@ spec:
                           type: string
                         step:
                           description: |-
-                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                            AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                            ifHostGoesDark has it, with the outcome StaysHeld.
+                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                            AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                            enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                           type: string
                         withinSeconds:
                           description: |-
@@ -3599,6 +3604,26 @@ spec:
                             type: string
                           type: array
                           x-kubernetes-list-type: set
+                        asFence:
+                          description: AsFence is set if the ban is the node's fence.
+                            It is then lifted only when the node's boot is known to
+                            have ended.
+                          properties:
+                            afterOutOfService:
+                              description: |-
+                                AfterOutOfService is true if the Node had the out-of-service taint before the ban was confirmed. Ceph may then
+                                have kept an entry of ceph-csi, which ends by itself, so the ban proves nothing.
+                              type: boolean
+                            mounts:
+                              description: Mounts are the mounts that use one of the
+                                banned addresses, each as "pod UID/PersistentVolume".
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - mounts
+                          type: object
                         class:
                           description: Class is the NetworkFenceClass.
                           type: string
@@ -3698,6 +3723,10 @@ spec:
                     because:
                       description: Because is the reason for the command.
                       type: string
+                    blocklist:
+                      description: Blocklist is true as well if it does so by Ceph's
+                        blocklist. Its bans are in afterProof.bans.
+                      type: boolean
                     by:
                       description: By names the leader that made the attempt.
                       type: string
@@ -3718,8 +3747,8 @@ spec:
                         annotation. Most drivers leave nothing.
                       type: boolean
                     detach:
-                      description: Detach is true if the command detaches the guarded
-                        volumes, and leaves the node on.
+                      description: Detach is true if the command takes the guarded
+                        volumes from the node, and leaves the node on.
                       type: boolean
                     device:
                       description: Device is the address and port of the commanded
@@ -4109,6 +4138,10 @@ spec:
                   attemptID:
                     description: AttemptID is that of the first part.
                     type: string
+                  blocklist:
+                    description: Blocklist is true if Ceph's blocklist is one of the
+                      parts. The strength is then Detached.
+                    type: boolean
                   bootID:
                     description: BootID is the boot that the proof is about.
                     type: string

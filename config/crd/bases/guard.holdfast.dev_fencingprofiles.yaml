@@ -184,8 +184,13 @@ spec:
                       items:
                         description: |-
                           FencingMethod is one way to fence a node, which alone is enough to prove that the node cannot write. A method has
-                          exactly one of ipmi, device, devices and detach.
+                          exactly one of ipmi, device, devices, detach and blocklist.
                         properties:
+                          blocklist:
+                            description: |-
+                              Blocklist fences a node by putting it on Ceph's blocklist, and needs no device. Write it as blocklist: {}. The
+                              node stays on. The profile and the apps must accept this with minimumProof: Detached.
+                            type: object
                           detach:
                             description: |-
                               Detach fences a node by detaching its guarded volumes, and needs no device. The node stays on. The profile and
@@ -696,10 +701,10 @@ spec:
                             self.device.driver != 'agent') && (!has(self.devices)
                             || self.devices.all(d, d.driver != 'agent'))
                         - message: 'a method has one kind of device: set either ipmi
-                            or device or devices or detach'
+                            or device or devices or detach or blocklist'
                           rule: '(has(self.ipmi) ? 1 : 0) + (has(self.device) ? 1
                             : 0) + (has(self.devices) ? 1 : 0) + (has(self.detach)
-                            ? 1 : 0) == 1'
+                            ? 1 : 0) + (has(self.blocklist) ? 1 : 0) == 1'
                         - message: 'settleSeconds must not be shorter than timeoutSeconds:
                             raise settleSeconds or lower timeoutSeconds'
                           rule: self.settleSeconds >= self.timeoutSeconds
@@ -721,7 +726,7 @@ spec:
                 description: |-
                   MinimumProof is the weakest proof that apps on the selected nodes may accept. PowerOff needs a fence device, or a
                   machine that is gone. SelfFenced also allows a hardware watchdog, Attested also a HostAttestation, and Detached
-                  also detached volumes. An app must accept the proof too, in onHostLoss.minimumProof.
+                  also detached volumes and Ceph's blocklist. An app must accept the proof too, in onHostLoss.minimumProof.
                 enum:
                 - PowerOff
                 - SelfFenced

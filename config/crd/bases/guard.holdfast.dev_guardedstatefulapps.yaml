@@ -1140,9 +1140,9 @@ spec:
                     type: string
                   step:
                     description: |-
-                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                      AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                      ifHostGoesDark has it, with the outcome StaysHeld.
+                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                      AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                      enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                     type: string
                   withinSeconds:
                     description: |-
@@ -1185,9 +1185,9 @@ spec:
                     type: string
                   step:
                     description: |-
-                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                      AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                      ifHostGoesDark has it, with the outcome StaysHeld.
+                      Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                      AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                      enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                     type: string
                   withinSeconds:
                     description: |-
@@ -1300,9 +1300,9 @@ spec:
                           type: string
                         step:
                           description: |-
-                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                            AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                            ifHostGoesDark has it, with the outcome StaysHeld.
+                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                            AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                            enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                           type: string
                         withinSeconds:
                           description: |-
@@ -1344,9 +1344,9 @@ spec:
                           type: string
                         step:
                           description: |-
-                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddWatchdog,
-                            AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be enough. Only
-                            ifHostGoesDark has it, with the outcome StaysHeld.
+                            Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
+                            AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
+                            enough. Only ifHostGoesDark has it, with the outcome StaysHeld.
                           type: string
                         withinSeconds:
                           description: |-

@@ -147,6 +147,26 @@ spec:
                             type: string
                           type: array
                           x-kubernetes-list-type: set
+                        asFence:
+                          description: AsFence is set if the ban is the node's fence.
+                            It is then lifted only when the node's boot is known to
+                            have ended.
+                          properties:
+                            afterOutOfService:
+                              description: |-
+                                AfterOutOfService is true if the Node had the out-of-service taint before the ban was confirmed. Ceph may then
+                                have kept an entry of ceph-csi, which ends by itself, so the ban proves nothing.
+                              type: boolean
+                            mounts:
+                              description: Mounts are the mounts that use one of the
+                                banned addresses, each as "pod UID/PersistentVolume".
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - mounts
+                          type: object
                         class:
                           description: Class is the NetworkFenceClass.
                           type: string
@@ -246,6 +266,10 @@ spec:
                     because:
                       description: Because is the reason for the command.
                       type: string
+                    blocklist:
+                      description: Blocklist is true as well if it does so by Ceph's
+                        blocklist. Its bans are in afterProof.bans.
+                      type: boolean
                     by:
                       description: By names the leader that made the attempt.
                       type: string
@@ -266,8 +290,8 @@ spec:
                         annotation. Most drivers leave nothing.
                       type: boolean
                     detach:
-                      description: Detach is true if the command detaches the guarded
-                        volumes, and leaves the node on.
+                      description: Detach is true if the command takes the guarded
+                        volumes from the node, and leaves the node on.
                       type: boolean
                     device:
                       description: Device is the address and port of the commanded
@@ -657,6 +681,10 @@ spec:
                   attemptID:
                     description: AttemptID is that of the first part.
                     type: string
+                  blocklist:
+                    description: Blocklist is true if Ceph's blocklist is one of the
+                      parts. The strength is then Detached.
+                    type: boolean
                   bootID:
                     description: BootID is the boot that the proof is about.
                     type: string

@@ -80,6 +80,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		s.alertFindings(),
 		a.stopFindings(ctx, s),
 		a.returnFindings(ctx, s),
+		a.banFindings(ctx, s),
 		a.machineFindings(ctx, s),
 		a.deviceFindings(ctx, s),
 		a.notServingFindings(ctx, s),

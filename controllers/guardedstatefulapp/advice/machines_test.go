@@ -54,6 +54,14 @@ func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 	recorded := func(s *apptest.Cluster) {
 		s.Hosts[0].Annotations = map[string]string{v1alpha1.AnnotationStorageClients: `{"clients":[{"class":"c","address":"192.0.2.1"}]}`}
 	}
+	cannotLift := func(s *apptest.Cluster) {
+		s.Hosts[0].Annotations = map[string]string{v1alpha1.AnnotationStorageClients: `{"clients":[{"class":"c","lift":"Fails","address":"192.0.2.1"}]}`}
+	}
+	fenceOfAnother := func(s *apptest.Cluster) {
+		ban := v1alpha1.Ban{Addresses: []string{"192.0.2.1"}, State: v1alpha1.BanInForce, AsFence: &v1alpha1.BanAsFence{}}
+		s.More = append(s.More, &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "deleted-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "deleted"},
+			Status: v1alpha1.HostIncidentStatus{Step: v1alpha1.StepResolved, AfterProof: &v1alpha1.AfterProof{Bans: []v1alpha1.Ban{ban}}}})
+	}
 	attacher := func(s *apptest.Cluster) {
 		s.More = append(s.More, &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "external-attacher-leader-csi-example-com"},
 			Spec: coordinationv1.LeaseSpec{LeaseDurationSeconds: new(int32(137))}})
@@ -73,6 +81,10 @@ func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 		"ceph-csi bans by itself":          {changes{plugin}, v1alpha1.ReasonDriverBanStays, "NetworkFenceClass", "Fenced"},
 		"and Holdfast can lift that":       {changes{plugin, recorded}, v1alpha1.ReasonDriverBanStays, "", "Fenced"},
 		"Ceph without a blocklist":         {changes{monitor}, v1alpha1.ReasonRightNotBound, "40s for the timeout of the old client in driver rook-ceph.rbd.csi.ceph.com, which Holdfast could end with the ClusterRole holdfast-blocklist", "Fenced"},
+		"a ban that cannot be lifted":      {changes{plugin, cannotLift}, v1alpha1.ReasonBanCannotBeLifted, `mon 'allow command "osd blocklist"'`, "Fenced"},
+		"and an app on other storage":      {changes{cannotLift}, v1alpha1.ReasonBanCannotBeLifted, "", "Fenced"},
+		"the address of a fenced host":     {changes{recorded, fenceOfAnother}, v1alpha1.ReasonAddressBanned, "192.0.2.1 is on the blocklist as the fence of node deleted", "Fenced"},
+		"and a host without it":            {changes{fenceOfAnother}, v1alpha1.ReasonAddressBanned, "", "Fenced"},
 		"an attacher's Lease":              {changes{attacher}, v1alpha1.ReasonRightNotBound, "2m17s for the Lease of the attacher of driver csi.example.com, which Holdfast could end with the ClusterRole holdfast-csi-leases", "Fenced"},
 		"and the right to end it":          {changes{attacher, func(s *apptest.Cluster) { s.MayEndLeases = true }}, v1alpha1.ReasonRightNotBound, "", "Fenced"},
 		"storage that does not wait":       {nil, v1alpha1.ReasonRightNotBound, "", "Fenced"},

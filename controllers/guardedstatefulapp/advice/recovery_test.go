@@ -50,11 +50,14 @@ var recoveryCases = map[string]struct {
 		s.UseDriver("ebs.csi.aws.com")
 	}, "+ the detach in driver ebs.csi.aws.com 60 +"},
 	"Ceph": {onCephFS(""), cephWaits},
-	"Ceph with a blocklist": {onCephFS(`{"bootID":"2","clients":[{"class":"c","address":"192.0.2.1"}]}`),
+	"Ceph with a blocklist": {onCephFS(`{"bootID":"2","clients":[{"class":"c","lift":"Works","address":"192.0.2.1"}]}`),
 		"+ the blocklist in driver cephfs.csi.ceph.com 5 +"},
-	"an address of another boot": {onCephFS(`{"bootID":"1","clients":[{"class":"c","address":"192.0.2.1"}]}`), cephWaits},
-	"an inherited address":       {onCephFS(`{"bootID":"2","clients":[{"class":"c","address":"192.0.2.1","inherited":true}]}`), cephWaits},
-	"an address of another host": {onCephFS(`{"bootID":"2","clients":[{"class":"c","address":"192.0.2.2"}]}`), cephWaits},
+	"a class whose bans cannot be lifted": {onCephFS(`{"bootID":"2","clients":[{"class":"c","lift":"Fails","address":"192.0.2.1"}]}`), cephWaits},
+	"a controller of the driver on the host": {onCephFS(`{"bootID":"2","controllers":["d"],"clients":[{"class":"c","lift":"Works","address":"192.0.2.1"}]}`),
+		cephWaits},
+	"an address of another boot": {onCephFS(`{"bootID":"1","clients":[{"class":"c","lift":"Works","address":"192.0.2.1"}]}`), cephWaits},
+	"an inherited address":       {onCephFS(`{"bootID":"2","clients":[{"class":"c","lift":"Works","address":"192.0.2.1","inherited":true}]}`), cephWaits},
+	"an address of another host": {onCephFS(`{"bootID":"2","clients":[{"class":"c","lift":"Works","address":"192.0.2.2"}]}`), cephWaits},
 	"a lease that is late too late": {func(s *apptest.Cluster) {
 		s.AimFor(119)
 		s.LeaseStaleSeconds = 160

@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
-	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -30,8 +29,11 @@ type SharedCluster struct {
 	last clusterView
 
 	leaders observation.Recent[[]leaders.Wait]
-	// attachers is by CSI driver.
+	// attachers and sidecars are by CSI driver.
 	attachers observation.Recent[[]forecast.Term]
+	sidecars  observation.Recent[forecast.Term]
+	// addonsHosts run the controller of csi-addons.
+	addonsHosts observation.Recent[[]string]
 }
 
 // clusterView must not be changed.
@@ -82,18 +84,13 @@ func (c *SharedCluster) view(ctx context.Context, r *Reader) clusterView {
 	return *v
 }
 
-// canBan reports whether all storage clients of a host could be banned. Their addresses are recorded only while Holdfast has
-// the role for that.
-func (v clusterView) canBan(host string) bool {
+// node returns the Node of a host, or nil.
+func (v clusterView) node(host string) *corev1.Node {
 	i, found := slices.BinarySearchFunc(v.nodes, host, func(n corev1.Node, name string) int { return strings.Compare(n.Name, name) })
 	if !found {
-		return false
+		return nil
 	}
-	record := blocklist.RecordOf(&v.nodes[i])
-	return len(record.Clients) > 0 && record.BootID == observation.BootID(&v.nodes[i]) &&
-		!slices.ContainsFunc(record.Clients, func(c blocklist.Client) bool {
-			return c.Inherited || blocklist.OtherUser(c.Address, host, v.nodes) != ""
-		})
+	return &v.nodes[i]
 }
 
 // lateBeside returns the other hosts whose leases are late.

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
+	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
@@ -49,7 +50,7 @@ type Pod struct {
 	// IfDark is the result if the host's BMC or hypervisor dies with it.
 	IfDark            forecast.Result
 	Host, noOtherHost string
-	// Detaching is set if the host can be fenced only by detaching its volumes.
+	// Detaching is set if the host can be fenced only by detaching its volumes, or by a ban.
 	Detaching *forecast.Obstacle
 	Refusals  []forecast.Refusal
 	// Erases names what a fence of the host may erase, if AtRisk has PersistentVolumes that may be on it.
@@ -80,7 +81,8 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 			continue // the condition FencingReady says that the Node is missing
 		}
 		host.Nodes, host.Late = len(cluster.nodes), cluster.lateBeside(name, host.Policy)
-		host.Attachments, host.Blocklists = r.attachmentsOf(ctx, host), cluster.canBan(name)
+		host.Attachments = r.attachmentsOf(ctx, host)
+		r.addBlocklist(ctx, &host, blocklist.Hosts{Nodes: cluster.nodes, Incidents: incidents}, cluster.node(name))
 		host.DetachRefused = host.Detaches() && r.Writes.DetachRefused(host)
 		for _, p := range pods {
 			p.Refusals = r.Writes.Refusals(ctx, byUID[p.Name], host, s.Capable.MutatingPolicies)
@@ -131,7 +133,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 	if errors.Join(err, r.Cache.Get(ctx, types.NamespacedName{Name: name}, &node, client.UnsafeDisableDeepCopy)) != nil {
 		return forecast.Host{}, false
 	}
-	host.ProviderID, host.Architecture = node.Spec.ProviderID, node.Labels[corev1.LabelArchStable]
+	host.BootID, host.ProviderID, host.Architecture = observation.BootID(&node), node.Spec.ProviderID, node.Labels[corev1.LabelArchStable]
 	host.Leaders = leaders.Longest(r.leaderWaits(ctx, &node))
 	host.Budget = journal.BudgetFor(name, s.Config.Spec.FenceBudget, incidents, r.Clock.Now())
 	profile, err := inventory.ProfileOf(ctx, r.Cache, &node)

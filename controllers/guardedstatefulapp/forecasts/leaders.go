@@ -46,17 +46,25 @@ func (r *Reader) attacherWaits(ctx context.Context, volumes []evidence.Volume) (
 }
 
 func (r *Reader) attacherWait(ctx context.Context, driver string) (waits []forecast.Term) {
-	var leases coordinationv1.LeaseList
-	fromItsCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
-	if r.Live.List(ctx, &leases, fromItsCache, client.MatchingFields{"metadata.name": leaders.AttacherPrefix + leaders.Sanitized(driver)}) != nil {
-		return nil
-	}
-	for i := range leases.Items {
-		lease := &leases.Items[i]
-		if may, err := leaders.May(ctx, r.Reviews, "delete", client.ObjectKeyFromObject(lease)); err == nil && !may {
+	for _, lease := range r.leasesNamed(ctx, leaders.AttacherPrefix+leaders.Sanitized(driver)) {
+		if may, err := leaders.May(ctx, r.Reviews, "delete", client.ObjectKeyFromObject(&lease)); err == nil && !may {
 			waits = append(waits, forecast.Term{Setting: "the Lease of the attacher of driver " + driver,
 				Takes: seconds(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)), ShortenedBy: leaders.CSIRole})
 		}
 	}
 	return waits
+}
+
+// fromItsCache lets the API server answer a list without etcd.
+func fromItsCache() client.ListOption {
+	return &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
+}
+
+// leasesNamed returns the Leases of that name in all namespaces, or none if they cannot be read.
+func (r *Reader) leasesNamed(ctx context.Context, name string) []coordinationv1.Lease {
+	var leases coordinationv1.LeaseList
+	if r.Live.List(ctx, &leases, fromItsCache(), client.MatchingFields{"metadata.name": name}) != nil {
+		return nil
+	}
+	return leases.Items
 }

@@ -23,6 +23,8 @@ func MethodsOf(profile *v1alpha1.FencingProfile, node *corev1.Node, hasDevices f
 			switch {
 			case m.Detach != nil:
 				method.Detaches = DetachDrivers(m.Detach)
+			case m.Blocklist != nil:
+				method.Blocklists = true
 			case hasDevices(m):
 				method.Problem = problemOf(profile, node.Name, m.Name)
 				method.Erases, method.Reboots = erasureOf(profile, node.Name, m.Name)

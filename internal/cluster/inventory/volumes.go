@@ -25,7 +25,7 @@ func VolumesOf(ctx context.Context, c client.Reader, p *corev1.Pod) []evidence.V
 	for _, claim := range ClaimsOf(p) {
 		v := evidence.Volume{Claim: claim}
 		if pv, err := VolumeOf(ctx, c, p.Namespace, claim); err == nil && pv.Spec.CSI != nil {
-			v.Driver, v.Handle = pv.Spec.CSI.Driver, pv.Spec.CSI.VolumeHandle
+			v.Driver, v.Handle, v.Name, v.OneHost = pv.Spec.CSI.Driver, pv.Spec.CSI.VolumeHandle, pv.Name, forOneHost(pv)
 		}
 		out = append(out, v)
 	}

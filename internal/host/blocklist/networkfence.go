@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -18,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
@@ -35,8 +37,8 @@ type Fences struct {
 	// Client writes; Live reads from the API server.
 	Client client.Client
 	Live   client.Reader
-	// Host and BootID say whom new NetworkFences ban.
-	Host, BootID string
+	// Host says whom new NetworkFences ban.
+	Host evidence.Host
 }
 
 func networkFence(name string) *unstructured.Unstructured {
@@ -47,19 +49,37 @@ func networkFence(name string) *unstructured.Unstructured {
 	return o
 }
 
-func (f Fences) create(ctx context.Context, b v1alpha1.Ban, state string, opts ...client.CreateOption) error {
+// objectFor returns the NetworkFence of a ban, with these labels.
+func objectFor(b v1alpha1.Ban, state string, labels ...string) (*unstructured.Unstructured, error) {
 	var cidrs []any
 	for _, text := range b.Addresses {
 		address, err := netip.ParseAddr(text)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		cidrs = append(cidrs, netip.PrefixFrom(address, address.BitLen()).String())
 	}
-	o := networkFence(b.NetworkFence)
-	o.SetLabels(map[string]string{v1alpha1.LabelNoBackup: "true"}) // a restored one would ban the host again
-	o.SetAnnotations(map[string]string{v1alpha1.AnnotationBannedBoot: f.Host + "/" + f.BootID})
+	o, set := networkFence(b.NetworkFence), map[string]string{v1alpha1.LabelNoBackup: "true"} // a restored one would ban the host again
+	for _, key := range labels {
+		set[key] = "true"
+	}
+	o.SetLabels(set)
 	o.Object["spec"] = map[string]any{"networkFenceClassName": b.Class, "fenceState": state, "cidrs": cidrs}
+	return o, nil
+}
+
+func (f Fences) create(ctx context.Context, b v1alpha1.Ban, state string, opts ...client.CreateOption) error {
+	var labels []string
+	whose := map[string]string{v1alpha1.AnnotationBannedBoot: f.Host.Node + "/" + f.Host.BootID}
+	if b.AsFence != nil {
+		labels = []string{v1alpha1.LabelFence}
+		whose = map[string]string{v1alpha1.AnnotationFencedBoot: f.Host.Node + "/" + f.Host.SystemUUID + "/" + f.Host.BootID}
+	}
+	o, err := objectFor(b, state, labels...)
+	if err != nil {
+		return err
+	}
+	o.SetAnnotations(whose)
 	return client.IgnoreAlreadyExists(f.Client.Create(ctx, o, opts...)) // an earlier leader may have created it
 }
 
@@ -71,13 +91,29 @@ func (f Fences) DryRun(ctx context.Context, b v1alpha1.Ban) error {
 // Request creates the ban's NetworkFence. After an error it may exist.
 func (f Fences) Request(ctx context.Context, b v1alpha1.Ban) error { return f.create(ctx, b, fenced) }
 
-// InForce reports whether csi-addons has confirmed the ban. The error may be that of csi-addons.
-func (f Fences) InForce(ctx context.Context, b v1alpha1.Ban) (bool, error) {
+// Read returns how far csi-addons has come with a ban. The error may be that of csi-addons.
+func (f Fences) Read(ctx context.Context, b v1alpha1.Ban) (evidence.BanRequest, error) {
 	o := networkFence(b.NetworkFence)
-	if err := f.Live.Get(ctx, client.ObjectKeyFromObject(o), o); err != nil {
-		return false, err
+	switch err := f.Live.Get(ctx, client.ObjectKeyFromObject(o), o); {
+	case apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err): // and not the 404 of a proxy
+		return evidence.RequestMissing, nil
+	case err != nil:
+		return evidence.RequestUnread, err
 	}
-	return confirms(o, fenced)
+	wanted, err := objectFor(b, fenced)
+	if err != nil || field(o, "spec", "fenceState") != fenced || field(o, "spec", "networkFenceClassName") != b.Class ||
+		!slices.Equal(cidrsOf(o), cidrsOf(wanted)) {
+		return evidence.RequestUnread, errors.New("somebody has changed its spec")
+	}
+	if done, err := confirms(o, fenced); !done {
+		return evidence.RequestPending, err
+	}
+	return evidence.RequestConfirmed, nil
+}
+
+func cidrsOf(o *unstructured.Unstructured) []string {
+	cidrs, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "cidrs")
+	return cidrs
 }
 
 // Lift takes the next step to end a ban, and reports whether csi-addons has confirmed the end. Deleting a NetworkFence

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -17,13 +16,14 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
@@ -31,8 +31,8 @@ import (
 // recordEvery is how often the reports of csi-addons are read.
 const recordEvery = 30 * time.Second
 
-// Recorder copies the client addresses of healthy hosts to their Nodes, because csi-addons deletes its report when a
-// host stops answering. It runs on the leader.
+// Recorder copies the client addresses of healthy hosts to their Nodes, because csi-addons may delete its report once a
+// host has stopped answering. It runs on the leader.
 type Recorder struct {
 	// Client reads from the cache and writes; Live reads from the API server.
 	Client client.Client
@@ -61,12 +61,13 @@ func (r Recorder) Start(ctx context.Context) error {
 }
 
 // Record updates the record of every healthy Node. Without csi-addons or the right to read its reports, it removes all
-// records. It also lifts the bans that no incident will lift.
+// records. It also tests whether bans can be lifted, and lifts those that no incident will lift.
 func (r Recorder) Record(ctx context.Context) error {
-	reports := &unstructured.UnstructuredList{}
-	reports.SetAPIVersion(apiVersion)
-	reports.SetKind("CSIAddonsNodeList")
-	err := r.Live.List(ctx, reports)
+	reports, err := r.list(ctx, "CSIAddonsNodeList")
+	var fences []unstructured.Unstructured
+	if err == nil {
+		fences, err = r.list(ctx, "NetworkFenceList")
+	}
 	off := meta.IsNoMatchError(err) || apierrors.IsForbidden(err) || apierrors.IsNotFound(err)
 	if err != nil && !off {
 		return err
@@ -82,10 +83,15 @@ func (r Recorder) Record(ctx context.Context) error {
 			failing[h.Spec.NodeName] = true
 		}
 	}
-	reported := clientsByHost(reports.Items)
+	var reported map[string]Record
 	var writes []func() error
 	if !off {
-		writes = append(writes, func() error { return r.liftLeftovers(ctx, nodes.Items, failing) })
+		tests := liftTests{Recorder: r, fences: fences, nodes: nodes.Items, quiet: len(failing) == 0}
+		reported = recordsByHost(reports, tests.result)
+		if tests.classes, err = r.classesToTest(ctx, reported); err != nil {
+			return err
+		}
+		writes = append(tests.writes(ctx), func() error { return r.liftLeftovers(ctx, fences, nodes.Items, failing) })
 	}
 	for i := range nodes.Items {
 		if n := &nodes.Items[i]; off || isReady(n) && !failing[n.Name] {
@@ -95,6 +101,33 @@ func (r Recorder) Record(ctx context.Context) error {
 	return workers.Each(writes, func(write func() error) error { return write() })
 }
 
+func (r Recorder) list(ctx context.Context, kind string) ([]unstructured.Unstructured, error) {
+	all := &unstructured.UnstructuredList{}
+	all.SetAPIVersion(apiVersion)
+	all.SetKind(kind)
+	err := r.Live.List(ctx, all)
+	return all.Items, err
+}
+
+// classesToTest returns the classes that hosts report. There are none unless an app is enforced: Holdfast then leaves Ceph alone.
+func (r Recorder) classesToTest(ctx context.Context, reported map[string]Record) (classes []string, err error) {
+	var apps v1alpha1.GuardedStatefulAppList
+	if err := r.Client.List(ctx, &apps, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(apps.Items, func(g v1alpha1.GuardedStatefulApp) bool { return g.Spec.Mode == v1alpha1.ModeEnforce }) {
+		return nil, nil
+	}
+	for _, record := range reported {
+		for _, c := range record.Clients {
+			if !slices.Contains(classes, c.Class) {
+				classes = append(classes, c.Class)
+			}
+		}
+	}
+	return classes, nil
+}
+
 func isReady(n *corev1.Node) bool {
 	return slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
@@ -102,11 +135,12 @@ func isReady(n *corev1.Node) bool {
 }
 
 // write changes a Node's record, unless the Node has changed since the cache saw it.
-func (r Recorder) write(ctx context.Context, cached *corev1.Node, reported []Client) error {
+func (r Recorder) write(ctx context.Context, cached *corev1.Node, reported Record) error {
 	var value []byte
-	if len(reported) > 0 {
+	if len(reported.Clients) > 0 {
+		mappings := func() []wire.Mapping { return reportedMappings(ctx, r.Client, cached.Name, observation.BootID(cached)) }
 		var err error
-		if value, err = json.Marshal(nextRecord(cached, reported, r.Clock.Now())); err != nil {
+		if value, err = json.Marshal(nextRecord(cached, reported, mappings, r.Clock.Now())); err != nil {
 			return err
 		}
 	}
@@ -124,44 +158,4 @@ func (r Recorder) write(ctx context.Context, cached *corev1.Node, reported []Cli
 	err = fmt.Errorf("record the storage clients of node %s: %w", n.Name, err)
 	eventqueue.TellRefusal(r.Events, n, err)
 	return err
-}
-
-// report is what Holdfast reads of a CSIAddonsNode.
-type report struct {
-	Spec struct {
-		Driver struct {
-			NodeID string `json:"nodeID"`
-		} `json:"driver"`
-	} `json:"spec"`
-	Status struct {
-		Classes []struct {
-			Name    string `json:"networkFenceClassName"`
-			Details []struct {
-				CIDRs []string `json:"cidrs"`
-			} `json:"ClientDetails"`
-		} `json:"networkFenceClientStatus"`
-	} `json:"status"`
-}
-
-// clientsByHost returns the single addresses that the hosts' plugins report. The report of a driver's controller does not
-// count, because its address is that of a pod, which another pod may get.
-func clientsByHost(reports []unstructured.Unstructured) map[string][]Client {
-	out := map[string][]Client{}
-	for _, o := range reports {
-		var r report
-		ofController := slices.ContainsFunc(o.GetOwnerReferences(), func(owner metav1.OwnerReference) bool { return owner.Kind != "DaemonSet" })
-		if ofController || runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &r) != nil {
-			continue
-		}
-		for _, class := range r.Status.Classes {
-			for _, details := range class.Details {
-				for _, cidr := range details.CIDRs {
-					if p, err := netip.ParsePrefix(cidr); err == nil && p.IsSingleIP() && p.Addr().IsGlobalUnicast() && class.Name != "" {
-						out[r.Spec.Driver.NodeID] = append(out[r.Spec.Driver.NodeID], Client{Class: class.Name, Address: p.Addr().Unmap().String()})
-					}
-				}
-			}
-		}
-	}
-	return out
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,7 +21,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // cluster has the Node a, whose address is 10.0.0.1.
@@ -33,7 +36,7 @@ type cluster struct {
 func newCluster(t *testing.T, objects ...client.Object) *cluster {
 	t.Helper()
 	c, scheme := &cluster{t: t, clock: clocktesting.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}, runtime.NewScheme()
-	c.must(errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
+	c.must(errors.Join(corev1.AddToScheme(scheme), coordinationv1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
 	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(append(objects, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}})...).Build()
 	c.Recorder = Recorder{Client: api, Live: api, Clock: c.clock}
 	c.report("b1", corev1.ConditionTrue)
@@ -100,6 +103,60 @@ func TestAddressOfEarlierBootCountsOnlyAfterRefresh(t *testing.T) {
 	c.expectRecord("b2", own, onStorageNetwork)
 }
 
+func TestAddressOfEarlierBootCountsOnceSidecarAndKernelAgree(t *testing.T) {
+	for name, confirmations := range map[string][2]bool{"neither": {}, "the sidecar alone": {true, false}, "the kernel alone": {false, true}, "both": {true, true}} {
+		report := reportOf("DaemonSet", "100.64.0.5/32")
+		report.SetAnnotations(map[string]string{annotationSidecarStart: "first"})
+		c := newCluster(t, report)
+		c.must(c.Record(t.Context()))
+		c.report("b2", corev1.ConditionTrue)
+		c.must(c.Record(t.Context()))
+		if confirmations[0] {
+			c.must(c.Client.Get(t.Context(), client.ObjectKeyFromObject(report), report))
+			report.SetAnnotations(map[string]string{annotationSidecarStart: "second"})
+			c.must(c.Client.Update(t.Context(), report))
+		}
+		if confirmations[1] {
+			c.must(c.Client.Create(t.Context(), agentLease("a", "b2", "100.64.0.5")))
+		}
+		c.must(c.Record(t.Context()))
+		if got := RecordOf(c.node()).Clients[0]; got.Inherited == (name == "both") {
+			t.Errorf("with %s, the record has %+v", name, got)
+		}
+	}
+}
+
+func agentLease(host, boot, address string) *coordinationv1.Lease {
+	mappings := wire.FormatMappings([]wire.Mapping{{Cluster: "fsid", Address: address, Mounts: []string{"pod/volume"}}})
+	return &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{HolderIdentity: &boot},
+		ObjectMeta: metav1.ObjectMeta{Namespace: wire.Namespace, Name: host, Annotations: map[string]string{wire.AnnotationMappings: mappings}}}
+}
+
+func TestMappingCountsOnlyInItsBootAndForOneHost(t *testing.T) {
+	fenced := v1alpha1.HostIncident{Spec: v1alpha1.HostIncidentSpec{NodeName: "deleted"}, Status: v1alpha1.HostIncidentStatus{AfterProof: &v1alpha1.AfterProof{
+		Bans: []v1alpha1.Ban{{Addresses: []string{"10.0.0.1"}, State: v1alpha1.BanInForce, AsFence: &v1alpha1.BanAsFence{}}}}}}
+	for name, x := range map[string]struct {
+		boot      string
+		other     string
+		incidents []v1alpha1.HostIncident
+		want      []bool
+	}{
+		"it is the host's alone":            {boot: "b1", other: "10.0.0.11", want: []bool{true}},
+		"it is of an earlier boot":          {boot: "b0", other: "10.0.0.11"},
+		"another agent reports the address": {boot: "b1", other: "10.0.0.1", want: []bool{false}},
+		"it is another host's fence":        {boot: "b1", other: "10.0.0.11", incidents: []v1alpha1.HostIncident{fenced}, want: []bool{false}},
+	} {
+		c := newCluster(t, agentLease("a", x.boot, "10.0.0.1"), agentLease("b", "b1", x.other))
+		var exclusive []bool
+		for _, m := range (Hosts{Incidents: x.incidents}).WithAgents(t.Context(), c.Client).MappingsOf(t.Context(), c.Client, c.node(), "b1") {
+			exclusive = append(exclusive, m.Exclusive && m.OfNode)
+		}
+		if !slices.Equal(exclusive, x.want) {
+			t.Errorf("%s: exclusive is %v, want %v", name, exclusive, x.want)
+		}
+	}
+}
+
 func TestRecordOutlastsReportOnlyOnFailingHost(t *testing.T) {
 	report := reportOf("DaemonSet", "10.0.0.1/32")
 	c := newCluster(t, report)
@@ -147,7 +204,7 @@ func TestBanWithoutJournalIsLiftedAfterItsBoot(t *testing.T) {
 	foreign := networkFence("foreign")
 	foreign.Object["spec"] = map[string]any{"fenceState": fenced}
 	c := newCluster(t, foreign)
-	c.must(Fences{Client: c.Client, Host: "a", BootID: "b1"}.Request(t.Context(), v1alpha1.Ban{NetworkFence: "own", Class: "ceph", Addresses: []string{"10.0.0.1"}}))
+	c.must(Fences{Client: c.Client, Host: evidence.Host{Node: "a", BootID: "b1"}}.Request(t.Context(), v1alpha1.Ban{NetworkFence: "own", Class: "ceph", Addresses: []string{"10.0.0.1"}}))
 	expect := func(name, want string) {
 		t.Helper()
 		c.must(c.Record(t.Context()))
@@ -161,4 +218,34 @@ func TestBanWithoutJournalIsLiftedAfterItsBoot(t *testing.T) {
 	c.report("b2", corev1.ConditionTrue)
 	expect("own", unfenced)
 	expect("foreign", fenced)
+}
+
+func TestFenceWithoutJournalEndsOnlyWithTheNextBootOfItsMachine(t *testing.T) {
+	c := newCluster(t)
+	ban := v1alpha1.Ban{NetworkFence: "own", Class: "ceph", Addresses: []string{"10.0.0.1"}, AsFence: &v1alpha1.BanAsFence{}}
+	c.must(Fences{Client: c.Client, Host: evidence.Host{Node: "a", SystemUUID: "m1", BootID: "b1"}}.Request(t.Context(), ban))
+	annotations := c.fence("own").GetAnnotations()
+	if annotations[v1alpha1.AnnotationBannedBoot] != "" {
+		t.Error("the NetworkFence has the annotation by which version 0.4.0 would lift it")
+	}
+	node := func(machine, boot string) []corev1.Node {
+		return []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: machine, BootID: boot}}}}
+	}
+	for name, nodes := range map[string][]corev1.Node{
+		"the same boot": node("m1", "b1"), "no Node": nil, "a Node made by hand": node("", ""), "another machine": node("m2", "b2"), "the next boot": node("m1", "b2"),
+	} {
+		if _, over := banIsOver(annotations, nodes); over != (name == "the next boot") {
+			t.Errorf("with %s, over is %t", name, over)
+		}
+	}
+}
+
+func (c *cluster) fence(name string) *unstructured.Unstructured {
+	c.t.Helper()
+	o := networkFence(name)
+	err := c.Client.Get(c.t.Context(), client.ObjectKeyFromObject(o), o)
+	if c.must(client.IgnoreNotFound(err)); err != nil {
+		return nil
+	}
+	return o
 }

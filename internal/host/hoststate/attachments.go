@@ -71,8 +71,8 @@ func (l *look) unmounted(a evidence.Attachment) bool {
 	})
 }
 
-// detachMethods returns the methods of the host's profile that detach, without a reading.
-func (s *State) detachMethods() (out []evidence.Power) {
+// storageMethods returns the methods of the host's profile that have no device, without a reading.
+func (s *State) storageMethods() (out []evidence.Power) {
 	if s.profile == nil {
 		return nil
 	}
@@ -80,32 +80,38 @@ func (s *State) detachMethods() (out []evidence.Power) {
 		for _, m := range level.Methods {
 			if m.Detach != nil {
 				out = append(out, evidence.Power{Method: m.Name, Level: i + 1, CoversDrivers: inventory.DetachDrivers(m.Detach)})
+			} else if m.Blocklist != nil {
+				out = append(out, evidence.Power{Method: m.Name, Level: i + 1, Blocklists: true})
 			}
 		}
 	}
 	return out
 }
 
-// gatherDetach adds the readings of the methods that detach to those of the devices.
+// gatherDetach adds the readings of the methods that detach or ban to those of the devices.
 func (l *look) gatherDetach(ctx context.Context) {
-	seen, methods := &l.Seen, l.detachMethods()
+	seen, methods := &l.Seen, l.storageMethods()
 	seen.Asked.OtherVolumes = true
 	if len(methods) == 0 {
 		return
 	}
 	for _, m := range methods {
-		seen.Power = append(seen.Power, seen.ReadDetach(m.Method, m.Level, m.CoversDrivers, l.startedAt))
+		if m.Blocklists {
+			seen.Power = append(seen.Power, seen.ReadBlocklist(m.Method, m.Level, l.startedAt))
+		} else {
+			seen.Power = append(seen.Power, seen.ReadDetach(m.Method, m.Level, m.CoversDrivers, l.startedAt))
+		}
 	}
 	slices.SortStableFunc(seen.Power, func(a, b evidence.Power) int { return a.Level - b.Level })
-	seen.OtherVolumes = l.otherVolumes(ctx)
+	seen.OtherVolumes, seen.OtherMounts = l.otherVolumes(ctx)
 }
 
 // otherVolumes returns the volumes on the host that no app guards; see [evidence.Snapshot.OtherVolumes].
-func (l *look) otherVolumes(ctx context.Context) (out []evidence.Volume) {
+func (l *look) otherVolumes(ctx context.Context) (out []evidence.Volume, mounts []evidence.Mount) {
 	detachable := map[[2]string]bool{} // by driver and handle
 	for i := range l.Attached {
 		a := inventory.DescribeAttachment(ctx, l.Cache, &l.Attached[i])
-		v := evidence.Volume{Claim: a.Volume}
+		v := evidence.Volume{Claim: a.Volume, Name: a.Volume, OneHost: a.OneHost}
 		if a.OneHost && (a.DriverFinalizer || a.Ending && !a.Attached) {
 			v.Driver, detachable[[2]string{a.Driver, a.Handle}] = a.Driver, true
 		}
@@ -119,10 +125,11 @@ func (l *look) otherVolumes(ctx context.Context) (out []evidence.Volume) {
 			continue
 		}
 		for _, v := range inventory.VolumesOf(ctx, l.Cache, p) {
+			mounts = append(mounts, evidence.Mount{Pod: string(p.UID), Volume: v.Name})
 			if !detachable[[2]string{v.Driver, v.Handle}] {
-				out = append(out, evidence.Volume{Claim: v.Claim})
+				out = append(out, evidence.Volume{Claim: v.Claim, Name: v.Name, OneHost: v.OneHost})
 			}
 		}
 	}
-	return out
+	return out, mounts
 }

@@ -103,6 +103,8 @@ func (l *look) methods() (all journal.Methods) {
 		for _, m := range level.Methods {
 			if m.Detach != nil {
 				addresses[m.Name] = journal.DetachAddress
+			} else if m.Blocklist != nil {
+				addresses[m.Name] = journal.BlocklistAddress
 			}
 			settle := cmp.Or(time.Duration(m.SettleSeconds)*time.Second, journal.DefaultSettle)
 			all = append(all, journal.Method{Name: m.Name, Address: addresses[m.Name], Settle: settle})

@@ -113,6 +113,7 @@ func (l *look) gatherForIncident(ctx context.Context) {
 	l.Seen.Writers = writers
 	l.gatherErasure(ctx)
 	l.gatherAttachedOnly(ctx)
+	l.gatherBans(ctx)
 	if !l.observeOnly {
 		l.gatherStorage(ctx)
 	}

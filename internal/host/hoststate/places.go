@@ -31,7 +31,7 @@ type place struct {
 func (l *look) gatherPlaces(ctx context.Context, writers []evidence.Writer) {
 	answers := func(a evidence.App) bool { return a.Exclusive && a.Serving == evidence.ServingYes && a.Answered > 0 }
 	lives := l.Seen.Port.Answer.Rank() > evidence.RankRefused || slices.ContainsFunc(l.Seen.Apps, answers)
-	if l.profile == nil || (lives || l.Seen.Journal.ProofRecorded) && len(l.detachMethods()) == 0 {
+	if l.profile == nil || (lives || l.Seen.Journal.ProofRecorded) && len(l.storageMethods()) == 0 {
 		return
 	}
 	l.findPlaces(ctx, writers)

@@ -4,7 +4,6 @@
 package hoststate
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -15,13 +14,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
-	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 )
 
 // storageWithin limits the reads of gatherStorage. They only make a failover faster, so they may not hold it up.
@@ -30,11 +26,10 @@ const storageWithin = time.Second
 // storagePodsMaxAge is how long all hosts share the list of the storage's daemons.
 const storagePodsMaxAge = 15 * time.Second
 
-// gatherStorage reads what the storage may wait for, and the bans of the host.
+// gatherStorage reads what the storage may wait for.
 func (l *look) gatherStorage(ctx context.Context) {
 	ctx, done := context.WithTimeout(ctx, storageWithin)
 	defer done()
-	l.gatherBans(ctx)
 	l.Journal.AddWaits(&l.Seen, l.Policy, func() journal.Inspection { return l.inspectHost(ctx) }, l.Now())
 	if l.Seen.LongAwaitsStorage() {
 		l.Seen.Storage.KeptAway = l.storagePods.Get("", l.Clock.Instant(), storagePodsMaxAge, func() storagepods.Survey {
@@ -71,38 +66,4 @@ func (r *Reader) AllPodsOn(ctx context.Context, host string) ([]corev1.Pod, erro
 	var pods corev1.PodList
 	err := r.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: host})
 	return pods.Items, err
-}
-
-// gatherBans reads the host's recorded addresses, the journal's bans, and who else has these addresses.
-func (l *look) gatherBans(ctx context.Context) {
-	var record blocklist.Record
-	if l.Node != nil {
-		record = blocklist.RecordOf(l.Node)
-	}
-	bans, host, storage := l.Journal.Bans(), l.Seen.Host.Node, &l.Seen.Storage
-	if len(record.Clients) == 0 && len(bans) == 0 {
-		return
-	}
-	var nodes corev1.NodeList
-	unread := l.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy) != nil
-	for _, c := range record.Clients {
-		seen := evidence.StorageClient{Class: c.Class, Address: c.Address,
-			Shared: unread || blocklist.OtherUser(c.Address, host, nodes.Items) != ""}
-		if !c.Inherited {
-			seen.BootID = record.BootID
-		}
-		storage.Clients = append(storage.Clients, seen)
-	}
-	for _, ban := range bans {
-		// Only the status needs the answer, so no release waits for it.
-		if ban.State == v1alpha1.BanRequested && len(l.Policy.ToRelease(l.Seen)) == 0 {
-			done, err := blocklist.Fences{Live: l.Live}.InForce(ctx, ban)
-			l.Journal.NoteBan(ban.Class, journal.BanStep{To: v1alpha1.BanInForce, Reached: done, Err: err}, l.Now())
-		}
-		seen := l.Journal.BanEvidence(ban.Class, l.Now())
-		for _, address := range ban.Addresses {
-			seen.TakenBy = cmp.Or(seen.TakenBy, blocklist.OtherUser(address, host, nodes.Items))
-		}
-		storage.Bans = append(storage.Bans, seen)
-	}
 }

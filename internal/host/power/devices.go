@@ -162,8 +162,8 @@ func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, 
 	status, node := &profile.Status, NodeOf(node, host)
 	for level, l := range profile.Spec.Levels {
 		for _, m := range l.Methods {
-			if m.Detach != nil {
-				continue // it has no device
+			if m.ByStorage() {
+				continue
 			}
 			address := methodAddress(m, node)
 			verified := drill || IsVerified(profile, host, m.Name, address)

@@ -48,8 +48,8 @@ func newStorageCluster(t *testing.T) (w *testCluster, leader *corev1.Pod, lease 
 	w = newCheckedCluster(t)
 	w.must(installNetworkFences())
 	n := w.node("a")
-	metav1.SetMetaDataAnnotation(&n.ObjectMeta, v1alpha1.AnnotationStorageClients, `{"bootID":"boot-1","clients":[{"class":"ceph","address":"`+lostIP+
-		`"},{"class":"ceph","address":"10.0.0.2"},{"class":"ceph","address":"10.0.0.9","inherited":true}]}`)
+	metav1.SetMetaDataAnnotation(&n.ObjectMeta, v1alpha1.AnnotationStorageClients, `{"bootID":"boot-1","clients":[{"class":"ceph","cluster":"fsid","lift":"Works","address":"`+lostIP+
+		`"},{"class":"ceph","lift":"Works","address":"10.0.0.2"},{"class":"ceph","lift":"Works","address":"10.0.0.9","inherited":true}]}`)
 	w.must(w.admin.Update(w.ctx(), n))
 	leader = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: w.name, Name: "controller"},
 		Spec: corev1.PodSpec{NodeName: n.Name, Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},

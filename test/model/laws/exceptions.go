@@ -78,7 +78,8 @@ var exceptions = []exception{
 	{"DetachFails", func(w, _ *run) bool { return w.StuckVolumes && len(w.Replacements) > 0 && w.Host.Powered }},
 	{"DetachedHost", func(w, _ *run) bool {
 		_, detached := w.Journal.LastDetach()
-		return detached && (w.Host.Boot == w.IncidentHost.BootID || w.StuckVolumes)
+		_, banned := w.Journal.LastBan()
+		return (detached || banned) && (w.Host.Boot == w.IncidentHost.BootID || w.StuckVolumes)
 	}},
 	{"DrillFails", func(w, _ *run) bool {
 		unfit := func(d *world.Device) bool { return !works(d) || d.Swapped }

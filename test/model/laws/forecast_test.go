@@ -26,7 +26,8 @@ import (
 // describesCluster matches the sentences that say what a cluster is like, in ways that a manager can see. The others are
 // further faults, or lies.
 var describesCluster = regexp.MustCompile(`^(app \S+|unguarded app \S+|device \S+|\d+ witnesses watch|policy \S+|` +
-	`app \S+ has \S+|profile detaches .*|app \S+ on driver \S+|` +
+	`app \S+ has \S+|profile (detaches|bans) .*|app \S+ on driver \S+|` +
+	`host (has|shares) a second address.*|app \S+ mounts from .*|agent has reported only .*|storage's user may not .*|csi-addons leads .*|` +
 	`volume of \S+ may be attached to many hosts|cluster of .*|host is one of .*|host needs .*|` +
 	`app \S+ (can run on no other host|wants a restore point .*|lets no probe in|` +
 	`is only asked for a connection|is on the host's network|is run by an operator)|snapshots are .*|` +
@@ -79,7 +80,7 @@ func TestForecastComesTrue(t *testing.T) {
 		"ActionHold", "AwaitingApproval", forecast.ReasonNeighbour, "Maintenance",
 		"NoContrast", "NotObservable", "NoFencingMethod", "BudgetSpent", "HostStaysOff", forecast.ReasonDetached,
 		forecast.ReasonProofNotAccepted, forecast.ReasonVolumeNotCovered, string(plan.BlockWriteRefused),
-		"AcceptDetached", "AcceptSelfFenced", "AddWatchdog", "AddCloudDevice", "RemoveObstacle"} {
+		forecast.ReasonBlocklisted, "AddBlocklist", "AcceptDetached", "AcceptSelfFenced", "AddWatchdog", "AddCloudDevice", "RemoveObstacle"} {
 		if !reasons[reason] && !testing.Short() {
 			t.Errorf("no cluster has a forecast with the reason or step %s", reason)
 		}
@@ -89,12 +90,14 @@ func TestForecastComesTrue(t *testing.T) {
 const (
 	watchdog = "3 witnesses watch; host has a watchdog that is no longer fed after 20s and resets after 60s; host needs 6m to boot"
 	outlets  = "device outlets; device outlets outlives the host"
+	bans     = "3 witnesses watch; profile bans the host as a fence"
 )
 
 // steps has the sentences that take a step of a forecast.
 var steps = map[forecast.Step]string{
 	forecast.AcceptDetached:   "policy minimumProof=Detached",
 	forecast.AcceptSelfFenced: "policy minimumProof=SelfFenced",
+	forecast.AddBlocklist:     bans + "; policy minimumProof=Detached",
 	forecast.AddWatchdog:      watchdog + "; policy minimumProof=SelfFenced",
 	forecast.AddOutlets:       outlets,
 	forecast.AddCloudDevice:   outlets,
@@ -105,9 +108,10 @@ func darkClusters() (clusters [][]string) {
 	for _, first := range []string{"", "device ipmi; "} {
 		for _, rest := range []string{outlets, outlets + "; app a-0 has approval=Manual", outlets + "; budget 2 of 2 is spent",
 			outlets + "; app a-0 can run on no other host", watchdog, watchdog + "; policy minimumProof=SelfFenced",
-			"profile detaches volumes of driver csi.example.org", "host is an instance of aws"} {
+			"profile detaches volumes of driver csi.example.org", "host is an instance of aws", bans, bans + "; policy minimumProof=Detached"} {
 			clusters = append(clusters, strings.Split("cluster of 4 hosts; app a-0; app b-0; "+first+rest, "; "))
 		}
+		clusters = append(clusters, strings.Split("cluster of 4 hosts; "+first+"app a-0 on driver rook-ceph.rbd.csi.ceph.com", "; "))
 	}
 	return clusters
 }

@@ -26,6 +26,7 @@ var remedies = []remedy{
 	{"reboot it", bootRepaired},
 	{"reboot the node", bootRepaired},
 	{"reboot that machine", bootRepaired},
+	{"boot that machine under the Node's name", func(w *run) { w.Host.Node.Missing = false; bootRepaired(w) }},
 	{"repair it and boot it", bootRepaired},
 	{"repair this node", bootRepaired},
 	{"bring the node back", bootRepaired},

@@ -76,7 +76,7 @@ var mends = map[string]string{
 func (s *sequence) add(at, lasts time.Duration, faults ...string) {
 	for _, fault := range faults {
 		s.sentences = append(s.sentences, world.TimedSentence{At: at, Sentence: fault})
-		if mend := cmp.Or(mends[fault], everydayMends[fault]); mend != "" && lasts > 0 {
+		if mend := cmp.Or(mends[fault], specialMends[fault]); mend != "" && lasts > 0 {
 			s.sentences = append(s.sentences, world.TimedSentence{At: at + lasts, Sentence: mend})
 		}
 	}
@@ -90,7 +90,7 @@ var generators = []struct {
 	sequence func(seed, number uint64) sequence
 }{
 	{"random", 100, randomSequence}, {"clouds", 10, cloudSequence}, {"detach", 10, detachSequence}, {"writes", 10, refusedSequence},
-	{"everyday", 20, everydaySequence}, {"full", 1, fullSequence},
+	{"blocklist", 10, blocklistSequence}, {"everyday", 20, everydaySequence}, {"full", 1, fullSequence},
 }
 
 func seeded(seed, number uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, number)) } //nolint:gosec // it has to repeat
@@ -164,8 +164,9 @@ func cloudSequence(seed, number uint64) sequence {
 	return s
 }
 
-// everydayMends is like mends, for the faults that only everydaySequence draws.
-var everydayMends = map[string]string{
+// specialMends is like mends, for the faults that randomSequence does not draw.
+var specialMends = map[string]string{
+	"blocklist does not answer":   "blocklist answers",
 	"runtime hangs":               "runtime thaws",
 	"host shuts down in order":    "host reboots",
 	"Node is drained":             "Node is uncordoned",
@@ -223,6 +224,27 @@ func detachSequence(seed, number uint64) sequence {
 		at = slices.IndexFunc(s.sentences, func(x world.TimedSentence) bool { return x.At > 0 })
 	}
 	s.sentences = slices.Insert(s.sentences, at, detach...)
+	return s
+}
+
+// blocklistSequence is a random sequence with Ceph's blocklist as the only method or the last, and with the faults of that proof.
+func blocklistSequence(seed, number uint64) sequence {
+	r, s := seeded(^seed, number), randomSequence(seed, number)
+	only := r.IntN(2) == 0
+	s.sentences = slices.DeleteFunc(s.sentences, func(x world.TimedSentence) bool {
+		return x.Sentence == "drill is requested" || x.Sentence == "3 witnesses watch" || only && strings.HasPrefix(x.Sentence, "device ")
+	})
+	const second = "app db-0 mounts from the second address"
+	s.add(0, 0, slices.Concat(
+		chooseOne(r, "3 witnesses watch; profile bans the host as a fence; policy minimumProof=Detached"),
+		chooseOne(r, "", "", "unguarded apps are on the same storage", "csi-addons leads on the host", "driver bans hosts by itself"),
+		chooseOne(r, "", "", "", "", "host has a second address; "+second, second, "host shares a second address with another; "+second,
+			"host has a second address; "+second+"; agent has reported only an earlier pod of db-0"),
+	)...)
+	if at := s.anyMoment(r); at > 0 {
+		s.add(at, time.Duration(10+r.IntN(90))*time.Second,
+			chooseOne(r, "", "host goes dark", "blocklist does not answer", "another host has the host's address", "leader changes")...)
+	}
 	return s
 }
 

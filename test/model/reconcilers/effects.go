@@ -5,6 +5,7 @@ package reconcilers
 
 import (
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -84,7 +85,11 @@ func (s *store) updated(object runtime.Object) {
 			s.LetAttachmentEnd(o.Name)
 		}
 	case *unstructured.Unstructured:
-		s.SetFence(o.GetName(), field(o, "spec", "fenceState") == "Fenced")
+		cidrs, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "cidrs")
+		for i := range cidrs {
+			cidrs[i] = strings.TrimSuffix(cidrs[i], "/32")
+		}
+		s.SetFence(o.GetName(), cidrs, field(o, "spec", "fenceState") == "Fenced")
 	default:
 		panic("the world does not know what it means to write a " + kindOf(object))
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 )
 
 const (
@@ -38,7 +39,7 @@ func (s *store) renderHosts() {
 	}
 	s.group("node", s.renderNode, h.Node, h.Statuses, h.FencedBy, h.Cordoned, h.TaintedAt,
 		cloud.ProviderID, cloud.NodeAge, cloud.Owner, cloud.InPool, cloud.Removes, cloud.Done,
-		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Cluster.ControlPlane, s.countAttached(), s.volumesInUse(), s.evictsSince())
+		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Blocklist.CannotLift, s.Blocklist.Second, s.Cluster.ControlPlane, s.countAttached(), s.volumesInUse(), s.evictsSince())
 	s.group("lease", func() {
 		if !h.LeaseDeleted {
 			s.putKubeletLease(h.Name, h.Renewed)
@@ -49,12 +50,13 @@ func (s *store) renderHosts() {
 	peer, ofPeer := s.PeerWrite()
 	s.group("agents", func() {
 		if written {
-			s.putAgentLease(h.Name, own)
+			s.putAgentLease(h.Name, own, when(s.Blocklist.ReportedIn == own.Entry.BootID, s.Blocklist.Reported))
 		}
 		if len(s.Peers) > 0 {
-			s.putAgentLease(peer, ofPeer)
+			behindGateway := []evidence.Mapping{{Address: world.SecondAddress, Mounts: []evidence.Mount{{Pod: "another", Volume: "another"}}}}
+			s.putAgentLease(peer, ofPeer, when(s.Blocklist.Second == world.OfGateway, behindGateway))
 		}
-	}, own, ofPeer, len(s.Peers))
+	}, own, ofPeer, len(s.Peers), s.Blocklist.Reported, s.Blocklist.ReportedIn, s.Blocklist.Second)
 }
 
 // evictsSince returns since when the Node has had the taint of one that is not Ready. It is zero if it has none.
@@ -78,8 +80,9 @@ func (s *store) renderNode() {
 		set(&n.Labels, controlPlaneLabel, when(s.Cluster.ControlPlane > 0, "true"))
 		set(&n.Annotations, "weave.works/kured-reboot-in-progress", when(h.Node.RebootPlanned, "true"))
 		set(&n.Annotations, v1alpha1.AnnotationMaintenance, when(s.MaintenanceEnd > 0, at(s.MaintenanceEnd).Format(time.RFC3339)))
-		clients := fmt.Sprintf(`{"bootID":%q,"clients":[{"class":%q,"address":%q}]}`,
-			s.Blocklist.RecordedIn, world.StorageClass, world.StorageAddress)
+		clients := fmt.Sprintf(`{"bootID":%q,"clients":[{"class":%q,"cluster":%q,"address":%q,"lift":%q}]}`, s.Blocklist.RecordedIn,
+			world.StorageClass, world.CephCluster, world.StorageAddress, cmp.Or(when(s.Blocklist.CannotLift, blocklist.LiftFails), blocklist.LiftWorks))
+		n.Status.Addresses = when(s.Blocklist.Second != world.OfStranger, []corev1.NodeAddress{{Type: corev1.NodeExternalIP, Address: world.SecondAddress}})
 		set(&n.Annotations, v1alpha1.AnnotationStorageClients, when(s.Blocklist.RecordedIn != "", clients))
 		s.renderReady(n)
 		s.renderOwner(n)
@@ -160,7 +163,15 @@ func (s *store) putKubeletLease(host string, renewed time.Duration) {
 	})
 }
 
-func (s *store) putAgentLease(host string, write memory.AgentWrite) {
+func (s *store) putAgentLease(host string, write memory.AgentWrite, mapped []evidence.Mapping) {
+	var mappings []wire.Mapping
+	for _, m := range mapped {
+		mapping := wire.Mapping{Cluster: m.Cluster, Address: m.Address}
+		for _, mount := range m.Mounts {
+			mapping.Mounts = append(mapping.Mounts, mount.Pod+"/"+mount.Volume)
+		}
+		mappings = append(mappings, mapping)
+	}
 	put(s, &coordinationv1.Lease{}, wire.Namespace+"/"+host, func(l *coordinationv1.Lease) {
 		entry, notice := write.Entry, write.Shutdown
 		l.Spec.RenewTime, l.Spec.HolderIdentity = &metav1.MicroTime{Time: entry.Renewed}, &entry.BootID
@@ -169,6 +180,7 @@ func (s *store) putAgentLease(host string, write memory.AgentWrite) {
 			wire.AnnotationPulse:          strconv.FormatBool(entry.Heartbeat),
 			wire.AnnotationSelfFence:      fmt.Sprint(seconds(entry.ResetWithin)),
 			wire.AnnotationSelfFenceFeeds: "2",
+			wire.AnnotationMappings:       wire.FormatMappings(mappings),
 			wire.AnnotationShutdown: wire.Shutdown{Announced: notice.Announced,
 				CalledOff: notice.CalledOff, BootID: notice.BootID, At: notice.At}.String(),
 		}

@@ -66,7 +66,12 @@ func (s *store) renderStorage() {
 	}
 	if fence := s.Blocklist.Fence; fence.Name != "" {
 		put(s, generic("NetworkFence"), fence.Name, func(o *unstructured.Unstructured) {
-			o.Object["spec"] = map[string]any{"fenceState": cmp.Or(when(fence.Fenced, "Fenced"), "Unfenced")}
+			var cidrs []any
+			for _, address := range fence.Addresses {
+				cidrs = append(cidrs, address+"/32")
+			}
+			o.Object["spec"] = map[string]any{"fenceState": cmp.Or(when(fence.Fenced, "Fenced"), "Unfenced"),
+				"networkFenceClassName": world.StorageClass, "cidrs": cidrs}
 			if fence.Confirmed { // until then it has the result of the last request
 				o.Object["status"] = map[string]any{"result": "Succeeded", "message": when(!fence.Fenced, "un") + "fencing operation successful"}
 			}

@@ -92,7 +92,9 @@ func (s *store) renderProfile(p *v1alpha1.FencingProfile) {
 	p.Status.Readiness = nil
 	for _, d := range s.Devices {
 		method := v1alpha1.FencingMethod{Name: d.Method, TimeoutSeconds: seconds(d.Timeout()), SettleSeconds: seconds(d.Settle())}
-		if d.Detaches {
+		if d.Blocklists {
+			method.Blocklist = &v1alpha1.BlocklistMethod{}
+		} else if d.Detaches {
 			method.Detach = &v1alpha1.DetachMethod{Drivers: d.CoversDrivers}
 		} else {
 			method.Device = s.renderDevice(d, &p.Status)

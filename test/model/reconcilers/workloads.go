@@ -9,7 +9,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -43,15 +42,13 @@ func (s *store) renderWorkloads() {
 			s.putAttachment(a)
 		}
 		for _, p := range s.Unguarded {
-			s.putAttachment(evidence.Attachment{Name: "att-" + p.Name, Volume: volumeName(p.Volumes[0]),
+			s.putAttachment(evidence.Attachment{Name: "att-" + p.Name, Volume: p.Volumes[0].Name,
 				Driver: p.Volumes[0].Driver, Attached: true, DriverFinalizer: true})
 		}
 		s.renderOtherPods()
 	}, values(s.AllPods()), slices.Clone(s.Attached), slices.Clone(s.Successors), values(s.Addresses),
 		s.Policy.Settings, maps.Clone(s.AppSettings), s.Drill.BarePod, s.Blocklist, s.Host.HasLocalVolume)
 }
-
-func volumeName(v evidence.Volume) string { return strings.Replace(v.Claim, "data", "vol", 1) }
 
 // renderApps renders what outlasts the pods.
 func (s *store) renderApps() {
@@ -66,7 +63,7 @@ func (s *store) renderApps() {
 		}
 	}
 	if s.Host.HasLocalVolume {
-		s.putVolume(&world.Pod{Writer: evidence.Writer{Namespace: "other", NoOtherHost: "local"}}, evidence.Volume{Claim: "data-local", Driver: "local"})
+		s.putVolume(&world.Pod{Writer: evidence.Writer{Namespace: "other", NoOtherHost: "local"}}, evidence.Volume{Claim: "data-local", Name: "vol-local", Driver: "local"})
 	}
 	put(s, &corev1.Namespace{}, "shop", func(n *corev1.Namespace) {
 		set(&n.Annotations, v1alpha1.AnnotationClaims, admission.FormatClaims(claims))
@@ -74,9 +71,9 @@ func (s *store) renderApps() {
 }
 
 func (s *store) putVolume(p *world.Pod, v evidence.Volume) {
-	put(s, &corev1.PersistentVolumeClaim{}, p.Namespace+"/"+v.Claim, func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = volumeName(v) })
+	put(s, &corev1.PersistentVolumeClaim{}, p.Namespace+"/"+v.Claim, func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = v.Name })
 	put(s, &storagev1.CSIDriver{}, v.Driver, func(d *storagev1.CSIDriver) { d.Spec.AttachRequired = ptr.To(v.Driver != world.FileShareDriver) })
-	put(s, &corev1.PersistentVolume{}, volumeName(v), func(pv *corev1.PersistentVolume) {
+	put(s, &corev1.PersistentVolume{}, v.Name, func(pv *corev1.PersistentVolume) {
 		shared := slices.ContainsFunc(s.Attached, func(a evidence.Attachment) bool { return a.Volume == pv.Name && !a.OneHost })
 		here := corev1.NodeSelectorRequirement{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{s.Host.Name}}
 		local := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{here}}}}

@@ -1,0 +1,74 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package blocklist
+
+import (
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+)
+
+func app(mode v1alpha1.Mode) *v1alpha1.GuardedStatefulApp {
+	return &v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"}, Spec: v1alpha1.GuardedStatefulAppSpec{Mode: mode}}
+}
+
+// answer plays csi-addons for the test of the class ceph.
+func (c *cluster) answer(result, message string) {
+	c.t.Helper()
+	o := c.fence(LiftTestName("ceph"))
+	o.Object["status"] = map[string]any{"result": result, "message": message}
+	c.must(c.Client.Update(c.t.Context(), o))
+}
+
+func (c *cluster) expectLift(want Lift) {
+	c.t.Helper()
+	withResult := own
+	withResult.Lift = want
+	c.expectRecord("b1", withResult)
+}
+
+func TestClassIsTestedWhileAnAppIsEnforced(t *testing.T) {
+	g := app(v1alpha1.ModeShadow)
+	c := newCluster(t, reportOf("DaemonSet", "10.0.0.1/32"), g)
+	if c.expectLift(""); c.fence(LiftTestName("ceph")) != nil {
+		t.Fatal("the class is tested although no app is enforced")
+	}
+	g.Spec.Mode = v1alpha1.ModeEnforce
+	c.must(c.Client.Update(t.Context(), g))
+	c.expectLift("")
+	c.answer("Failed", "rados: ret=-13, Permission denied")
+	c.expectLift(LiftFails)
+	c.answer("Succeeded", confirmations[unfenced])
+	c.Recorder = Recorder{Client: c.Client, Live: c.Live, Clock: c.clock} // the next leader
+	c.expectLift(LiftWorks)
+
+	before := cidrsOf(c.fence(LiftTestName("ceph")))
+	c.clock.Step(repeatPassedAfter)
+	if c.expectLift(LiftWorks); slices.Equal(cidrsOf(c.fence(LiftTestName("ceph"))), before) {
+		t.Errorf("the test is not repeated: it still lifts %v", before)
+	}
+	c.must(c.Client.Delete(t.Context(), g))
+	if c.must(c.Record(t.Context())); c.fence(LiftTestName("ceph")) != nil {
+		t.Error("the test outlasts the last app")
+	}
+}
+
+func TestLiftTestLiftsNobodysBan(t *testing.T) {
+	ban := networkFence("foreign")
+	ban.Object["spec"] = map[string]any{"fenceState": fenced, "cidrs": []any{"192.0.2.0/24"}}
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "b"}, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Address: "198.51.100.1"}}}}
+	c := newCluster(t, reportOf("DaemonSet", "10.0.0.1/32"), app(v1alpha1.ModeEnforce), ban, node)
+	for range 3 {
+		c.must(c.Record(t.Context()))
+		test := c.fence(LiftTestName("ceph"))
+		if got := cidrsOf(test); field(test, "spec", "fenceState") != unfenced || len(got) != 1 || got[0] != "198.51.100.2/32" && got[0] != "198.51.100.3/32" {
+			t.Fatalf("the test is %v", test.Object["spec"])
+		}
+		c.clock.Step(repeatOtherAfter)
+	}
+}
