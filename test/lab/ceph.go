@@ -26,6 +26,12 @@ var cephConfig string
 // cephMounter is the process that mounts CephFS for the lab itself.
 const cephMounter = "ceph-fuse"
 
+// cephMonitor is where the monitor listens, in msgr2.
+const cephMonitor = arrayAddress + ":3300"
+
+// CephID returns the fsid of the lab's Ceph.
+func (l *Lab) CephID() string { return l.state.CephID }
+
 func (l *Lab) cephConf() string { return l.path("ceph", "ceph.conf") }
 
 // startCeph starts a monitor, an OSD in memory and an MDS at the array's address, and returns once CephFS is mounted.
@@ -35,20 +41,20 @@ func (l *Lab) startCeph(ctx context.Context) error {
 			return err
 		}
 	}
-	id, monitors := newBootID(), l.path("ceph", "monmap")
+	id, monitors := l.CephID(), l.path("ceph", "monmap")
 	if err := os.WriteFile(l.cephConf(), fmt.Appendf(nil, cephConfig, id, arrayAddress, l.path("ceph"), l.path("logs")), 0o644); err != nil {
 		return err
 	}
-	if err := os.WriteFile(l.path("ceph", "keyring"), nil, 0o644); err != nil {
+	if err := l.writeKeyring(ctx); err != nil {
 		return err
 	}
 	for _, step := range []struct {
 		daemon bool
 		args   []string
 	}{
-		{false, []string{"monmaptool", "--create", "--fsid", id, "--addv", "a", "[v2:" + arrayAddress + ":3300]", monitors}},
+		{false, []string{"monmaptool", "--create", "--fsid", id, "--addv", "a", "[v2:" + cephMonitor + "]", monitors}},
 		{false, []string{"ceph-mon", "-i", "a", "--mkfs", "--monmap", monitors}},
-		{true, []string{"ceph-mon", "-f", "-i", "a", "--public-addr", "v2:" + arrayAddress + ":3300"}},
+		{true, []string{"ceph-mon", "-f", "-i", "a", "--public-addr", "v2:" + cephMonitor}},
 		{false, []string{"ceph", "osd", "create"}},
 		{false, []string{"ceph-osd", "-i", "0", "--mkfs"}},
 		{true, []string{"ceph-osd", "-f", "-i", "0"}},
@@ -64,6 +70,11 @@ func (l *Lab) startCeph(ctx context.Context) error {
 			_, err = l.runCeph(ctx, step.args[0], step.args[1:]...)
 		}
 		if err != nil {
+			return err
+		}
+	}
+	if l.has(RBDClass) {
+		if _, err := l.Ceph(ctx, "osd", "pool", "create", rbdPool, "8"); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,8 @@ import (
 const (
 	// CephClass has directories of a real CephFS.
 	CephClass = "ceph"
+	// RBDClass has images of the same Ceph, which only guests can mount, because their kernel maps them.
+	RBDClass = "rbd"
 	// HostedClass has enforcing volumes of the array, whose attacher runs in pods on the hosts.
 	HostedClass = "hosted"
 )
@@ -43,9 +45,12 @@ func (l *Lab) checkClass(class string) error {
 }
 
 // completeStorage checks the further classes, and returns each of them once.
-func completeStorage(classes []string) ([]string, error) {
+func completeStorage(classes []string, guests int) ([]string, error) {
 	for _, class := range classes {
-		if class != CephClass && class != HostedClass {
+		switch {
+		case class == RBDClass && (guests == 0 || !slices.Contains(classes, CephClass)):
+			return nil, fmt.Errorf("storage %q: only a lab with guests and the storage ceph can have it", class)
+		case class != CephClass && class != HostedClass && class != RBDClass:
 			return nil, fmt.Errorf("storage %q: use ceph, hosted or both", class)
 		}
 	}

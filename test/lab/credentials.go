@@ -77,9 +77,6 @@ func (l *Lab) clients() []pki.Subject {
 		{File: "provisioner", User: "lab:provisioner", Groups: []string{"system:masters"}},
 		{File: "snapshotter", User: "lab:snapshotter", Groups: []string{"system:masters"}},
 	}
-	if l.has(CephClass) {
-		subjects = append(subjects, pki.Subject{File: "csi-addons", User: "lab:csi-addons", Groups: []string{"system:masters"}})
-	}
 	if l.kubeRouter() {
 		subjects = append(subjects, pki.Subject{File: "kube-router", User: kubeRouterUser})
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,7 +103,11 @@ func (h *Host) installGuest(ctx context.Context) error {
 			setup.Network = append(setup.Network, "route add "+podSubnet(other.Number)+" via "+hostAddress(other.Number))
 		}
 	}
-	for _, name := range guestPrograms {
+	programs := guestPrograms
+	if l.has(CephClass) {
+		programs = slices.Concat(programs, []string{"lab-csi", "lab-csi-fence", "csi-addons-sidecar"})
+	}
+	for _, name := range programs {
 		setup.Copies[l.program(name)] = l.program(name)
 	}
 	for _, service := range h.services() {

@@ -118,10 +118,16 @@ func (h *Host) services() []hostinit.Service {
 	if h.lab.kubeRouter() {
 		services = append(services, h.kubeRouterService())
 	}
-	if !h.lab.state.Storage || h.entry.Guest {
+	if !h.lab.state.Storage {
 		return services
 	}
+	if h.lab.has(CephClass) {
+		services = append(services, hostinit.Service{Name: "csi-fence", Args: []string{"lab-csi-fence", "--monitor", cephMonitor, "--fsid", h.lab.CephID(), "--dir", fenceSockets}})
+	}
 	for _, class := range h.lab.Classes() {
+		if h.entry.Guest != (class == RBDClass) {
+			continue
+		}
 		services = append(services, hostinit.Service{Name: "csi-" + class, Args: []string{
 			"lab-csi", "node", "--class", class, "--array", fmt.Sprintf("%s:%d", arrayAddress, arrayPort),
 			"--host", h.entry.Name, "--boot-id-file", h.path("boot-id"), "--kubelet-dir", kubeletDir, "--ceph-conf", h.lab.cephConf(),

@@ -78,7 +78,7 @@ type Options struct {
 	// AddOns adds what charts and operators expect of a cluster: DNS, and a volume for each claim of the array's classes.
 	// The client's namespace then reaches Services. The first time, the provisioner is built.
 	AddOns bool
-	// Storage names further classes of volumes: CephClass and HostedClass. The first time, Ceph is installed.
+	// Storage names further classes of volumes: CephClass, RBDClass and HostedClass. The first time, Ceph is installed and csi-addons is built.
 	Storage []string
 	// Progress gets a line for each step. Default: no output.
 	Progress io.Writer
@@ -139,7 +139,7 @@ func (o Options) complete() (Options, error) {
 		return o, err
 	}
 	o.Kubernetes = o.release.Version
-	if o.Storage, err = completeStorage(o.Storage); err != nil {
+	if o.Storage, err = completeStorage(o.Storage, o.Guests); err != nil {
 		return o, err
 	}
 	if o.Root == "" {

@@ -38,6 +38,9 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if o.AddOns {
 		specs = append(specs, components.ProvisionerSpec())
 	}
+	if l.has(CephClass) {
+		specs = append(specs, components.CSIAddonsSpecs()...)
+	}
 	if l.cloud() {
 		specs = append(specs, components.CloudSpec())
 	}
@@ -81,7 +84,7 @@ func (l *Lab) debianPackages(o Options) (packages []string) {
 		packages = append(packages, "iptables", "ipset", "iproute2")
 	}
 	if o.Guests > 0 {
-		packages = append(packages, "debootstrap", "qemu-system-x86")
+		packages = append(packages, "debootstrap", "qemu-system-x86", "e2fsprogs")
 	}
 	return packages
 }
@@ -117,7 +120,11 @@ func (l *Lab) linkPrograms(paths map[string]string) error {
 
 // buildStorage builds the programs of the storage.
 func (l *Lab) buildStorage(ctx context.Context, root string) error {
-	for _, name := range []string{"lab-array", "lab-csi"} {
+	names := []string{"lab-array", "lab-csi"}
+	if l.has(CephClass) {
+		names = append(names, "lab-csi-fence")
+	}
+	for _, name := range names {
 		if err := build(ctx, filepath.Join(root, "test/lab/storage"), l.program(name), "./cmd/"+name); err != nil {
 			return err
 		}

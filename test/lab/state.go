@@ -46,6 +46,8 @@ type description struct {
 	AddOns     bool        `json:"addOns"`
 	// Classes are those besides the array's.
 	Classes []string `json:"classes,omitempty"`
+	// CephID is the fsid of Ceph, if the lab has one.
+	CephID string `json:"cephID,omitempty"`
 	// EmulatedVersion is the version with which the control plane was started, if it emulates one.
 	EmulatedVersion string       `json:"emulatedVersion,omitempty"`
 	Certificates    certificates `json:"certificates"`

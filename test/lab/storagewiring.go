@@ -65,7 +65,7 @@ func (l *Lab) startCSIControllers(ctx context.Context) error {
 }
 
 // attacherProcesses names the process of each class whose attacher does not run on the hosts.
-var attacherProcesses = map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph"}
+var attacherProcesses = map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph", RBDClass: "csi-attacher-rbd"}
 
 func (l *Lab) startAttacher(ctx context.Context, class string, flags ...string) error {
 	name, found := attacherProcesses[class]
@@ -133,6 +133,8 @@ type Volume struct {
 	SizeBytes int64
 	// Claim is the claim's name. Default Name. The claims of a StatefulSet are named <template>-<pod>.
 	Claim string
+	// Content is a directory whose files a new volume of the class rbd gets. Default: none.
+	Content string
 }
 
 func (v Volume) complete() (Volume, error) {
@@ -188,6 +190,8 @@ func (l *Lab) createStorage(ctx context.Context, v Volume) error {
 	switch v.Class {
 	case CephClass:
 		return l.createCephVolume(v.Name)
+	case RBDClass:
+		return l.createImage(ctx, v)
 	case HostedClass:
 		v.Class = "enforcing"
 	}
@@ -208,6 +212,10 @@ func (v Volume) createObjects(ctx context.Context, client kubernetes.Interface) 
 			CSI: &corev1.CSIPersistentVolumeSource{Driver: Driver(v.Class), VolumeHandle: v.Name},
 		},
 	}}
+	if csi := volume.Spec.CSI; v.Class == RBDClass {
+		csi.FSType, csi.VolumeAttributes = "ext4", map[string]string{"monitor": cephMonitor, "pool": rbdPool}
+		csi.NodeStageSecretRef = &corev1.SecretReference{Namespace: StorageNamespace, Name: string(WeakUser)}
+	}
 	_, err := client.CoreV1().PersistentVolumes().Create(ctx, volume, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		err = v.reserveAgain(ctx, client)

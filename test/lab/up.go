@@ -119,6 +119,9 @@ func (l *Lab) describe(o Options) error {
 		Name: o.Name, Phase: phaseStarting, Kubernetes: o.Kubernetes, Timings: o.Timings, Site: o.Site, Root: o.Root, KernelBoot: boot, Storage: true,
 		AddOns: o.AddOns, Classes: o.Storage, EmulatedVersion: o.EmulatedVersion,
 	}
+	if l.has(CephClass) {
+		l.state.CephID = newBootID()
+	}
 	for n := 1; n <= o.APIServers; n++ {
 		l.state.APIServers = append(l.state.APIServers, apiServer{Address: apiAddress(n)})
 	}

@@ -91,7 +91,7 @@ func (s *Cluster) build(ctx context.Context) error {
 func (s *Cluster) needs(tar string) bool {
 	switch tar {
 	case "witness.tar":
-		return s.options.Agents || s.options.Guests > 0 || s.options.OnlyInstalled // those enable them later
+		return s.options.Agents || s.options.Guests > 0 || len(s.options.Storage) > 0 || s.options.OnlyInstalled // those enable them later
 	case "fence-agents.tar":
 		return s.options.FenceAgents
 	default:

@@ -129,6 +129,9 @@ func loseHost(s *cluster.Stage, class string) (time.Duration, *v1alpha1.HostInci
 	host, err := s.Lab.Host(pod.Spec.NodeName)
 	s.Must(err)
 	if class == lab.CephClass {
+		// The typical time is that for a host without a leader.
+		others := slices.DeleteFunc(s.Lab.Hosts(), func(h *lab.Host) bool { return h.Name() == host.Name() })
+		s.Must(s.Lab.PlaceAddons(s.Ctx, lab.AddonsHosts{Controller: others[0], Leader: others[0], Standby: others[1]}))
 		s.Must(s.AwaitStorageClients(s.Ctx, host))
 	}
 	lose := func(ctx context.Context) error { return host.Hang(ctx, lab.HangDead) }

@@ -9,6 +9,8 @@ package storage
 
 import (
 	"context"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"testing"
@@ -25,11 +27,13 @@ var shared struct {
 	withBMC, withoutBMC *lab.Host
 }
 
+var timings = flag.String("timings", string(lab.FastTimings), "the timings of a new lab: fast or default")
+
 func TestMain(m *testing.M) { os.Exit(shared.Run("storage", m.Run)) }
 
 func setUp(ctx context.Context) (err error) {
 	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Hosts: 4, Storage: []string{lab.CephClass}, FenceBudget: 20, Databases: true,
-		WithoutLedger: true, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
+		Timings: lab.Timings(*timings), WithoutLedger: true, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
 	if err != nil {
 		return err
 	}
@@ -41,5 +45,11 @@ func setUp(ctx context.Context) (err error) {
 		return fmt.Errorf("lab %q needs two hosts without a manager: remove it, or use another name", shared.LabName)
 	}
 	shared.refuges, shared.withBMC, shared.withoutBMC = refuges, others[0], others[1]
-	return shared.FenceByDetach(ctx, shared.withoutBMC)
+	return errors.Join(shared.FenceByDetach(ctx, shared.withoutBMC), shared.Lab.PlaceAddons(ctx, parked()))
+}
+
+// parked keeps csi-addons off the hosts that fail.
+func parked() lab.AddonsHosts {
+	first, last := shared.refuges[0], shared.refuges[len(shared.refuges)-1]
+	return lab.AddonsHosts{Controller: first, Leader: first, Standby: last}
 }

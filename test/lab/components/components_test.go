@@ -19,6 +19,7 @@ func TestLinkedVersionsMatchGoMod(t *testing.T) {
 func TestVersionsOfOptionalComponentsMatchGoMod(t *testing.T) {
 	checkLinkedVersions(t, append(SnapshotSpecs(), ProvisionerSpec()))
 	checkLinkedVersions(t, KubeRouterSpecs())
+	checkLinkedVersions(t, CSIAddonsSpecs())
 	found, err := pinned.Lookup(t.Context(), "../../..", []pinned.Spec{CloudNativePGSpec()})
 	if err != nil {
 		t.Fatal(err)

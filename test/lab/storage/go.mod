@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	github.com/container-storage-interface/spec v1.12.0
+	github.com/csi-addons/spec v0.2.1-0.20250610152019-b5a7205f6a79
 	github.com/google/uuid v1.6.0
 	github.com/hanwen/go-fuse/v2 v2.12.0
 	github.com/kubernetes-csi/csi-test/v5 v5.3.1

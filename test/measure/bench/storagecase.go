@@ -51,7 +51,8 @@ func (b *storageBench) assignHosts(ctx context.Context) error {
 		return fmt.Errorf("%d hosts have no manager, and three are needed: use a lab of %d hosts", len(others), storageHosts)
 	}
 	b.refuges, b.withBMC, b.withoutBMC, b.baseline = refuges, others[0], others[1], others[2]
-	return errors.Join(b.cluster.FenceByDetach(ctx, b.withoutBMC), b.parkAttacher(ctx))
+	addons := lab.AddonsHosts{Controller: refuges[0], Leader: refuges[0], Standby: refuges[len(refuges)-1]}
+	return errors.Join(b.cluster.FenceByDetach(ctx, b.withoutBMC), b.parkAttacher(ctx), b.cluster.Lab.PlaceAddons(ctx, addons))
 }
 
 // parkAttacher takes the attacher off the hosts that are lost.

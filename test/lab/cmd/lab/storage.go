@@ -17,7 +17,6 @@ import (
 func init() {
 	register(newCeph)
 	register(newAttacher)
-	register(newCSIAddons)
 }
 
 func newCeph() *cobra.Command {
@@ -97,20 +96,4 @@ func newVolumeFault() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&mode, "mode", "", "slow, fail, lie or clear")
 	return cmd
-}
-
-func newCSIAddons() *cobra.Command {
-	return &cobra.Command{
-		Use:    "csi-addons --lab NAME",
-		Short:  "Play the controller of csi-addons",
-		Hidden: true,
-		Args:   cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			l, err := openLab(cmd)
-			if err != nil {
-				return err
-			}
-			return l.PlayCSIAddons(cmd.Context())
-		},
-	}
 }

@@ -35,11 +35,7 @@ func NewController(class array.Class, control *arrayclient.Control) *Controller 
 
 // Serve answers on a unix socket until ctx is done.
 func (c *Controller) Serve(ctx context.Context, socket string) error {
-	l, err := listenUnix(socket)
-	if err != nil {
-		return err
-	}
-	return serve(ctx, l, func(s *grpc.Server) {
+	return ServeOn(ctx, socket, func(s *grpc.Server) {
 		csi.RegisterIdentityServer(s, &identity{class: c.class, ready: c.control.Healthy})
 		csi.RegisterControllerServer(s, c)
 	})
@@ -152,7 +148,7 @@ func (c *Controller) ControllerPublishVolume(ctx context.Context, q *csi.Control
 	if err := checkCapability(c.class, q.GetVolumeCapability()); err != nil {
 		return nil, err
 	}
-	if c.class == Ceph {
+	if c.class == Ceph || c.class == RBD {
 		return &csi.ControllerPublishVolumeResponse{}, nil
 	}
 	if _, err := c.control.Attach(ctx, q.GetVolumeId(), q.GetNodeId()); err != nil {
@@ -166,7 +162,7 @@ func (c *Controller) ControllerUnpublishVolume(ctx context.Context, q *csi.Contr
 	if q.GetVolumeId() == "" {
 		return nil, status.Error(codes.InvalidArgument, "volume_id: missing")
 	}
-	if c.class == Ceph {
+	if c.class == Ceph || c.class == RBD {
 		return &csi.ControllerUnpublishVolumeResponse{}, nil
 	}
 	_, err := c.control.Detach(ctx, q.GetVolumeId(), q.GetNodeId())

@@ -33,6 +33,8 @@ const (
 	Hosted array.Class = "hosted"
 	// Ceph serves directories of CephFS. As with ceph-csi, its attachments enforce nothing.
 	Ceph array.Class = "ceph"
+	// RBD serves images of Ceph with the kernel's client. Its attachments enforce nothing either.
+	RBD array.Class = "rbd"
 )
 
 // maxSocketPath is the size of sockaddr_un.sun_path without its terminating zero.
@@ -123,6 +125,15 @@ func listenUnix(path string) (net.Listener, error) {
 	return net.Listen("unix", path)
 }
 
+// ServeOn answers on a unix socket until ctx is done.
+func ServeOn(ctx context.Context, socket string, register func(*grpc.Server)) error {
+	l, err := listenUnix(socket)
+	if err != nil {
+		return err
+	}
+	return serve(ctx, l, register)
+}
+
 // serve answers on l until ctx is done.
 func serve(ctx context.Context, l net.Listener, register func(*grpc.Server)) error {
 	server := grpc.NewServer(grpc.UnaryInterceptor(logged))
@@ -137,6 +148,9 @@ func serve(ctx context.Context, l net.Listener, register func(*grpc.Server)) err
 func logged(ctx context.Context, q any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	r, err := next(ctx, q)
 	_, method, _ := strings.Cut(strings.TrimPrefix(call.FullMethod, "/"), "/")
+	if keyed, ok := q.(interface{ GetSecrets() map[string]string }); ok && len(keyed.GetSecrets()) > 0 {
+		q = "not shown, because it has secrets"
+	}
 	switch {
 	case err != nil:
 		slog.Warn(method, "request", q, "err", err)

@@ -201,9 +201,12 @@ func (n *Node) unpublish(target string) error {
 	return n.published.drop(target)
 }
 
-// mountedAt reports whether mountinfo has a mount of FUSE at target. It does not access target, which could
+// mountedAt reports whether there is a mount of FUSE at target.
+func mountedAt(target string) (bool, error) { return hasMount(target, "fuse.") }
+
+// hasMount reports whether mountinfo has a mount at target whose type begins with kind. It does not access target, which could
 // hang.
-func mountedAt(target string) (bool, error) {
+func hasMount(target, kind string) (bool, error) {
 	f, err := os.Open("/proc/self/mountinfo")
 	if err != nil {
 		return false, err
@@ -213,7 +216,7 @@ func mountedAt(target string) (bool, error) {
 	for lines.Scan() {
 		before, after, _ := strings.Cut(lines.Text(), " - ")
 		fields := strings.Fields(before)
-		if len(fields) > 4 && unescape(fields[4]) == filepath.Clean(target) && strings.HasPrefix(after, "fuse.") {
+		if len(fields) > 4 && unescape(fields[4]) == filepath.Clean(target) && strings.HasPrefix(after, kind) {
 			return true, nil
 		}
 	}

@@ -37,33 +37,39 @@ func (r *registration) NotifyRegistrationStatus(_ context.Context, s *registerap
 	return &registerapi.RegistrationStatusResponse{}, nil
 }
 
-// Serve serves the kubelet until ctx is done: CSI on KubeletDir/plugins/CLASS/csi.sock, registration on
-// KubeletDir/plugins_registry/CLASS-reg.sock. It also registers the host with the array. The mounts stay after its end:
+// Serve serves the kubelet until ctx is done. It also registers the host with the array. The mounts stay after its end:
 // a dead mount returns errors, but an empty directory in its place would accept writes that belong to the volume.
 func (n *Node) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	endpoint := filepath.Join(n.config.pluginDir(), "csi.sock")
+	n.restore(ctx)
+	go n.introduce(ctx)
+	return serveKubelet(ctx, n.config, n)
+}
+
+// serveKubelet serves CSI on KubeletDir/plugins/CLASS/csi.sock, and registration on KubeletDir/plugins_registry/CLASS-reg.sock.
+func serveKubelet(ctx context.Context, config NodeConfig, node csi.NodeServer) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	endpoint := filepath.Join(config.pluginDir(), "csi.sock")
 	csiSocket, err := listenUnix(endpoint)
 	if err != nil {
 		return err
 	}
-	registrationSocket, err := listenUnix(filepath.Join(n.config.KubeletDir, "plugins_registry", string(n.config.Class)+"-reg.sock"))
+	registrationSocket, err := listenUnix(filepath.Join(config.KubeletDir, "plugins_registry", string(config.Class)+"-reg.sock"))
 	if err != nil {
 		return err
 	}
-	n.restore(ctx)
-	go n.introduce(ctx)
 	ended := make(chan error, 2)
 	go func() {
 		ended <- serve(ctx, csiSocket, func(s *grpc.Server) {
-			csi.RegisterIdentityServer(s, &identity{class: n.config.Class, ready: func(context.Context) error { return nil }})
-			csi.RegisterNodeServer(s, n)
+			csi.RegisterIdentityServer(s, &identity{class: config.Class, ready: func(context.Context) error { return nil }})
+			csi.RegisterNodeServer(s, node)
 		})
 	}()
 	go func() {
 		ended <- serve(ctx, registrationSocket, func(s *grpc.Server) {
-			registerapi.RegisterRegistrationServer(s, &registration{name: Name(n.config.Class), endpoint: endpoint})
+			registerapi.RegisterRegistrationServer(s, &registration{name: Name(config.Class), endpoint: endpoint})
 		})
 	}()
 	err = <-ended

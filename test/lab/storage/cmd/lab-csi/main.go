@@ -22,7 +22,7 @@ import (
 const usage = `  lab-csi node       --class CLASS --array HOST:PORT --host NAME --boot-id-file PATH [--kubelet-dir DIR] [--io-timeout 30s] [--ceph-conf PATH]
   lab-csi controller --class CLASS --control SOCKET --endpoint unix://PATH`
 
-const classes = "enforcing, permissive, hosted or ceph"
+const classes = "enforcing, permissive, hosted, ceph or rbd"
 
 func main() {
 	if len(os.Args) < 2 {
@@ -58,6 +58,9 @@ func node(ctx context.Context, args []string) error {
 	if err := parse(f, args, class, address, host); err != nil {
 		return err
 	}
+	if array.Class(*class) == csidriver.RBD {
+		return csidriver.NewRBDNode(csidriver.NodeConfig{Class: csidriver.RBD, Host: *host, KubeletDir: *kubeletDir}).Serve(ctx)
+	}
 	boot, err := os.ReadFile(*bootFile)
 	if err != nil {
 		return fmt.Errorf("--boot-id-file: %w", err)
@@ -85,7 +88,7 @@ func parse(f *flag.FlagSet, args []string, class *string, required ...*string) e
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	if c := array.Class(*class); c != array.Enforcing && c != array.Permissive && c != csidriver.Hosted && c != csidriver.Ceph {
+	if c := array.Class(*class); c != array.Enforcing && c != array.Permissive && c != csidriver.Hosted && c != csidriver.Ceph && c != csidriver.RBD {
 		return fmt.Errorf("--class %q: use %s", *class, classes)
 	}
 	for _, value := range required {
