@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -21,6 +22,7 @@ import (
 type setupFlags struct {
 	bmcs, driver                 string
 	secrets, agents, resetAlerts bool
+	proofs                       []string
 }
 
 func newSetup(sh *shell) *cobra.Command {
@@ -33,13 +35,25 @@ func newSetup(sh *shell) *cobra.Command {
 The terminal shows what prevents a failover, the steps that are left, and the time to expect for a lost node.
 Send the output to a file or a pipe to get the objects, as YAML for kubectl apply or for git.
 
+With --proof, the pods of a node also move if it has no BMC, or dies together with it. Both proofs are weaker than a power-off:
+blocklist has Ceph shut the node out from its RBD images, and with watchdog the node resets itself.
+
 Run it again at any time, also without the earlier flags. It prints what the cluster has as it is, and only a flag changes that.
 Before Holdfast is installed, name its namespace with -n, unless that is holdfast-system.`,
 		Example: `  kubectl guard setup
-  kubectl guard setup --bmcs servers.csv > holdfast.yaml`,
-		Args:              usage(cobra.NoArgs),
+  kubectl guard setup --bmcs servers.csv > holdfast.yaml
+  kubectl guard setup --proof blocklist > holdfast.yaml`,
+		Args: usage(func(cmd *cobra.Command, args []string) error {
+			if len(f.proofs) > 0 { // as in --proof blocklist, watchdog
+				return nil
+			}
+			return cobra.NoArgs(cmd, args)
+		}),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return sh.setUp(cmd, f) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.proofs = append(f.proofs, args...)
+			return sh.setUp(cmd, f)
+		},
 	}
 	cmd.Flags().StringVar(&f.bmcs, "bmcs", "", "a CSV file with the columns node and address, and optionally username, password, driver, bmcPort and secretName")
 	cmd.Flags().StringVar(&f.driver, "driver", bmclist.Drivers[0],
@@ -47,6 +61,9 @@ Before Holdfast is installed, name its namespace with -n, unless that is holdfas
 	cmd.Flags().BoolVar(&f.secrets, "secrets", false, "print only the Secrets with the passwords of --bmcs, for a pipe to kubectl apply")
 	cmd.Flags().BoolVar(&f.agents, "witness-agents", false,
 		"turn the witness agents on, or with =false decline them; without this flag, they are turned on only in a GuardConfig that nobody has changed")
+	cmd.Flags().StringArrayVar(&f.proofs, "proof", nil, "turn on a proof that needs no fence device: blocklist, watchdog, or both; without this flag, a stored one is kept")
+	_ = cmd.RegisterFlagCompletionFunc("proof", // fails only for a flag that does not exist
+		cobra.FixedCompletions([]string{string(setup.Blocklist), string(setup.Watchdog)}, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().BoolVar(&f.resetAlerts, "reset-alerts", false, "replace the alerts in the stored PrometheusRule by those of this version")
 	return cmd
 }
@@ -62,7 +79,29 @@ func (f setupFlags) options(cmd *cobra.Command) (setup.Options, error) {
 			return o, cluster.Problemf(cluster.CodeUsage, "there is no --driver %q for BMCs: use %s", f.driver, strings.Join(bmclist.Drivers, " or "))
 		}
 	}
-	return o, nil
+	var err error
+	if o.Proofs, err = parseProofs(f.proofs); len(o.Proofs) > 0 && o.WitnessAgents != nil && !f.agents {
+		return o, cluster.Problemf(cluster.CodeUsage, "--proof %s needs the witness agents: leave out --witness-agents=false, or --proof", o.Proofs[0])
+	}
+	return o, err
+}
+
+// parseProofs takes names in any case, with commas or spaces between them.
+func parseProofs(values []string) (proofs []setup.Proof, err error) {
+	words := strings.FieldsFunc(strings.Join(values, ","), func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(",;+", r) })
+	if len(words) == 0 && len(values) > 0 {
+		words = []string{""}
+	}
+	for _, word := range words {
+		proof := setup.Proof(strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(word)))
+		if proof != setup.Blocklist && proof != setup.Watchdog {
+			return nil, cluster.Problemf(cluster.CodeUsage, "there is no --proof %q: use %s, %s, or both", word, setup.Blocklist, setup.Watchdog)
+		}
+		if !slices.Contains(proofs, proof) {
+			proofs = append(proofs, proof)
+		}
+	}
+	return proofs, nil
 }
 
 func (sh *shell) setUp(cmd *cobra.Command, f setupFlags) error {

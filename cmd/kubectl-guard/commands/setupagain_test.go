@@ -27,6 +27,8 @@ func TestSetupCanAlwaysBeRunAgain(t *testing.T) {
 			d.sync(first.String())
 			d.wantSoundProfiles()
 			d.wantOthersLeftAlone(byHelm)
+			d.wantOnlyAskedProofs(first)
+			d.followPatches()
 			for range d.IntN(6) {
 				d.changeByHand()
 			}
@@ -39,9 +41,11 @@ func TestSetupCanAlwaysBeRunAgain(t *testing.T) {
 			d.wantSoundProfiles()
 			d.wantOthersLeftAlone(byHelm)
 
+			d.followPatches()
 			settled := d.values()
 			d.sync("")
-			d.says("no: Apply this file", "no: removes or replaces", "no: Wait for the witness agents", "no: Wait until every fence device")
+			d.says("no: Apply this file", "no: removes or replaces", "no: Wait for the witness agents", "no: Wait until every fence device",
+				"no: Let the apps accept", "no: Wait for that test", "no: Replace the witness agents", "no: systemctl")
 			if !reflect.DeepEqual(settled, d.values()) {
 				t.Errorf("a third run changes the cluster:\n%s", d.out)
 			}
@@ -101,6 +105,10 @@ func drawSite(t *testing.T, seed uint64) *drawn {
 			}
 		},
 		func() { d.addCeph(d.oneOf("rbd", "cephfs", "nfs")) },
+		func() { d.addCeph(d.oneOf("rbd", "cephfs", "nfs")) },
+		func() {
+			d.add("GuardedStatefulApp shop/db", "spec: {onHostLoss: {minimumProof: "+d.oneOf("PowerOff", "Attested")+"}}")
+		},
 		func() {
 			d.add("Lease storage/external-attacher-leader-csi-example-com", "")
 			d.grant("storage", "attacher", ofAttacher)
@@ -120,11 +128,11 @@ func drawSite(t *testing.T, seed uint64) *drawn {
 
 // flags are those of one run. bmcs is the flag for rows.
 type flags struct {
-	bmcs, driver, agents string
-	rows                 [][]string
+	bmcs, driver, agents, proof string
+	rows                        [][]string
 }
 
-func (f flags) String() string { return f.bmcs + " " + f.driver + " " + f.agents }
+func (f flags) String() string { return f.bmcs + " " + f.driver + " " + f.agents + " " + f.proof }
 
 func (d *drawn) withList(f flags, rows [][]string) flags {
 	var text strings.Builder
@@ -137,7 +145,10 @@ func (d *drawn) withList(f flags, rows [][]string) flags {
 
 func (d *drawn) drawFlags() flags {
 	f := flags{driver: d.oneOf("", "--driver=ipmi", "--driver=redfish"), agents: d.oneOf("", "", "--witness-agents", "--witness-agents=false")}
-	if d.IntN(6) == 0 {
+	if !strings.HasSuffix(f.agents, "false") {
+		f.proof = d.oneOf("", "--proof=blocklist", "--proof=blocklist", "--proof=watchdog", "--proof=blocklist,watchdog")
+	}
+	if d.IntN(6) == 0 || f.proof != "" && d.IntN(4) == 0 {
 		return f
 	}
 	rows := [][]string{{"node", "bmc", "user", d.oneOf("password", "password", "note"), d.oneOf("driver", "rack"), d.oneOf("secretName", "note", "note")}}
@@ -154,7 +165,7 @@ func (d *drawn) drawFlags() flags {
 
 // fewer leaves out flags, and rows and columns of the list.
 func (d *drawn) fewer(f flags) flags {
-	out := flags{driver: d.oneOf("", "", f.driver), agents: d.oneOf("", "", f.agents)}
+	out := flags{driver: d.oneOf("", "", f.driver), agents: d.oneOf("", "", f.agents), proof: d.oneOf("", "", f.proof)}
 	if f.bmcs == "" || d.maybe() {
 		return out
 	}
@@ -205,7 +216,7 @@ func (d *drawn) changeByHand() {
 
 func (d *drawn) changeProfile(o *object, spec fields) {
 	method := methodsIn(o)[0]
-	device := method["device"].(fields)
+	device, _ := method["device"].(fields)
 	hosts, _ := device["hosts"].([]any)
 	if len(hosts) == 0 || d.IntN(3) == 0 {
 		maps.Copy(spec, d.parse(d.oneOf("{awaitRebootSeconds: 0}", "{floors: {confirmAfterSeconds: 0}}", "{apps: {preventFence: Deny}}", "{ofALaterVersion: 1}",
@@ -231,7 +242,7 @@ func (d *drawn) changeProfile(o *object, spec fields) {
 		}
 		device["driver"] = "ipmi"
 	default:
-		if len(spec["levels"].([]any)) == 1 {
+		if !slices.ContainsFunc(methodsIn(o), func(m fields) bool { return m["name"] == "outlet" }) {
 			spec["levels"] = append(spec["levels"].([]any), d.parse("{methods: [{name: outlet, device: {driver: agent, hosts: [{nodeName: node-1, address: pdu}]}}]}"))
 		}
 	}
@@ -258,6 +269,9 @@ func (d *drawn) changeByItself() {
 			maps.Copy(labels, d.stored[key].GetLabels())
 			d.stored[key].SetLabels(labels)
 		}
+	}
+	if d.IntN(4) == 0 {
+		d.deployAsRelease("from-git")
 	}
 }
 
@@ -306,6 +320,8 @@ func (d *drawn) values() map[string]any {
 	for _, key := range d.applied {
 		add(key+" ", d.stored[key].Object)
 		delete(all, key+" .metadata.labels."+toolsLabel)
+		delete(all, key+" .metadata.annotations.meta.helm.sh/release-name")
+		delete(all, key+" .metadata.annotations.meta.helm.sh/release-namespace")
 	}
 	delete(all, "GuardConfig /cluster .metadata.annotations.setup.holdfast.dev/namespaces")
 	return all
@@ -316,7 +332,7 @@ func (d *drawn) values() map[string]any {
 func (d *drawn) listAsksFor(path string, f flags, after map[string]any) bool {
 	level, rest, inMethod := strings.Cut(path, ".methods[")
 	method, rest, _ := strings.Cut(rest, "]")
-	if !inMethod || method == "outlet" {
+	if !inMethod || method == "outlet" || method == "blocklist" {
 		return false
 	}
 	rest, ofBMC := strings.CutPrefix(rest, ".device.hosts[")
@@ -330,6 +346,40 @@ func (d *drawn) listAsksFor(path string, f flags, after map[string]any) bool {
 	return node == d.removed
 }
 
+// proofAsksFor reports whether --proof may add or change a value.
+func proofAsksFor(path string, f flags) bool {
+	has := func(parts ...string) bool {
+		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(path, part) })
+	}
+	return f.proof != "" && has(".spec.minimumProof", ".witness.enabled", ".witness.announceShutdowns") ||
+		strings.Contains(f.proof, "blocklist") && has(".methods[blocklist]", "/blocklist .spec.nodeSelector") ||
+		strings.Contains(f.proof, "watchdog") && has(".witness.watchdog.")
+}
+
+// wantOnlyAskedProofs checks that the first run has turned on the proofs that are asked for and possible, and no others.
+func (d *drawn) wantOnlyAskedProofs(f flags) {
+	bans := strings.Contains(f.proof, "blocklist") && d.stored["StorageClass /rbd"] != nil
+	resets := strings.Contains(f.proof, "watchdog") && !strings.HasPrefix(at(d.stored["Node /node-1"].Object, "spec", "providerID").(string), "aws")
+	if has := at(d.stored["GuardConfig /cluster"].Object, "spec", "witness", "watchdog") != nil; has != resets {
+		d.t.Errorf("with the flags %q, the watchdog is on: %t\n%s", f, has, d.out)
+	}
+	want := "PowerOff"
+	if bans {
+		want = "Detached"
+		d.says("no: Nothing can fence")
+	} else if resets {
+		want = "SelfFenced"
+	}
+	for _, o := range d.stored {
+		if o.GetKind() != "FencingProfile" {
+			continue
+		}
+		if methods := methodsIn(o); at(o.Object, "spec", "minimumProof") != want || (methods[len(methods)-1]["blocklist"] != nil) != bans {
+			d.t.Errorf("with the flags %q, the profile %s has the wrong proofs:\n%s", f, o.GetName(), d.out)
+		}
+	}
+}
+
 func (d *drawn) wantOnlyAskedChanges(before map[string]any, f flags) {
 	after, had := d.values(), map[string]bool{}
 	objectOf := func(path string) string { key, _, _ := strings.Cut(path, " ."); return key }
@@ -340,13 +390,13 @@ func (d *drawn) wantOnlyAskedChanges(before map[string]any, f flags) {
 			continue
 		}
 		byList := ofList(path) && d.listAsksFor(path, f, after)
-		if !byList && (f.agents == "" || !strings.Contains(path, ".spec.witness.")) {
+		if !byList && !proofAsksFor(path, f) && (f.agents == "" || !strings.Contains(path, ".spec.witness.")) {
 			d.t.Errorf("with the flags %q, %s goes from %v to %v", f, path, value, after[path])
 		}
 		d.says("What the file removes or replaces", "In the "+strings.Replace(objectOf(path), " /", " ", 1)+", it ")
 	}
 	for path, value := range after {
-		if _, was := before[path]; !was && had[objectOf(path)] && !ofList(path) {
+		if _, was := before[path]; !was && had[objectOf(path)] && !ofList(path) && !proofAsksFor(path, f) {
 			d.t.Errorf("with the flags %q, %s is set to %v", f, path, value)
 		}
 	}
@@ -363,6 +413,9 @@ func (d *drawn) wantSoundProfiles() {
 			hosts, _ := at(m, "device", "hosts").([]any)
 			withoutSecret := func(h any) bool {
 				return at(h, "credentialsSecretRef") == nil && at(m, "device", "credentialsSecretRef") == nil
+			}
+			if m["blocklist"] != nil {
+				continue
 			}
 			if len(hosts) == 0 || m["name"] != "outlet" && slices.ContainsFunc(hosts, withoutSecret) {
 				d.t.Errorf("a method lacks BMCs or credentials:\n%s", d.out)

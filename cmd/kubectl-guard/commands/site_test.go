@@ -92,7 +92,7 @@ func (s *site) store(o *object) {
 		defaults(o.Object["spec"], "{fenceBudget: {count: 2}, witness: {}, providers: {trusted: [aws, gce], minNodeAgeSeconds: 600}}")
 		defaults(at(o.Object, "spec", "witness"), "{enabled: false, announceShutdowns: true, port: 7947}")
 	case "FencingProfile":
-		defaults(o.Object["spec"], "{awaitRebootSeconds: 600, floors: {confirmAfterSeconds: 5}}")
+		defaults(o.Object["spec"], "{awaitRebootSeconds: 600, minimumProof: PowerOff, floors: {confirmAfterSeconds: 5}}")
 		for _, m := range methodsIn(o) {
 			defaults(m, "{timeoutSeconds: 5, settleSeconds: 20}")
 		}

@@ -56,7 +56,7 @@ func (p *planner) planAlerts() {
 func (p *planner) planRules(rules *unstructured.Unstructured) {
 	const why = "These are Holdfast's alerts."
 	switch stored := p.get(monitoringV1, rules.GetKind(), rules.GetNamespace(), rules.GetName()); {
-	case stored == nil || ofOthers(stored):
+	case stored == nil || p.ofOthers(stored):
 		p.want(why, rules)
 	case p.ResetAlerts:
 		o := p.asWritten(stored)

@@ -12,22 +12,45 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
 
 const csiAddons = "csiaddons.openshift.io/v1alpha1"
 
+// The parameters of a NetworkFenceClass and of a StorageClass that name a Secret, without their ends "name" and "namespace".
+const fenceSecret, provisionerSecret = "csiaddons.openshift.io/networkfence-secret-", "csi.storage.k8s.io/provisioner-secret-" //nolint:gosec // keys, not credentials
+
+func isRBD(driver string) bool { return forecast.StorageOf(driver).Name == forecast.CephRBD }
+
+func isRBDClass(c unstructured.Unstructured) bool { return isRBD(text(&c, "provisioner")) }
+
+// hasKernelRBD reports whether a StorageClass has volumes for which a ban is a proof.
+func (p *planner) hasKernelRBD() bool {
+	return slices.ContainsFunc(p.classes, func(c unstructured.Unstructured) bool {
+		return isRBDClass(c) && text(&c, "parameters", "mounter") != "rbd-nbd"
+	})
+}
+
 // planBlocklist lets Holdfast ban the storage clients of a lost node, where csi-addons can do that.
 func (p *planner) planBlocklist() {
-	classes, served := p.list(csiAddons, "NetworkFenceClass")
-	ceph := slices.ContainsFunc(p.drivers, storagepods.IsCeph)
-	if !served || len(classes) == 0 && !ceph {
-		if ceph {
-			p.Shorten = append(p.Shorten, "With csi-addons, Ceph would not wait for the lost node's client. Install it, and run this command again: "+manual("guides/ceph.md")+".")
-		}
+	stored, served := p.list(csiAddons, "NetworkFenceClass")
+	ceph := p.bansAsProof() || slices.ContainsFunc(p.drivers, storagepods.IsCeph)
+	install := "Install csi-addons, through which Holdfast reaches Ceph's blocklist: " + manual("guides/ceph.md") + "."
+	switch {
+	case len(stored) == 0 && !ceph:
+		return
+	case served:
+		p.found("csi-addons is installed.")
+	case p.asks(Blocklist):
+		p.Before = append(p.Before, Step{Text: install})
+	case p.bansAsProof():
+		p.step(install + " Then run this command again.")
+		return
+	default:
+		p.Shorten = append(p.Shorten, "With csi-addons, Ceph would not wait for the lost node's client. Install it, and run this command again: "+manual("guides/ceph.md")+".")
 		return
 	}
-	p.found("csi-addons is installed.")
 	sidecars, ignored := p.listOfStorage(csiAddons, "CSIAddonsNode")
 	if len(ignored) > 0 {
 		p.found("CSIAddonsNodes are ignored in %s, because no ServiceAccount there may attach volumes.", some(ignored))
@@ -36,13 +59,17 @@ func (p *planner) planBlocklist() {
 	for i := range sidecars {
 		hasSidecar[text(&sidecars[i], "spec", "driver", "name")] = true
 	}
-	drivers := p.planFenceClasses(classes, hasSidecar)
-	bound := p.bind("Holdfast puts a node that is proven off on the storage's blocklist, so that the storage does not wait for its client.", blocklistRole, "", p.manager())
-	p.blocklists = bound && len(drivers) > 0
-	for _, driver := range drivers {
-		if !hasSidecar[driver] {
+	classes := p.planFenceClasses(stored, hasSidecar)
+	bound := p.bind("Holdfast may put a lost node on the storage's blocklist, so that the storage shuts out its client, and does not wait for it.", blocklistRole, "", p.manager())
+	p.blocklists = bound && len(classes) > 0
+	asked := map[string]bool{}
+	for _, c := range classes {
+		if !hasSidecar[c.driver] && !asked[c.driver] {
+			p.blocklists, asked[c.driver] = false, true
+			p.askForSidecar(c.driver)
+		}
+		if storagepods.IsCeph(c.driver) && !p.checkCephUser(c) {
 			p.blocklists = false
-			p.askForSidecar(driver)
 		}
 	}
 }
@@ -69,45 +96,44 @@ func (p *planner) askForSidecar(driver string) {
 
 // fenceClass is a NetworkFenceClass that the cluster has, or one that could be made from a StorageClass.
 type fenceClass struct {
-	driver string
-	// from is nil for a stored one.
-	from *unstructured.Unstructured
+	name, driver, secret, secretNamespace string
+	// from is the name of the StorageClass. It is empty for a stored one.
+	from string
 }
 
-// planFenceClasses gives each Ceph cluster one NetworkFenceClass, and returns their drivers. A ban covers all drivers of a Ceph
-// cluster, but csi-addons asks only the sidecars of the class's driver.
-func (p *planner) planFenceClasses(stored []unstructured.Unstructured, hasSidecar map[string]bool) (drivers []string) {
+// planFenceClasses gives each Ceph cluster one NetworkFenceClass, and returns them. A ban covers all drivers of a Ceph cluster, but
+// csi-addons asks only the sidecars of the class's driver. A ban of CephFS fails without a metadata server, so a proof gets a class of RBD.
+func (p *planner) planFenceClasses(stored []unstructured.Unstructured, hasSidecar map[string]bool) (chosen []fenceClass) {
 	byCluster := map[string][]fenceClass{}
 	for i := range stored {
-		id := text(&stored[i], "spec", "parameters", "clusterID")
-		byCluster[id] = append(byCluster[id], fenceClass{driver: text(&stored[i], "spec", "provisioner")})
+		parameter := func(key string) string { return text(&stored[i], "spec", "parameters", key) }
+		byCluster[parameter("clusterID")] = append(byCluster[parameter("clusterID")], fenceClass{name: stored[i].GetName(),
+			driver: text(&stored[i], "spec", "provisioner"), secret: parameter(fenceSecret + "name"), secretNamespace: parameter(fenceSecret + "namespace")})
 	}
-	classes, _ := p.list("storage.k8s.io/v1", "StorageClass")
-	for i := range classes {
-		driver, id := text(&classes[i], "provisioner"), text(&classes[i], "parameters", "clusterID")
+	for i := range p.classes {
+		parameter := func(key string) string { return text(&p.classes[i], "parameters", key) }
+		name, driver, id := p.classes[i].GetName(), text(&p.classes[i], "provisioner"), parameter("clusterID")
 		if storagepods.IsCeph(driver) && !strings.Contains(driver, "nfs.csi") && id != "" {
-			byCluster[id] = append(byCluster[id], fenceClass{driver, &classes[i]})
+			byCluster[id] = append(byCluster[id], fenceClass{classPrefix + name, driver, parameter(provisionerSecret + "name"), parameter(provisionerSecret + "namespace"), name})
 		}
 	}
+	asProof := p.bansAsProof()
 	lacks := func(c fenceClass) []bool {
-		return []bool{!hasSidecar[c.driver], c.from != nil, !strings.Contains(c.driver, "rbd.csi")}
+		// Only the provisioner can fill in a name such as ${pvc.namespace}.
+		withoutSecret := c.secret == "" || strings.Contains(c.secret+c.secretNamespace, "${")
+		return []bool{asProof && !isRBD(c.driver), !hasSidecar[c.driver], c.from != "", !isRBD(c.driver), withoutSecret}
 	}
 	for _, id := range slices.Sorted(maps.Keys(byCluster)) {
 		best := slices.MinFunc(byCluster[id], func(a, b fenceClass) int { return slices.CompareFunc(lacks(a), lacks(b), falseFirst) })
-		if !slices.Contains(drivers, best.driver) {
-			drivers = append(drivers, best.driver)
-		}
-		if best.from == nil {
+		if chosen = append(chosen, best); best.from == "" {
 			continue // keepEarlierObjects adds it, if it is one of setup's
 		}
-		p.want(fmt.Sprintf("csi-addons reaches the Ceph cluster %s as the StorageClass %s does.", id, best.from.GetName()),
-			newObject(csiAddons, "NetworkFenceClass", "", classPrefix+best.from.GetName(), fields{"spec": fields{"provisioner": best.driver, "parameters": fields{
-				"clusterID": id,
-				"csiaddons.openshift.io/networkfence-secret-name":      text(best.from, "parameters", "csi.storage.k8s.io/provisioner-secret-name"),
-				"csiaddons.openshift.io/networkfence-secret-namespace": text(best.from, "parameters", "csi.storage.k8s.io/provisioner-secret-namespace"),
+		p.want(fmt.Sprintf("csi-addons reaches the Ceph cluster %s as the StorageClass %s does.", id, best.from),
+			newObject(csiAddons, "NetworkFenceClass", "", best.name, fields{"spec": fields{"provisioner": best.driver, "parameters": fields{
+				"clusterID": id, fenceSecret + "name": best.secret, fenceSecret + "namespace": best.secretNamespace,
 			}}}))
 	}
-	return drivers
+	return chosen
 }
 
 func falseFirst(a, b bool) int {

@@ -36,8 +36,15 @@ var bmcProfileName = regexp.MustCompile(`^(` + bmcProfile + `|` + bmcPart + `\d+
 
 func isBMCProfile(f *profile) bool { return bmcProfileName.MatchString(f.Name) }
 
+// takesBMCs is also true of the profile for the blocklist. If its nodes moved to another, it could be left without any, which no
+// selector by name can say.
+func takesBMCs(f *profile) bool { return isBMCProfile(f) || f.Name == blocklistProfile }
+
+// bmcProfiles returns the profiles that take BMCs, that for the blocklist last.
 func (p *planner) bmcProfiles() []*profile {
-	return slices.DeleteFunc(slices.Clone(p.profiles), func(f *profile) bool { return !isBMCProfile(f) })
+	all := slices.DeleteFunc(slices.Clone(p.profiles), func(f *profile) bool { return !takesBMCs(f) })
+	slices.SortStableFunc(all, func(a, b *profile) int { return falseFirst(!isBMCProfile(a), !isBMCProfile(b)) })
+	return all
 }
 
 // merger works the rows of a list into the stored profiles. A row changes only what it says.
@@ -127,7 +134,7 @@ func (m *merger) profileFor(n *corev1.Node) *profile {
 		return nil
 	}
 	selecting := m.profilesOf(n)
-	if slices.ContainsFunc(selecting, func(f *profile) bool { return !isBMCProfile(f) }) {
+	if slices.ContainsFunc(selecting, func(f *profile) bool { return !takesBMCs(f) }) {
 		return nil
 	}
 	f := cmp.Or(selecting...)
@@ -149,7 +156,7 @@ func (m *merger) profileFor(n *corev1.Node) *profile {
 func (m *merger) profileWithRoom() *profile {
 	all := m.bmcProfiles()
 	for _, f := range all {
-		if m.sizeOf(f) < bmcsPerProfile && (f.stored == nil || selectsByName(f.Spec.NodeSelector)) {
+		if isBMCProfile(f) && m.sizeOf(f) < bmcsPerProfile && (f.stored == nil || selectsByName(f.Spec.NodeSelector)) {
 			return f
 		}
 	}
@@ -270,7 +277,7 @@ func (m *merger) describe(leftOut []string) {
 	if kept := m.namesOf(func(n *corev1.Node) bool { return len(m.stored[n.Name]) > 0 && !m.BMCs.Mentions(n.Name) }); len(kept) > 0 {
 		m.found("The list lacks %s, whose stored BMCs are kept.", some(kept))
 	}
-	if count := len(m.bmcProfiles()); count > 1 {
+	if count := len(slices.DeleteFunc(m.bmcProfiles(), func(f *profile) bool { return !f.hasDevices() })); count > 1 {
 		m.found("The BMCs are divided among %d FencingProfiles.", count)
 	}
 }

@@ -26,6 +26,10 @@ func changes(at string, before, after any) (out []string) {
 		return []string{fmt.Sprintf("changes %s from %.80s to %.80s", at, asJSON(before), asJSON(after))}
 	}
 	for _, key := range slices.Sorted(maps.Keys(was)) {
+		list, _ := after.([]any)
+		if strings.HasPrefix(key, "[#") && slices.ContainsFunc(list, func(part any) bool { return reflect.DeepEqual(part, was[key]) }) {
+			continue // an entry without a name has only changed its place
+		}
 		out = append(out, changes(at+key, was[key], is[key])...)
 	}
 	return out

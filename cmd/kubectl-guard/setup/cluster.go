@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
@@ -119,6 +118,7 @@ func (p *planner) survey() {
 	p.leases, _ = p.list("coordination.k8s.io/v1", "Lease", client.MatchingFieldsSelector{Selector: leaders.NotOfHosts})
 	p.readProfiles()
 	p.readConfig()
+	p.findWatchdogs()
 }
 
 // The first version of Kubernetes that Holdfast runs on, and the first that gives it all it needs.
@@ -178,13 +178,10 @@ func (p *planner) planControlPlane() {
 	}
 }
 
-// planPeople has the steps that are about people and their applications.
+// planPeople has the step for the people on call.
 func (p *planner) planPeople() {
 	if !p.grants.bound("holdfast-on-call") {
 		p.step("Let the people on call finish an incident. Replace GROUP with the name of their group.",
 			"kubectl create clusterrolebinding holdfast-on-call --clusterrole=holdfast-on-call --group=GROUP")
-	}
-	if apps, _ := p.list(v1alpha1.GroupVersion.String(), "GuardedStatefulApp", client.Limit(1)); len(apps) == 0 {
-		p.step("See which workloads are worth guarding. kubectl guard add then writes their GuardedStatefulApps.", "kubectl guard scan")
 	}
 }

@@ -20,6 +20,7 @@ import (
 func (p *planner) readConfig() {
 	if p.storedConfig = p.get(v1alpha1.GroupVersion.String(), "GuardConfig", "", v1alpha1.GuardConfigName); p.storedConfig != nil {
 		p.config = typed[v1alpha1.GuardConfig](p, p.storedConfig)
+		p.lacksAgentsRights = p.get("v1", "ServiceAccount", wire.Namespace, "holdfast-witness") == nil
 		return
 	}
 	p.config.Spec.FenceBudget.Count = defaultFenceBudget
@@ -59,30 +60,32 @@ func (p *planner) agentsDecided() bool {
 func (p *planner) planAgents() {
 	w := &p.config.Spec.Witness
 	was, decided := w.Enabled, p.agentsDecided()
-	withoutRights := p.storedConfig != nil && p.get("v1", "ServiceAccount", wire.Namespace, "holdfast-witness") == nil
 	switch {
 	case p.WitnessAgents != nil && !*p.WitnessAgents:
 		w.Enabled = false
 	case p.runs(autopilot):
-	case withoutRights:
+	case p.lacksAgentsRights:
 		p.Shorten = append(p.Shorten, "Witness agents would notice a lost node sooner, but Holdfast was installed without their rights: see "+manual("guides/witness-agents.md")+".")
-	case p.WitnessAgents != nil || !decided:
+	case p.WitnessAgents != nil || len(p.Proofs) > 0 || !decided:
 		if w.Enabled = true; p.runs(talos) && (!was || !decided) {
 			w.AnnounceShutdowns = new(false) // it needs systemd
 		}
 	case !w.Enabled:
 		p.Shorten = append(p.Shorten, "Witness agents would notice a lost node sooner. The GuardConfig has them off, and --witness-agents turns them on.")
 	}
-	if p.agents = w.Enabled && !withoutRights; !p.agents {
+	if p.agents = w.Enabled && !p.lacksAgentsRights; !p.agents {
 		return
 	}
 	if p.runs(openShift) {
 		p.want("Witness agents need the SCC privileged.", newBinding(sccBinding, wire.Namespace,
 			fields{"kind": "ClusterRole", "name": "system:openshift:scc:privileged"}, account(wire.Namespace, "holdfast-witness")))
 	}
-	if !was {
+	if !was && len(p.Proofs) > 0 {
+		p.found("This file turns on the witness agents, which run as root on every node. --proof needs them.")
+	} else if !was {
 		p.found("This file turns on the witness agents, which run as root on every node. --witness-agents=false declines them.")
 	}
+	p.planWatchdog(was)
 	if !was || meta.IsStatusConditionFalse(p.config.Status.Conditions, v1alpha1.ConditionWitnessesReady) {
 		p.step("Wait for the witness agents. Firewalls must allow their two ports: "+manual("guides/witness-agents.md#ports")+".",
 			"kubectl wait guardconfig/cluster --for=condition=WitnessesReady --timeout=5m")
@@ -102,6 +105,9 @@ func (p *planner) writeConfig() {
 	}
 	if w.AnnounceShutdowns != nil {
 		set(o, w.AnnounceShutdowns, "spec", "witness", "announceShutdowns")
+	}
+	if _, has, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "witness", "watchdog"); !has && w.Watchdog != nil {
+		set(o, w.Watchdog, "spec", "witness", "watchdog")
 	}
 	set(o, p.namespaces(), "metadata", "annotations", annotationNamespaces)
 	others := p.Objects

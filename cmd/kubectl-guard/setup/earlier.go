@@ -55,7 +55,7 @@ func (p *planner) keepEarlierObjects() {
 	for _, o := range p.storedWithOurNames() {
 		switch {
 		case slices.ContainsFunc(p.Objects, func(planned Object) bool { return nameOf(planned.Unstructured) == nameOf(o) }):
-		case ofOthers(o):
+		case p.ofOthers(o):
 		case slices.Contains(trusted, o.GetNamespace()):
 			p.put("This is kept as the cluster has it.", o, p.asWritten(o))
 		default:

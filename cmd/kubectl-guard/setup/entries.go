@@ -99,18 +99,25 @@ func (f *profile) methodFor(driver string, like bmcMethod) bmcMethod {
 	if like.secret != "" {
 		m.Device.CredentialsSecretRef = &v1alpha1.SecretReference{Name: like.secret}
 	}
-	if len(f.Spec.Levels) == 0 {
-		f.Spec.Levels = make([]v1alpha1.FencingLevel, 1)
+	level := like.level
+	switch {
+	case like.hosts != nil:
+	case len(all) > 0:
+		level = all[0].level
+	case !f.hasDevices() && len(f.Spec.Levels) < maxLevels: // a device comes before the blocklist
+		f.Spec.Levels = slices.Insert(f.Spec.Levels, 0, v1alpha1.FencingLevel{})
 	}
-	f.Spec.Levels[like.level].Methods = append(f.Spec.Levels[like.level].Methods, m)
-	added, _ := bmcMethodOf(m, like.level)
+	f.Spec.Levels[level].Methods = append(f.Spec.Levels[level].Methods, m)
+	added, _ := bmcMethodOf(m, level)
 	return added
 }
 
+func (f *profile) anyMethod(test func(v1alpha1.FencingMethod) bool) bool {
+	return slices.ContainsFunc(f.Spec.Levels, func(l v1alpha1.FencingLevel) bool { return slices.ContainsFunc(l.Methods, test) })
+}
+
 func (f *profile) hasMethod(name string) bool {
-	return slices.ContainsFunc(f.Spec.Levels, func(l v1alpha1.FencingLevel) bool {
-		return slices.ContainsFunc(l.Methods, func(m v1alpha1.FencingMethod) bool { return m.Name == name })
-	})
+	return f.anyMethod(func(m v1alpha1.FencingMethod) bool { return m.Name == name })
 }
 
 // dropEmptyMethods removes the methods that have lost their last BMC, which the API would refuse.

@@ -62,21 +62,33 @@ func (p *planner) profilesOf(n *corev1.Node) []*profile {
 	return slices.DeleteFunc(slices.Clone(p.profiles), func(f *profile) bool { return !f.selects(n) })
 }
 
-// planFencing writes a FencingProfile where the platform or the list says how, and otherwise says what is missing. It
-// accepts no weaker proof than a device's.
+// purpose says what one of setup's profiles is for. It is empty for any other.
+func (f *profile) purpose() string {
+	switch {
+	case isBMCProfile(f):
+		return "Holdfast powers a lost node off through its BMC. Before each command, it checks that the BMC belongs to that node."
+	case f.Name == metal3Profile:
+		return "Holdfast powers a lost node off through the BMC of its BareMetalHost."
+	case f.Name == ec2Profile:
+		return "Holdfast stops a lost instance, unless that would erase a local PersistentVolume. Its group or Karpenter replaces it."
+	case f.Name == blocklistProfile:
+		return "Holdfast puts a lost node on Ceph's blocklist, if no device can power it off."
+	}
+	return ""
+}
+
+func (f *profile) isOurs() bool { return f.purpose() != "" }
+
+// planFencing writes a FencingProfile where the platform, the list or an option says how, and otherwise says what is missing.
 func (p *planner) planFencing() {
 	p.planMetal3()
 	p.planBMCs()
 	p.planEC2()
+	p.planProofs()
 	p.checkMetal3()
 	for _, f := range p.profiles {
-		switch {
-		case isBMCProfile(f):
-			p.writeProfile(f, "Holdfast powers a lost node off through its BMC. Before each command, it checks that the BMC belongs to that node.")
-		case f.Name == metal3Profile:
-			p.writeProfile(f, "Holdfast powers a lost node off through the BMC of its BareMetalHost.")
-		case f.Name == ec2Profile:
-			p.writeProfile(f, "Holdfast stops a lost instance, unless that would erase a local PersistentVolume. Its group or Karpenter replaces it.")
+		if f.isOurs() {
+			p.writeProfile(f, f.purpose())
 		}
 		p.checkProfile(f)
 	}
@@ -94,6 +106,9 @@ func (p *planner) writeProfile(f *profile, why string) {
 		if !reflect.DeepEqual(f.before.Levels, f.Spec.Levels) {
 			set(o, f.Spec.Levels, "spec", "levels")
 		}
+		if f.before.MinimumProof != f.Spec.MinimumProof {
+			set(o, f.Spec.MinimumProof, "spec", "minimumProof")
+		}
 	}
 	p.put(why, f.stored, o)
 }
@@ -104,9 +119,12 @@ func (p *planner) checkProfile(f *profile) {
 		p.step("When the manager has tried the devices, compare the fingerprints of their certificates with those in their consoles, and pin them. The next run of setup includes them.",
 			"kubectl guard pin-certificates "+f.Name)
 	}
-	if f.changed() {
+	if f.changed() && f.hasDevices() {
 		p.step("Wait until every fence device answers. If one does not, the profile's status says why.",
 			"kubectl wait fencingprofile/"+f.Name+" --for=condition=Ready --timeout=2m")
+	}
+	if f.bans() && !p.agents {
+		p.obstacle("The blocklist of the FencingProfile %s fences no node, because it needs the witness agents.", f.Name)
 	}
 	if unready := p.stillUnready(f); unready > 0 {
 		p.obstacle("The FencingProfile %s cannot fence %d of its nodes now.", f.Name, unready)
@@ -127,7 +145,7 @@ func (p *planner) stillUnready(f *profile) int32 {
 
 // checkFencing names the nodes that have no fence method, and says how they get one.
 func (p *planner) checkFencing() {
-	var contested []string
+	var contested, banned, reset []string
 	unfenced := map[platform][]string{}
 	for i := range p.nodes {
 		n := &p.nodes[i]
@@ -135,12 +153,24 @@ func (p *planner) checkFencing() {
 		case !mayRunApps(n):
 		case len(selecting) > 1:
 			contested = append(contested, fmt.Sprintf("%s (%s and %s)", n.Name, selecting[0].Name, selecting[1].Name))
-		case len(selecting) == 0 || len(selecting[0].methodsOf(n)) == 0:
+		case len(cmp.Or(selecting...).methodsBesideBlocklist(n)) > 0:
+		case p.agents && len(selecting) == 1 && selecting[0].bans():
+			banned = append(banned, n.Name)
+		case p.hasWatchdog(n) && p.platformOf(n) != onMetal3:
+			reset = append(reset, n.Name)
+		default:
 			unfenced[p.platformOf(n)] = append(unfenced[p.platformOf(n)], n.Name)
 		}
 	}
 	if len(contested) > 0 {
 		p.obstacle("Two FencingProfiles select the same node, so neither fences it: %s. Narrow the nodeSelector of one.", some(contested))
+	}
+	if len(banned) > 0 {
+		p.found("No device can fence %s. Ceph's blocklist moves only the apps on RBD that have onHostLoss.minimumProof Detached. "+
+			"Give --bmcs their BMCs, or add another device to their FencingProfile as its first level.", some(banned))
+	}
+	if len(reset) > 0 {
+		p.found("No device can fence %s. Their watchdogs move only the apps that have onHostLoss.minimumProof SelfFenced.", some(reset))
 	}
 	for on := range platforms {
 		if names := unfenced[on]; len(names) > 0 {

@@ -54,7 +54,7 @@ func (p *planner) want(why string, o *unstructured.Unstructured) bool {
 		return true
 	}
 	same := equality.Semantic.DeepDerivative(bodyOf(o), bodyOf(stored))
-	if ofOthers(stored) {
+	if p.ofOthers(stored) {
 		p.found("The %s belongs to a Helm release or an operator, so this file leaves it out.", nameOf(o))
 		if !same {
 			p.found("The %s differs from what setup would write. Change it where it comes from.", nameOf(o))
@@ -69,10 +69,27 @@ func (p *planner) want(why string, o *unstructured.Unstructured) bool {
 }
 
 // ofOthers reports whether Helm or an operator keeps a stored object. Where a Prometheus selects Helm's label, setup writes that itself.
-func ofOthers(o *unstructured.Unstructured) bool {
-	labels := o.GetLabels()
-	return len(o.GetOwnerReferences()) > 0 || o.GetAnnotations()["meta.helm.sh/release-name"] != "" ||
-		labels["app.kubernetes.io/managed-by"] == "Helm" && (o.GetAPIVersion() != monitoringV1 || labels["helm.sh/chart"] != "")
+func (p *planner) ofOthers(o *unstructured.Unstructured) bool {
+	switch labels, release := o.GetLabels(), releaseOf(o); {
+	case len(o.GetOwnerReferences()) > 0:
+		return true
+	case release.Name != "":
+		return !p.deploysTheFile(release)
+	default:
+		return labels["app.kubernetes.io/managed-by"] == "Helm" && (o.GetAPIVersion() != monitoringV1 || labels["helm.sh/chart"] != "")
+	}
+}
+
+// releaseOf returns the Helm release of an object. Its name is empty if there is none.
+func releaseOf(o *unstructured.Unstructured) client.ObjectKey {
+	return client.ObjectKey{Namespace: o.GetAnnotations()["meta.helm.sh/release-namespace"], Name: o.GetAnnotations()["meta.helm.sh/release-name"]}
+}
+
+// deploysTheFile reports whether a Helm release is made of setup's own file, as with Fleet. It then has the GuardConfig or one of
+// setup's profiles, which Holdfast's chart does not have.
+func (p *planner) deploysTheFile(release client.ObjectKey) bool {
+	return p.storedConfig != nil && releaseOf(p.storedConfig) == release ||
+		slices.ContainsFunc(p.profiles, func(f *profile) bool { return f.stored != nil && f.isOurs() && releaseOf(f.stored) == release })
 }
 
 // put adds an object to the plan, in place of the stored one, which may be nil. It reports whether the two are equal.
@@ -89,7 +106,7 @@ func (p *planner) put(why string, stored, o *unstructured.Unstructured) (inPlace
 // ofTools matches the labels and annotations that programs keep for themselves. Writing them into a file would undo their changes.
 var ofTools = regexp.MustCompile(`^(guard\.holdfast\.dev/|kubectl\.kubernetes\.io/|meta\.helm\.sh/|helm\.sh/chart$|applyset\.kubernetes\.io/|kapp\.k14s\.io/|` +
 	`(kustomize|helm)\.toolkit\.fluxcd\.io/name(space)?$|argocd\.argoproj\.io/(tracking-id|instance|installation-id)$|` +
-	`app\.kubernetes\.io/(instance|managed-by)$|objectset\.rio\.cattle\.io/|velero\.io/(backup|restore)-name$)`)
+	`app\.kubernetes\.io/(instance|managed-by)$|objectset\.rio\.cattle\.io/|fleet\.cattle\.io/managed-by-|velero\.io/(backup|restore)-name$)`)
 
 // asWritten returns what people have set of a stored object. It keeps fields that this version does not know, and zeros.
 func (p *planner) asWritten(stored *unstructured.Unstructured) *unstructured.Unstructured {

@@ -78,10 +78,6 @@ func (p *planner) platformOf(n *corev1.Node) platform {
 // askForFencing names nodes without a fence method. It has a step only where one can be taken.
 func (p *planner) askForFencing(on platform, nodes string) {
 	problem := "Nothing can fence " + nodes + ", so the pods of such a node stay held when it hangs or loses power."
-	if p.agents && p.config.Spec.Witness.Watchdog != nil && on == onBareMetal {
-		p.found("No device can fence %s. Their watchdogs move only the apps that have onHostLoss.minimumProof SelfFenced.", nodes)
-		return
-	}
 	switch on {
 	case onBareMetal:
 		p.step("List the BMCs of "+nodes+" in a CSV file with the columns node, address, username and password. For virtual machines, see "+
@@ -237,10 +233,10 @@ func (p *planner) inMetal3Profile(n *corev1.Node) bool {
 	return metal != nil && metal.selects(n) && !p.fencedOnlyByBMC(n)
 }
 
-// fencedOnlyByBMC reports whether a node has fence methods, and all of them have the driver redfish or ipmi.
+// fencedOnlyByBMC reports whether a node has fence methods beside the blocklist, and all of them have the driver redfish or ipmi.
 func (p *planner) fencedOnlyByBMC(n *corev1.Node) bool {
 	f := cmp.Or(p.profilesOf(n)...)
-	methods := f.methodsOf(n)
+	methods := f.methodsBesideBlocklist(n)
 	for _, m := range methods {
 		if !slices.ContainsFunc(bmcMethodsOf(&f.Spec), func(b bmcMethod) bool { return b.Name == m.Name }) {
 			return false

@@ -34,6 +34,8 @@ type Options struct {
 	OnlySecrets bool
 	// WitnessAgents turns them on or off.
 	WitnessAgents *bool
+	// Proofs are turned on, with the witness agents that they need.
+	Proofs []Proof
 	// ResetAlerts replaces the stored alerts by those of this version.
 	ResetAlerts bool
 	// ServerVersion is that of the API server, or empty.
@@ -84,6 +86,8 @@ type planner struct {
 	// drivers are the names of the CSI drivers whose volumes can move. sharedStorage is true if any volume can.
 	drivers       []string
 	sharedStorage bool
+	// classes are the StorageClasses.
+	classes []unstructured.Unstructured
 	// leases are those of leader elections.
 	leases []unstructured.Unstructured
 	// profiles and config are those of the cluster, as they will be once the plan is applied.
@@ -94,8 +98,10 @@ type planner struct {
 	// byMetal3 has the nodes whose power Metal3 manages, and unmanaged those whose BareMetalHost the driver metal3 cannot use.
 	byMetal3  map[string]bool
 	unmanaged map[string]platform
-	// agents is true if the witness agents will run.
-	agents bool
+	// agents is true if the witness agents will run, and lacksAgentsRights if Holdfast was installed so that they cannot.
+	agents, lacksAgentsRights bool
+	// noWatchdog says why a node cannot have a watchdog, by its name.
+	noWatchdog map[string]string
 	// selectors has those of the chosen Prometheus, by the kind that they select.
 	selectors map[string]*metav1.LabelSelector
 	// blocklists is true if Holdfast will be able to ban a node's storage clients.
@@ -108,6 +114,7 @@ type planner struct {
 func Make(ctx context.Context, from client.Reader, nodes []corev1.Node, o Options) (Plan, error) {
 	p := &planner{Options: o, ctx: ctx, from: from, nodes: nodes, selectors: map[string]*metav1.LabelSelector{}}
 	p.survey()
+	p.checkProofs()
 	p.planBudget()
 	p.planAgents()
 	p.planFencing()
@@ -116,6 +123,8 @@ func Make(ctx context.Context, from client.Reader, nodes []corev1.Node, o Option
 	p.planWebhooks()
 	p.planAlerts()
 	p.planPeople()
+	p.planApps()
+	p.awaitBlocklist()
 	p.keepEarlierObjects()
 	p.writeConfig()
 	p.forecast()

@@ -30,6 +30,7 @@ func (p *planner) readDrivers() {
 	var volumes corev1.PersistentVolumeList
 	p.read("CSIDriver", p.from.List(p.ctx, &drivers))
 	p.read("PersistentVolume", p.from.List(p.ctx, &volumes))
+	p.classes, _ = p.list("storage.k8s.io/v1", "StorageClass")
 	var all []string
 	for _, d := range drivers.Items {
 		if !slices.Equal(d.Spec.VolumeLifecycleModes, []storagev1.VolumeLifecycleMode{storagev1.VolumeLifecycleEphemeral}) {

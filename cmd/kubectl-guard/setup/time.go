@@ -32,6 +32,9 @@ const (
 
 var defaultProviders = []string{"aws", "azure", "gce", "hcloud"}
 
+// typicalApp is the name of the app that the forecasts are for.
+const typicalApp = "some/app"
+
 // maxKinds limits the kinds of node that get a forecast.
 const maxKinds = 6
 
@@ -55,12 +58,12 @@ func (p *planner) forecast() {
 			continue
 		}
 		selecting, thwarted := p.profilesOf(n), p.thwartedByMetal3(n)
-		kind := fmt.Sprint(selecting, thwarted, provider(n), compact(*n), n.Labels[corev1.LabelArchStable], cmp.Or(selecting...).methodsOf(n))
+		kind := fmt.Sprint(selecting, thwarted, provider(n), compact(*n), p.hasWatchdog(n), n.Labels[corev1.LabelArchStable], cmp.Or(selecting...).methodsOf(n))
 		if kinds[kind] {
 			continue
 		}
 		kinds[kind] = true
-		sentences := p.describe(p.hostLike(n, pod), pod)
+		sentences := p.describe(n, pod)
 		if thwarted {
 			sentences = []string{"the pod may stay held, because Holdfast cannot keep Metal3 from powering the node on again."}
 		} else if compact(*n) && len(servers) == 2 {
@@ -75,9 +78,9 @@ func (p *planner) forecast() {
 
 // typicalPod has a volume of each driver.
 func (p *planner) typicalPod() forecast.Pod {
-	pod := forecast.Pod{App: "some/app", Name: "pod", StartsWithin: seconds(defaultStartupSeconds)}
+	pod := forecast.Pod{App: typicalApp, Name: "pod", StartsWithin: seconds(defaultStartupSeconds)}
 	for _, driver := range p.drivers {
-		pod.Volumes = append(pod.Volumes, evidence.Volume{Claim: "data", Driver: driver, Handle: "volume"})
+		pod.Volumes = append(pod.Volumes, evidence.Volume{Claim: "data", Driver: driver, Handle: "volume", Name: driver, OneHost: true})
 	}
 	if !p.sharedStorage {
 		pod.NoOtherHost = "its volume is on the node's own disk"
@@ -87,63 +90,69 @@ func (p *planner) typicalPod() forecast.Pod {
 	return pod
 }
 
-// describe words the forecasts for a host. The first sentence lacks its beginning.
-func (p *planner) describe(host forecast.Host, pod forecast.Pod) []string {
+// describe words the forecasts for a node. The first sentence lacks its beginning.
+func (p *planner) describe(n *corev1.Node, pod forecast.Pod) []string {
+	host := p.hostLike(n, pod, v1alpha1.MinimumProofPowerOff)
 	worst := host.Worst(pod)
 	sentences := []string{worst.Message + "."}
 	if worst.Outcome == forecast.Moves {
 		sentences[0] = fmt.Sprintf("the pod typically starts on another node after %s if the node loses power, and after %s if it hangs. %s",
 			host.Typical(forecast.PowerLoss, pod, p.agents), host.Typical(forecast.Hang, pod, p.agents), limitOf(worst))
+	} else if host.Bans() || host.ResetWithin > 0 {
+		sentences[0] = "and its app has default settings, " + sentences[0]
 	}
 	if gone, trusted := host.OnceGone(pod); trusted && worst.Outcome != forecast.Moves && pod.NoOtherHost == "" {
 		sentences = append(sentences, fmt.Sprintf("If it is terminated, and older than providers.minNodeAgeSeconds of the GuardConfig, the pod typically starts on another node after %s. %s",
 			host.TypicalOnceGone(pod), limitOf(gone)))
 	}
 	if pod.NoOtherHost == "" {
-		sentences = append(sentences, describeDark(host.IfDark(pod)))
+		sentences = append(sentences, p.describeDark(n, host, pod)...)
 	}
 	return sentences
 }
 
-func describeDark(r forecast.Result) string {
-	sentence := "If it dies together with its BMC or hypervisor, as after a pulled cord, " + r.Message + "."
-	if r.Remedy != "" {
-		sentence += " To change that, " + strings.ReplaceAll(r.Remedy, "docs/", manual("")) + "."
-	}
-	return sentence
+func limitOf(r forecast.Result) string {
+	return fmt.Sprintf("The application's start comes on top. If every timeout is used up, %s. That is %s.", r.Message, termsOf(r))
 }
 
-func limitOf(r forecast.Result) string {
+func termsOf(r forecast.Result) string {
 	var parts []string
 	for _, t := range r.Terms {
 		parts = append(parts, fmt.Sprintf("%s for %s", t.Takes, t.Setting))
 	}
-	return fmt.Sprintf("The application's start comes on top. If every timeout is used up, %s. That is %s.", r.Message, strings.Join(parts, ", "))
+	return strings.Join(parts, ", ")
 }
 
-// hostLike returns a node as it will be when the plan is applied.
-func (p *planner) hostLike(n *corev1.Node, pod forecast.Pod) forecast.Host {
+// appAccepting returns the apps of a node that has one, with default settings but for its minimumProof.
+func appAccepting(proof v1alpha1.MinimumProof) []inventory.App {
 	var app inventory.App
-	app.Namespace, app.Name, _ = strings.Cut(pod.App, "/")
-	app.Spec.OnHostLoss.ConfirmAfterSeconds = defaultConfirmAfterSeconds
+	app.Namespace, app.Name, _ = strings.Cut(typicalApp, "/")
+	app.Spec.OnHostLoss.ConfirmAfterSeconds, app.Spec.OnHostLoss.MinimumProof = defaultConfirmAfterSeconds, proof
+	return []inventory.App{app}
+}
+
+// hostLike returns a node as it will be when the plan is applied. The steps for a proof that is asked for are taken to be done.
+func (p *planner) hostLike(n *corev1.Node, pod forecast.Pod, proof v1alpha1.MinimumProof) forecast.Host {
 	config := p.config.Spec
 	config.Providers = cmp.Or(config.Providers, &v1alpha1.Providers{Trusted: defaultProviders})
 	host := forecast.Host{Name: n.Name, ProviderID: n.Spec.ProviderID, Architecture: n.Labels[corev1.LabelArchStable], Nodes: len(p.nodes),
-		Pods: []forecast.Pod{pod}, Blocklists: p.blocklists, Budget: journal.BudgetFor(n.Name, config.FenceBudget, nil, time.Time{})}
+		Pods: []forecast.Pod{pod}, Blocklists: p.blocklists || p.asks(Blocklist), Budget: journal.BudgetFor(n.Name, config.FenceBudget, nil, time.Time{})}
 	var selected *v1alpha1.FencingProfile
 	if selecting := p.profilesOf(n); len(selecting) > 1 {
 		host.NoMethodReason = inventory.ErrConflicted.Error()
 	} else if len(selecting) == 1 {
 		selected, host.Methods = &selecting[0].FencingProfile, selecting[0].methodsOf(n)
 	}
-	host.Policy = inventory.PolicyFor([]inventory.App{app}, selected, config)
+	host.Policy = inventory.PolicyFor(appAccepting(proof), selected, config)
 	for _, v := range pod.Volumes {
 		host.Attachments = append(host.Attachments, evidence.Attachment{Name: v.Driver, Volume: v.Claim, Driver: v.Driver, Handle: v.Handle, App: pod.App,
 			OneHost: true, Attached: true, DriverFinalizer: true})
 	}
-	if w := config.Witness; p.agents && w.Watchdog != nil {
-		// Only its presence counts, since an app with default settings accepts no watchdog.
-		host.ResetWithin = seconds(w.Watchdog.ContactSeconds + w.Watchdog.TimeoutSeconds)
+	if host.Bans() && host.Blocklists && p.agents {
+		host.Storage = host.WithBlocklist().Storage
+	}
+	if p.hasWatchdog(n) {
+		host.ResetWithin = resetWithin(config.Witness.Watchdog)
 	}
 	if compact(*n) {
 		host.Leaders = leaders.Longest(leaders.Waits(p.ctx, p.from, func(client.ObjectKey) bool { return true }))
@@ -170,7 +179,12 @@ func (f *profile) methodsOf(n *corev1.Node) []forecast.Method {
 	return methods
 }
 
-// covers reports whether a method names devices for a node. The profile's status says whether their addresses are any good.
+func (f *profile) methodsBesideBlocklist(n *corev1.Node) []forecast.Method {
+	return slices.DeleteFunc(f.methodsOf(n), func(m forecast.Method) bool { return m.Blocklists })
+}
+
+// covers reports whether a method names devices for a node. The profile's status says whether their addresses are any good. The
+// manager asks package power, which would link gRPC into the plugin.
 func covers(m v1alpha1.FencingMethod, node string) bool {
 	lacks := func(d v1alpha1.DeviceMethod) bool {
 		forAll := d.HostTemplate != nil || d.Address != "" || d.Driver == "ec2"

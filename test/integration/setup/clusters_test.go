@@ -97,6 +97,14 @@ func TestRook(t *testing.T) {
 	s.apply("{apiVersion: csiaddons.openshift.io/v1alpha1, kind: CSIAddonsNode, metadata: {name: node-1}, spec: {driver: {name: rook.rbd.csi.ceph.com}}}")
 	s.want(s.follow(setup...), "networkfence-secret-name: admin", "name: holdfast-blocklist", "5s for the blocklist")
 	s.want(s.run("kubectl get cephcluster rook -o yaml"), "key: mine", "key: guard.holdfast.dev/fenced")
+
+	s.apply(`{apiVersion: guard.holdfast.dev/v1alpha1, kind: FencingProfile, metadata: {name: mine}, spec: {nodeSelector: {matchLabels: {kubernetes.io/hostname: node-1}},
+		levels: [{methods: [{name: own, device: {driver: ec2}}]}]}}`)
+	s.run("kubectl delete fencingprofile bmcs")
+	s.want(s.follow("setup", "--proof", "blocklist,watchdog", "--bmcs", s.write("one.csv", "node,bmc\nnode-2,192.0.2.2\n")),
+		"after Ceph has banned", "contactSeconds: 90", "no patch fencingprofile", "no Nothing can fence")
+	s.want(s.run("kubectl get fencingprofiles -o jsonpath='{.items[*].spec.minimumProof} {.items[*].spec.levels[-1:].methods[0].name}'"),
+		"Detached Detached Detached blocklist blocklist blocklist")
 }
 
 func TestWebhooksAndPrometheus(t *testing.T) {
