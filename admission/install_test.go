@@ -158,7 +158,7 @@ func TestEveryRuleRefusesSomething(t *testing.T) {
 			expected = append(expected, unlabelledPodPolicy+a.refusedBy)
 		}
 	}
-	expected = append(expected, tooLarge, attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
+	expected = append(expected, tooLarge, attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", fencePolicy+"FenceBan", fencePolicy+"FenceKeys", fencePolicy+"OverrideKey", otherFencePolicy+"LiftFencedAddress", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
 	var there []string
 	for _, o := range objectsOfAllVersions() {
 		policy, ok := o.(*admissionv1.ValidatingAdmissionPolicy)
@@ -191,10 +191,10 @@ func TestPoliciesFailClosedWithoutParameters(t *testing.T) {
 		switch p := o.(type) {
 		case *admissionv1.ValidatingAdmissionPolicy:
 			onError, name := admissionv1.Fail, p.Name+"/"
-			if name == silencePolicy || name == shutdownPolicy || name == newAttachmentPolicy || name == sizesPolicy {
+			if name == silencePolicy || name == shutdownPolicy || name == newAttachmentPolicy || name == otherFencePolicy || name == sizesPolicy {
 				onError = admissionv1.Ignore
 			}
-			withParams := slices.Contains([]string{silencePolicy, newAttachmentPolicy, newDriverPolicy, usedClaimPolicy, unwatchedClaimPolicy}, name)
+			withParams := slices.Contains([]string{silencePolicy, newAttachmentPolicy, otherFencePolicy, newDriverPolicy, usedClaimPolicy, unwatchedClaimPolicy}, name)
 			if (p.Spec.ParamKind != nil) != withParams || *p.Spec.FailurePolicy != onError {
 				t.Errorf("%s: paramKind %v, failurePolicy %s", p.Name, p.Spec.ParamKind, *p.Spec.FailurePolicy)
 			}

@@ -1546,15 +1546,15 @@ spec:
                     type: string
                   watchdog:
                     description: |-
-                      Watchdog makes witness agents arm a hardware watchdog, which resets a node that loses contact with the API
-                      server. If it is unset, no node resets itself. The setting makes the witness agents privileged. You must then
-                      replace them yourself, because stopping one may reset its node.
+                      Watchdog makes witness agents arm a hardware watchdog while a persistent volume is mounted, which resets a node
+                      that loses contact with the API server. If it is unset, no node resets itself. The setting makes the witness
+                      agents privileged. You must then replace them yourself, because stopping one may reset its node.
                     properties:
                       contactSeconds:
                         default: 20
                         description: |-
                           ContactSeconds is how long a witness agent keeps feeding the watchdog after the API server last accepted its
-                          write. A longer outage of the API server resets every node with an armed watchdog.
+                          write. If the API server then accepts none within timeoutSeconds either, every node with an armed watchdog is reset.
                         format: int32
                         maximum: 600
                         minimum: 10
@@ -3609,11 +3609,6 @@ spec:
                             It is then lifted only when the node's boot is known to
                             have ended.
                           properties:
-                            afterOutOfService:
-                              description: |-
-                                AfterOutOfService is true if the Node had the out-of-service taint before the ban was confirmed. Ceph may then
-                                have kept an entry of ceph-csi, which ends by itself, so the ban proves nothing.
-                              type: boolean
                             mounts:
                               description: Mounts are the mounts that use one of the
                                 banned addresses, each as "pod UID/PersistentVolume".
@@ -3704,6 +3699,11 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  outOfServiceFirst:
+                    description: |-
+                      OutOfServiceFirst is true if the Node had the out-of-service taint before a ban was confirmed as its fence. Ceph
+                      may then keep an entry of ceph-csi, which ends by itself, so no ban is a proof in this incident.
+                    type: boolean
                 type: object
               apps:
                 description: Apps is the number of guarded apps on the node.

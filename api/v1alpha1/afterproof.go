@@ -18,6 +18,9 @@ type AfterProof struct {
 	// +listType=map
 	// +listMapKey=class
 	Bans []Ban `json:"bans,omitempty"`
+	// OutOfServiceFirst is true if the Node had the out-of-service taint before a ban was confirmed as its fence. Ceph
+	// may then keep an entry of ceph-csi, which ends by itself, so no ban is a proof in this incident.
+	OutOfServiceFirst bool `json:"outOfServiceFirst,omitempty"`
 	// DriverBan is set if ceph-csi bans the node by itself.
 	DriverBan *DriverBan `json:"driverBan,omitempty"`
 }
@@ -77,9 +80,6 @@ type BanAsFence struct {
 	// Mounts are the mounts that use one of the banned addresses, each as "pod UID/PersistentVolume".
 	// +listType=atomic
 	Mounts []string `json:"mounts"`
-	// AfterOutOfService is true if the Node had the out-of-service taint before the ban was confirmed. Ceph may then
-	// have kept an entry of ceph-csi, which ends by itself, so the ban proves nothing.
-	AfterOutOfService bool `json:"afterOutOfService,omitempty"`
 }
 
 // DriverBan is the ban that ceph-csi sets when it detaches a volume from a Node that is out of service.

@@ -101,9 +101,9 @@ type Witness struct {
 	// system D-Bus.
 	// +kubebuilder:default=true
 	AnnounceShutdowns *bool `json:"announceShutdowns,omitempty"`
-	// Watchdog makes witness agents arm a hardware watchdog, which resets a node that loses contact with the API
-	// server. If it is unset, no node resets itself. The setting makes the witness agents privileged. You must then
-	// replace them yourself, because stopping one may reset its node.
+	// Watchdog makes witness agents arm a hardware watchdog while a persistent volume is mounted, which resets a node
+	// that loses contact with the API server. If it is unset, no node resets itself. The setting makes the witness
+	// agents privileged. You must then replace them yourself, because stopping one may reset its node.
 	Watchdog *WitnessWatchdog `json:"watchdog,omitempty"`
 }
 
@@ -126,7 +126,7 @@ type WitnessWatchdog struct {
 	// +kubebuilder:validation:items:MaxLength=31
 	Identities []string `json:"identities"`
 	// ContactSeconds is how long a witness agent keeps feeding the watchdog after the API server last accepted its
-	// write. A longer outage of the API server resets every node with an armed watchdog.
+	// write. If the API server then accepts none within timeoutSeconds either, every node with an armed watchdog is reset.
 	// +kubebuilder:default=20
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=600

@@ -154,11 +154,6 @@ spec:
                             It is then lifted only when the node's boot is known to
                             have ended.
                           properties:
-                            afterOutOfService:
-                              description: |-
-                                AfterOutOfService is true if the Node had the out-of-service taint before the ban was confirmed. Ceph may then
-                                have kept an entry of ceph-csi, which ends by itself, so the ban proves nothing.
-                              type: boolean
                             mounts:
                               description: Mounts are the mounts that use one of the
                                 banned addresses, each as "pod UID/PersistentVolume".
@@ -249,6 +244,11 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  outOfServiceFirst:
+                    description: |-
+                      OutOfServiceFirst is true if the Node had the out-of-service taint before a ban was confirmed as its fence. Ceph
+                      may then keep an entry of ceph-csi, which ends by itself, so no ban is a proof in this incident.
+                    type: boolean
                 type: object
               apps:
                 description: Apps is the number of guarded apps on the node.

@@ -10,7 +10,7 @@ rules:
 - apiGroups: [csiaddons.openshift.io]
   resources: [csiaddonsnodes]
   verbs: [list]
-# The manager puts a node that is proven to be down on the blocklist, and later takes the node off the list.
+# The manager puts a lost node on the blocklist, later takes the node off the list, and tests beforehand that it can.
 - apiGroups: [csiaddons.openshift.io]
   resources: [networkfences]
   verbs: [get, list, create, patch, delete]

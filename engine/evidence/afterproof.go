@@ -18,6 +18,13 @@ type Storage struct {
 	// Mappings are what the host's agent has last reported in the boot of the snapshot. They are read only if a method bans.
 	Mappings []Mapping
 	Bans     []Ban
+	// The next three are read only while a method could ban the host, and the journal has no ban. OutOfServiceFirst is true
+	// if the Node has had the out-of-service taint in this incident.
+	OutOfServiceFirst bool
+	// LiftedBy names a NetworkFence that asks to lift an address of the host. csi-addons does so whenever it starts.
+	LiftedBy string
+	// FencedBefore is true if an address of the host is banned as the fence of an incident that was deleted.
+	FencedBefore bool
 	// DriverBan names the host's plugin if its driver bans the host by itself. The driver does not lift that ban for
 	// DriverBanLeft.
 	DriverBan     string

@@ -129,11 +129,13 @@ func (b Ban) whyNoProof(overdue bool) string {
 
 // whyNoBan says why no ban can be the host's fence, whatever its pods have mounted.
 func (s Snapshot) whyNoBan() string {
-	if s.Node.OutOfService {
-		return "the Node has the out-of-service taint already, so ceph-csi may have set a ban of its own, which ends by itself"
-	}
-	if len(s.Storage.Bans) > 0 {
+	switch {
+	case len(s.Storage.Bans) > 0:
 		return "the node has a ban from an earlier proof"
+	case s.Storage.OutOfServiceFirst:
+		return "the Node has had the out-of-service taint, so ceph-csi may have set a ban of its own, which ends by itself"
+	case s.Storage.LiftedBy != "":
+		return "NetworkFence " + s.Storage.LiftedBy + " asks to lift an address of the node, which csi-addons does whenever it starts; delete it"
 	}
 	if i := slices.IndexFunc(s.Attachments, s.LeftMounted); i >= 0 {
 		return "volume " + s.Attachments[i].Volume + " may be mounted although its pods have ended, and no record says from which address"

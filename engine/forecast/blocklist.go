@@ -19,7 +19,7 @@ func (h Host) Bans() bool {
 
 // storageNow returns the host's clients and mappings, as of the boot in which it dies.
 func (h Host) storageNow() evidence.Storage {
-	storage := evidence.Storage{Clients: slices.Clone(h.Storage.Clients), Mappings: h.Storage.Mappings}
+	storage := evidence.Storage{Clients: slices.Clone(h.Storage.Clients), Mappings: h.Storage.Mappings, LiftedBy: h.Storage.LiftedBy}
 	for i := range storage.Clients {
 		if c := &storage.Clients[i]; c.BootID == h.BootID {
 			c.BootID = lastBoot

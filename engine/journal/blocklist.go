@@ -70,6 +70,15 @@ func (j *Journal) ObserveFenceBans(read func(v1alpha1.Ban) BanReading, now Momen
 	return requests
 }
 
+// CameOutOfServiceFirst reports whether the Node has had the out-of-service taint before a ban that could be its fence. It
+// notes that, because ceph-csi's own ban outlasts the taint.
+func (j *Journal) CameOutOfServiceFirst(node evidence.Node) bool {
+	if node.OutOfService {
+		j.afterProof().OutOfServiceFirst = true
+	}
+	return j.status.AfterProof != nil && j.status.AfterProof.OutOfServiceFirst
+}
+
 func (j *Journal) noteReading(b v1alpha1.Ban, reading BanReading, now Moment) {
 	step := BanStep{To: v1alpha1.BanRequested, Err: reading.Err}
 	if b.State != v1alpha1.BanInForce {
@@ -78,7 +87,7 @@ func (j *Journal) noteReading(b v1alpha1.Ban, reading BanReading, now Moment) {
 			step.To = v1alpha1.BanInForce
 		}
 		if reading.InService == evidence.No {
-			j.ban(b.Class).AsFence.AfterOutOfService = true
+			j.afterProof().OutOfServiceFirst = true
 		}
 	}
 	j.NoteBan(b.Class, step, now)

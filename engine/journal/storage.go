@@ -98,7 +98,7 @@ func (j *Journal) BanEvidence(class string, now Moment) evidence.Ban {
 	b := j.ban(class)
 	seen := evidence.Ban{Class: class, Object: b.NetworkFence, State: banStates.seen(b.State), For: now.since(b.Since), Failure: b.Message}
 	if fence := b.AsFence; fence != nil {
-		seen.IsFence, seen.First = true, !fence.AfterOutOfService
+		seen.IsFence, seen.First = true, !j.status.AfterProof.OutOfServiceFirst
 		for _, text := range fence.Mounts {
 			seen.Mounts = append(seen.Mounts, ParseMount(text))
 		}

@@ -42,6 +42,9 @@ func (p *planner) endWaits() {
 			p.add(Action{Kind: RequestBan, Target: b.Class, Because: because})
 		}
 	}
+	if p.seen.Storage.FencedBefore {
+		return // the end of another ban would lift that one too
+	}
 	for _, c := range p.seen.Storage.Clients {
 		intend := Action{Kind: IntendBan, Target: c.Class, Because: because}
 		known := slices.ContainsFunc(p.seen.Storage.Bans, func(b evidence.Ban) bool { return b.Class == c.Class })
@@ -104,6 +107,7 @@ func (p *planner) liftBans() {
 	if p.bansMustStay() {
 		p.out.Next = nextReturn
 		p.block(helpWithLastingBan(p.facts))
+		p.taintSuccessor()
 		return
 	}
 	for _, b := range p.seen.Storage.Bans {

@@ -23,8 +23,22 @@ func (f *facts) bansMustStay() bool {
 // helpWithLastingBan says how a human ends such a ban.
 func helpWithLastingBan(f *facts) block {
 	h := f.seen.Host
-	return block{BlockBanMustStay, fmt.Sprintf("only Ceph's blocklist keeps machine %s from writing, so its ban stays: boot that machine under the Node's name. "+
-		"If it is out of service for good, create a HostAttestation with nodeName %s, bootID %s and machineRemoved %s", h.SystemUUID, h.Node, h.BootID, h.SystemUUID)}
+	removed := fmt.Sprintf("create a HostAttestation with nodeName %s, bootID %s and machineRemoved %s", h.Node, h.BootID, h.SystemUUID)
+	if f.seen.Journal.Distrusts(evidence.MethodMachineRemoved) {
+		removed = "end the ban and the incident by hand, because an attestation of that was refuted"
+	}
+	return block{BlockBanMustStay, "only Ceph's blocklist keeps machine " + h.SystemUUID + " from writing, so its ban stays: " +
+		"boot that machine under the Node's name. If it is out of service for good, " + removed}
+}
+
+// taintSuccessor keeps pods from a Node that was created anew while the ban stays. They could attach no volume there, and
+// no incident would protect them. The taint must not make a pod of the old boot look as if it had been kept out.
+func (p *planner) taintSuccessor() {
+	n := p.seen.Node
+	holds := slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool { return w.Held })
+	if p.seen.OtherMachine() && !n.FencedTaint && p.seen.Journal.ProofRecorded && len(p.seen.Journal.UnreleasedPods) == 0 && p.seen.Listed && !holds {
+		p.add(Action{Kind: Taint, Because: "another machine has the name of a node whose ban stays"})
+	}
 }
 
 // helpWithReusedAddress tells a human that a ban which must stay keeps another host from Ceph. It is zero if none does.

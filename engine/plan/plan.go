@@ -50,7 +50,8 @@ const (
 	// RecordProof writes the proof into the journal.
 	RecordProof
 	// Taint puts Holdfast's NoExecute taint on the Node. It is planned only for a host whose device reads Off, or with
-	// a proof that needs no device. Detaching as a fence sets it too, with Action.TaintNode.
+	// a proof that needs no device. Detaching as a fence sets it too, with Action.TaintNode, and so does a ban that
+	// outlasts its Node.
 	Taint
 	// Detach deletes the VolumeAttachment Target of a host that is out of service. Kubernetes does that too, but later.
 	Detach

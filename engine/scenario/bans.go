@@ -23,6 +23,9 @@ func (r *round) storageClients(boot string) (storage evidence.Storage) {
 	}
 	storage.Clients = []evidence.StorageClient{{Class: world.StorageClass, Cluster: world.CephCluster, Address: world.StorageAddress,
 		BootID: truth.RecordedIn, Shared: truth.Shared, CanLift: !truth.CannotLift}}
+	if truth.OldLift {
+		storage.LiftedBy = world.OldFence
+	}
 	if truth.ReportedIn == boot && !r.Cluster.APISilent {
 		storage.Mappings = slices.Clone(truth.Reported)
 	}
@@ -36,6 +39,9 @@ func (r *round) storageClients(boot string) (storage evidence.Storage) {
 func (r *round) gatherBans() {
 	s, truth := &r.Seen, &r.Blocklist
 	s.Storage = r.storageClients(s.Host.BootID)
+	if len(r.journal.Bans()) == 0 && slices.ContainsFunc(r.methods(), func(d *world.Device) bool { return d.Blocklists }) {
+		s.Storage.OutOfServiceFirst = r.journal.CameOutOfServiceFirst(s.Node)
+	}
 	requests := r.journal.ObserveFenceBans(r.readFenceBan, r.Moment())
 	for _, b := range r.journal.Bans() {
 		if b.AsFence == nil && b.State == v1alpha1.BanRequested && len(r.policy.ToRelease(*s)) == 0 && !r.Cluster.APISilent {

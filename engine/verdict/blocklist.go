@@ -28,15 +28,16 @@ func (in *input) bootEnded(refuted bool) bool {
 }
 
 // removesMachineWithoutNode reports whether an attestation of the machine's removal counts, although no Node names that machine
-// any more. With its Node, such an attestation is a proof.
+// any more. With its Node, such an attestation is a proof. That the machine was once falsely called dead does not matter here:
+// nothing else could end its ban.
 func (in *input) removesMachineWithoutNode(a evidence.Attestation) bool {
 	kind, _ := in.attestationKind(a)
-	if kind != evidence.ProofMachineRemoved || in.missingForAttestation(a, kind.Strength()) != "" {
+	if kind != evidence.ProofMachineRemoved || in.Journal.Distrusts(kind.Method()) || in.whyInvalid(a, kind.Strength()) != "" {
 		return false
 	}
 	if in.OtherMachine() {
 		return in.missingForReplacement(a.FirstSeen) == ""
 	}
 	_, life := in.LifeSince(a.FirstSeen)
-	return in.Node.Missing && life == ""
+	return in.Node.Missing && life == "" && in.SilentFor() >= in.policy.ConfirmAfter
 }

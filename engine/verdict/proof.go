@@ -173,9 +173,14 @@ func (in *input) proveByAttestation() {
 // missingForAttestation says why an attestation does not count, whatever the state of the host. It is empty if the
 // attestation itself is valid.
 func (in *input) missingForAttestation(a evidence.Attestation, proves evidence.Strength) string {
-	switch {
-	case in.Journal.AttestationRefuted():
+	if in.Journal.AttestationRefuted() {
 		return "an earlier attestation was refuted in this incident, so none counts"
+	}
+	return in.whyInvalid(a, proves)
+}
+
+func (in *input) whyInvalid(a evidence.Attestation, proves evidence.Strength) string {
+	switch {
 	case a.BootID == "" || a.BootID != in.Host.BootID:
 		return "it is of boot " + shortID(a.BootID) + ", and not of the one in question"
 	case !a.Valid:

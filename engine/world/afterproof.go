@@ -13,6 +13,7 @@ const (
 	SchedulerLease = "kube-system/kube-scheduler"
 	BanningPlugin  = "csi/plugin"
 	StorageDaemon  = "csi/monitor"
+	OldFence       = "by-hand"
 )
 
 // Blocklist is the true state of the storage's blocklist, with one class.
@@ -29,6 +30,8 @@ type Blocklist struct {
 	driverFirst bool
 	// CannotLift: the Ceph user may only add entries. SidecarLeads: the leading sidecar of csi-addons runs on the host.
 	CannotLift, SidecarLeads bool
+	// OldLift: somebody has left OldFence behind, which lifts StorageAddress whenever csi-addons starts.
+	OldLift bool
 	// Second says whose SecondAddress is.
 	Second AddressOwner
 	// Reported is what the host's agent has last written to its Lease, in the boot ReportedIn.

@@ -54,6 +54,14 @@ var blocklistPhrases = []Phrase{
 	})},
 	{"storage's user may not lift a ban", noArgs(func(w *World) { w.Blocklist.CannotLift = true })},
 	{"csi-addons leads on the host", noArgs(func(w *World) { w.Blocklist.SidecarLeads = true })},
+	{"an old NetworkFence lifts the host's address", noArgs(func(w *World) { w.Blocklist.OldLift = true })},
+	{"human deletes the old NetworkFence", noArgs(func(w *World) { w.Blocklist.OldLift = false })},
+	{"csi-addons restarts", noArgs(func(w *World) {
+		if w.Blocklist.OldLift {
+			w.endBan()
+		}
+	})},
+	{"human removes the out-of-service taint", noArgs(func(w *World) { w.Host.Node.OutOfService, w.Host.Node.ForeignOutOfService = false, false })},
 	{"host has a second address", noArgs(func(w *World) { w.Blocklist.Second = OfHost })},
 	{"host shares a second address with another", noArgs(func(w *World) { w.Blocklist.Second = OfGateway })},
 	{"app <pod> mounts from the second address", onPod(func(_ *World, p *Pod) { p.mountsFrom = SecondAddress })},

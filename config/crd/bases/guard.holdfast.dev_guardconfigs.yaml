@@ -282,15 +282,15 @@ spec:
                     type: string
                   watchdog:
                     description: |-
-                      Watchdog makes witness agents arm a hardware watchdog, which resets a node that loses contact with the API
-                      server. If it is unset, no node resets itself. The setting makes the witness agents privileged. You must then
-                      replace them yourself, because stopping one may reset its node.
+                      Watchdog makes witness agents arm a hardware watchdog while a persistent volume is mounted, which resets a node
+                      that loses contact with the API server. If it is unset, no node resets itself. The setting makes the witness
+                      agents privileged. You must then replace them yourself, because stopping one may reset its node.
                     properties:
                       contactSeconds:
                         default: 20
                         description: |-
                           ContactSeconds is how long a witness agent keeps feeding the watchdog after the API server last accepted its
-                          write. A longer outage of the API server resets every node with an armed watchdog.
+                          write. If the API server then accepts none within timeoutSeconds either, every node with an armed watchdog is reset.
                         format: int32
                         maximum: 600
                         minimum: 10

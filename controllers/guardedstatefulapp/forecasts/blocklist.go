@@ -30,6 +30,7 @@ func (r *Reader) addBlocklist(ctx context.Context, host *forecast.Host, all bloc
 		host.Storage.Mappings = all.MappingsOf(ctx, r.Cache, node, host.BootID)
 	}
 	record := blocklist.RecordOf(node)
+	host.Storage.LiftedBy = record.LiftedBy
 	if host.Storage.Clients = all.ClientsOf(host.Name, record); len(record.Clients) == 0 {
 		return
 	}

@@ -64,7 +64,7 @@ type liftTests struct {
 	classes []string
 	fences  []unstructured.Unstructured
 	nodes   []corev1.Node
-	// quiet is true while no incident is open. csi-addons may be down otherwise, and a test that has passed is not repeated.
+	// quiet is true while every open incident is resolved. csi-addons may be down otherwise, and a test that has passed is not repeated.
 	quiet bool
 }
 
@@ -149,10 +149,8 @@ func (t liftTests) run(ctx context.Context, class string, free []string) error {
 func (t liftTests) freeAddresses() (free []string) {
 	var banned []netip.Prefix
 	for i := range t.fences {
-		for _, cidr := range cidrsOf(&t.fences[i]) {
-			if p, err := netip.ParsePrefix(cidr); err == nil && !isLiftTest(&t.fences[i]) {
-				banned = append(banned, p)
-			}
+		if o := &t.fences[i]; !isLiftTest(o) {
+			banned = append(banned, networksOf(o)...)
 		}
 	}
 	for _, network := range reserved {

@@ -72,3 +72,18 @@ func TestLiftTestLiftsNobodysBan(t *testing.T) {
 		c.clock.Step(repeatOtherAfter)
 	}
 }
+
+func TestPassedTestIsRepeatedOnceIncidentsAreResolved(t *testing.T) {
+	incident := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "b-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "b"}}
+	for step, repeated := range map[v1alpha1.IncidentStep]bool{v1alpha1.StepFencing: false, v1alpha1.StepResolved: true} {
+		incident.Status.Step = step
+		c := newCluster(t, reportOf("DaemonSet", "10.0.0.1/32"), app(v1alpha1.ModeEnforce), incident.DeepCopy())
+		c.expectLift("")
+		c.answer("Succeeded", confirmations[unfenced])
+		before := cidrsOf(c.fence(LiftTestName("ceph")))
+		c.clock.Step(repeatPassedAfter)
+		if c.expectLift(LiftWorks); slices.Equal(cidrsOf(c.fence(LiftTestName("ceph"))), before) == repeated {
+			t.Errorf("beside an incident at %s, the test must be repeated: %t", step, repeated)
+		}
+	}
+}

@@ -26,6 +26,8 @@ type Record struct {
 	Clients []Client    `json:"clients"`
 	// Controllers names the CSI drivers that have a controller pod on the host, whose sidecar may lead.
 	Controllers []string `json:"controllers,omitempty"`
+	// LiftedBy names a NetworkFence that asks to lift one of the host's addresses. Only the forecast reads it.
+	LiftedBy string `json:"liftedBy,omitempty"`
 }
 
 // Client is an address at which the storage of a NetworkFenceClass sees a host.

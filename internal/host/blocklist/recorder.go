@@ -63,10 +63,10 @@ func (r Recorder) Start(ctx context.Context) error {
 // Record updates the record of every healthy Node. Without csi-addons or the right to read its reports, it removes all
 // records. It also tests whether bans can be lifted, and lifts those that no incident will lift.
 func (r Recorder) Record(ctx context.Context) error {
-	reports, err := r.list(ctx, "CSIAddonsNodeList")
+	reports, err := list(ctx, r.Live, "CSIAddonsNodeList")
 	var fences []unstructured.Unstructured
 	if err == nil {
-		fences, err = r.list(ctx, "NetworkFenceList")
+		fences, err = list(ctx, r.Live, "NetworkFenceList")
 	}
 	off := meta.IsNoMatchError(err) || apierrors.IsForbidden(err) || apierrors.IsNotFound(err)
 	if err != nil && !off {
@@ -77,16 +77,16 @@ func (r Recorder) Record(ctx context.Context) error {
 	if err := errors.Join(r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy), r.Client.List(ctx, &incidents, client.UnsafeDisableDeepCopy)); err != nil {
 		return err
 	}
-	failing := map[string]bool{}
+	failing, quiet, others := map[string]bool{}, true, othersAmong(fences)
 	for i := range incidents.Items {
 		if h := &incidents.Items[i]; h.InForce() {
-			failing[h.Spec.NodeName] = true
+			failing[h.Spec.NodeName], quiet = true, quiet && h.Status.Step == v1alpha1.StepResolved
 		}
 	}
 	var reported map[string]Record
 	var writes []func() error
 	if !off {
-		tests := liftTests{Recorder: r, fences: fences, nodes: nodes.Items, quiet: len(failing) == 0}
+		tests := liftTests{Recorder: r, fences: fences, nodes: nodes.Items, quiet: quiet}
 		reported = recordsByHost(reports, tests.result)
 		if tests.classes, err = r.classesToTest(ctx, reported); err != nil {
 			return err
@@ -95,17 +95,17 @@ func (r Recorder) Record(ctx context.Context) error {
 	}
 	for i := range nodes.Items {
 		if n := &nodes.Items[i]; off || isReady(n) && !failing[n.Name] {
-			writes = append(writes, func() error { return r.write(ctx, n, reported[n.Name]) })
+			writes = append(writes, func() error { return r.write(ctx, n, reported[n.Name], others) })
 		}
 	}
 	return workers.Each(writes, func(write func() error) error { return write() })
 }
 
-func (r Recorder) list(ctx context.Context, kind string) ([]unstructured.Unstructured, error) {
+func list(ctx context.Context, live client.Reader, kind string) ([]unstructured.Unstructured, error) {
 	all := &unstructured.UnstructuredList{}
 	all.SetAPIVersion(apiVersion)
 	all.SetKind(kind)
-	err := r.Live.List(ctx, all)
+	err := live.List(ctx, all)
 	return all.Items, err
 }
 
@@ -135,12 +135,14 @@ func isReady(n *corev1.Node) bool {
 }
 
 // write changes a Node's record, unless the Node has changed since the cache saw it.
-func (r Recorder) write(ctx context.Context, cached *corev1.Node, reported Record) error {
+func (r Recorder) write(ctx context.Context, cached *corev1.Node, reported Record, others Others) error {
 	var value []byte
 	if len(reported.Clients) > 0 {
 		mappings := func() []wire.Mapping { return reportedMappings(ctx, r.Client, cached.Name, observation.BootID(cached)) }
+		next := nextRecord(cached, reported, mappings, r.Clock.Now())
+		next.LiftedBy, _ = others.Of(cached, next)
 		var err error
-		if value, err = json.Marshal(nextRecord(cached, reported, mappings, r.Clock.Now())); err != nil {
+		if value, err = json.Marshal(next); err != nil {
 			return err
 		}
 	}

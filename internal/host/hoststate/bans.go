@@ -32,10 +32,8 @@ func (l *look) gatherBans(ctx context.Context) {
 	hosts, host, storage := blocklist.Hosts{Nodes: nodes.Items, Incidents: l.Incidents, Unread: unread}, l.Seen.Host.Node, &l.Seen.Storage
 	if mayFence {
 		hosts = hosts.WithAgents(ctx, l.Cache)
-		_, _ = request(ctx, func(c context.Context) error {
-			storage.Mappings = hosts.MappingsOf(c, l.Live, l.Node, l.Seen.Host.BootID)
-			return nil
-		})
+		storage.OutOfServiceFirst = l.Journal.CameOutOfServiceFirst(l.Seen.Node)
+		l.gatherMappings(ctx, hosts, record)
 	}
 	storage.Clients = hosts.ClientsOf(host, record)
 	requests := l.Journal.ObserveFenceBans(func(b v1alpha1.Ban) journal.BanReading { return l.readFenceBan(ctx, b) }, l.Now())
@@ -51,6 +49,22 @@ func (l *look) gatherBans(ctx context.Context) {
 		}
 		storage.Bans = append(storage.Bans, seen)
 	}
+}
+
+// gatherMappings reads what a ban needs to be a fence. Without the other NetworkFences it leaves the mappings out, and so the proof.
+func (l *look) gatherMappings(ctx context.Context, hosts blocklist.Hosts, record blocklist.Record) {
+	if l.Node == nil {
+		return
+	}
+	storage := &l.Seen.Storage
+	_, _ = request(ctx, func(c context.Context) error {
+		others, err := blocklist.Fences{Live: l.Live}.Others(c)
+		if err == nil {
+			storage.LiftedBy, storage.FencedBefore = others.Of(l.Node, record)
+			storage.Mappings = hosts.MappingsOf(c, l.Live, l.Node, l.Seen.Host.BootID)
+		}
+		return err
+	})
 }
 
 func (l *look) noteBanInForce(ctx context.Context, ban v1alpha1.Ban) {

@@ -42,7 +42,7 @@ func (s *store) renderReports() {
 		}
 	}, len(s.Attestations))
 	s.group("cloud", s.renderCloud, s.Cloud.ReportedAt, s.Cloud.Owner, s.Cloud.NoNodeClaim)
-	s.group("storage", s.renderStorage, s.Blocklist.Fence, maps.Clone(s.Snapshots))
+	s.group("storage", s.renderStorage, s.Blocklist.Fence, s.Blocklist.OldLift, maps.Clone(s.Snapshots))
 }
 
 func (s *store) renderCloud() {
@@ -62,6 +62,11 @@ func (s *store) renderStorage() {
 	for name, snapshot := range s.Snapshots {
 		put(s, generic("VolumeSnapshot"), "shop/"+name, func(o *unstructured.Unstructured) {
 			o.Object["status"] = map[string]any{"creationTime": when(!snapshot.CutAt.IsZero(), snapshot.CutAt.Format(time.RFC3339))}
+		})
+	}
+	if s.Blocklist.OldLift {
+		put(s, generic("NetworkFence"), world.OldFence, func(o *unstructured.Unstructured) {
+			o.Object["spec"] = map[string]any{"fenceState": "Unfenced", "cidrs": []any{world.StorageAddress + "/24"}}
 		})
 	}
 	if fence := s.Blocklist.Fence; fence.Name != "" {
