@@ -23,12 +23,8 @@ func (f *facts) bansMustStay() bool {
 // helpWithLastingBan says how a human ends such a ban.
 func helpWithLastingBan(f *facts) block {
 	h := f.seen.Host
-	removed := fmt.Sprintf("create a HostAttestation with nodeName %s, bootID %s and machineRemoved %s", h.Node, h.BootID, h.SystemUUID)
-	if f.seen.Journal.Distrusts(evidence.MethodMachineRemoved) {
-		removed = "end the ban and the incident by hand, because an attestation of that was refuted"
-	}
-	return block{BlockBanMustStay, "only Ceph's blocklist keeps machine " + h.SystemUUID + " from writing, so its ban stays: " +
-		"boot that machine under the Node's name. If it is out of service for good, " + removed}
+	return block{BlockBanMustStay, fmt.Sprintf("only Ceph's blocklist keeps machine %s from writing, so its ban stays: boot that machine under the Node's name. "+
+		"If it is out of service for good, create a HostAttestation with nodeName %s, bootID %s and machineRemoved %s", h.SystemUUID, h.Node, h.BootID, h.SystemUUID)}
 }
 
 // taintSuccessor keeps pods from a Node that was created anew while the ban stays. They could attach no volume there, and

@@ -28,11 +28,11 @@ func (in *input) bootEnded(refuted bool) bool {
 }
 
 // removesMachineWithoutNode reports whether an attestation of the machine's removal counts, although no Node names that machine
-// any more. With its Node, such an attestation is a proof. That the machine was once falsely called dead does not matter here:
-// nothing else could end its ban.
+// any more. With its Node, such an attestation is a proof. That a weaker one was refuted does not matter here, because
+// nothing else could end the ban.
 func (in *input) removesMachineWithoutNode(a evidence.Attestation) bool {
 	kind, _ := in.attestationKind(a)
-	if kind != evidence.ProofMachineRemoved || in.Journal.Distrusts(kind.Method()) || in.whyInvalid(a, kind.Strength()) != "" {
+	if kind != evidence.ProofMachineRemoved || in.whyInvalid(a, kind.Strength()) != "" {
 		return false
 	}
 	if in.OtherMachine() {
