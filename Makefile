@@ -375,15 +375,21 @@ test-versions: check-root deps components ### Play both promises on Kubernetes 1
 .PHONY: test-machines
 test-machines: check-root deps components ### Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).
 	@hack/debian-packages debootstrap qemu-system-x86 tgt iproute2 e2fsprogs
-	@$(alone) $(extended) -p 1 -timeout 2h ./test/e2e/machines/hosts ./test/e2e/machines/agent $(TESTFLAGS)
+	@$(alone) $(extended) -p 1 -timeout 2h -skip OnRBD ./test/e2e/machines/hosts ./test/e2e/machines/agent $(TESTFLAGS)
 
 .PHONY: test-cloud
 test-cloud: check-root deps components ### Terminate, replace and hide instances under the real cloud controller, Karpenter and Cluster API (root; 30 minutes).
 	@$(alone) $(extended) -timeout 90m $(TESTFLAGS) ./test/e2e/cloud
 
 .PHONY: test-real-storage
-test-real-storage: check-root deps components ### Lose hosts on Ceph, and fence by detaching with drivers that fail or lie (root; installs Ceph; 12 minutes).
-	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/storage
+test-real-storage: check-root deps components ### Lose hosts on Ceph, also with their BMC and on virtual machines with RBD, and fence by detaching with drivers that fail or lie (root; x86; installs Ceph and QEMU; 50 minutes).
+	@hack/debian-packages debootstrap iproute2
+	@$(alone) $(extended) -timeout 1h -skip TestSpeed $(TESTFLAGS) ./test/e2e/storage
+	@$(alone) $(extended) -timeout 1h -run OnRBD $(TESTFLAGS) ./test/e2e/machines/hosts
+
+.PHONY: bench-dark
+bench-dark: check-root deps components ### Measure how much later the proof comes for a host that dies with its BMC, by Ceph's blocklist (root; a quiet machine; installs Ceph; 10 minutes).
+	@$(alone) $(extended) -timeout 1h -run TestSpeed ./test/e2e/storage -timings default $(TESTFLAGS)
 
 .PHONY: e2e
 e2e: check-root deps components ### Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).

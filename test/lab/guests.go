@@ -122,6 +122,8 @@ func (h *Host) guestUnit(s hostinit.Service) string {
 	switch s.Name {
 	case "containerd":
 		options = "Type=notify\nDelegate=yes\nKillMode=process\n"
+	case "kube-proxy": // it restarts if the Node registers late, and can then leave the map of Services in its old table empty
+		options = "ExecStartPre=-/usr/sbin/nft delete table ip kube-proxy\n"
 	case hostinit.Kubelet:
 		command += " --housekeeping-interval=10m --node-labels=" + GuestKey + "=" // statistics cost a guest much of its time
 		after += " containerd.service iscsid.service open-iscsi.service"

@@ -132,7 +132,7 @@ func loseHost(s *cluster.Stage, class string) (time.Duration, *v1alpha1.HostInci
 		// The typical time is that for a host without a leader.
 		others := slices.DeleteFunc(s.Lab.Hosts(), func(h *lab.Host) bool { return h.Name() == host.Name() })
 		s.Must(s.Lab.PlaceAddons(s.Ctx, lab.AddonsHosts{Controller: others[0], Leader: others[0], Standby: others[1]}))
-		s.Must(s.AwaitStorageClients(s.Ctx, host))
+		s.Must(s.AwaitBannable(s.Ctx, host))
 	}
 	lose := func(ctx context.Context) error { return host.Hang(ctx, lab.HangDead) }
 	if s.Lab.Site() == lab.CloudSite { // instead of waiting until the Node is ten minutes old

@@ -26,7 +26,7 @@ func TestBlocklistStopsAWriterWhoseDeviceSaysOff(t *testing.T) {
 	a := s.startLedger(lab.CephClass, "")
 	old, err := a.CurrentPod(s.Wait())
 	s.Must(err)
-	s.Must(s.AwaitStorageClients(s.Wait(), s.host))
+	s.Must(s.AwaitBannable(s.Wait(), s.host))
 	s.Must(s.host.SetBMCMode(s.Wait(), bmc.LieOff))
 	s.Must(s.host.Cut(s.Wait(), fault.Peers, fault.Both))
 	s.Must(s.host.Cut(s.Wait(), fault.API, fault.Both))
@@ -34,9 +34,7 @@ func TestBlocklistStopsAWriterWhoseDeviceSaysOff(t *testing.T) {
 	if !s.host.Powered() {
 		t.Fatal("the host has no power, so the BMC's reading is true")
 	}
-	if !s.blocklisted() {
-		t.Fatal("the host is not on Ceph's blocklist")
-	}
+	s.WantBanned(s.host)
 	s.Poll("Ceph to refuse the old writer", func(context.Context) (bool, error) {
 		failure, err := s.lastError(old)
 		return strings.Contains(failure, syscall.ESHUTDOWN.Error()), err // Ceph's EBLOCKLISTED
@@ -45,19 +43,10 @@ func TestBlocklistStopsAWriterWhoseDeviceSaysOff(t *testing.T) {
 	s.checkWriters(a, 2)
 
 	s.reboot()
-	if s.blocklisted() {
-		t.Fatal("the host is back, and still on Ceph's blocklist")
-	}
+	s.WantBanned()
 	_, err = a.SendHome(s.Wait(), s.host)
 	s.Must(err)
 	s.checkWriters(a, 3)
-}
-
-func (s *stage) blocklisted() bool {
-	s.T.Helper()
-	list, err := s.Lab.Ceph(s.Wait(), "osd", "blocklist", "ls")
-	s.Must(err)
-	return strings.Contains(list, "cidr:"+s.host.Address()+":0/32")
 }
 
 // lastError asks a ledger, from outside the hosts, why its last append failed.

@@ -45,7 +45,9 @@ func setUp(ctx context.Context) (err error) {
 		return fmt.Errorf("lab %q needs two hosts without a manager: remove it, or use another name", shared.LabName)
 	}
 	shared.refuges, shared.withBMC, shared.withoutBMC = refuges, others[0], others[1]
-	return errors.Join(shared.FenceByDetach(ctx, shared.withoutBMC), shared.Lab.PlaceAddons(ctx, parked()))
+	// Holdfast tests the NetworkFenceClass only while an app is enforced. Without this one, each case would wait a minute for that.
+	_, err = shared.StartApp(ctx, cluster.AppSpec{Name: "bystander", Kind: "StatefulSet", Class: "enforcing", Interval: "1s", Placement: cluster.Prefer(refuges[0], nil)})
+	return errors.Join(err, shared.FenceByDetach(ctx, shared.withoutBMC), shared.Lab.PlaceAddons(ctx, parked()))
 }
 
 // parked keeps csi-addons off the hosts that fail.

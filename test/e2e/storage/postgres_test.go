@@ -33,7 +33,7 @@ func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
 		t.Fatalf("PostgreSQL runs on %s, want %s", old.Spec.NodeName, s.host.Name())
 	}
 
-	s.Must(s.AwaitStorageClients(s.Wait(), s.host))
+	s.Must(s.AwaitBannable(s.Wait(), s.host))
 	loading, endLoad := context.WithCancel(t.Context())
 	defer endLoad()
 	acknowledged, err := s.Load(loading, d, old)
@@ -56,7 +56,5 @@ func TestPostgreSQLOnCephLosesNoRowWithItsPower(t *testing.T) {
 	if acked < 199 || kept != acked {
 		t.Error("want at least 199 acknowledged rows, and all of them")
 	}
-	if !s.blocklisted() {
-		t.Error("the host is not on Ceph's blocklist")
-	}
+	s.WantBanned(s.host)
 }

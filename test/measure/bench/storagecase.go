@@ -163,7 +163,7 @@ func (b *storageBench) prepareStorage(ctx context.Context, c storageCase, apps m
 		return nil, err
 	}
 	if c.Kind.ByHoldfast() && c.storages[0] == figures.CephFS {
-		if err := b.cluster.AwaitStorageClients(ctx, host); err != nil {
+		if err := b.cluster.AwaitBannable(ctx, host); err != nil {
 			return nil, err
 		}
 	}

@@ -23,8 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/iscsi"
 )
 
-// workload takes the name, the key of the guests, the iSCSI target and the directory of PostgreSQL's programs.
-const workload = `
+// iscsiVolume takes the name and the target.
+const iscsiVolume = `
 apiVersion: v1
 kind: Namespace
 metadata: {name: shop}
@@ -36,8 +36,11 @@ spec:
   accessModes: [ReadWriteOnce]
   capacity: {storage: 256Mi}
   claimRef: {namespace: shop, name: data-%[1]s-0}
-  iscsi: {targetPortal: "10.90.0.10:3260", iqn: "%[3]s", lun: 1, fsType: ext4}
----
+  iscsi: {targetPortal: "10.90.0.10:3260", iqn: "%[2]s", lun: 1, fsType: ext4}
+`
+
+// workload takes the name, the key of the guests and the directory of PostgreSQL's programs.
+const workload = `
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: %[1]s, namespace: shop}
@@ -52,7 +55,7 @@ spec:
       - name: db
         image: ` + image + `
         imagePullPolicy: Never
-        command: [%[4]s/postgres, -D, /data/db, -h, "*", -k, ""]
+        command: [%[3]s/postgres, -D, /data/db, -h, "*", -k, ""]
         ports: [{name: db, containerPort: 5432}]
         volumeMounts: [{name: data, mountPath: /data}]
   volumeClaimTemplates:
@@ -96,19 +99,40 @@ type database struct {
 	last         int
 }
 
+func (s *stage) newDatabase(name string) *database {
+	name += "-" + strconv.Itoa(os.Getpid()) // a lab that is kept has the volumes of earlier runs
+	return &database{App: s.StatefulSet(name), stage: s, disk: filepath.Join(s.Lab.StateDir(), "array", name), acknowledged: map[int]*corev1.Pod{}}
+}
+
+// startDatabase starts one on iSCSI.
 func (s *stage) startDatabase(name string) *database {
 	s.T.Helper()
-	name += "-" + strconv.Itoa(os.Getpid()) // a lab that is kept has the volumes of earlier runs
-	db := &database{App: s.StatefulSet(name), stage: s, disk: filepath.Join(s.Lab.StateDir(), "array", name), acknowledged: map[int]*corev1.Pod{}}
-	s.makeDisk(db.disk)
+	db := s.newDatabase(name)
+	s.command("mke2fs", "-q", "-t", "ext4", "-b", "4096", "-E", "lazy_itable_init=0", "-d", s.makeFiles(), db.disk, "256M")
 	server := iscsi.Server{Dir: filepath.Dir(db.disk)}
 	tgtd, err := s.Lab.Spawn(s.Ctx, lab.Process{Name: "tgtd", NetNS: s.Lab.NetNS("array"), Args: server.Command()})
 	s.Must(err)
 	s.T.Cleanup(func() { s.Must(tgtd.Kill(s.Ctx)) })
 	target, err := server.Export(s.Ctx, db.disk)
 	s.Must(err)
-	s.Must(s.Apply(s.Ctx, fmt.Appendf(nil, workload, name, lab.GuestKey, target, programs)))
+	s.Must(s.Apply(s.Ctx, fmt.Appendf(nil, iscsiVolume, db.Name, target)))
+	return db.start()
+}
 
+func (s *stage) startDatabaseOnRBD(name string) *database {
+	s.T.Helper()
+	db := s.newDatabase(name)
+	db.Class = lab.RBDClass
+	s.Must(s.Lab.CreateVolume(s.Ctx, lab.Volume{Name: db.Volume(), Claim: db.Claim(), Namespace: cluster.Namespace, Class: db.Class,
+		SizeBytes: 256 << 20, Content: s.makeFiles()}))
+	return db.start()
+}
+
+// start starts the server and its client.
+func (db *database) start() *database {
+	s := db.stage
+	s.T.Helper()
+	s.Must(s.Apply(s.Ctx, fmt.Appendf(nil, workload, db.Name, lab.GuestKey, programs)))
 	writing, stop := context.WithCancel(s.Ctx)
 	var client sync.WaitGroup
 	client.Go(func() { db.write(writing) })
@@ -181,6 +205,9 @@ func (db *database) awaitRowsBeside(lost *lab.Host) {
 	}
 }
 
+// untilUnmounted is a script that waits until a guest has no database's disk mounted.
+const untilUnmounted = "while grep -q -e kubernetes.io/iscsi -e ^/dev/rbd /proc/mounts; do sleep 1; done"
+
 // stop shuts the server down in order, and waits until no guest has the disk mounted.
 func (db *database) stop() {
 	s := db.stage
@@ -188,7 +215,7 @@ func (db *database) stop() {
 	db.stopClient()
 	s.Run("delete", "-n", cluster.Namespace, "--ignore-not-found", "gsa/"+db.Name, db.Workload())
 	for _, h := range s.guests() {
-		_, err := h.Guest().Run(s.Ctx, "while grep -q kubernetes.io/iscsi /proc/mounts; do sleep 1; done; sync")
+		_, err := h.Guest().Run(s.Ctx, untilUnmounted+"; sync")
 		s.Must(err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/debianroot"
 	"github.com/holdfast-dev/holdfast/test/lab/mkimage"
 )
@@ -55,8 +56,8 @@ func writeImage(ctx context.Context, tar string) error {
 	return server.WriteFile(tar)
 }
 
-// makeDisk writes a file system with a database that has the empty table orders.
-func (s *stage) makeDisk(disk string) {
+// makeFiles returns a directory with a database that has the empty table orders.
+func (s *stage) makeFiles() string {
 	s.T.Helper()
 	root := s.scratch()
 	data := filepath.Join(root, "db")
@@ -66,7 +67,7 @@ func (s *stage) makeDisk(disk string) {
 		os.WriteFile(data+"/postgresql.conf", []byte("autovacuum = off\njit = off\nshared_buffers = 16MB\n"), 0o600),
 	))
 	s.Must(s.withServer(root, func() { s.command(psql(root, "create extension amcheck; create table orders (n int primary key)")...) }))
-	s.command("mke2fs", "-q", "-t", "ext4", "-b", "4096", "-E", "lazy_itable_init=0", "-d", root, disk, "256M")
+	return root
 }
 
 // state is what the checks say of a database that has stopped.
@@ -87,6 +88,9 @@ func (db *database) examine() state {
 	s := db.stage
 	s.T.Helper()
 	db.stop()
+	if db.Class == lab.RBDClass {
+		s.Must(s.Lab.ExportImage(s.Ctx, db.Volume(), db.disk))
+	}
 	found := state{acknowledged: len(db.acknowledged)}
 	_, found.fsck = output(s.Ctx, "e2fsck", "-fy", db.disk)
 	root := s.scratch()

@@ -79,7 +79,7 @@ func TestForcedDeletionDamagesAnUnguardedDatabase(t *testing.T) {
 	db.rest() // the table has one page, which a further write would put right again
 
 	s.Must(host.EndHang(s.Ctx))
-	_, err := host.Guest().Run(s.Ctx, "while grep -q kubernetes.io/iscsi /proc/mounts; do sleep 1; done; hwclock --hctosys")
+	_, err := host.Guest().Run(s.Ctx, untilUnmounted+"; hwclock --hctosys")
 	s.Must(err)
 	s.Run("taint", "node", host.Name(), v1alpha1.TaintOutOfService+"-")
 	s.Must(s.BringBack(s.Ctx, host))

@@ -3,8 +3,8 @@
 
 //go:build linux && extended
 
-// Package hosts runs PostgreSQL on ext4 on iSCSI, on hosts of the lab that are virtual machines with a kernel and systemd of
-// their own. make test-machines runs it.
+// Package hosts runs PostgreSQL on ext4, on hosts of the lab that are virtual machines with a kernel and systemd of their own.
+// make test-machines runs the tests on iSCSI, and make test-real-storage the one on RBD.
 package hosts
 
 import (
@@ -23,7 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
-var shared cluster.Shared
+// shared has the disks of iSCSI, and onCeph those of RBD.
+var shared, onCeph cluster.Shared
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -32,25 +33,31 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	os.Exit(shared.Run("machines", m.Run))
+	os.Exit(shared.Run("machines", func() int { return onCeph.Run("rbd", m.Run) }))
 }
 
-// stage is the shared cluster, with two guests for the databases and two light hosts for the managers. It begins without
-// witness agents, which would take half of a guest's time.
+// stage is a shared cluster, with two guests for the databases and two light hosts for the managers.
 type stage struct {
 	*cluster.Stage
 	began int64
 }
 
+// newStage begins without witness agents, which would take half of a guest's time.
 func newStage(t *testing.T) *stage {
 	t.Helper()
-	s := &stage{Stage: shared.Stage(t, 25*time.Minute, func(ctx context.Context) (err error) {
+	return newStageOn(t, &shared, cluster.Options{})
+}
+
+func newStageOn(t *testing.T, on *cluster.Shared, o cluster.Options) *stage {
+	t.Helper()
+	s := &stage{Stage: on.Stage(t, 25*time.Minute, func(ctx context.Context) (err error) {
 		tar := filepath.Join(t.TempDir(), "postgresql.tar")
 		if err := writeImage(ctx, tar); err != nil {
 			return err
 		}
-		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Hosts: 4, Guests: 2, Images: []string{tar}, Timings: lab.DefaultTimings,
-			WithoutLedger: true, FenceBudget: 50, Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
+		o.Lab, o.Hosts, o.Guests, o.Images, o.Timings = on.LabName, 4, 2, []string{tar}, lab.DefaultTimings
+		o.WithoutLedger, o.FenceBudget, o.Progress = true, 50, func(line string) { fmt.Fprintln(os.Stderr, line) }
+		on.Cluster, err = cluster.SetUp(ctx, o)
 		return err
 	})}
 	s.began = mono.Nanoseconds()
