@@ -65,7 +65,7 @@ func (s *stage) pullCord() {
 	s.Must(errors.Join(s.host.SetBMCMode(s.Wait(), bmc.Dead), s.host.PowerOff(s.Wait())))
 }
 
-// The lab's fast timings evict the controller's pod after 20 s, where Kubernetes waits for 300 s.
+// The sidecar's Lease has to expire. The controller's pod is replaced once Holdfast's taint has evicted it.
 func TestDarkHostThatRanPartOfCSIAddonsIsBanned(t *testing.T) {
 	for _, part := range []string{"sidecar", "controller"} {
 		t.Run(part, func(t *testing.T) {
