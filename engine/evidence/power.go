@@ -125,6 +125,8 @@ type Power struct {
 	UnreadReason string
 	// BeingRead is true while a reading is under way and the device has not yet failed to answer.
 	BeingRead bool
+	// Awaited is true in that case, and also between two such readings.
+	Awaited bool
 }
 
 // Attestation is a human's statement that a host is dead in one boot.

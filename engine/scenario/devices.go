@@ -122,7 +122,8 @@ func (r *round) read(d *world.Device, q memory.Query) (reading evidence.Power, f
 		return all.with(d, all.last), final
 	}
 	reading = all.with(d, evidence.Power{At: r.now(), UnreadReason: "it has not answered yet"})
-	reading.BeingRead = known.inSession && (all.last.Method == "" || all.last.State != evidence.PowerUnread)
+	reading.Awaited = all.last.Method == "" || all.last.State != evidence.PowerUnread
+	reading.BeingRead = reading.Awaited && known.inSession
 	return reading, final
 }
 

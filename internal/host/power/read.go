@@ -127,7 +127,8 @@ func (d *Devices) fallbackReading(dev Device, q memory.Query) evidence.Power {
 		return reading
 	}
 	out := r.evidence(dev, nil)
-	out.At, out.UnreadReason, out.BeingRead = now, "it has not answered yet", l.open != nil && (!has || reading.State != evidence.PowerUnread)
+	out.At, out.UnreadReason, out.Awaited = now, "it has not answered yet", !has || reading.State != evidence.PowerUnread
+	out.BeingRead = out.Awaited && l.open != nil
 	return out
 }
 
