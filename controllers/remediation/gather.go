@@ -37,6 +37,14 @@ type state struct {
 // responsible reports whether Holdfast decides what becomes of the host.
 func (s state) responsible() bool { return s.node != nil && (s.incident != nil || s.guarded) }
 
+// keepsOthersAway reports whether another remediator could harm a guarded pod. It cannot once the pods serve elsewhere, and may be
+// the only one who can repair or replace the machine.
+func (s state) keepsOthersAway() bool { return s.responsible() && (s.guarded || !s.resolved()) }
+
+func (s state) resolved() bool {
+	return s.incident != nil && s.incident.Status.Step == v1alpha1.StepResolved
+}
+
 // hostOf returns the name of the Node. That of the HostRemediation is not always the same.
 func hostOf(request client.Object) string {
 	return cmp.Or(request.GetAnnotations()[annotationNode], request.GetName())
@@ -62,17 +70,18 @@ func (r *Reconciler) gather(ctx context.Context, request *v1alpha1.HostRemediati
 			s.incident = h
 		}
 	}
-	s.guarded, err = r.isGuarded(ctx, s.node)
+	s.guarded, err = r.isGuarded(ctx, s)
 	return s, err
 }
 
 // isGuarded reports whether the Node has a guarded pod. Only a live read denies it, because the cache may lack a pod that
-// has just been bound.
-func (r *Reconciler) isGuarded(ctx context.Context, node *corev1.Node) (bool, error) {
+// has just been bound. The Node's label outlasts the pods while an incident is open.
+func (r *Reconciler) isGuarded(ctx context.Context, s state) (bool, error) {
+	node := s.node
 	if node == nil {
 		return false, nil
 	}
-	if _, marked := node.Labels[v1alpha1.LabelCarries]; marked {
+	if _, marked := node.Labels[v1alpha1.LabelCarries]; marked && !s.resolved() {
 		return true, nil
 	}
 	var pods corev1.PodList

@@ -54,7 +54,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	if err = r.setFinalizer(ctx, &request, true); err == nil {
-		err = r.keepOthersAway(ctx, s.node, s.responsible())
+		err = r.keepOthersAway(ctx, s.node, s.keepsOthersAway())
 	}
 	told := s.answer()
 	if eventqueue.IsRefusal(err) {

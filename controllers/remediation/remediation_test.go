@@ -136,6 +136,30 @@ func TestOtherRemediatorsAreKeptAway(t *testing.T) {
 	}
 }
 
+// TestLostHostGoesToOthersOnceItsPodsServeElsewhere: only they may be able to repair or replace it.
+func TestLostHostGoesToOthersOnceItsPodsServeElsewhere(t *testing.T) {
+	at := func(step v1alpha1.IncidentStep) *v1alpha1.HostIncident {
+		return &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "node-1-a-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "node-1"},
+			Status: v1alpha1.HostIncidentStatus{Step: step}}
+	}
+	stays := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "paused-0", Labels: map[string]string{v1alpha1.LabelApp: "paused"}},
+		Spec: corev1.PodSpec{NodeName: "node-1"}}
+	for name, c := range map[string]struct {
+		objects  []client.Object
+		excluded string
+	}{
+		"not serving yet":     {[]client.Object{at(v1alpha1.StepRecovering)}, "true"},
+		"serving":             {[]client.Object{at(v1alpha1.StepResolved)}, ""},
+		"another pod is left": {[]client.Object{at(v1alpha1.StepResolved), stays}, "true"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHostTest(t, labelled(v1alpha1.LabelCarries), c.objects...)
+			h.reconcile()
+			h.expect(metav1.ConditionTrue, c.excluded)
+		})
+	}
+}
+
 func TestHostWithoutGuardedPodIsLeftToOthers(t *testing.T) {
 	h := newHostTest(t, labelled())
 	h.reconcile()
