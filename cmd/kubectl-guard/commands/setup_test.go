@@ -190,6 +190,14 @@ func TestSetupKeepsPoliciesInForce(t *testing.T) {
 	s.setUp("")
 	s.says("no: helm upgrade", "behind these webhooks: "+ofOne)
 
+	for operation, says := range map[string]string{"UPDATE": "no: Kyverno", "DELETE": "give it a second rule"} {
+		s.add(kyverno, fmt.Sprintf(`webhooks: [{name: vpol.validate.kyverno.svc-fail-finegrained-a, rules: [{apiGroups: [""], resources: [pods], operations: [%s]}],
+			matchConditions: [{name: autogen-a, expression: "!((object.apiVersion == 'v1' && object.kind =='Pod')) || (request.userInfo.username != '%s')"}]}]`,
+			operation, admission.Identity{}.Username()))
+		s.setUp("")
+		s.says(says)
+	}
+
 	s.webhooks("ValidatingWebhookConfiguration /gatekeeper-validating-webhook-configuration", "", "validation.gatekeeper.sh", "validating")
 	s.webhooks("MutatingWebhookConfiguration /gatekeeper-mutating-webhook-configuration", "", "mutation.gatekeeper.sh", "mutating")
 	s.setUp("")

@@ -57,12 +57,21 @@ func (p *planner) username() string { return admission.Identity{Namespace: p.Nam
 
 // webhooksInTheWay returns the webhooks of a configuration that see the manager's writes.
 func (p *planner) webhooksInTheWay(c *unstructured.Unstructured) []webhook {
-	exempts := func(m admissionv1.MatchCondition) bool {
-		return strings.Contains(m.Expression, p.username()) && strings.Contains(m.Expression, "!")
-	}
 	return slices.DeleteFunc(typed[admissionv1.ValidatingWebhookConfiguration](p, c).Webhooks, func(w webhook) bool {
+		exempts := func(m admissionv1.MatchCondition) bool {
+			fails := strings.HasPrefix(m.Expression, onlyForKind) && slices.ContainsFunc(w.Rules, seesDeletion)
+			return strings.Contains(m.Expression, p.username()) && strings.Contains(m.Expression, "!") && !fails
+		}
 		return !slices.ContainsFunc(w.Rules, seesFailover) || slices.ContainsFunc(w.MatchConditions, exempts)
 	})
+}
+
+// onlyForKind begins a condition that Kyverno has rewritten for a policy about pods. A deletion has no object, so the exemption
+// ends in an error, and the API server refuses the request.
+const onlyForKind = "!((object.apiVersion =="
+
+func seesDeletion(r admissionv1.RuleWithOperations) bool {
+	return hasAny(r.Operations, admissionv1.OperationAll, admissionv1.Delete)
 }
 
 func seesFailover(r admissionv1.RuleWithOperations) bool {
@@ -107,7 +116,8 @@ func (p *planner) askKyverno(inTheWay []webhook) {
 	}
 	if len(ofOnePolicy) > 0 {
 		p.step("Kyverno's global setting does not reach the policies behind these webhooks: " + some(ofOnePolicy) + ". Add the condition " +
-			asJSON(p.exemption()) + " to the match conditions of each such policy: " + manual("guides/policy-engines.md#kyverno") + ".")
+			asJSON(p.exemption()) + " to the match conditions of each such policy. If a policy in CEL has a single resource rule, for pods, " +
+			"and matches their deletion, also give it a second rule, or the condition refuses Holdfast's deletions: " + manual("guides/policy-engines.md#kyverno") + ".")
 	}
 }
 

@@ -74,6 +74,7 @@ func TestWebhookOnOneHost(t *testing.T) {
 func TestConditionsAgreeWithAPIServer(t *testing.T) {
 	understood := []string{
 		exemption(t),
+		`!((object.apiVersion == 'v1' && object.kind =='Pod')) || (` + exemption(t) + `)`, // as Kyverno rewrites it
 		`!(request.userInfo.username in ['a', "system:serviceaccount:holdfast-system:holdfast-manager"])`,
 		`!("system:nodes" in request.userInfo.groups)`,
 		`!('system:serviceaccounts:holdfast-system' in request.userInfo.groups)`,

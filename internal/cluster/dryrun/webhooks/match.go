@@ -101,7 +101,7 @@ func (r Request) variables() fields {
 	if r.Kind == "Namespace" {
 		namespace = r.Object().GetName()
 	}
-	return fields{"object": fieldsOf(r.New), "oldObject": fieldsOf(r.Old), "request": fields{
+	return fields{"object": r.fieldsOf(r.New), "oldObject": r.fieldsOf(r.Old), "request": fields{
 		"operation": string(r.Operation), "dryRun": false,
 		"name": r.Object().GetName(), "namespace": omitEmpty(namespace), "subResource": omitEmpty(r.Subresource),
 		"kind":     fields{"group": r.Group, "version": r.Version, "kind": r.Kind},
@@ -113,13 +113,13 @@ func (r Request) variables() fields {
 	}}
 }
 
-// fieldsOf returns only metadata, because the cache trims the rest of an object.
-func fieldsOf(o client.Object) value {
+// fieldsOf returns only the type and metadata, because the cache trims the rest of an object.
+func (v Verb) fieldsOf(o client.Object) value {
 	if o == nil {
 		return nil
 	}
-	return fields{"metadata": fields{"name": o.GetName(), "namespace": omitEmpty(o.GetNamespace()),
-		"labels": omitEmpty(o.GetLabels()), "annotations": omitEmpty(o.GetAnnotations())}}
+	return fields{"apiVersion": v.GroupVersion().String(), "kind": v.Kind, "metadata": fields{"name": o.GetName(),
+		"namespace": omitEmpty(o.GetNamespace()), "labels": omitEmpty(o.GetLabels()), "annotations": omitEmpty(o.GetAnnotations())}}
 }
 
 func omitEmpty[T string | map[string]string](field T) value {
