@@ -51,7 +51,11 @@ func TestFaults(t *testing.T) {
 			s.Config.Spec.Witness = v1alpha1.Witness{Enabled: true, Watchdog: &v1alpha1.WitnessWatchdog{TimeoutSeconds: 240}}
 			s.Profiles[0].Spec.MinimumProof, app.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofSelfFenced, v1alpha1.MinimumProofSelfFenced
 		}, []string{"would serve elsewhere after 13m", "watchdog is due in 13m"}, "needs you"},
-		{"dark", detachOnly, []string{"would serve elsewhere after", "volumes detached"}, "needs you"},
+		{"dark", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			detachOnly(s, app)
+			app.Status.Members[0].IfHostGoesDark = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeMoves}
+		}, []string{"would serve elsewhere after", "volumes detached"}, "needs you"},
+		{"dark", detachOnly, []string{"the pod stays held"}, "volumes detached"}, // the manager knows that the detach needs the machine
 		{"dark", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
 			detachOnly(s, app)
 			app.Status.Members[0].IfHostGoesDark.Step = string(forecast.UsePlatformHA)

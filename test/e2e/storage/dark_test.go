@@ -98,7 +98,8 @@ func TestDarkHostThatRanPartOfCSIAddonsIsBanned(t *testing.T) {
 			s.checkWriters(a, 2)
 			t.Log(s.timesSince(lost))
 			early, err := s.Requests(lost, events.Query{Verbs: []string{"delete"}, Until: s.phases(lost)["proven"], Match: func(r events.Request) bool {
-				return cluster.ByHoldfast(r) && r.Code < 300 && !strings.Contains(r.URI, "dryRun") && (r.Resource == "leases" || r.Resource == "pods")
+				tried := strings.Contains(r.URI, "dryRun") || strings.Contains(r.URI, "/pods/holdfast-canary-") // those test the admission policies
+				return cluster.ByHoldfast(r) && r.Code < 300 && !tried && (r.Resource == "leases" || r.Resource == "pods")
 			}})
 			s.Must(err)
 			if len(early) > 0 {
