@@ -343,6 +343,10 @@ test-ec2: check-root deps components ### Test the EC2 driver against moto, and m
 test-neighbours: check-root deps components ### Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 17 minutes).
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/neighbours
 
+.PHONY: test-advice
+test-advice: check-root deps components ### Follow the manual's pages for Velero and Node Health Check with the real programs (root; 12 minutes after their builds).
+	@$(alone) $(extended) -timeout 3h $(TESTFLAGS) ./test/e2e/advice
+
 .PHONY: test-refusals
 test-refusals: check-root deps components ### Lose hosts while the API server refuses or delays writes (root; 10 minutes).
 	@$(alone) $(extended) -timeout 1h ./test/e2e/refusals $(TESTFLAGS)

@@ -1,10 +1,11 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pages knows how the pages of the manual are addressed.
+// Package pages knows how the pages of the manual are addressed, and finds their examples.
 package pages
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -15,6 +16,7 @@ var Address = regexp.MustCompile(`docs/[\w/-]+\.md(#[\w-]+)?`)
 var (
 	headingLine = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	notInAnchor = regexp.MustCompile(`[^\w -]`)
+	codeBlock   = regexp.MustCompile("(?s)```(\\w+)\n(.*?)```")
 )
 
 // Heading returns the heading to which GitHub gives an anchor, or the page's title if the anchor is empty.
@@ -25,4 +27,18 @@ func Heading(page, anchor string) (heading string, found bool) {
 		}
 	}
 	return "", false
+}
+
+// Block returns the only block of code in a language that contains the words.
+func Block(page, language, words string) (string, error) {
+	var found []string
+	for _, b := range codeBlock.FindAllStringSubmatch(page, -1) {
+		if b[1] == language && strings.Contains(b[2], words) {
+			found = append(found, strings.TrimSpace(b[2]))
+		}
+	}
+	if len(found) != 1 {
+		return "", fmt.Errorf("the page has %d blocks of %s with %q, want one", len(found), language, words)
+	}
+	return found[0], nil
 }

@@ -8,15 +8,20 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"text/template"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/discovery"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/doubles/velero"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 	"github.com/holdfast-dev/holdfast/test/lab/mkimage"
 )
@@ -61,4 +66,26 @@ func (s *Cluster) DeployLedgerIn(ctx context.Context, namespace string) error {
 	}
 	_, err := s.kubectl(ctx, bytes.ReplaceAll(yaml.Bytes(), []byte("namespace: "+Namespace), []byte("namespace: "+namespace)), "create", "-f", "-")
 	return err
+}
+
+// AwaitGuardedLedger waits until that ledger is ready and protected, and returns its pod. It fails if the pod could be deleted by force.
+func (s *Cluster) AwaitGuardedLedger(ctx context.Context, namespace string) (*corev1.Pod, error) {
+	pod, err := s.AwaitAnyPod(ctx, "a ready, guarded ledger in namespace "+namespace, func(p *corev1.Pod) bool {
+		return p.Namespace == namespace && PodReady(p) && p.Labels[v1alpha1.LabelApp] == LedgerName
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = await.Until(ctx, "the ledger in namespace "+namespace+" to be protected", func() (bool, error) {
+		var app v1alpha1.GuardedStatefulApp
+		err := s.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: LedgerName}, &app)
+		return ConditionTrue(app.Status.Conditions, v1alpha1.ConditionProtected), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if answer := fmt.Sprint(s.Client.Delete(ctx, pod, client.GracePeriodSeconds(0), client.DryRunAll)); !strings.Contains(answer, "[RemovalGradeDelete]") {
+		return nil, fmt.Errorf("a forced delete of pod %s/%s is not refused as it should be: %s", namespace, pod.Name, answer)
+	}
+	return pod, nil
 }

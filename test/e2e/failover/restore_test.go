@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/doubles/velero"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 )
@@ -69,18 +68,7 @@ func restoreNamespace(t *testing.T) {
 // awaitGuardedLedger waits until the ledger in a namespace writes and is protected, and returns its pod.
 func (s *scenario) awaitGuardedLedger(namespace string) *corev1.Pod {
 	s.Helper()
-	pod, err := s.AwaitAnyPod(s.waitContext(), "a ready, guarded ledger in namespace "+namespace, func(p *corev1.Pod) bool {
-		return p.Namespace == namespace && cluster.PodReady(p) && p.Labels[v1alpha1.LabelApp] == cluster.LedgerName
-	})
+	pod, err := s.AwaitGuardedLedger(s.waitContext(), namespace)
 	s.Must(err)
-	s.poll("the ledger in namespace "+namespace+" to be protected", func() (bool, error) {
-		var app v1alpha1.GuardedStatefulApp
-		err := s.Client.Get(s.ctx, client.ObjectKey{Namespace: namespace, Name: cluster.LedgerName}, &app)
-		return cluster.ConditionTrue(app.Status.Conditions, v1alpha1.ConditionProtected), err
-	})
-	if err = s.Client.Delete(s.ctx, pod, client.GracePeriodSeconds(0), client.DryRunAll); err == nil {
-		s.Fatalf("a forced delete of pod %s/%s is allowed", namespace, pod.Name)
-	}
-	s.checkContains("the refusal of a forced delete", err.Error(), "[RemovalGradeDelete]")
 	return pod
 }

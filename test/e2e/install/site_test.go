@@ -11,12 +11,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/hack/pages"
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
@@ -105,17 +105,13 @@ func (s *site) page(name string) string {
 	return string(text)
 }
 
-var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
-
 // commands returns the only block of commands on the page that contains the words.
 func (s *site) commands(page, words string) string {
 	s.Helper()
-	blocks := slices.DeleteFunc(shellBlock.FindAllStringSubmatch(s.page(page), -1), func(b []string) bool { return !strings.Contains(b[1], words) })
-	if len(blocks) != 1 {
-		s.Fatalf("%s has %d blocks of commands with %q, want one", page, len(blocks), words)
-	}
+	block, err := pages.Block(s.page(page), "sh", words)
+	s.Must(err)
 	leftToReader := strings.NewReplacer("registry.example.com/holdfast", s.registry, "NAMESPACE", cluster.HoldfastNamespace)
-	return strings.TrimSpace(leftToReader.Replace(blocks[0][1]))
+	return leftToReader.Replace(block)
 }
 
 // manual runs a block of commands of the manual.

@@ -20,6 +20,9 @@ func TestVersionsOfOptionalComponentsMatchGoMod(t *testing.T) {
 	checkLinkedVersions(t, append(SnapshotSpecs(), ProvisionerSpec()))
 	checkLinkedVersions(t, KubeRouterSpecs())
 	checkLinkedVersions(t, CSIAddonsSpecs())
+	for _, n := range []Neighbour{Velero, NodeHealthCheck} {
+		checkLinkedVersions(t, n.Specs())
+	}
 	found, err := pinned.Lookup(t.Context(), "../../..", []pinned.Spec{CloudNativePGSpec()})
 	if err != nil {
 		t.Fatal(err)
