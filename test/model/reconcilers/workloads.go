@@ -191,6 +191,7 @@ func (s *store) renderOtherPods() {
 		put(s, &corev1.Pod{}, "shop/bare", func(o *corev1.Pod) { o.Spec.NodeName = s.Host.Name })
 	}
 	if s.Blocklist.AttacherLeads {
+		put(s, &storagev1.CSIDriver{}, world.DefaultDriver, func(d *storagev1.CSIDriver) { d.Spec.AttachRequired = ptr.To(true) })
 		put(s, &corev1.Pod{}, "csi/attacher", func(o *corev1.Pod) { o.Spec.NodeName = s.Host.Name })
 		put(s, &coordinationv1.Lease{}, world.AttacherLease, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = ptr.To("attacher") })
 	}
