@@ -22,12 +22,17 @@ const fencePolicy, otherFencePolicy = "holdfast-networkfences/", "holdfast-other
 
 func installNetworkFences(t *testing.T) {
 	t.Helper()
-	anyFields := &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: new(true)}}
+	type schema = apiextensionsv1.JSONSchemaProps
+	text := schema{Type: "string"}
+	spec := schema{Type: "object", Properties: map[string]schema{"fenceState": text, "networkFenceClassName": text,
+		"cidrs": {Type: "array", Items: &apiextensionsv1.JSONSchemaPropsOrArray{Schema: &text}}}, XPreserveUnknownFields: new(true)}
+	fields := &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: &schema{Type: "object", Properties: map[string]schema{"spec": spec,
+		"metadata": {Type: "object"}}, XPreserveUnknownFields: new(true)}}
 	_, err := crenvtest.InstallCRDs(cluster.Config, crenvtest.CRDInstallOptions{CRDs: []*apiextensionsv1.CustomResourceDefinition{{
 		ObjectMeta: metav1.ObjectMeta{Name: "networkfences.csiaddons.openshift.io"},
 		Spec: apiextensionsv1.CustomResourceDefinitionSpec{Group: "csiaddons.openshift.io", Scope: apiextensionsv1.ClusterScoped,
 			Names:    apiextensionsv1.CustomResourceDefinitionNames{Kind: "NetworkFence", Plural: "networkfences"},
-			Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{Name: "v1alpha1", Served: true, Storage: true, Schema: anyFields}}},
+			Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{Name: "v1alpha1", Served: true, Storage: true, Schema: fields}}},
 	}}})
 	must(t, err)
 }

@@ -252,12 +252,12 @@ var refusals = []struct {
 	},
 	{
 		"a method without devices", validProfile, []string{"-spec.levels.0.methods.0.ipmi"},
-		"a method has one kind of device: set either ipmi or device or devices or detach",
+		"a method has one kind of device: set either ipmi or device or devices or detach or blocklist",
 	},
 	{
 		"a method with two kinds of devices", validProfile,
 		[]string{"spec.levels.0.methods.0.device={driver: redfish, credentialsSecretRef: {name: a}, hosts: [{nodeName: node-1, address: a}]}"},
-		"a method has one kind of device: set either ipmi or device or devices or detach",
+		"a method has one kind of device: set either ipmi or device or devices or detach or blocklist",
 	},
 	{
 		"detaching by a driver whose detach cuts nothing", validProfile,
