@@ -47,7 +47,8 @@ type relay struct {
 	junk string
 	// exhausted is set when a driver has read an endless answer to its end.
 	exhausted atomic.Bool
-	busy      sync.WaitGroup
+	// settle waits until the relay is done with every request that a driver has sent.
+	settle func()
 
 	mu      sync.Mutex
 	noise   noise
@@ -81,7 +82,7 @@ func (r *relay) play(ctx context.Context, with noise, first int, call func(conte
 	r.noise, r.first, r.bodies, r.endCall = with, first, nil, end
 	r.mu.Unlock()
 	call(ctx)
-	r.busy.Wait()
+	r.settle()
 	return len(r.honestBodies())
 }
 

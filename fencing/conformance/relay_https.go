@@ -16,6 +16,7 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/holdfast-dev/holdfast/fencing/internal/https"
 )
@@ -23,9 +24,11 @@ import (
 func (r *relay) serveHTTPS(b *bench, device string) {
 	r.noises, r.lost = r.httpNoises(), noise{name: "nothing", http: raw(func(io.Writer) {})}
 	toDevice := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableCompression: true} //nolint:gosec // the rig's own device
+	var busy sync.WaitGroup
+	r.settle = busy.Wait
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
-		r.busy.Add(1)
-		defer r.busy.Done()
+		busy.Add(1)
+		defer busy.Done()
 		passed := request.Clone(request.Context()) // with its header Host, which may be signed
 		passed.RequestURI, passed.URL.Scheme, passed.URL.Host = "", "https", device
 		honest, err := toDevice.RoundTrip(passed)

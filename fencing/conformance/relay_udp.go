@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"net"
 	"slices"
-	"sync/atomic"
 	"time"
 )
 
@@ -41,31 +40,47 @@ func (r *relay) serveUDP(b *bench, device string) {
 	b.Cleanup(func() { _ = back.Close() })
 	b.host.Target.Port = front.LocalAddr().(*net.UDPAddr).Port
 
-	var driver atomic.Pointer[net.UDPAddr]
+	// A driver need not wait for the answer to its last request, and that answer must not count as the first of the next call.
+	// So the relay takes one request at a time, and an empty datagram that follows a call finds it done with that call.
+	settled := make(chan struct{}, 1)
+	r.settle = func() {
+		_, _ = front.WriteTo(nil, front.LocalAddr())
+		select {
+		case <-settled:
+		case <-b.context().Done():
+			b.Fatal("the relay does not catch up with the driver's requests")
+		}
+	}
 	go func() {
 		for request := make([]byte, maxDatagram); ; {
-			n, from, err := front.ReadFromUDP(request)
-			if err != nil {
+			n, driver, err := front.ReadFrom(request)
+			switch {
+			case err != nil:
 				return
-			}
-			driver.Store(from)
-			_, _ = back.Write(request[:n]) // datagrams get lost
-		}
-	}()
-	go func() {
-		for honest := make([]byte, maxDatagram); ; {
-			n, err := back.Read(honest)
-			if err != nil {
-				return
-			}
-			datagrams := [][]byte{honest[:n]}
-			if with, endCall := r.next(string(honest[:n])); with.datagram != nil {
-				datagrams = with.datagram(honest[:n])
-				time.AfterFunc(b.waitLimit/slackFactor, endCall) // a driver may drop them, and wait for a better one
-			}
-			for _, d := range datagrams {
-				_, _ = front.WriteToUDP(d, driver.Load())
+			case n == 0:
+				settled <- struct{}{}
+			default:
+				for _, d := range r.answerDatagram(back, request[:n], b.waitLimit) {
+					_, _ = front.WriteTo(d, driver) // datagrams get lost
+				}
 			}
 		}
 	}()
+}
+
+// answerDatagram asks the device, and returns its answer or the noise in its place.
+func (r *relay) answerDatagram(device net.Conn, request []byte, waitLimit time.Duration) [][]byte {
+	honest := make([]byte, maxDatagram)
+	_ = device.SetDeadline(time.Now().Add(slackFactor * waitLimit))
+	_, _ = device.Write(request) // the read then fails too
+	n, err := device.Read(honest)
+	if err != nil {
+		return nil
+	}
+	with, endCall := r.next(string(honest[:n]))
+	if with.datagram == nil {
+		return [][]byte{honest[:n]}
+	}
+	time.AfterFunc(waitLimit/slackFactor, endCall) // a driver may drop the noise, and wait for a better answer
+	return with.datagram(honest[:n])
 }
