@@ -344,7 +344,7 @@ test-neighbours: check-root deps components ### Break the hosts of Patroni and C
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/neighbours
 
 .PHONY: test-advice
-test-advice: check-root deps components ### Follow the manual's pages for Velero and Node Health Check with the real programs (root; 12 minutes after their builds).
+test-advice: check-root deps components ### Follow the manual's pages for Kyverno, Velero and Node Health Check with the real programs (root; 15 minutes after their builds).
 	@$(alone) $(extended) -timeout 3h $(TESTFLAGS) ./test/e2e/advice
 
 .PHONY: test-refusals

@@ -3,7 +3,7 @@
 
 //go:build linux && extended
 
-// Package advice follows the manual's pages for Velero and Node Health Check with the real programs. make test-advice
+// Package advice follows the manual's pages for Kyverno, Velero and Node Health Check with the real programs. make test-advice
 // runs it. The environment variable HOLDFAST_E2E_LAB names a lab to use, which stays up afterwards.
 package advice
 
@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,11 +57,11 @@ type stage struct {
 	source   string
 }
 
-// newStage builds a neighbour. It does so first, because a cold build takes longer than a test may.
-func newStage(t *testing.T, n components.Neighbour) *stage {
+// newStage builds a neighbour and further programs. It does so first, because a cold build takes longer than a test may.
+func newStage(t *testing.T, n components.Neighbour, further ...pinned.Spec) *stage {
 	t.Helper()
 	const root = "../../.."
-	programs, err := pinned.Ensure(t.Context(), root, n.Specs(), os.Stderr)
+	programs, err := pinned.Ensure(t.Context(), root, append(n.Specs(), further...), os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,6 +110,15 @@ func (s *stage) eventually(commands string) {
 	s.Poll(commands, func(ctx context.Context) (bool, error) {
 		_, err := s.Shell(ctx, commands)
 		return err == nil, nil
+	})
+}
+
+// expectRefusal waits until a command fails with these words.
+func (s *stage) expectRefusal(command, words string) {
+	s.T.Helper()
+	s.Poll("the refusal of "+command, func(ctx context.Context) (bool, error) {
+		out, err := s.Shell(ctx, command)
+		return err != nil && strings.Contains(out, words), nil
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
+	"github.com/holdfast-dev/holdfast/test/lab/components"
 	"github.com/holdfast-dev/holdfast/test/lab/process"
 )
 
@@ -30,7 +31,7 @@ const (
 	newVersion      = "0.5.0"
 )
 
-var helm = pinned.Spec{Name: "helm", Dir: "test/e2e/install/helm", Package: "helm.sh/helm/v4/cmd/helm"}
+var helm = components.HelmSpec()
 
 // site is a lab with the ledger and without Holdfast, and a shell for it.
 type site struct {

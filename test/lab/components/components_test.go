@@ -20,7 +20,7 @@ func TestVersionsOfOptionalComponentsMatchGoMod(t *testing.T) {
 	checkLinkedVersions(t, append(SnapshotSpecs(), ProvisionerSpec()))
 	checkLinkedVersions(t, KubeRouterSpecs())
 	checkLinkedVersions(t, CSIAddonsSpecs())
-	for _, n := range []Neighbour{Velero, NodeHealthCheck} {
+	for _, n := range []Neighbour{Kyverno, Velero, NodeHealthCheck} {
 		checkLinkedVersions(t, n.Specs())
 	}
 	found, err := pinned.Lookup(t.Context(), "../../..", []pinned.Spec{CloudNativePGSpec()})

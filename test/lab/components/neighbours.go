@@ -17,6 +17,7 @@ type Neighbour struct {
 }
 
 const (
+	kyvernoModule      = "github.com/kyverno/kyverno"
 	veleroModule       = "github.com/vmware-tanzu/velero"
 	veleroPluginModule = "github.com/vmware-tanzu/velero-plugin-for-aws"
 	healthCheckModule  = "github.com/medik8s/node-healthcheck-operator"
@@ -24,6 +25,9 @@ const (
 
 // The neighbours.
 var (
+	Kyverno = Neighbour{"kyverno", kyvernoModule, map[string]string{
+		"kyverno": kyvernoModule + "/cmd/kyverno", "kyverno-init": kyvernoModule + "/cmd/kyverno-init",
+	}}
 	Velero = Neighbour{"velero", veleroModule, map[string]string{
 		"velero": veleroModule + "/cmd/velero", "velero-restore-helper": veleroModule + "/cmd/velero-restore-helper",
 		"velero-plugin-for-aws": veleroPluginModule + "/velero-plugin-for-aws", "cp-plugin": veleroPluginModule + "/hack/cp-plugin",
@@ -45,4 +49,9 @@ func (n Neighbour) Specs() (specs []pinned.Spec) {
 // Source returns the directory of the neighbour's module, which has its manifests.
 func (n Neighbour) Source(ctx context.Context, root string) (string, error) {
 	return moduleDir(ctx, root, n.pinnedIn(), n.module)
+}
+
+// HelmSpec returns Helm, for the tests that follow the manual.
+func HelmSpec() pinned.Spec {
+	return pinned.Spec{Name: "helm", Dir: "test/e2e/install/helm", Package: "helm.sh/helm/v4/cmd/helm"}
 }
