@@ -344,7 +344,7 @@ test-neighbours: check-root deps components ### Break the hosts of Patroni and C
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/neighbours
 
 .PHONY: test-advice
-test-advice: check-root deps components ### Follow the manual's pages for Kyverno, Velero and Node Health Check with the real programs (root; 15 minutes after their builds).
+test-advice: check-root deps components ### Follow the manual's pages for Kyverno, Velero and Node Health Check with the real programs (root; 10 minutes after their builds).
 	@$(alone) $(extended) -timeout 3h $(TESTFLAGS) ./test/e2e/advice
 
 .PHONY: test-refusals
@@ -386,7 +386,7 @@ test-cloud: check-root deps components ### Terminate, replace and hide instances
 	@$(alone) $(extended) -timeout 90m $(TESTFLAGS) ./test/e2e/cloud
 
 .PHONY: test-real-storage
-test-real-storage: check-root deps components ### Lose hosts on Ceph, also with their BMC and on virtual machines with RBD, and fence by detaching with drivers that fail or lie (root; x86; installs Ceph and QEMU; 50 minutes).
+test-real-storage: check-root deps components ### Lose hosts on Ceph, also with their BMC and on virtual machines with RBD, and fence by detaching with drivers that fail or lie (root; x86; installs Ceph and QEMU; 30 minutes after the builds).
 	@hack/debian-packages debootstrap iproute2
 	@$(alone) $(extended) -timeout 1h -skip TestSpeed $(TESTFLAGS) ./test/e2e/storage
 	@$(alone) $(extended) -timeout 1h -run OnRBD $(TESTFLAGS) ./test/e2e/machines/hosts
