@@ -46,11 +46,10 @@ func (s *session) measureLoss(ctx context.Context) error {
 func (s *session) loseHosts(ctx context.Context, apps []int) (late []time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	holds, err := s.Admin.Watch(ctx, &corev1.PodList{}, client.HasLabels{v1alpha1.LabelHold})
+	holds, err := s.watchHolds(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer holds.Stop()
 	if _, err := s.NewRequests(); err != nil {
 		return nil, err
 	}
@@ -86,21 +85,32 @@ func silentAt(renewed, probed time.Time) time.Time {
 	return byProbe
 }
 
+// watchHolds watches held pods until ctx ends. The watch begins with those that are held already.
+func (s *session) watchHolds(ctx context.Context) (watch.Interface, error) {
+	return s.Admin.Watch(ctx, &corev1.PodList{}, client.HasLabels{v1alpha1.LabelHold})
+}
+
 // awaitHolds waits until all pods are held, and returns how long that took for each since its host was known to be
-// silent.
+// silent. It empties silent. An overloaded API server ends watches, and a hold that came meanwhile counts from the next watch.
 func (s *session) awaitHolds(ctx context.Context, holds watch.Interface, silent map[string]time.Time) (late []time.Duration, err error) {
-	for len(late) < len(silent) {
+	for len(silent) > 0 {
 		select {
 		case e := <-holds.ResultChan():
 			p, ok := e.Object.(*corev1.Pod)
 			if !ok {
-				return nil, fmt.Errorf("the watch of held pods ended: %v", e.Object)
+				campaign.Logf("the watch of held pods ended: %v", e.Object)
+				holds.Stop()
+				if holds, err = s.watchHolds(ctx); err != nil {
+					return nil, err
+				}
+				continue
 			}
 			if at, expected := silent[p.Namespace+"/"+p.Name]; expected && e.Type == watch.Added {
 				late = append(late, time.Since(at))
+				delete(silent, p.Namespace+"/"+p.Name)
 			}
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%d of %d pods of lost hosts are held: %w", len(late), len(silent), ctx.Err())
+			return nil, fmt.Errorf("%d of %d pods of lost hosts are held: %w", len(late), len(late)+len(silent), ctx.Err())
 		case <-time.After(time.Second):
 			if err := s.manager.Ended(); err != nil {
 				return nil, err
