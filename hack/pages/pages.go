@@ -7,6 +7,7 @@ package pages
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -29,16 +30,24 @@ func Heading(page, anchor string) (heading string, found bool) {
 	return "", false
 }
 
-// Block returns the only block of code in a language that contains the words.
-func Block(page, language, words string) (string, error) {
-	var found []string
+// AnyLanguage matches every block of code that names its language.
+const AnyLanguage = ""
+
+// Blocks returns a page's blocks of code in a language.
+func Blocks(page, language string) (all []string) {
 	for _, b := range codeBlock.FindAllStringSubmatch(page, -1) {
-		if b[1] == language && strings.Contains(b[2], words) {
-			found = append(found, strings.TrimSpace(b[2]))
+		if language == AnyLanguage || b[1] == language {
+			all = append(all, b[2])
 		}
 	}
+	return all
+}
+
+// Block returns the only block of code in a language that contains the words.
+func Block(page, language, words string) (string, error) {
+	found := slices.DeleteFunc(Blocks(page, language), func(b string) bool { return !strings.Contains(b, words) })
 	if len(found) != 1 {
-		return "", fmt.Errorf("the page has %d blocks of %s with %q, want one", len(found), language, words)
+		return "", fmt.Errorf("the page has %d blocks of code with %q, want one", len(found), words)
 	}
 	return found[0], nil
 }

@@ -137,7 +137,7 @@ func (s *stage) block(page, language, words string) string {
 	s.Must(err)
 	block, err := pages.Block(string(text), language, words)
 	s.Must(err)
-	return block
+	return strings.TrimSpace(block)
 }
 
 func (s *stage) testdata(name string) string {

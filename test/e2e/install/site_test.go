@@ -112,7 +112,7 @@ func (s *site) commands(page, words string) string {
 	block, err := pages.Block(s.page(page), "sh", words)
 	s.Must(err)
 	leftToReader := strings.NewReplacer("registry.example.com/holdfast", s.registry, "NAMESPACE", cluster.HoldfastNamespace)
-	return leftToReader.Replace(block)
+	return strings.TrimSpace(leftToReader.Replace(block))
 }
 
 // manual runs a block of commands of the manual.

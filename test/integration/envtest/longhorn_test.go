@@ -7,7 +7,6 @@ package envtest_test
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,9 +16,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-)
 
-var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
+	"github.com/holdfast-dev/holdfast/hack/pages"
+)
 
 func longhornPod(name, label, value string) *corev1.Pod {
 	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "longhorn-system", Name: name, Labels: map[string]string{label: value}},
@@ -53,9 +52,9 @@ func TestLonghornGuideKeepsOnlyInstanceManagers(t *testing.T) {
 
 	step, _, _ := strings.Cut(string(read(t, "../../../docs/guides/longhorn.md")), "\n### 2.")
 	shell := cluster.Shell(t)
-	for _, block := range shellBlock.FindAllStringSubmatch(step, -1) {
-		if out, err := shell(block[1]); err != nil {
-			t.Fatalf("%s: %v\n%s", block[1], err, out)
+	for _, block := range pages.Blocks(step, "sh") {
+		if out, err := shell(block); err != nil {
+			t.Fatalf("%s: %v\n%s", block, err, out)
 		}
 	}
 

@@ -11,8 +11,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	plugin "github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/commands"
+	"github.com/holdfast-dev/holdfast/hack/pages"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
@@ -73,8 +72,6 @@ func installPolicies(t *testing.T) client.Client {
 	return holdfast
 }
 
-var codeBlock = regexp.MustCompile("(?s)```\\w+\n(.*?)```")
-
 // block returns the only code block of a runbook that has the words.
 func block(t *testing.T, page, words string) string {
 	t.Helper()
@@ -82,9 +79,9 @@ func block(t *testing.T, page, words string) string {
 	must(t, err)
 	text, err := os.ReadFile(filepath.Join(root, "docs", "runbooks", page))
 	must(t, err)
-	blocks := slices.DeleteFunc(codeBlock.FindAllStringSubmatch(string(text), -1), func(b []string) bool { return !strings.Contains(b[1], words) })
-	if len(blocks) != 1 {
-		t.Fatalf("%s has %d code blocks with %q, want one", page, len(blocks), words)
+	found, err := pages.Block(string(text), pages.AnyLanguage, words)
+	if err != nil {
+		t.Fatalf("%s: %v", page, err)
 	}
-	return blocks[0][1]
+	return found
 }

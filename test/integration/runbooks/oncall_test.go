@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
+	"github.com/holdfast-dev/holdfast/hack/pages"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
@@ -67,9 +68,13 @@ func TestOnCallRoleAllowsTheIncidentRunbooks(t *testing.T) {
 	for _, page := range []string{"held.md", "blocked.md", "return.md"} {
 		text, err := os.ReadFile(filepath.Join(root, "docs", "runbooks", page))
 		must(t, err)
-		for _, found := range append(codeBlock.FindAllStringSubmatch(string(text), -1), inlineRead.FindAllStringSubmatch(string(text), -1)...) {
-			commands := fill.Replace(unindent(found[1]))
-			if !strings.Contains(commands, "kubectl ") || !strings.HasPrefix(found[0], "```sh") && strings.HasPrefix(found[0], "```") {
+		all := pages.Blocks(string(text), "sh")
+		for _, inline := range inlineRead.FindAllStringSubmatch(string(text), -1) {
+			all = append(all, inline[1])
+		}
+		for _, found := range all {
+			commands := fill.Replace(unindent(found))
+			if !strings.Contains(commands, "kubectl ") {
 				continue
 			}
 			tried++
