@@ -1,7 +1,7 @@
 # Copyright The Holdfast Authors.
 # SPDX-License-Identifier: Apache-2.0
 
-VERSION ?= 0.5.0
+VERSION ?= 0.6.0
 # Where images are pushed, such as REGISTRY=registry.example.com/holdfast. They are named REGISTRY/manager:TAG and REGISTRY/witness:TAG.
 REGISTRY ?=
 TAG ?= dev
@@ -321,7 +321,7 @@ test-race: bin/gotestsum ### Run the concurrent packages and some stories under 
 .PHONY: test-install
 test-install: check-root deps components ### Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1, and restore etcd (root; 20 minutes).
 	@hack/debian-packages curl
-	@$(alone) $(extended) -timeout 2h $(TESTFLAGS) ./test/e2e/install
+	@$(alone) $(extended) -timeout 2h ./test/e2e/install $(TESTFLAGS)
 
 .PHONY: test-fence-agents
 test-fence-agents: check-root deps components ### Build the image of the fence agents as a directory, start each listed agent in it, and switch a lab host off over SSH (root; 8 minutes the first time).

@@ -30,7 +30,7 @@ func (s *site) writeCatalog(flags string, versions ...string) string {
 }
 
 func (s *site) checkoutOf(version string) string {
-	if version == releasedVersion {
+	if version == *releasedVersion {
 		return s.released
 	}
 	return s.checkout

@@ -51,7 +51,7 @@ func TestHelm(t *testing.T) {
 	s := newSite(t, helm)
 	s.checkInstaller(installer{
 		install:         func() { s.manual("docs/install.md", "helm install") },
-		installReleased: s.applyReleased, // that commit has no chart
+		installReleased: s.applyReleased, // Helm takes these objects over
 		upgrade: func() {
 			const adopt = "--install --take-ownership --force-conflicts"
 			if !strings.Contains(s.page("docs/upgrade.md"), "`"+adopt+"`") {
@@ -67,22 +67,30 @@ func TestOLMV0(t *testing.T) {
 	s := newSite(t, olmSpecs()...)
 	o := s.startOLM()
 	s.pushBundle()
-	s.checkInstaller(installer{
+	awaitUpgrade := func() {
+		o.awaitPhase(newVersion, "Succeeded")
+		s.manual("docs/install.md", "for d in witness flowcontrol")
+	}
+	olm := installer{
 		install: func() {
 			o.subscribe(newVersion)
 			s.manual("docs/install.md", "for d in witness flowcontrol")
 		},
-		installReleased: func() { o.subscribe(releasedVersion) },
+		installReleased: func() { o.subscribe(*releasedVersion) },
 		upgrade: func() {
-			o.publish(releasedVersion, newVersion)
-			o.awaitPhase(newVersion, "Pending")
-		},
-		awaitUpgrade: func() {
-			o.awaitPhase(newVersion, "Succeeded")
-			s.manual("docs/install.md", "for d in witness flowcontrol")
+			o.publish(*releasedVersion, newVersion)
+			awaitUpgrade()
 		},
 		remove: func() { s.manual(removalPage, "kubectl delete subscription") },
-	})
+	}
+	if *releasedVersion == firstVersion { // only that version makes OLM wait for open incidents
+		olm.upgrade = func() {
+			o.publish(firstVersion, newVersion)
+			o.awaitPhase(newVersion, "Pending")
+		}
+		olm.awaitUpgrade = awaitUpgrade
+	}
+	s.checkInstaller(olm)
 }
 
 func TestOLMV1(t *testing.T) {
@@ -95,7 +103,7 @@ func TestOLMV1(t *testing.T) {
 	}
 	s.checkInstaller(installer{
 		install:         install,
-		installReleased: func() { s.applyExtension(releasedVersion) },
+		installReleased: func() { s.applyExtension(*releasedVersion) },
 		upgrade: func() {
 			s.manual("docs/upgrade.md", "crdUpgradeSafety")
 			install()
@@ -170,7 +178,7 @@ func (s *site) pushBundle() {
 }
 
 func (s *site) applyReleased() {
-	s.shell("kubectl kustomize " + s.released + "/config/default | sed 's/:dev$/:v" + releasedVersion + "/' | kubectl apply --server-side -f -")
+	s.shell("kubectl kustomize " + s.released + "/config/default | sed 's/:dev$/:v" + *releasedVersion + "/' | kubectl apply --server-side -f -")
 	s.shell("kubectl -n holdfast-system rollout status deployment/holdfast-manager")
 }
 

@@ -70,8 +70,8 @@ func (s *site) publishImages() {
 	for _, label := range labelLine.FindAllStringSubmatch(s.page("../released/bundle.Dockerfile"), -1) {
 		labels[label[1]] = label[2]
 	}
-	s.pushImage("bundle:v"+releasedVersion, labels, mkimage.File{Source: filepath.Join(s.released, "bundle"), Target: "/"})
-	catalog := s.writeCatalog("--alpha-image-ref-template '"+registry+"/holdfast/bundle:v{{.Version}}'", releasedVersion, newVersion)
+	s.pushImage("bundle:v"+*releasedVersion, labels, mkimage.File{Source: filepath.Join(s.released, "bundle"), Target: "/"})
+	catalog := s.writeCatalog("--alpha-image-ref-template '"+registry+"/holdfast/bundle:v{{.Version}}'", *releasedVersion, newVersion)
 	labels = map[string]string{"operators.operatorframework.io.index.configs.v1": "/configs"}
 	s.pushImage("catalog:latest", labels, mkimage.File{Source: catalog, Target: "/configs"})
 	s.shell("kubectl apply -f test/e2e/install/testdata/catalog.yaml\nkubectl wait clustercatalog lab --for condition=Serving --timeout 3m")

@@ -7,6 +7,7 @@ package install
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -26,9 +27,14 @@ import (
 )
 
 const (
-	releasedCommit  = "4637911"
-	releasedVersion = "0.1.0" // of that commit's bundle
-	newVersion      = "0.5.0"
+	firstVersion = "0.1.0"
+	lastVersion  = "0.5.0"
+	newVersion   = "0.6.0"
+)
+
+var (
+	releasedCommits = map[string]string{firstVersion: "4637911", lastVersion: "1cab1dd9"}
+	releasedVersion = flag.String("from", lastVersion, "the release from which the tests upgrade: "+lastVersion+" or "+firstVersion)
 )
 
 var helm = components.HelmSpec()
@@ -48,6 +54,10 @@ type site struct {
 
 // newSite starts a lab with a registry, whose hosts have the images of the released commit. The programs are in the shell's PATH.
 func newSite(t *testing.T, programs ...pinned.Spec) *site {
+	releasedCommit, known := releasedCommits[*releasedVersion]
+	if !known {
+		t.Fatalf("-from is %q: use %s or %s", *releasedVersion, lastVersion, firstVersion)
+	}
 	s := &site{T: t, Stage: cluster.NewStage(t, nil, 2*time.Hour), dir: t.TempDir()}
 	s.WaitLimit = 3 * time.Minute
 	s.checkout, s.released = filepath.Join(s.dir, "checkout"), filepath.Join(s.dir, "released")
@@ -76,7 +86,7 @@ func newSite(t *testing.T, programs ...pinned.Spec) *site {
 }
 
 func (s *site) loadReleasedImages() {
-	s.shell(fmt.Sprintf("make -C %s image IMG=holdfast.dev/manager:v%s WITNESS_IMG=holdfast.dev/witness:v%[2]s", s.released, releasedVersion))
+	s.shell(fmt.Sprintf("make -C %s image IMG=holdfast.dev/manager:v%s WITNESS_IMG=holdfast.dev/witness:v%[2]s", s.released, *releasedVersion))
 	for _, image := range []string{"manager", "witness"} {
 		s.Must(s.Lab.LoadImage(s.Wait(), filepath.Join(s.released, "out", image+".tar")))
 	}
