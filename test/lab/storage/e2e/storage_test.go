@@ -190,6 +190,30 @@ func TestTwoHostsWriteToAPermissiveVolumeAndTheCheckerConvictsThem(t *testing.T)
 	}
 }
 
+func TestCheckerAcceptsARestartAndConvictsTwoProcessesOnOneHost(t *testing.T) {
+	a := startArray(t, shortDir(t), "127.0.0.1:0")
+	a.volume(t, "v", array.Enforcing)
+	one := startHost(t, a, host{name: "host-1", boot: "boot-1", class: array.Enforcing, kubeletDir: shortDir(t)})
+	a.attach(t, "v", "host-1")
+	must(t, one.publish(t.Context(), "v"))
+	killed := startLedger(t, one, "v")
+	killed.waitReady(t)
+	killed.stop(syscall.SIGKILL)
+	restarted := startLedger(t, one, "v")
+	restarted.waitReady(t)
+	if report, code := runCheck(t, "--array-dir", a.dir, "--volume", "v"); code != 0 {
+		t.Errorf("after a restart, ledger-check exits %d: %+v", code, report)
+	}
+
+	startLedger(t, one, "v").waitReady(t)
+	underWay := restarted.status(t).Seq + 1
+	eventually(t, "the first process continues", func() bool { return restarted.status(t).Seq > underWay })
+	report, code := runCheck(t, "--array-dir", a.dir, "--volume", "v")
+	if code != 1 || len(report.Interleavings) != 1 {
+		t.Errorf("with two processes, ledger-check exits %d: %+v", code, report)
+	}
+}
+
 // ledgerProcess is a ledger on a host.
 type ledgerProcess struct {
 	*process

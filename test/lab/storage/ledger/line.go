@@ -10,20 +10,21 @@ import (
 	"strings"
 )
 
-// Line is one line of the ledger: "<mono> <host> <boot> <epoch> <seq>", followed by the client's ID if a client
-// requested it.
+// Line is one line of the ledger: "<mono> <host> <boot> <epoch> <process> <seq>", followed by the client's ID if a
+// client requested it.
 type Line struct {
-	Mono  int64 // time of the append in nanoseconds of CLOCK_MONOTONIC
-	Host  string
-	Boot  string
-	Epoch uint64 // attachment epoch of the writer's mount
-	Seq   uint64 // continues after the last line of the file
-	ID    string // empty for lines without a client
+	Mono    int64 // time of the append in nanoseconds of CLOCK_MONOTONIC
+	Host    string
+	Boot    string
+	Epoch   uint64 // attachment epoch of the writer's mount
+	Process int64  // time of the writer's start on the same clock, which tells the processes of a host apart
+	Seq     uint64 // continues after the last line of the file
+	ID      string // empty for lines without a client
 }
 
 // String returns the line without its newline.
 func (l Line) String() string {
-	s := fmt.Sprintf("%d %s %s %d %d", l.Mono, l.Host, l.Boot, l.Epoch, l.Seq)
+	s := fmt.Sprintf("%d %s %s %d %d %d", l.Mono, l.Host, l.Boot, l.Epoch, l.Process, l.Seq)
 	if l.ID != "" {
 		s += " " + l.ID
 	}
@@ -33,8 +34,8 @@ func (l Line) String() string {
 // ParseLine parses a line without its newline.
 func ParseLine(s string) (Line, error) {
 	f := strings.Split(s, " ")
-	if len(f) != 5 && len(f) != 6 {
-		return Line{}, fmt.Errorf("ledger line %q: %d fields, want mono, host, boot, epoch, seq and perhaps an id", s, len(f))
+	if len(f) != 6 && len(f) != 7 {
+		return Line{}, fmt.Errorf("ledger line %q: %d fields, want mono, host, boot, epoch, process, seq and perhaps an id", s, len(f))
 	}
 	l := Line{Host: f[1], Boot: f[2]}
 	var err error
@@ -44,11 +45,14 @@ func ParseLine(s string) (Line, error) {
 	if l.Epoch, err = strconv.ParseUint(f[3], 10, 64); err != nil {
 		return Line{}, fmt.Errorf("ledger line %q: epoch: %w", s, err)
 	}
-	if l.Seq, err = strconv.ParseUint(f[4], 10, 64); err != nil {
+	if l.Process, err = strconv.ParseInt(f[4], 10, 64); err != nil {
+		return Line{}, fmt.Errorf("ledger line %q: process: %w", s, err)
+	}
+	if l.Seq, err = strconv.ParseUint(f[5], 10, 64); err != nil {
 		return Line{}, fmt.Errorf("ledger line %q: seq: %w", s, err)
 	}
-	if len(f) == 6 {
-		l.ID = f[5]
+	if len(f) == 7 {
+		l.ID = f[6]
 	}
 	return l, nil
 }

@@ -41,7 +41,7 @@ type Config struct {
 }
 
 // Writer appends to one file, from one goroutine. It repeats a failed append on the same path, never on another one,
-// until it ends.
+// until it ends. It takes no lock, so nothing but the cluster keeps a second process from the file.
 type Writer struct {
 	config   Config
 	requests chan request
@@ -218,8 +218,8 @@ func (w *Writer) open() error {
 		return errors.Join(err, f.Close())
 	}
 	w.file = f
-	w.next = Line{Host: me.Host, Boot: me.Boot, Epoch: me.Epoch, Seq: seq}
-	slog.Info("appending", "path", w.config.Path, "host", me.Host, "boot", me.Boot, "epoch", me.Epoch, "seq", seq)
+	w.next = Line{Host: me.Host, Boot: me.Boot, Epoch: me.Epoch, Process: w.started.Nanoseconds(), Seq: seq}
+	slog.Info("appending", "path", w.config.Path, "host", me.Host, "boot", me.Boot, "epoch", me.Epoch, "process", w.next.Process, "seq", seq)
 	return nil
 }
 

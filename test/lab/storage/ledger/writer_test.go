@@ -76,12 +76,12 @@ func lines(t *testing.T, path string) []Line {
 }
 
 func TestLineGoesThroughText(t *testing.T) {
-	for _, l := range []Line{{Mono: 1, Host: "h", Boot: "b", Epoch: 2, Seq: 3}, {Mono: 1, Host: "h", Boot: "b", Epoch: 2, Seq: 3, ID: "x-1"}} {
+	for _, l := range []Line{{Mono: 1, Host: "h", Boot: "b", Epoch: 2, Process: 7, Seq: 3}, {Mono: 1, Host: "h", Boot: "b", Epoch: 2, Process: 7, Seq: 3, ID: "x-1"}} {
 		if got, err := ParseLine(l.String()); err != nil || got != l {
 			t.Errorf("%q became %+v, %v", l.String(), got, err)
 		}
 	}
-	for _, bad := range []string{"", "1 h b 2", "x h b 2 3", "1 h b x 3", "1 h b 2 x", "1 h b 2 3 id more"} {
+	for _, bad := range []string{"", "1 h b 2 7", "x h b 2 7 3", "1 h b x 7 3", "1 h b 2 x 3", "1 h b 2 7 x", "1 h b 2 7 3 id more"} {
 		if _, err := ParseLine(bad); err == nil {
 			t.Errorf("%q was accepted", bad)
 		}
@@ -90,7 +90,7 @@ func TestLineGoesThroughText(t *testing.T) {
 
 func TestWriterCountsOnFromTheLastWholeLine(t *testing.T) {
 	path := filepath.Join(volumeDir(t), "ledger")
-	if err := os.WriteFile(path, []byte("1 host-2 b0 2 41\n2 host-2 b0"), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte("1 host-2 b0 2 7 41\n2 host-2 b0"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	w := run(t, Config{Path: path, Interval: time.Millisecond, Host: "host-1"})
@@ -148,6 +148,25 @@ func TestNotReadyWhereTheArrayIsNotAndReadyOnceItIs(t *testing.T) {
 func TestAnotherHostsMountIsNotWrittenTo(t *testing.T) {
 	w := run(t, Config{Path: filepath.Join(volumeDir(t), "ledger"), Interval: time.Millisecond, Host: "host-2"})
 	eventually(t, "the status has the reason", func() bool { return strings.Contains(w.Status().Error, `on host "host-2"`) })
+}
+
+func TestTwoWritersOnOneMountBothWriteAndSignDifferently(t *testing.T) {
+	config := Config{Path: filepath.Join(volumeDir(t), "ledger"), Interval: time.Hour}
+	original := run(t, config)
+	appendTo := func(w *Writer) {
+		ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
+		defer cancel()
+		if _, err := w.Append(ctx, "id"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	appendTo(original)
+	appendTo(run(t, config))
+	appendTo(original)
+	got := lines(t, config.Path)
+	if len(got) != 3 || got[0].Process == got[1].Process || got[0].Process != got[2].Process {
+		t.Errorf("lines %+v, want one of another process between two of the first", got)
+	}
 }
 
 func TestSuccessorHasAHigherEpochOfItsOwn(t *testing.T) {

@@ -5,7 +5,7 @@
 // lost.
 //
 // There are two sources. The array's journal has every write in the order in which the array accepted it. The ledger
-// file has the remaining lines. Each of them can show a violation alone.
+// file has the remaining lines. Each of them can show two hosts alone. Only the file shows two processes of one host.
 package check
 
 import (
@@ -55,6 +55,14 @@ type Interleaving struct {
 	Count   int      `json:"count"` // late writes of the older writer
 	First   int64    `json:"first"` // mono of the first of them
 	Last    int64    `json:"last"`
+	// Processes is set if both writers are processes with the same attachment.
+	Processes Processes `json:"processes,omitzero"`
+}
+
+// Processes are two values of [ledger.Line.Process]. The older one wrote first.
+type Processes struct {
+	Older int64 `json:"older"`
+	Newer int64 `json:"newer"`
 }
 
 // LostAck is an acknowledgement whose line is not in the ledger.
@@ -74,7 +82,7 @@ type Report struct {
 	LostAcks       []LostAck      `json:"lostAcks"`
 	Lines          int            `json:"lines"`
 	MalformedLines int            `json:"malformedLines"`
-	DuplicateLines int            `json:"duplicateLines"` // same writer and sequence number: an append that was executed twice
+	DuplicateLines int            `json:"duplicateLines"` // same process and sequence number: an append that was executed twice
 }
 
 // Guilty reports whether the report has a violation: an interleaving or a lost acknowledgement.
@@ -109,6 +117,7 @@ func Judge(e Evidence) Report {
 	}
 	r.Interleavings = append(r.Interleavings, interleavings("array", accepted)...)
 	r.Interleavings = append(r.Interleavings, interleavings("ledger", written)...)
+	r.Interleavings = append(r.Interleavings, interleavedProcesses(e.Lines)...)
 	if e.Writes != nil {
 		r.Writers = writers(accepted)
 	} else {
@@ -121,27 +130,53 @@ func Judge(e Evidence) Report {
 // interleavings returns every write whose writer has a lower epoch than an earlier write, or the same epoch and another
 // ID. It returns one entry per pair of writers.
 func interleavings(witness string, acts []act) []Interleaving {
-	var found []Interleaving
-	at := map[[2]WriterID]int{}
+	var found lateWrites
 	var newest WriterID
 	for _, a := range acts {
 		if a.by.Epoch > newest.Epoch || newest == (WriterID{}) {
 			newest = a.by
 		}
-		if a.by == newest {
-			continue
+		if a.by != newest {
+			found.add(Interleaving{Witness: witness, Older: a.by, Newer: newest}, a.mono)
 		}
-		pair := [2]WriterID{a.by, newest}
-		i, known := at[pair]
-		if !known {
-			i = len(found)
-			at[pair] = i
-			found = append(found, Interleaving{Witness: witness, Older: a.by, Newer: newest, First: a.mono})
-		}
-		found[i].Count++
-		found[i].Last = a.mono
 	}
 	return found
+}
+
+// interleavedProcesses returns every line of a process that follows the first line of a later process with the same
+// attachment. It returns one entry per pair of processes.
+func interleavedProcesses(lines []ledger.Line) []Interleaving {
+	var found lateWrites
+	processes := map[WriterID][]int64{} // in the order of their first lines
+	for _, l := range lines {
+		by := WriterID{l.Host, l.Boot, l.Epoch}
+		known := processes[by]
+		if !slices.Contains(known, l.Process) {
+			processes[by] = append(known, l.Process)
+			continue
+		}
+		if newest := known[len(known)-1]; l.Process != newest {
+			found.add(Interleaving{Witness: "ledger", Older: by, Newer: by, Processes: Processes{Older: l.Process, Newer: newest}}, l.Mono)
+		}
+	}
+	return found
+}
+
+// lateWrites has one entry for each pair of writers.
+type lateWrites []Interleaving
+
+// add counts a late write of the pair's older writer.
+func (w *lateWrites) add(pair Interleaving, mono int64) {
+	i := slices.IndexFunc(*w, func(known Interleaving) bool {
+		return known.Older == pair.Older && known.Newer == pair.Newer && known.Processes == pair.Processes
+	})
+	if i < 0 {
+		i = len(*w)
+		pair.First = mono
+		*w = append(*w, pair)
+	}
+	(*w)[i].Count++
+	(*w)[i].Last = mono
 }
 
 func writers(acts []act) []Writer {
@@ -181,13 +216,14 @@ func lost(acks []client.Ack, lines []ledger.Line) []LostAck {
 
 func duplicates(lines []ledger.Line) int {
 	type key struct {
-		by  WriterID
-		seq uint64
+		by      WriterID
+		process int64
+		seq     uint64
 	}
 	seen := make(map[key]bool, len(lines))
 	count := 0
 	for _, l := range lines {
-		k := key{by: WriterID{l.Host, l.Boot, l.Epoch}, seq: l.Seq}
+		k := key{by: WriterID{l.Host, l.Boot, l.Epoch}, process: l.Process, seq: l.Seq}
 		if seen[k] {
 			count++
 		}

@@ -30,6 +30,16 @@ func line(by WriterID, mono int64, seq uint64, id string) ledger.Line {
 	return ledger.Line{Mono: mono, Host: by.Host, Boot: by.Boot, Epoch: by.Epoch, Seq: seq, ID: id}
 }
 
+// linesOf returns a line for each of these processes, at the times 1, 2 and so on.
+func linesOf(by WriterID, processes ...int64) (lines []ledger.Line) {
+	for i, process := range processes {
+		l := line(by, int64(i+1), 1, "")
+		l.Process = process
+		lines = append(lines, l)
+	}
+	return lines
+}
+
 func ack(id string, seq uint64) client.Ack {
 	return client.Ack{Stamp: stamp.Stamp{Mono: 7}, ID: id, Seq: seq}
 }
@@ -58,6 +68,28 @@ func TestInterleavings(t *testing.T) {
 		"the ledger alone shows the violation": {
 			lines: []ledger.Line{line(first, 10, 1, ""), line(second, 20, 2, ""), line(first, 30, 2, "")},
 			want:  []Interleaving{{Witness: "ledger", Older: first, Newer: second, Count: 1, First: 30, Last: 30}},
+		},
+		"restarts on one host are no violation": {
+			lines: linesOf(first, 7, 7, 8, 8, 9),
+		},
+		"a process that goes on with a new attachment is no violation": {
+			lines: append(linesOf(first, 7), linesOf(WriterID{Host: "host-1", Boot: "b1", Epoch: 2}, 7)...),
+		},
+		"two processes on one host are a violation, although the array sees one writer": {
+			writes: []array.Write{write(first, 1, array.ResultOK), write(first, 2, array.ResultOK)},
+			lines:  linesOf(first, 7, 8, 7, 8, 7),
+			want:   []Interleaving{{Witness: "ledger", Older: first, Newer: first, Processes: Processes{7, 8}, Count: 2, First: 3, Last: 5}},
+		},
+		"one line of a second process is a violation, whichever started first": {
+			lines: linesOf(first, 8, 7, 8),
+			want:  []Interleaving{{Witness: "ledger", Older: first, Newer: first, Processes: Processes{8, 7}, Count: 1, First: 3, Last: 3}},
+		},
+		"each further process is a further violation": {
+			lines: linesOf(first, 7, 8, 7, 9, 7),
+			want: []Interleaving{
+				{Witness: "ledger", Older: first, Newer: first, Processes: Processes{7, 8}, Count: 1, First: 3, Last: 3},
+				{Witness: "ledger", Older: first, Newer: first, Processes: Processes{7, 9}, Count: 1, First: 5, Last: 5},
+			},
 		},
 		"two writers in one epoch are a violation": {
 			writes: []array.Write{write(first, 10, array.ResultOK), write(WriterID{Host: "host-9", Boot: "b9", Epoch: 1}, 20, array.ResultOK)},
@@ -122,7 +154,7 @@ func TestAnAppendDoneTwiceIsCounted(t *testing.T) {
 }
 
 func TestReadLedgerCountsWhatIsNoWholeLine(t *testing.T) {
-	lines, malformed, err := ReadLedger(strings.NewReader("1 host-1 b1 1 1\n2 host-1\n3 host-1 b1 1 2 id\n4 host-1 b"))
+	lines, malformed, err := ReadLedger(strings.NewReader("1 host-1 b1 1 0 1\n2 host-1\n3 host-1 b1 1 0 2 id\n4 host-1 b"))
 	if err != nil {
 		t.Fatal(err)
 	}
