@@ -380,9 +380,12 @@ const claimsNamespace = "claims"
 
 // appAttempts are requests on GuardedStatefulApps.
 var appAttempts = map[string]clusterAttempt{
-	"an app's finalizer cannot be removed":                           {guardedApp(v1alpha1.FinalizerApp), alice, change(noFinalizers), appPolicy + "AppKeys", []string{"- finalizer guard.holdfast.dev/app"}},
-	"an app's finalizer cannot be removed through the status":        {guardedApp(v1alpha1.FinalizerApp), alice, changeStatus(noFinalizers), appPolicy + "AppKeys|" + appPolicy + "AppStatus", nil},
-	"a user may not write an app's status":                           {guardedApp(), alice, changeStatus(`{"status":{"conditions":[]}}`), appPolicy + "AppStatus", []string{"what Holdfast has found"}},
+	"an app's finalizer cannot be removed":                    {guardedApp(v1alpha1.FinalizerApp), alice, change(noFinalizers), appPolicy + "AppKeys", []string{"- finalizer guard.holdfast.dev/app"}},
+	"an app's finalizer cannot be removed through the status": {guardedApp(v1alpha1.FinalizerApp), alice, changeStatus(noFinalizers), appPolicy + "AppKeys|" + appPolicy + "AppStatus", nil},
+	"a user may not write an app's status":                    {guardedApp(), alice, changeStatus(`{"status":{"conditions":[]}}`), appPolicy + "AppStatus", []string{"what Holdfast has found"}},
+	"a user may allow copies":                                 {guardedApp(v1alpha1.FinalizerApp), alice, change(`{"metadata":{"annotations":{"guard.holdfast.dev/allow-copies":"true"}}}`), "", nil},
+	"allowing copies does not free the finalizer": {guardedApp(v1alpha1.FinalizerApp), alice,
+		change(`{"metadata":{"finalizers":null,"annotations":{"guard.holdfast.dev/allow-copies":"true"}}}`), appPolicy + "AppKeys", nil},
 	"a user may change an app":                                       {guardedApp(v1alpha1.FinalizerApp), alice, change(`{"spec":{"mode":"Paused"}}`), "", nil},
 	"a user may create an app with Holdfast's finalizer":             {guardedApp(), alice, createOther(guardedApp(v1alpha1.FinalizerApp)), "", nil},
 	"an app's finalizer can be removed with verb and annotation":     {overridden(guardedApp(v1alpha1.FinalizerApp)), overrider, change(noFinalizers), "", nil},

@@ -55,12 +55,13 @@ var incidentKeys = rule{
 // those of `PodKeys`.
 //
 // Implementation: Creation is not checked, because a backup may restore an app with the keys. An override may remove
-// them if no manager is left to do it.
+// them if no manager is left to do it. The annotation that allows copies is exempt, because people set it.
 var appKeys = rule{
 	name:       "AppKeys",
 	operations: on(update),
-	allow:      "variables.holdfast || variables.changed.size() == 0 || (variables.overridden && variables.added.size() == 0)",
-	message:    keysMessage + " + (variables.added.size() == 0 ? '. ' + variables.way : '')",
+	allow: "variables.holdfast || (variables.added + variables.removed).all(k, " + isOneOf([]string{"annotation " + v1alpha1.AnnotationAllowCopies}) + ")" +
+		" || (variables.overridden && variables.added.size() == 0)",
+	message: keysMessage + " + (variables.added.size() == 0 ? '. ' + variables.way : '')",
 }
 
 // appOverrideKey allows only callers with the verb override to set the annotation.

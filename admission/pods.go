@@ -125,7 +125,7 @@ func sameAddress(list string) string {
 // because the other rules rely on them.
 //
 // Remedy: Patch or apply the object instead of replacing it. Holdfast removes its keys by itself. You may set the annotations that are meant for people: `approved`,
-// `maintenance`, `drill` and `override`. See docs/concepts/hold.md#labels-annotations-and-finalizers-that-holdfast-writes.
+// `maintenance`, `drill`, `allow-copies` and `override`. See docs/concepts/hold.md#labels-annotations-and-finalizers-that-holdfast-writes.
 //
 // Implementation: An override may remove a hold, because otherwise pods would stay held forever if Holdfast is gone.
 // The guard itself stays.

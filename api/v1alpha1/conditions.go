@@ -119,4 +119,8 @@ const (
 	//
 	// Implementation: The name is kept for compatibility.
 	ConditionLetIn = "guard.holdfast.dev/LetIn"
+
+	// On a pod: True if the pod is a copy of a guarded workload to which it does not belong. The message is the namespace and
+	// the name of that workload's app. The pod keeps the condition, so it stays a copy when the workload changes.
+	ConditionCopyOf = "guard.holdfast.dev/CopyOf"
 )

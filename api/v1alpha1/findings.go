@@ -41,8 +41,26 @@ const (
 	// As a finding: Several replicas use one `ReadWriteOnce` or `ReadWriteOncePod` claim.
 	//
 	// Remedy: Run one replica, or give each replica a claim of its own, as a StatefulSet does. Replicas that share such
-	// a claim can only run on one node, one after the other.
+	// a claim can only run on one node, and those that are copies wait. See docs/workloads/shared-volumes.md#a-copy-waits.
 	ReasonReplicasShareClaim = "ReplicasShareClaim"
+
+	// As a finding: Two pods that run the same program on the same files both have a node. Holdfast stops neither. The message
+	// says which of them would wait next time.
+	//
+	// Remedy: Stop one of them. If the program is made for sharing its files, annotate the app with
+	// `guard.holdfast.dev/allow-copies=true`. See docs/workloads/shared-volumes.md#a-copy-waits.
+	ReasonCopyRuns = "CopyRuns"
+
+	// As a finding: The app's annotation `guard.holdfast.dev/allow-copies` is neither `true` nor `false`, and allows nothing.
+	//
+	// Remedy: Set it to `true`, or remove it.
+	ReasonAllowCopiesInvalid = "AllowCopiesInvalid"
+
+	// As a finding: Several long-running workloads mount a guarded `ReadWriteOnce` claim writable. Holdfast lets different
+	// programs run together on one node.
+	//
+	// Remedy: If they are made for that, do nothing. If only one pod may ever write, use a `ReadWriteOncePod` claim.
+	ReasonWorkloadsShareClaim = "WorkloadsShareClaim"
 
 	// As a finding: A rollout of the Deployment would never end, because the new pod waits for the old pod.
 	//

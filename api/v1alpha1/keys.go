@@ -4,8 +4,8 @@
 package v1alpha1
 
 // Keys of labels, annotations, finalizers, taints and the scheduling gate. Users set AnnotationApproved,
-// AnnotationOverride, AnnotationMaintenance and AnnotationDrill. Only Holdfast and its policies may change the other
-// keys under guard.holdfast.dev.
+// AnnotationOverride, AnnotationMaintenance, AnnotationDrill and AnnotationAllowCopies. Only Holdfast and its policies
+// may change the other keys under guard.holdfast.dev.
 const (
 	// LabelApp marks a pod that uses a guarded claim; the value is the GuardedStatefulApp's name. The admission
 	// policies for guarded pods select by it.
@@ -62,6 +62,9 @@ const (
 	// AnnotationConstraints on an admitted pod says what Holdfast has added to its rules for hosts, as "on=hostname" and
 	// "not-on=node" separated by a comma. It stays until the pod is scheduled or, with a hostname, while the pod is guarded.
 	AnnotationConstraints = "guard.holdfast.dev/constraints"
+	// AnnotationAllowCopies on a GuardedStatefulApp, with the value "true", lets pods that run the same program on the same
+	// files of its claims run together on one node. See docs/workloads/shared-volumes.md#a-copy-waits.
+	AnnotationAllowCopies = "guard.holdfast.dev/allow-copies"
 	// AnnotationOverride on a pod or another protected object lifts refusals, such as a hold; the value is the reason.
 	// The caller needs the verb override on guardedstatefulapps. See docs/concepts/hold.md#the-api-server-enforces-the-hold.
 	AnnotationOverride = "guard.holdfast.dev/override"

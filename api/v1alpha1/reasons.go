@@ -171,6 +171,13 @@ const (
 	// docs/workloads/shared-volumes.md.
 	ReasonWaiting = "Waiting"
 
+	// On a pod, with guard.holdfast.dev/LetIn=False: The pod would run the same program on the same files as the pod that
+	// the message names.
+	//
+	// Remedy: Scale the workload back, or delete the copy. If the program is made for sharing its files, annotate the app with
+	// `guard.holdfast.dev/allow-copies=true`. See docs/workloads/shared-volumes.md#a-copy-waits.
+	ReasonCopy = "Copy"
+
 	// On a pod, with guard.holdfast.dev/LetIn=True: Holdfast has admitted the pod, which means that it has removed the
 	// scheduling gate.
 	//

@@ -234,7 +234,7 @@ func keepsName(p *corev1.Pod) bool {
 
 // claimsTakenBy returns the claims on which a pod is in the way of others.
 func (s *state) claimsTakenBy(p *corev1.Pod) []string {
-	if placement.Finished(p) || placement.Gated(p) {
+	if placement.HasLeft(p) || placement.Gated(p) {
 		return nil
 	}
 	return s.Claims.WrittenBy(p)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // manageBudget keeps a PodDisruptionBudget for the workload if the app asks for one, and removes it otherwise. There is
@@ -37,7 +38,7 @@ func (r *Reconciler) manageBudget(ctx context.Context, s *state) error {
 		return r.createBudget(ctx, s)
 	}
 	want := is.DeepCopy()
-	want.Spec = managedBudget(w.Selector)
+	want.Spec = managedBudget(&s.Guarded)
 	if equality.Semantic.DeepEqual(is.Spec, want.Spec) {
 		return nil
 	}
@@ -55,14 +56,15 @@ func (r *Reconciler) deleteBudget(ctx context.Context, s *state) error {
 
 // managedBudget lets ready pods be evicted one at a time, and unready ones always. By default, Kubernetes refuses to
 // evict an unready pod that is the only replica, or one of several that are unready. That would block its repair, and
-// the drain of its host.
-func managedBudget(selector *metav1.LabelSelector) policyv1.PodDisruptionBudgetSpec {
-	return policyv1.PodDisruptionBudgetSpec{Selector: selector, MaxUnavailable: ptr.To(intstr.FromInt32(1)), UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow)}
+// the drain of its host. Replicas that wait as copies never become ready, and must not use the budget up.
+func managedBudget(app *inventory.App) policyv1.PodDisruptionBudgetSpec {
+	unavailable := intstr.FromInt(1 + app.Workload.Replicas - app.RunnableReplicas())
+	return policyv1.PodDisruptionBudgetSpec{Selector: app.Workload.Selector, MaxUnavailable: &unavailable, UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow)}
 }
 
 func (r *Reconciler) createBudget(ctx context.Context, s *state) error {
 	b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: s.App.Namespace, Name: "holdfast-" + s.App.Name, Labels: map[string]string{v1alpha1.LabelNoBackup: "true"}},
-		Spec: managedBudget(s.Guarded.Workload.Selector)}
+		Spec: managedBudget(&s.Guarded)}
 	// Blocking the deletion of the app would need a right to its finalizers.
 	if err := controllerutil.SetControllerReference(&s.App, b, r.Client.Scheme(), controllerutil.WithBlockOwnerDeletion(false)); err != nil {
 		return err

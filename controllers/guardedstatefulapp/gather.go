@@ -187,7 +187,7 @@ func (r *Reconciler) appPods(s *state, incidents []v1alpha1.HostIncident) recycl
 		}
 	}
 	if w := s.Guarded.Workload; w != nil {
-		app.Desired, app.DesiredKnown = w.Replicas, w.Kind != inventory.KindPods
+		app.Desired, app.DesiredKnown = s.Guarded.RunnableReplicas(), w.Kind != inventory.KindPods
 	}
 	app.Desired = max(app.Desired, r.addReadyPods(s, &app))
 	if len(app.Triggers) > 0 {

@@ -47,7 +47,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		return e.ObjectOld.GetLabels()[v1alpha1.LabelGuardedVolume] != "" && e.ObjectNew.GetLabels()[v1alpha1.LabelGuardedVolume] == ""
 	}}
 	return ctrl.NewControllerManagedBy(mgr).Named("guardedstatefulapp").
-		For(&v1alpha1.GuardedStatefulApp{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		For(&v1alpha1.GuardedStatefulApp{}, builder.WithPredicates(predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
 		Watches(&v1alpha1.GuardedStatefulApp{}, r.enqueueNeighbours()).
 		Watches(&appsv1.StatefulSet{}, only).
 		Watches(&appsv1.Deployment{}, only).

@@ -4,7 +4,6 @@
 package podgate
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,6 +30,7 @@ type state struct {
 	claims       *inventory.ClaimIndex
 	guardingApps inventory.GuardingApps
 	hosts        placement.Hosts
+	hostRules    *inventory.HostRules
 	notes        notes
 	// complete is true if the state has every pod that existed when the claims in reserved were reserved and the Namespace was
 	// read. Only then can a pod be admitted, and only to these claims.
@@ -91,8 +91,9 @@ func (r *Reconciler) gather(ctx context.Context, namespace string) (*state, erro
 	}
 	var due, refusedBefore []*gatedPod
 	for _, w := range s.waiting {
+		w.decision = s.waitingPod(w).Decide(s.hosts)
 		switch {
-		case w.note.write.pauses(s.readAt) || !s.waitingPod(w).Decide(s.hosts).Admitted:
+		case w.note.write.pauses(s.readAt) || !w.decision.Admitted:
 		case !r.reservations.reserve(namespace, s.claimsOnVolumes(w)):
 		case w.note.write.err != nil:
 			refusedBefore = append(refusedBefore, w)
@@ -123,7 +124,7 @@ func (s *state) claimsOnVolumes(pods ...*gatedPod) (claims []string) {
 // readState reads the Namespace before the pods, so that a decision on these pods is recorded under the Namespace's
 // lock. The state is complete if one of the pods in markable takes a mark.
 func (r *Reconciler) readState(ctx context.Context, namespace string, known notes, markable []*gatedPod) (s *state, err error) {
-	s = &state{readAt: r.Clock.Instant(), notes: known}
+	s = &state{readAt: r.Clock.Instant(), notes: known, hostRules: inventory.CachedHostRules(ctx, r.Client)}
 	if err := r.Live.Get(ctx, types.NamespacedName{Name: namespace}, &s.namespace); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
@@ -158,9 +159,7 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 			w.misses = r.missedAffinity(ctx, w.pod)
 		}
 	}
-	slices.SortFunc(s.waiting, func(a, b *gatedPod) int {
-		return cmp.Or(cmp.Compare(priority(a), priority(b)), a.pod.CreationTimestamp.Compare(b.pod.CreationTimestamp.Time), cmp.Compare(a.pod.Name, b.pod.Name))
-	})
+	s.sortWaiting()
 	if s.volumeUsers, err = inventory.PodsUsing(ctx, r.Client, s.claimsOnVolumes(slices.Concat(s.waiting, s.constrained)...)); err != nil {
 		return nil, err
 	}
@@ -185,13 +184,6 @@ func (r *Reconciler) gatherApps(ctx context.Context, s *state, pods []corev1.Pod
 	s.claims = guards.Claims()
 	s.guardingApps = inventory.NewGuardingApps(apps, s.claims)
 	return nil
-}
-
-func priority(w *gatedPod) int {
-	if w.ofWorkload {
-		return 0
-	}
-	return 1
 }
 
 // gatherHosts reads live the Nodes that these pods run on or are bound to, and why no pod may be admitted there.
@@ -288,16 +280,18 @@ func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 
 // waitingPod returns the input for the decision on a waiting pod.
 func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
-	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut, Misses: w.misses}
+	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut, Misses: w.misses, Volumes: s.volumesOf(w)}
 	admitted := placement.ParseAdmissions(s.namespace.Annotations[v1alpha1.AnnotationAdmitted])
 	for _, p := range s.volumeUsers {
 		claim, shares := s.sharedClaim(w, p)
 		if !shares || p.UID == w.pod.UID {
 			continue
 		}
-		own := slices.ContainsFunc(s.waiting, func(o *gatedPod) bool { return o.pod.UID == p.UID && o.ofWorkload }) ||
+		at := slices.IndexFunc(s.waiting, func(o *gatedPod) bool { return o.pod.UID == p.UID })
+		isCopy := at >= 0 && s.waiting[at].decision.Copy != nil // the pods that could go first are decided on first
+		own := (at >= 0 && s.waiting[at].ofWorkload) ||
 			!placement.Gated(p) && slices.ContainsFunc(s.guardingApps.OfPod(p), func(a *inventory.App) bool { return isOwnPod(a, p) })
-		out.OtherUsers = append(out.OtherUsers, placement.VolumeUser{Pod: p, OfWorkload: own, Claim: claim,
+		out.OtherUsers = append(out.OtherUsers, placement.VolumeUser{Pod: p, OfWorkload: own, IsCopy: isCopy, Claim: claim,
 			OnePod: s.claims.OnePod(w.pod.Namespace + "/" + claim), ManyHosts: s.claims.ManyHosts(w.pod.Namespace + "/" + claim),
 			Admitted: slices.ContainsFunc(admitted, func(a placement.Admission) bool { return a.Pod == p.UID })})
 	}

@@ -286,8 +286,8 @@ func TestGateAdmitsNobodyFromStuckCache(t *testing.T) {
 	}
 }
 
-func TestGateBindsSecondReplicaToFirstHost(t *testing.T) {
-	s := newDeploymentNamespace(t, withGate(podOnClaim("db-5c-x", "data", replicaSet)), withGate(podOnClaim("db-5c-y", "data", replicaSet)))
+func TestGateBindsReadingReplicaToFirstHost(t *testing.T) {
+	s := newDeploymentNamespace(t, withGate(mounting(podOnClaim("db-5c-x", "data", replicaSet), true)), withGate(mounting(podOnClaim("db-5c-y", "data", replicaSet), true)))
 	r := s.newReconciler(interceptor.Funcs{})
 	s.reconcile(r)
 	s.expectAdmitted("db-5c-x", "")

@@ -17,6 +17,7 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
@@ -60,15 +61,22 @@ func (w *gatedPod) message() string {
 // set, a pod that still waits gets it later.
 func (r *Reconciler) report(ctx context.Context, w *gatedPod) {
 	words := w.message()
-	if words == "" || words == w.note.message || !w.gateRemoved && w.note.condition.pauses(r.Clock.Instant()) {
+	judgement := w.decision.Copy.Record()
+	unrecorded := len(judgement) > 0 && placement.CopyOf(w.pod) == ""
+	hasNews := words != "" && (words != w.note.message || unrecorded)
+	paused := !w.gateRemoved && w.note.condition.pauses(r.Clock.Instant())
+	if !hasNews || paused {
 		return
 	}
 	status, reason := corev1.ConditionFalse, v1alpha1.ReasonWaiting
+	if w.waitsAsCopy() {
+		reason = v1alpha1.ReasonCopy
+	}
 	if w.gateRemoved {
 		status, reason = corev1.ConditionTrue, v1alpha1.ReasonLetIn
 	}
-	c := corev1.PodCondition{Type: v1alpha1.ConditionLetIn, Status: status, Reason: reason, Message: words, LastTransitionTime: metav1.Time{Time: r.Clock.Now()}}
-	if err := r.setCondition(ctx, w.pod, c); err != nil {
+	c := corev1.PodCondition{Type: v1alpha1.ConditionLetIn, Status: status, Reason: reason, Message: words}
+	if err := r.setConditions(ctx, w.pod, append(judgement, c)); err != nil {
 		logf.FromContext(ctx).V(1).Info("Cannot set the pod's condition", "pod", w.pod.Name, "error", err.Error())
 		if eventqueue.IsRefusal(err) {
 			w.note.condition = refusal{err, r.Clock.Instant()}
@@ -93,10 +101,10 @@ func (r *Reconciler) event(w *gatedPod, reason, words string) {
 	}
 }
 
-// setCondition sets a condition of the pod. Others write pods too, the scheduler within milliseconds after the gate is
+// setConditions sets conditions of the pod. Others write pods too, the scheduler within milliseconds after the gate is
 // removed, so it retries after a conflict with the pod's latest version. The lock and the UID prevent a change of
 // another pod with the same name.
-func (r *Reconciler) setCondition(ctx context.Context, p *corev1.Pod, c corev1.PodCondition) error {
+func (r *Reconciler) setConditions(ctx context.Context, p *corev1.Pod, conditions []corev1.PodCondition) error {
 	uid, tried := p.UID, false
 	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		if tried {
@@ -109,7 +117,10 @@ func (r *Reconciler) setCondition(ctx context.Context, p *corev1.Pod, c corev1.P
 			return fmt.Errorf("the pod was replaced by one of the same name with UID %s", p.UID)
 		}
 		base := p.DeepCopy()
-		p.Status.Conditions = append(slices.DeleteFunc(slices.Clone(p.Status.Conditions), func(o corev1.PodCondition) bool { return o.Type == c.Type }), c)
+		for _, c := range conditions {
+			c.LastTransitionTime = metav1.NewTime(r.Clock.Now())
+			p.Status.Conditions = append(slices.DeleteFunc(slices.Clone(p.Status.Conditions), func(o corev1.PodCondition) bool { return o.Type == c.Type }), c)
+		}
 		return r.Client.Status().Patch(ctx, p, client.StrategicMergeFrom(base, client.MergeFromWithOptimisticLock{}))
 	})
 }

@@ -82,7 +82,7 @@ func TestRolloutNeverJoins(t *testing.T) {
 	}{
 		"a rollout":                           {corev1.ReadWriteOnce, "db-5c", "db-7f", true},
 		"a rollback":                          {corev1.ReadWriteOnce, "db-7f", "db-5c", true},
-		"a second replica":                    {corev1.ReadWriteOnce, "db-5c", "db-5c", false},
+		"a replica that writes nothing":       {corev1.ReadWriteOnce, "db-5c", "db-5c", false},
 		"a pod of another Deployment":         {corev1.ReadWriteOnce, "db-5c", "db-browser-7f", false},
 		"a rollout of another Deployment":     {corev1.ReadWriteOnce, "browser-5c", "browser-7f", false},
 		"a rollout on a claim for many hosts": {corev1.ReadWriteMany, "db-5c", "db-7f", false},

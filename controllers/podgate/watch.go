@@ -33,11 +33,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		p, ok := o.(*corev1.Pod)
 		return ok && (len(inventory.ClaimsOf(p)) > 0 || placement.Gated(p))
 	})
+	edited := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{})
 	return ctrl.NewControllerManagedBy(mgr).Named("pod").
 		For(&corev1.Namespace{}, builder.WithPredicates(predicate.AnnotationChangedPredicate{})).
 		Watches(&corev1.Pod{}, ofPod, builder.WithPredicates(claims)).
 		Watches(&v1alpha1.HostIncident{}, everybody).
-		Watches(&v1alpha1.GuardedStatefulApp{}, everybody, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.GuardedStatefulApp{}, everybody, builder.WithPredicates(edited)).
 		WithOptions(workers.Several[ctrl.Request]()).
 		Complete(r)
 }

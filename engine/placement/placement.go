@@ -23,6 +23,8 @@ type WaitingPod struct {
 	// OfWorkload is true for a pod of the guarded workload. It starts before pods of other workloads.
 	OfWorkload bool
 	OtherUsers []VolumeUser
+	// Volumes are its guarded volumes for one host, on which it may be a copy.
+	Volumes []Volume
 	// RuledOut is the Node that the pod may not run on, because its predecessor is moved from there. It may be empty.
 	RuledOut string
 	// Misses is the selector of a required pod affinity that no pod on a host matches, so that the pod cannot be scheduled. It
@@ -40,6 +42,8 @@ type VolumeUser struct {
 	OnePod, ManyHosts bool
 	// Admitted is true once the pod's admission is decided and recorded.
 	Admitted bool
+	// IsCopy is true if the pod waits as a copy. That may last for ever, so no pod lets it go first.
+	IsCopy bool
 }
 
 // Hosts are the Nodes by name.
@@ -62,15 +66,20 @@ type Decision struct {
 	Host string
 	// WaitReason names the pod or host that the pod waits for. It is empty if the pod is admitted.
 	WaitReason string
+	// Copy is set if the pod waits because it is a copy.
+	Copy *Copy
 }
 
 // Decide says whether the waiting pod may start (invariant I10). Another pod that names one of its volumes is in the
 // way unless it has finished or waits at the gate itself. If all others run on one healthy host, the waiting pod may
 // start on that host, unless it is ruled out. The pods of two revisions of a guarded Deployment never share a claim for
-// one host: the application expects to have it alone.
+// one host: the application expects to have it alone. For the same reason, a copy never joins its original.
 func (n WaitingPod) Decide(hosts Hosts) Decision {
 	others := slices.Clone(n.OtherUsers)
 	slices.SortFunc(others, func(a, b VolumeUser) int { return strings.Compare(a.name(), b.name()) })
+	if found := n.findCopy(others); found != nil {
+		return Decision{WaitReason: found.waitReason(), Copy: found}
+	}
 	joins := ""
 	for _, o := range others {
 		host, waits := n.hostToJoin(o, hosts)
@@ -95,9 +104,9 @@ func (n WaitingPod) Decide(hosts Hosts) Decision {
 // Both are empty if the other user is not in the way.
 func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts) (host, waits string) {
 	switch {
-	case Finished(o.Pod), neverStarts(o.Pod):
+	case HasLeft(o.Pod):
 		return "", ""
-	case Gated(o.Pod) && !o.Admitted && (n.OfWorkload || !o.OfWorkload):
+	case Gated(o.Pod) && !o.Admitted && (n.OfWorkload || !o.OfWorkload || o.IsCopy):
 		return "", ""
 	case Gated(o.Pod):
 		return "", "it goes first"
@@ -203,6 +212,11 @@ func Finished(p *corev1.Pod) bool {
 	}
 	return p.Labels[v1alpha1.LabelApp] != "" || p.Spec.NodeName == "" || len(statuses) > 0
 }
+
+// HasLeft reports whether a pod is in nobody's way any more. The volume of a finished pod may be mounted while the pod is held.
+func HasLeft(p *corev1.Pod) bool { return neverStarts(p) || (Finished(p) && !isHeld(p)) }
+
+func isHeld(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" }
 
 // Gated reports whether a pod waits at Holdfast's scheduling gate.
 func Gated(p *corev1.Pod) bool {

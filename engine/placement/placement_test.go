@@ -87,6 +87,8 @@ func TestWaitingPodDecide(t *testing.T) {
 		{"two run on one healthy host", []placement.VolumeUser{volumeUser(), volumeUser(withName("p2"))}, nil, true, "one", ""},
 		{"two run on two hosts", []placement.VolumeUser{volumeUser(), volumeUser(withName("p2"), on("node-2"))}, nil, false, "", "another pod that uses the same volumes is on node node-1"},
 		{"another has finished", []placement.VolumeUser{volumeUser(ended)}, nil, true, "", ""},
+		{"another has finished and is held", []placement.VolumeUser{volumeUser(ended, func(n *placement.VolumeUser) { n.Pod.Labels[v1alpha1.LabelHold] = "node-1-ab-1" })},
+			nil, false, "", "incident node-1-ab-1"},
 		{"another has a terminal phase and a running container", []placement.VolumeUser{volumeUser(ended, runs, on("sick"))}, nil, false, "", "is not Ready"},
 		{"an unguarded pod has a terminal phase and no container status", []placement.VolumeUser{volumeUser(ended, bare, on("sick"))}, nil, false, "", "is not Ready"},
 		{"another is terminating", []placement.VolumeUser{volumeUser(going)}, nil, false, "", "terminating"},

@@ -85,6 +85,11 @@ func (a *adding) run(cmd *cobra.Command, args []string) error {
 	for _, warning := range found.Warnings {
 		a.remark("%s", warning)
 	}
+	for _, w := range workloads {
+		for _, warning := range found.Copies(w, state.Apps) {
+			a.remark("%s", warning)
+		}
+	}
 	apps := a.newApps(workloads, state.Apps)
 	switch {
 	case len(apps) == 0:

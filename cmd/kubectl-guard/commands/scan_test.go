@@ -139,3 +139,21 @@ func TestScanSaysWhichLossesNeedAPerson(t *testing.T) {
 		t.Errorf("without a manager, the scan says:\n%s", b.out)
 	}
 }
+
+func TestScanAndAddNameCopies(t *testing.T) {
+	b := newWorkloadBench(t)
+	for name, rule := range map[string]string{"scaled": "{}", "pinned": "{kubernetes.io/hostname: node-1}"} {
+		b.put("StatefulSet", name, "", "")
+		for _, pod := range []string{name + "-0", name + "-1"} {
+			b.put("Pod", pod, "StatefulSet "+name,
+				"spec: {nodeName: node-1, nodeSelector: "+rule+", containers: [{name: db, volumeMounts: [{name: data}]}], "+mounts(name)+"}")
+		}
+	}
+	b.onlyIn(recorded.Namespace)
+	for _, command := range []string{"scan -n shop", "add --all -n shop"} {
+		b.expect(0, command, "pod shop/scaled-1 is a copy of pod shop/scaled-0", v1alpha1.AnnotationAllowCopies)
+		if all := b.out + b.errOut; strings.Count(all, "is a copy") != 1 {
+			t.Errorf("kubectl guard %s names other copies too:\n%s", command, all)
+		}
+	}
+}

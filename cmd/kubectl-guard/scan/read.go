@@ -32,6 +32,7 @@ type Found struct {
 	Workloads []*Workload
 	// Warnings say what the caller may not read, and what is unknown because of that.
 	Warnings []string
+	sharing
 }
 
 // object is the key of an object.
@@ -60,7 +61,7 @@ type reader struct {
 func Read(ctx context.Context, c client.Client, namespace string) (*Found, error) {
 	r := &reader{Client: c, found: Found{Namespace: namespace}, claims: map[client.ObjectKey]*corev1.PersistentVolumeClaim{}, volumes: map[string]*corev1.PersistentVolume{},
 		unattached: map[string]bool{}, controllers: map[object]*metav1.OwnerReference{}, workloads: map[object]*Workload{}}
-	for _, step := range []func(context.Context) error{r.readWorkloads, r.readStorage, r.addParts} {
+	for _, step := range []func(context.Context) error{r.readWorkloads, r.readStorage, r.addParts, r.readSharing} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

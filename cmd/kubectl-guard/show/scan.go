@@ -33,6 +33,7 @@ func NewScan(found *scan.Found, s *cluster.State) Scan {
 		if !w.HasClaimForOneHost() {
 			continue
 		}
+		out.Warnings = append(out.Warnings, found.Copies(w, s.Apps)...)
 		row := w.Judge(s)
 		out.Workloads = append(out.Workloads, row)
 		if len(row.Apps) == 0 && w.Guardable() {

@@ -70,6 +70,8 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		a.endedPodFindings(s),
 		s.claimFindings(),
 		s.gateFindings(),
+		a.sharingFindings(ctx, s),
+		s.allowCopiesFindings(),
 		a.spreadRuleFindings(ctx, s),
 		a.spreadFindings(ctx, s),
 		s.budgetFindings(),

@@ -18,7 +18,7 @@ import (
 // those of some pods: operators keep one for the primary, and move that role away when its host is drained.
 func (s *subject) budgetFindings() (out []v1alpha1.Finding) {
 	w, pods := s.Guarded.Workload, s.PodLabels()
-	if len(s.Budgets.Others) == 0 && w.Replicas > 1 && !s.AsksForBudget() {
+	if len(s.Budgets.Others) == 0 && s.Guarded.RunnableReplicas() > 1 && !s.AsksForBudget() {
 		managed := s.setInApp("objectives", "disruptionBudget", v1alpha1.DisruptionBudgetManaged)
 		return []v1alpha1.Finding{managed.finding(v1alpha1.ReasonDisruptionBudgetMissing,
 			"no PodDisruptionBudget covers the %d replicas: drains of several nodes may end all of them at once", w.Replicas)}

@@ -22,7 +22,7 @@ const (
 	oneHost  = "claim data is on a volume of one node (pv-1): if that node is lost, the app cannot start elsewhere"
 	onlyGate = "the volume of claim data is used without attaching it: " +
 		"Kubernetes does not prevent a second node from writing, only Holdfast does; so override a hold only when the node is off"
-	shareOneHost = "2 replicas share claim data, which is for one node: they can only run on one node, one after the other"
+	shareOneHost = "2 replicas share claim data, which is for one node: they can only run on one node, so give each a claim of its own"
 	noSpread     = "several replicas without podAntiAffinity or topologySpreadConstraints: all of them may run on one node"
 )
 

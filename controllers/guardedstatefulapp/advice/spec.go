@@ -87,7 +87,7 @@ func (s *subject) claimFindings() (out []v1alpha1.Finding) {
 		if w.Replicas > 1 && !inventory.Excludes(&s.App, c.Name) && !strings.HasSuffix(c.Name, "*") &&
 			!s.Claims.ManyHosts(s.App.Namespace+"/"+c.Name) {
 			out = append(out, finding(v1alpha1.ReasonReplicasShareClaim, "",
-				"%d replicas share claim %s, which is for one node: they can only run on one node, one after the other", w.Replicas, c.Name))
+				"%d replicas share claim %s, which is for one node: they can only run on one node, so give each a claim of its own", w.Replicas, c.Name))
 		}
 	}
 	return out

@@ -28,7 +28,7 @@ const replaceTime = 2 * time.Minute
 func (r *Repairer) silentApp(ctx context.Context, s *state) (apprepair.App, error) {
 	asked := s.App.Spec.OnApplicationFailure
 	a := apprepair.App{After: seconds(asked.AfterSeconds), Limit: int(asked.Limit.Count), Window: seconds(asked.Limit.WindowSeconds),
-		Paused: s.App.Spec.Mode == v1alpha1.ModePaused, Shadow: s.App.Spec.Mode == v1alpha1.ModeShadow, Desired: s.Guarded.Workload.Replicas,
+		Paused: s.App.Spec.Mode == v1alpha1.ModePaused, Shadow: s.App.Spec.Mode == v1alpha1.ModeShadow, Desired: s.Guarded.RunnableReplicas(),
 		VerifyWithin: replaceTime + seconds(s.App.Spec.Health.StartupSeconds) + grace(&s.Guarded.Workload.Template.Spec)}
 	if asked.Action == string(apprepair.Restart) || asked.Action == string(apprepair.Migrate) {
 		a.Action = apprepair.Kind(asked.Action)
@@ -37,7 +37,7 @@ func (r *Repairer) silentApp(ctx context.Context, s *state) (apprepair.App, erro
 		a.Incident = h.Name
 	}
 	for i := range s.Guarded.Pods {
-		if p := &s.Guarded.Pods[i]; !placement.Finished(p) {
+		if p := &s.Guarded.Pods[i]; !placement.Finished(p) && !placement.WaitsAsCopy(p) {
 			a.Pods = append(a.Pods, r.silentPod(s, p))
 		}
 	}

@@ -24,6 +24,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // App is one accepted GuardedStatefulApp with the claims that it guards.
@@ -218,8 +219,11 @@ func (a App) findPods(ctx context.Context, c client.Reader, known []corev1.Pod, 
 }
 
 // owns reports whether the pod is one of the app's own, including pods that the workload has orphaned. A pod without
-// claims never is.
+// claims never is, nor is a debugging copy, whatever its labels and its name.
 func (a App) owns(p *corev1.Pod) bool {
+	if len(p.OwnerReferences) == 0 && placement.CopyOf(p) == a.Key() {
+		return false
+	}
 	if w := a.Workload; w != nil && w.owns(p) {
 		return slices.ContainsFunc(ClaimsOf(p), func(claim string) bool { return w.Kind != KindPods || !Excludes(&a.GuardedStatefulApp, claim) })
 	}

@@ -25,15 +25,17 @@ import (
 
 // ExpectedPods returns the pods that must run again after the pods with these names were lost. There are none if no
 // successor is wanted: the workload is deleted or being deleted, the app is being deleted, the StatefulSet was scaled
-// down below the name, or the pod was not the workload's own.
+// down below the name, or the pod was not the workload's own. A pod that waits as a copy is not expected.
 func (a App) ExpectedPods(lost []string) []string {
 	if a.Workload == nil || a.Workload.Terminating || a.DeletionTimestamp != nil {
 		return nil
 	}
 	var out []string
 	if a.Workload.Kind == KindStatefulSet {
+		copies := a.waitingCopies()
 		for _, name := range lost {
-			if a.hasOrdinal(name) {
+			waits := slices.ContainsFunc(copies, func(p *corev1.Pod) bool { return p.Name == name })
+			if a.Workload.hasOrdinal(name) && !waits {
 				out = append(out, a.Key()+"/"+name)
 			}
 		}
@@ -43,7 +45,7 @@ func (a App) ExpectedPods(lost []string) []string {
 		return nil
 	}
 	// A Deployment may ask for billions. Any number above that of its pods says just as well that some are missing.
-	for n := range min(a.Workload.Replicas, len(a.Pods)+max(len(lost), 1)) {
+	for n := range min(a.RunnableReplicas(), len(a.Pods)+max(len(lost), 1)) {
 		out = append(out, a.replicaName(n))
 	}
 	return out
@@ -52,10 +54,10 @@ func (a App) ExpectedPods(lost []string) []string {
 func (a App) replicaName(n int) string { return a.Key() + "/" + strconv.Itoa(n+1) }
 
 // hasOrdinal reports whether the StatefulSet's current ordinals include the pod.
-func (a App) hasOrdinal(pod string) bool {
-	ordinal, ok := strings.CutPrefix(pod, a.Workload.Name+"-")
+func (w *Workload) hasOrdinal(pod string) bool {
+	ordinal, ok := strings.CutPrefix(pod, w.Name+"-")
 	n, err := strconv.Atoi(ordinal)
-	return ok && err == nil && n >= a.Workload.FirstOrdinal && n < a.Workload.FirstOrdinal+a.Workload.Replicas
+	return ok && err == nil && n >= w.FirstOrdinal && n < w.FirstOrdinal+w.Replicas
 }
 
 // Successors returns the app's own pods on hosts other than the lost one, each with the expected pod that it replaces.
@@ -90,9 +92,10 @@ func (a App) Successors(lostHost string, serving func(*corev1.Pod) evidence.Serv
 // SuccessorObstacle says what keeps the app from getting a successor with a host for each lost pod. It is empty if
 // nothing is known to.
 func (a App) SuccessorObstacle(lost []string) string {
+	onlyCopies := len(a.waitingCopies()) == len(a.Pods)
 	for i := range a.Pods {
 		p := &a.Pods[i]
-		if p.Spec.NodeName != "" {
+		if p.Spec.NodeName != "" || (placement.WaitsAsCopy(p) && !onlyCopies) {
 			continue
 		}
 		for _, c := range p.Status.Conditions {

@@ -38,7 +38,11 @@ func trimApp(g *v1alpha1.GuardedStatefulApp) {
 	if len(excesses) == 0 && g.ObjectMeta.Size() <= largeMetadata {
 		return
 	}
+	allowCopies, annotated := g.Annotations[v1alpha1.AnnotationAllowCopies]
 	g.Annotations = SourceOf(g).annotations()
+	if annotated {
+		metav1.SetMetaDataAnnotation(&g.ObjectMeta, v1alpha1.AnnotationAllowCopies, short(allowCopies))
+	}
 	metav1.SetMetaDataAnnotation(&g.ObjectMeta, cachedExcesses, strings.Join(excesses, "\n"))
 	g.Labels, g.OwnerReferences, g.ManagedFields = nil, nil, nil
 	guards := slices.Contains(g.Finalizers, v1alpha1.FinalizerApp)

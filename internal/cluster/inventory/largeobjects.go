@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // Holdfast refuses no object of Kubernetes' own kinds for its size, although a tenant can fill each with 1.5 MiB. Of a large one it
@@ -90,6 +91,7 @@ func labelsUnlessLarge(labels map[string]string) map[string]string {
 // fewAnnotations returns short annotations, and Holdfast's own first.
 func fewAnnotations(all map[string]string) map[string]string {
 	few, keys := map[string]string{cachedRest: ""}, slices.Sorted(maps.Keys(all))
+	maps.Copy(few, onlyWrites(all))
 	for _, prefix := range []string{v1alpha1.GroupVersion.Group + "/", ""} {
 		for _, key := range keys {
 			if strings.HasPrefix(key, prefix) && len(all[key]) <= largePart && len(few) <= maxKept {
@@ -98,6 +100,14 @@ func fewAnnotations(all map[string]string) map[string]string {
 		}
 	}
 	return few
+}
+
+// onlyWrites returns the annotation that tells a copy, which has a limit of its own.
+func onlyWrites(all map[string]string) map[string]string {
+	if writes, has := all[placement.CachedWrites]; has {
+		return map[string]string{placement.CachedWrites: writes}
+	}
+	return nil
 }
 
 // FewOwners returns the first [MaxOwners] references and that of the controller. It cuts names that no object can have.
@@ -119,11 +129,14 @@ func short(name string) string {
 	return strings.ToValidUTF8(name[:maxName-len("...")], "") + "..."
 }
 
-// shrinkTemplate also gives up the rules for scheduling, which count only in the pods themselves.
+// shrinkTemplate also gives up large rules for scheduling.
 func shrinkTemplate(t *corev1.PodTemplateSpec) {
-	t.ObjectMeta = metav1.ObjectMeta{Labels: labelsUnlessLarge(t.Labels)}
+	t.ObjectMeta = metav1.ObjectMeta{Labels: labelsUnlessLarge(t.Labels), Annotations: onlyWrites(t.Annotations)}
 	shrinkPodSpec(&t.Spec)
-	t.Spec.Affinity, t.Spec.SchedulingGates, t.Spec.ReadinessGates, t.Spec.NodeSelector = nil, nil, nil, labelsUnlessLarge(t.Spec.NodeSelector)
+	if t.Spec.Affinity.Size() > largePart {
+		t.Spec.Affinity = nil
+	}
+	t.Spec.SchedulingGates, t.Spec.ReadinessGates, t.Spec.NodeSelector = nil, nil, labelsUnlessLarge(t.Spec.NodeSelector)
 	ofAll := slices.DeleteFunc(t.Spec.Tolerations, func(t corev1.Toleration) bool { return t.Key != "" })
 	t.Spec.Tolerations = slices.Clone(ofAll[:min(len(ofAll), 1)])
 }
@@ -132,7 +145,11 @@ func shrinkTemplate(t *corev1.PodTemplateSpec) {
 func shrinkPodSpec(pod *corev1.PodSpec) {
 	pod.HostAliases, pod.DNSConfig, pod.SecurityContext, pod.ImagePullSecrets, pod.TopologySpreadConstraints = nil, nil, nil, nil, nil
 	if a := pod.Affinity; a != nil {
-		if a.PodAffinity, a.PodAntiAffinity = nil, nil; a.NodeAffinity != nil {
+		a.PodAntiAffinity = nil
+		if a.PodAffinity.Size() > largePart {
+			a.PodAffinity = nil
+		}
+		if a.NodeAffinity != nil {
 			a.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution = nil
 		}
 	}

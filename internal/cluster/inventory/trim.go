@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // TrimForCache removes from an object, before it is cached, all that no controller reads. Most objects of a large
@@ -31,6 +32,7 @@ func TrimForCache(o client.Object) {
 	o.SetManagedFields(nil)
 	switch o := o.(type) {
 	case *corev1.Pod:
+		placement.RememberWrites(&o.ObjectMeta, &o.Spec)
 		if o.Labels[v1alpha1.LabelApp] == "" && o.Labels[v1alpha1.LabelHold] == "" {
 			trimUnguardedPod(o)
 		}
@@ -46,9 +48,11 @@ func TrimForCache(o client.Object) {
 		o.Status = policyv1.PodDisruptionBudgetStatus{ObservedGeneration: o.Status.ObservedGeneration, DesiredHealthy: o.Status.DesiredHealthy, ExpectedPods: o.Status.ExpectedPods}
 	case *appsv1.Deployment:
 		o.Labels, o.Annotations, o.Status = nil, source.annotations(), appsv1.DeploymentStatus{}
+		placement.RememberWrites(&o.Spec.Template.ObjectMeta, &o.Spec.Template.Spec)
 		trimPodSpec(&o.Spec.Template.Spec)
 	case *appsv1.StatefulSet:
 		o.Labels, o.Annotations, o.Status = nil, source.annotations(), appsv1.StatefulSetStatus{}
+		placement.RememberWrites(&o.Spec.Template.ObjectMeta, &o.Spec.Template.Spec)
 		trimPodSpec(&o.Spec.Template.Spec)
 	}
 	shrinkIfLarge(o)

@@ -45,7 +45,7 @@ type Workload struct {
 	OrderedReady bool
 	// RollingUpdate is true for a Deployment that starts new pods before it stops old ones.
 	RollingUpdate bool
-	// KeepsOldPods is true if such a Deployment stops no old pod before a new one is ready: its maxUnavailable is 0.
+	// KeepsOldPods is true if such a Deployment keeps an old pod until a new one is ready: its maxUnavailable is below its replicas.
 	KeepsOldPods bool
 	// Terminating is true while it is being deleted.
 	Terminating bool
@@ -149,7 +149,10 @@ func deployment(ctx context.Context, c client.Reader, name types.NamespacedName)
 	if update := d.Spec.Strategy.RollingUpdate; w.RollingUpdate {
 		unavailable := intstr.ValueOrDefault(ptr.Deref(update, appsv1.RollingUpdateDeployment{}).MaxUnavailable, intstr.FromString("25%"))
 		n, _ := intstr.GetScaledValueFromIntOrPercent(unavailable, w.Replicas, false) // the API server has validated it
-		w.KeepsOldPods = n == 0 && (update == nil || update.MaxSurge == nil || update.MaxSurge.String() != "0" && update.MaxSurge.String() != "0%")
+		if update != nil && slices.Contains([]string{"0", "0%"}, update.MaxSurge.String()) {
+			n = max(n, 1) // as Kubernetes does
+		}
+		w.KeepsOldPods = n < max(w.Replicas, 1)
 	}
 	sets := replicaSetList()
 	if err := c.List(ctx, sets, client.InNamespace(name.Namespace), client.MatchingFields{IndexReplicaSetOwner: string(d.UID)}, client.UnsafeDisableDeepCopy); err != nil {

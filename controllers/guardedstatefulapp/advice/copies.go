@@ -1,0 +1,64 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package advice
+
+import (
+	"context"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
+)
+
+// sharingFindings tells who writes to a claim for one node together. No finding has a command that allows copies, because only
+// the owner knows whether the program survives them.
+func (a *Adviser) sharingFindings(ctx context.Context, s *subject) (out []v1alpha1.Finding) {
+	users := map[string][]*corev1.Pod{}
+	for _, p := range s.AllPods() {
+		for _, claim := range inventory.ClaimKeysOf(p) {
+			for _, same := range s.Claims.SameVolume(claim) {
+				users[same] = append(users[same], p)
+			}
+		}
+	}
+	rules := inventory.CachedHostRules(ctx, a.Cache)
+	for _, claim := range s.Guarded.ClaimKeys() {
+		if len(users[claim]) < 2 || s.Claims.ManyHosts(claim) {
+			continue
+		}
+		volume := s.Claims.GuardedVolume(claim, rules, &s.Guarded)
+		for _, c := range volume.StartedCopies(users[claim]) {
+			out = append(out, finding(v1alpha1.ReasonCopyRuns, "", "%s. Holdfast stops neither, and %s. %s", c.Describe(), s.nextCopy(), c.Remedy()))
+		}
+		if writers := volume.LastingWriters(users[claim]); len(writers) > 1 {
+			out = append(out, finding(v1alpha1.ReasonWorkloadsShareClaim, "",
+				"%s mount claim %s writable, and Holdfast lets different programs run together on one node: "+
+					"if only one pod may write, use a claim with the access mode ReadWriteOncePod", strings.Join(writers, " and "), volume.Claim))
+		}
+	}
+	return out
+}
+
+func (s *subject) nextCopy() string {
+	switch {
+	case !s.Capable.MutatingPolicies:
+		return "only from Kubernetes 1.36 on would the copy wait next time"
+	case s.App.Spec.Mode == v1alpha1.ModeObserve:
+		return "in mode Enforce the copy would wait next time"
+	default:
+		return "the copy would wait next time"
+	}
+}
+
+func (s *subject) allowCopiesFindings() []v1alpha1.Finding {
+	if inventory.CopyPolicyOf(&s.App) != inventory.CopyPolicyInvalid {
+		return nil
+	}
+	const longestValue = 40
+	return []v1alpha1.Finding{finding(v1alpha1.ReasonAllowCopiesInvalid, "", `annotation %s is %q, which allows nothing: set it to "true", or remove it`,
+		v1alpha1.AnnotationAllowCopies, foreign.Cut(s.App.Annotations[v1alpha1.AnnotationAllowCopies], longestValue))}
+}

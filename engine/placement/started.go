@@ -1,0 +1,68 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// maxCompared is how many started pods on one volume are compared with each other.
+const maxCompared = 32
+
+// StartedCopies returns the copies among the pods on the volume that have a host. Of two pods, the one from outside the workload
+// is the copy, or else the younger.
+func (v Volume) StartedCopies(pods []*corev1.Pod) (copies []*Copy) {
+	pods = started(pods)
+	for _, w := range v.Workloads {
+		if w.AllowsCopies {
+			continue
+		}
+		s := sharing{v, w}
+		for i, p := range pods {
+			for j, original := range pods {
+				givesWay := s.isOutside(p, original) || (j < i && !s.isOutside(original, p))
+				if givesWay && s.areCopies(p, original) {
+					copies = append(copies, s.judge(p, original))
+					break
+				}
+			}
+		}
+	}
+	return copies
+}
+
+// Describe names a started copy and its original.
+func (c *Copy) Describe() string {
+	return fmt.Sprintf("pod %s/%s is a copy of pod %s/%s: both have the same program and the same files of claim %s",
+		c.Pod.Namespace, c.Pod.Name, c.Original.Namespace, c.Original.Name, c.Claim)
+}
+
+// LastingWriters returns the long-running workloads whose started pods mount the volume writable, as "kind name", sorted.
+func (v Volume) LastingWriters(pods []*corev1.Pod) (workloads []string) {
+	for _, p := range started(pods) {
+		owner := OwnerOf(p)
+		ends := p.Spec.RestartPolicy == corev1.RestartPolicyNever || p.Spec.RestartPolicy == corev1.RestartPolicyOnFailure
+		if owner.Name != "" && !ends && len(v.writesBy(p)) > 0 {
+			workloads = append(workloads, owner.Kind+" "+owner.Name)
+		}
+	}
+	slices.Sort(workloads)
+	return slices.Compact(workloads)
+}
+
+// started returns the pods that have a host and are meant to stay, the oldest first.
+func started(pods []*corev1.Pod) []*corev1.Pod {
+	pods = slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool {
+		return p.Spec.NodeName == "" || p.DeletionTimestamp != nil || TerminalPhase(p)
+	})
+	slices.SortFunc(pods, func(a, b *corev1.Pod) int {
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+	})
+	pods = slices.Compact(pods) // a pod may name a claim twice
+	return pods[:min(len(pods), maxCompared)]
+}
