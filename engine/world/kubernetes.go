@@ -39,6 +39,7 @@ func (w *World) runKubernetes() {
 	w.collectPods()
 	w.moveWebhook()
 	w.runAttacher()
+	w.runCopies()
 	w.Replacements = slices.DeleteFunc(w.Replacements, w.replace)
 }
 

@@ -121,7 +121,7 @@ func newVolume(claim, driver, handle string) evidence.Volume {
 
 // addJob starts the pod of a Job on the volume of another pod.
 func (w *World) addJob(name string, beside *Pod) {
-	if w.Pod("uid-"+name) != nil || w.Journal.Open() || !w.answers(beside) { // it would wait at the gate
+	if w.Pod("uid-"+name) != nil || !w.answers(beside) || w.gateKeepsJob(name, beside) {
 		return
 	}
 	w.Pods = append(w.Pods, &Pod{Controller: Job, Boot: w.Host.Boot, Writer: evidence.Writer{

@@ -72,10 +72,8 @@ func (w *World) exists(p *Pod) bool { return slices.Contains(w.AllPods(), p) }
 
 // awaitsOldPod reports whether the successor cannot be created yet, or waits at Holdfast's gate.
 func (w *World) awaitsOldPod(r *Replacement) bool {
-	return slices.ContainsFunc(w.AllPods(), func(p *Pod) bool {
-		sameName := p == r.Pod && p.Controller == StatefulSet
-		return sameName || p.App == r.App && !p.Finished && !w.isUngated(p)
-	})
+	nameTaken := r.Controller == StatefulSet && w.exists(r.Pod)
+	return nameTaken || w.gateKeepsSuccessor(r.Pod)
 }
 
 // freeVolume is the attach/detach controller. It reports whether another host can use the pod's volume.

@@ -65,6 +65,9 @@ type World struct {
 	Replacements []*Replacement
 	Successors   []evidence.Successor
 	NoSuccessors bool
+	// copies are further pods with the program of an app. rollouts counts the changes of that program's arguments.
+	copies   []*podCopy
+	rollouts int
 	// MovedOnTimeout is true once Kubernetes has given a volume to another pod only because the kubelet did not report in time.
 	MovedOnTimeout bool
 	// Addresses are those of the pods that the incident has released.

@@ -83,7 +83,7 @@ var importRules = []struct {
 	{"engine/placement", []string{"engine/placement", "api"}},
 	{"engine/forecast", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/forecast", "api"}},
 	{"engine/report", []string{"engine", "api", "internal/foreign"}},
-	{"engine/world", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/memory", "engine/report", "engine/journal", "engine/drill", "engine/world", "api", "internal/foreign"}},
+	{"engine/world", []string{"engine/evidence", "engine/verdict", "engine/plan", "engine/memory", "engine/report", "engine/journal", "engine/drill", "engine/placement", "engine/world", "api", "internal/foreign"}},
 	{"engine/scenario", []string{"engine", "api", "internal/foreign"}},
 	{"fencing", []string{"fencing", "internal/foreign"}},
 	{"admission", []string{"admission", "api"}},

@@ -115,7 +115,9 @@ func (h *history) execute(sentence string) {
 }
 
 func (h *history) randomSentence(sentences []string) string {
-	switch rapid.IntRange(0, 10).Draw(h.t, "kind") {
+	switch rapid.IntRange(0, 11).Draw(h.t, "kind") {
+	case 11:
+		return rapid.SampledFrom(copyEvents).Draw(h.t, "copy")
 	case 10:
 		return rapid.SampledFrom(writeFaults).Draw(h.t, "write")
 	case 0, 1:

@@ -91,6 +91,7 @@ var generators = []struct {
 }{
 	{"random", 100, randomSequence}, {"clouds", 10, cloudSequence}, {"detach", 10, detachSequence}, {"writes", 10, refusedSequence},
 	{"blocklist", 10, blocklistSequence}, {"everyday", 20, everydaySequence}, {"full", 1, fullSequence},
+	{"copies", 5, copySequence},
 }
 
 func seeded(seed, number uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, number)) } //nolint:gosec // it has to repeat
