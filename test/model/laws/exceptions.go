@@ -143,6 +143,8 @@ var endpointExceptions = []exception{
 	{"ProbesCannotTell", func(w, _ *run) bool {
 		unnoticed := !w.Host.Kubelet || w.Leader.Number > 1 // the manager has not seen the kubelet's port fall mute
 		frozen := w.Host.Kernel && !w.Host.Userspace && unnoticed
-		return slices.ContainsFunc(w.Pods, func(p *world.Pod) bool { return p.TCPOnly && frozen || p.ProbesBlocked && w.hasExecuted("is drained", "is rolled out") })
+		return slices.ContainsFunc(w.Pods, func(p *world.Pod) bool {
+			return p.TCPOnly && frozen || p.ProbesBlocked && w.hasExecuted("is drained", "is rolled out")
+		})
 	}},
 }
