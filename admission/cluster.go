@@ -23,7 +23,7 @@ var nodeDelete = rule{
 	operations: on(remove),
 	allow:      "variables.holdfast || variables.overridden || " + hasFinalizer("oldObject", v1alpha1.FinalizerNode) + " && " + hasFinalizer("oldObject", KarpenterFinalizer),
 	message: "'deleting ' + variables.subject + ' by ' + request.userInfo.username + ' is refused: it carries guarded pods, and their volumes would be given to others while the pods may " +
-		"still be writing there. Drain it first; Holdfast takes its label " + v1alpha1.LabelCarries + " off when no guarded pod is left. " +
+		"still be writing there. Drain it first; Holdfast takes its label " + v1alpha1.LabelCarries + " off when no guarded pod is left, and the kubelet has reported their volumes as unmounted, which takes seconds. " +
 		"If the host is dead, Holdfast releases them once it is proven off: kubectl get hi. ' + variables.way",
 }
 

@@ -38,3 +38,38 @@ func newAttachments() policy {
 		params:    &admissionv1.ParamRef{ParameterNotFoundAction: &allow, Selector: &metav1.LabelSelector{}},
 	}
 }
+
+// volumeStillMounted: A volume for one node cannot be attached to another while its VolumeAttachment is held. Its pod has
+// ended, but the first node has not reported it as unmounted, and its kernel may still write.
+//
+// Remedy: Reboot that node, or wait until Holdfast has proven it off. See docs/concepts/hold.md#a-volume-that-stays-mounted.
+//
+// Implementation: Refusing the deletion is not enough. After a detach that has failed, the attach/detach controller calls the
+// attachment uncertain, and overlooks it when it checks for a second one. Only those with the verb can set the override.
+var volumeStillMounted = rule{
+	name:       "VolumeStillMounted",
+	operations: on(create),
+	allow: "!has(object.spec.source.persistentVolumeName) || !has(params.spec.source.persistentVolumeName)" +
+		" || object.spec.source.persistentVolumeName != params.spec.source.persistentVolumeName" +
+		" || object.spec.nodeName == params.spec.nodeName || " + valueOf("params", "annotations", v1alpha1.AnnotationOverride) + ".trim() != ''",
+	message: "'attaching volume ' + object.spec.source.persistentVolumeName + ' to node ' + object.spec.nodeName + ' is refused: it may still be " +
+		"mounted on node ' + params.spec.nodeName + '. It moves once that node has unmounted it, has rebooted, or is proven off: kubectl guard status'",
+}
+
+// secondAttachments returns the policy for new attachments of held volumes. It reads the held attachments, and refuses the
+// request if it cannot: the attach/detach controller tries again.
+func secondAttachments() policy {
+	held := &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
+		{Key: v1alpha1.LabelHold, Operator: metav1.LabelSelectorOpExists}, // an earlier version removes only this label
+		{Key: v1alpha1.LabelExclusive, Operator: metav1.LabelSelectorOpExists},
+	}}
+	return policy{
+		name:        "holdfast-second-volumeattachments",
+		match:       match{"storage.k8s.io", "v1", []string{"volumeattachments"}, on(create), ""},
+		variables:   []variable{{"stamp", "''"}},
+		rules:       []rule{volumeStillMounted},
+		paramKind:   &admissionv1.ParamKind{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"},
+		params:      &admissionv1.ParamRef{ParameterNotFoundAction: new(admissionv1.AllowAction), Selector: held},
+		failsClosed: true,
+	}
+}

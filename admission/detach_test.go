@@ -62,3 +62,35 @@ func TestNoAttachmentToFencedHost(t *testing.T) {
 	eventually(t, "an attachment after the incident", func() bool { return !refusedOn("detached") })
 	must(t, us.Delete(ctx, h))
 }
+
+const secondAttachmentPolicy = "holdfast-second-volumeattachments/"
+
+func TestNoSecondAttachmentOfMountedVolume(t *testing.T) {
+	ctx := withPolicies(t)
+	us, kubernetes := holdfast.client(t), attachDetachController.client(t)
+	attachment := func(pv, host string) *storagev1.VolumeAttachment {
+		a := volumeAttachment(nil, nil)(pv + "-to-" + host).(*storagev1.VolumeAttachment)
+		a.Spec.NodeName = host
+		a.Spec.Source.PersistentVolumeName = &pv
+		return a
+	}
+	attachElsewhere := func(pv string) error { return kubernetes.Create(ctx, attachment(pv, "new"), client.DryRunAll) }
+	first := attachment("mounted", "old")
+	must(t, us.Create(ctx, first))
+	for what, end := range map[string]func(){
+		"the end of the hold, also by an earlier version": func() { delete(first.Labels, v1alpha1.LabelHold) },
+		"a hold as that of a share":                       func() { delete(first.Labels, v1alpha1.LabelExclusive) },
+		"an override":                                     func() { first.Annotations = map[string]string{v1alpha1.AnnotationOverride: "unplugged"} },
+	} {
+		first.Annotations = nil
+		first.Labels = map[string]string{v1alpha1.LabelHold: "old-1", v1alpha1.LabelExclusive: "true"}
+		must(t, us.Update(ctx, first))
+		eventually(t, "refusal of a second attachment", func() bool { return attachElsewhere("mounted") != nil })
+		checkRefusal(t, attachElsewhere("mounted"), secondAttachmentPolicy+"VolumeStillMounted", []string{"volume mounted", "node old"})
+		must(t, attachElsewhere("another"))
+		end()
+		must(t, us.Update(ctx, first))
+		eventually(t, "a second attachment after "+what, func() bool { return attachElsewhere("mounted") == nil })
+	}
+	must(t, us.Delete(ctx, first))
+}

@@ -158,7 +158,7 @@ func TestEveryRuleRefusesSomething(t *testing.T) {
 			expected = append(expected, unlabelledPodPolicy+a.refusedBy)
 		}
 	}
-	expected = append(expected, tooLarge, attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", fencePolicy+"FenceBan", fencePolicy+"FenceKeys", fencePolicy+"OverrideKey", otherFencePolicy+"LiftFencedAddress", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
+	expected = append(expected, tooLarge, secondAttachmentPolicy+"VolumeStillMounted", attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", fencePolicy+"FenceBan", fencePolicy+"FenceKeys", fencePolicy+"OverrideKey", otherFencePolicy+"LiftFencedAddress", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
 	var there []string
 	for _, o := range objectsOfAllVersions() {
 		policy, ok := o.(*admissionv1.ValidatingAdmissionPolicy)
@@ -194,7 +194,7 @@ func TestPoliciesFailClosedWithoutParameters(t *testing.T) {
 			if name == silencePolicy || name == shutdownPolicy || name == newAttachmentPolicy || name == otherFencePolicy || name == sizesPolicy {
 				onError = admissionv1.Ignore
 			}
-			withParams := slices.Contains([]string{silencePolicy, newAttachmentPolicy, otherFencePolicy, newDriverPolicy, usedClaimPolicy, unwatchedClaimPolicy}, name)
+			withParams := slices.Contains([]string{silencePolicy, newAttachmentPolicy, secondAttachmentPolicy, otherFencePolicy, newDriverPolicy, usedClaimPolicy, unwatchedClaimPolicy}, name)
 			if (p.Spec.ParamKind != nil) != withParams || *p.Spec.FailurePolicy != onError {
 				t.Errorf("%s: paramKind %v, failurePolicy %s", p.Name, p.Spec.ParamKind, *p.Spec.FailurePolicy)
 			}

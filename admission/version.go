@@ -19,7 +19,7 @@ import (
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 19
+const Number = 20
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -90,6 +90,7 @@ func policies(id Identity, stamp string) []policy {
 		providerEvents(id),
 		attachments(id, stamp),
 		newAttachments(),
+		secondAttachments(),
 		fences(id, stamp),
 		otherFences(id),
 		namespaces(id, stamp),

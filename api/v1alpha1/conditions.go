@@ -48,7 +48,7 @@ const (
 
 // Conditions of a GuardedStatefulApp that are True when something is wrong.
 const (
-	// On an app: True if a pod is held. The reason is normally the verdict on the pod's node, such as `KubeletDown`.
+	// On an app: True if a pod or a volume is held. The reason is normally the verdict on its node, such as `KubeletDown`.
 	//
 	// Remedy: Follow the runbook for held pods. See docs/runbooks/held.md.
 	ConditionHeld = "Held"

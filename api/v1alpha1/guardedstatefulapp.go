@@ -789,6 +789,10 @@ type GuardedStatefulAppStatus struct {
 	// +listType=map
 	// +listMapKey=pod
 	Members []Member `json:"members,omitempty"`
+	// HeldVolumes lists the volumes that are held although their pods have ended, because they may still be mounted.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	HeldVolumes []HeldVolume `json:"heldVolumes,omitempty"`
 	// IfHostDies says what would become of the app if one of its nodes died now. It is the worst forecast of its pods.
 	// In mode Observe it says what would happen in mode Enforce.
 	IfHostDies *Forecast `json:"ifHostDies,omitempty"`

@@ -263,12 +263,34 @@ type IncidentPod struct {
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=8
 	Addresses []string `json:"addresses,omitempty"`
+	// Volumes are the PersistentVolumes that an override of the pod's hold lets go with it.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	Volumes []string `json:"volumes,omitempty"`
 	// ReleasedAt is when Holdfast deleted the pod, after the proof.
 	ReleasedAt *metav1.Time `json:"releasedAt,omitempty"`
 	// RecoveredAt is when the pod's app served again elsewhere. From then on the incident does not concern that app.
 	RecoveredAt *metav1.Time `json:"recoveredAt,omitempty"`
 	// SavedSeconds is how long a pod in mode Observe did not serve, and would have served in mode Enforce.
 	SavedSeconds int32 `json:"savedSeconds,omitempty"`
+}
+
+// HeldVolume is a volume that no other node gets, because a node has not reported it as unmounted.
+type HeldVolume struct {
+	// Attachment names the VolumeAttachment that is held.
+	Attachment string `json:"attachment"`
+	// Claim is the volume's claim, as "namespace/name".
+	Claim string `json:"claim,omitempty"`
+	// NodeName names the node that may have it mounted.
+	NodeName string `json:"nodeName"`
+}
+
+// String names the volume for people.
+func (v HeldVolume) String() string {
+	if v.Claim == "" {
+		return "VolumeAttachment " + v.Attachment
+	}
+	return "volume of claim " + v.Claim
 }
 
 // EnforceAction is something that Holdfast would have done in mode Enforce.
@@ -464,6 +486,10 @@ type HostIncidentStatus struct {
 	// +listType=map
 	// +listMapKey=uid
 	Pods []IncidentPod `json:"pods,omitempty"`
+	// HeldVolumes lists the volumes that are held although their pods have ended, because they may still be mounted.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	HeldVolumes []HeldVolume `json:"heldVolumes,omitempty"`
 	// Resets lists the addresses of released pods to which witness agents reset TCP connections.
 	// +listType=map
 	// +listMapKey=address

@@ -11,16 +11,19 @@ const (
 	// policies for guarded pods select by it.
 	LabelApp = "guard.holdfast.dev/app"
 	// LabelHold marks a held pod, whose host is suspect; the value is the HostIncident's name. The admission policies
-	// for held pods select by it. A VolumeAttachment has it while its pods have ended and its volume may still be mounted
-	// on such a host. While an incident is open, the GuardConfig and Holdfast's CRDs have it too, with the value "armed".
-	// This protects them from deletion.
+	// for held pods select by it. A VolumeAttachment has it while its pods have ended and its volume may still be mounted,
+	// with the value "armed" if the host has no incident. While an incident is open, the GuardConfig and Holdfast's CRDs
+	// have it too, with the value "armed". This protects them from deletion.
 	LabelHold = "guard.holdfast.dev/hold"
+	// LabelExclusive marks a held VolumeAttachment whose volume is for one node at a time. The API server refuses to
+	// attach that volume to another node.
+	LabelExclusive = "guard.holdfast.dev/exclusive"
 	// LabelTraffic marks a guarded pod whose endpoint is to be kept; the value is TrafficKeep. While no manager leads,
 	// such a pod is not taken out of its Services because its host is silent.
 	LabelTraffic = "guard.holdfast.dev/traffic"
 	// FinalizerHold keeps the object of a held pod, so that no new pod can take its name. Only held pods have it.
 	FinalizerHold = "guard.holdfast.dev/hold"
-	// LabelCarries marks a Node with guarded pods. The Node must not be deleted.
+	// LabelCarries marks a Node with guarded pods, or with a guarded volume that is still mounted. The Node must not be deleted.
 	LabelCarries = "guard.holdfast.dev/carries"
 	// FinalizerNode keeps a Node that Karpenter deletes before it drains it, until no guarded pod or volume is left on it.
 	FinalizerNode = "guard.holdfast.dev/node"

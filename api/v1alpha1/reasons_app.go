@@ -107,8 +107,15 @@ const (
 	// Remedy: Read them in `status.findings`, or with `kubectl describe gsa`.
 	ReasonFindings = "Findings"
 
-	// On an app, with Held=False: No pod of the app is held.
+	// On an app, with Held=False: No pod or volume of the app is held.
 	ReasonNothingHeld = "NothingHeld"
+
+	// On an app, with Held=True: A pod has ended, and its kubelet, which still reports, has not unmounted its volume. No other
+	// node gets that volume.
+	//
+	// Remedy: Look for the failed unmount in the kubelet's log, or reboot the node. See
+	// docs/concepts/hold.md#a-volume-that-stays-mounted.
+	ReasonStillMounted = "StillMounted"
 
 	// On an app, with BudgetExhausted=False: No incident of the app waits for the fence budget.
 	ReasonWithinBudget = "WithinBudget"

@@ -1110,6 +1110,29 @@ spec:
               healthy:
                 description: Healthy counts the pods that pass their probes, as "passing/total".
                 type: string
+              heldVolumes:
+                description: HeldVolumes lists the volumes that are held although
+                  their pods have ended, because they may still be mounted.
+                items:
+                  description: HeldVolume is a volume that no other node gets, because
+                    a node has not reported it as unmounted.
+                  properties:
+                    attachment:
+                      description: Attachment names the VolumeAttachment that is held.
+                      type: string
+                    claim:
+                      description: Claim is the volume's claim, as "namespace/name".
+                      type: string
+                    nodeName:
+                      description: NodeName names the node that may have it mounted.
+                      type: string
+                  required:
+                  - attachment
+                  - nodeName
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
               host:
                 description: Host is the node that the verdict is about.
                 type: string

@@ -276,6 +276,9 @@ func (r *Reconciler) setHeld(s *state, set setter) {
 		}
 	}
 	sort.Strings(held)
+	for _, v := range s.HeldVolumes {
+		held = append(held, v.String())
+	}
 	h := s.CurrentIncident()
 	if len(held) == 0 {
 		set(v1alpha1.ConditionHeld, metav1.ConditionFalse, v1alpha1.ReasonNothingHeld, "no pod is held")
@@ -285,7 +288,11 @@ func (r *Reconciler) setHeld(s *state, set setter) {
 			reason = h.Status.Verdict
 			message = fmt.Sprintf("%s held on %s by incident %s: %s. Next: %s", strings.Join(held, ", "), h.Spec.NodeName, h.Name, holdReason(h), h.Status.Next)
 		}
-		if h == nil && s.App.Spec.Mode == v1alpha1.ModePaused {
+		if h == nil && len(s.HeldVolumes) > 0 {
+			reason = v1alpha1.ReasonStillMounted
+			message += ", because node " + s.HeldVolumes[0].NodeName + " has not unmounted the volume after its pod ended: " +
+				"look for the cause in the kubelet's log, or reboot the node"
+		} else if h == nil && s.App.Spec.Mode == v1alpha1.ModePaused {
 			reason, message = v1alpha1.ReasonModeNotEnforce, message+" since an incident that is over, because the app is Paused: change spec.mode to end the hold"
 		}
 		set(v1alpha1.ConditionHeld, metav1.ConditionTrue, reason, message+s.trafficAdvice())

@@ -17,6 +17,8 @@ const (
 	maxText = 8 << 10
 	// maxFindings is for their number.
 	maxFindings = 50
+	// maxHeldVolumes is the limit of that list in the API.
+	maxHeldVolumes = 256
 	// maxMembersBytes holds 1,000 pods with a few claims each.
 	maxMembersBytes = 512 << 10
 )
@@ -31,6 +33,7 @@ func fitStatus(st *v1alpha1.GuardedStatefulAppStatus) {
 		st.Members[i].DerivedProbe = cutText(st.Members[i].DerivedProbe)
 	}
 	st.Members = fewMembers(st.Members)
+	st.HeldVolumes = st.HeldVolumes[:min(len(st.HeldVolumes), maxHeldVolumes)]
 }
 
 func cutText(text string) string {

@@ -93,6 +93,9 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	if s.Claims, err = inventory.ReadClaimIndex(ctx, r.Client, s.Guarded.ClaimKeys()); err != nil {
 		return nil, err
 	}
+	if s.HeldVolumes, err = inventory.HeldVolumes(ctx, r.Client, s.volumes()); err != nil {
+		return nil, err
+	}
 	if s.OtherPods, err = r.findOtherPods(ctx, s); err != nil {
 		return nil, err
 	}

@@ -39,6 +39,7 @@ func (r *Reconciler) record(ctx context.Context, s *state, acted error) error {
 	}
 	s.ReadHealth(r.Prober)
 	r.setMembers(s)
+	st.HeldVolumes = s.HeldVolumes
 	s.updateJournal(r.Clock.Now())
 	r.setRoundProgress(s)
 	r.setVerdict(s)

@@ -6,6 +6,7 @@ package guardedstatefulapp
 import (
 	"context"
 	"errors"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -51,8 +52,8 @@ func (r *Reconciler) release(ctx context.Context, s *state) error {
 	return nil
 }
 
-// hasOpenIncident reports whether a pod of the app is held or on the host of an open incident. It reads from the API
-// server, because the cache may not show a new hold yet.
+// hasOpenIncident reports whether a pod of the app is held, or a pod or held volume is on the host of an open incident.
+// It reads from the API server, because the cache may not show a new hold yet.
 func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error) {
 	mine, namespaces := map[types.UID]bool{}, map[string]bool{s.App.Namespace: true}
 	for _, p := range s.AllPods() {
@@ -70,6 +71,7 @@ func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error
 	if err := r.Live.List(ctx, &incidents); err != nil {
 		return false, err
 	}
+	ofApp := func(v v1alpha1.HeldVolume) bool { return slices.Contains(s.Guarded.ClaimKeys(), v.Claim) }
 	on := map[string]bool{}
 	for _, p := range pods {
 		if !mine[p.UID] && (p.Namespace != s.App.Namespace || p.Labels[v1alpha1.LabelApp] != s.App.Name) {
@@ -85,7 +87,7 @@ func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error
 		if !h.InForce() {
 			continue
 		}
-		if on[h.Spec.NodeName] {
+		if on[h.Spec.NodeName] || slices.ContainsFunc(h.Status.HeldVolumes, ofApp) {
 			return true, nil
 		}
 		for _, p := range h.Status.Pods {

@@ -157,6 +157,27 @@ func TestObserveWaitsForIncidentAndHold(t *testing.T) {
 	expectKeys(c, "")
 }
 
+func TestHeldVolumeIsShownAndOutlastsObserve(t *testing.T) {
+	c := newAttachedApp(t, v1alpha1.ModeEnforce)
+	bound := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"claimRef":{"namespace":"shop","name":"data"}}}`))
+	apptest.Must(t, c.Patch(t.Context(), &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-1"}}, bound))
+	var a storagev1.VolumeAttachment
+	apptest.Must(t, c.Get(t.Context(), client.ObjectKey{Name: "va-1"}, &a))
+	a.Labels[v1alpha1.LabelHold] = "armed"
+	a.Spec.NodeName = "node-2"
+	apptest.Must(t, c.Update(t.Context(), &a))
+	c.Reconcile()
+	c.ExpectCondition(v1alpha1.ConditionHeld, metav1.ConditionTrue, v1alpha1.ReasonStillMounted, "claim shop/data", "node node-2")
+
+	incident := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "node-2-ab-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "node-2"},
+		Status: v1alpha1.HostIncidentStatus{Verdict: "Silent", HeldVolumes: c.App.Status.HeldVolumes}}
+	apptest.Must(t, c.Create(t.Context(), incident))
+	c.Reconcile()
+	c.ExpectCondition(v1alpha1.ConditionHeld, metav1.ConditionTrue, "Silent", "claim shop/data", incident.Name)
+	setMode(c, v1alpha1.ModeObserve)
+	expectKeys(c, strings.TrimSuffix(everything, " budget"))
+}
+
 func TestStaleObserveTakesNothingBack(t *testing.T) {
 	c := newAttachedApp(t, v1alpha1.ModeEnforce)
 	stale := c.App.DeepCopy()

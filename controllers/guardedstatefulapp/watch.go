@@ -46,6 +46,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 	unlabelled := predicate.Funcs{CreateFunc: func(event.CreateEvent) bool { return false }, DeleteFunc: created.DeleteFunc, UpdateFunc: func(e event.UpdateEvent) bool {
 		return e.ObjectOld.GetLabels()[v1alpha1.LabelGuardedVolume] != "" && e.ObjectNew.GetLabels()[v1alpha1.LabelGuardedVolume] == ""
 	}}
+	held := func(o client.Object) bool { return o.GetLabels()[v1alpha1.LabelHold] != "" }
+	holdChanged := predicate.NewPredicateFuncs(held)
+	holdChanged.UpdateFunc = func(e event.UpdateEvent) bool { return held(e.ObjectOld) != held(e.ObjectNew) }
 	return ctrl.NewControllerManagedBy(mgr).Named("guardedstatefulapp").
 		For(&v1alpha1.GuardedStatefulApp{}, builder.WithPredicates(predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
 		Watches(&v1alpha1.GuardedStatefulApp{}, r.enqueueNeighbours()).
@@ -59,7 +62,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		Watches(&v1alpha1.GuardConfig{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return configChanged(e.ObjectOld, e.ObjectNew) }})).
 		// Not for changes of status, which follow every change of a pod.
 		Watches(&policyv1.PodDisruptionBudget{}, only, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&storagev1.VolumeAttachment{}, only, builder.WithPredicates(predicate.Or(created, unlabelled))).
+		Watches(&storagev1.VolumeAttachment{}, only, builder.WithPredicates(predicate.Or(created, unlabelled, holdChanged))).
 		Watches(&corev1.PersistentVolume{}, only, builder.WithPredicates(unlabelled)).
 		Watches(&corev1.Node{}, only, builder.WithPredicates(predicate.Funcs{CreateFunc: unlabelled.CreateFunc, UpdateFunc: maintenanceChanged})).
 		WatchesRawSource(source.Channel(hosts, only)).
@@ -187,6 +190,9 @@ func (r *Reconciler) appsFor(ctx context.Context, o client.Object) []reconcile.R
 		for _, p := range o.Status.Pods {
 			out = append(out, request(p.Namespace, p.App))
 		}
+		for _, v := range o.Status.HeldVolumes {
+			out = append(out, r.appsGuardingAttachment(ctx, v.Attachment)...)
+		}
 		return out
 	case *corev1.Node:
 		return r.appsOnNode(ctx, o.Name)
@@ -296,4 +302,12 @@ func changed[T comparable](before, after []T) sets.Set[T] {
 
 func request(namespace, name string) reconcile.Request {
 	return reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}}
+}
+
+func (r *Reconciler) appsGuardingAttachment(ctx context.Context, name string) []reconcile.Request {
+	var a storagev1.VolumeAttachment
+	if err := r.Client.Get(ctx, client.ObjectKey{Name: name}, &a, client.UnsafeDisableDeepCopy); err != nil {
+		return nil // its deletion has been an event of its own
+	}
+	return r.appsFor(ctx, &a)
 }

@@ -37,8 +37,8 @@ func (r *round) tellerAbout(target string) teller {
 	app := ""
 	if i := slices.IndexFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.UID == target }); i >= 0 {
 		app = r.Seen.Writers[i].App
-	} else if i := slices.IndexFunc(r.Seen.Attachments, func(a evidence.Attachment) bool { return a.Name == target }); i >= 0 {
-		app = r.Seen.Attachments[i].App
+	} else if a, known := r.Seen.AttachmentNamed(target); known {
+		app = a.App
 	}
 	concerned := r.appNamed(app)
 	if pod := r.Pods[target]; pod != nil {

@@ -4,6 +4,7 @@
 package hostincident
 
 import (
+	"cmp"
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
@@ -50,13 +51,21 @@ func (r *Reconciler) removeHold(ctx context.Context, p *corev1.Pod) error {
 	}))
 }
 
-// setAttachmentHold puts the hold's label on a VolumeAttachment, or removes it. It needs no lock: a lost race leaves a label
+// heldWithoutIncident stands in the hold's label in place of an incident's name.
+const heldWithoutIncident = "armed"
+
+// setAttachmentHold puts the hold's labels on a VolumeAttachment, or removes them. It needs no lock: a lost race leaves a label
 // that the next reconcile corrects.
 func (r *round) setAttachmentHold(ctx context.Context, action plan.Action) error {
 	base, tell := r.attachment(action.Target), r.tellerAbout(action.Target)
 	a := base.DeepCopy()
-	if delete(a.Labels, v1alpha1.LabelHold); action.Kind == plan.HoldAttachment {
-		metav1.SetMetaDataLabel(&a.ObjectMeta, v1alpha1.LabelHold, r.Journal.Name())
+	delete(a.Labels, v1alpha1.LabelHold)
+	delete(a.Labels, v1alpha1.LabelExclusive)
+	if action.Kind == plan.HoldAttachment {
+		metav1.SetMetaDataLabel(&a.ObjectMeta, v1alpha1.LabelHold, cmp.Or(r.Journal.Name(), heldWithoutIncident))
+		if seen, _ := r.Seen.AttachmentNamed(a.Name); !seen.Shared {
+			metav1.SetMetaDataLabel(&a.ObjectMeta, v1alpha1.LabelExclusive, "true")
+		}
 	}
 	return r.writeBeside(ctx, action.Key(), func(ctx context.Context) error {
 		err := r.Client.Patch(ctx, a, client.MergeFrom(base))

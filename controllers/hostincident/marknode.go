@@ -58,7 +58,7 @@ func (r *round) markNode(ctx context.Context) error {
 // needsLabel reports whether the Node must neither be deleted nor tainted out of service. labelled is true if it has the label now.
 func (r *round) needsLabel(labelled bool) bool {
 	mountedByEndedPod := slices.ContainsFunc(r.Seen.Attachments, func(a evidence.Attachment) bool {
-		return r.Seen.LeftMounted(a) && (a.Held || slices.ContainsFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.Uses(a) }))
+		return r.Seen.LeftMounted(a) && (!a.Shared || a.Held || slices.ContainsFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.Uses(a) }))
 	})
 	return r.HasGuardedPod || mountedByEndedPod || labelled && r.Seen.Journal.AwaitsDetach()
 }

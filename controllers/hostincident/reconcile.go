@@ -145,7 +145,7 @@ func (r *round) waitHealthy(ctx context.Context, unmarked bool) time.Duration {
 		return 0
 	case r.nothingGuarded() && !unmarked:
 		return 0 // a new guarded pod or volume triggers a reconcile
-	case suspected || unmarked || lateIn == 0 ||
+	case suspected || unmarked || lateIn == 0 || slices.ContainsFunc(r.Seen.Attachments, r.Seen.MountIsWriter) ||
 		slices.ContainsFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.Expulsion.Taint != "" }):
 		return r.nextLook()
 	default:

@@ -72,7 +72,7 @@ func (a Attachment) BeingDetached() bool { return a.Ending && a.DriverFinalizer 
 func (s Snapshot) volumeWithoutAttachment(p Power) string {
 	for _, w := range s.Writers {
 		for _, v := range w.Volumes {
-			if !w.Finished && p.Covers(v.Driver) && !slices.ContainsFunc(s.Attachments, v.attachedBy) {
+			if s.MayWrite(&w) && p.Covers(v.Driver) && !slices.ContainsFunc(s.Attachments, v.attachedBy) {
 				return fmt.Sprintf("claim %s of pod %s has no guarded VolumeAttachment on this node, so no driver can confirm that it is detached", v.Claim, w.Name)
 			}
 		}
@@ -86,7 +86,8 @@ func (v Volume) attachedBy(a Attachment) bool { return a.Driver == v.Driver && a
 // ending by themselves, because their pods have ended or were released.
 func (s Snapshot) ToDetach(drivers []string) []Attachment {
 	return slices.DeleteFunc(slices.Clone(s.Attachments), func(a Attachment) bool {
-		return !slices.Contains(drivers, a.Driver) || a.Ending && !a.OwnFinalizer && !s.InUse(a)
+		endsByItself := a.Ending && !a.OwnFinalizer && !s.InUse(a) && !s.MountIsWriter(a)
+		return !slices.Contains(drivers, a.Driver) || endsByItself
 	})
 }
 

@@ -386,6 +386,10 @@ type Writer struct {
 	Removed bool
 	// Finished is true when the pod's own kubelet has reported that it has ended for good.
 	Finished bool
+	// StillMounted has the PersistentVolumes for one host that a finished pod names, and that its kubelet still lists as in use.
+	StillMounted []string
+	// Overridden is true if a person has put an override on the pod.
+	Overridden bool
 	// InService is true while the pod's Services send it traffic: it is Ready, and not terminating.
 	InService bool
 	// Addresses are the pod's own IP addresses. It has none on its host's network.
@@ -428,6 +432,8 @@ const TaintNotReady = "node.kubernetes.io/not-ready"
 type Attachment struct {
 	Name   string
 	Volume string
+	// Claim is the claim that the volume is bound to, as "namespace/name". It may be empty.
+	Claim string
 	// Driver is the CSI driver that attaches the volume, and Handle its name for the volume.
 	Driver, Handle string
 	// OneHost is true if nothing is known that would let a host use the volume beside the attached one, or after its detach.
@@ -444,8 +450,17 @@ type Attachment struct {
 	DriverFinalizer, OwnFinalizer bool
 	// Unmounted is true if the host's kubelet has reported that it no longer uses the volume.
 	Unmounted bool
+	// MountedFor is how long this observer has seen the volume left mounted.
+	MountedFor time.Duration
+	// Shared is true if the volume's access modes let several hosts use it at once.
+	Shared bool
+	// AttachedOnly is true if the storage is known to let only the attached host write.
+	AttachedOnly bool
 	// Held is true while the object has the label of a hold, which keeps Kubernetes from detaching the volume by force.
-	Held bool
+	// Exclusive is true as well if the API server refuses to attach the volume to another host.
+	Held, Exclusive bool
+	// Overridden is true if a person has put an override on the object.
+	Overridden bool
 	// DetachError is the driver's message if its last try to detach the volume has failed.
 	DetachError string
 }

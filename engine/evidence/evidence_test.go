@@ -153,13 +153,17 @@ func TestUnreleasedAttachedVolume(t *testing.T) {
 		change func(*Snapshot)
 		want   string
 	}{
-		"no pod is left":            {func(*Snapshot) {}, "pv-1"},
-		"a pod has finished":        {func(s *Snapshot) { s.Writers = []Writer{{Name: "db-0", Finished: true}} }, "pv-1"},
-		"a pod runs":                {func(s *Snapshot) { s.Writers = []Writer{{Name: "db-0"}} }, "db-0"},
-		"no app guards it any more": {func(s *Snapshot) { s.Attachments[0].App = "" }, ""},
-		"Kubernetes detaches it":    {func(s *Snapshot) { s.Node.OutOfService = true }, ""},
-		"the Node cannot be read":   {func(s *Snapshot) { s.Node.Read = false }, ""},
-		"the Node is gone":          {func(s *Snapshot) { s.Node.Missing = true }, ""},
+		"no pod is left":                   {func(*Snapshot) {}, "pv-1"},
+		"a pod has finished":               {func(s *Snapshot) { s.Writers = []Writer{{Name: "db-0", Finished: true}} }, "pv-1"},
+		"another pod runs":                 {func(s *Snapshot) { s.Writers = []Writer{{Name: "db-0"}} }, "db-0pv-1"},
+		"it is unmounted":                  {func(s *Snapshot) { s.Attachments[0].Unmounted = true }, "pv-1"},
+		"it is unmounted beside a pod":     {func(s *Snapshot) { s.Writers = []Writer{{Name: "db-0"}}; s.Attachments[0].Unmounted = true }, "db-0"},
+		"it is a share beside a pod":       {func(s *Snapshot) { s.Writers = []Writer{{Name: "db-0"}}; s.Attachments[0].Shared = true }, "db-0"},
+		"it is held, and the Node is gone": {func(s *Snapshot) { s.Node.Missing = true; s.Attachments[0].Held = true }, "pv-1"},
+		"no app guards it any more":        {func(s *Snapshot) { s.Attachments[0].App = "" }, ""},
+		"Kubernetes detaches it":           {func(s *Snapshot) { s.Node.OutOfService = true }, ""},
+		"the Node cannot be read":          {func(s *Snapshot) { s.Node.Read = false }, ""},
+		"the Node is gone":                 {func(s *Snapshot) { s.Node.Missing = true }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := alive()

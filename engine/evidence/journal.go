@@ -126,7 +126,9 @@ type Journal struct {
 	// Pods counts the pods that were ever listed in the incident's boot. UnreleasedPods has the UIDs of those not released.
 	Pods           int
 	UnreleasedPods []string
-	// PodsKnown is true if those two were read from a journal. Without it, every pod may be of the incident's boot.
+	// HeldMounts are the volumes of the pods that only a release or an override can remove. They may leave with their pod.
+	HeldMounts []Mount
+	// PodsKnown is true if those three were read from a journal. Without it, every pod may be of the incident's boot.
 	PodsKnown bool
 	// ExpectedPods are the pods that have to serve elsewhere before the incident is resolved, as "namespace/app/pod".
 	ExpectedPods []string

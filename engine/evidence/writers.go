@@ -5,30 +5,36 @@ package evidence
 
 import "slices"
 
-// Unreleased returns the writers whose pods have not finished. If there are none, it returns the volumes that ended
-// pods have left attached. Kubernetes detaches them from a silent host only after six minutes, or once the Node has the
-// out-of-service taint.
+// Unreleased returns the pods that may write, and then the volumes that are left mounted. Without such a pod, it also returns
+// the other volumes that ended pods have left attached. Kubernetes detaches them from a silent host only after six minutes, or
+// once the Node has the out-of-service taint.
 func (s Snapshot) Unreleased() []Writer { return s.UnreleasedOf(func(string) bool { return true }) }
 
 // UnreleasedOf is Unreleased for the apps that count.
 func (s Snapshot) UnreleasedOf(counts func(app string) bool) []Writer {
 	out := make([]Writer, 0, len(s.Writers))
 	for i := range s.Writers {
-		if w := &s.Writers[i]; !w.Finished && counts(w.App) {
+		if w := &s.Writers[i]; s.MayWrite(w) && counts(w.App) {
 			out = append(out, *w)
 		}
 	}
-	if len(out) > 0 || !s.Node.Read || s.Node.Missing || s.Node.OutOfService {
-		return out
-	}
+	onlyVolumesLeft := len(out) == 0 && s.Node.Read && !s.Node.Missing && !s.Node.OutOfService
 	for _, a := range s.Attachments {
 		leavesInOrder := a.Unmounted && a.Ending && !s.FenceStarted() // a fence would gain nothing
-		if a.App != "" && counts(a.App) && !leavesInOrder {
-			out = append(out, Writer{App: a.App, Name: a.Volume, Volumes: []Volume{{Claim: a.Volume, Driver: a.Driver}}, Removed: true,
-				FitsElsewhere: Yes}) // no pod is left to ask about, and its successor may already wait
+		awaitsDetach := onlyVolumesLeft && a.App != "" && !leavesInOrder
+		if counts(a.App) && (awaitsDetach || s.MountIsWriter(a)) {
+			out = append(out, a.AsWriter())
 		}
 	}
 	return out
+}
+
+// PodsIfAny returns the pods among the writers, or all writers if none is a pod. Only those can be the reason for a fence.
+func PodsIfAny(writers []Writer) []Writer {
+	if !slices.ContainsFunc(writers, Writer.IsPod) {
+		return writers
+	}
+	return slices.DeleteFunc(slices.Clone(writers), func(w Writer) bool { return !w.IsPod() })
 }
 
 // Gone reports whether nothing of a pod is left for Holdfast to guard: it has finished, and is neither held nor being deleted.
@@ -47,17 +53,29 @@ func (w Writer) Uses(a Attachment) bool {
 
 // InUse reports whether a pod on the host that has not finished uses the attachment's volume.
 func (s Snapshot) InUse(a Attachment) bool {
-	return slices.ContainsFunc(s.Writers, func(w Writer) bool { return !w.Finished && w.Uses(a) })
-}
-
-// LeftMounted reports whether the pods of a guarded volume have ended, and the kubelet has not reported the volume as unmounted.
-// The host's kernel may then still write to it.
-func (s Snapshot) LeftMounted(a Attachment) bool {
-	return a.App != "" && !a.Unmounted && !a.Ending && !s.InUse(a)
+	for i := range s.Writers { // by index, because a full host asks this for each pair of pod and volume
+		w := &s.Writers[i]
+		for j := range w.Volumes {
+			if v := &w.Volumes[j]; !w.Finished && v.Handle == a.Handle && v.Driver == a.Driver {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // WithoutWriters returns the snapshot as it is once some pods are gone.
 func (s Snapshot) WithoutWriters(uids ...string) Snapshot {
 	s.Writers = slices.DeleteFunc(slices.Clone(s.Writers), func(w Writer) bool { return slices.Contains(uids, w.UID) })
 	return s
+}
+
+// AttachmentNamed returns one of the guarded attachments.
+func (s Snapshot) AttachmentNamed(name string) (Attachment, bool) {
+	for _, a := range s.Attachments {
+		if a.Name == name {
+			return a, true
+		}
+	}
+	return Attachment{}, false
 }

@@ -35,6 +35,9 @@ func (j *Journal) Evidence(around Surroundings, now Moment) evidence.Journal {
 	}
 	out.PodsKnown = true
 	for _, p := range j.status.Pods {
+		for _, volume := range p.Volumes {
+			out.HeldMounts = append(out.HeldMounts, evidence.Mount{Pod: p.UID, Volume: volume})
+		}
 		if p.ReleasedAt == nil {
 			out.UnreleasedPods = append(out.UnreleasedPods, p.UID)
 		}

@@ -29,6 +29,7 @@ const legacyCallSeconds = 5
 func (j *Journal) Note(seen *evidence.Snapshot, budgetSince time.Time, now Moment) {
 	j.Advance(j.Step(), now)
 	j.notePods(seen)
+	j.noteVolumes(seen)
 	j.noteShutdown(seen, now)
 	if all := j.status.Attempts; len(all) > maxAttempts {
 		j.status.Attempts = compactAttempts(all, j.status.Proof, budgetSince)

@@ -23,6 +23,7 @@ type Host struct {
 	Writes       Writes
 	tolerations  Timers[Toleration]
 	overdue      Timers[string]
+	mounts       Timers[string]
 
 	mu      sync.Mutex
 	taint   streak[taintState]
@@ -116,6 +117,21 @@ func (h *Host) Overdue(all []Leaving, seen *evidence.Snapshot, now evidence.Inst
 		overdue = append(overdue, h.overdue.For(l.Key, now)-l.Grace)
 	}
 	return overdue
+}
+
+// AddMountAges notes in the snapshot for how long each volume has been left mounted.
+func (h *Host) AddMountAges(seen *evidence.Snapshot, now evidence.Instant) {
+	if !seen.Listed || !seen.Node.Read {
+		return
+	}
+	var left []string
+	for i := range seen.Attachments {
+		if a := &seen.Attachments[i]; seen.LeftMounted(*a) {
+			a.MountedFor = h.mounts.For(a.Name, now)
+			left = append(left, a.Name)
+		}
+	}
+	h.mounts.Keep(func(name string) bool { return slices.Contains(left, name) })
 }
 
 // Incident returns the memory of one of the host's incidents.

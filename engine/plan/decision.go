@@ -55,7 +55,7 @@ func (a Action) Step() evidence.IncidentStep {
 func (d *Decision) NeedsLiveLook() bool {
 	kept := slices.ContainsFunc(d.Seen.Attachments, func(a evidence.Attachment) bool { return a.OwnFinalizer })
 	fails := d.Seen.Guarded() && d.Found.Class != verdict.Healthy
-	return fails || d.Seen.Journal.Open() || d.Found.Policy.Orphaned(d.Seen) || kept || len(d.Plan.Only(EvictPod, DisarmHold, FreeAttachment)) > 0
+	return fails || d.Seen.Journal.Open() || d.Found.Policy.Orphaned(d.Seen) || kept || len(d.Plan.Only(EvictPod, DisarmHold, HoldAttachment, FreeAttachment)) > 0
 }
 
 // FirstHold returns the actions that open an incident for a host that has just failed, and hold its pods.
@@ -63,7 +63,7 @@ func (d *Decision) FirstHold() []Action {
 	if !d.Plan.Has(Action{Kind: OpenIncident}) || d.Found.Policy.Orphaned(d.Seen) {
 		return nil
 	}
-	return d.Plan.Only(OpenIncident, ArmHold)
+	return d.Plan.Only(OpenIncident, HoldAttachment, ArmHold)
 }
 
 // FencesLivingHost reports whether the host is fenced although it is known to run, so that a renewal of its lease is no news.
@@ -111,7 +111,7 @@ const TryDeletionsWithin = 500 * time.Millisecond
 // API server refuses every one: no pod would move, and the kubelet of the next boot would fail them all for the taint. A host
 // that has not come back within AwaitReboot is fenced nevertheless, because that cures a hang.
 func (d *Decision) DeletionsToTryFirst(off Action) []evidence.Writer {
-	writers := d.Found.Policy.ToRelease(d.Seen)
+	writers := d.Found.Policy.ToFenceFor(d.Seen)
 	mayComeBack := d.Seen.Journal.OpenFor < d.Found.Policy.AwaitReboot && !d.Found.LossStated()
 	if !d.TriesTaintFirst(off) || !mayComeBack || slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.Removed }) {
 		return nil

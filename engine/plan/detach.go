@@ -22,7 +22,7 @@ func (f methodFacts) whyNotDetach() string {
 			return fmt.Sprintf("%s proves Detached, and minimumProof of app %s or of the FencingProfile is %s", f.device.Method, w.App, least)
 		}
 	}
-	if writers := f.seen.Unreleased(); len(writers) > 0 && !evidence.AnyFitsElsewhere(writers) {
+	if writers := evidence.PodsIfAny(f.seen.Unreleased()); len(writers) > 0 && !evidence.AnyFitsElsewhere(writers) {
 		if i := slices.IndexFunc(writers, func(w evidence.Writer) bool { return w.FitsElsewhere == evidence.No }); i >= 0 {
 			return f.device.Method + " would not help, because no other node can run " + writers[i].Name
 		}
@@ -52,7 +52,7 @@ func (p *planner) letAttachmentsEnd() {
 	_, commanded := p.seen.Journal.LastDetach()
 	var steps []Action
 	for _, a := range p.seen.Attachments {
-		stillProves := !p.seen.Journal.ProofRecorded || p.seen.InUse(a)
+		stillProves := !p.seen.Journal.ProofRecorded || p.seen.InUse(a) || a.Held
 		needed := commanded && !p.out.closesIncident() && stillProves
 		if a.OwnFinalizer && p.seen.Listed && !needed {
 			steps = append(steps, Action{Kind: LetAttachmentEnd, Target: a.Name, Because: "no proof needs the attachment any more"})

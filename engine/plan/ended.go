@@ -13,31 +13,73 @@ import (
 // This file has what follows when a pod ends on a host in trouble (docs/concepts/hold.md#how-a-hold-ends).
 
 // followEndedPods ends the hold of each pod whose kubelet has reported its end, and holds its volume instead for as long as that
-// may be mounted. The actions follow OpenIncident, and come before all others.
+// may be mounted.
 func (p *planner) followEndedPods() {
 	if !p.seen.Listed || !p.seen.Node.Read {
 		return
 	}
-	// Volumes are held until somebody has proven or declared the host to be down.
-	down := p.found.Class == verdict.Lost || p.seen.Journal.ProofRecorded || p.seen.Node.OutOfService || p.seen.Node.Missing
-	holdsVolumes := p.out.leavesOpen(p.seen.Journal) && !down
 	var steps []Action
+	var unprotected []evidence.Attachment
 	for _, a := range p.seen.Attachments {
-		switch wanted := holdsVolumes && p.seen.LeftMounted(a); {
-		case wanted && !a.Held && !podWasOverridden(&p.seen, a):
+		complete := a.Held && (a.Exclusive || a.Shared)
+		switch wanted := p.holdsVolume(a); {
+		case wanted && !complete:
 			steps = append(steps, Action{Kind: HoldAttachment, Target: a.Name, Because: "its pod has ended, and the volume may still be mounted"})
-		case !wanted && a.Held && !a.Ending:
+			unprotected = append(unprotected, a)
+		case !wanted && a.Held:
 			steps = append(steps, Action{Kind: FreeAttachment, Target: a.Name, Because: "the volume needs no hold any more"})
 		}
 	}
 	for _, w := range p.seen.Writers {
+		if w.HeldBy == "" || p.seen.MayWrite(&w) || !p.kubeletIsThePods() {
+			continue
+		}
+		// Its hold ends only when a later look shows that of its volumes, which the API server may refuse.
+		protects := func(a evidence.Attachment) bool { return w.Uses(a) && !a.Shared }
 		disarm := Action{Kind: DisarmHold, Target: w.UID, Because: "its kubelet has reported that it has ended"}
-		if w.Finished && w.HeldBy != "" && p.kubeletIsThePods() && !p.out.Has(disarm) {
+		if !slices.ContainsFunc(unprotected, protects) && !p.out.Has(disarm) {
 			steps = append(steps, disarm)
 		}
 	}
-	opens := slices.IndexFunc(p.out.Actions, func(a Action) bool { return a.Kind == OpenIncident })
-	p.out.Actions = slices.Insert(p.out.Actions, opens+1, steps...)
+	p.out.Actions = slices.Insert(p.out.Actions, p.out.placeOfHolds(), steps...)
+}
+
+// placeOfHolds returns the first place for the actions of followEndedPods. They need the incident, and a change of an attachment
+// would fail the precondition of its deletion.
+func (p Plan) placeOfHolds() int {
+	for i, action := range slices.Backward(p.Actions) {
+		if action.Kind == OpenIncident || action.Kind == Detach {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+// holdsVolume reports whether an attachment is to be held after this plan. A healthy kubelet gets verdict.StuckAfter to unmount the
+// volume. Kubernetes waits longer, but once it has, it detaches by force at the very moment at which the Node is not Ready.
+func (p *planner) holdsVolume(a evidence.Attachment) bool {
+	inIncident := p.out.leavesOpen(p.seen.Journal)
+	bootIsOver := p.out.closesIncident() && !p.seen.SameBoot()
+	switch {
+	case !p.seen.LeftMounted(a), bootIsOver:
+		return false
+	case a.Shared:
+		return inIncident && !a.Ending && !p.declaredDown()
+	case p.proofReleases(a):
+		return a.Held && len(p.out.Only(RecordProof)) > 0 // the proof is journalled first
+	default:
+		return inIncident || a.Held || p.seen.Node.Ready != evidence.ReadyTrue || a.MountedFor >= verdict.StuckAfter
+	}
+}
+
+// declaredDown reports whether somebody has proven or declared the host to be down.
+func (f *facts) declaredDown() bool {
+	return f.found.Class == verdict.Lost || f.seen.Journal.ProofRecorded || f.seen.Node.OutOfService || f.seen.Node.Missing
+}
+
+// proofReleases reports whether a mounted volume passes the checks that a pod has to pass for its release.
+func (f *facts) proofReleases(a evidence.Attachment) bool {
+	return f.found.Proof.Fresh && f.seen.Asked == evidence.AllAsked && !f.ofWriter(a.AsWriter()).mustWait()
 }
 
 // kubeletIsThePods reports whether the kubelet under the Node's name is that of the machine on which the held pods ran, or that
@@ -46,20 +88,22 @@ func (f *facts) kubeletIsThePods() bool {
 	return !f.seen.OtherMachine() || f.seen.Journal.ProofRecorded || f.found.MachineReplaced
 }
 
-// podWasOverridden reports whether a volume may have been left by a held pod that has vanished without having finished. Only
-// an override allows that, and whoever has given it wants the volume to move.
-func podWasOverridden(seen *evidence.Snapshot, a evidence.Attachment) bool {
-	vanished := func(uid string) bool {
-		return !slices.ContainsFunc(seen.Writers, func(w evidence.Writer) bool { return w.UID == uid })
-	}
-	return slices.ContainsFunc(seen.Journal.UnreleasedPods, vanished) &&
-		!slices.ContainsFunc(seen.Writers, func(w evidence.Writer) bool { return w.Uses(a) })
-}
-
 // nothingLeftToGuard reports whether all guarded pods and volumes have left a host in trouble before any fence. Its incident
 // then ends, although the host is not back.
 func (f *facts) nothingLeftToGuard() bool {
 	troubled := !slices.Contains([]verdict.Class{verdict.Healthy, verdict.AppDown, verdict.Lost}, f.found.Class)
 	return f.seen.Journal.Open() && troubled && f.seen.Listed && f.seen.SameMachine() && len(f.seen.Unreleased()) == 0 &&
 		!f.fenceUnderway() && !f.seen.Node.FencedTaint && !f.seen.Node.OwnOutOfService() && !f.bansMustStay()
+}
+
+// describeEndedPod names a pod whose kubelet was lost between ending it and removing its object, which a StatefulSet waits for.
+// Kubernetes removes it only from a Node that is out of service.
+func describeEndedPod(seen *evidence.Snapshot) string {
+	for _, w := range seen.Writers {
+		stays := w.Finished && w.Terminating && !w.Removed
+		if stays && !seen.Node.OutOfService {
+			return "pod " + w.Namespace + "/" + w.Name + " has ended, and no kubelet removes its object: delete it by force"
+		}
+	}
+	return ""
 }

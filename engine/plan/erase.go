@@ -39,7 +39,7 @@ func (f methodFacts) whyNotErase() string {
 	}
 	erases, machine := f.device.Method+" would erase "+f.device.Erases, f.seen.Machine
 	switch {
-	case !evidence.AnyFitsElsewhere(f.policy.ToRelease(f.seen)):
+	case !evidence.AnyFitsElsewhere(f.policy.ToFenceFor(f.seen)):
 		return erases + ", and no pod is known to have another node"
 	case !f.policy.KeepLocalVolumes || machine.NoLocalVolume:
 		return ""

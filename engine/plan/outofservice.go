@@ -38,10 +38,14 @@ func (f writerFacts) awaitsOutOfService() bool {
 	return keptByFinalizer(f.writer) && f.objectionOfApp() == nil
 }
 
-// exposedByOutOfService reports whether that taint would have Kubernetes remove a pod before its own app may release it. The
-// admission policies prevent that only for a pod with a label of Holdfast.
+// exposedByOutOfService reports whether that taint would have Kubernetes remove a pod, or detach a mounted volume, before its
+// own app may release it. The admission policies prevent that only for an object with a label of Holdfast.
 func (f writerFacts) exposedByOutOfService() bool {
-	return f.writer.UID != "" && !f.writer.Labelled && f.mustWait()
+	isMount := func(a evidence.Attachment) bool { return f.writer.Uses(a) && f.seen.MountIsWriter(a) }
+	if f.writer.Labelled || !f.mustWait() {
+		return false
+	}
+	return f.writer.IsPod() || slices.ContainsFunc(f.seen.Attachments, isMount)
 }
 
 // othersMayWrite reports whether the proof covers only the guarded volumes, and pods that nobody guards could write to theirs

@@ -67,8 +67,8 @@ func (p *planner) openHold() {
 		p.add(Action{Kind: OpenIncident, Because: p.because()})
 	}
 	for _, w := range p.seen.Unreleased() {
-		if w.UID == "" {
-			continue // a volume without a pod cannot be held
+		if !w.IsPod() {
+			continue // followEndedPods holds a volume
 		}
 		if !w.Held {
 			p.add(Action{Kind: ArmHold, Target: w.UID, Because: p.because()})

@@ -86,7 +86,7 @@ func sinceSilentWithoutPlace(f *facts) (string, time.Duration) {
 	if f.found.Class != verdict.Silent || f.found.LossStated() || !f.seen.Journal.Open() {
 		return "", 0
 	}
-	writers := f.policy.ToRelease(f.seen)
+	writers := f.policy.ToFenceFor(f.seen)
 	if len(writers) == 0 || evidence.AnyFitsElsewhere(writers) {
 		return "", 0
 	}
@@ -103,7 +103,7 @@ func sinceSilentWithoutPlace(f *facts) (string, time.Duration) {
 // sinceSilentAfterDrain applies to a cordoned host on which only volumes are left. A drain does not wait until they are detached.
 func sinceSilentAfterDrain(f *facts) (string, time.Duration) {
 	writers := f.seen.Unreleased()
-	drained := f.seen.Node.Cordoned && len(writers) > 0 && writers[0].UID == ""
+	drained := f.seen.Node.Cordoned && len(writers) > 0 && !writers[0].IsPod()
 	return reasonIf(drained && f.found.Class == verdict.Silent && !f.found.LossStated(), "the node was drained, so it probably reboots"),
 		f.seen.SilentFor()
 }

@@ -153,15 +153,16 @@ func (p *planner) detach(turn releaseTurn, because string) {
 // toDetach returns the attachments that have to end before the applications that move can recover.
 func (f *facts) toDetach() []evidence.Attachment { return attachmentsExcept(&f.seen, f.policy.Stays) }
 
-// attachmentsExcept leaves out the volumes that are not being detached, of the apps that pass the test and still have a pod
-// on the host.
+// attachmentsExcept leaves out the volumes that are not being detached, of the apps that pass the test and still have a
+// writer on the host.
 func attachmentsExcept(seen *evidence.Snapshot, test func(app string) bool) []evidence.Attachment {
 	return slices.DeleteFunc(slices.Clone(seen.Attachments), func(a evidence.Attachment) bool {
 		stays := !a.Ending || a.OwnFinalizer
-		return stays && test(a.App) && slices.ContainsFunc(seen.Writers, func(w evidence.Writer) bool {
+		ofApp := func(w evidence.Writer) bool {
 			released := w.Removed && seen.SameBoot()
 			return w.App == a.App && !released
-		})
+		}
+		return stays && test(a.App) && (seen.MountIsWriter(a) || slices.ContainsFunc(seen.Writers, ofApp))
 	})
 }
 

@@ -81,7 +81,10 @@ func (r *round) runReversible(action plan.Action) error {
 	case plan.DisarmHold:
 		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.HeldBy, p.Evictable = "", false; r.EndHold(p) })
 	case plan.HoldAttachment, plan.FreeAttachment:
-		return r.writeAttachment("update", action, func(a *evidence.Attachment) { a.Held = action.Kind == plan.HoldAttachment })
+		return r.writeAttachment("update", action, func(a *evidence.Attachment) {
+			a.Held = action.Kind == plan.HoldAttachment
+			a.Exclusive = a.Held && !a.Shared
+		})
 	case plan.AllowEviction, plan.RefuseEviction:
 		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.Evictable = action.Kind == plan.AllowEviction })
 	case plan.KeepServing, plan.StopServing:

@@ -44,6 +44,7 @@ func (m *direct) gather(isLive bool, unsent memory.Command) *round {
 	r.gatherPods()
 	r.gatherJournal()
 	r.gatherExpulsions()
+	r.remembered().AddMountAges(s, m.now())
 	s.Node.FencedTaintOutdated = s.Node.FencedTaint && !journal.NamesBoot(m.Host.FencedBy, s.Host)
 	r.gatherCluster()
 	s.Asked = evidence.Asked{Port: true, Apps: true, Cluster: true, AgentReports: true, AgentLease: true, Maintenance: s.Node.Read}
@@ -83,6 +84,9 @@ func (r *round) addWriter(p *world.Pod) {
 	writer.NoOtherHost, writer.Labelled, writer.InService, writer.Removed = "", p.Protected(), p.InServices(), p.Removed && p.HasEnded()
 	writer.Held = p.HeldBy != "" && p.HeldBy == r.Journal.Name
 	writer.EvictionDue = r.hasNode() && r.EvictionDue() && p.KeptOutByTaint
+	if p.Finished && p.Volumes[0].OneHost && r.ListsInUse(p) {
+		writer.StillMounted = []string{p.Volumes[0].Name}
+	}
 	r.Seen.Writers = append(r.Seen.Writers, writer)
 	if app, probed := r.Probed(p); probed {
 		shouldBeReady := p.ContainersReady && !p.Terminating
@@ -174,7 +178,7 @@ func (r *round) gatherAddresses(s *evidence.Snapshot) {
 // gatherPlaces finds out which of the pods that are to move have another host to go to.
 func (r *round) gatherPlaces() {
 	for i := range r.Seen.Writers {
-		if w := &r.Seen.Writers[i]; !w.Finished && !r.policy.Stays(w.App) {
+		if w := &r.Seen.Writers[i]; r.Seen.MayWrite(w) && !r.policy.Stays(w.App) {
 			w.NoOtherHost = r.Pod(w.UID).NoOtherHost
 			w.FitsElsewhere = evidence.FactOf(w.NoOtherHost == "")
 		}

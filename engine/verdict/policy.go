@@ -64,6 +64,8 @@ type Policy struct {
 	Settings
 	// Apps has the settings of each app by "namespace/name". They decide about its own pods.
 	Apps map[string]Settings
+	// limits are those under which Settings were combined.
+	limits Limits
 	// StaleAfter replaces the lease's own duration when lateness is measured. Zero keeps that duration.
 	StaleAfter time.Duration
 	// AwaitLease makes a proof wait for the kubelet's lease even if the host's own agent would have reported earlier
@@ -99,6 +101,7 @@ type Limits struct {
 
 // WithApps returns the policy for a host with these apps.
 func (p Policy) WithApps(apps map[string]Settings, l Limits) Policy {
+	p.limits = l
 	p.Apps = make(map[string]Settings, len(apps))
 	p.Settings = Settings{ConfirmAfter: l.ConfirmAfter, MinimumProof: evidence.StrengthPowerOff, KeepTraffic: true}
 	for name, s := range apps {
@@ -191,6 +194,34 @@ func (p Policy) ToRelease(s evidence.Snapshot) []evidence.Writer {
 	})
 }
 
+// ToFenceFor returns those writers to release that can be the reason for a fence. Beside pods, a volume is none.
+func (p Policy) ToFenceFor(s evidence.Snapshot) []evidence.Writer {
+	return evidence.PodsIfAny(p.ToRelease(s))
+}
+
+// besideMounts returns the policy under which an app that has only a volume left on the host cannot outvote the apps of its pods.
+func (p Policy) besideMounts(s *evidence.Snapshot) Policy {
+	if len(p.Apps) < 2 || s.Journal.ProofRecorded {
+		return p
+	}
+	hasPod := map[string]bool{}
+	for i := range s.Writers {
+		if w := &s.Writers[i]; !w.Finished {
+			hasPod[w.App] = true
+		}
+	}
+	voters := maps.Clone(p.Apps)
+	for i := range s.Attachments {
+		if app := s.Attachments[i].App; !hasPod[app] {
+			delete(voters, app)
+		}
+	}
+	if len(hasPod) > 0 && len(voters) < len(p.Apps) {
+		p.Settings = mostCareful(p.Settings, p.WithApps(voters, p.limits).Settings)
+	}
+	return p
+}
+
 // minBootTime is what a host gets to boot after an On command, even if its profile awaits no reboot.
 const minBootTime = 10 * time.Minute
 
@@ -198,7 +229,7 @@ const minBootTime = 10 * time.Minute
 // for which of them a proof is enough.
 func (p Policy) forRelease(s evidence.Snapshot) (least Policy) {
 	least = p
-	for i, w := range p.ToRelease(s) {
+	for i, w := range p.ToFenceFor(s) {
 		own := p.Of(w.App)
 		if i == 0 {
 			least.MinimumProof, least.ConfirmAfter = own.MinimumProof, own.ConfirmAfter

@@ -24,7 +24,7 @@ func DeletionTakes(h evidence.Host) time.Duration {
 // DeletionLeft returns how much longer a writer may write although this is the proof. An attachment protects a volume meanwhile,
 // because the machine keeps it to its end.
 func (p Proof) DeletionLeft(s *evidence.Snapshot, w evidence.Writer) time.Duration {
-	if p.Kind != evidence.ProofProviderGone || w.AttachedOnly || w.UID == "" {
+	if p.Kind != evidence.ProofProviderGone || w.AttachedOnly {
 		return 0
 	}
 	return max(0, DeletionTakes(s.Host)-s.At.Sub(s.Machine.Gone.FirstSeen))
@@ -109,6 +109,7 @@ func (in *input) machineGone() bool {
 // inputFor returns the input under the policy that applies. Kubernetes alone gets the pods of a machine that is gone back,
 // so mode Shadow does not keep them there.
 func inputFor(s evidence.Snapshot, p Policy) input {
+	p = p.besideMounts(&s)
 	said := s.Journal.MachineGone() || s.Machine.Gone.By != "" || slices.ContainsFunc(s.Power, func(pw evidence.Power) bool { return pw.State == evidence.PowerGone })
 	if said {
 		if in := newInput(s, p.withoutShadow()); in.machineGone() {

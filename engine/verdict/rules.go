@@ -301,7 +301,10 @@ func (in input) lossIsComplete() bool {
 // journal has come after the proof, so it belongs to the machine that has the name now.
 func (in input) nothingLeftOfLostMachine() bool {
 	j := in.Journal
-	ofLostMachine := func(w evidence.Writer) bool { return !j.PodsKnown || slices.Contains(j.UnreleasedPods, w.UID) }
+	ofLostMachine := func(w evidence.Writer) bool {
+		heldVolume := !w.IsPod() && w.Labelled
+		return heldVolume || !j.PodsKnown || slices.Contains(j.UnreleasedPods, w.UID)
+	}
 	return j.ProofRecorded && in.Listed && !slices.ContainsFunc(in.Unreleased(), ofLostMachine)
 }
 

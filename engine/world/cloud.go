@@ -146,6 +146,6 @@ func (w *World) keepsNode() bool {
 	j := w.Journal
 	j.StepFor = w.Now - w.StepSince
 	carries := slices.ContainsFunc(w.Pods, func(p *Pod) bool { return !p.Finished || p.HeldBy != "" }) ||
-		slices.ContainsFunc(w.Attached, func(a evidence.Attachment) bool { return a.Held && !a.Ending })
+		slices.ContainsFunc(w.Attached, func(a evidence.Attachment) bool { return a.Held })
 	return !w.Alone && (carries || j.AwaitsDetach() || w.Cloud.Owner == Karpenter && len(w.Attached) > 0)
 }

@@ -20,7 +20,7 @@ var detachPhrases = []Phrase{
 		p.Volumes = slices.Clone(p.Volumes)
 		p.Volumes[0].OneHost = false
 		if a := w.Attachment(p.attachmentName()); a != nil {
-			a.OneHost = false
+			a.OneHost, a.AttachedOnly, a.Shared = false, false, true
 		}
 	})},
 	{"attacher loses its last write", noArgs(func(w *World) { w.Storage.losesStatus = true })},
@@ -100,7 +100,7 @@ func (w *World) runAttacher() {
 		default:
 			w.Logf("the driver confirms that %s is detached", a.Volume)
 			a.Attached, a.DriverFinalizer, a.DetachError, w.Changed = w.Storage.losesStatus, false, "", true
-			for _, p := range w.Pods {
+			for _, p := range slices.Concat(w.Pods, w.Workloads) {
 				if a.Name == p.attachmentName() && !w.Storage.enforcesNothing {
 					p.detached = true
 				}

@@ -24,6 +24,7 @@ type Host struct {
 	reachesAPI, Reachable                bool
 	RuntimeDown, ShuttingDown            bool
 	unitStartsRuntime                    bool // as on the agent nodes of k3s and RKE2
+	unmountsFail                         bool
 	hangsInShutdown                      bool
 	kubeletSilentOnShutdown              bool // the kubelet does not say that the host shuts down
 	Notice                               ShutdownNotice
@@ -110,6 +111,7 @@ func (w *World) shutDown(untold bool) {
 	w.Schedule(10*time.Second, func() {
 		if h.ShuttingDown && h.Boot == boot {
 			h.Kernel, h.Userspace, h.Kubelet, h.Agent = false, false, false, false
+			w.unmountUnreported()
 		}
 	})
 }

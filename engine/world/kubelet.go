@@ -113,13 +113,3 @@ func (w *World) mendRuntime() {
 func (w *World) knowsRuntimeDown() bool {
 	return w.Host.RuntimeDown && w.Now >= w.Host.runtimeNoticedAt
 }
-
-// unmountTime is how long a kubelet needs to unmount a volume, and to leave it out of its next status.
-const unmountTime = 5 * time.Second
-
-// hasUnmounted reports whether the kubelet tells the API server that it does not use the volume of a pod that has ended.
-func (w *World) hasUnmounted(r *Replacement) bool {
-	h := &w.Host
-	unmounted := r.Boot != h.Boot || !h.NoStorage && w.Now-r.unwantedAt >= unmountTime
-	return w.KubeletReports() && !h.RuntimeDown && !h.ShuttingDown && unmounted
-}

@@ -183,7 +183,7 @@ var phrases = append([]Phrase{
 		}
 	})},
 	{"app <pod> follows another and is not Ready", onPod(func(_ *World, p *Pod) { p.isFollower = true })},
-	{"app <pod> finishes", onPod(func(w *World, p *Pod) { w.removeAttachment(p); w.finish(p) })},
+	{"app <pod> finishes", onPod(func(w *World, p *Pod) { w.reportUnmounted(p); w.removeAttachment(p); w.finish(p) })},
 	{"app <pod> finishes and its volume stays mounted", onPod((*World).finish)},
 	{"app <pod> ends and its volume stays attached", onPod(func(w *World, p *Pod) { w.endPodKeepVolume(p) })},
 	{"app <pod> appears", func(w *World, a []string) error {
@@ -328,7 +328,7 @@ var phrases = append([]Phrase{
 		w.SpendBudget(used, size)
 		return err
 	}},
-}, slices.Concat(copyPhrases, erasePhrases, cloudPhrases, detachPhrases, afterProofPhrases, blocklistPhrases, writePhrases)...)
+}, slices.Concat(copyPhrases, mountPhrases, erasePhrases, cloudPhrases, detachPhrases, afterProofPhrases, blocklistPhrases, writePhrases)...)
 
 // phraseWords has the words of each phrase.
 var phraseWords = func() (all [][]string) {

@@ -155,12 +155,17 @@ func (w *World) sortPods() {
 
 // attach attaches the first volume of a guarded pod to the host, unless it is.
 func (w *World) attach(p *Pod) {
-	if p.Unguarded || p.OnShare() || p.Controller == Job || w.Attachment(p.attachmentName()) != nil {
+	if p.Unguarded || p.OnShare() || p.Controller == Job {
+		return
+	}
+	w.mounts[p.attachmentName()] = mount{boot: w.Host.Boot}
+	if a := w.Attachment(p.attachmentName()); a != nil {
+		a.Unmounted = false
 		return
 	}
 	w.Attached = append(w.Attached, evidence.Attachment{Name: p.attachmentName(), Volume: "vol-" + p.Name,
 		Driver: p.Volumes[0].Driver, Handle: p.Volumes[0].Handle,
-		App: p.App, Attached: true, OneHost: true, DriverFinalizer: true})
+		Claim: p.Namespace + "/" + p.Volumes[0].Claim, App: p.App, Attached: true, OneHost: true, AttachedOnly: true, DriverFinalizer: true})
 	slices.SortStableFunc(w.Attached, func(a, b evidence.Attachment) int { return strings.Compare(a.Name, b.Name) })
 }
 
@@ -187,6 +192,11 @@ func (w *World) Pod(uid string) *Pod {
 func (w *World) MayWrite(p *Pod) bool { return w.mayWriteExcept(p, w.bannedDrivers(p)) }
 
 func (w *World) mayWriteExcept(p *Pod, banned []string) bool {
+	return w.Host.Boot == p.Boot && !p.Finished && w.reachesVolumes(p, banned)
+}
+
+// reachesVolumes reports whether the host has power, and can write to a volume of the pod.
+func (w *World) reachesVolumes(p *Pod, banned []string) bool {
 	var cutting []evidence.Power
 	if len(banned) > 0 {
 		cutting = append(cutting, evidence.Power{CoversDrivers: banned})
@@ -199,8 +209,7 @@ func (w *World) mayWriteExcept(p *Pod, banned []string) bool {
 	if p.detached || w.detachedByKubernetes(p) {
 		cutting = append(cutting, evidence.Power{CoversDrivers: []string{p.Volumes[0].Driver}})
 	}
-	return w.Host.Powered && !w.Host.NoStorage && w.Host.Boot == p.Boot && !p.Finished &&
-		evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
+	return w.Host.Powered && !w.Host.NoStorage && evidence.UncutVolume([]evidence.Writer{p.Writer}, cutting) != ""
 }
 
 // volumesTaken is what the out-of-service taint does to a pod.

@@ -21,6 +21,8 @@ type Replacement struct {
 	// unwantedAt is since when no pod wants its volume on the host, and detachAt when the driver can have detached it.
 	unwantedAt, detachAt time.Duration
 	volumeFree           bool
+	// uncertain: the attach/detach controller has tried to detach the volume by force, and has failed.
+	uncertain bool
 }
 
 // runController is the controller that owns a pod.
@@ -54,6 +56,9 @@ func (w *World) failOver(p *Pod) {
 
 // replace frees the volume of a pod, and finds a host for its successor. It reports whether it has found one.
 func (w *World) replace(r *Replacement) bool {
+	if r.unwantedAt > 0 && w.hasUnmounted(r) {
+		w.reportUnmounted(r.Pod)
+	}
 	if r.volumeFree = r.volumeFree || w.freeVolume(r); !r.volumeFree || w.awaitsOldPod(r) || w.Cluster.down {
 		return false
 	}
@@ -86,30 +91,39 @@ func (w *World) freeVolume(r *Replacement) bool {
 	}
 	if r.unwantedAt == 0 {
 		r.unwantedAt = w.Now
+		if w.hasUnmounted(r) {
+			w.reportUnmounted(r.Pod)
+		}
 	}
-	if a := w.Attachment(r.attachmentName()); a != nil && !a.Unmounted && w.hasUnmounted(r) {
-		a.Unmounted, w.Changed = true, true
-	}
+	r.uncertain = r.uncertain || w.keepsAttachment(r.Pod) && w.forcesDetach(r)
 	if r.detachAt == 0 && w.beginsToDetach(r) {
 		r.detachAt = w.Now + DetachTime
 	}
 	if r.detachAt == 0 || w.Now < r.detachAt || w.StuckVolumes || w.keepsAttachment(r.Pod) {
-		return false
+		if !w.mayAttachBeside(r) {
+			return false
+		}
 	}
 	w.removeAttachment(r.Pod)
 	return true
 }
 
+// forcesDetach reports whether the attach/detach controller no longer waits for the kubelet to unmount the volume.
+func (w *World) forcesDetach(r *Replacement) bool {
+	return w.Host.Node.Ready != evidence.ReadyTrue && w.Now-r.unwantedAt >= forceDetachAfter
+}
+
 // beginsToDetach reports whether the attachment of a volume that no pod wants is deleted now, or has been.
 func (w *World) beginsToDetach(r *Replacement) bool {
 	n, a := w.Host.Node, w.Attachment(r.attachmentName())
-	forced := n.Ready != evidence.ReadyTrue && w.Now-r.unwantedAt >= forceDetachAfter
+	forced := w.forcesDetach(r)
 	switch {
 	case r.Unguarded:
 		return w.hasUnmounted(r) || forced || n.OutOfService
 	case a == nil || a.Ending:
 		return true
 	case a.Held: // Holdfast's admission policies refuse the deletion
+		r.uncertain = r.uncertain || forced || n.OutOfService
 		return false
 	}
 	w.MovedOnTimeout = w.MovedOnTimeout || forced && !a.Unmounted && !n.Missing
@@ -139,6 +153,8 @@ func (w *World) startHere(p *Pod) {
 
 func (w *World) startElsewhere(p *Pod) {
 	w.Logf("%s starts on another node", p.Name)
+	w.checkNotMounted(p)
+	delete(w.mounts, p.attachmentName())
 	w.Successors = append(w.Successors, evidence.Successor{App: p.App, Pod: p.Name, Host: "another"})
 	n := len(w.Successors) - 1
 	w.Schedule(successorTime, func() {

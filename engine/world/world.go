@@ -75,8 +75,10 @@ type World struct {
 
 	Attached     []evidence.Attachment
 	StuckVolumes bool
-	Storage      Storage
-	Blocklist    Blocklist
+	// mounts are by the name of their attachment, which they may outlast.
+	mounts    map[string]mount
+	Storage   Storage
+	Blocklist Blocklist
 	// Snapshots are the VolumeSnapshots by name.
 	Snapshots map[string]*Snapshot
 
@@ -146,7 +148,7 @@ func New(name, boot string) *World {
 		FirstBoot: boot, Policy: DefaultPolicy, AppSettings: map[string]verdict.Settings{},
 		Budget:  v1alpha1.FenceBudget{Count: 2, WindowSeconds: int32(BudgetWindow / time.Second)},
 		Host:    Host{Name: name, Machine: "machine-1", Boot: boot, BootTime: usualBoot, reachesAPI: true, Reachable: true},
-		Storage: Storage{cutAfter: time.Second}, Snapshots: map[string]*Snapshot{}, cutBy: map[string]bool{},
+		Storage: Storage{cutAfter: time.Second}, Snapshots: map[string]*Snapshot{}, cutBy: map[string]bool{}, mounts: map[string]mount{},
 	}
 	w.Host.Node = evidence.Node{Read: true, UID: "node-uid-1", SystemUUID: w.Host.Machine}
 	w.resize(3)

@@ -131,6 +131,9 @@ func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
 			out.Held = append(out.Held, p.Namespace+"/"+p.Name)
 		}
 	}
+	for _, v := range h.Status.HeldVolumes {
+		out.Held = append(out.Held, v.String())
+	}
 	return out
 }
 

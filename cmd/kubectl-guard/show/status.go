@@ -23,9 +23,11 @@ type Status struct {
 	// Warnings concern everything else: that no manager runs, for example, or that something could not be read.
 	Warnings  []string          `json:"warnings"`
 	Incidents []IncidentSummary `json:"troubles"`
-	Apps      []App             `json:"apps"`
-	Hosts     []Host            `json:"hosts"`
-	Problems  []Problem         `json:"weaknesses"`
+	// HeldVolumes may still be mounted, although their pods have ended.
+	HeldVolumes []v1alpha1.HeldVolume `json:"heldVolumes,omitempty"`
+	Apps        []App                 `json:"apps"`
+	Hosts       []Host                `json:"hosts"`
+	Problems    []Problem             `json:"weaknesses"`
 	// Observed are the failures of hosts with apps in mode Observe.
 	Observed []Observation `json:"observed"`
 }
@@ -81,7 +83,7 @@ type Problem struct {
 // NewStatus describes a state.
 func NewStatus(s *cluster.State) Status {
 	out := Status{Warnings: warnings(s), Incidents: summarizeIncidents(s), Apps: []App{}, Hosts: []Host{}, Problems: problems(s),
-		Observed: observations(s)}
+		Observed: observations(s), HeldVolumes: heldVolumes(s)}
 	for i := range s.Apps {
 		out.Apps = append(out.Apps, describeApp(s, &s.Apps[i]))
 	}
@@ -198,9 +200,10 @@ func summarizeIncidents(s *cluster.State) []IncidentSummary {
 	return append(holding, others...)
 }
 
-// concerns reports whether an incident has a pod in a namespace; the empty one stands for all.
+// concerns reports whether an incident has a pod or a held volume in a namespace; the empty one stands for all.
 func concerns(h *v1alpha1.HostIncident, namespace string) bool {
-	return namespace == "" || slices.ContainsFunc(h.Status.Pods, func(p v1alpha1.IncidentPod) bool { return p.Namespace == namespace })
+	return namespace == "" || len(volumesIn(h, namespace)) > 0 ||
+		slices.ContainsFunc(h.Status.Pods, func(p v1alpha1.IncidentPod) bool { return p.Namespace == namespace })
 }
 
 func summarize(s *cluster.State, h *v1alpha1.HostIncident) *IncidentSummary {
@@ -271,11 +274,8 @@ func (st Status) Print(p *Page, s *cluster.State) {
 	for _, summary := range st.Incidents {
 		held += len(summary.Held)
 	}
-	if held == 0 {
-		p.Title("Nothing is held")
-	} else {
-		p.Title("Held: " + plural(held, "pod"))
-	}
+	p.Title(heldTitle(held, len(st.HeldVolumes)))
+	printHeldVolumes(p, st.HeldVolumes)
 	for _, summary := range st.Incidents {
 		summary.print(p, s)
 	}

@@ -2837,6 +2837,29 @@ spec:
               healthy:
                 description: Healthy counts the pods that pass their probes, as "passing/total".
                 type: string
+              heldVolumes:
+                description: HeldVolumes lists the volumes that are held although
+                  their pods have ended, because they may still be mounted.
+                items:
+                  description: HeldVolume is a volume that no other node gets, because
+                    a node has not reported it as unmounted.
+                  properties:
+                    attachment:
+                      description: Attachment names the VolumeAttachment that is held.
+                      type: string
+                    claim:
+                      description: Claim is the volume's claim, as "namespace/name".
+                      type: string
+                    nodeName:
+                      description: NodeName names the node that may have it mounted.
+                      type: string
+                  required:
+                  - attachment
+                  - nodeName
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
               host:
                 description: Host is the node that the verdict is about.
                 type: string
@@ -3963,6 +3986,29 @@ spec:
                   type: object
                 type: array
                 x-kubernetes-list-type: atomic
+              heldVolumes:
+                description: HeldVolumes lists the volumes that are held although
+                  their pods have ended, because they may still be mounted.
+                items:
+                  description: HeldVolume is a volume that no other node gets, because
+                    a node has not reported it as unmounted.
+                  properties:
+                    attachment:
+                      description: Attachment names the VolumeAttachment that is held.
+                      type: string
+                    claim:
+                      description: Claim is the volume's claim, as "namespace/name".
+                      type: string
+                    nodeName:
+                      description: NodeName names the node that may have it mounted.
+                      type: string
+                  required:
+                  - attachment
+                  - nodeName
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
               inEnforce:
                 description: InEnforce lists what Holdfast would have done in mode
                   Enforce. Only an incident with spec.observeOnly has it.
@@ -4075,6 +4121,14 @@ spec:
                     uid:
                       description: UID of the pod.
                       type: string
+                    volumes:
+                      description: Volumes are the PersistentVolumes that an override
+                        of the pod's hold lets go with it.
+                      items:
+                        type: string
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: atomic
                   required:
                   - app
                   - name

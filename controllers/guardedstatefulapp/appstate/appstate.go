@@ -26,6 +26,8 @@ type State struct {
 	Claims  *inventory.ClaimIndex
 	// OtherPods use one of the app's volumes but are not its own pods. They may be in any namespace.
 	OtherPods []*corev1.Pod
+	// HeldVolumes are those of its volumes that are held without a pod.
+	HeldVolumes []v1alpha1.HeldVolume
 	// Incidents are the open ones, by node.
 	Incidents map[string]*v1alpha1.HostIncident
 	Config    v1alpha1.GuardConfig
@@ -90,10 +92,16 @@ func CountSelected(selector labels.Selector, pods []labels.Set) (n int) {
 	return n
 }
 
-// CurrentIncident returns the open incident on the host of one of the pods, or else one whose pods of the app have not recovered.
+// CurrentIncident returns the open incident on the host of one of the pods or held volumes, or else one whose pods of the app
+// have not recovered.
 func (s *State) CurrentIncident() *v1alpha1.HostIncident {
 	for _, p := range s.AllPods() {
 		if h := s.Incidents[p.Spec.NodeName]; h != nil {
+			return h
+		}
+	}
+	for _, v := range s.HeldVolumes {
+		if h := s.Incidents[v.NodeName]; h != nil {
 			return h
 		}
 	}

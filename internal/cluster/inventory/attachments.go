@@ -6,6 +6,7 @@ package inventory
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -28,18 +29,44 @@ func DescribeAttachment(ctx context.Context, c client.Reader, a *storagev1.Volum
 		Attached: a.Status.Attached, Ending: a.DeletionTimestamp != nil,
 		// Kubernetes' external-attacher runs beside the CSI driver.
 		DriverFinalizer: slices.ContainsFunc(a.Finalizers, func(f string) bool { return strings.HasPrefix(f, "external-attacher/") }),
+		Held:            a.Labels[v1alpha1.LabelHold] != "",
+		Exclusive:       a.Labels[v1alpha1.LabelHold] != "" && a.Labels[v1alpha1.LabelExclusive] != "",
+		Overridden:      strings.TrimSpace(a.Annotations[v1alpha1.AnnotationOverride]) != "",
 		OwnFinalizer:    slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach),
 	}
 	if a.Status.DetachError != nil {
 		seen.DetachError = foreign.Text(a.Status.DetachError.Message)
 	}
 	var pv corev1.PersistentVolume
-	if err := c.Get(ctx, client.ObjectKey{Name: seen.Volume}, &pv, client.UnsafeDisableDeepCopy); err == nil && pv.Spec.CSI != nil {
+	if err := c.Get(ctx, client.ObjectKey{Name: seen.Volume}, &pv, client.UnsafeDisableDeepCopy); err != nil {
+		return seen
+	}
+	seen.Claim = claimedBy(&pv)
+	seen.Shared = !forOneHost(&pv)
+	if pv.Spec.CSI != nil {
 		seen.Handle = pv.Spec.CSI.VolumeHandle
 		seen.WhyMany = cmp.Or(WhyDetachCutsNothing(&pv), whySharedMapping(a))
 		seen.OneHost = forOneHost(&pv) && seen.WhyMany == ""
+		seen.AttachedOnly = seen.OneHost && !forecast.StorageOf(seen.Driver).EnforcesNothing
 	}
 	return seen
+}
+
+// HeldVolumes returns those of the PersistentVolumes whose attachments are held. The reader must have [Indexes].
+func HeldVolumes(ctx context.Context, c client.Reader, persistentVolumes []string) (held []v1alpha1.HeldVolume, err error) {
+	for _, name := range persistentVolumes {
+		var attached storagev1.VolumeAttachmentList
+		if err := c.List(ctx, &attached, client.MatchingFields{IndexAttachmentVolume: name}, client.UnsafeDisableDeepCopy); err != nil {
+			return nil, fmt.Errorf("list the attachments of volume %s: %w", name, err)
+		}
+		for i := range attached.Items {
+			if a := &attached.Items[i]; a.Labels[v1alpha1.LabelHold] != "" {
+				held = append(held, v1alpha1.HeldVolume{Attachment: a.Name, Claim: DescribeAttachment(ctx, c, a).Claim, NodeName: a.Spec.NodeName})
+			}
+		}
+	}
+	slices.SortFunc(held, func(a, b v1alpha1.HeldVolume) int { return strings.Compare(a.Attachment, b.Attachment) })
+	return slices.Compact(held), nil
 }
 
 func forOneHost(pv *corev1.PersistentVolume) bool {

@@ -53,10 +53,12 @@ func (l *look) gatherAttachments(ctx context.Context, guards inventory.GuardingA
 		for _, app := range guards.OfVolume(*a.Spec.Source.PersistentVolumeName) {
 			concerned[app.Key()], guardedBy = *app, app.Key()
 		}
-		marked := a.Labels[v1alpha1.LabelGuardedVolume] != "" || slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach)
+		marked := a.Labels[v1alpha1.LabelGuardedVolume] != "" || a.Labels[v1alpha1.LabelHold] != "" ||
+			slices.Contains(a.Finalizers, v1alpha1.FinalizerDetach)
 		if guardedBy != "" || marked { // nobody may guard it any more
 			seen := inventory.DescribeAttachment(ctx, l.Cache, a)
-			seen.App, seen.Held, seen.Unmounted = guardedBy, a.Labels[v1alpha1.LabelHold] != "", l.unmounted(seen)
+			seen.App = guardedBy
+			seen.Unmounted = l.unmounted(seen.Driver, seen.Handle)
 			l.Seen.Attachments = append(l.Seen.Attachments, seen)
 		}
 	}
@@ -64,11 +66,24 @@ func (l *look) gatherAttachments(ctx context.Context, guards inventory.GuardingA
 
 // unmounted reports whether the Node lacks a volume among those in use. A kubelet lists a volume before it mounts it. Without
 // a handle, any volume of the same driver may be this one.
-func (l *look) unmounted(a evidence.Attachment) bool {
-	name := "kubernetes.io/csi/" + a.Driver + "^" + a.Handle
+func (l *look) unmounted(driver, handle string) bool {
+	name := "kubernetes.io/csi/" + driver + "^" + handle
 	return l.Node != nil && !slices.ContainsFunc(l.Node.Status.VolumesInUse, func(used corev1.UniqueVolumeName) bool {
-		return string(used) == name || a.Handle == "" && strings.HasPrefix(string(used), name)
+		return string(used) == name || handle == "" && strings.HasPrefix(string(used), name)
 	})
+}
+
+// stillMounted returns [evidence.Writer.StillMounted].
+func (l *look) stillMounted(p *corev1.Pod, volumes []evidence.Volume) (names []string) {
+	if l.Node == nil || !placement.Finished(p) {
+		return nil
+	}
+	for _, v := range volumes {
+		if v.OneHost && !l.unmounted(v.Driver, v.Handle) {
+			names = append(names, v.Name)
+		}
+	}
+	return names
 }
 
 // storageMethods returns the methods of the host's profile that have no device, without a reading.

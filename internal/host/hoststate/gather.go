@@ -79,6 +79,7 @@ func (l *look) gatherAll(ctx context.Context) *State {
 	l.gatherJournal()
 	l.Memory.Writes.AddTo(&l.Seen, l.Clock.Instant())
 	l.gatherExpulsions()
+	l.Memory.AddMountAges(&l.Seen, l.Clock.Instant())
 	l.Seen.Port, l.Seen.Asked.Port = l.Prober.KubeletPort(host), true
 	l.gatherCluster(ctx)
 	if l.how == live && l.Journal != nil {

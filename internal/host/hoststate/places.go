@@ -51,7 +51,8 @@ func (l *look) gatherErasure(ctx context.Context) {
 func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 	for i := range writers {
 		writer := &writers[i]
-		if writer.Finished || l.Policy.Stays(writer.App) {
+		ended := writer.Finished && len(writer.StillMounted) == 0
+		if ended || l.Policy.Stays(writer.App) {
 			continue
 		}
 		found := l.places.Get(writer.UID, l.Clock.Instant(), placeMaxAge, func() place { return l.findPlace(ctx, writer) })

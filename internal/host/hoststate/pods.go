@@ -88,8 +88,9 @@ func appOfWriter(guarding []*inventory.App, p *corev1.Pod) string {
 func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string) {
 	uid := string(p.UID)
 	l.Pods[uid] = p
+	volumes := inventory.VolumesOf(ctx, l.Cache, p)
 	l.Seen.Writers = append(l.Seen.Writers, evidence.Writer{
-		App: app, Namespace: p.Namespace, Name: p.Name, UID: uid, Volumes: inventory.VolumesOf(ctx, l.Cache, p),
+		App: app, Namespace: p.Namespace, Name: p.Name, UID: uid, Volumes: volumes,
 		Priority:    ptr.Deref(p.Spec.Priority, 0),
 		Held:        isHeld(p, l.Journal.Name()),
 		HeldBy:      p.Labels[v1alpha1.LabelHold],
@@ -100,6 +101,8 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string) {
 		Labelled:       p.Labels[v1alpha1.LabelApp] != "" || p.Labels[v1alpha1.LabelHold] != "",
 		KeptOutByTaint: !inventory.ToleratesFence(p),
 		Finished:       placement.Finished(p),
+		StillMounted:   l.stillMounted(p, volumes),
+		Overridden:     p.Annotations[v1alpha1.AnnotationOverride] != "",
 		InService:      p.DeletionTimestamp == nil && inventory.PodConditionTrue(p, corev1.PodReady),
 		Addresses:      ownAddresses(p),
 		Running:        slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }),

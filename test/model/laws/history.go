@@ -32,6 +32,7 @@ var (
 		"API accepts all writes", "API accepts all writes", "app db-1 tolerates every taint", "app db-1 is deleted", "Node is cordoned",
 		"host shuts down in order, and its pods do not end in time", "shutdown is called off", "host shuts down in order, and its kubelet does not say so",
 		"host shuts down in order", "containers die", "runtime hangs", "Node is drained",
+		"unmounts fail", "unmounts work", "app db-1 finishes and its volume stays mounted",
 		"Node gets a NoExecute taint", "app db-0 belongs to a Deployment", "job backup uses the volume of db-1",
 	}
 	writeFaults = []string{

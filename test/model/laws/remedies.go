@@ -75,6 +75,13 @@ var remedies = []remedy{
 			r.NoOtherHost = ""
 		}
 	}},
+	{"delete it by force", func(w *run) {
+		for _, p := range slices.Clone(w.Pods) {
+			if p.Finished {
+				say("app " + p.Name + " is deleted by force")(w)
+			}
+		}
+	}},
 	{"have them removed", func(w *run) {
 		for _, p := range slices.Clone(w.Pods) {
 			say("app " + p.Name + " loses that finalizer")(w)
@@ -104,6 +111,7 @@ func repairNetwork(w *run) {
 
 func bootRepaired(w *run) {
 	w.Host.Destroyed, w.Host.LeaseDeleted = false, false
+	w.Host.NoNetworkPlugin = false
 	repairNetwork(w)
 	w.Reboot()
 }

@@ -92,6 +92,7 @@ var generators = []struct {
 	{"random", 100, randomSequence}, {"clouds", 10, cloudSequence}, {"detach", 10, detachSequence}, {"writes", 10, refusedSequence},
 	{"blocklist", 10, blocklistSequence}, {"everyday", 20, everydaySequence}, {"full", 1, fullSequence},
 	{"copies", 5, copySequence},
+	{"mounts", 10, mountSequence},
 }
 
 func seeded(seed, number uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, number)) } //nolint:gosec // it has to repeat
@@ -168,6 +169,7 @@ func cloudSequence(seed, number uint64) sequence {
 // specialMends is like mends, for the faults that randomSequence does not draw.
 var specialMends = map[string]string{
 	"blocklist does not answer":   "blocklist answers",
+	"unmounts fail":               "unmounts work",
 	"runtime hangs":               "runtime thaws",
 	"host shuts down in order":    "host reboots",
 	"Node is drained":             "Node is uncordoned",

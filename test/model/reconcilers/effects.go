@@ -79,6 +79,7 @@ func (s *store) updated(object runtime.Object) {
 		s.updatedProfile(o)
 	case *storagev1.VolumeAttachment:
 		a := s.Attachment(o.Name)
+		a.Exclusive = o.Labels[v1alpha1.LabelExclusive] != ""
 		if a.Held = o.Labels[v1alpha1.LabelHold] != ""; slices.Contains(o.Finalizers, v1alpha1.FinalizerDetach) {
 			a.OwnFinalizer = true
 		} else if a.OwnFinalizer {

@@ -95,9 +95,9 @@ func (s *store) renderNode() {
 func (s *store) countAttached() int { return when(s.Drill.Requests > 0, len(s.Attached)) }
 
 func (s *store) volumesInUse() (names []corev1.UniqueVolumeName) {
-	for _, a := range s.Attached {
-		if !a.Unmounted {
-			names = append(names, corev1.UniqueVolumeName("kubernetes.io/csi/"+a.Driver+"^"+a.Handle))
+	for _, p := range s.Workloads {
+		if s.ListsInUse(p) {
+			names = append(names, corev1.UniqueVolumeName("kubernetes.io/csi/"+p.Volumes[0].Driver+"^"+p.Volumes[0].Handle))
 		}
 	}
 	return names

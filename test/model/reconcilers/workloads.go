@@ -91,6 +91,8 @@ func (s *store) putAttachment(a evidence.Attachment) {
 		o.Status.Attached, o.Status.DetachError = a.Attached, when(a.DetachError != "", &storagev1.VolumeError{Message: a.DetachError})
 		o.DeletionTimestamp = when(a.Ending, ptr.To(at(0)))
 		set(&o.Labels, v1alpha1.LabelHold, when(a.Held, "held"))
+		set(&o.Labels, v1alpha1.LabelExclusive, when(a.Exclusive, "true"))
+		set(&o.Annotations, v1alpha1.AnnotationOverride, when(a.Overridden, "unplugged"))
 		setFinalizer(o, "external-attacher/"+a.Driver, a.DriverFinalizer)
 		setFinalizer(o, v1alpha1.FinalizerDetach, a.OwnFinalizer)
 	})
