@@ -6,8 +6,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -30,14 +32,41 @@ func main() {
 	listen := flag.String("listen", ":8080", "address of HTTP")
 	grpcListen := flag.String("grpc", ":8081", "address of the gRPC health service")
 	ownEpoch := flag.Bool("own-epoch", false, "take the time of the start as the epoch, on a volume that is not the array's")
+	backup := flag.String("backup", "", "copy the ledger's file to this path and exit")
 	flag.Parse()
+	if *backup != "" {
+		exitOnError(copyFile(*path, *backup))
+		return
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	w := ledger.NewWriter(ledger.Config{Path: *path, Interval: *interval, Host: os.Getenv("NODE_NAME"), OwnEpoch: *ownEpoch})
-	if err := run(ctx, w, *listen, *grpcListen); err != nil {
+	exitOnError(run(ctx, w, *listen, *grpcListen))
+}
+
+func exitOnError(err error) {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "ledger:", err)
 		os.Exit(1)
 	}
+}
+
+func copyFile(from, to string) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = in.Close() }() // opened for reading only
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	out, err := os.Create(to)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(out, in, info.Size()) // the file keeps growing
+	return errors.Join(err, out.Close())
 }
 
 func run(ctx context.Context, w *ledger.Writer, listen, grpcListen string) error {
