@@ -157,7 +157,7 @@ func (s *Cluster) Diagnose(ctx context.Context) string {
 		{"get", "nodes,pods", "-A", "-o", "wide"},
 		{"get", "statefulsets,deployments,replicasets,pods", "-n", Namespace,
 			"-o", "custom-columns=KIND:.kind,NAME:.metadata.name,UID:.metadata.uid,LEAVING:.metadata.deletionTimestamp,OWNERS:.metadata.ownerReferences[*].uid"},
-		{"get", "gsa,hi,fp,gc", "-A", "-o", "wide"},
+		{"get", "gsa,hi,fp,guardconfig", "-A", "-o", "wide"},
 		{"get", "hi", "-o", "yaml"},
 		{"get", "gsa", "-A", "-o", "yaml"},
 		{"logs", "-n", HoldfastNamespace, "-l", "app.kubernetes.io/component=manager", "--tail=60", "--prefix"},

@@ -160,7 +160,7 @@ func (s *site) checkDevelopment() {
 		_ = run.Wait()
 	})
 	defer stop()
-	s.eventually("kubectl wait gc cluster --for condition=PoliciesEffective --timeout 0")
+	s.eventually("kubectl wait guardconfig cluster --for condition=PoliciesEffective --timeout 0")
 	stop()
 	s.shell("make undeploy")
 	s.checkRemoved()
@@ -206,7 +206,7 @@ func (s *site) holdLedger() (*lab.Host, *corev1.Pod) {
 
 // awaitNewLeader waits until a manager of this checkout has reported as the leader.
 func (s *site) awaitNewLeader() {
-	s.eventually("kubectl -n holdfast-system get pod $(kubectl get gc cluster -o jsonpath='{.status.leader}' | cut -d/ -f1) " +
+	s.eventually("kubectl -n holdfast-system get pod $(kubectl get guardconfig cluster -o jsonpath='{.status.leader}' | cut -d/ -f1) " +
 		"-o jsonpath='{.spec.containers[0].image}' | grep -F " + s.registry)
 }
 

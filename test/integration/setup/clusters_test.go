@@ -23,7 +23,7 @@ func TestBareMetal(t *testing.T) {
 		"If a node like node-1 is lost, the pod typically starts on another node", "within 3m29s", "Kubernetes v1.3", "enabled: true")
 	s.apply(s.guard(append(setup, "--secrets")...))
 	s.want(s.follow(setup...), "no --secrets", "within 3m29s")
-	s.want(s.run(`kubectl get gc cluster -o yaml; kubectl -n holdfast-system get secret bmc-node-2 -o go-template='{{.data.password | base64decode}}'`), "count: 7", "s3cret-2")
+	s.want(s.run(`kubectl get guardconfig cluster -o yaml; kubectl -n holdfast-system get secret bmc-node-2 -o go-template='{{.data.password | base64decode}}'`), "count: 7", "s3cret-2")
 
 	fingerprint := strings.Repeat("AB:", 31) + "CD"
 	s.run(fmt.Sprintf(`kubectl patch fp bmcs --subresource=status --type=merge -p '{"status":{"observedGeneration":1,"readiness":[{"nodeName":"node-2","method":"redfish",
@@ -34,7 +34,7 @@ func TestBareMetal(t *testing.T) {
 	s.run(`kubectl patch fp bmcs --type=merge -p '{"spec":{"floors":{"confirmAfterSeconds":77}}}'`)
 	s.want(s.guard(setup...), "confirmAfterSeconds: 77")
 	s.want(s.guard("setup", "--bmcs", s.write("moved.csv", strings.Replace(servers, "192.0.2.2", "192.0.2.9", 1))), "no certificateSHA256")
-	s.run(`kubectl patch fp bmcs --type=merge -p '{"spec":{"awaitRebootSeconds":7}}'; kubectl patch gc cluster --type=merge -p '{"spec":{"witness":{"enabled":false}}}'`)
+	s.run(`kubectl patch fp bmcs --type=merge -p '{"spec":{"awaitRebootSeconds":7}}'; kubectl patch guardconfig cluster --type=merge -p '{"spec":{"witness":{"enabled":false}}}'`)
 	s.want(s.follow(append(setup, "--driver=ipmi")...), "driver: ipmi", "no driver: redfish", "awaitRebootSeconds: 7", "enabled: false")
 }
 
