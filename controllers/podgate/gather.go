@@ -52,6 +52,7 @@ type gatedPod struct {
 	app        *inventory.App // nil if no app guards its volumes any more
 	ruledOut   string         // the host that its predecessor is moved from
 	misses     string         // see [placement.WaitingPod.Misses]
+	held       []placement.HeldVolume
 	decision   placement.Decision
 	// newlyAdmitted is whether this reconcile has recorded the admission. delayLeft is how long the record must still
 	// stand before the gate is removed.
@@ -158,6 +159,9 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 		if !w.ofWorkload && len(w.claims) > 0 {
 			w.misses = r.missedAffinity(ctx, w.pod)
 		}
+		if w.held, err = r.heldVolumes(ctx, s, w); err != nil {
+			return nil, err
+		}
 	}
 	s.sortWaiting()
 	if s.volumeUsers, err = inventory.PodsUsing(ctx, r.Client, s.claimsOnVolumes(slices.Concat(s.waiting, s.constrained)...)); err != nil {
@@ -207,6 +211,7 @@ func (r *Reconciler) gatherHosts(ctx context.Context, pods []*corev1.Pod) (place
 			return nil, fmt.Errorf("get node %s: %w", name, err)
 		}
 		host := placement.Host{Label: n.Labels[corev1.LabelHostname], Problem: nodeProblem(&n)}
+		host.SelectedBy = func(p *corev1.Pod) bool { return inventory.NeedsOf(p, nil).Selects(&n) }
 		if host.Problem == "" && n.Spec.Unschedulable {
 			host.Problem, host.Cordoned = "is cordoned", true
 		}
@@ -220,15 +225,16 @@ func (r *Reconciler) gatherHosts(ctx context.Context, pods []*corev1.Pod) (place
 	return out, nil
 }
 
-// nodeNamesOf returns the Nodes of scheduled pods, and the Nodes with the hostname that an unscheduled pod is bound to.
+// nodeNamesOf returns the Nodes that the pods have or name, and the Nodes with the hostname that an unscheduled pod is bound to.
 func (r *Reconciler) nodeNamesOf(ctx context.Context, pods []*corev1.Pod) (map[string]bool, error) {
 	out := map[string]bool{}
 	for _, p := range pods {
-		label := p.Spec.NodeSelector[corev1.LabelHostname]
-		if p.Spec.NodeName != "" {
-			out[p.Spec.NodeName] = true
+		if named := placement.NamedNode(p); named != "" {
+			out[named] = true
+			continue
 		}
-		if p.Spec.NodeName != "" || label == "" {
+		label := p.Spec.NodeSelector[corev1.LabelHostname]
+		if label == "" {
 			continue
 		}
 		var nodes corev1.NodeList
@@ -280,7 +286,7 @@ func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 
 // waitingPod returns the input for the decision on a waiting pod.
 func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
-	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut, Misses: w.misses, Volumes: s.volumesOf(w)}
+	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut, Misses: w.misses, Held: w.held, Volumes: s.volumesOf(w)}
 	admitted := placement.ParseAdmissions(s.namespace.Annotations[v1alpha1.AnnotationAdmitted])
 	for _, p := range s.volumeUsers {
 		claim, shares := s.sharedClaim(w, p)

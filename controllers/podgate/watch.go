@@ -7,10 +7,12 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -34,11 +36,14 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return ok && (len(inventory.ClaimsOf(p)) > 0 || placement.Gated(p))
 	})
 	edited := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{})
+	holds := predicate.NewPredicateFuncs(isExclusive)
+	holds.UpdateFunc = func(e event.UpdateEvent) bool { return isExclusive(e.ObjectOld) != isExclusive(e.ObjectNew) }
 	return ctrl.NewControllerManagedBy(mgr).Named("pod").
 		For(&corev1.Namespace{}, builder.WithPredicates(predicate.AnnotationChangedPredicate{})).
 		Watches(&corev1.Pod{}, ofPod, builder.WithPredicates(claims)).
 		Watches(&v1alpha1.HostIncident{}, everybody).
 		Watches(&v1alpha1.GuardedStatefulApp{}, everybody, builder.WithPredicates(edited)).
+		Watches(&storagev1.VolumeAttachment{}, everybody, builder.WithPredicates(holds)).
 		WithOptions(workers.Several[ctrl.Request]()).
 		Complete(r)
 }

@@ -31,7 +31,7 @@ const (
 // not have before.
 func (c Constraints) AddTo(p *corev1.Pod) {
 	var added []string
-	if c.Host != "" && p.Spec.NodeSelector[corev1.LabelHostname] != c.Host {
+	if c.Host != "" && NamedNode(p) == "" && p.Spec.NodeSelector[corev1.LabelHostname] != c.Host {
 		if p.Spec.NodeSelector == nil {
 			p.Spec.NodeSelector = map[string]string{}
 		}
@@ -69,6 +69,30 @@ func requiredTerms(pod *corev1.PodSpec) []corev1.NodeSelectorTerm {
 		return nil
 	}
 	return pod.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+}
+
+// NamedNode returns the Node that a pod has, or that its required node affinity demands by name. It is empty if there is none.
+// The pods of a DaemonSet have such an affinity, and so do those that were created with spec.nodeName on a guarded claim.
+func NamedNode(p *corev1.Pod) (node string) {
+	if p.Spec.NodeName != "" {
+		return p.Spec.NodeName
+	}
+	for i, term := range requiredTerms(&p.Spec) {
+		if i > 0 && nodeIn(term) != node { // terms are alternatives
+			return ""
+		}
+		node = nodeIn(term)
+	}
+	return node
+}
+
+func nodeIn(term corev1.NodeSelectorTerm) string {
+	for _, field := range term.MatchFields {
+		if field.Key == metav1.ObjectNameField && field.Operator == corev1.NodeSelectorOpIn && len(field.Values) == 1 {
+			return field.Values[0]
+		}
+	}
+	return ""
 }
 
 // Replaceable reports whether a pod is past the gate, has no host yet, and has a controller that would create another.

@@ -30,7 +30,12 @@ type WaitingPod struct {
 	// Misses is the selector of a required pod affinity that no pod on a host matches, so that the pod cannot be scheduled. It
 	// is empty if none is known.
 	Misses string
+	// Held are its volumes that the API server attaches to no other host.
+	Held []HeldVolume
 }
+
+// HeldVolume may still be mounted on a host with an open incident, although its pods there have ended.
+type HeldVolume struct{ Claim, Node, Incident string }
 
 // VolumeUser is another pod that may write to a volume of the waiting pod.
 type VolumeUser struct {
@@ -57,6 +62,8 @@ type Host struct {
 	Problem string
 	// Cordoned is true if the only problem is that the host accepts no new pods, for example while it is drained.
 	Cordoned bool
+	// SelectedBy reports whether it matches a pod's nodeSelector and required node affinity. If it is nil, it matches all.
+	SelectedBy func(*corev1.Pod) bool
 }
 
 // Decision says whether a waiting pod may start, and on which host.
@@ -93,6 +100,11 @@ func (n WaitingPod) Decide(hosts Hosts) Decision {
 		case host != "":
 			joins = host
 		}
+	}
+	if len(n.Held) > 0 { // Kubernetes would ask for the refused attachment ten times a second
+		held := n.Held[0]
+		return Decision{WaitReason: fmt.Sprintf("for the volume of claim %s: it may still be mounted on node %s, which has the open incident %s. "+
+			"The pod starts once that node has unmounted it, has rebooted, or is proven off", held.Claim, held.Node, held.Incident)}
 	}
 	if joins == "" && n.Misses != "" { // without the gate, it would be in the way of the pod that it needs
 		return Decision{WaitReason: "for a pod with the labels " + n.Misses + ", which its podAffinity requires"}
@@ -164,6 +176,12 @@ func (n WaitingPod) bindTo(host string, hosts Hosts) Decision {
 	if wants, ok := n.Pod.Spec.NodeSelector[corev1.LabelHostname]; ok && wants != label {
 		return Decision{WaitReason: fmt.Sprintf("for node %s: its volumes are in use there, but its nodeSelector names node %s", host, wants)}
 	}
+	if named := NamedNode(n.Pod); named != "" && named != host {
+		return Decision{WaitReason: fmt.Sprintf("for node %s: its volumes are in use there, but it has to run on node %s", host, named)}
+	}
+	if selectedBy := hosts[host].SelectedBy; selectedBy != nil && !selectedBy(n.Pod) {
+		return Decision{WaitReason: fmt.Sprintf("for node %s: its volumes are in use there, but its nodeSelector or nodeAffinity excludes that node", host)}
+	}
 	return Decision{Admitted: true, Host: label}
 }
 
@@ -171,8 +189,8 @@ func (o VolumeUser) name() string { return o.Pod.Namespace + "/" + o.Pod.Name }
 
 // NodeOf returns the host that a pod runs on or, before it is scheduled, is bound to. It is empty if there is none.
 func (h Hosts) NodeOf(p *corev1.Pod) string {
-	if p.Spec.NodeName != "" {
-		return p.Spec.NodeName
+	if named := NamedNode(p); named != "" {
+		return named
 	}
 	label := p.Spec.NodeSelector[corev1.LabelHostname]
 	found := ""

@@ -87,7 +87,7 @@ func (r *HostRules) onlyHost(p *corev1.Pod) (host string) {
 	needs := NeedsOf(own, volumes)
 	nodes := r.Nodes()
 	for i := range nodes {
-		if !needs.selects(&nodes[i]) {
+		if !needs.Selects(&nodes[i]) {
 			continue
 		}
 		if host != "" {
@@ -98,8 +98,8 @@ func (r *HostRules) onlyHost(p *corev1.Pod) (host string) {
 	return host
 }
 
-// selects reports whether a Node has the name and the labels that the pod and its volumes ask for.
-func (needs Needs) selects(n *corev1.Node) bool {
+// Selects reports whether a Node has the name and the labels that the pod and its volumes ask for.
+func (needs Needs) Selects(n *corev1.Node) bool {
 	for _, v := range needs.volumes {
 		if fits, err := v.Match(n); err != nil || !fits {
 			return false
