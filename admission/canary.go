@@ -32,6 +32,10 @@ const (
 	canaryIncident = "holdfast-canary"
 	canaryClaim    = "holdfast-canary-claim"
 	canaryGate     = "canary.holdfast.dev/never-starts" // not covered by the rules
+
+	// The entries in the annotations of Holdfast's namespace.
+	canaryHeldEntry  = canaryHeld + "=" + canaryIncident
+	canaryClaimEntry = canaryApp + "=" + canaryClaim
 )
 
 // IsCanary reports whether the pod is one of the canaries. Their gate guard.holdfast.dev/newcomer stays on.
@@ -155,8 +159,8 @@ func (c Canary) annotateNamespace(ctx context.Context) error {
 	if ns.Annotations == nil {
 		ns.Annotations = map[string]string{}
 	}
-	ns.Annotations[v1alpha1.AnnotationHeld] = withEntry(ns.Annotations[v1alpha1.AnnotationHeld], canaryHeld+"="+canaryIncident)
-	ns.Annotations[v1alpha1.AnnotationClaims] = withEntry(ns.Annotations[v1alpha1.AnnotationClaims], canaryApp+"="+canaryClaim)
+	ns.Annotations[v1alpha1.AnnotationHeld] = withEntry(ns.Annotations[v1alpha1.AnnotationHeld], canaryHeldEntry)
+	ns.Annotations[v1alpha1.AnnotationClaims] = withEntry(ns.Annotations[v1alpha1.AnnotationClaims], canaryClaimEntry)
 	if ns.Annotations[v1alpha1.AnnotationHeld] == before.Annotations[v1alpha1.AnnotationHeld] &&
 		ns.Annotations[v1alpha1.AnnotationClaims] == before.Annotations[v1alpha1.AnnotationClaims] {
 		return nil

@@ -165,7 +165,6 @@ const (
 	attached         = `{"status":{"attached":true}}`
 	driverFinalizer  = `{"metadata":{"finalizers":["external-attacher/csi-example-com"]}}`
 	withoutHeld      = `{"metadata":{"annotations":{"guard.holdfast.dev/held":null}}}`
-	withoutClaims    = `{"metadata":{"annotations":{"guard.holdfast.dev/claims":null}}}`
 	otherHeld        = `{"metadata":{"annotations":{"guard.holdfast.dev/held":"db-0=y"}}}`
 	theirLabel       = `{"metadata":{"labels":{"example.com/team":"a"}}}`
 
@@ -221,7 +220,6 @@ var nodeAttempts = map[string]clusterAttempt{
 	"the kubelet of a fenced node may change its boot ID":                  {withNodeStatus(node(nil, nil, fenced)), kubeletOfNode, changeStatus(otherBoot), "", nil},
 	"other status of a fenced node may be changed":                         {withNodeStatus(node(nil, nil, fenced)), alice, changeStatus(nodeReady), "", nil},
 
-	"the label of a node with guarded pods cannot be stripped": {node(carries, nil), alice, change(withoutCarries), nodePolicy + "NodeKeys", []string{"node x-", "- label guard.holdfast.dev/carries=true"}},
 	"the label cannot be removed through nodes/status":         {node(carries, nil), ownKubelet, changeStatus(withoutCarries), nodePolicy + "NodeKeys", nil},
 	"the label of a node with guarded pods cannot be set":      {node(nil, nil), alice, change(withCarries), nodePolicy + "NodeKeys", []string{"+ label guard.holdfast.dev/carries=true"}},
 	"a node cannot be created with the label":                  {node(nil, nil), ownKubelet, createOther(node(carries, nil)), nodePolicy + "NodeKeys", nil},
@@ -252,7 +250,6 @@ var attachmentAttempts = map[string]clusterAttempt{
 	"an attachment's finalizer can be removed with verb and annotation":                    {attachedVolume(volume, override), overrider, change(noFinalizers), "", nil},
 	"the attachment of another volume may be set to detached":                              {attachedVolume(nil, nil), alice, changeStatus(detached), "", nil},
 	"the attachment of another volume may be deleted":                                      {volumeAttachment(nil, nil), alice, remove, "", nil},
-	"the label of a guarded attachment cannot be stripped":                                 {volumeAttachment(volume, nil), alice, change(withoutVolume), attachmentPolicy + "AttachmentKeys", []string{"- label guard.holdfast.dev/volume=true"}},
 	"Holdfast's finalizer cannot be removed from a deleted attachment":                     {keptAttachment(nil), alice, afterDelete(holdfast, change(noFinalizers)), attachmentPolicy + "AttachmentKeys", nil},
 	"Holdfast's finalizer can be removed with verb and annotation":                         {keptAttachment(override), overrider, afterDelete(holdfast, change(noFinalizers)), "", nil},
 	"an attachment cannot be created guarded":                                              {volumeAttachment(nil, nil), attachDetachController, createOther(volumeAttachment(volume, nil)), attachmentPolicy + "AttachmentKeys", nil},
@@ -263,10 +260,8 @@ var heldVolume = map[string]string{v1alpha1.LabelGuardedVolume: "true", v1alpha1
 
 // namespaceAttempts are requests on namespaces.
 var namespaceAttempts = map[string]clusterAttempt{
-	"the held names cannot be removed":                    {namespace(holdfastAnnotations), alice, change(withoutHeld), namespacePolicy + "NamespaceKeys", []string{"namespace x-", "- annotation guard.holdfast.dev/held=db-0=x"}},
 	"the held names cannot be changed":                    {namespace(holdfastAnnotations), alice, change(otherHeld), namespacePolicy + "NamespaceKeys", nil},
 	"the held names cannot be removed through the status": {namespace(holdfastAnnotations), namespaceController, changeStatus(withoutHeld), namespacePolicy + "NamespaceKeys", nil},
-	"the guarded claims cannot be removed":                {namespace(holdfastAnnotations), alice, change(withoutClaims), namespacePolicy + "NamespaceKeys", []string{"guard.holdfast.dev/claims"}},
 	"a namespace with guarded pods cannot be finalized":   {namespace(holdfastAnnotations), alice, finalize, namespacePolicy + "NamespaceFinalize", []string{"namespace x-", "has guarded pods"}},
 	"the namespace controller may finalize it":            {namespace(holdfastAnnotations), namespaceController, finalize, "", nil},
 	"a namespace without guarded pods may be finalized":   {namespace(nil), alice, finalize, "", nil},
@@ -380,12 +375,12 @@ const claimsNamespace = "claims"
 
 // appAttempts are requests on GuardedStatefulApps.
 var appAttempts = map[string]clusterAttempt{
-	"an app's finalizer cannot be removed":                    {guardedApp(v1alpha1.FinalizerApp), alice, change(noFinalizers), appPolicy + "AppKeys", []string{"- finalizer guard.holdfast.dev/app"}},
+	"a deleted app's finalizer cannot be removed":             {guardedApp(v1alpha1.FinalizerApp), alice, afterDelete(alice, change(noFinalizers)), appPolicy + "AppKeys", []string{"- finalizer guard.holdfast.dev/app"}},
 	"an app's finalizer cannot be removed through the status": {guardedApp(v1alpha1.FinalizerApp), alice, changeStatus(noFinalizers), appPolicy + "AppKeys|" + appPolicy + "AppStatus", nil},
 	"a user may not write an app's status":                    {guardedApp(), alice, changeStatus(`{"status":{"conditions":[]}}`), appPolicy + "AppStatus", []string{"what Holdfast has found"}},
 	"a user may allow copies":                                 {guardedApp(v1alpha1.FinalizerApp), alice, change(`{"metadata":{"annotations":{"guard.holdfast.dev/allow-copies":"true"}}}`), "", nil},
 	"allowing copies does not free the finalizer": {guardedApp(v1alpha1.FinalizerApp), alice,
-		change(`{"metadata":{"finalizers":null,"annotations":{"guard.holdfast.dev/allow-copies":"true"}}}`), appPolicy + "AppKeys", nil},
+		afterDelete(alice, change(`{"metadata":{"finalizers":null,"annotations":{"guard.holdfast.dev/allow-copies":"true"}}}`)), appPolicy + "AppKeys", nil},
 	"a user may change an app":                                       {guardedApp(v1alpha1.FinalizerApp), alice, change(`{"spec":{"mode":"Paused"}}`), "", nil},
 	"a user may create an app with Holdfast's finalizer":             {guardedApp(), alice, createOther(guardedApp(v1alpha1.FinalizerApp)), "", nil},
 	"an app's finalizer can be removed with verb and annotation":     {overridden(guardedApp(v1alpha1.FinalizerApp)), overrider, change(noFinalizers), "", nil},
@@ -426,7 +421,7 @@ var driverAttempts = map[string]clusterAttempt{
 	"an installer may delete the driver of guarded volumes": {csiDriver(volume, nil), alice, remove, "", nil},
 	"another driver may be deleted":                         {csiDriver(nil, nil), alice, remove, "", nil},
 	"the driver may be updated":                             {csiDriver(volume, nil), alice, change(`{"spec":{"storageCapacity":true}}`), "", nil},
-	"the driver's label cannot be stripped":                 {csiDriver(volume, nil), alice, change(withoutVolume), driverPolicy + "DriverKeys", nil},
+	"the driver's label cannot be emptied":                  {csiDriver(volume, nil), alice, change(emptyVolume), driverPolicy + "DriverKeys", nil},
 	"a driver's override cannot be set without the verb":    {csiDriver(volume, nil), alice, change(withOverride), driverPolicy + "OverrideKey", nil},
 }
 

@@ -48,22 +48,6 @@ func (r rule) toleratingAdded(keys []string) rule {
 	return r
 }
 
-// keepingName is the name of the MutatingAdmissionPolicy of [keeping], and of its binding.
-const keepingName = "holdfast-keep-volume-label"
-
-// keeping returns the MutatingAdmissionPolicy that puts back the label of a guarded PersistentVolume. Velero ends a restore with
-// one patch that replaces all labels and restores the reclaim policy. If that were refused, a volume could lose its policy Retain.
-func keeping(id Identity) *admissionv1.MutatingAdmissionPolicy {
-	const key = v1alpha1.LabelGuardedVolume
-	before := valueOf("oldObject", "labels", key)
-	removed := fmt.Sprintf("!(%s) && %s != '' && !(%s in %s)", id.holdfast().expression, before, quote(key), mapOf("object", "labels"))
-	return mutating(keepingName, admissionv1.MutatingAdmissionPolicySpec{
-		MatchConstraints: match{"", "v1", []string{"persistentvolumes"}, on(update), key}.object(),
-		MatchConditions:  []admissionv1.MatchCondition{{Name: "label-is-removed", Expression: removed}},
-		Mutations:        []admissionv1.Mutation{jsonPatch(addLabel(key, before))},
-	})
-}
-
 // hasKeys is true if the new object has one of Holdfast's keys.
 var hasKeys = "(" + keysOf("object") + ").size() > 0"
 

@@ -27,7 +27,8 @@ var heldEviction = rule{
 // removalGradeEviction: No pod in a namespace with guarded claims can be evicted with a grace period of 0. The rule
 // covers unguarded pods too, because an eviction request does not show the pod's labels.
 //
-// Remedy: Evict the pod with a grace period.
+// Remedy: Evict the pod with a grace period of at least 1 s. From Kubernetes 1.36 on, the API server makes that change
+// itself. See docs/concepts/hold.md#requests-that-are-repaired.
 var removalGradeEviction = rule{
 	name:       "RemovalGradeEviction",
 	operations: on(create),
@@ -37,21 +38,35 @@ var removalGradeEviction = rule{
 		"guarded pods once the host is proven off: kubectl get hi'",
 }
 
+var evictionRequests = match{"", "v1", []string{"pods/eviction"}, on(create), ""}
+
+// evictsAtOnce is true for an eviction with a grace period of 0.
+const evictsAtOnce = "has(object.deleteOptions) && has(object.deleteOptions.gracePeriodSeconds) && object.deleteOptions.gracePeriodSeconds == 0"
+
+// mayEvictGuardedPod returns an expression that is true if the namespace lists a guarded claim or a held pod. The canaries'
+// entries count only for the canaries, or they would stop a drain at the managers.
+func mayEvictGuardedPod(id Identity) string {
+	ofCanaries := fmt.Sprintf("request.namespace == %s && entry in %s",
+		quote(id.withDefaults().Namespace), quoteAll([]string{canaryClaimEntry, canaryHeldEntry}))
+	return fmt.Sprintf("(%s + %s).exists(entry, !(%s) || (%s))",
+		namespaceEntries(v1alpha1.AnnotationClaims), namespaceEntries(v1alpha1.AnnotationHeld), ofCanaries, forCanary(id))
+}
+
 // evictions returns the policy for evictions, which selects pods by name.
 func evictions(id Identity, stamp string) policy {
 	return policy{
 		name:  "holdfast-evictions",
-		match: match{"", "v1", []string{"pods/eviction"}, on(create), ""},
+		match: evictionRequests,
 		variables: []variable{
 			id.holdfast(),
 			{"home", "has(request.namespace) ? request.namespace : ''"},
 			{"name", "has(request.name) ? request.name : ''"},
-			{"stamp", versionSuffixIf("variables.home == "+quote(id.withDefaults().Namespace)+" && variables.name.startsWith("+quote(canaryPrefix)+")", stamp)},
+			{"stamp", versionSuffixIf(forCanary(id), stamp)},
 			{"pod", "'pod ' + variables.home + '/' + variables.name"},
 			{"held", namespaceEntries(v1alpha1.AnnotationHeld) + ".filter(e, e == variables.name || e.startsWith(variables.name + '='))"},
 			{"incident", "variables.held.size() == 0 || !variables.held[0].contains('=') ? '' : variables.held[0].substring(variables.held[0].indexOf('=') + 1)"},
-			{"guarded", fmt.Sprintf("%s.size() > 0 || %s.size() > 0", namespaceEntries(v1alpha1.AnnotationClaims), namespaceEntries(v1alpha1.AnnotationHeld))},
-			{"removalGrade", "has(object.deleteOptions) && has(object.deleteOptions.gracePeriodSeconds) && object.deleteOptions.gracePeriodSeconds == 0"},
+			{"guarded", mayEvictGuardedPod(id)},
+			{"removalGrade", evictsAtOnce},
 		},
 		rules: []rule{
 			heldEviction,

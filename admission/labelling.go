@@ -61,8 +61,8 @@ func matchingEntries(claims string) string {
 }
 
 // labelling returns the MutatingAdmissionPolicy that gives a new pod the label and the gate that follow from its claims,
-// in place of the keys that it came with. It works while no Holdfast process runs, and may run twice on one pod. Pods
-// that name their Node cannot have a gate: the rule NewcomerOnNode refuses them.
+// in place of the keys that it came with. It works while no Holdfast process runs, and may run twice on one pod. The
+// repairs of new pods are part of it, so that no pod loses its Node without getting the gate.
 func labelling(id Identity) *admissionv1.MutatingAdmissionPolicy {
 	spec := admissionv1.MutatingAdmissionPolicySpec{
 		MatchConstraints: match{"", "v1", []string{"pods"}, on(create), ""}.object(),
@@ -73,7 +73,8 @@ func labelling(id Identity) *admissionv1.MutatingAdmissionPolicy {
 		}},
 		Mutations: []admissionv1.Mutation{
 			dropPodKeys(),
-			jsonPatch(labelPatch(), gateListPatch(), gatePatch()),
+			nodeAsAffinity(id),
+			jsonPatch(labelPatch(), gateListPatch(), gatePatch(), leastGrace(id)),
 		},
 	}
 	for _, v := range append(claimVariables(), keepsKeys(id)) {
@@ -100,10 +101,10 @@ const needsGate = "variables.mustWait && !variables.gated && !variables.onNode"
 // gateListPatch creates the empty list that gatePatch adds to. Creating the list with its element in one patch crashes
 // the request's handler in Kubernetes 1.36.
 func gateListPatch() string {
-	return "[JSONPatch{op: 'add', path: '/spec/schedulingGates', value: []}].filter(p, " + needsGate + " && !has(object.spec.schedulingGates))"
+	return addIf(needsGate+" && !has(object.spec.schedulingGates)", "/spec/schedulingGates", "[]")
 }
 
 // gatePatch adds the gate.
 func gatePatch() string {
-	return fmt.Sprintf("[JSONPatch{op: 'add', path: '/spec/schedulingGates/-', value: {'name': %s}}].filter(p, %s)", quote(v1alpha1.GateNewcomer), needsGate)
+	return addIf(needsGate, "/spec/schedulingGates/-", "{'name': "+quote(v1alpha1.GateNewcomer)+"}")
 }

@@ -33,7 +33,7 @@ var maintenanceAttempts = map[string]clusterAttempt{
 	"a maintainer may set it on a host without guarded pods":                {node(nil, nil), maintainer, change(announceMaintenance("168h")), "", nil},
 	"a maintainer may change it":                                            {node(carries, inMaintenance), maintainer, change(announceMaintenance("2h")), "", nil},
 	"a maintainer may remove it":                                            {node(carries, inMaintenance), maintainer, change(endMaintenance), "", nil},
-	"a maintainer may not change other keys":                                {node(carries, nil), maintainer, change(withoutCarries), nodePolicy + "NodeKeys", nil},
+	"a maintainer may not change other keys":                                {node(carries, nil), maintainer, change(withOurs), nodePolicy + "NodeKeys", nil},
 	"a user without the verb may not set it":                                {node(carries, nil), alice, change(announceMaintenance("30m")), maintainedPolicy + "MaintenanceKey", []string{"verb maintain", "nodes.guard.holdfast.dev x-", "alice does not have", "holdfast-maintainer"}},
 	"a user without the verb may not set it on a host without guarded pods": {node(nil, nil), alice, change(announceMaintenance("30m")), maintainedPolicy + "MaintenanceKey", nil},
 	"a user without the verb may not set it through nodes/status":           {node(carries, nil), alice, changeStatus(announceMaintenance("30m")), maintainedPolicy + "MaintenanceKey", nil},

@@ -124,7 +124,8 @@ func sameAddress(list string) string {
 // podKeys: Labels, annotations and finalizers under `guard.holdfast.dev/` cannot be added, changed or removed on a pod,
 // because the other rules rely on them.
 //
-// Remedy: Patch or apply the object instead of replacing it. Holdfast removes its keys by itself. You may set the annotations that are meant for people: `approved`,
+// Remedy: Patch or apply the object instead of replacing it. From Kubernetes 1.36 on, the API server puts back most keys
+// that an update leaves out. Holdfast removes its keys by itself. You may set the annotations that are meant for people: `approved`,
 // `maintenance`, `drill`, `allow-copies` and `override`. See docs/concepts/hold.md#labels-annotations-and-finalizers-that-holdfast-writes.
 //
 // Implementation: An override may remove a hold, because otherwise pods would stay held forever if Holdfast is gone.

@@ -116,7 +116,6 @@ var guardedPodAttempts = map[string]attempt{
 	"another kubelet may not change the address":                        {notHeld, otherKubelet, patchStatus(otherAddress), guardedPods + "PodAddress", []string{"/db-0", "guarded (app db)", "only its own kubelet"}},
 	"the own kubelet may change the address":                            {notHeld, ownKubelet, patchStatus(otherAddress), "", nil},
 	// keys
-	"the label cannot be stripped":                         {notHeld, alice, patchPod(withoutApp), guardedPods + "PodKeys", append([]string{"- label guard.holdfast.dev/app=db"}, keysMessage...)},
 	"the label cannot be stripped through pods/status":     {notHeld, alice, patchStatus(withoutApp), guardedPods + "PodKeys", keysMessage},
 	"the own kubelet cannot strip the label":               {notHeld, ownKubelet, patchStatus(withoutApp), guardedPods + "PodKeys", keysMessage},
 	"the label cannot be changed":                          {notHeld, alice, patchPod(otherApp), guardedPods + "PodKeys", keysMessage},
@@ -198,8 +197,6 @@ var creationAttempts = map[string]attempt{
 var evictionAttempts = map[string]attempt{
 	"a guarded pod may be evicted gracefully":                  {scenario{claims: "db=data-db-*"}, alice, evict(nil), "", nil},
 	"eviction within a second is graceful":                     {scenario{claims: "db=data-db-*"}, alice, evictWithin(1), "", nil},
-	"eviction grace 0 refused":                                 {scenario{claims: "db=data-db-*"}, alice, evictWithin(0), evictions + "RemovalGradeEviction", []string{"/db-0", "grace period 0", "has guarded apps", "kubectl get hi"}},
-	"eviction grace 0 refused where only a hold is listed":     {scenario{heldNames: "other-0=x"}, alice, evictWithin(0), evictions + "RemovalGradeEviction", nil},
 	"eviction grace 0 works where nothing is guarded":          {scenario{unguarded: true}, alice, evictWithin(0), "", nil},
 	"an empty list of claims guards nothing":                   {scenario{unguarded: true, claims: " , "}, alice, evictWithin(0), "", nil},
 	"Holdfast may evict with grace 0":                          {scenario{claims: "db=data-db-*"}, holdfast, evictWithin(0), "", nil},

@@ -194,3 +194,13 @@ func mutatingBinding(name string) *admissionv1.MutatingAdmissionPolicyBinding {
 func jsonPatch(lists ...string) admissionv1.Mutation {
 	return admissionv1.Mutation{PatchType: admissionv1.PatchTypeJSONPatch, JSONPatch: &admissionv1.JSONPatch{Expression: strings.Join(lists, " + ")}}
 }
+
+// add returns a list with the patch that sets a path to the value of an expression.
+func add(path, value string) string {
+	return fmt.Sprintf("[JSONPatch{op: 'add', path: %s, value: %s}]", quote(path), value)
+}
+
+// addIf is [add] with a list that is empty unless the condition is true.
+func addIf(condition, path, value string) string {
+	return add(path, value) + ".filter(p, " + condition + ")"
+}

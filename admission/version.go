@@ -19,7 +19,7 @@ import (
 )
 
 // Number is increased with every change of the policies. A manager never replaces policies of a higher number.
-const Number = 20
+const Number = 21
 
 // AnnotationVersion is the annotation with the version of a policy or binding.
 const AnnotationVersion = prefix + "policy-version"
@@ -133,8 +133,12 @@ func build(id Identity, stamp string, s stage) []client.Object {
 	return objects
 }
 
-func mutatingObjects(id Identity) []client.Object {
-	return []client.Object{keeping(id), mutatingBinding(keepingName), dropping(id), mutatingBinding(droppingName), labelling(id), mutatingBinding(labellingName)}
+// mutatingObjects returns the mutating policies and their bindings. The one that the canary tests comes last.
+func mutatingObjects(id Identity) (objects []client.Object) {
+	for _, p := range append(keeping(id), gracefulEvictions(id), dropping(id), labelling(id)) {
+		objects = append(objects, p, mutatingBinding(p.Name))
+	}
+	return objects
 }
 
 // ofAllStages returns every form of every object, for the default identity and without a version.

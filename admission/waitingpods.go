@@ -16,7 +16,8 @@ const waitReason = "it names a claim that app ' + variables.expected + ' guards,
 // waitingPodOnNode: A pod that has to wait for a guarded volume, such as a backup Job's pod, cannot be created with
 // `spec.nodeName`. Such a pod bypasses the scheduler, so no scheduling gate could stop it.
 //
-// Remedy: Use a `nodeSelector` instead of `spec.nodeName`. For a tool that sets the field itself, see
+// Remedy: Use a `nodeSelector` instead of `spec.nodeName`. From Kubernetes 1.36 on, the API server turns the field
+// into a node affinity itself, except in a mirror pod or one with an override. See
 // docs/workloads/shared-volumes.md#tools-that-choose-the-node-themselves.
 //
 // Implementation: The API server also refuses gates on such pods.

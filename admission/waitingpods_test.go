@@ -45,6 +45,13 @@ func waitingPod(s scenario, with func(*corev1.Pod)) *corev1.Pod {
 
 func onNode(p *corev1.Pod) { p.Spec.NodeName = ownNodeName }
 
+func onNodeWith(annotation string) func(*corev1.Pod) {
+	return func(p *corev1.Pod) {
+		onNode(p)
+		p.Annotations = map[string]string{annotation: "x"}
+	}
+}
+
 func expectedPodOnNode(p *corev1.Pod) { p.Name, p.Spec.NodeName = "db-1", ownNodeName }
 
 func withGate(name string) func(*corev1.Pod) {
@@ -97,26 +104,24 @@ var guardedClaims = scenario{claims: "db=data-db-*@db-*"}
 
 // waitingPodAttempts are requests for pods on claims that another pod may be using.
 var waitingPodAttempts = map[string]attempt{
-	"a pod that must wait may be created":                                    {guardedClaims, alice, createWaitingPod(nil), "", nil},
-	"a pod that must wait may have the gate already":                         {guardedClaims, alice, createWaitingPod(withGate(v1alpha1.GateNewcomer)), "", nil},
-	"a pod that must wait may have another gate":                             {guardedClaims, alice, createWaitingPod(withGate("example.com/wait")), "", nil},
-	"a pod that must wait may not name its node":                             {guardedClaims, alice, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", []string{"/backup", "app db guards", "nodeSelector"}},
-	"a pod that Holdfast creates may not name its node":                      {guardedClaims, holdfast, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
-	"a pod that the scheduler creates may not name its node":                 {guardedClaims, scheduler, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
-	"a pod that a kubelet creates may not name its node":                     {guardedClaims, otherKubelet, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
-	"a pod that a user with the verb override creates may not name its node": {guardedClaims, overrider, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
-	"the expected pod may name its node":                                     {guardedClaims, alice, createWaitingPod(expectedPodOnNode), "", nil},
-	"a pod without guarded claims may name its node":                         {scenario{claims: "db=log-*@db-*"}, alice, createWaitingPod(onNode), "", nil},
-	"a pod may not have an unknown gate of Holdfast":                         {guardedClaims, alice, createWaitingPod(withGate("guard.holdfast.dev/other")), newGuardedPods + "BornGuarded", []string{"gate guard.holdfast.dev/other"}},
-	"a user may not remove the gate":                                         {guardedClaims, alice, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", []string{"/backup", "guard.holdfast.dev/newcomer", "may still be writing", "kubectl guard override"}},
-	"the job controller may not remove the gate":                             {guardedClaims, controller("job-controller"), onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
-	"the scheduler may not remove the gate":                                  {guardedClaims, scheduler, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
-	"the gate cannot be removed with the verb alone":                         {guardedClaims, overrider, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
-	"the gate cannot be removed with the annotation alone":                   {guardedClaims, alice, onWaitingPod(liftGate, overrideWaitingPod), gatePolicy + "NewcomerGate", nil},
-	"the gate can be removed with verb and annotation":                       {guardedClaims, overrider, onWaitingPod(liftGate, overrideWaitingPod), "", nil},
-	"Holdfast may remove the gate":                                           {guardedClaims, holdfast, onWaitingPod(liftGate), "", nil},
-	"a user may delete a waiting pod":                                        {guardedClaims, alice, onWaitingPod(func(ctx context.Context, c client.Client, p *corev1.Pod) error { return c.Delete(ctx, p) }), "", nil},
-	"a user may remove another gate":                                         {scenario{}, alice, createAndLiftOtherGate, "", nil},
+	"a pod that must wait may be created":                  {guardedClaims, alice, createWaitingPod(nil), "", nil},
+	"a pod that must wait may have the gate already":       {guardedClaims, alice, createWaitingPod(withGate(v1alpha1.GateNewcomer)), "", nil},
+	"a pod that must wait may have another gate":           {guardedClaims, alice, createWaitingPod(withGate("example.com/wait")), "", nil},
+	"a pod with an override may not name its node":         {guardedClaims, overrider, createWaitingPod(onNodeWith(v1alpha1.AnnotationOverride)), waitingPodPolicy + "NewcomerOnNode", []string{"/backup", "app db guards", "nodeSelector"}},
+	"a pod that Holdfast creates may not name its node":    {guardedClaims, holdfast, createWaitingPod(onNode), waitingPodPolicy + "NewcomerOnNode", nil},
+	"a mirror pod may not name its node":                   {guardedClaims, otherKubelet, createWaitingPod(onNodeWith(corev1.MirrorPodAnnotationKey)), waitingPodPolicy + "NewcomerOnNode", nil},
+	"the expected pod may name its node":                   {guardedClaims, alice, createWaitingPod(expectedPodOnNode), "", nil},
+	"a pod without guarded claims may name its node":       {scenario{claims: "db=log-*@db-*"}, alice, createWaitingPod(onNode), "", nil},
+	"a pod may not have an unknown gate of Holdfast":       {guardedClaims, alice, createWaitingPod(withGate("guard.holdfast.dev/other")), newGuardedPods + "BornGuarded", []string{"gate guard.holdfast.dev/other"}},
+	"a user may not remove the gate":                       {guardedClaims, alice, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", []string{"/backup", "guard.holdfast.dev/newcomer", "may still be writing", "kubectl guard override"}},
+	"the job controller may not remove the gate":           {guardedClaims, controller("job-controller"), onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
+	"the scheduler may not remove the gate":                {guardedClaims, scheduler, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
+	"the gate cannot be removed with the verb alone":       {guardedClaims, overrider, onWaitingPod(liftGate), gatePolicy + "NewcomerGate", nil},
+	"the gate cannot be removed with the annotation alone": {guardedClaims, alice, onWaitingPod(liftGate, overrideWaitingPod), gatePolicy + "NewcomerGate", nil},
+	"the gate can be removed with verb and annotation":     {guardedClaims, overrider, onWaitingPod(liftGate, overrideWaitingPod), "", nil},
+	"Holdfast may remove the gate":                         {guardedClaims, holdfast, onWaitingPod(liftGate), "", nil},
+	"a user may delete a waiting pod":                      {guardedClaims, alice, onWaitingPod(func(ctx context.Context, c client.Client, p *corev1.Pod) error { return c.Delete(ctx, p) }), "", nil},
+	"a user may remove another gate":                       {scenario{}, alice, createAndLiftOtherGate, "", nil},
 }
 
 // createAndLiftOtherGate creates a pod with a gate that is not Holdfast's, and removes the gate.
@@ -172,6 +177,8 @@ func TestWithoutMutatingPolicies(t *testing.T) {
 
 	checkPodsWithoutGate(t, old)
 	checkCopiesAreTolerated(t, old)
+	checkReplacedKeys(t, old, refuses)
+	checkEvictionsAtOnce(t, old, refuses)
 	checkLastPatch(t, us, user, volumePolicy+"VolumeKeys")
 
 	// Pods get neither label nor gate, but templates may contain both.
@@ -233,6 +240,9 @@ func (s server) client(t *testing.T, id identity) client.Client {
 // default, and accepts and enforces all policies.
 func TestOldestVersionWithMutatingPolicies(t *testing.T) {
 	s := startEmulating(t, mutatingSince)
+	checkReplacedKeys(t, s, repairs)
+	checkEvictionsAtOnce(t, s, repairs)
+	checkNamedNode(t, s)
 	checkLastPatch(t, s.client(t, holdfast), s.client(t, alice), "")
 	backup := waitingPod(scenario{namespace: "shop"}, nil)
 	must(t, s.client(t, alice).Create(t.Context(), backup))

@@ -167,16 +167,68 @@ rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [get, list, watch]
-# The manager installs and restores the admission policies and their bindings. The mutating policies give a new pod
-# Holdfast's label and scheduling gate, keep the label of a guarded volume, and remove Holdfast's outdated metadata from
-# objects that are restored from a backup. See docs/concepts/hold.md#the-api-server-enforces-the-hold.
+# The manager installs its admission policies and their bindings. RBAC cannot limit `create` to names. See
+# docs/concepts/hold.md#the-api-server-enforces-the-hold.
 - apiGroups: [admissionregistration.k8s.io]
   resources:
   - validatingadmissionpolicies
   - validatingadmissionpolicybindings
   - mutatingadmissionpolicies
   - mutatingadmissionpolicybindings
-  verbs: [get, list, watch, create, update]
+  verbs: [get, list, watch, create]
+# The manager upgrades and restores its own validating policies.
+- apiGroups: [admissionregistration.k8s.io]
+  resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
+  resourceNames:
+  - holdfast-apps
+  - holdfast-attestations
+  - holdfast-claims
+  - holdfast-configs
+  - holdfast-drivers
+  - holdfast-evictions
+  - holdfast-fenced-nodes
+  - holdfast-gated-newcomers
+  - holdfast-gates
+  - holdfast-guarded-pods
+  - holdfast-held-pods
+  - holdfast-incidents
+  - holdfast-kinds
+  - holdfast-maintenance
+  - holdfast-namespaces
+  - holdfast-networkfences
+  - holdfast-new-drivers
+  - holdfast-new-guarded-pods
+  - holdfast-new-held-pods
+  - holdfast-new-volumeattachments
+  - holdfast-newcomers
+  - holdfast-nodes
+  - holdfast-other-networkfences
+  - holdfast-profiles
+  - holdfast-provider-events
+  - holdfast-second-volumeattachments
+  - holdfast-shutdowns
+  - holdfast-silent-hosts
+  - holdfast-sizes
+  - holdfast-unlabelled-pods
+  - holdfast-unwatched-claims
+  - holdfast-used-claims
+  - holdfast-volumeattachments
+  - holdfast-volumes
+  verbs: [update]
+# The manager upgrades and restores its own mutating policies. They give a new pod Holdfast's label and scheduling gate,
+# repair requests, and remove Holdfast's outdated metadata from objects that are restored from a backup.
+- apiGroups: [admissionregistration.k8s.io]
+  resources: [mutatingadmissionpolicies, mutatingadmissionpolicybindings]
+  resourceNames:
+  - holdfast-drop-keys
+  - holdfast-graceful-evictions
+  - holdfast-keep-app-finalizer
+  - holdfast-keep-namespace-keys
+  - holdfast-keep-node-keys
+  - holdfast-keep-pod-keys
+  - holdfast-keep-volume-label
+  - holdfast-label-pods
+  verbs: [update]
 # The manager finds the webhooks that the writes of a failover have to pass, and names the mutating webhooks that may have
 # undone a write. See docs/guides/policy-engines.md.
 - apiGroups: [admissionregistration.k8s.io]

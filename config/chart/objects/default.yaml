@@ -5436,6 +5436,63 @@ rules:
   - list
   - watch
   - create
+- apiGroups:
+  - admissionregistration.k8s.io
+  resourceNames:
+  - holdfast-apps
+  - holdfast-attestations
+  - holdfast-claims
+  - holdfast-configs
+  - holdfast-drivers
+  - holdfast-evictions
+  - holdfast-fenced-nodes
+  - holdfast-gated-newcomers
+  - holdfast-gates
+  - holdfast-guarded-pods
+  - holdfast-held-pods
+  - holdfast-incidents
+  - holdfast-kinds
+  - holdfast-maintenance
+  - holdfast-namespaces
+  - holdfast-networkfences
+  - holdfast-new-drivers
+  - holdfast-new-guarded-pods
+  - holdfast-new-held-pods
+  - holdfast-new-volumeattachments
+  - holdfast-newcomers
+  - holdfast-nodes
+  - holdfast-other-networkfences
+  - holdfast-profiles
+  - holdfast-provider-events
+  - holdfast-second-volumeattachments
+  - holdfast-shutdowns
+  - holdfast-silent-hosts
+  - holdfast-sizes
+  - holdfast-unlabelled-pods
+  - holdfast-unwatched-claims
+  - holdfast-used-claims
+  - holdfast-volumeattachments
+  - holdfast-volumes
+  resources:
+  - validatingadmissionpolicies
+  - validatingadmissionpolicybindings
+  verbs:
+  - update
+- apiGroups:
+  - admissionregistration.k8s.io
+  resourceNames:
+  - holdfast-drop-keys
+  - holdfast-graceful-evictions
+  - holdfast-keep-app-finalizer
+  - holdfast-keep-namespace-keys
+  - holdfast-keep-node-keys
+  - holdfast-keep-pod-keys
+  - holdfast-keep-volume-label
+  - holdfast-label-pods
+  resources:
+  - mutatingadmissionpolicies
+  - mutatingadmissionpolicybindings
+  verbs:
   - update
 - apiGroups:
   - admissionregistration.k8s.io

@@ -97,8 +97,8 @@ func (s *site) awaitGuarded(t *testing.T, namespace string, w workload) (pv *cor
 			return errors.Join(err, fmt.Errorf("a forced delete of pod %s is not refused by its rule", p.Name))
 		}
 		other := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "other"}, Spec: p.Spec}
-		if err := s.Client.Create(ctx, other, client.DryRunAll); err == nil || !strings.Contains(err.Error(), "[NewcomerOnNode]") {
-			return errors.Join(err, fmt.Errorf("a second pod on claim %s is not refused by its rule", w.claim))
+		if err := s.Client.Create(ctx, other, client.DryRunAll); !keptFromNode(other, err) {
+			return errors.Join(err, fmt.Errorf("a second pod on claim %s is neither gated nor refused by its rule", w.claim))
 		}
 		return errors.Join(s.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: w.name}, app), isTrue(app.Status.Conditions, v1alpha1.ConditionProtected))
 	})
@@ -217,4 +217,12 @@ func TestRestore(t *testing.T) {
 			t.Errorf("the next backup would have the copies %v, want one with the present settings", copies.Items)
 		}
 	})
+}
+
+// keptFromNode reports whether a new pod that named its Node has got the gate, or the refusal of an older API server.
+func keptFromNode(created *corev1.Pod, err error) bool {
+	if err != nil {
+		return strings.Contains(err.Error(), "[NewcomerOnNode]")
+	}
+	return created.Spec.NodeName == "" && len(created.Spec.SchedulingGates) > 0
 }

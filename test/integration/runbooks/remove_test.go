@@ -52,8 +52,11 @@ func TestOnlyHoldfastsExclusionsAreRemoved(t *testing.T) {
 		must(t, holdfast.Create(t.Context(), &corev1.Node{ObjectMeta: node}))
 	}
 	must(t, cluster.Client.DeleteAllOf(t.Context(), &admissionv1.ValidatingAdmissionPolicyBinding{})) // step 5
+	must(t, cluster.Client.DeleteAllOf(t.Context(), &admissionv1.MutatingAdmissionPolicyBinding{}))
 	must(t, wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		return cluster.Client.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "with-guarded-pods"}}, client.DryRunAll) == nil, nil
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "with-guarded-pods"}}
+		accepted := cluster.Client.Update(ctx, node, client.DryRunAll) == nil
+		return accepted && len(node.Labels) == 0, nil
 	}))
 
 	if out, err := cluster.Shell(t)(block(t, "remove.md", exclude)); err != nil {
