@@ -262,9 +262,15 @@ type Description struct {
 var (
 	// ErrUnreachable: no connection, or no answer that can be used; the command was not given. The attempt has failed.
 	ErrUnreachable = errors.New("device unreachable")
-	// ErrDenied: the device refused the credentials; the command was not given. The attempt has failed, and
-	// FencingReady is False until a reading succeeds: the Secret or the account has to be corrected.
+	// ErrDenied: the device refused the credentials, or their account lacks a privilege; the command was not given. The attempt
+	// has failed, and FencingReady is False until a reading succeeds: the Secret or the account has to be corrected.
 	ErrDenied = errors.New("device refused the credentials")
+	// ErrLoginRejected is an ErrDenied for the credentials themselves, and never for a missing privilege. They would fail for
+	// every target at the address, and each attempt may count towards a lock of the account: the caller pauses all that can wait.
+	ErrLoginRejected = fmt.Errorf("%w", ErrDenied)
+	// ErrLoginUnclear is an ErrUnreachable from a driver that cannot tell a rejected login from a failed connection. The caller
+	// pauses as for ErrLoginRejected, but briefly.
+	ErrLoginUnclear = fmt.Errorf("%w", ErrUnreachable)
 	// ErrUnsupported: the device cannot do this. The method must not be tried again for this host.
 	ErrUnsupported = errors.New("device does not support this")
 	// ErrUnclear: the command may or may not have been taken (a time-out after sending, or an answer that leaves it open). The attempt

@@ -19,6 +19,8 @@ type Part struct {
 	Target Target
 	// Check returns an error if a device that reports this identity does not belong to the host.
 	Check func(identity string) error
+	// Observed gets the error of each Observe of this part, or nil after a success. It is optional.
+	Observed func(error)
 }
 
 // Group returns a driver that commands all parts together. The host is off only if every part reads off. Its target is
@@ -60,7 +62,11 @@ func (g group) Observe(ctx context.Context, _ Target) (Reading, error) {
 	began := time.Now()
 	readings, errs := make([]Reading, len(g)), make([]error, len(g))
 	g.all(func(i int, p Part) {
-		if readings[i], errs[i] = p.Driver.Observe(ctx, p.Target); errs[i] == nil {
+		readings[i], errs[i] = p.Driver.Observe(ctx, p.Target)
+		if p.Observed != nil {
+			p.Observed(errs[i])
+		}
+		if errs[i] == nil {
 			errs[i] = p.Check(readings[i].Identity)
 		}
 	})

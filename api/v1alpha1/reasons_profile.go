@@ -68,7 +68,8 @@ const (
 	//
 	// Remedy: Correct the Secret or the account. Holdfast waits 15 minutes before it tries again, so that the device
 	// does not lock the account. During an incident, that wait is 2 minutes. To make Holdfast try again at once, change
-	// the Secret or the profile's spec.
+	// the Secret or the profile's spec. Rejected credentials pause the checks of all nodes with the same address and credentials,
+	// and a missing privilege only those of one node. An incident on another node makes its own attempt.
 	ReasonDeviceDenied = "DeviceDenied"
 
 	// On a misconfigured method: The profile selects the node, but `hosts` does not list it.

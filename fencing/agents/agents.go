@@ -166,6 +166,8 @@ func (d Driver) status(ctx context.Context, c Call) (fencing.Power, string, erro
 		return fencing.PowerOn, r.words(), nil
 	case r.Exit == 2 && r.says("Status: OFF"):
 		return fencing.PowerOff, r.words(), nil
+	case r.loginFailed():
+		return fencing.PowerUnreadable, "", fmt.Errorf("%w: %s", fencing.ErrLoginUnclear, r.failure(c))
 	default:
 		return fencing.PowerUnreadable, "", fmt.Errorf("%w: %s", fencing.ErrUnreachable, r.failure(c))
 	}

@@ -20,10 +20,15 @@ func (r Result) says(line string) bool {
 // words returns the output on one line.
 func (r Result) words() string { return foreign.Text(r.Output) }
 
+// loginFailed reports whether the agent could not connect or not log in. Agents give the cause only together with the password.
+func (r Result) loginFailed() bool {
+	return strings.Contains(r.Output+r.Errors, "Unable to connect/login")
+}
+
 // failure describes an unusable answer.
 func (r Result) failure(c Call) string {
 	words := cmp.Or(foreign.Text(r.Output+"\n"+r.Errors), "nothing")
-	if strings.Contains(r.Output+r.Errors, "Unable to connect/login") { // agents give the cause only together with the password
+	if r.loginFailed() {
 		words += " (check the address, the Secret, and that the device's certificate or SSH host key is trusted: docs/guides/fence-agents.md)"
 	}
 	return fmt.Sprintf("%s %s ended with exit code %d and said: %s", c.Agent, c.Action, r.Exit, words)

@@ -142,3 +142,15 @@ func TestRestartingHostIsSwitchedOff(t *testing.T) {
 }
 
 func permit(string) error { return nil }
+
+func TestOnlyAFailedLoginMayBeARejectedOne(t *testing.T) {
+	for words, want := range map[string]bool{
+		"ERROR: Unable to connect/login to fencing device":                                         true,
+		"ERROR: Failed: The user does not have the correct privileges to do the requested action.": false,
+	} {
+		_, err := agents.New(script{"status": {Exit: 1, Errors: words}}).Observe(t.Context(), target("fence_vmware_rest"))
+		if errors.Is(err, fencing.ErrLoginUnclear) != want || !errors.Is(err, fencing.ErrUnreachable) {
+			t.Errorf("%s: error %v", words, err)
+		}
+	}
+}

@@ -250,7 +250,7 @@ func releases(b *bench) {
 
 func wrongPassword(b *bench) {
 	b.setFault(FaultWrongPassword)
-	b.everyCall(b.context, func(call string, err error) { b.wantError(call, err, fencing.ErrDenied) })
+	b.everyCall(b.context, func(call string, err error) { b.wantError(call, err, b.rejection) })
 	b.wantOff(0)
 }
 

@@ -26,6 +26,8 @@ type Rig struct {
 	// Protocol says how the driver reaches the Address and Port of a target. The suite then puts a relay in between, which
 	// makes the device's answers endless, huge and garbled. Without a protocol those clauses test nothing.
 	Protocol Protocol
+	// TellsRejection means that a wrong password must give fencing.ErrLoginRejected. Every driver that logs in should set it.
+	TellsRejection bool
 }
 
 // Host is one host with its device.
@@ -120,6 +122,8 @@ type bench struct {
 	began     Commands
 	agent     bool
 	protocol  Protocol
+	// rejection is the error for a wrong password.
+	rejection error
 }
 
 // slackFactor is how many times the wait limit an honest device gets, so that a busy machine fails no test.
@@ -129,6 +133,10 @@ const slackFactor = 20
 func (r Rig) bench(t *testing.T, host int) *bench {
 	t.Helper()
 	b := &bench{TB: t, driver: r.Driver, host: r.Hosts[host], waitLimit: r.WaitLimit, agent: r.FenceAgent, protocol: r.Protocol}
+	b.rejection = fencing.ErrDenied
+	if r.TellsRejection {
+		b.rejection = fencing.ErrLoginRejected
+	}
 	if b.waitLimit == 0 {
 		b.waitLimit = 500 * time.Millisecond
 	}

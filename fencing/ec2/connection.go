@@ -114,7 +114,7 @@ func (c *connection) classify(action string, err, open error) error {
 	case refused.Code == "UnauthorizedOperation":
 		return fmt.Errorf("%w: allow ec2:%s for this instance in the IAM policy%s: %w", fencing.ErrDenied, action, c.policyAdvice(action), err)
 	case refused.status == http.StatusUnauthorized, refused.status == http.StatusForbidden:
-		return fmt.Errorf("%w: correct the access key or the role: %w", fencing.ErrDenied, err)
+		return fmt.Errorf("%w: correct the access key or the role: %w", fencing.ErrLoginRejected, err)
 	case refused.Code == "UnsupportedOperation" && action == "StopInstances":
 		return fmt.Errorf("%w: %s: %w", fencing.ErrUnsupported, adviceTerminate, err)
 	case refused.Code == "OperationNotPermitted":

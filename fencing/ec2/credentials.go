@@ -44,7 +44,7 @@ func (d *Driver) credentials(ctx context.Context, t fencing.Target, region strin
 	}
 	out, err := provider.Retrieve(ctx)
 	if answer, ok := errors.AsType[*awshttp.ResponseError](err); ok && answer.HTTPStatusCode() == http.StatusForbidden {
-		return out, fmt.Errorf("%w: the manager's pod may not assume its role: correct the role's trust policy: %w", fencing.ErrDenied, foreign.Error(err))
+		return out, fmt.Errorf("%w: the manager's pod may not assume its role: correct the role's trust policy: %w", fencing.ErrLoginRejected, foreign.Error(err))
 	}
 	if err != nil {
 		return out, fmt.Errorf("%w: the manager's pod gets no credentials: %w", fencing.ErrUnreachable, foreign.Error(err))

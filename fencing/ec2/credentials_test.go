@@ -71,7 +71,7 @@ func TestWebIdentity(t *testing.T) {
 }
 
 func TestFailedExchangeIsNotRepeated(t *testing.T) {
-	for status, want := range map[int]error{403: fencing.ErrDenied, 503: fencing.ErrUnreachable} {
+	for status, want := range map[int]error{403: fencing.ErrLoginRejected, 503: fencing.ErrUnreachable} {
 		asked := webIdentity(t, answers(status, "<ErrorResponse><Error><Code>No</Code></Error></ErrorResponse>"))
 		wantError(t, "observe", observeAsPod(t), want, "the manager's pod")
 		if asked.Load() != 1 {

@@ -21,6 +21,7 @@ import (
 func TestConformance(t *testing.T) {
 	rig := (&ec2front.Front{EC2: &played{states: map[string]string{}}}).Rig(t)
 	rig.WaitLimit, rig.Protocol = 200*time.Millisecond, conformance.HTTPS
+	rig.TellsRejection = true
 	conformance.Run(t, rig)
 }
 
@@ -28,6 +29,9 @@ func permitAll(string) error { return nil }
 
 func wantError(t *testing.T, what string, err, want error, words string) {
 	t.Helper()
+	if errors.Is(err, fencing.ErrLoginRejected) && !errors.Is(want, fencing.ErrLoginRejected) {
+		t.Errorf("error %v says that the login was rejected", err)
+	}
 	if !errors.Is(err, want) || !strings.Contains(fmt.Sprint(err), words) {
 		t.Errorf("%s: error %v, want %v with %q", what, err, want, words)
 	}

@@ -235,7 +235,7 @@ func (w *World) open(ctx context.Context, t fencing.Target) (session, error) {
 	case h.fault == FaultGarbage:
 		return unreachable("it answers what makes no sense")
 	case h.fault == FaultWrongPassword || h.credentials != t.Credentials:
-		return session{}, fmt.Errorf("%w: %s", fencing.ErrDenied, t.Address)
+		return session{}, fmt.Errorf("%w: %s", fencing.ErrLoginRejected, t.Address)
 	}
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < h.latency {
 		return unreachable(fmt.Sprintf("no answer: it takes %v", h.latency))

@@ -73,6 +73,7 @@ func TestConformance(t *testing.T) {
 			Truth:  truth{world, world.Add(address, own, credentials), address, own},
 		})
 	}
+	rig.TellsRejection = true
 	conformance.Run(t, rig)
 }
 

@@ -55,7 +55,11 @@ func (e statusError) kind() error {
 	switch e.status {
 	case 0x04, 0x05, 0x10, 0x11:
 		return fmt.Errorf("%w: option %s", fencing.ErrInvalidTarget, OptionCipherSuite)
-	case 0x09, 0x0A, 0x0C, 0x0D, 0x0F:
+	case 0x0C, 0x0D, 0x0F:
+		if !e.resent {
+			return fencing.ErrLoginRejected
+		}
+	case 0x09, 0x0A:
 		if !e.resent {
 			return fencing.ErrDenied
 		}

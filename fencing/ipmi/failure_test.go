@@ -13,13 +13,13 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
-var kinds = []error{fencing.ErrUnreachable, fencing.ErrDenied, fencing.ErrUnsupported, fencing.ErrUnclear, fencing.ErrInvalidTarget}
+var kinds = []error{fencing.ErrUnreachable, fencing.ErrDenied, fencing.ErrLoginRejected, fencing.ErrUnsupported, fencing.ErrUnclear, fencing.ErrInvalidTarget}
 
 // wantKind fails unless err is exactly that one of the contract's errors.
 func wantKind(t *testing.T, says string, err, want error) {
 	t.Helper()
 	for _, kind := range kinds {
-		if errors.Is(err, kind) != errors.Is(kind, want) {
+		if errors.Is(err, kind) != errors.Is(want, kind) {
 			t.Errorf("%s: error %v, want %v and no other", says, err, want)
 		}
 	}
@@ -32,10 +32,10 @@ func TestFailuresBeforeTheCommand(t *testing.T) {
 		"too many sessions":                    {statusError{status: 0x01}, fencing.ErrUnreachable},
 		"a cipher suite that the device lacks": {statusError{status: 0x11}, fencing.ErrInvalidTarget},
 		"an authentication that the device lacks":    {statusError{status: 0x04}, fencing.ErrInvalidTarget},
-		"an unknown account":                         {statusError{status: 0x0D}, fencing.ErrDenied},
+		"an unknown account":                         {statusError{status: 0x0D}, fencing.ErrLoginRejected},
 		"an unknown account, asked twice":            {statusError{status: 0x0D, resent: true}, fencing.ErrUnreachable},
 		"an account without the privilege":           {statusError{status: 0x0A}, fencing.ErrDenied},
-		"a proof that is not accepted":               {statusError{status: 0x0F}, fencing.ErrDenied},
+		"a proof that is not accepted":               {statusError{status: 0x0F}, fencing.ErrLoginRejected},
 		"a proof that is not accepted, asked twice":  {statusError{status: 0x0F, resent: true}, fencing.ErrUnreachable},
 		"a status that nobody knows":                 {statusError{status: 0x77}, fencing.ErrUnreachable},
 		"a command that the device lacks":            {completionError{getChassisStatus.name, 0xC1}, fencing.ErrUnsupported},

@@ -136,7 +136,7 @@ func (h *handshake) rakp12(ctx context.Context) error {
 	numbers := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, h.console), h.device)
 	if !hmac.Equal(answer[40:40+s.keyCode], s.mac(h.access.key, numbers, h.ours, h.theirs, h.guid, h.named())) {
 		h.end(statusWrongCode)
-		return fmt.Errorf("%w: the device does not know this password: correct it", fencing.ErrDenied)
+		return fmt.Errorf("%w: the device does not know this password: correct it", fencing.ErrLoginRejected)
 	}
 	return nil
 }

@@ -28,10 +28,11 @@ const (
 func TestConformance(t *testing.T) {
 	a, b := newSim(t, machineA), newSim(t, machineB)
 	conformance.Run(t, conformance.Rig{
-		Driver:    New(),
-		Hosts:     []conformance.Host{{Target: a.target(), Truth: a}, {Target: b.target(), Truth: b}},
-		WaitLimit: waitLimit,
-		Protocol:  conformance.UDP,
+		TellsRejection: true,
+		Driver:         New(),
+		Hosts:          []conformance.Host{{Target: a.target(), Truth: a}, {Target: b.target(), Truth: b}},
+		WaitLimit:      waitLimit,
+		Protocol:       conformance.UDP,
 	})
 }
 
@@ -193,8 +194,8 @@ func TestAForgedHandshakeIsRefused(t *testing.T) {
 		"no authentication, weaker than proposed": {payloadOpenResponse, 16, fencing.ErrInvalidTarget, OptionCipherSuite},
 		"no integrity, weaker than proposed":      {payloadOpenResponse, 24, fencing.ErrInvalidTarget, OptionCipherSuite},
 		"no encryption, weaker than proposed":     {payloadOpenResponse, 32, fencing.ErrInvalidTarget, OptionCipherSuite},
-		"a code of RAKP 2 by another password":    {payloadRAKP2, 40, fencing.ErrDenied, "does not know this password"},
-		"a GUID in RAKP 2 that is not covered":    {payloadRAKP2, 24, fencing.ErrDenied, "does not know this password"},
+		"a code of RAKP 2 by another password":    {payloadRAKP2, 40, fencing.ErrLoginRejected, "does not know this password"},
+		"a GUID in RAKP 2 that is not covered":    {payloadRAKP2, 24, fencing.ErrLoginRejected, "does not know this password"},
 		"a code of RAKP 4 by another key":         {payloadRAKP4, 8, fencing.ErrDenied, "other session keys"},
 	} {
 		s.wire.back(func(answer []byte) [][]byte {

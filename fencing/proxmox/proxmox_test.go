@@ -28,7 +28,7 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	c, d := pve.New(t, nil), proxmox.New()
 	unknown := c.Target(machineUnknown, pve.Token)
-	conformance.Run(t, conformance.Rig{Driver: d, Protocol: conformance.HTTPS, Hosts: []conformance.Host{
+	conformance.Run(t, conformance.Rig{TellsRejection: true, Driver: d, Protocol: conformance.HTTPS, Hosts: []conformance.Host{
 		h.Host(d, c.AddVM(100, machineA, nil), unknown), h.Host(d, c.AddVM(101, machineB, nil), unknown)}})
 }
 
@@ -290,7 +290,7 @@ func TestBadInput(t *testing.T) {
 	}{
 		"a user in place of a token":    {func(t *fencing.Target) { t.Credentials.Username = "root@pam" }, fencing.ErrSecretMalformed, "USER@REALM!NAME"},
 		"a line end inside the secret":  {func(t *fencing.Target) { t.Credentials.Password = "5d1f\n0c7e" }, fencing.ErrSecretMalformed, "password"},
-		"another secret":                {func(t *fencing.Target) { t.Credentials.Password = machineB }, fencing.ErrDenied, "its secret in password"},
+		"another secret":                {func(t *fencing.Target) { t.Credentials.Password = machineB }, fencing.ErrLoginRejected, "its secret in password"},
 		"nothing about the certificate": {func(t *fencing.Target) { t.Options = nil }, fencing.ErrUnreachable, w.target.Options["certificateSHA256"]},
 		"an option of a fence agent":    {func(t *fencing.Target) { t.Options["pve_node"] = "pve1" }, fencing.ErrInvalidTarget, `"pve_node" is not known`},
 		"a VM without a UUID":           {func(t *fencing.Target) { t.Identity = "00000000-0000-0000-0000-000000000000" }, fencing.ErrInvalidTarget, "give the VM a UUID"},

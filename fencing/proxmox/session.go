@@ -133,7 +133,7 @@ func failure(err error) error {
 	case err == nil:
 		return nil
 	case answered && r.status == http.StatusUnauthorized:
-		return fmt.Errorf("%w: correct the token's ID in username and its secret in password, or renew the token", fencing.ErrDenied)
+		return fmt.Errorf("%w: correct the token's ID in username and its secret in password, or renew the token", fencing.ErrLoginRejected)
 	case answered && r.status == http.StatusForbidden:
 		return fmt.Errorf("%w: %w: %s", fencing.ErrDenied, err, grantAdvice("that privilege"))
 	case answered && r.status >= statusNoConnection:

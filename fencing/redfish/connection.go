@@ -163,7 +163,7 @@ func (c *connection) locate(ctx context.Context, path string, out any) (string, 
 	case err != nil:
 		return "", fmt.Errorf("%w: %w", fencing.ErrUnreachable, err)
 	case a.status == http.StatusForbidden:
-		return "", c.denied(a)
+		return "", fmt.Errorf("%w: the account may not read %s: correct its role: it answers %s", fencing.ErrDenied, c.quote(path), c.reason(a))
 	case a.status != http.StatusOK:
 		return "", fmt.Errorf("%w: it answers %s to GET %s%s", fencing.ErrUnreachable, c.reason(a), c.quote(path), c.redirectAdvice(a))
 	}

@@ -159,8 +159,8 @@ func TestVendorsPrivileges(t *testing.T) {
 // TestFailedLogin has a device that has answered Basic authentication with 401.
 func TestFailedLogin(t *testing.T) {
 	for status, want := range map[int]error{
-		401: fencing.ErrDenied, 403: fencing.ErrDenied, 400: fencing.ErrDenied,
-		404: fencing.ErrDenied, 405: fencing.ErrDenied, 501: fencing.ErrDenied, // it has no sessions, so its 401 stands
+		401: fencing.ErrLoginRejected, 403: fencing.ErrLoginRejected, 400: fencing.ErrLoginRejected,
+		404: fencing.ErrLoginRejected, 405: fencing.ErrLoginRejected, 501: fencing.ErrLoginRejected, // it has no sessions, so its 401 stands
 		429: fencing.ErrUnreachable, 500: fencing.ErrUnreachable, 503: fencing.ErrUnreachable,
 		200: fencing.ErrUnreachable, // without a token
 	} {
@@ -174,6 +174,15 @@ func TestFailedLogin(t *testing.T) {
 				t.Errorf("%d, call %d: %d failed logins", status, call+1, failed)
 			}
 		}
+	}
+}
+
+func TestForbiddenReadingIsNoRejectedLogin(t *testing.T) {
+	f := newFirmware(t)
+	f.own[systemsPath] = answers(http.StatusForbidden, "")
+	_, err := redfish.New().Observe(within(t), f.Target())
+	if !errors.Is(err, fencing.ErrDenied) || errors.Is(err, fencing.ErrLoginRejected) {
+		t.Errorf("error %v, want that of a missing privilege", err)
 	}
 }
 

@@ -29,7 +29,7 @@ const (
 // errNoSession means that a login has failed for another cause than the credentials.
 var errNoSession = errors.New("it opens no session")
 
-// getAuthenticated sends a GET by the call's scheme. An error for refused credentials wraps fencing.ErrDenied.
+// getAuthenticated sends a GET by the call's scheme. An error for refused credentials wraps fencing.ErrLoginRejected.
 func (c *connection) getAuthenticated(ctx context.Context, path string) (answer, error) {
 	if c.refusal == nil && c.scheme == sessionOnly && c.token == "" {
 		if _, c.refusal = c.login(ctx); errors.Is(c.refusal, errNoSession) {
@@ -78,5 +78,5 @@ func (c *connection) login(ctx context.Context) (status int, err error) {
 }
 
 func (c *connection) denied(a answer) error {
-	return fmt.Errorf("%w: correct them: it answers %s", fencing.ErrDenied, c.reason(a))
+	return fmt.Errorf("%w: correct them: it answers %s", fencing.ErrLoginRejected, c.reason(a))
 }

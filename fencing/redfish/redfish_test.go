@@ -30,7 +30,7 @@ const (
 
 func TestConformance(t *testing.T) {
 	a, b := redfishtest.New(t, machineA, 4*waitLimit), redfishtest.New(t, machineB, 4*waitLimit)
-	conformance.Run(t, conformance.Rig{Driver: redfish.New(), WaitLimit: waitLimit, Protocol: conformance.HTTPS,
+	conformance.Run(t, conformance.Rig{TellsRejection: true, Driver: redfish.New(), WaitLimit: waitLimit, Protocol: conformance.HTTPS,
 		Hosts: []conformance.Host{{Target: a.Target(), Truth: a}, {Target: b.Target(), Truth: b}}})
 }
 

@@ -31,7 +31,7 @@ func TestConformance(t *testing.T) {
 	t.Parallel()
 	c, d := vcenter.New(t, nil), vsphere.New()
 	unknown := c.Target(machineUnknown, vcenter.Account)
-	conformance.Run(t, conformance.Rig{Driver: d, Protocol: conformance.HTTPS, Hosts: []conformance.Host{
+	conformance.Run(t, conformance.Rig{TellsRejection: true, Driver: d, Protocol: conformance.HTTPS, Hosts: []conformance.Host{
 		h.Host(d, c.AddVM(t, machineA, nil), unknown), h.Host(d, c.AddVM(t, machineB, nil), unknown)}})
 }
 
@@ -199,7 +199,7 @@ func TestBadInput(t *testing.T) {
 		"nothing about the certificate":            {func(t *fencing.Target) { t.Options = nil }, fencing.ErrUnreachable, vm.Target().Options["certificateSHA256"]},
 		"another certificate":                      {func(t *fencing.Target) { t.Options["certificateSHA256"] = strings.Repeat("ab", 32) }, fencing.ErrUnreachable, "not that of option certificateSHA256"},
 		"an option of a fence agent":               {func(t *fencing.Target) { t.Options["ssl_insecure"] = "1" }, fencing.ErrInvalidTarget, `"ssl_insecure" is not known`},
-		"a user without its domain":                {func(t *fencing.Target) { t.Credentials.Username = "fencer" }, fencing.ErrDenied, "with its domain"},
+		"a user without its domain":                {func(t *fencing.Target) { t.Credentials.Username = "fencer" }, fencing.ErrLoginRejected, "with its domain"},
 		"no password":                              {func(t *fencing.Target) { t.Credentials.Password = "" }, fencing.ErrSecretMalformed, "password"},
 		"a provider ID without a UUID":             {func(t *fencing.Target) { t.Identity, t.ProviderID = "", "vsphere://worker-1" }, fencing.ErrInvalidTarget, `spec.providerID ("vsphere://worker-1")`},
 		"a VM of another vCenter":                  {func(t *fencing.Target) { t.Identity = machineUnknown }, fencing.ErrNotFound, "set address"},

@@ -67,6 +67,7 @@ type Devices struct {
 	// routine has the open routine sessions, and shared the devices of several hosts that incidents have used, by address.
 	routine  map[*line]routineSession
 	shared   map[string]sharedDevice
+	logins   map[loginKey]login
 	prunedAt evidence.Instant
 }
 
@@ -85,7 +86,8 @@ type Device struct {
 	driver fencing.Driver
 	target fencing.Target
 	bootID string
-	// generation is that of the profile.
+	// profile is the name of the FencingProfile, and generation its generation.
+	profile    string
 	generation int64
 	pinned     bool
 	// addressOnly means that the device need not report the host's identity.
@@ -169,9 +171,13 @@ func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, 
 			verified := drill || IsVerified(profile, host, m.Name, address)
 			var parts []Device
 			for _, with := range deviceMethods(m) {
-				parts = append(parts, d.checkedDevice(ctx, with, node, host, verified))
+				part := d.checkedDevice(ctx, with, node, host, verified)
+				part.profile = profile.Name
+				part.generation = profile.Generation
+				parts = append(parts, part)
 			}
-			dev := joinDevices(node, host.SystemUUID, parts)
+			dev := d.joinDevices(node, host.SystemUUID, parts)
+			dev.profile = profile.Name
 			dev.Method, dev.Level, dev.bootID, dev.generation = m.Name, int32(level+1), host.BootID, profile.Generation //nolint:gosec // at most 8 levels
 			dev.Timeout, dev.Settle = seconds(cmp.Or(m.TimeoutSeconds, 5)), seconds(cmp.Or(m.SettleSeconds, 20))
 			dev.nodeCreated, dev.checked = node.CreationTimestamp.Time, status
@@ -213,7 +219,7 @@ func IsVerified(profile *v1alpha1.FencingProfile, host evidence.Host, method, ad
 }
 
 // joinDevices returns one device for all of a method's. Each of them checks its own identity.
-func joinDevices(node *corev1.Node, systemUUID string, parts []Device) Device {
+func (d *Devices) joinDevices(node *corev1.Node, systemUUID string, parts []Device) Device {
 	if len(parts) == 1 {
 		return parts[0]
 	}
@@ -225,7 +231,9 @@ func joinDevices(node *corev1.Node, systemUUID string, parts []Device) Device {
 	var addresses []string
 	for _, p := range parts {
 		all.Err = cmp.Or(all.Err, p.Err)
-		drivers, addresses = append(drivers, fencing.Part{Driver: p.driver, Target: p.target, Check: p.checkIdentity}), append(addresses, p.Address())
+		observed := func(err error) { d.noteLogin(p, err) }
+		drivers = append(drivers, fencing.Part{Driver: p.driver, Target: p.target, Check: p.checkIdentity, Observed: observed})
+		addresses = append(addresses, p.Address())
 	}
 	all.driver, all.target.Address = fencing.Group(drivers), joinAddresses(addresses)
 	return all

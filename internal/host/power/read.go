@@ -153,11 +153,11 @@ func (d *Devices) ask(ctx context.Context, dev Device, urgent bool) (a answer) {
 	}()
 	call, cancel := context.WithTimeout(ctx, dev.Timeout)
 	defer cancel()
-	switch a.Reading, a.err = dev.driver.Observe(call, dev.target); {
-	case errors.Is(a.err, fencing.ErrNotFound):
+	a.Reading, a.err = dev.driver.Observe(call, dev.target)
+	d.noteLogin(dev, a.err)
+	a.err = dev.explainDenial(a.err)
+	if errors.Is(a.err, fencing.ErrNotFound) {
 		a.Reading, a.err = d.judgeNotFound(call, dev, a.err)
-	case errors.Is(a.err, fencing.ErrDenied):
-		a.err = fmt.Errorf("%w. So that the account is not locked, the device is asked again only after some minutes, or when the Secret or the profile changes", dev.nameSecrets(a.err))
 	}
 	return a
 }

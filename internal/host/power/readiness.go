@@ -139,6 +139,9 @@ func (d *Devices) checkRights(ctx context.Context, dev Device) {
 		call, cancel := context.WithTimeout(ctx, dev.Timeout)
 		defer cancel()
 		err = driver.CheckRights(call, dev.target)
+		if errors.Is(err, fencing.ErrLoginRejected) {
+			d.noteLogin(dev, err)
+		}
 		return false
 	}
 	if d.inRoutineSession(ctx, dev, func(*record) bool { return false }, ask) != nil {

@@ -7,6 +7,7 @@ package power
 // sessions give way. An incident waits for at most the one that is already open with its own device.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -38,7 +39,8 @@ type sharedDevice struct {
 
 // routineSession is an open session that gives way to incidents.
 type routineSession struct {
-	dev Device
+	dev    Device
+	logins []loginKey
 	// interrupt is nil if the session is to run to its end.
 	interrupt context.CancelCauseFunc
 }
@@ -101,7 +103,8 @@ func (d *Devices) crowd(dev Device) (ends <-chan struct{}) {
 }
 
 // inRoutineSession waits until the device is free, and calls do in a session, unless needless has become true meanwhile. It
-// returns errPutOff if an incident needs the device. do's context then ends with that cause. needless is called with d.mu held.
+// returns errPutOff if an incident needs the device. do's context then ends with that cause. While the credentials are paused,
+// it returns their error. needless is called with d.mu held.
 func (d *Devices) inRoutineSession(ctx context.Context, dev Device, needless func(*record) bool, do func(context.Context) (failed bool)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,11 +114,14 @@ func (d *Devices) inRoutineSession(ctx context.Context, dev Device, needless fun
 		overdue := r.overdue(dev, now)
 		free := (<-chan struct{})(l.open)
 		if free == nil {
-			free = d.crowd(dev)
+			free = cmp.Or(d.crowd(dev), d.loginsAhead(dev))
 		}
+		paused := d.joinPause(dev)
 		switch left := l.PauseLeft(now); {
 		case needless(r):
 			return nil
+		case paused != nil:
+			return paused
 		case d.givesWay(dev, l, overdue):
 			return r.notePutOff(now)
 		case free == nil && (left == 0 || d.ctx == nil):
@@ -140,9 +146,9 @@ func (d *Devices) runRoutine(ctx context.Context, dev Device, overdue bool, do f
 	l, _ := d.lineOf(dev)
 	ctx, interrupt := context.WithCancelCause(ctx)
 	defer interrupt(nil)
-	l.open, d.routine[l] = make(chan struct{}), routineSession{dev, interrupt}
+	l.open, d.routine[l] = make(chan struct{}), routineSession{dev, dev.loginKeys(), interrupt}
 	if overdue {
-		d.routine[l] = routineSession{dev: dev}
+		d.routine[l] = routineSession{dev: dev, logins: dev.loginKeys()}
 	}
 	begun, failed := d.Clock.Instant(), false
 	d.mu.Unlock()

@@ -85,6 +85,7 @@ func (d *Devices) record(dev Device) *record {
 		maps.DeleteFunc(d.lines, func(_ string, l *line) bool {
 			return l.open == nil && l.waiting == 0 && l.IdleFor(now) > memory.ForgetDeviceAfter
 		})
+		maps.DeleteFunc(d.logins, func(_ loginKey, l login) bool { return now.Sub(l.at) > deniedPause })
 		maps.DeleteFunc(d.shared, func(_ string, s sharedDevice) bool { return s.commands == 0 && s.neededUntil <= now })
 	}
 	r := d.records[dev.key()]

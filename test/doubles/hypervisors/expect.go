@@ -41,6 +41,9 @@ func WantError(t testing.TB, err, want error, words ...string) {
 	if !errors.Is(err, want) {
 		t.Fatalf("error %v, want %v", err, want)
 	}
+	if errors.Is(err, fencing.ErrLoginRejected) && !errors.Is(want, fencing.ErrLoginRejected) {
+		t.Errorf("error %v says that the login was rejected", err)
+	}
 	if err != nil {
 		wantWords(t, err.Error(), words)
 	}
