@@ -2989,7 +2989,8 @@ spec:
                 format: date-time
                 type: string
               members:
-                description: Members lists the app's pods.
+                description: Members lists the app's pods, except those that wait
+                  as copies.
                 items:
                   description: Member is one pod of the app.
                   properties:

@@ -785,7 +785,7 @@ type GuardedStatefulAppStatus struct {
 	// Evidence lists the observations on which the verdict is based, except the probes of other apps. The HostIncident has all.
 	// +listType=atomic
 	Evidence []EvidenceRecord `json:"evidence,omitempty"`
-	// Members lists the app's pods.
+	// Members lists the app's pods, except those that wait as copies.
 	// +listType=map
 	// +listMapKey=pod
 	Members []Member `json:"members,omitempty"`

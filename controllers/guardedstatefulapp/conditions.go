@@ -79,10 +79,17 @@ func (s *state) scaledToZero() bool {
 	return w != nil && (w.Kind == inventory.KindStatefulSet || w.Kind == inventory.KindDeployment) && w.Replicas == 0 && len(s.App.Status.Members) == 0
 }
 
-// whyNotReady returns the open incident, and the first needed condition that is not True. Later ones often follow from it.
+// whyNotReady returns the open incident, a waiting copy, and the first needed condition that is not True.
+// Later ones often follow from it.
 func (s *state) whyNotReady(needed []string) (causes []string) {
 	if h := s.CurrentIncident(); h != nil {
 		causes = append(causes, fmt.Sprintf("node %s has the open incident %s: %s", h.Spec.NodeName, h.Name, holdReason(h)))
+	}
+	for i := range s.Guarded.Pods {
+		if p := &s.Guarded.Pods[i]; placement.WaitsAsCopy(p) {
+			causes = append(causes, "pod "+p.Name+" waits as a copy: see the finding "+v1alpha1.ReasonPodWaits)
+			break
+		}
 	}
 	for _, kind := range needed {
 		if c := meta.FindStatusCondition(s.App.Status.Conditions, kind); c.Status != metav1.ConditionTrue {

@@ -207,11 +207,11 @@ func (r *Reconciler) appPods(s *state, incidents []v1alpha1.HostIncident) recycl
 }
 
 // addReadyPods adds the ready pods and the results of their probes. It returns the number of pods that have not
-// finished.
+// finished, without waiting copies.
 func (r *Reconciler) addReadyPods(s *state, app *recycle.App) (pods int) {
 	for i := range s.Guarded.Pods {
 		p := &s.Guarded.Pods[i]
-		if placement.Finished(p) {
+		if placement.Finished(p) || placement.WaitsAsCopy(p) {
 			continue
 		}
 		pods++

@@ -77,6 +77,9 @@ func (r *Reconciler) setMembers(s *state) {
 		if placement.Finished(p) && p.Labels[v1alpha1.LabelHold] == "" {
 			continue // Deployments leave finished pods behind
 		}
+		if placement.WaitsAsCopy(p) {
+			continue // it may wait for ever, and tells nothing about the application
+		}
 		m := v1alpha1.Member{Pod: p.Name, PodUID: string(p.UID), Host: p.Spec.NodeName, Healthy: "Unknown", Held: p.Labels[v1alpha1.LabelHold],
 			Claims: inventory.ClaimsOf(p), Verdict: verdict.Healthy.String(), DerivedProbe: s.Facts[p.UID].Derived}
 		if a, ok := s.Health[string(p.UID)]; ok {

@@ -127,3 +127,16 @@ func (c *Cluster) AddDevice(agent string) {
 		c.Profile.Status.OtherMethods = append(c.Profile.Status.OtherMethods, v1alpha1.HostReadiness{NodeName: h.Name, Method: "second", Ready: "True"})
 	}
 }
+
+// AddWaitingCopy gives the StatefulSet a second replica, which waits at the gate as a copy of the first.
+func (c *Cluster) AddWaitingCopy() {
+	c.StatefulSet().Spec.Replicas = new(int32(2))
+	p := c.Pod.DeepCopy()
+	p.Name = "db-1"
+	p.UID = "copy"
+	p.Spec.NodeName = ""
+	p.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
+	p.Status = corev1.PodStatus{Phase: corev1.PodPending,
+		Conditions: []corev1.PodCondition{{Type: v1alpha1.ConditionLetIn, Status: corev1.ConditionFalse, Reason: v1alpha1.ReasonCopy}}}
+	c.MorePods = append(c.MorePods, p)
+}

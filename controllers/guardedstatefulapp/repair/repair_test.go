@@ -325,3 +325,14 @@ func TestTerminatingNeighbourAsEvidence(t *testing.T) {
 		})
 	}
 }
+
+func TestWaitingCopyHindersNoRepair(t *testing.T) {
+	t.Parallel()
+	c := newSilenceTest(t, "Restart", (*apptest.Cluster).AddWaitingCopy)
+	c.await("the original to be healthy", func(s *v1alpha1.GuardedStatefulAppStatus) bool { return s.Healthy == "1/2" })
+	c.hung.Store(true)
+	c.awaitRepair("Evicted")
+	c.hung.Store(false)
+	c.startSuccessor()
+	c.awaitRepair("Verified")
+}
