@@ -351,6 +351,10 @@ test-neighbours: check-root deps components ### Break the hosts of Patroni and C
 test-advice: check-root deps components ### Follow the manual's pages for Kyverno, Velero and Node Health Check with the real programs (root; 10 minutes after their builds).
 	@$(alone) $(extended) -timeout 3h $(TESTFLAGS) ./test/e2e/advice
 
+.PHONY: test-kubernetes
+test-kubernetes: check-root deps components ### Run Kubernetes' own end-to-end tests of workloads and volumes in guarded namespaces (root; 35 minutes after their build).
+	@$(alone) $(extended) -timeout 3h ./test/e2e/kubernetes $(TESTFLAGS)
+
 .PHONY: test-refusals
 test-refusals: check-root deps components ### Lose hosts while the API server refuses or delays writes (root; 10 minutes).
 	@$(alone) $(extended) -timeout 1h ./test/e2e/refusals $(TESTFLAGS)

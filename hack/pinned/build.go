@@ -40,12 +40,16 @@ func (e entry) build(ctx context.Context) error {
 // compile runs go build, at a low priority where nice exists, in a process
 // group of its own that ends with ctx.
 func (e entry) compile(ctx context.Context, output string) error {
-	argv := []string{
-		"go", "build", "-trimpath", "-buildvcs=false",
-		"-tags=" + strings.Join(e.spec.Tags, ","),
-		"-ldflags=" + strings.Join(append([]string{"-s", "-w"}, e.spec.LDFlags...), " "),
-		"-o", output, e.spec.Package,
+	argv := []string{"go", "build"}
+	if e.spec.Test {
+		argv = []string{"go", "test", "-c", "-vet=off"}
 	}
+	argv = append(argv,
+		"-trimpath", "-buildvcs=false",
+		"-tags="+strings.Join(e.spec.Tags, ","),
+		"-ldflags="+strings.Join(append([]string{"-s", "-w"}, e.spec.LDFlags...), " "),
+		"-o", output, e.spec.Package,
+	)
 	if _, err := exec.LookPath("nice"); err == nil {
 		argv = append([]string{"nice", "-n", "10"}, argv...)
 	}

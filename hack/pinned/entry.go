@@ -210,8 +210,9 @@ func key(m module, s Spec) string {
 		Content, Name, Package string
 		Tags, LDFlags          []string
 		CGO                    bool
+		Test                   bool `json:",omitempty"`
 		Toolchain              map[string]string
-	}{m.content, s.Name, s.Package, s.Tags, s.LDFlags, s.CGO, settings})
+	}{m.content, s.Name, s.Package, s.Tags, s.LDFlags, s.CGO, s.Test, settings})
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:12])
 }

@@ -37,6 +37,8 @@ type Spec struct {
 	LDFlags []string
 	// CGO links with the C compiler; without it the binary is static.
 	CGO bool
+	// Test builds the tests of the package, as "go test -c" does.
+	Test bool
 }
 
 // Ensure returns the absolute path of every spec's binary by name. It builds the binaries that the cache under

@@ -10,13 +10,16 @@ package install
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
@@ -33,6 +36,8 @@ type installer struct {
 	remove func()
 	// undeploy, if it is set, is one command for all steps of that page.
 	undeploy string
+	// goBack, if it is set, goes from this checkout to the last release.
+	goBack func()
 }
 
 func TestKubectl(t *testing.T) {
@@ -42,6 +47,7 @@ func TestKubectl(t *testing.T) {
 		undeploy:        "make undeploy",
 		install:         func() { s.manual("README.md", "make deploy") },
 		installReleased: s.applyReleased,
+		goBack:          s.applyReleased,
 		upgrade:         func() { s.manual("docs/upgrade.md", "make deploy") },
 		remove:          func() { s.manual(removalPage, "kubectl delete -f config/install.yaml") },
 	})
@@ -144,8 +150,43 @@ func (s *site) checkInstaller(i installer) {
 		i.awaitUpgrade()
 		s.awaitNewLeader()
 	}
+	s.awaitProof(time.Time{})
+	s.checkRightsToPolicies()
 	s.checkFailover(host)
+	if i.goBack != nil && *releasedVersion == lastVersion {
+		s.checkGoingBack(i)
+	}
 	s.removeAll(i)
+}
+
+// awaitProof waits until a manager has proven the policies of this checkout, at the given time or later.
+func (s *site) awaitProof(since time.Time) {
+	_, err := s.AwaitConfig(s.Wait(), "a proof of the policies "+admission.Current().String(), func(g *v1alpha1.GuardConfig) bool {
+		fresh := g.Status.PoliciesProvenAt != nil && !g.Status.PoliciesProvenAt.Time.Before(since)
+		effective := cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionPoliciesEffective)
+		return fresh && effective && g.Status.PolicyVersion == admission.Current().String()
+	})
+	s.Must(err)
+}
+
+// checkRightsToPolicies checks that no role, not even one left by the released version, lets the manager update the policies of others.
+func (s *site) checkRightsToPolicies() {
+	for _, resource := range []string{"validatingadmissionpolicies", "validatingadmissionpolicybindings", "mutatingadmissionpolicies", "mutatingadmissionpolicybindings"} {
+		s.eventually("kubectl auth can-i update " + resource + "/theirs -A --as " + admission.Identity{}.Username() + " | grep ^no")
+	}
+}
+
+// checkGoingBack checks that the manager of the last release keeps the policies of this checkout, and proves them.
+func (s *site) checkGoingBack(i installer) {
+	i.goBack()
+	// With no manager in between, the next proof cannot be that of a newer one.
+	const scale = "kubectl -n holdfast-system scale deployment/holdfast-manager --replicas "
+	s.shell(scale + "0\nkubectl -n holdfast-system wait pod -l app.kubernetes.io/component=manager --for delete --timeout 3m")
+	since := time.Now()
+	s.shell(scale + strconv.Itoa(cluster.Replicas))
+	s.awaitProof(since)
+	s.shell("kubectl -n holdfast-system get deployment holdfast-manager -o wide | grep -F manager:v" + lastVersion)
+	s.Must(s.AwaitReady(s.Wait()))
 }
 
 // checkDevelopment runs the targets that kubebuilder's users know for a manager on their own machine.

@@ -43,6 +43,8 @@ type Image struct {
 	// Reference is the full name with its tag, such as "docker.io/holdfast.dev/manager:dev".
 	Reference  string
 	Entrypoint []string
+	// Cmd has the arguments for a container that names none.
+	Cmd []string
 	// Env has entries such as "PATH=/bin", and may be nil.
 	Env []string
 	// User is "UID:GID"; empty is root.
@@ -104,6 +106,7 @@ func (i Image) WriteFile(name string) error {
 func (i Image) config(layerDigest string) ([]byte, error) {
 	type process struct {
 		Entrypoint []string          `json:"Entrypoint,omitempty"`
+		Cmd        []string          `json:"Cmd,omitempty"`
 		Env        []string          `json:"Env,omitempty"`
 		User       string            `json:"User,omitempty"`
 		WorkingDir string            `json:"WorkingDir"`
@@ -113,7 +116,7 @@ func (i Image) config(layerDigest string) ([]byte, error) {
 		"architecture": runtime.GOARCH,
 		"os":           "linux",
 		"created":      time.Unix(0, 0).UTC().Format(time.RFC3339),
-		"config":       process{Entrypoint: i.Entrypoint, Env: i.Env, User: i.User, WorkingDir: "/", Labels: i.Labels},
+		"config":       process{Entrypoint: i.Entrypoint, Cmd: i.Cmd, Env: i.Env, User: i.User, WorkingDir: "/", Labels: i.Labels},
 		"rootfs":       map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + layerDigest}},
 	})
 }

@@ -1,0 +1,77 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux && extended
+
+package kubernetes
+
+import (
+	"flag"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var focus = flag.String("focus", "", "a regular expression for the cases of Kubernetes to run, in place of the usual ones")
+
+func TestKubernetes(t *testing.T) {
+	programs := build(t)
+	s := newStage(t)
+	s.loadImages(programs)
+	wanted := selected
+	if *focus != "" {
+		wanted = []string{*focus}
+	}
+
+	var guarded results
+	s.whileGuarding(func() { guarded = s.runCases(programs, "guarded", wanted) })
+	failed := guarded.failed()
+	t.Logf("%d of %d cases pass under guard", len(guarded)-len(failed), len(guarded))
+	if *focus == "" {
+		checkListsAreCurrent(t, guarded)
+	}
+	if len(failed) == 0 {
+		return
+	}
+
+	var again []string
+	for _, name := range failed {
+		again = append(again, regexp.QuoteMeta(name)+"$")
+	}
+	unguarded := s.runCases(programs, "unguarded", again)
+	for _, name := range failed {
+		allowed := slices.IndexFunc(differences, func(d difference) bool { return d.explains(name, guarded[name]) })
+		switch {
+		case !unguarded[name].passed:
+			t.Errorf("%s\nfails without the guard too, so mend the lab or add it to beyondTheLab: %s", name, unguarded[name].failure)
+		case allowed < 0:
+			t.Errorf("%s\nfails only under guard: %s", name, guarded[name].failure)
+		default:
+			t.Logf("%s\nis refused by %s: %s", name, differences[allowed].rule, differences[allowed].reason)
+		}
+	}
+}
+
+func (d difference) explains(name string, r result) bool {
+	refused := strings.Contains(r.failure, "["+d.rule+"]")
+	gated := strings.Contains(r.output, "} "+d.rule+": ")
+	return strings.Contains(name, d.name) && (refused || gated)
+}
+
+// checkListsAreCurrent notices cases that Kubernetes has renamed, and a guard that refuses nothing.
+func checkListsAreCurrent(t *testing.T, guarded results) {
+	t.Helper()
+	names := slices.Collect(maps.Keys(guarded))
+	for _, pattern := range selected {
+		if !slices.ContainsFunc(names, regexp.MustCompile(pattern).MatchString) {
+			t.Errorf("no case has run for %s", pattern)
+		}
+	}
+	for _, d := range differences {
+		if !slices.ContainsFunc(names, func(name string) bool { return d.explains(name, guarded[name]) }) {
+			t.Errorf("%s has not refused the case %q", d.rule, d.name)
+		}
+	}
+}
