@@ -62,6 +62,12 @@ const (
 	// Remedy: If they are made for that, do nothing. If only one pod may ever write, use a `ReadWriteOncePod` claim.
 	ReasonWorkloadsShareClaim = "WorkloadsShareClaim"
 
+	// As a finding: Holdfast gave a pod a `nodeSelector` for one node, because other pods used its volumes there, and those
+	// have gone. An autoscaler does not remove a node whose pod fits nowhere else. Drains and failovers are not affected.
+	//
+	// Remedy: If the node should be removable, restart the pod at a convenient time. Its successor has no such selector.
+	ReasonNodeSelectorObsolete = "NodeSelectorObsolete"
+
 	// As a finding: A rollout of the Deployment would never end, because the new pod waits for the old pod.
 	//
 	// Remedy: Set `spec.strategy.rollingUpdate.maxUnavailable` of the Deployment to `100%`. See

@@ -62,8 +62,9 @@ const (
 	// AnnotationAsked marks a waiting pod while the manager decides whether to admit it. Once the manager's cache shows
 	// the annotation, it also shows every pod that was created earlier.
 	AnnotationAsked = "guard.holdfast.dev/asked"
-	// AnnotationConstraints on an admitted pod says what Holdfast has added to its rules for hosts, as "on=hostname" and
-	// "not-on=node" separated by a comma. It stays until the pod is scheduled or, with a hostname, while the pod is guarded.
+	// AnnotationConstraints on an admitted pod says what Holdfast has added to its rules for hosts, as "on=hostname",
+	// "not-on=node" and "prefers", separated by commas. It stays until the pod is scheduled or, with a hostname, while the pod
+	// is guarded.
 	AnnotationConstraints = "guard.holdfast.dev/constraints"
 	// AnnotationAllowCopies on a GuardedStatefulApp, with the value "true", lets pods that run the same program on the same
 	// files of its claims run together on one node. See docs/workloads/shared-volumes.md#a-copy-waits.

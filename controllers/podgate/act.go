@@ -32,6 +32,7 @@ func (r *Reconciler) act(ctx context.Context, s *state) error {
 		}
 	}
 	s.pruneAdmissions()
+	s.choosePreferences(ctx)
 	unrecorded := r.writeNamespace(ctx, s)
 	if unrecorded != nil && (!eventqueue.IsRefusal(unrecorded) || len(s.waiting) == 0) {
 		eventqueue.TellRefusal(r.Events, &s.namespace, unrecorded)
@@ -71,12 +72,15 @@ func (r *Reconciler) admit(ctx context.Context, s *state, w *gatedPod, unrecorde
 	return r.removeGate(ctx, w)
 }
 
+// isNext reports whether the pod belongs in the list of admissions. The list alone lets no pod start.
+func (w *gatedPod) isNext() bool { return w.decision.Admitted || w.note.hasTurn }
+
 // updateAdmission adds the waiting pod to the list of admissions or removes it, for the decisions on later pods and for
 // other leaders.
 func (s *state) updateAdmission(w *gatedPod) {
 	before := placement.ParseAdmissions(s.namespace.Annotations[v1alpha1.AnnotationAdmitted])
 	list := slices.DeleteFunc(slices.Clone(before), func(a placement.Admission) bool { return a.Pod == w.pod.UID })
-	if w.decision.Admitted {
+	if w.isNext() {
 		for _, claim := range w.claims {
 			entry := placement.Admission{Claim: claim, Pod: w.pod.UID}
 			w.newlyAdmitted = w.newlyAdmitted || !slices.Contains(before, entry)
@@ -108,7 +112,11 @@ func (r *Reconciler) removeGate(ctx context.Context, w *gatedPod) error {
 	free := w.pod.DeepCopy()
 	placement.RemoveGate(free)
 	delete(free.Annotations, v1alpha1.AnnotationAsked)
-	placement.Constraints{Host: w.decision.Host, RuledOut: w.ruledOut}.AddTo(free)
+	added := placement.Constraints{Host: w.decision.Host, RuledOut: w.ruledOut, Prefers: len(w.prefers) > 0}
+	if added.Prefers {
+		placement.Prefer(free, w.prefers)
+	}
+	added.AddTo(free)
 	err := r.Client.Patch(ctx, free, client.MergeFromWithOptions(w.pod, client.MergeFromWithOptimisticLock{}))
 	if err == nil && placement.Gated(free) {
 		err = errors.New("a mutating webhook or policy puts the scheduling gate back")

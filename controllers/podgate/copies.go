@@ -68,8 +68,12 @@ func (s *state) sortWaiting() {
 		}
 	}
 	slices.SortFunc(s.waiting, func(a, b *gatedPod) int {
-		return cmp.Or(cmp.Compare(turnOf(a), turnOf(b)), a.pod.CreationTimestamp.Compare(b.pod.CreationTimestamp.Time), cmp.Compare(a.pod.Name, b.pod.Name))
+		return cmp.Or(cmp.Compare(turnOf(a), turnOf(b)), byAge(a, b))
 	})
+}
+
+func byAge(a, b *gatedPod) int {
+	return cmp.Or(a.pod.CreationTimestamp.Compare(b.pod.CreationTimestamp.Time), cmp.Compare(a.pod.Name, b.pod.Name))
 }
 
 // controllerOf returns the UID of the pod's controller, or else its own.

@@ -16,7 +16,7 @@ import (
 // its claims. The controller of the apps adds these entries, and keeps them while the admission is recorded.
 func (r *Reconciler) trackAdmissions(s *state) {
 	for _, w := range s.waiting {
-		if !w.decision.Admitted || slices.ContainsFunc(w.claims, s.openToExpectedPod) {
+		if !w.isNext() || slices.ContainsFunc(w.claims, s.openToExpectedPod) {
 			w.note.closed = false
 		} else if !w.note.closed || w.newlyAdmitted {
 			w.note.closed, w.note.closedSince = true, r.Clock.Instant()

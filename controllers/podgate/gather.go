@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -31,7 +32,10 @@ type state struct {
 	guardingApps inventory.GuardingApps
 	hosts        placement.Hosts
 	hostRules    *inventory.HostRules
-	notes        notes
+	affinities   *affinities
+	// misses has [placement.WaitingPod.Misses] for the pods without a host.
+	misses map[types.UID]string
+	notes  notes
 	// complete is true if the state has every pod that existed when the claims in reserved were reserved and the Namespace was
 	// read. Only then can a pod be admitted, and only to these claims.
 	complete bool
@@ -51,7 +55,7 @@ type gatedPod struct {
 	ofWorkload bool
 	app        *inventory.App // nil if no app guards its volumes any more
 	ruledOut   string         // the host that its predecessor is moved from
-	misses     string         // see [placement.WaitingPod.Misses]
+	prefers    []string       // hostnames that suit the pods which have to follow it
 	held       []placement.HeldVolume
 	decision   placement.Decision
 	// newlyAdmitted is whether this reconcile has recorded the admission. delayLeft is how long the record must still
@@ -129,6 +133,7 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 	if err := r.Live.Get(ctx, types.NamespacedName{Name: namespace}, &s.namespace); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
+	s.affinities = &affinities{cache: r.Client, live: r.Live, listed: map[podQuery]podAnswer{}}
 	s.original = s.namespace.DeepCopy()
 	if s.complete, err = r.catchUp(ctx, markable); err != nil {
 		return nil, err
@@ -156,9 +161,6 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 		}
 	}
 	for _, w := range s.waiting {
-		if !w.ofWorkload && len(w.claims) > 0 {
-			w.misses = r.missedAffinity(ctx, w.pod)
-		}
 		if w.held, err = r.heldVolumes(ctx, s, w); err != nil {
 			return nil, err
 		}
@@ -167,8 +169,43 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 	if s.volumeUsers, err = inventory.PodsUsing(ctx, r.Client, s.claimsOnVolumes(slices.Concat(s.waiting, s.constrained)...)); err != nil {
 		return nil, err
 	}
+	s.gatherMisses(ctx)
 	s.hosts, err = r.gatherHosts(ctx, append(placed, s.volumeUsers...))
 	return s, err
+}
+
+// gatherMisses finds the pods that cannot be scheduled before another one.
+func (s *state) gatherMisses(ctx context.Context) {
+	s.misses = map[types.UID]string{}
+	for _, p := range s.volumeUsers {
+		if p.Spec.NodeName != "" || placement.HasLeft(p) || len(placement.RequiredPods(p)) == 0 {
+			continue
+		}
+		if w := s.waitingAs(p); w == nil || !s.blocksNobody(w) {
+			s.misses[p.UID] = s.affinities.missedBy(ctx, p, s.volumeUsers)
+		}
+	}
+}
+
+// blocksNobody reports whether a pod may as well wait at the scheduler, where autoscalers see it. If it turns out to be in the way,
+// it can be replaced.
+func (s *state) blocksNobody(w *gatedPod) bool {
+	if len(w.claims) == 0 {
+		return true
+	}
+	onlyApp := w.ofWorkload && len(s.guardingApps.OfPod(w.pod)) == 1
+	waitsToo := func(p *corev1.Pod) bool { return p.Spec.NodeName == "" && s.shares(w, p) }
+	return onlyApp && metav1.GetControllerOfNoCopy(w.pod) != nil && !slices.ContainsFunc(s.volumeUsers, waitsToo)
+}
+
+// waitingAs returns the pod's entry among the waiting pods, or nil.
+func (s *state) waitingAs(p *corev1.Pod) *gatedPod {
+	for _, w := range s.waiting {
+		if w.pod.UID == p.UID {
+			return w
+		}
+	}
+	return nil
 }
 
 // gatherApps resolves the apps that guard the pods' volumes.
@@ -286,22 +323,29 @@ func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 
 // waitingPod returns the input for the decision on a waiting pod.
 func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
-	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut, Misses: w.misses, Held: w.held, Volumes: s.volumesOf(w)}
+	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut, Misses: s.misses[w.pod.UID],
+		HasTurn: w.note.hasTurn, Held: w.held, Volumes: s.volumesOf(w)}
 	admitted := placement.ParseAdmissions(s.namespace.Annotations[v1alpha1.AnnotationAdmitted])
 	for _, p := range s.volumeUsers {
 		claim, shares := s.sharedClaim(w, p)
 		if !shares || p.UID == w.pod.UID {
 			continue
 		}
-		at := slices.IndexFunc(s.waiting, func(o *gatedPod) bool { return o.pod.UID == p.UID })
-		isCopy := at >= 0 && s.waiting[at].decision.Copy != nil // the pods that could go first are decided on first
-		own := (at >= 0 && s.waiting[at].ofWorkload) ||
+		other := s.waitingAs(p)
+		isCopy := other != nil && other.decision.Copy != nil // the pods that could go first are decided on first
+		own := (other != nil && other.ofWorkload) ||
 			!placement.Gated(p) && slices.ContainsFunc(s.guardingApps.OfPod(p), func(a *inventory.App) bool { return isOwnPod(a, p) })
-		out.OtherUsers = append(out.OtherUsers, placement.VolumeUser{Pod: p, OfWorkload: own, IsCopy: isCopy, Claim: claim,
+		out.OtherUsers = append(out.OtherUsers, placement.VolumeUser{Pod: p, OfWorkload: own, IsCopy: isCopy, Misses: s.misses[p.UID] != "", Claim: claim,
 			OnePod: s.claims.OnePod(w.pod.Namespace + "/" + claim), ManyHosts: s.claims.ManyHosts(w.pod.Namespace + "/" + claim),
 			Admitted: slices.ContainsFunc(admitted, func(a placement.Admission) bool { return a.Pod == p.UID })})
 	}
 	return out
+}
+
+// shares reports whether another pod may still write to a volume of the waiting pod.
+func (s *state) shares(w *gatedPod, other *corev1.Pod) bool {
+	_, found := s.sharedClaim(w, other)
+	return found && other.UID != w.pod.UID && !placement.HasLeft(other)
 }
 
 // sharedClaim returns a claim of the waiting pod to whose volume the other pod may write too. It prefers one for a single

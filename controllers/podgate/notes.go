@@ -23,6 +23,10 @@ type note struct {
 	closedSince evidence.Instant
 	// inTheWay has the unscheduled pods that keep it from starting, and since when. The map is replaced, never changed.
 	inTheWay map[types.UID]evidence.Instant
+	// hasTurn is [placement.WaitingPod.HasTurn].
+	hasTurn bool
+	// preferredInVain is true if another pod has preferred hosts for its sake, and could not be scheduled.
+	preferredInVain bool
 	// message is the last one in the pod's condition.
 	message string
 	// write is the last refusal of a write that the pod waits for, and condition that of its condition.

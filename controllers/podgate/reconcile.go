@@ -4,7 +4,7 @@
 // Package podgate manages the scheduling gate of waiting pods. A pod that uses a guarded claim, and is not the expected
 // pod of that claim, starts only when no pod on another host can still write to its volumes. Package
 // engine/placement decides that, and this package removes the gate. It also replaces admitted pods that a constraint
-// from that decision keeps from being scheduled, and deletes unscheduled pods that keep the guarded workload from starting.
+// from that decision keeps from being scheduled, and deletes unscheduled pods that keep others from starting.
 package podgate
 
 import (

@@ -29,6 +29,11 @@ func (r *Reconciler) replaceObsolete(ctx context.Context, s *state) (outdated bo
 		if why == "" || c.note.write.pauses(s.readAt) {
 			continue
 		}
+		if s.addedTo(c.pod).Prefers {
+			for _, p := range s.groupOf(c) {
+				s.notes.of(p).preferredInVain = true
+			}
+		}
 		err := r.deleteUnscheduled(ctx, c, c.pod, why)
 		if err == nil {
 			r.event(c, reasonReplaced, "deleted, so that its owner replaces it: "+why)
@@ -53,10 +58,11 @@ func (r *Reconciler) deleteUnscheduled(ctx context.Context, w *gatedPod, p *core
 // constrainedPod returns the input for the decision on a pod with constraints.
 func (s *state) constrainedPod(c *gatedPod) placement.ConstrainedPod {
 	out := placement.ConstrainedPod{Pod: c.pod, Added: s.addedTo(c.pod), MovedFrom: s.movedFrom(c.pod)}
-	for _, p := range s.volumeUsers {
-		stranded := placement.Replaceable(p) && placement.Unschedulable(p) && s.addedTo(p).Host != ""
-		if _, shares := s.sharedClaim(c, p); shares && p.UID != c.pod.UID && !stranded {
-			out.OtherUsers = append(out.OtherUsers, p)
+	asWaiting := s.waitingPod(c)
+	for _, o := range asWaiting.OtherUsers {
+		stranded := placement.Replaceable(o.Pod) && placement.Unschedulable(o.Pod) && s.addedTo(o.Pod).Host != "" // also without a record
+		if !stranded && !asWaiting.GivesUpOn(o) {
+			out.OtherUsers = append(out.OtherUsers, o.Pod)
 		}
 	}
 	return out

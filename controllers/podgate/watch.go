@@ -25,6 +25,23 @@ import (
 
 // SetupWithManager registers the controller.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	controller := ctrl.NewControllerManagedBy(mgr).Named("pod").
+		For(&corev1.Namespace{}, builder.WithPredicates(predicate.AnnotationChangedPredicate{})).
+		WithOptions(workers.Several[ctrl.Request]())
+	for _, w := range r.watches() {
+		controller = controller.Watches(w.kind, w.wakes, builder.WithPredicates(w.when))
+	}
+	return controller.Complete(r)
+}
+
+// watch says which changes of a kind wake which namespaces.
+type watch struct {
+	kind  client.Object
+	when  predicate.Predicate
+	wakes handler.EventHandler
+}
+
+func (r *Reconciler) watches() []watch {
 	everybody := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request { return r.waitingNamespaces(ctx) })
 	ofPod := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		// Its own namespace is included even if the pod no longer waits, because its admission may still be recorded
@@ -38,14 +55,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	edited := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{})
 	holds := predicate.NewPredicateFuncs(isExclusive)
 	holds.UpdateFunc = func(e event.UpdateEvent) bool { return isExclusive(e.ObjectOld) != isExclusive(e.ObjectNew) }
-	return ctrl.NewControllerManagedBy(mgr).Named("pod").
-		For(&corev1.Namespace{}, builder.WithPredicates(predicate.AnnotationChangedPredicate{})).
-		Watches(&corev1.Pod{}, ofPod, builder.WithPredicates(claims)).
-		Watches(&v1alpha1.HostIncident{}, everybody).
-		Watches(&v1alpha1.GuardedStatefulApp{}, everybody, builder.WithPredicates(edited)).
-		Watches(&storagev1.VolumeAttachment{}, everybody, builder.WithPredicates(holds)).
-		WithOptions(workers.Several[ctrl.Request]()).
-		Complete(r)
+	return []watch{
+		{&corev1.Pod{}, claims, ofPod},
+		{&v1alpha1.HostIncident{}, predicate.Funcs{}, everybody},
+		{&v1alpha1.GuardedStatefulApp{}, edited, everybody},
+		{&storagev1.VolumeAttachment{}, holds, everybody},
+	}
 }
 
 // waitingNamespaces returns the namespaces with waiting pods.

@@ -19,6 +19,8 @@ type Constraints struct {
 	// Host is the value of kubernetes.io/hostname that the pod is bound to. RuledOut is a Node that it may not run on.
 	// Both may be empty.
 	Host, RuledOut string
+	// Prefers is true if the pod has a preference from [Prefer].
+	Prefers bool
 }
 
 // Prefixes of the entries of v1alpha1.AnnotationConstraints.
@@ -26,6 +28,9 @@ const (
 	hostPrefix     = "on="
 	ruledOutPrefix = "not-on="
 )
+
+// prefersEntry is the entry for [Constraints.Prefers].
+const prefersEntry = "prefers"
 
 // AddTo adds the constraints to a pod with the gate. If the pod has a controller, an annotation records those that it did
 // not have before.
@@ -42,6 +47,9 @@ func (c Constraints) AddTo(p *corev1.Pod) {
 		ruleOut(&p.Spec, c.RuledOut)
 		added = append(added, ruledOutPrefix+c.RuledOut)
 	}
+	if c.Prefers {
+		added = append(added, prefersEntry)
+	}
 	if len(added) > 0 && metav1.GetControllerOfNoCopy(p) != nil {
 		metav1.SetMetaDataAnnotation(&p.ObjectMeta, v1alpha1.AnnotationConstraints, strings.Join(added, ","))
 	}
@@ -49,19 +57,33 @@ func (c Constraints) AddTo(p *corev1.Pod) {
 
 // ruleOut keeps a pod from a Node. Terms are alternatives, so each of them gets the rule.
 func ruleOut(pod *corev1.PodSpec, node string) {
+	if rules := nodeAffinityOf(pod); rules.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+		rules.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}
+	}
+	terms := requiredTerms(pod)
+	for i := range terms {
+		terms[i].MatchFields = append(terms[i].MatchFields, corev1.NodeSelectorRequirement{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{node}})
+	}
+}
+
+// Prefer asks the scheduler for one of these values of kubernetes.io/hostname, as strongly as a preference can.
+func Prefer(p *corev1.Pod, hosts []string) {
+	const highestWeight = 100
+	oneOf := corev1.NodeSelectorRequirement{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: hosts}
+	term := corev1.PreferredSchedulingTerm{Weight: highestWeight, Preference: corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{oneOf}}}
+	rules := nodeAffinityOf(&p.Spec)
+	rules.PreferredDuringSchedulingIgnoredDuringExecution = append(rules.PreferredDuringSchedulingIgnoredDuringExecution, term)
+}
+
+// nodeAffinityOf returns a pod's node affinity, after adding an empty one if it has none.
+func nodeAffinityOf(pod *corev1.PodSpec) *corev1.NodeAffinity {
 	if pod.Affinity == nil {
 		pod.Affinity = &corev1.Affinity{}
 	}
 	if pod.Affinity.NodeAffinity == nil {
 		pod.Affinity.NodeAffinity = &corev1.NodeAffinity{}
 	}
-	if pod.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
-		pod.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}
-	}
-	terms := requiredTerms(pod)
-	for i := range terms {
-		terms[i].MatchFields = append(terms[i].MatchFields, corev1.NodeSelectorRequirement{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{node}})
-	}
+	return pod.Affinity.NodeAffinity
 }
 
 func requiredTerms(pod *corev1.PodSpec) []corev1.NodeSelectorTerm {
@@ -109,6 +131,7 @@ func RecordedConstraints(p *corev1.Pod) (c Constraints) {
 		if node, is := strings.CutPrefix(entry, ruledOutPrefix); is {
 			c.RuledOut = node
 		}
+		c.Prefers = c.Prefers || entry == prefersEntry
 	}
 	return c
 }

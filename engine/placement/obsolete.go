@@ -16,8 +16,8 @@ type ConstrainedPod struct {
 	Added Constraints
 	// MovedFrom is the Node that an open move takes the pod's predecessor from. It is empty without such a move.
 	MovedFrom string
-	// OtherUsers are the other pods on its guarded volumes, without the constrained ones that cannot be scheduled. Two
-	// of those would keep each other on a host that has no room for them.
+	// OtherUsers are the other pods on its guarded volumes, without those of [WaitingPod.GivesUpOn]. Two pods
+	// would otherwise keep each other on a host that has no room for them.
 	OtherUsers []*corev1.Pod
 }
 
@@ -26,6 +26,9 @@ type ConstrainedPod struct {
 func (c ConstrainedPod) WhyObsolete(hosts Hosts) string {
 	if c.Added.RuledOut != "" && c.Added.RuledOut != c.MovedFrom {
 		return fmt.Sprintf("node %s is ruled out for it, and no move from there is open for it", c.Added.RuledOut)
+	}
+	if c.Added.Prefers && Unschedulable(c.Pod) {
+		return "it cannot be scheduled, and an autoscaler may add no node for a pod that prefers hostnames"
 	}
 	if c.Added.Host == "" {
 		return ""

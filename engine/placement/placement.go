@@ -30,6 +30,8 @@ type WaitingPod struct {
 	// Misses is the selector of a required pod affinity that no pod on a host matches, so that the pod cannot be scheduled. It
 	// is empty if none is known.
 	Misses string
+	// HasTurn is true if it displaces a pod that gets no host. It then lets nobody go first, least of all that pod's successor.
+	HasTurn bool
 	// Held are its volumes that the API server attaches to no other host.
 	Held []HeldVolume
 }
@@ -49,6 +51,9 @@ type VolumeUser struct {
 	Admitted bool
 	// IsCopy is true if the pod waits as a copy. That may last for ever, so no pod lets it go first.
 	IsCopy bool
+	// Misses is true if the pod cannot be scheduled before a pod that its affinity requires. That may be the waiting pod, or one
+	// that needs it in turn.
+	Misses bool
 }
 
 // Hosts are the Nodes by name.
@@ -106,7 +111,7 @@ func (n WaitingPod) Decide(hosts Hosts) Decision {
 		return Decision{WaitReason: fmt.Sprintf("for the volume of claim %s: it may still be mounted on node %s, which has the open incident %s. "+
 			"The pod starts once that node has unmounted it, has rebooted, or is proven off", held.Claim, held.Node, held.Incident)}
 	}
-	if joins == "" && n.Misses != "" { // without the gate, it would be in the way of the pod that it needs
+	if n.Misses != "" { // without the gate, it would be in the way of the pod that it needs
 		return Decision{WaitReason: "for a pod with the labels " + n.Misses + ", which its podAffinity requires"}
 	}
 	return n.bindTo(joins, hosts)
@@ -118,7 +123,7 @@ func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts) (host, waits string) {
 	switch {
 	case HasLeft(o.Pod):
 		return "", ""
-	case Gated(o.Pod) && !o.Admitted && (n.OfWorkload || !o.OfWorkload || o.IsCopy):
+	case Gated(o.Pod) && !o.Admitted && !n.letsGoFirst(o):
 		return "", ""
 	case Gated(o.Pod):
 		return "", "it goes first"
@@ -145,7 +150,18 @@ func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts) (host, waits string) {
 	if hosts[host].Label == "" {
 		return "", fmt.Sprintf("its node %s is unknown or has no label %s", host, corev1.LabelHostname)
 	}
+	if n.GivesUpOn(o) && !n.hasReasonToJoin(host, hosts) {
+		return "", fmt.Sprintf("it is bound to node %s, and cannot be scheduled there", host)
+	}
 	return host, ""
+}
+
+// letsGoFirst reports whether the waiting pod leaves the choice of the host to another pod at the gate.
+func (n WaitingPod) letsGoFirst(o VolumeUser) bool {
+	if n.HasTurn || o.IsCopy || o.Misses {
+		return false
+	}
+	return o.OfWorkload && !n.OfWorkload
 }
 
 // otherRevision reports whether two pods belong to different ReplicaSets of one Deployment, whose names differ only in the

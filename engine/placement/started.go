@@ -46,13 +46,17 @@ func (c *Copy) Describe() string {
 func (v Volume) LastingWriters(pods []*corev1.Pod) (workloads []string) {
 	for _, p := range started(pods) {
 		owner := OwnerOf(p)
-		ends := p.Spec.RestartPolicy == corev1.RestartPolicyNever || p.Spec.RestartPolicy == corev1.RestartPolicyOnFailure
-		if owner.Name != "" && !ends && len(v.writesBy(p)) > 0 {
+		if owner.Name != "" && !EndsByItself(p) && len(v.writesBy(p)) > 0 {
 			workloads = append(workloads, owner.Kind+" "+owner.Name)
 		}
 	}
 	slices.Sort(workloads)
 	return slices.Compact(workloads)
+}
+
+// EndsByItself reports whether a pod is meant to run to completion, as that of a Job is.
+func EndsByItself(p *corev1.Pod) bool {
+	return p.Spec.RestartPolicy == corev1.RestartPolicyNever || p.Spec.RestartPolicy == corev1.RestartPolicyOnFailure
 }
 
 // started returns the pods that have a host and are meant to stay, the oldest first.

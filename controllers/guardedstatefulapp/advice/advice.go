@@ -70,6 +70,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		a.endedPodFindings(s),
 		s.claimFindings(),
 		s.gateFindings(),
+		s.selectorFindings(),
 		a.sharingFindings(ctx, s),
 		s.allowCopiesFindings(),
 		a.spreadRuleFindings(ctx, s),

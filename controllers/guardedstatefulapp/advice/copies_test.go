@@ -37,6 +37,13 @@ func TestFindingsOnSharing(t *testing.T) {
 		d := s.UseDeployment(2, appsv1.RollingUpdateDeploymentStrategyType)
 		d.Spec.Strategy.RollingUpdate = &appsv1.RollingUpdateDeployment{MaxUnavailable: new(intstr.FromInt32(1))}
 	}
+	selects := func(s *apptest.Cluster) { s.Pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "node-1"} }
+	bound := func(s *apptest.Cluster) {
+		s.Pod.Annotations = map[string]string{v1alpha1.AnnotationConstraints: "on=node-1"}
+	}
+	done := func(s *apptest.Cluster) {
+		s.MorePods[0].Status = corev1.PodStatus{Phase: corev1.PodSucceeded, ContainerStatuses: []corev1.ContainerStatus{{Name: "db"}}}
+	}
 	for name, test := range map[string]struct {
 		changes changes
 		// There must be no such finding if words is empty.
@@ -50,6 +57,9 @@ func TestFindingsOnSharing(t *testing.T) {
 		"a worker is no copy":                   {changes{beside, works}, v1alpha1.ReasonCopyRuns, ""},
 		"a worker shares the claim":             {changes{beside, works}, v1alpha1.ReasonWorkloadsShareClaim, "ReadWriteOncePod"},
 		"a backup does not last":                {changes{beside, works, once}, v1alpha1.ReasonWorkloadsShareClaim, ""},
+		"a selector has outlived the backup":    {changes{beside, selects, bound, done}, v1alpha1.ReasonNodeSelectorObsolete, "pod db-0 the nodeSelector"},
+		"a selector still has its reason":       {changes{beside, selects, bound}, v1alpha1.ReasonNodeSelectorObsolete, ""},
+		"a selector is the user's own":          {changes{beside, selects, done}, v1alpha1.ReasonNodeSelectorObsolete, ""},
 		"yes allows nothing":                    {changes{allow("yes")}, v1alpha1.ReasonAllowCopiesInvalid, `is "yes"`},
 		"false is understood":                   {changes{allow("False")}, v1alpha1.ReasonAllowCopiesInvalid, ""},
 		"a rollout keeps the replica that runs": {changes{oneByOne}, v1alpha1.ReasonRolloutWaits, "does not end by itself"},

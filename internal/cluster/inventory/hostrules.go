@@ -62,10 +62,7 @@ func follows(p, other *corev1.Pod) bool {
 }
 
 func sameHostTerms(p *corev1.Pod) (terms []corev1.PodAffinityTerm) {
-	if p.Spec.Affinity == nil || p.Spec.Affinity.PodAffinity == nil {
-		return nil
-	}
-	for _, term := range p.Spec.Affinity.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
+	for _, term := range placement.RequiredPods(p) {
 		if term.TopologyKey == corev1.LabelHostname && term.LabelSelector != nil {
 			terms = append(terms, term)
 		}

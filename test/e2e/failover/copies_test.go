@@ -20,10 +20,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 )
 
+var webServer = cluster.AppSpec{Name: "web", Kind: "Deployment", Class: "enforcing", Interval: "50ms"}
+
 // copiesWait: a web server gets a debugging copy and a second replica. Both wait, while a backup and a worker start.
 // After a failover one replica has the volume, although the debugging copy has waited longest.
 func copiesWait(t *testing.T) {
-	s := startScenario(t, freeHost, cluster.AppSpec{Name: "web", Kind: "Deployment", Class: "enforcing", Interval: "50ms"})
+	s := startScenario(t, freeHost, webServer)
 	if !s.canGatePods() {
 		t.Fatal("copies wait only from Kubernetes 1.36 on: select other variants with -cases")
 	}
