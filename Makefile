@@ -337,6 +337,10 @@ test-hypervisors: check-root deps components ### Move the ledger off a hung host
 test-mounts: check-root deps components ### Hang a host on which a volume has outlived its pod, and see that the volume moves only after a proof (root; 12 minutes).
 	@$(alone) $(extended) -timeout 1h -run TestMountedVolume $(TESTFLAGS) ./test/e2e/failover
 
+.PHONY: test-successors
+test-successors: check-root deps components ### Reboot and then lose the host of a pod whose successor Pod Security refuses (root; 5 minutes).
+	@$(alone) $(extended) -timeout 1h -run TestRefusedSuccessor $(TESTFLAGS) ./test/e2e/failover
+
 .PHONY: test-ec2
 test-ec2: check-root deps components ### Test the EC2 driver against moto, and migrate the ledger by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
 	@test -x "$(MOTO)" || micromamba create -y -q -p $(CURDIR)/out/moto -c conda-forge moto=5.1.22

@@ -144,6 +144,13 @@ const (
 	// docs/workloads/guard.md#the-forecast-if-a-node-died-now.
 	ReasonRecoveryTooSlow = "RecoveryTooSlow"
 
+	// As a finding: A pod violates the Pod Security level that its namespace enforces, so the API server would refuse its
+	// replacement.
+	//
+	// Remedy: Correct the pod template, or lower the namespace's level. See
+	// docs/concepts/fencing.md#pods-whose-replacement-would-be-refused.
+	ReasonSuccessorRefused = "SuccessorRefused"
+
 	// As a finding: `onApplicationFailure.action` is `Migrate`, but the cluster is older than Kubernetes 1.36. Holdfast
 	// only restarts pods there.
 	//

@@ -62,6 +62,12 @@ const (
 	// Remedy: Repair the application, or correct the probe. See docs/workloads/probes.md.
 	ReasonProbesFail = "ProbesFail"
 
+	// On an app, with ApplicationHealthy=False: A pod is missing or has never started. The message quotes Kubernetes, for
+	// example `FailedCreate` or `ImagePullBackOff`.
+	//
+	// Remedy: Remove the cause that the message names. See docs/runbooks/blocked.md#nosuccessor.
+	ReasonPodNotStarted = "PodNotStarted"
+
 	// On an app, with ApplicationHealthy=Unknown: There is no pod, or a pod has not passed its probes since it started.
 	//
 	// Remedy: Wait until the pods have started. If the reason stays, the message has the error of the probe.

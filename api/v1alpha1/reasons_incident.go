@@ -107,6 +107,9 @@ const (
 	ReasonStillAttached = "StillAttached"
 
 	// On a blocked incident: A replacement pod does not start or does not serve.
+	//
+	// On a HostIncident, with Recovered=False: The node is back and the incident is `Closed`, but a replacement pod does not
+	// serve yet. The message says why.
 	ReasonNoSuccessor = "NoSuccessor"
 
 	// On a blocked incident: The node is broken and does not recover by itself.

@@ -209,7 +209,14 @@ func (r *Reconciler) setHealthy(s *state, set setter) {
 		if s.repair.Waits != "" {
 			message += "; " + s.repair.Waits
 		}
-		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionFalse, v1alpha1.ReasonProbesFail, message+advice.OnHealth(&s.State))
+		reason := v1alpha1.ReasonProbesFail
+		if s.notStarted != "" {
+			reason = v1alpha1.ReasonPodNotStarted
+			message = s.notStarted + "; " + message
+		}
+		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionFalse, reason, message+advice.OnHealth(&s.State))
+	case s.notStarted != "":
+		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionFalse, v1alpha1.ReasonPodNotStarted, s.notStarted+advice.OnHealth(&s.State))
 	case unknown > 0 || yes == 0:
 		message := s.App.Status.Healthy + " pods pass their probes; the others have not passed since they started"
 		if words := s.probeFailures(false, func(h observation.Health) []observation.ProbeFailure { return slices.Concat(h.NeverPassed, h.Failing) }); words != "" {

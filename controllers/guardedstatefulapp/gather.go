@@ -42,6 +42,8 @@ type state struct {
 	unprotected     string // what the policies cannot protect on this cluster
 	findings        []v1alpha1.Finding
 	forecasts       map[types.UID]forecasts.Pod
+	// notStarted says why a pod is missing or has never started.
+	notStarted string
 	// keptForecasts are those of an earlier leader that still count, by pod UID.
 	keptForecasts map[string]keptForecast
 	// owners are the custom resources through which an operator's resource owns pods. otherOwners describes those in the
@@ -140,6 +142,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 }
 
 func (r *Reconciler) forecastAndAdvise(ctx context.Context, s *state) {
+	s.notStarted = r.whyNotStarted(ctx, s)
 	writes := r.DryRuns.Inquire(&s.Guarded)
 	if s.refused == nil || inventory.Guards(&s.App) {
 		reader := forecasts.Reader{Cache: r.Client, Live: r.Live, Clock: r.Clock, Prober: r.Prober, Cluster: &r.cluster, Writes: writes,

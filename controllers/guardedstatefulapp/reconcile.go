@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/advice"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/rush"
@@ -53,11 +54,12 @@ type Reconciler struct {
 	namespaces writtenNamespaces
 	statuses   writtenStatuses
 	// kubeletPorts caches which kubelet ports answer.
-	kubeletPorts kubeletPorts
-	cluster      forecasts.SharedCluster
-	owners       ownerChains
-	selections   selections
-	adviceReads  advice.SharedReads
+	kubeletPorts  kubeletPorts
+	cluster       forecasts.SharedCluster
+	owners        ownerChains
+	selections    selections
+	failedCreates observation.Recent[inventory.FailedCreates]
+	adviceReads   advice.SharedReads
 	// movesMu lets one app at a time begin a repair for a fault of a host.
 	movesMu sync.Mutex
 	// separateAccounts is true once the controller manager was seen to use a service account for each controller.

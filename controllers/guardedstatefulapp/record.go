@@ -251,6 +251,9 @@ func (s *state) requeueAfter() time.Duration {
 	if !meta.IsStatusConditionTrue(s.App.Status.Conditions, v1alpha1.ConditionObservable) {
 		return unclearEvery
 	}
+	if s.Guarded.LacksPods() {
+		return unclearEvery // the Event that says why is not watched
+	}
 	return reconcileEvery
 }
 

@@ -56,6 +56,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		Watches(&appsv1.Deployment{}, only).
 		WatchesMetadata(&appsv1.ReplicaSet{}, only, builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})).
 		Watches(&corev1.Namespace{}, handler.Funcs{CreateFunc: enqueueListed, UpdateFunc: claimListChanged}).
+		Watches(&corev1.Namespace{}, handler.Funcs{UpdateFunc: r.podSecurityChanged}).
 		Watches(&corev1.Pod{}, r.enqueueOnce(), builder.WithPredicates(predicate.NewPredicateFuncs(mayBeGuarded))).
 		Watches(&v1alpha1.HostIncident{}, r.enqueueForIncident()).
 		Watches(&v1alpha1.FencingProfile{}, all).
@@ -150,6 +151,16 @@ func configChanged(before, after client.Object) bool {
 // maintenanceChanged reports whether a Node's maintenance began or ended, which changes the forecasts of its pods.
 func maintenanceChanged(e event.UpdateEvent) bool {
 	return e.ObjectOld.GetAnnotations()[v1alpha1.AnnotationMaintenance] != e.ObjectNew.GetAnnotations()[v1alpha1.AnnotationMaintenance]
+}
+
+// podSecurityChanged enqueues the apps of a Namespace that enforces another level, which changes their forecasts.
+func (r *Reconciler) podSecurityChanged(ctx context.Context, e event.UpdateEvent, q queue) {
+	if inventory.EnforcedPodSecurity(e.ObjectOld) == inventory.EnforcedPodSecurity(e.ObjectNew) {
+		return
+	}
+	for _, app := range r.allApps(ctx, e.ObjectNew.GetName()) {
+		q.Add(app)
+	}
 }
 
 // mayBeGuarded reports whether a pod uses a claim or has the app label.

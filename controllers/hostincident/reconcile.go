@@ -9,6 +9,7 @@
 package hostincident
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -21,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 	"github.com/holdfast-dev/holdfast/internal/manager/rush"
@@ -108,13 +110,20 @@ func (r *Reconciler) Handle(ctx context.Context, host string) Outcome {
 	unmarked := cached.markNode(ctx)
 	r.watchedLeases.stop(host)
 	if !cached.NeedsLiveLook() && !nodeShowsIncident(cached.Node) {
-		return Outcome{Decision: &cached.Decision, Next: cached.waitHealthy(ctx, unmarked != nil)}
+		next := cached.waitHealthy(ctx, unmarked != nil)
+		if cached.followRecoveries(ctx) {
+			next = min(cmp.Or(next, nextRecovery), nextRecovery)
+		}
+		return Outcome{Decision: &cached.Decision, Next: next}
 	}
 	r.Hosts.Suspect(ctx, cached.State)
 	held := cached.holdFirst(ctx)
 	fresh := r.roundFor(r.Hosts.Fresh(ctx, host))
 	r.Rush.Note(&fresh.Decision)
 	next := fresh.carryOut(ctx)
+	if fresh.Journal == nil && fresh.Found.Class == verdict.AppDown { // that may last for days
+		fresh.followRecoveries(ctx)
+	}
 	return Outcome{Decision: &fresh.Decision, Done: append(held, fresh.done...), Next: next}
 }
 

@@ -397,6 +397,9 @@ type Writer struct {
 	// FitsElsewhere says whether the pod's successor could run on another host, and NoOtherHost why not.
 	FitsElsewhere Fact
 	NoOtherHost   string
+	// SuccessorRefusal says why the API server would probably refuse to create the pod's successor. It is empty if nothing is
+	// foreseen. It may be wrong, so it only delays a fence, and rules out no method.
+	SuccessorRefusal string
 	// AttachedOnly is true if the storage is known to let only the attached host write to each of its volumes. It is read only
 	// if the provider reports the machine as gone.
 	AttachedOnly bool

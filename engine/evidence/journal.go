@@ -185,3 +185,14 @@ const keepNodeFor = time.Minute
 func (j Journal) AwaitsDetach() bool {
 	return j.MachineGone() && (j.Step == StepReleasing || j.Step == StepRecovering) && j.StepFor < keepNodeFor
 }
+
+// Recovered reports whether every expected pod of the incident has a successor that serves.
+func (s *Snapshot) Recovered() bool {
+	for _, expected := range s.Journal.ExpectedPods {
+		serves := func(x Successor) bool { return x.App == expected && x.Serving == ServingYes }
+		if !slices.ContainsFunc(s.Successors, serves) {
+			return false
+		}
+	}
+	return true
+}

@@ -41,6 +41,9 @@ func PodsIfAny(writers []Writer) []Writer {
 // Its object may stay for ever, as that of a Job does.
 func (w Writer) Gone() bool { return w.Finished && w.HeldBy == "" && !w.Terminating }
 
+// WouldMove reports whether the writer's successor is expected to be created, and known to have another host to go to.
+func (w Writer) WouldMove() bool { return w.FitsElsewhere == Yes && w.SuccessorRefusal == "" }
+
 // Guarded reports whether a guarded pod is on the host, or a volume that one has left attached.
 func (s Snapshot) Guarded() bool {
 	return len(s.Attachments) > 0 || slices.ContainsFunc(s.Writers, func(w Writer) bool { return !w.Gone() })

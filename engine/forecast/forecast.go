@@ -65,6 +65,8 @@ type Pod struct {
 	// NoOtherHost says why the pod can run on no other host. Orphan is true if nobody would create it again.
 	NoOtherHost string
 	Orphan      bool
+	// SuccessorRefusal says why the API server would refuse to create it again.
+	SuccessorRefusal string
 	// SnapshotWithin and StartsWithin are how long its restore point and its start may take.
 	SnapshotWithin, StartsWithin time.Duration
 	Volumes                      []evidence.Volume
@@ -195,6 +197,9 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	own, proof := h.Policy.Of(p.App), proofAfter(todo.LastAction())
 	reboots := todo.LastAction().Kind == plan.Reboot
 	switch veto, setting := Veto(own); {
+	case p.SuccessorRefusal != "" && proof != evidence.ProofNone:
+		return Result{Outcome: StaysHeld, Reason: string(plan.SuccessorRefused),
+			Message: "the pod is deleted unless the node is back in time, and the API server refuses its replacement, because " + p.SuccessorRefusal}
 	case veto != "" && death == Hang && proof == evidence.ProofPowerOff && !h.Policy.StayOff:
 		return Result{Outcome: RestartsInPlace, Reason: veto, Message: "the pod is replaced when the node has been switched off and on for another app, because its app has " + setting}
 	case reboots && death == Dark:

@@ -82,6 +82,7 @@ var obstacles = map[string]string{
 	string(plan.BlockNotObservable):    "let the manager reach the node, or turn on the witness agents",
 	string(plan.BlockBudgetSpent):      "raise fenceBudget.count of the GuardConfig",
 	string(plan.BlockWriteRefused):     "let the ServiceAccount holdfast-manager make the writes that are refused",
+	string(plan.SuccessorRefused):      "make the pod meet the Pod Security level of its namespace",
 	string(plan.BlockNoSuccessor):      "give the pod a controller, and another node on which it and its volumes can run",
 }
 

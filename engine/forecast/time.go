@@ -23,7 +23,9 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	if (death != PowerLoss || reason == ReasonDetached || reason == ReasonBlocklisted) && !byWatchdog { // without a device, a loss of power looks like a hang
 		waits = append(waits, Term{Setting: "the node's confirmAfterSeconds", Takes: h.Policy.ConfirmAfter})
 	}
-	if !byWatchdog && !slices.ContainsFunc(h.Policy.ToRelease(seen), func(w evidence.Writer) bool { return w.NoOtherHost == "" }) {
+	writers := h.Policy.ToRelease(seen)
+	mayAwaitReboot := !byWatchdog || slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.SuccessorRefusal != "" })
+	if mayAwaitReboot && !slices.ContainsFunc(writers, evidence.Writer.WouldMove) {
 		waits = append(waits, Term{Setting: "awaitRebootSeconds", Takes: h.Policy.AwaitReboot})
 	}
 	if byWatchdog {

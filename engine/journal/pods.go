@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
 func (j *Journal) pod(uid string) *v1alpha1.IncidentPod {
@@ -69,7 +70,7 @@ func isGone(uid string, seen *evidence.Snapshot) bool {
 // NoteRecovered notes which released pods belong to these apps, which serve elsewhere.
 func (j *Journal) NoteRecovered(apps []string, now Moment) {
 	for i := range j.status.Pods {
-		if p := &j.status.Pods[i]; p.ReleasedAt != nil && p.RecoveredAt == nil && slices.Contains(apps, AppOf(*p)) {
+		if p := &j.status.Pods[i]; report.AwaitsSuccessor(*p) && slices.Contains(apps, AppOf(*p)) {
 			p.RecoveredAt = now.stamp()
 		}
 	}

@@ -35,6 +35,12 @@ const (
 	// What ends it: One of the pods could run elsewhere, the node is back, the wait ends, or a manual confirmation or a
 	// watchdog shows that the node is down.
 	NoOtherHost CheckName = "NoOtherHost"
+	// SuccessorRefused: Pod Security admission would refuse the replacement of a guarded pod, and no other guarded pod of the
+	// node could move. The pod survives a reboot, but a fence would delete it.
+	//
+	// What ends it: The namespace admits the pod, the node is back, the wait ends, or a manual confirmation shows that the
+	// node is down. A fence device that reads Off does not end it. See docs/concepts/fencing.md#pods-whose-replacement-would-be-refused.
+	SuccessorRefused CheckName = "SuccessorRefused"
 	// Drained: The Node is cordoned and its guarded pods have ended, so somebody probably reboots it on purpose. A
 	// guarded volume is still attached to it.
 	//
@@ -47,6 +53,7 @@ const (
 var duringReboot = checks[*facts]{
 	awaitingReboot(ShutdownAnnounced, sinceShutdown),
 	awaitingReboot(CommonOutage, sinceOutage),
+	awaitingReboot(SuccessorRefused, sinceSilentWithoutSuccessor),
 	awaitingReboot(NoOtherHost, sinceSilentWithoutPlace),
 	awaitingReboot(Drained, sinceSilentAfterDrain),
 }
@@ -100,6 +107,20 @@ func sinceSilentWithoutPlace(f *facts) (string, time.Duration) {
 	return fmt.Sprintf("a fence would move nothing, because pod %s/%s can run on no other node (%s). The node is silent", w.Namespace, w.Name, w.NoOtherHost), f.seen.SilentFor()
 }
 
+// sinceSilentWithoutSuccessor applies to a silent host if a fence would delete a pod for good, and move no other.
+func sinceSilentWithoutSuccessor(f *facts) (string, time.Duration) {
+	if f.found.Class != verdict.Silent || f.found.Attested {
+		return "", 0
+	}
+	writers := f.policy.ToFenceFor(f.seen)
+	i := slices.IndexFunc(writers, func(w evidence.Writer) bool { return w.SuccessorRefusal != "" })
+	if i < 0 || slices.ContainsFunc(writers, evidence.Writer.WouldMove) || primaryIsOff(f, writers) {
+		return "", 0
+	}
+	w := writers[i]
+	return fmt.Sprintf("the API server would refuse the replacement of pod %s/%s (%s). The node is silent", w.Namespace, w.Name, w.SuccessorRefusal), f.seen.SilentFor()
+}
+
 // sinceSilentAfterDrain applies to a cordoned host on which only volumes are left. A drain does not wait until they are detached.
 func sinceSilentAfterDrain(f *facts) (string, time.Duration) {
 	writers := f.seen.Unreleased()
@@ -124,7 +145,7 @@ func (f methodFacts) readsHostOff() bool {
 // sinceRebootWait returns how long ago the last wait for the host to come back by itself has ended, which is negative
 // during the wait. waited is false if there was none.
 func sinceRebootWait(f *facts) (ago time.Duration, waited bool) {
-	for _, wait := range []rebootWait{sinceShutdown, sinceOutage, sinceSilentWithoutPlace,
+	for _, wait := range []rebootWait{sinceShutdown, sinceOutage, sinceSilentWithoutPlace, sinceSilentWithoutSuccessor,
 		sinceSilentAfterDrain, sinceSilentBeforeReboot, sinceRebootCommand} {
 		reason, had := wait(f)
 		if endsLast := !waited || had-f.policy.AwaitReboot < ago; reason != "" && endsLast {
@@ -135,8 +156,11 @@ func sinceRebootWait(f *facts) (ago time.Duration, waited bool) {
 }
 
 // willNotReboot reports whether the machine's owner is removing it, or a trusted device has read Off for maxRebootOff, and
-// never On in between.
+// never On in between. For a pod that would get no successor, it is worth waiting until the power returns.
 func (f *facts) willNotReboot() bool {
+	if reason, _ := sinceSilentWithoutSuccessor(f); reason != "" {
+		return f.seen.Machine.Owner.Removes
+	}
 	return f.seen.Machine.Owner.Removes || slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool {
 		since := device.FirstOff
 		onSince := device.HasOn && device.LastOn > since

@@ -27,8 +27,8 @@ var checkGroups = []struct {
 	what   Intent
 	checks interface{ names() []CheckName }
 }{
-	// **The node may come back by itself.** With `ShutdownAnnounced`, `CommonOutage`, `NoOtherHost` and `Drained`, the node
-	// gets time to come back: `awaitRebootSeconds` of its FencingProfile, by default ten minutes. See
+	// **The node may come back by itself.** With `ShutdownAnnounced`, `CommonOutage`, `SuccessorRefused`, `NoOtherHost` and
+	// `Drained`, the node gets time to come back: `awaitRebootSeconds` of its FencingProfile, by default ten minutes. See
 	// docs/concepts/fencing.md#a-node-that-gets-time-to-come-back. That wait ends early in three cases:
 	//
 	//   - The node's fence device has read Off for 30 s.

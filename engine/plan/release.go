@@ -254,17 +254,6 @@ func (f *facts) deviceReadsGone() bool {
 	return f.anyMethod(func(m methodFacts) bool { return m.device.State == evidence.PowerGone && m.readsOff() })
 }
 
-// recovered reports whether every app of the incident has a successor that serves.
-func recovered(seen *evidence.Snapshot) bool {
-	for _, app := range seen.Journal.ExpectedPods {
-		serves := func(s evidence.Successor) bool { return s.App == app && s.Serving == evidence.ServingYes }
-		if !slices.ContainsFunc(seen.Successors, serves) {
-			return false
-		}
-	}
-	return true
-}
-
 // tellUndeletable keeps saying why writers are still there while no release is tried: between two readings of a slow device,
 // and while the host boots.
 func (p *planner) tellUndeletable() {

@@ -66,7 +66,7 @@ func inEnforce(pods []v1alpha1.IncidentPod, seen evidence.Snapshot, found verdic
 				add(v1alpha1.WouldKeepTraffic, name, a.Because)
 			case a.Kind == plan.StopServing && a.Target == w.UID:
 				add(v1alpha1.WouldStopTraffic, name, a.Because)
-			case (a.Kind == plan.SwitchOff || a.Kind == plan.Taint) && found.Policy.Of(w.App).Moves() && w.FitsElsewhere != evidence.No:
+			case (a.Kind == plan.SwitchOff || a.Kind == plan.Taint) && found.Policy.Of(w.App).Moves() && w.FitsElsewhere != evidence.No && w.SuccessorRefusal == "":
 				add(v1alpha1.WouldMove, name, a.Because)
 			}
 		}

@@ -63,6 +63,9 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	status.Apps = int32(len(distinctApps(status.Pods))) //nolint:gosec // bounded by pods on one host
 	status.ProofSummary = proofSummary(status, found)
 	conditions(status, found, todo, wall(seen.At))
+	if status.Step == v1alpha1.StepClosed && status.Proof != nil && !seen.Recovered() {
+		UpdateRecovery(status, seen.SuccessorObstacle, wall(seen.At))
+	}
 }
 
 // KubeletCutOff is status.next if a kubelet that does not report answers on its port.

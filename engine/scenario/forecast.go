@@ -33,7 +33,7 @@ func (s *Simulation) Forecast() forecast.Host {
 		h.CSIAddons = forecast.SidecarWait(world.DefaultDriver, world.SidecarLease)
 	}
 	for _, p := range s.Pods {
-		h.Pods = append(h.Pods, forecast.Pod{App: p.App, Name: p.Name, NoOtherHost: p.NoOtherHost, Volumes: p.Volumes,
+		h.Pods = append(h.Pods, forecast.Pod{App: p.App, Name: p.Name, NoOtherHost: p.NoOtherHost, SuccessorRefusal: p.SuccessorRefusal, Volumes: p.Volumes,
 			SnapshotWithin: p.RestorePointWithin, StartsWithin: world.DetachTime + world.StartTime + world.ProbeEvery})
 	}
 	for _, d := range s.Devices {

@@ -82,6 +82,7 @@ func (r *round) gatherPods() {
 func (r *round) addWriter(p *world.Pod) {
 	writer := p.Writer
 	writer.NoOtherHost, writer.Labelled, writer.InService, writer.Removed = "", p.Protected(), p.InServices(), p.Removed && p.HasEnded()
+	writer.SuccessorRefusal = "" // until gatherPlaces
 	writer.Held = p.HeldBy != "" && p.HeldBy == r.Journal.Name
 	writer.EvictionDue = r.hasNode() && r.EvictionDue() && p.KeptOutByTaint
 	if p.Finished && p.Volumes[0].OneHost && r.ListsInUse(p) {
@@ -180,6 +181,7 @@ func (r *round) gatherPlaces() {
 	for i := range r.Seen.Writers {
 		if w := &r.Seen.Writers[i]; r.Seen.MayWrite(w) && !r.policy.Stays(w.App) {
 			w.NoOtherHost = r.Pod(w.UID).NoOtherHost
+			w.SuccessorRefusal = r.Pod(w.UID).SuccessorRefusal
 			w.FitsElsewhere = evidence.FactOf(w.NoOtherHost == "")
 		}
 	}

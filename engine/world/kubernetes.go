@@ -164,10 +164,13 @@ func (w *World) removePod(p *Pod) {
 	w.failOver(p)
 }
 
-// SuccessorObstacle returns what the API says about a guarded pod that the scheduler cannot place.
+// SuccessorObstacle returns what the API says about a guarded pod that does not start.
 func (w *World) SuccessorObstacle() string {
 	for _, r := range w.Replacements {
 		if r.volumeFree && !r.Unguarded && !w.awaitsOldPod(r) {
+			if failure := r.StartFailure(); failure != "" {
+				return "the successor of pod " + r.Name + " does not start: " + failure
+			}
 			return "the scheduler finds no node for pod " + r.Name
 		}
 	}

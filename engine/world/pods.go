@@ -36,6 +36,8 @@ type Pod struct {
 	rejected, replaced bool
 	// ranWhenRejected: the kubelet has ended it for that taint, after a restart of its own.
 	ranWhenRejected bool
+	// creationRefused: the API server refuses its successor. imageVanished: only this host still has its image.
+	creationRefused, imageVanished bool
 	// jobDone: the Job controller has removed its finalizer.
 	jobDone bool
 	// Boot is the boot in which the pod last started. Holdfast cannot observe it.

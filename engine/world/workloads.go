@@ -18,6 +18,8 @@ const forceDetachAfter = 6 * time.Minute
 // Replacement is a pod that has ended or left the host, and whose successor has no host yet.
 type Replacement struct {
 	*Pod
+	// Since is when it has ended or left.
+	Since time.Duration
 	// unwantedAt is since when no pod wants its volume on the host, and detachAt when the driver can have detached it.
 	unwantedAt, detachAt time.Duration
 	volumeFree           bool
@@ -49,7 +51,7 @@ func (w *World) isUngated(p *Pod) bool { return w.Alone || p.Unguarded }
 // failOver has the volume of a pod detached, and a successor started, as soon as each is possible.
 func (w *World) failOver(p *Pod) {
 	if !p.replaced && p.Controller != Job {
-		r := &Replacement{Pod: p}
+		r := &Replacement{Pod: p, Since: w.Now}
 		p.replaced, r.volumeFree, w.Replacements = true, w.freeVolume(r), append(w.Replacements, r)
 	}
 }
@@ -63,6 +65,8 @@ func (w *World) replace(r *Replacement) bool {
 		return false
 	}
 	switch {
+	case r.StartFailure() != "":
+		return false
 	case !w.NoSuccessors && r.NoOtherHost == "":
 		w.startElsewhere(r.Pod)
 	case w.takesPods() && (r.Gone() || !w.exists(r.Pod)):

@@ -58,6 +58,8 @@ type App struct {
 	Protected string `json:"protected"`
 	Held      int    `json:"heldPods"`
 	Verdict   string `json:"verdict"`
+	// NotStarted says why a pod is missing or has never started.
+	NotStarted string `json:"notStarted,omitempty"`
 	// IfHostDies is the outcome of its forecast.
 	IfHostDies v1alpha1.Outcome `json:"ifHostDies,omitempty"`
 	// StaleFor is the age of this if no manager updates it.
@@ -117,8 +119,16 @@ func describeApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) App {
 	if c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionProtected); c != nil {
 		protected = string(c.Status)
 	}
-	return App{Name: nameOf(app), Mode: string(app.Spec.Mode), Healthy: app.Status.Healthy, Protected: protected, Held: held,
+	return App{Name: nameOf(app), Mode: string(app.Spec.Mode), Healthy: app.Status.Healthy, Protected: protected, Held: held, NotStarted: whyNotStarted(app),
 		Verdict: app.Status.Verdict, StaleFor: s.OldApp(), IfHostDies: ptr.Deref(app.Status.IfHostDies, v1alpha1.Forecast{}).Outcome}
+}
+
+func whyNotStarted(app *v1alpha1.GuardedStatefulApp) string {
+	c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
+	if c == nil || c.Reason != v1alpha1.ReasonPodNotStarted {
+		return ""
+	}
+	return c.Message
 }
 
 func nameOf(app *v1alpha1.GuardedStatefulApp) string { return app.Namespace + "/" + app.Name }
@@ -279,6 +289,7 @@ func (st Status) Print(p *Page, s *cluster.State) {
 	for _, summary := range st.Incidents {
 		summary.print(p, s)
 	}
+	st.printNotStarted(p)
 	st.printTables(p)
 	printObservations(p, s, st.Observed)
 }
@@ -305,6 +316,16 @@ func (summary IncidentSummary) print(p *Page, s *cluster.State) {
 		if row[1] != "" {
 			p.Line("    %-5s %s", row[0], row[1])
 		}
+	}
+}
+
+func (st Status) printNotStarted(p *Page) {
+	waiting := slices.DeleteFunc(slices.Clone(st.Apps), func(a App) bool { return a.NotStarted == "" })
+	if len(waiting) > 0 {
+		p.Title("Pods that do not start")
+	}
+	for _, a := range waiting {
+		p.Line("  %s: %s", a.Name, a.NotStarted)
 	}
 }
 

@@ -100,6 +100,9 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 				f.NoOtherHost = "its volume is on one node" // an older manager makes no forecasts
 			}
 			w.Confine(name, f.NoOtherHost)
+			if f.Reason == v1alpha1.ReasonSuccessorRefused {
+				sentences = append(sentences, "app "+name+" violates Pod Security")
+			}
 			if f.Reason == string(plan.BlockNotObservable) {
 				sentences = append(sentences, "firewall drops port 10250", "app "+name+" lets no probe in")
 			}

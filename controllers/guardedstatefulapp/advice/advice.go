@@ -68,6 +68,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 	out := slices.Concat(
 		a.stuckFindings(ctx, s),
 		a.endedPodFindings(s),
+		a.successorFindings(ctx, s),
 		s.claimFindings(),
 		s.gateFindings(),
 		s.selectorFindings(),

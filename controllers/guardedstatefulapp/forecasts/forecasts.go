@@ -72,6 +72,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 			why, _ := others.WhyNone(ctx, p, s.Guarded.Workload) // a read that fails now says nothing about an incident
 			pod := podOf(&s.App, string(p.UID), why)
 			pod.Orphan, pod.Volumes = metav1.GetControllerOfNoCopy(p) == nil, inventory.VolumesOf(ctx, r.Cache, p)
+			pod.SuccessorRefusal = inventory.SuccessorRefusal(ctx, r.Cache, p)
 			byHost[p.Spec.NodeName], byUID[pod.Name] = append(byHost[p.Spec.NodeName], pod), p
 		}
 	}
@@ -114,6 +115,9 @@ func podOf(app *v1alpha1.GuardedStatefulApp, uid, noOtherHost string) forecast.P
 // neighbourOf returns a pod of another app. Its volumes matter only where they may be detached.
 func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member, withVolumes bool) forecast.Pod {
 	out := podOf(app, m.PodUID, ptr.Deref(m.IfHostDies, v1alpha1.Forecast{}).NoOtherHost)
+	if f := m.IfHostDies; f != nil && f.Reason == v1alpha1.ReasonSuccessorRefused {
+		out.SuccessorRefusal = f.Message
+	}
 	var p corev1.Pod
 	key := types.NamespacedName{Namespace: app.Namespace, Name: m.Pod}
 	if withVolumes && r.Cache.Get(ctx, key, &p, client.UnsafeDisableDeepCopy) == nil && !placement.Finished(&p) {

@@ -5,17 +5,14 @@ package inventory
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // An expected pod is one that must run again after a pod is lost. Its name is "namespace/app/pod". Pods of a
@@ -87,33 +84,6 @@ func (a App) Successors(lostHost string, serving func(*corev1.Pod) evidence.Serv
 		out[i].App = a.replicaName(i)
 	}
 	return out
-}
-
-// SuccessorObstacle says what keeps the app from getting a successor with a host for each lost pod. It is empty if
-// nothing is known to.
-func (a App) SuccessorObstacle(lost []string) string {
-	onlyCopies := len(a.waitingCopies()) == len(a.Pods)
-	for i := range a.Pods {
-		p := &a.Pods[i]
-		if p.Spec.NodeName != "" || (placement.WaitsAsCopy(p) && !onlyCopies) {
-			continue
-		}
-		for _, c := range p.Status.Conditions {
-			switch {
-			case c.Status != corev1.ConditionFalse:
-			case c.Type == v1alpha1.ConditionLetIn:
-				return fmt.Sprintf("pod %s/%s waits at Holdfast's scheduling gate: %s", p.Namespace, p.Name, foreign.Cut(c.Message, foreign.MaxMessage))
-			case c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable:
-				return fmt.Sprintf("the scheduler finds no node for pod %s/%s: %s", p.Namespace, p.Name, strings.TrimSuffix(foreign.Cut(c.Message, foreign.MaxMessage), "."))
-			}
-		}
-	}
-	for _, name := range lost {
-		if lower := a.LowerPodNotReady(name); lower != "" && !slices.ContainsFunc(a.Pods, func(p corev1.Pod) bool { return p.Name == name }) {
-			return fmt.Sprintf("StatefulSet %s/%s creates pod %s only after pod %s is ready (podManagementPolicy OrderedReady)", a.Namespace, a.Workload.Name, name, lower)
-		}
-	}
-	return ""
 }
 
 // LowerPodNotReady names a pod that has to be ready before the StatefulSet creates the given one again. It is empty if

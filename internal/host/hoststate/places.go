@@ -47,7 +47,7 @@ func (l *look) gatherErasure(ctx context.Context) {
 	l.Seen.Machine.NoLocalVolume, l.Seen.Machine.LocalVolume = err == nil && len(local) == 0, cmp.Or(local...)
 }
 
-// findPlaces stops at the first pod that has another host to go to.
+// findPlaces stops at the first pod that would move.
 func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 	for i := range writers {
 		writer := &writers[i]
@@ -57,7 +57,8 @@ func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 		}
 		found := l.places.Get(writer.UID, l.Clock.Instant(), placeMaxAge, func() place { return l.findPlace(ctx, writer) })
 		writer.FitsElsewhere, writer.NoOtherHost = found.fits, found.whyNot
-		if found.fits == evidence.Yes && !l.observeOnly { // the observer records for each pod whether it would move
+		writer.SuccessorRefusal = inventory.SuccessorRefusal(ctx, l.Cache, l.Pods[writer.UID])
+		if writer.WouldMove() && !l.observeOnly { // the observer records for each pod whether it would move
 			return
 		}
 	}

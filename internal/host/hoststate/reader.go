@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/podcache"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
@@ -90,13 +91,14 @@ type Reader struct {
 	// createdAt is when its process started.
 	createdAt evidence.Instant
 
-	memory       memory.Observer
-	sharedReads  liveread.Shared
-	clusterHosts clusterHosts
-	places       observation.Recent[place]
-	storagePods  observation.Recent[storagepods.Survey]
-	goneEvents   observation.Recent[map[types.UID]time.Time]
-	nodeClaims   observation.Recent[map[string]int]
+	memory        memory.Observer
+	sharedReads   liveread.Shared
+	clusterHosts  clusterHosts
+	places        observation.Recent[place]
+	storagePods   observation.Recent[storagepods.Survey]
+	goneEvents    observation.Recent[map[types.UID]time.Time]
+	failedCreates observation.Recent[inventory.FailedCreates]
+	nodeClaims    observation.Recent[map[string]int]
 	// agentLeasesReadAt is when the Leases of the asked agents were last read.
 	agentLeasesReadAt atomic.Int64
 	// deletedPods has the UIDs of released pods that are deleted, and when. The cache may still have them for a moment.

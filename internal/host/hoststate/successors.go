@@ -41,7 +41,7 @@ func (l *look) gatherSuccessors(ctx context.Context, concerned map[string]invent
 			continue
 		}
 		concerned[app.Key()] = *app
-		l.addSuccessors(app)
+		l.addSuccessors(ctx, app)
 	}
 }
 
@@ -49,7 +49,7 @@ func (l *look) gatherSuccessors(ctx context.Context, concerned map[string]invent
 const slowSuccessor = 20 * time.Second
 
 // addSuccessors adds the successors of an app's lost pods, and what keeps them from serving.
-func (l *look) addSuccessors(app *inventory.App) {
+func (l *look) addSuccessors(ctx context.Context, app *inventory.App) {
 	lost, serving, slow := l.Journal.LostPods(app.Key()), 0, ""
 	expected := app.ExpectedPods(lost)
 	for _, successor := range app.Successors(l.Seen.Host.Node, l.successorServes) {
@@ -67,7 +67,24 @@ func (l *look) addSuccessors(app *inventory.App) {
 		l.RecoveredApps = append(l.RecoveredApps, app.Key())
 		return
 	}
-	l.Seen.SuccessorObstacle = cmp.Or(l.Seen.SuccessorObstacle, app.SuccessorObstacle(lost), slow)
+	if l.Seen.SuccessorObstacle != "" {
+		return
+	}
+	var failed inventory.FailedCreates
+	if l.how == live && l.Journal.Step() == evidence.StepRecovering { // no release waits for this request
+		failed = l.failedCreatesOf(ctx, app)
+	}
+	l.Seen.SuccessorObstacle = cmp.Or(app.SuccessorObstacle(lost, failed), slow)
+}
+
+// failedCreatesOf makes no request for an app that has all its pods.
+func (r *Reader) failedCreatesOf(ctx context.Context, app *inventory.App) inventory.FailedCreates {
+	if !app.LacksPods() {
+		return nil
+	}
+	return r.failedCreates.Get(app.Namespace, r.Clock.Instant(), inventory.FailedCreatesMaxAge, func() inventory.FailedCreates {
+		return inventory.ReadFailedCreates(ctx, r.Live, app.Namespace)
+	})
 }
 
 // lostApp returns an app with its workload and pods, or nil if it no longer guards anything.

@@ -26,7 +26,7 @@ var exceptions = []exception{
 		return alone.MovedOnTimeout && w.Host.Powered && w.Host.Kernel && w.Journal.Step == evidence.StepHolding
 	}},
 	{"RebootAwaited", func(w, alone *run) bool {
-		waits := []plan.CheckName{plan.ShutdownAnnounced, plan.CommonOutage, plan.Drained, plan.MayBeBooting, plan.Rebooting}
+		waits := []plan.CheckName{plan.ShutdownAnnounced, plan.CommonOutage, plan.SuccessorRefused, plan.Drained, plan.MayBeBooting, plan.Rebooting}
 		return alone.MovedOnTimeout && slices.ContainsFunc(w.Last.Plan.Refusals, func(r plan.Refusal) bool { return slices.Contains(waits, r.By) })
 	}},
 	{"LossNotProven", func(w, alone *run) bool {
@@ -76,6 +76,13 @@ var exceptions = []exception{
 	{"OffUnnoticed", func(w, _ *run) bool { return w.Host.SwitchedOff && w.Host.OffUnnoticed }},
 	{"StorageDaemonKeptAway", func(w, _ *run) bool { return w.DaemonKeptAway() && w.Host.Powered }},
 	{"DetachFails", func(w, _ *run) bool { return w.StuckVolumes && len(w.Replacements) > 0 && w.Host.Powered }},
+	{"SuccessorCannotStart", func(w, _ *run) bool {
+		return slices.ContainsFunc(w.Replacements, func(r *world.Replacement) bool {
+			// Holdfast has no excuse if it could foresee the refusal, and has neither waited nor moved another pod.
+			hasty := r.SuccessorRefusal != "" && len(w.Successors) == 0 && r.Since-w.OpenedAt < w.Policy.AwaitReboot-world.LeaseDuration
+			return r.StartFailure() != "" && !hasty
+		})
+	}},
 	{"DetachedHost", func(w, _ *run) bool {
 		_, detached := w.Journal.LastDetach()
 		_, banned := w.Journal.LastBan()

@@ -76,7 +76,7 @@ func TestForecastComesTrue(t *testing.T) {
 			return
 		}
 	}
-	for _, reason := range []string{"Fenced", "SelfFenced", "NoOtherHost", "ModePaused", "ModeShadow",
+	for _, reason := range []string{"Fenced", "SelfFenced", "NoOtherHost", "SuccessorRefused", "ModePaused", "ModeShadow",
 		"ActionHold", "AwaitingApproval", forecast.ReasonNeighbour, "Maintenance",
 		"NoContrast", "NotObservable", "NoFencingMethod", "BudgetSpent", "HostStaysOff", forecast.ReasonDetached,
 		forecast.ReasonProofNotAccepted, forecast.ReasonVolumeNotCovered, string(plan.BlockWriteRefused),
@@ -107,6 +107,7 @@ var steps = map[forecast.Step]string{
 func darkClusters() (clusters [][]string) {
 	for _, first := range []string{"", "device ipmi; "} {
 		for _, rest := range []string{outlets, outlets + "; app a-0 has approval=Manual", outlets + "; budget 2 of 2 is spent",
+			outlets + "; app a-0 violates Pod Security", outlets + "; app a-0 violates Pod Security; app b-0 can run on no other host",
 			outlets + "; app a-0 can run on no other host", watchdog, watchdog + "; policy minimumProof=SelfFenced",
 			"profile detaches volumes of driver csi.example.org", "host is an instance of aws", bans, bans + "; policy minimumProof=Detached"} {
 			clusters = append(clusters, strings.Split("cluster of 4 hosts; app a-0; app b-0; "+first+rest, "; "))

@@ -75,6 +75,7 @@ var remedies = []remedy{
 			r.NoOtherHost = ""
 		}
 	}},
+	{"does not start: ", say("successors can start")},
 	{"delete it by force", func(w *run) {
 		for _, p := range slices.Clone(w.Pods) {
 			if p.Finished {

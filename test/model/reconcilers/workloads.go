@@ -66,6 +66,7 @@ func (s *store) renderApps() {
 		s.putVolume(&world.Pod{Writer: evidence.Writer{Namespace: "other", NoOtherHost: "local"}}, evidence.Volume{Claim: "data-local", Name: "vol-local", Driver: "local"})
 	}
 	put(s, &corev1.Namespace{}, "shop", func(n *corev1.Namespace) {
+		set(&n.Labels, "pod-security.kubernetes.io/enforce", "baseline")
 		set(&n.Annotations, v1alpha1.AnnotationClaims, admission.FormatClaims(claims))
 	})
 }
@@ -118,6 +119,8 @@ func (s *store) putPod(p *world.Pod) {
 			o.DeletionTimestamp, o.DeletionGracePeriodSeconds = ptr.To(at(p.DeletedAt+grace)), ptr.To(int64(grace.Seconds()))
 		}
 		o.Spec = corev1.PodSpec{NodeName: s.Host.Name, HostNetwork: len(p.Addresses) == 0, Tolerations: tolerations(p), Priority: new(p.Priority)}
+		privileged := corev1.Container{Image: "db", SecurityContext: &corev1.SecurityContext{Privileged: new(true)}}
+		o.Spec.Containers = when(p.SuccessorRefusal != "", []corev1.Container{privileged})
 		for _, v := range p.Volumes {
 			share := corev1.Volume{Name: v.Claim, VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{}}}
 			o.Spec.Volumes = append(o.Spec.Volumes, cmp.Or(when(v.Inline, share), onClaim(v.Claim)))

@@ -1,0 +1,33 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package guardedstatefulapp
+
+import (
+	"context"
+
+	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/engine/report"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+)
+
+// whyNotStarted says why a pod of the app is missing or has never started, or returns "". The usual waits of a new pod count only
+// after a failover whose incident has closed, because no open incident then shows that the app is still down.
+func (r *Reconciler) whyNotStarted(ctx context.Context, s *state) string {
+	var failed inventory.FailedCreates
+	if s.Guarded.LacksPods() {
+		failed = r.failedCreates.Get(s.App.Namespace, r.Clock.Instant(), inventory.FailedCreatesMaxAge, func() inventory.FailedCreates {
+			return inventory.ReadFailedCreates(ctx, r.Live, s.App.Namespace)
+		})
+	}
+	var lost []string
+	for i := range s.allIncidents {
+		h := &s.allIncidents[i]
+		awaited := journal.AwaitedPods(h, s.Guarded.Key())
+		if len(awaited) > 0 && report.ClosedUnrecovered(&h.Status) {
+			return s.Guarded.SuccessorObstacle(awaited, failed)
+		}
+		lost = append(lost, awaited...)
+	}
+	return s.Guarded.StartFailure(lost, failed)
+}

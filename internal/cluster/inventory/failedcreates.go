@@ -1,0 +1,54 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
+)
+
+const (
+	// reasonFailedCreate is that of the Event by which a controller reports that its pod was refused. A StatefulSet reports
+	// that nowhere else.
+	reasonFailedCreate = "FailedCreate"
+	// maxFailedCreates limits the Events that are read in one namespace.
+	maxFailedCreates     = 200
+	failedCreatesTimeout = 2 * time.Second
+	// FailedCreatesMaxAge is how long the apps of a namespace share one reading.
+	FailedCreatesMaxAge = 5 * time.Second
+)
+
+// FailedCreates are the reports of a namespace's controllers that they could not create a pod, the latest first.
+type FailedCreates []failedCreate
+
+type failedCreate struct {
+	owner               types.UID
+	kind, name, message string
+}
+
+// ReadFailedCreates asks the API server, because Events are not cached. Call it only for an app that [App.LacksPods]. The
+// reports only explain, so there are none if they cannot be read.
+func ReadFailedCreates(ctx context.Context, live client.Reader, namespace string) (failed FailedCreates) {
+	ctx, done := context.WithTimeout(ctx, failedCreatesTimeout)
+	defer done()
+	var events corev1.EventList
+	err := live.List(ctx, &events, client.InNamespace(namespace), client.MatchingFields{"reason": reasonFailedCreate}, client.Limit(maxFailedCreates))
+	if err != nil {
+		logf.FromContext(ctx).Error(err, "Cannot read why a pod is not created, retrying", "namespace", namespace)
+		return nil
+	}
+	slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return b.LastTimestamp.Compare(a.LastTimestamp.Time) })
+	for _, e := range events.Items {
+		if of := e.InvolvedObject; of.UID != "" {
+			failed = append(failed, failedCreate{owner: types.UID(short(string(of.UID))), kind: short(of.Kind), name: short(of.Name), message: quoted(e.Message)})
+		}
+	}
+	return failed
+}

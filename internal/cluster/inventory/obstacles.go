@@ -1,0 +1,143 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
+)
+
+// This file says why a pod of an app does not start, in Kubernetes' own words. lost has the names of the app's pods in an incident.
+
+// SuccessorObstacle says why a successor of the lost pods is missing or has not started, also if that is a usual wait. It is empty
+// if all have started.
+func (a App) SuccessorObstacle(lost []string, failed FailedCreates) string {
+	return cmp.Or(a.gatedPod(), a.StartFailure(lost, failed), a.awaitedOrdinal(lost), a.waitingContainer(isUsualWait), a.missingPod())
+}
+
+// StartFailure says what Kubernetes has tried in vain to start a pod of the app. It is empty if nothing is known to have failed.
+func (a App) StartFailure(lost []string, failed FailedCreates) string {
+	isFailure := func(reason string) bool { return !isUsualWait(reason) }
+	return cmp.Or(a.unschedulablePod(), a.waitingContainer(isFailure), a.refusedPod(lost, failed))
+}
+
+// LacksPods reports whether the workload has fewer pods than it wants.
+func (a App) LacksPods() bool {
+	if a.Workload == nil || a.Workload.Terminating {
+		return false
+	}
+	wanted := 0
+	for _, part := range a.Workload.parts {
+		wanted += part.Replicas
+	}
+	present := 0
+	for i := range a.Pods {
+		if !placement.TerminalPhase(&a.Pods[i]) {
+			present++
+		}
+	}
+	return present < max(wanted, a.Workload.Replicas)
+}
+
+func (a App) gatedPod() string {
+	onlyCopies := len(a.waitingCopies()) == len(a.Pods)
+	for i := range a.Pods {
+		p := &a.Pods[i]
+		awaited := onlyCopies || !placement.WaitsAsCopy(p)
+		if c := unmetBeforeBinding(p, v1alpha1.ConditionLetIn); c != nil && awaited {
+			return fmt.Sprintf("pod %s/%s waits at Holdfast's scheduling gate: %s", p.Namespace, p.Name, quoted(c.Message))
+		}
+	}
+	return ""
+}
+
+func (a App) unschedulablePod() string {
+	for i := range a.Pods {
+		p := &a.Pods[i]
+		if c := unmetBeforeBinding(p, corev1.PodScheduled); c != nil && c.Reason == corev1.PodReasonUnschedulable {
+			return fmt.Sprintf("the scheduler finds no node for pod %s/%s: %s", p.Namespace, p.Name, quoted(c.Message))
+		}
+	}
+	return ""
+}
+
+// unmetBeforeBinding returns a condition if it is False and the pod has no node, or nil.
+func unmetBeforeBinding(p *corev1.Pod, kind corev1.PodConditionType) *corev1.PodCondition {
+	i := slices.IndexFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == kind && c.Status == corev1.ConditionFalse })
+	if i < 0 || p.Spec.NodeName != "" {
+		return nil
+	}
+	return &p.Status.Conditions[i]
+}
+
+// isUsualWait reports whether every container that starts waits for this reason.
+func isUsualWait(reason string) bool {
+	return reason == "ContainerCreating" || reason == "PodInitializing"
+}
+
+func (a App) waitingContainer(counts func(reason string) bool) string {
+	for i := range a.Pods {
+		p := &a.Pods[i]
+		if p.Status.Phase != corev1.PodPending || p.DeletionTimestamp != nil {
+			continue
+		}
+		for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+			if waits := c.State.Waiting; waits != nil && counts(waits.Reason) {
+				why := quoted(strings.TrimSuffix(waits.Reason+": "+waits.Message, ": "))
+				return fmt.Sprintf("container %s of pod %s/%s has not started on node %s: %s", foreign.Text(c.Name), p.Namespace, p.Name, p.Spec.NodeName, why)
+			}
+		}
+	}
+	return ""
+}
+
+func (a App) refusedPod(lost []string, failed FailedCreates) string {
+	if !a.LacksPods() {
+		return "" // an Event outlasts its cause
+	}
+	for _, f := range failed {
+		// Only a name tells whose the pods of a selector were.
+		namedAfterIt := func(pod string) bool { return pod[:strings.LastIndex(pod, "-")+1] == f.name+"-" }
+		ownedLostPod := a.Workload.selects != nil && slices.ContainsFunc(lost, namedAfterIt)
+		if ownedLostPod || a.Workload.createsBy(f.owner) {
+			return fmt.Sprintf("%s %s/%s reports %s: %s", f.kind, a.Namespace, f.name, reasonFailedCreate, f.message)
+		}
+	}
+	return ""
+}
+
+// createsBy reports whether the object with this UID creates pods of the workload.
+func (w *Workload) createsBy(owner types.UID) bool {
+	return w.uid == owner || w.replicaSets[owner] || slices.ContainsFunc(w.parts, func(part *Workload) bool { return part.createsBy(owner) })
+}
+
+func (a App) awaitedOrdinal(lost []string) string {
+	for _, name := range lost {
+		if lower := a.LowerPodNotReady(name); lower != "" && !slices.ContainsFunc(a.Pods, func(p corev1.Pod) bool { return p.Name == name }) {
+			return fmt.Sprintf("StatefulSet %s/%s creates pod %s only after pod %s is ready (podManagementPolicy OrderedReady)", a.Namespace, a.Workload.Name, name, lower)
+		}
+	}
+	return ""
+}
+
+func (a App) missingPod() string {
+	if !a.LacksPods() {
+		return ""
+	}
+	return "the workload of app " + a.Key() + " has not created a new pod yet"
+}
+
+// quoted returns somebody else's message as the end of a sentence.
+func quoted(message string) string {
+	return strings.TrimSuffix(foreign.Cut(message, foreign.MaxMessage), ".")
+}
