@@ -31,6 +31,11 @@ type HostAttestationSpec struct {
 	// minimumProof, unless a fence device reads On.
 	// +kubebuilder:validation:MaxLength=64
 	MachineRemoved string `json:"machineRemoved,omitempty"`
+	// ReturnedAs is the name of the Node as which the same machine has registered after a reboot. Set it only if you know that
+	// this Node is no clone. Holdfast then releases the pods of the old boot, and leaves the machine on. With this field,
+	// confirmsOff and machineRemoved have no effect.
+	// +kubebuilder:validation:MaxLength=253
+	ReturnedAs string `json:"returnedAs,omitempty"`
 	// Override makes the attestation count for one incident regardless of minimumProof. You need the verb override on
 	// guardedstatefulapps in all namespaces.
 	Override *AttestationOverride `json:"override,omitempty"`

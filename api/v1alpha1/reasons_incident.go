@@ -79,6 +79,9 @@ const (
 	// On a blocked incident: Another machine has taken the Node's name.
 	ReasonOtherMachine = "OtherMachine"
 
+	// On a blocked incident: The machine seems to have booted again under the name of another Node.
+	ReasonNodeRenamed = "NodeRenamed"
+
 	// On a blocked incident: Nothing shows whether the node is alive.
 	ReasonNotObservable = "NotObservable"
 

@@ -126,6 +126,13 @@ spec:
                 maxLength: 1024
                 minLength: 20
                 type: string
+              returnedAs:
+                description: |-
+                  ReturnedAs is the name of the Node as which the same machine has registered after a reboot. Set it only if you know that
+                  this Node is no clone. Holdfast then releases the pods of the old boot, and leaves the machine on. With this field,
+                  confirmsOff and machineRemoved have no effect.
+                maxLength: 253
+                type: string
             required:
             - bootID
             - nodeName

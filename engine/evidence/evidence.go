@@ -62,6 +62,8 @@ type Snapshot struct {
 	NoMethodReason string
 	// Attestations are the HostAttestations for this host, read after the Node.
 	Attestations []Attestation
+	// Twins are read only for an open incident.
+	Twins []Twin
 	// Machine says who owns the machine, and whether its provider reports it as gone.
 	Machine Machine
 	// Cluster says whether the observer can trust its own observations.

@@ -141,6 +141,8 @@ type Attestation struct {
 	// MachineRemoved is the system UUID of the machine that the human says is out of service for good. It is empty if
 	// none is named.
 	MachineRemoved string
+	// ReturnedAs is the Node under whose name the human says that the machine has booted again. It may be empty.
+	ReturnedAs string
 	// Overrides names the incident for which the human sets minimumProof aside, or is empty. OverrideChecked is true if
 	// admission is known to have checked the right to do so.
 	Overrides       string

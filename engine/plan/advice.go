@@ -37,6 +37,7 @@ func advise(f *facts, plan Plan) advice {
 	if a.block.reason == "" && overdue && !plan.makesProgress() && !plan.waitsForWrite() {
 		a.block = remedy(f, plan)
 	}
+	a.block = withTwin(f, a.block)
 	switch failures := describeFailures(plan.Failing); {
 	case failures == "":
 	case a.block.reason == "" || !f.seen.Journal.Open(): // without an incident, the devices were not even asked
@@ -124,6 +125,10 @@ func remedy(f *facts, plan Plan) block {
 		return block{BlockNoSuccessor, r.Because + ". Make room for the pod on another node, or correct what keeps it from serving" + powerAdvice(plan)}
 	case f.found.Class == verdict.Lost && f.seen.InMaintenance():
 		return block{}
+	case f.found.Class == verdict.Lost && f.found.Twin.Node != "" && f.bansMustStay():
+		return helpWithLastingBan(f)
+	case f.found.Class == verdict.Lost && f.sparesMachine():
+		return block{BlockNodeRenamed, DeleteOldNode(f.found.Twin)}
 	case f.found.Class == verdict.Lost:
 		if off, refused := plan.refusalOf(IntentSwitchOn); refused {
 			return block{BlockHostStaysOff, off.Because + ". If it does not come back, " + repairOrRemove}

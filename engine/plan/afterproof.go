@@ -25,7 +25,7 @@ func (f *facts) hostIsDown() bool {
 // endWaits ends the Leases of the host's leaders, and bans its storage clients. It comes before the first Detach,
 // which needs an attacher that leads. The Leases come first, because a ban needs a leader too.
 func (p *planner) endWaits() {
-	if !p.hostIsDown() {
+	if !p.hostIsDown() || p.sparesMachine() {
 		return
 	}
 	because := "the node is down, so the storage need not wait for it"
@@ -86,6 +86,8 @@ func (f *facts) whyLift(b evidence.Ban) string {
 		return ""
 	case f.machineIsGone():
 		return "the machine does not exist any more, and another may get its address"
+	case f.found.ReturnAttested:
+		return "the machine has booted again as node " + f.found.Twin.Node
 	case b.TakenBy != "":
 		return "node " + b.TakenBy + " has the banned address now"
 	default:

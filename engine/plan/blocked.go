@@ -13,6 +13,7 @@ const (
 	BlockNodeMissing        BlockReason = "NodeMissing"
 	BlockNotObservable      BlockReason = "NotObservable"
 	BlockOtherMachine       BlockReason = "OtherMachine"
+	BlockNodeRenamed        BlockReason = "NodeRenamed"
 	BlockForeignFinalizer   BlockReason = "ForeignFinalizer"
 	BlockActionHold         BlockReason = "ActionHold"
 	BlockSameBoot           BlockReason = "SameBoot"
@@ -39,7 +40,7 @@ const (
 // BlockReasons lists the reasons.
 func BlockReasons() []BlockReason {
 	return []BlockReason{BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
-		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay,
+		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay, BlockNodeRenamed,
 		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails,
 		BlockBanNotLifted, BlockWriteRefused}
 }

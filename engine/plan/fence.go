@@ -70,7 +70,8 @@ func (f *facts) hostFaultFor() time.Duration {
 func (f *facts) overrulesApps() bool {
 	saidOff := f.found.LossStated() || f.anyMethod(func(m methodFacts) bool { return m.device.Covers("") && m.readsOff() })
 	saidOn := slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool { return device.SaysOn() && !f.devices.distrusts(device.Method) })
-	offWithPodsToMove := saidOff && !saidOn && len(f.policy.ToRelease(f.seen)) > 0
+	bootIsOver := f.found.ReturnAttested || (saidOff && !saidOn)
+	offWithPodsToMove := bootIsOver && len(f.policy.ToRelease(f.seen)) > 0
 	return f.policy.AnyMoves() && (f.found.ProofRefuted || offWithPodsToMove)
 }
 
@@ -168,7 +169,7 @@ func (p *planner) fence(because string) {
 			return
 		}
 	}
-	p.approachProof(because, no == nil)
+	p.approachProof(because, no == nil && !p.sparesMachine())
 }
 
 // approachProof takes the step that brings the proof closer. It is the taint if everything that has to be off is off, else

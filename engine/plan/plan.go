@@ -263,6 +263,10 @@ func (p *planner) planVerdict() {
 		p.closeIncident("no guarded pod or mounted volume is left on the node")
 		return
 	}
+	if p.sparesMachine() && p.found.Class != verdict.Lost {
+		p.planRenamed()
+		return
+	}
 	switch p.found.Class {
 	case verdict.Healthy, verdict.AppDown: // a failed application is no fault of its host
 		p.planReporting()

@@ -38,6 +38,7 @@ var checkGroups = []struct {
 	{IntentFence, &duringMaintenance},
 	{IntentFence, &duringReboot},
 	// **The evidence is not enough to call the node lost.**
+	{IntentFence, &whileRenamed},
 	{IntentFence, &beforeFence},
 	{IntentFence, &beforeSilentFence},
 	// **The node still runs, and its apps ask for a fence** with `whenNotServing: Fence` or `whenPodCannotEnd: Fence`.

@@ -82,6 +82,9 @@ func (d *Decision) readingExpired(now evidence.Snapshot) bool {
 }
 
 func (d *Decision) lifeShown(now evidence.Snapshot) bool {
+	if twin := d.Found.Twin; d.Found.ReturnAttested {
+		return now.WithoutAnswersOf(twin).LastLifeNotBefore() > d.Seen.WithoutAnswersOf(twin).LastLifeNotBefore()
+	}
 	return now.LastLifeNotBefore() > d.Seen.LastLifeNotBefore()
 }
 

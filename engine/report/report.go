@@ -54,6 +54,9 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	if status.Step == v1alpha1.StepResolved && status.Next == EndsWhen(verdict.Lost) {
 		status.Next = "the applications run on other nodes; if this machine does not come back, repair it and switch it on, or delete its Node"
 	}
+	if status.Step == v1alpha1.StepResolved && found.Twin.Node != "" && todo.Blocked == "" {
+		status.Next = plan.DeleteOldNode(found.Twin)
+	}
 	if status.Step.Over() {
 		status.Next = EndsWhen(verdict.Healthy)
 	}
@@ -205,6 +208,7 @@ var blockedReasons = map[plan.BlockReason]string{
 	plan.BlockNoMethod:           v1alpha1.ReasonNoMethod,
 	plan.BlockBanMustStay:        v1alpha1.ReasonBanMustStay,
 	plan.BlockDeviceContradicted: v1alpha1.ReasonDeviceContradicted,
+	plan.BlockNodeRenamed:        v1alpha1.ReasonNodeRenamed,
 	plan.BlockNodeMissing:        v1alpha1.ReasonNodeMissing,
 	plan.BlockNotObservable:      v1alpha1.ReasonNotObservable,
 	plan.BlockOtherMachine:       v1alpha1.ReasonOtherMachine,
@@ -308,6 +312,9 @@ func Evidence(s evidence.Snapshot, wall WallClock) []v1alpha1.EvidenceRecord {
 		words := "boot " + a.BootID
 		if a.MachineRemoved != "" {
 			words += ", machine " + a.MachineRemoved + " removed"
+		}
+		if a.ReturnedAs != "" {
+			words += ", returned as " + a.ReturnedAs
 		}
 		if !a.Valid {
 			words += ", expired"

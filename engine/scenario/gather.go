@@ -53,6 +53,7 @@ func (m *direct) gather(isLive bool, unsent memory.Command) *round {
 		r.gatherPlaces()
 		r.gatherAttestations()
 		r.gatherMachine()
+		r.gatherTwins()
 		r.gatherRestorePoints()
 		r.gatherStorage()
 		s.Asked.Machine, s.Asked.RestorePoints, s.Asked.Power, s.Asked.OtherVolumes = true, true, true, true
@@ -227,4 +228,14 @@ func (r *round) gatherMachine() {
 		r.Seen.Writers[i].AttachedOnly = r.AttachedOnly(r.Pod(r.Seen.Writers[i].UID))
 	}
 	m.Gone.NodeUID, m.Gone.FirstSeen = r.Host.Node.UID, r.journal.Memory().ReportedGone.Since(memory.UID(r.Seen.Host.NodeUID), r.now())
+}
+
+func (r *round) gatherTwins() {
+	t := r.Cluster.Twin
+	if t.Name == "" || !r.hasNode() {
+		return
+	}
+	lease := r.leases.LeaseAt(t.Name, r.now())
+	lease.Read = true
+	r.Seen.Twins = []evidence.Twin{{Node: t.Name, BootID: t.Boot, Newer: t.CreatedAt > r.Host.Renewed, HasAddress: t.HasAddress, Lease: lease}}
 }

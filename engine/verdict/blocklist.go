@@ -24,7 +24,8 @@ func (in *input) bootEnded(refuted bool) bool {
 	doubted := refuted || len(in.Journal.Distrusted) > 0
 	provenOff := max(in.proof.Strength, in.Journal.Proof.Strength()) >= evidence.StrengthPowerOff && !doubted
 	replaced := in.OtherMachine() && in.replacedAtProvider()
-	return rebooted || provenOff || replaced || slices.ContainsFunc(in.Attestations, in.removesMachineWithoutNode)
+	renamed := in.returnedAs.Node != "" && !doubted
+	return rebooted || renamed || provenOff || replaced || slices.ContainsFunc(in.Attestations, in.removesMachineWithoutNode)
 }
 
 // removesMachineWithoutNode reports whether an attestation of the machine's removal counts, although no Node names that machine

@@ -10,6 +10,9 @@ import "github.com/holdfast-dev/holdfast/engine/evidence"
 // boot and accepted the command, and the human has seen the effect that the device cannot report. missing says why the
 // attestation does not count.
 func (in *input) attestationKind(a evidence.Attestation) (kind evidence.ProofKind, missing string) {
+	if a.ReturnedAs != "" {
+		return evidence.ProofAttested, "" // a machine that runs is neither off nor removed
+	}
 	if a.MachineRemoved != "" {
 		return in.removalKind(a)
 	}

@@ -34,6 +34,7 @@ type input struct {
 	provableIn      time.Duration
 	statement       evidence.ProofKind // attestation, provider or watchdog that is proof, or would be once the Node is tainted
 	statedBy        string             // that statement, as text
+	returnedAs      evidence.Twin      // the twin that it names
 	replacedBy      string             // statement by which another machine has the Node's name for good
 }
 

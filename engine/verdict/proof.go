@@ -4,6 +4,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -151,15 +152,14 @@ func (in *input) proveByAttestation() {
 		if missing == "" {
 			missing = in.missingForAttestation(a, kind.Strength())
 		}
-		silence := in.statements.confirmedSilenceSince(in.Snapshot, a.FirstSeen)
-		if missing == "" {
-			missing = in.missingForStatement(a.FirstSeen, silence > 0)
-		}
+		silence, doubt := in.attestedSilence(a)
+		missing = cmp.Or(missing, doubt)
 		if missing != "" {
 			in.missingForProof = "attestation " + a.Name + ": " + missing
 			continue
 		}
 		in.statement, in.statedBy = kind, "attestation "+a.Name
+		in.returnedAs = in.attestedReturn(a)
 		if !in.Node.FencedTaint {
 			in.missingForProof = "attestation " + a.Name + ": the Node does not carry the fenced taint yet"
 			continue

@@ -283,6 +283,9 @@ func attestedDead(in input) (string, bool) {
 	if in.provingRule() != ruleAttestedDead {
 		return "", false
 	}
+	if twin := in.returnedAs.Node; twin != "" {
+		return "a human attests that the machine has booted again as node " + twin + " (" + in.proof.Parts[0].Attempt + "), its old boot is silent, and its old Node is tainted", true
+	}
 	if in.proof.IsConfirmedOff() {
 		return "a device accepted the Off command, a human attests that the machine is off (" + in.proof.Parts[0].Attempt + "), the node is silent while others answer, and it is tainted", true
 	}

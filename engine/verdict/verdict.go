@@ -11,6 +11,7 @@
 package verdict
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -109,6 +110,10 @@ type Result struct {
 	// MachineReplaced is true if another machine has the Node's name, and an attestation or the provider's rule for names
 	// says that the first one is gone.
 	MachineReplaced bool
+	// Twin is the Node under whose name the machine seems to have booted again, or the zero value. ReturnAttested is true if the
+	// attestation of Statement confirms that.
+	Twin           evidence.Twin
+	ReturnAttested bool
 	// BootEnded is true if no process of the incident's boot can run again, so that a ban which is its fence may be lifted.
 	BootEnded bool
 	// ReadsOff names the trusted methods whose device reads Off for the right machine, without a sign of life since.
@@ -295,6 +300,8 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 	case "LossStands":
 		found.Proof = Proof{Kind: in.proof.Kind, Parts: in.proof.Parts, Strength: in.proof.Strength}
 	}
+	found.Twin = cmp.Or(in.returnedAs, in.likelyReturn())
+	found.ReturnAttested = in.returnedAs.Node != ""
 	found.ProofRefuted = found.hasFinding("ProofRefuted")
 	found.Untrusted = in.untrustedMethods(found.ProofRefuted)
 	found.BootEnded = len(in.Storage.Bans) > 0 && in.bootEnded(found.ProofRefuted)

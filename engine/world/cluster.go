@@ -19,6 +19,8 @@ type Cluster struct {
 	// Others begin with the manager's own host, which is the last to fail. Version changes with any of them.
 	Others  []Other
 	Version int
+	// Twin is one of them, or the zero value.
+	Twin Twin
 	// othersSilent: no renewal of another host reaches the API. APISilent: the API does not answer the manager. down: the
 	// whole room has no power.
 	othersSilent, APISilent, down bool

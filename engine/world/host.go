@@ -42,6 +42,8 @@ type Host struct {
 	// HasLocalVolume: a PersistentVolume of an unguarded pod is on its own disks.
 	HasLocalVolume bool
 	Cordoned       bool
+	// renamedIn is the boot in which it has another name.
+	renamedIn string
 	// replaces is the destroyed machine that had the name before.
 	replaces string
 	// TaintedAt is when an administrator gave the Node ForeignTaint. NoNetworkPlugin: the kubelet reports that, and is not Ready.
@@ -71,7 +73,7 @@ func (w *World) startHost() {
 // KubeletReports reports whether the kubelet runs and reaches the API.
 func (w *World) KubeletReports() bool {
 	h := w.Host
-	return h.Powered && h.Kernel && h.Userspace && h.Kubelet && h.reachesAPI && !h.apiConnectionHangs
+	return h.Powered && h.Kernel && h.Userspace && h.Kubelet && h.reachesAPI && !h.apiConnectionHangs && !h.isRenamed()
 }
 
 // postStatus posts the Node's status as the kubelet does, if the kubelet can.
@@ -141,7 +143,7 @@ func (w *World) bootAs(boot string) {
 		h.LastRenewal = w.Now - RenewEvery
 		w.postStatus()
 	})
-	inThisBoot(2*time.Second, func() { h.Agent = true })
+	inThisBoot(2*time.Second, func() { h.Agent = !h.isRenamed() })
 }
 
 // Reboot boots the host without a human, so that its network stays as it is.

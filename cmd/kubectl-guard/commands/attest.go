@@ -23,6 +23,7 @@ import (
 // attestation has the flags of attest.
 type attestation struct {
 	reason, confirmsOff      string
+	returnedAs               string
 	machineRemoved, override bool
 	expires                  time.Duration
 }
@@ -41,6 +42,7 @@ First see for yourself that the machine has no power and will get none. A node t
 	cmd.Flags().StringVar(&a.reason, "reason", "", "how you know, in 20 to 1024 characters")
 	cmd.Flags().StringVar(&a.confirmsOff, "confirms-off", "", "an Off command after which you saw the machine off, as kubectl guard explain shows it after confirmsOff")
 	cmd.Flags().BoolVar(&a.machineRemoved, "machine-removed", false, "the machine will never run again: it is scrapped, stolen, or has another mainboard")
+	cmd.Flags().StringVar(&a.returnedAs, "returned-as", "", "the Node as which the same machine has registered after a reboot; the machine then stays on")
 	cmd.Flags().BoolVar(&a.override, "override", false, "count for this incident whatever minimumProof says; needs the verb override, as in the ClusterRole holdfast-on-call")
 	cmd.Flags().DurationVar(&a.expires, "expires", time.Hour, "how long this counts, from 1m to 24h")
 	return sh.newChange(cmd, func(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, name string) (*change, error) {
@@ -64,6 +66,10 @@ func (a attestation) check(h *v1alpha1.HostIncident) error {
 		return cluster.Problemf(cluster.CodeUsage, "--reason has %d characters: say in 20 to 1024 how you know that the machine is off, and what keeps it off", length)
 	case a.expires < time.Minute || a.expires > 24*time.Hour:
 		return cluster.Problemf(cluster.CodeUsage, "--expires %s is not between 1m and 24h", a.expires)
+	case a.returnedAs != "" && (a.machineRemoved || a.confirmsOff != ""):
+		return cluster.Problemf(cluster.CodeUsage, "--returned-as says that the machine runs: leave out --machine-removed and --confirms-off")
+	case a.returnedAs == h.Spec.NodeName:
+		return cluster.Problemf(cluster.CodeUsage, "--returned-as has the old name: give the new one, which kubectl guard explain %s shows", h.Name)
 	case a.confirmsOff != "" && !slices.ContainsFunc(h.Status.Attempts, func(t v1alpha1.Attempt) bool { return h.Name+"/"+t.ID == a.confirmsOff }):
 		return cluster.Problemf(cluster.CodeNotFound, "there is no Off command %q: kubectl guard explain %s shows it after confirmsOff", a.confirmsOff, h.Name)
 	}
@@ -75,6 +81,12 @@ func (a attestation) plan(c *cluster.Cluster, h *v1alpha1.HostIncident) *change 
 		fmt.Sprintf("You state that node %s is dead, in its boot %s.", h.Spec.NodeName, h.Spec.BootID),
 		"These pods then start elsewhere, and if the machine still runs, two writers damage their volumes: " + podsOf(h),
 		"This counts only while the node shows no life, and no fence device reads On.",
+	}
+	if a.returnedAs != "" {
+		says = []string{
+			fmt.Sprintf("You state that node %s has ended its boot %s, and that the same machine is node %s now.", h.Spec.NodeName, h.Spec.BootID, a.returnedAs),
+			"These pods then start elsewhere, and if that node is a clone and the first machine still runs, two writers damage their volumes: " + podsOf(h),
+		}
 	}
 	if why := a.aboutMinimumProof(h); why != "" {
 		says = append(says, why)
@@ -97,21 +109,23 @@ func (a attestation) aboutMinimumProof(h *v1alpha1.HostIncident) string {
 
 func (a attestation) create(ctx context.Context, c *cluster.Cluster, h *v1alpha1.HostIncident) error {
 	o := a.object(h)
+	strict := client.FieldValidation(metav1.FieldValidationStrict) // an older definition would drop fields
 	if !a.override {
-		return c.Create(ctx, o)
+		return c.Create(ctx, o, strict)
 	}
 	var self authenticationv1.SelfSubjectReview
 	if err := c.Create(ctx, &self); err != nil {
 		return err
 	}
 	o.Spec.Override = &v1alpha1.AttestationOverride{Incident: h.Name, User: self.Status.UserInfo.Username}
-	return c.Create(ctx, o, client.FieldValidation(metav1.FieldValidationStrict)) // an older definition would drop the field
+	return c.Create(ctx, o, strict)
 }
 
 func (a attestation) object(h *v1alpha1.HostIncident) *v1alpha1.HostAttestation {
 	o := &v1alpha1.HostAttestation{
 		ObjectMeta: metav1.ObjectMeta{GenerateName: h.Spec.NodeName + "-"},
 		Spec: v1alpha1.HostAttestationSpec{NodeName: h.Spec.NodeName, BootID: h.Spec.BootID, Reason: a.reason, ConfirmsOff: a.confirmsOff,
+			ReturnedAs:       a.returnedAs,
 			ExpiresInSeconds: int32(a.expires.Seconds())}, //nolint:gosec // a day at most
 	}
 	if a.machineRemoved {

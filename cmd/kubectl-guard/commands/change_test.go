@@ -4,6 +4,7 @@
 package commands
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,6 +92,10 @@ func TestAttest(t *testing.T) {
 	want := v1alpha1.HostAttestationSpec{NodeName: recorded.Host, BootID: recorded.Boot, Reason: reason, MachineRemoved: b.objects.Incident.Spec.SystemUUID, ExpiresInSeconds: 3600}
 	if got := attestations(); len(got) != 1 || got[0].Spec != want {
 		t.Errorf("attested %+v, want %+v", got, want)
+	}
+	run(0, "node-3\n", "--reason", reason, "--returned-as", "node-9")
+	if got := attestations(); !slices.ContainsFunc(got, func(a v1alpha1.HostAttestation) bool { return a.Spec.ReturnedAs == "node-9" }) {
+		t.Errorf("no attestation names the new Node: %+v", got)
 	}
 }
 

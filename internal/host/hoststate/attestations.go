@@ -38,7 +38,7 @@ func (l *look) gatherAttestations(ctx context.Context) {
 		first := l.Memory.Attestations.Since(memory.UID(a.UID), l.Clock.Instant())
 		override := ptr.Deref(a.Spec.Override, v1alpha1.AttestationOverride{})
 		l.Seen.Attestations = append(l.Seen.Attestations, evidence.Attestation{Name: a.Name, BootID: a.Spec.BootID,
-			ConfirmsOff: a.Spec.ConfirmsOff, MachineRemoved: a.Spec.MachineRemoved, At: at,
+			ConfirmsOff: a.Spec.ConfirmsOff, MachineRemoved: a.Spec.MachineRemoved, ReturnedAs: a.Spec.ReturnedAs, At: at,
 			Overrides: override.Incident, OverrideChecked: override.Incident != "" && admission.CheckedOverride(l.configStatus, a.CreationTimestamp.Time),
 			FirstSeen: first, Valid: !inventory.AttestationExpired(a, l.Clock.Now(), l.Clock.Instant().Sub(first))})
 	}

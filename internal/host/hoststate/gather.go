@@ -112,6 +112,7 @@ func (l *look) gatherForIncident(ctx context.Context) {
 	}
 	all.Wait()
 	l.Seen.Writers = writers
+	l.gatherTwins(ctx)
 	l.gatherErasure(ctx)
 	l.gatherAttachedOnly(ctx)
 	l.gatherBans(ctx)

@@ -49,6 +49,14 @@ var remedies = []remedy{
 	{"remove the node from the FencingProfile", say("host is taken out of the profile")},
 	{"switch the node off by hand and attest it", attest},
 	{"make sure that this node is off and attest its loss", attest},
+	{"confirm that it has rebooted", func(w *run) {
+		if w.Host.Boot == w.IncidentHost.BootID { // the person finds a clone
+			bootRepaired(w)
+			return
+		}
+		say("human attests that boot " + w.IncidentHost.BootID + " has returned as " + w.Cluster.Twin.Name)(w)
+	}},
+	{"delete its old Node", say("Node is deleted")},
 	{"and machineRemoved", func(w *run) {
 		say("host loses power", "human attests that machine "+w.IncidentHost.SystemUUID+" of boot "+w.IncidentHost.BootID+" is removed")(w)
 	}},

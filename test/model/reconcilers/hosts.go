@@ -39,7 +39,7 @@ func (s *store) renderHosts() {
 	}
 	s.group("node", s.renderNode, h.Node, h.Statuses, h.FencedBy, h.Cordoned, h.TaintedAt,
 		cloud.ProviderID, cloud.NodeAge, cloud.Owner, cloud.InPool, cloud.Removes, cloud.Done,
-		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Blocklist.CannotLift, s.Blocklist.Second, s.Cluster.ControlPlane, s.countAttached(), s.volumesInUse(), s.evictsSince())
+		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Blocklist.CannotLift, s.Blocklist.Second, s.Cluster.ControlPlane, s.countAttached(), s.volumesInUse(), s.evictsSince(), s.Cluster.Twin)
 	s.group("lease", func() {
 		if !h.LeaseDeleted {
 			s.putKubeletLease(h.Name, h.Renewed)
@@ -83,6 +83,7 @@ func (s *store) renderNode() {
 		clients := fmt.Sprintf(`{"bootID":%q,"clients":[{"class":%q,"cluster":%q,"address":%q,"lift":%q}]}`, s.Blocklist.RecordedIn,
 			world.StorageClass, world.CephCluster, world.StorageAddress, cmp.Or(when(s.Blocklist.CannotLift, blocklist.LiftFails), blocklist.LiftWorks))
 		n.Status.Addresses = when(s.Blocklist.Second != world.OfStranger, []corev1.NodeAddress{{Type: corev1.NodeExternalIP, Address: world.SecondAddress}})
+		n.Status.Addresses = append(n.Status.Addresses, s.addressOfTwin()...)
 		set(&n.Annotations, v1alpha1.AnnotationStorageClients, when(s.Blocklist.RecordedIn != "", clients))
 		s.renderReady(n)
 		s.renderOwner(n)
@@ -153,8 +154,18 @@ func (s *store) renderOthers() {
 			n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady,
 				Status: cmp.Or(when(s.IsReady(other), corev1.ConditionTrue), corev1.ConditionUnknown)}}
 			n.Status.Addresses = when(s.Blocklist.Shared && i == 0, []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: world.StorageAddress}})
+			if twin := s.Cluster.Twin; twin.Name == other.Name {
+				n.CreationTimestamp = at(twin.CreatedAt)
+				n.Status.NodeInfo.SystemUUID = s.Host.Machine
+				n.Status.Addresses = s.addressOfTwin()
+			}
 		})
 	}
+}
+
+// addressOfTwin returns the address that the host shares with its twin, if it does.
+func (s *store) addressOfTwin() []corev1.NodeAddress {
+	return when(s.Cluster.Twin.HasAddress, []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.33"}})
 }
 
 func (s *store) putKubeletLease(host string, renewed time.Duration) {

@@ -36,7 +36,7 @@ func (s *store) renderReports() {
 			put(s, &v1alpha1.HostAttestation{}, a.Name, func(o *v1alpha1.HostAttestation) {
 				o.CreationTimestamp, o.Spec = at(a.CreatedAt), v1alpha1.HostAttestationSpec{
 					NodeName: s.Host.Name, BootID: a.BootID, ConfirmsOff: a.ConfirmsOff,
-					MachineRemoved: a.MachineRemoved, ExpiresInSeconds: seconds(a.ValidFor),
+					MachineRemoved: a.MachineRemoved, ReturnedAs: a.ReturnedAs, ExpiresInSeconds: seconds(a.ValidFor),
 					Override: when(a.Overrides != "", &v1alpha1.AttestationOverride{Incident: a.Overrides, User: "on-call"})}
 			})
 		}
