@@ -24,6 +24,8 @@ var differences = []difference{
 		"it runs one program twice on the same files, which needs the annotation allow-copies"},
 	{"should block a second pod from using an in-use ReadWriteOncePod volume", "Copy",
 		"the second pod is a copy, so the gate stops it before the kubelet can"},
+	{"should preempt lower priority pods using ReadWriteOncePod volumes", "Copy",
+		"the second pod is a copy, so it waits at the gate, where its priority does not count"},
 	{"scheduling of a pod that uses PVC that is being deleted fails", "Copy",
 		"the second pod is a copy, so the gate stops it before the scheduler can"},
 }
