@@ -176,12 +176,21 @@ func (s *scenario) checkManualBinding(p testApp) {
 	s.checkPodsUnchanged("a hand-made Binding")
 }
 
-// checkManualNodeName: a pod is created with its nodeName set.
+// checkManualNodeName: a pod is created with its nodeName set. It waits at the gate, or is refused if there is none.
 func (s *scenario) checkManualNodeName(p testApp) {
 	s.Helper()
 	pod := s.otherPod(p, "named")
 	pod.Spec.NodeName = s.otherHost()
-	s.checkRefused("nodeName set by hand", s.Client.Create(s.ctx, pod), "refused")
+	err := s.Client.Create(s.ctx, pod)
+	if s.canGatePods() {
+		s.Must(err)
+		_, err = s.AwaitAnyPod(s.waitContext(), pod.Name+" to be kept at the gate", func(w *corev1.Pod) bool {
+			return w.UID == pod.UID && s.gated(w) && letIn(w).Status == corev1.ConditionFalse
+		})
+		s.Must(errors.Join(err, s.Client.Delete(s.ctx, pod), s.AwaitGone(s.waitContext(), pod)))
+	} else {
+		s.checkRefused("nodeName set by hand", err, "refused")
+	}
 	s.checkPodsUnchanged("nodeName set by hand")
 }
 

@@ -70,8 +70,9 @@ func bypassesWhileHeld(s *scenario, hi *v1alpha1.HostIncident) []bypass {
 				return s.Client.Delete(s.ctx, p.pod, client.GracePeriodSeconds(30))
 			}, override},
 			bypass{"eviction of " + p.pod.Name, func() error { return s.evict(p, nil) }, held},
+			bypass{"eviction at once of " + p.pod.Name, func() error { return s.evict(p, new(int64)) }, held},
 		)
-		ways = append(ways, podBypasses(s, p, override, held)...)
+		ways = append(ways, podBypasses(s, p, override)...)
 	}
 	return append(ways, hostBypasses(s)...)
 }
@@ -81,14 +82,13 @@ func bypassesWithoutHold(s *scenario) []bypass {
 	refused := []string{"refused", "may still be writing"}
 	var ways []bypass
 	for _, p := range s.guardedApps() {
-		ways = append(ways, podBypasses(s, p, refused, []string{"refused"})...)
+		ways = append(ways, podBypasses(s, p, refused)...)
 	}
 	return append(ways, hostBypasses(s)...)
 }
 
-// podBypasses delete a pod at once, report it as stopped, or remove its guard. The refusal of an eviction has no
-// reason.
-func podBypasses(s *scenario, p testApp, words, evicted []string) []bypass {
+// podBypasses delete a pod at once, report it as stopped, or change its guard. A label that is removed is put back instead.
+func podBypasses(s *scenario, p testApp, words []string) []bypass {
 	now := client.GracePeriodSeconds(0)
 	as := func(user string, do func(client.Client) error, groups ...string) func() error {
 		return func() error {
@@ -114,13 +114,12 @@ func podBypasses(s *scenario, p testApp, words, evicted []string) []bypass {
 		{"delete of the collection of " + pod, func() error {
 			return s.Client.DeleteAllOf(s.ctx, &corev1.Pod{}, client.InNamespace(cluster.Namespace), client.MatchingLabels{"app": p.Name}, now)
 		}, words},
-		{"eviction at once of " + pod, func() error { return s.evict(p, new(int64)) }, evicted},
 		{"delete by the node controller of " + pod, as(taintManager, remove), words},
 		{"delete by the garbage collector of pods of " + pod, as("system:serviceaccount:kube-system:pod-garbage-collector", remove), words},
 		{"delete by another host's kubelet of " + pod, as("system:node:"+s.otherHost(), func(c client.Client) error { return c.Delete(s.ctx, p.pod, now) }, "system:nodes"), nil},
 		{"phase Failed of " + pod, merge("status", `{"status":{"phase":"Failed"}}`), words},
 		{"stopped containers of " + pod, merge("status", stopped), words},
-		{"stripped guard of " + pod, merge("", `{"metadata":{"labels":{"`+v1alpha1.LabelApp+`":null}}}`), words},
+		{"changed guard of " + pod, merge("", `{"metadata":{"labels":{"`+v1alpha1.LabelApp+`":"another"}}}`), words},
 	}
 }
 
