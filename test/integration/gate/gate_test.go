@@ -322,9 +322,9 @@ func TestGateAdmitsBackupOnSameHost(t *testing.T) {
 
 	by := s.pod("by-hand", nil, "data")
 	by.Spec.NodeName = s.node("one")
-	if err := cluster.Client.Create(t.Context(), by); !apierrors.IsForbidden(err) {
-		t.Errorf("a pod with nodeName set by hand: %v", err)
-	}
+	s.create(by)
+	s.awaitWaiting("by-hand", "it has to run on node")
+	s.must(cluster.Client.Delete(t.Context(), by))
 	s.schedule("backup", s.node("two"))
 	s.finishPod("backup")
 	s.must(cluster.Client.Delete(t.Context(), s.get("db-5c-a"))) // its kubelet has not seen the pod yet
