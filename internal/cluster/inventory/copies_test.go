@@ -33,7 +33,7 @@ func TestWaitingCopyIsNotExpected(t *testing.T) {
 		expected int
 		obstacle bool
 	}{
-		"both replicas may run":                   {inventory.KindDeployment, []corev1.Pod{running}, 2, false},
+		"both replicas may run":                   {inventory.KindDeployment, []corev1.Pod{running}, 2, true}, // the second has not been created
 		"one replica waits":                       {inventory.KindDeployment, []corev1.Pod{running, waiting("db-b")}, 1, false},
 		"neither has started yet":                 {inventory.KindDeployment, []corev1.Pod{waiting("db-a"), waiting("db-b")}, 1, true},
 		"another guarded workload has the volume": {inventory.KindDeployment, []corev1.Pod{waiting("db-a", ofTwin), waiting("db-b", ofTwin)}, 0, true},
