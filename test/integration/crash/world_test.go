@@ -306,8 +306,12 @@ func (w *testCluster) startPod(set *appsv1.StatefulSet, letter, ip string) *core
 func (w *testCluster) isOwn(o client.Object) bool {
 	name := o.GetName()
 	switch o.(type) {
-	case *corev1.Pod, *v1alpha1.GuardedStatefulApp, *appsv1.StatefulSet, *appsv1.Deployment, *metav1.PartialObjectMetadata, *corev1.PersistentVolumeClaim, *corev1.Service, *corev1.Event, *unstructured.Unstructured:
+	case *corev1.Pod, *v1alpha1.GuardedStatefulApp, *appsv1.StatefulSet, *appsv1.Deployment, *metav1.PartialObjectMetadata, *corev1.PersistentVolumeClaim, *corev1.Service, *unstructured.Unstructured:
 		name = o.GetNamespace()
+	case *corev1.Event:
+		if o.GetNamespace() != metav1.NamespaceDefault { // the Events about Nodes share that namespace
+			name = o.GetNamespace()
+		}
 	case *coordinationv1.Lease:
 		if o.GetNamespace() == metav1.NamespaceSystem { // the control plane's Leases have fixed names
 			name = o.GetLabels()["world"]
