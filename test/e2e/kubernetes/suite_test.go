@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/test/lab/events"
 )
 
 var focus = flag.String("focus", "", "a regular expression for the cases of Kubernetes to run, in place of the usual ones")
@@ -27,6 +29,7 @@ func TestKubernetes(t *testing.T) {
 
 	var guarded results
 	s.whileGuarding(func() { guarded = s.runCases(programs, "guarded", wanted) })
+	s.addHiddenRefusals(guarded)
 	failed := guarded.failed()
 	t.Logf("%d of %d cases pass under guard", len(guarded)-len(failed), len(guarded))
 	if *focus == "" {
@@ -50,6 +53,26 @@ func TestKubernetes(t *testing.T) {
 			t.Errorf("%s\nfails only under guard: %s", name, guarded[name].failure)
 		default:
 			t.Logf("%s\nis refused by %s: %s", name, differences[allowed].rule, differences[allowed].reason)
+		}
+	}
+}
+
+// timedOut finds the namespace, resource and name of a request that a case gave up on.
+var timedOut = regexp.MustCompile(`/namespaces/([^/"]+)/([^/"]+)/([^/"]+)": context deadline exceeded`)
+
+// addHiddenRefusals adds to a failure the refusal that the audit log has. A case that repeats a refused request until its time is
+// over may report only that its last try was cut short.
+func (s stage) addHiddenRefusals(all results) {
+	for name, r := range all {
+		object := timedOut.FindStringSubmatch(r.failure)
+		if object == nil {
+			continue
+		}
+		refused, err := s.Lab.Requests(events.Query{Namespace: object[1], Resource: object[2], Name: object[3],
+			Match: func(r events.Request) bool { return r.Mutating() && strings.Contains(r.Message, "denied request") }})
+		if s.Must(err); len(refused) > 0 {
+			r.failure += "\nan earlier try: " + refused[0].Message
+			all[name] = r
 		}
 	}
 }
