@@ -26,7 +26,7 @@ const AnnotationRecreated = prefix + "made-anew"
 // The keys that a new object may have, in the form of [keysOf] without the value.
 var (
 	copiedPodKeys = []string{"label " + v1alpha1.LabelTraffic, "annotation " + v1alpha1.AnnotationAsked, "annotation " + v1alpha1.AnnotationConstraints,
-		"annotation " + v1alpha1.AnnotationEvictable}
+		"annotation " + v1alpha1.AnnotationEvictable, "annotation " + v1alpha1.AnnotationPinnedBy}
 	copiedLists = []string{"annotation " + v1alpha1.AnnotationClaims, "annotation " + v1alpha1.AnnotationShared,
 		"annotation " + v1alpha1.AnnotationHeld, "annotation " + v1alpha1.AnnotationAdmitted}
 	copiedStorageKeys = []string{"label " + v1alpha1.LabelGuardedVolume}

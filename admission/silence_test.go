@@ -121,3 +121,20 @@ func TestEndpointKeptWithoutLeader(t *testing.T) {
 		}
 	}
 }
+
+// TestPinnedEndpointStays checks that a pin counts only for the leader that it names, and ends by itself without one.
+func TestPinnedEndpointStays(t *testing.T) {
+	ctx := withPolicies(t)
+	at := time.Now().Truncate(time.Second)
+	pods, leads := scenario{}.create(ctx, t), &leadership{time.Second, time.Hour}
+	pin := func(by string) {
+		must(t, patchPod(`{"metadata":{"labels":{"`+v1alpha1.LabelTraffic+`":"`+v1alpha1.TrafficKeep+`"},"annotations":{"`+v1alpha1.AnnotationPinnedBy+`":"`+by+`"}}}`)(ctx, holdfast.client(t), pods))
+	}
+	pin("manager-0")
+	checkRefusal(t, leads.awaitAnswer(ctx, t, pods, at, false), "", nil)
+	pin("manager-1")
+	checkRefusal(t, leads.awaitAnswer(ctx, t, pods, at, true), silencePolicy+"StillServing", []string{"the application serves", hostName})
+	must(t, pods.reportReady(ctx, t, holdfast, "False", at))
+	must(t, pods.reportReady(ctx, t, ownKubelet, "False", at))
+	checkRefusal(t, (&leadership{5*time.Minute + time.Second, time.Hour}).awaitAnswer(ctx, t, pods, at, false), "", nil)
+}

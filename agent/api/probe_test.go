@@ -81,7 +81,7 @@ func TestProbeAnswersInOrder(t *testing.T) {
 		{Name: "accepts", Outcome: wire.Answered, ServerAnswer: wire.ServerAnswer{State: wire.ServerAnswers, Code: wire.CodeTCP}},
 		{Name: "refuses", Outcome: wire.Refused, ServerAnswer: wire.ServerAnswer{State: wire.ServerClosed}},
 		{Name: "none there", Outcome: wire.Unreachable, ServerAnswer: wire.ServerAnswer{State: wire.ServerSilent, Code: wire.CodeNoConnection}},
-		{Name: "no route", Outcome: wire.NotAsked}, {Name: "agent b", Outcome: wire.Answered, BootID: "boot-b"},
+		{Name: "no route", Outcome: wire.NoRoute}, {Name: "agent b", Outcome: wire.Answered, BootID: "boot-b"},
 		{Name: "agent c", Outcome: wire.Silent}, {Name: "agent d", Outcome: wire.NotAsked},
 	}; !slices.Equal(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)

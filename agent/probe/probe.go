@@ -74,14 +74,15 @@ func converse(ctx context.Context, received *recorder, q wire.Question, ask chec
 		answer.ServerAnswer, err = answered(wire.ServerAnswers, wire.CodeUnexpected), other
 	}
 	answer.ServerAnswer = received.complete(answer.ServerAnswer, err)
+	answer.Certificate, _ = received.certificate.Load().(string)
 	if isTimeout(err) && !received.oversized() {
 		err = fmt.Errorf("%w: %w", ErrNoReply, err)
 	}
 	return answer, foreign.Error(err, credentialsOf(q)...)
 }
 
-// Outcome classifies the error of an attempt to connect. ENETUNREACH is NotAsked: without a route the question did not
-// leave this host.
+// Outcome classifies the error of an attempt to connect. Linux gives ENETUNREACH if this host or a router lacks a route,
+// EACCES for IPv6's "administratively prohibited", and EINVAL for a blackhole route.
 func Outcome(err error) wire.Outcome {
 	switch {
 	case err == nil:
@@ -90,6 +91,8 @@ func Outcome(err error) wire.Outcome {
 		return wire.Refused
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.EHOSTDOWN):
 		return wire.Unreachable
+	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EINVAL):
+		return wire.NoRoute
 	case isTimeout(err):
 		return wire.Silent
 	default:

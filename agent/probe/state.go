@@ -43,6 +43,8 @@ type recorder struct {
 	first []byte
 	// expired is set if the server showed an expired certificate.
 	expired atomic.Bool
+	// certificate is the digest of the server's certificate, as a string.
+	certificate atomic.Value
 }
 
 // enough is how many of the server's first bytes are kept.

@@ -5,7 +5,9 @@ package probe
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"net"
 	"sync/atomic"
@@ -15,20 +17,27 @@ import (
 )
 
 // tlsConfig returns the settings for TLS on the connection of a probe. Like the kubelet's probes it sends no secrets, and
-// accepts every certificate. It only notes one that has expired.
+// accepts every certificate. It only notes which one it is, and whether it has expired.
 func tlsConfig(conn net.Conn) *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error { //nolint:gosec // see above
 		if r, ok := conn.(*recorder); ok {
 			r.expired.Store(time.Now().After(s.PeerCertificates[0].NotAfter))
+			r.certificate.Store(digest(s.PeerCertificates[0].Raw))
 		}
 		return nil
 	}}
 }
 
+// digest tells the certificates of a cluster's kubelets apart. It authenticates nobody, and so can be short enough to store.
+func digest(certificate []byte) string {
+	sum := sha256.Sum256(certificate)
+	return base64.RawURLEncoding.EncodeToString(sum[:6])
+}
+
 // checkTLS checks that a process speaks TLS. Any TLS answer counts, even a refusal of the client's certificate.
 func checkTLS(ctx context.Context, conn net.Conn) (wire.ServerAnswer, error) {
 	return overTLS(func(context.Context, net.Conn) (wire.ServerAnswer, error) {
-		return answered(wire.ServerAnswers, "TLS"), nil
+		return answered(wire.ServerAnswers, wire.CodeTLS), nil
 	})(ctx, conn)
 }
 
@@ -47,7 +56,7 @@ func overTLS(ask check, protocols ...string) check {
 			said, err = ask(ctx, secure)
 		}
 		if err != nil && secure.refused.Load() {
-			return answered(wire.ServerRefusesOnlyUs, "TLS"), nil
+			return answered(wire.ServerRefusesOnlyUs, wire.CodeTLS), nil
 		}
 		return said, err
 	}

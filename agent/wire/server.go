@@ -28,6 +28,10 @@ const (
 	CodeTCP = "TCP"
 	// CodeLoginDelayed: MySQL lets the probe's login wait, and keeps its connection open. That too is all a kernel's work.
 	CodeLoginDelayed = "LoginDelayed"
+	// CodeTLS: the server has completed or refused a TLS handshake, and nothing more was heard.
+	CodeTLS = "TLS"
+	// CodeProxy: the proxy of a service mesh can give this answer without the application. Only a manager says so.
+	CodeProxy = "Proxy"
 	// CodeUnexpected: the answer is not one that the probe knows.
 	CodeUnexpected = "Unexpected"
 	// CodeCertificateExpired: the server answers, and its TLS certificate has expired. The probe passes all the same.

@@ -202,7 +202,9 @@ const (
 	Silent Outcome = "Silent"
 	// Unreachable: a router or the neighbour table reported that there is no such host.
 	Unreachable Outcome = "Unreachable"
-	// NotAsked: the question was invalid or did not leave the agent's host, such as without a route.
+	// NoRoute: the agent's kernel or a router has no route to the address, or forbids it. Older agents say NotAsked.
+	NoRoute Outcome = "NoRoute"
+	// NotAsked: the question was invalid or did not leave the agent's host.
 	NotAsked Outcome = "NotAsked"
 )
 
@@ -212,6 +214,8 @@ type Answer struct {
 	Outcome Outcome `json:"outcome"`
 	// ServerAnswer is empty if the question did not leave the agent's host, and from older agents.
 	ServerAnswer
+	// Certificate is a short digest of the certificate that the server has shown. It is empty from older agents.
+	Certificate string `json:"certificate,omitempty"`
 	// BootID is that of the agent that answered, for a question to an agent.
 	BootID string `json:"bootID,omitempty"`
 	// Age is the time since the question was sent.

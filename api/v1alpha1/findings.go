@@ -99,10 +99,11 @@ const (
 	// one disruption.
 	ReasonEvictionForbidden = "EvictionForbidden"
 
-	// As a finding: Holdfast does not use a probe, because the proxy of a service mesh would answer it instead of the
-	// application.
+	// As a finding: The proxy of a service mesh can answer a probe instead of the application. Holdfast does not use a
+	// probe that only opens a connection to such a proxy. Any other such probe shows only that the node lives.
 	//
-	// Remedy: Add `send` or `expect` to the probe, or take the port or the pod out of the mesh, as the message says.
+	// Remedy: Use a probe that gets a reply in the application's protocol, or take the port or the pod out of the mesh, as
+	// the message says.
 	ReasonProbeIntercepted = "ProbeIntercepted"
 
 	// As a finding: The server logs or counts each probe as a refused client.
@@ -212,6 +213,12 @@ const (
 	// Remedy: Give the Ceph user of the NetworkFenceClass the rights that the message names. See
 	// docs/guides/ceph.md#the-rights-of-the-ceph-user.
 	ReasonBanCannotBeLifted = "BanCannotBeLifted"
+
+	// As a finding: Holdfast's test to put an address on Ceph's blocklist has failed, so it counts on no ban.
+	//
+	// Remedy: Read the error in the log of csi-addons' controller, and upgrade ceph-csi if its version is 3.16.0. See
+	// docs/guides/ceph.md#the-rights-of-the-ceph-user.
+	ReasonBanCannotBeSet = "BanCannotBeSet"
 
 	// As a finding: A node of the app has an address that is on Ceph's blocklist as the fence of another node.
 	//

@@ -32,6 +32,9 @@ const (
 	// AnnotationEvictable on a held pod lets others evict it, or delete it gracefully, so that the owner of its machine can go
 	// on and destroy that. The pod stays until there is proof. The value is the HostIncident's name.
 	AnnotationEvictable = "guard.holdfast.dev/evictable"
+	// AnnotationPinnedBy on a held pod that serves keeps the node controller from marking it not ready. The value is the holder
+	// of the managers' Lease. It counts only while that manager leads.
+	AnnotationPinnedBy = "guard.holdfast.dev/pinned-by"
 	// LabelGuardedVolume marks the VolumeAttachments and the PersistentVolume of a guarded claim. The attachments must
 	// not be deleted, and the volume must stay bound to the claim.
 	LabelGuardedVolume = "guard.holdfast.dev/volume"
@@ -108,9 +111,11 @@ const (
 	// AnnotationFencedBoot on such a NetworkFence names the Node, the machine and the boot, as "node/system UUID/boot".
 	// It takes the place of AnnotationBannedBoot, by which older managers would lift the ban too early.
 	AnnotationFencedBoot = "guard.holdfast.dev/fenced-boot"
-	// LabelLiftTest marks a NetworkFence that bans nobody, and shows whether the bans of its class can be lifted; the
-	// value is "true".
+	// LabelLiftTest marks a NetworkFence for an address that nobody has, which shows whether the bans of its class can be
+	// set and lifted; the value is "true".
 	LabelLiftTest = "guard.holdfast.dev/lift-test"
+	// AnnotationBanTest on such a NetworkFence is the result of its last ban: `Untested`, `Works` or `Fails`.
+	AnnotationBanTest = "guard.holdfast.dev/ban-test"
 	// TaintOutOfService is the taint of Kubernetes that releases attachments at once.
 	TaintOutOfService = "node.kubernetes.io/out-of-service"
 )

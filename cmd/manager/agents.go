@@ -46,6 +46,7 @@ func setupAgentClient(mgr ctrl.Manager, o options, authority *certificate.Author
 		return listHosts(ctx, from)
 	}
 	w.Targets, w.OwnHost, w.Log = prober.Targets, o.host, ctrl.Log.WithName("agents")
+	w.Owners = prober
 	return w, errors.Join(mgr.Add(own), mgr.Add(w))
 }
 

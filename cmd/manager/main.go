@@ -224,7 +224,7 @@ func run(o options) error {
 	}
 	stepsDown := false
 	down := func() { stepsDown = true; stop() }
-	if err := setupControllers(mgr, o, config, leadership{leader.LeadingFor, leader.IsLeader, leader.WritesAreSlow, down}, others); err != nil {
+	if err := setupControllers(mgr, o, config, leadership{leader.Identity(), leader.LeadingFor, leader.IsLeader, leader.WritesAreSlow, down}, others); err != nil {
 		return err
 	}
 	if err := mgr.AddHealthzCheck("healthz", healthz.Ping); err != nil {
@@ -250,6 +250,7 @@ func run(o options) error {
 
 // leadership tells how long this replica has led and whether it is certainly the only leader, and ends its leadership.
 type leadership struct {
+	holder        string
 	leadingFor    func() time.Duration
 	isLeader      func() bool
 	writesAreSlow func() bool
@@ -350,8 +351,10 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	queue.Rush = rushing
 	resetter := agentclient.NewResetter(agents, changed)
 	states := hoststate.NewReader(hoststate.Sources{Cache: mgr.GetClient(), Live: mgr.GetAPIReader(), OtherPods: others, Clock: steady, Leases: leases,
-		Prober: prober, Agents: agents, Resets: resetter, Devices: devices, Leader: journal.Leader{Self: self, CallDeadline: callDeadline}, OwnHost: o.host})
+		Prober: prober, Agents: agents, Resets: resetter, Devices: devices, Leader: journal.Leader{Self: self, CallDeadline: callDeadline},
+		LeaseHolder: lead.holder, OwnHost: o.host})
 	resetter.AddressUser = states.AddressUser
+	prober.PodsAt = states.PodsAt
 	observing := observer.New(states, observer.IncidentsOf(mgr.GetClient()))
 	collector := metrics.New(mgr.GetCache(), clock.RealClock{}, prober.UnreachableHosts)
 	dryRuns, err := dryrun.New(mgr, steady, o.namespace)

@@ -25,7 +25,7 @@ const annotationHeard = "guard.holdfast.dev/heard"
 
 // setupProber configures and starts the prober, on standbys too, and keeps records of the answers in a Lease.
 func setupProber(mgr ctrl.Manager, o options, direct client.Client, clock *observation.Clock, leases *observation.Leases, prober *observation.Prober) error {
-	prober.Leases, prober.Elected = leases, mgr.Elected()
+	prober.Leases, prober.Elected, prober.OwnHost = leases, mgr.Elected(), o.host
 	prober.StandbyTargets = probes.StandbyTargets(mgr.GetClient(), clock)
 	prober.ListKubelets = func(ctx context.Context) ([]observation.Kubelet, error) {
 		var nodes corev1.NodeList
@@ -41,7 +41,6 @@ func setupProber(mgr ctrl.Manager, o options, direct client.Client, clock *obser
 	if o.host != "" { // outside the cluster, no other manager shares this one's view
 		store := leaseStore{direct, types.NamespacedName{Namespace: o.namespace, Name: observation.RecordsLeasePrefix + o.host}}
 		prober.Records = observation.NewRecords(clock, leases, prober)
-		prober.Records.OwnHost = o.host
 		prober.Records.Load, prober.Records.Save, prober.Records.Log = store.load, store.save, ctrl.Log.WithName("records")
 		if err := mgr.Add(prober.Records); err != nil {
 			return err

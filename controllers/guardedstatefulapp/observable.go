@@ -33,10 +33,13 @@ func (r *Reconciler) setObservable(ctx context.Context, s *state, set setter) {
 		set(v1alpha1.ConditionObservable, metav1.ConditionUnknown, v1alpha1.ReasonPending, "cannot list Nodes: "+err.Error())
 		return
 	}
-	unprobed := s.unprobed()
+	unprobed, shared := s.unprobed(), r.sharedAddress(s)
 	switch {
 	case len(s.App.Status.Members) == 0:
 		set(v1alpha1.ConditionObservable, metav1.ConditionUnknown, v1alpha1.ReasonPending, "there is no pod to probe")
+	case shared != "":
+		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonNodeAddressShared,
+			shared+", so the other node may answer in its place, and its loss may go unnoticed: give each Node an InternalIP of its own, as with the kubelet's --node-ip")
 	case len(unreachable) > 0 && !s.Config.Spec.Witness.Enabled:
 		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonPortsUnheard, observation.UnreachableMessage(unreachable, known))
 	case hosts == 2: // also with agents: no agent runs on a third host
@@ -49,6 +52,16 @@ func (r *Reconciler) setObservable(ctx context.Context, s *state, set setter) {
 	default:
 		set(v1alpha1.ConditionObservable, metav1.ConditionTrue, v1alpha1.ReasonSourcesHeard, "the app's probes have passed, and every node answers without the API server")
 	}
+}
+
+// sharedAddress names a host of the app that has no address to itself, or returns "".
+func (r *Reconciler) sharedAddress(s *state) string {
+	for _, m := range s.App.Status.Members {
+		if shared := r.Prober.SharedAddress(m.Host); shared != "" {
+			return shared
+		}
+	}
+	return ""
 }
 
 // unprobed returns the name of a pod whose probes have no result yet, or "". Pods that are held are left out: their

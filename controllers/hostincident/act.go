@@ -119,7 +119,7 @@ func (r *round) holdOnly(ctx context.Context) {
 		r.event("Warning", "JournalTooNew", "incident %s was written by a newer Holdfast (journal version %d, this one knows %d): "+
 			"its pods are held until a newer Holdfast leads", incident.Name, incident.Status.JournalVersion, v1alpha1.JournalVersionNewest)
 	}
-	r.runAll(ctx, r.Plan.Only(plan.ArmHold, plan.HoldAttachment, plan.KeepServing, plan.StopServing))
+	r.runAll(ctx, r.Plan.Only(plan.ArmHold, plan.HoldAttachment, plan.KeepServing, plan.StopServing, plan.PinEndpoint, plan.UnpinEndpoint))
 }
 
 // checkStillPlanned returns errPlanChanged unless this round, whose state was read anew, plans an action that an earlier one
@@ -151,6 +151,8 @@ func (r *round) runReversible(ctx context.Context, action plan.Action) error {
 		return r.setEvictable(ctx, action)
 	case plan.KeepServing, plan.StopServing:
 		return r.writePod(ctx, action, r.setReadiness(action))
+	case plan.PinEndpoint, plan.UnpinEndpoint:
+		return r.writePod(ctx, action, r.setPin(action))
 	case plan.Taint:
 		return r.writeTaints(ctx, action, nil, r.fencedTaint())
 	case plan.Detach:

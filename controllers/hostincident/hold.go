@@ -47,6 +47,7 @@ func (r *Reconciler) removeHold(ctx context.Context, p *corev1.Pod) error {
 	return client.IgnoreNotFound(r.patch(ctx, p, func() {
 		delete(p.Labels, v1alpha1.LabelHold)
 		delete(p.Annotations, v1alpha1.AnnotationEvictable)
+		delete(p.Annotations, v1alpha1.AnnotationPinnedBy)
 		controllerutil.RemoveFinalizer(p, v1alpha1.FinalizerHold)
 	}))
 }

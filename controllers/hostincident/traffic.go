@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 )
@@ -89,6 +90,17 @@ func (r *Reconciler) setReadiness(action plan.Action) podWrite {
 			return r.patchPodReady(ctx, p, corev1.ConditionTrue, "HoldfastKeepsServing", action.Because)
 		}
 		return r.patchPodReady(ctx, p, corev1.ConditionFalse, hoststate.ReasonStopsServing, action.Because)
+	}
+}
+
+// setPin returns the write of PinEndpoint or UnpinEndpoint.
+func (r *Reconciler) setPin(action plan.Action) podWrite {
+	return func(ctx context.Context, p *corev1.Pod) error {
+		return client.IgnoreNotFound(r.patch(ctx, p, func() {
+			if delete(p.Annotations, v1alpha1.AnnotationPinnedBy); action.Kind == plan.PinEndpoint {
+				metav1.SetMetaDataAnnotation(&p.ObjectMeta, v1alpha1.AnnotationPinnedBy, r.Hosts.LeaseHolder)
+			}
+		}))
 	}
 }
 

@@ -59,6 +59,9 @@ func spentAnnotations(pod *corev1.Pod, app string) (keys []string) {
 	if _, has := pod.Annotations[v1alpha1.AnnotationEvictable]; has && !admission.Evictable(pod) {
 		keys = append(keys, v1alpha1.AnnotationEvictable)
 	}
+	if _, has := pod.Annotations[v1alpha1.AnnotationPinnedBy]; has && pod.Labels[v1alpha1.LabelHold] == "" {
+		keys = append(keys, v1alpha1.AnnotationPinnedBy)
+	}
 	return keys
 }
 

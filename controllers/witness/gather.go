@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/keyring"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // state is what one reconcile has read, and the result of its actions.
@@ -87,7 +88,7 @@ func seeds(nodes []corev1.Node) string {
 	type candidate struct{ order, address string }
 	zones := map[string][]candidate{}
 	for _, n := range nodes {
-		if address := internalIP(n); address != "" {
+		if address := addressOf(&n); address != "" {
 			sum := sha256.Sum256([]byte(n.Name))
 			zone := n.Labels[corev1.LabelTopologyZone]
 			zones[zone] = append(zones[zone], candidate{string(sum[:]), address})
@@ -111,10 +112,10 @@ func seeds(nodes []corev1.Node) string {
 	return strings.Join(chosen, "\n") + "\n"
 }
 
-// internalIP returns the first valid internal address of a Node.
-func internalIP(n corev1.Node) string {
-	for _, a := range n.Status.Addresses {
-		if ip, err := netip.ParseAddr(a.Address); a.Type == corev1.NodeInternalIP && err == nil {
+// addressOf returns the first valid address at which a Node is asked.
+func addressOf(n *corev1.Node) string {
+	for _, address := range observation.KubeletOf(n).Addresses {
+		if ip, err := netip.ParseAddr(address); err == nil {
 			return ip.String()
 		}
 	}

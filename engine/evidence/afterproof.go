@@ -40,7 +40,7 @@ type StorageClient struct {
 	// Ceph cluster.
 	Class, Driver, Cluster string
 	Address                string
-	// CanLift is true if a test has shown that a ban of the class can be lifted.
+	// CanLift is true if a test has shown that a ban of the class can be set and lifted.
 	CanLift bool
 	// BootID is the boot in which the host had the address. It is empty if that is not certain.
 	BootID string
@@ -113,5 +113,5 @@ const storageExpectedWithin = 45 * time.Second
 // LongAwaitsStorage reports whether a fenced host has an attachment or a ban for longer than that.
 func (s Snapshot) LongAwaitsStorage() bool {
 	return s.Node.FencedTaint && s.Journal.OpenFor >= storageExpectedWithin && (slices.ContainsFunc(s.Attachments, Attachment.BeingDetached) ||
-		slices.ContainsFunc(s.Storage.Bans, func(b Ban) bool { return b.State == BanLifting }))
+		slices.ContainsFunc(s.Storage.Bans, func(b Ban) bool { return b.State == BanLifting || b.Request == RequestPending }))
 }

@@ -53,6 +53,8 @@ type PeerView struct {
 	Port      Answer
 	PortAsked Instant
 	PortHeard LifeSign
+	// Heir names the node or pod that had the host's address at PortAsked.
+	Heir string
 	// Apps holds this peer's probes of the applications on the host.
 	Apps []RemoteProbe
 }
@@ -294,11 +296,11 @@ func (s Snapshot) heardBy(v PeerView) string {
 		return "gossip: " + v.State.String()
 	case s.agentAnsweredRecently(v):
 		return "its agent answers"
-	case s.discountRefusal(v.Port.Rank()) != RankNone && s.At.Sub(v.PortAsked) <= PeerAnswerMaxAge:
+	case s.rankOf(v.Port) != RankNone && s.At.Sub(v.PortAsked) <= PeerAnswerMaxAge:
 		return "port 10250: " + v.Port.String()
 	}
 	for _, a := range s.exclusiveProbes(v) {
-		if s.discountRefusal(a.Answer.Rank()) != RankNone && s.At.Sub(a.Asked) <= PeerAnswerMaxAge {
+		if s.remoteRank(a.PodUID, a.Answer) != RankNone && s.At.Sub(a.Asked) <= PeerAnswerMaxAge {
 			return "application: " + a.Answer.String()
 		}
 	}
@@ -318,12 +320,17 @@ func (s Snapshot) exclusiveProbes(v PeerView) []RemoteProbe {
 
 // remoteRank returns the rank of an application's answer to a peer as a sign of life.
 func (s Snapshot) remoteRank(podUID string, says RemoteAnswer) Rank {
+	rank := s.discountRefusal(says.Rank())
 	for _, a := range s.Apps {
-		if a.PodUID == podUID && a.TCPOnly {
-			return min(RankKernel, says.Rank())
+		switch {
+		case a.PodUID != podUID:
+		case says == RemoteRefused && s.refusedByHeir(a):
+			return RankNone
+		case a.TCPOnly:
+			return min(RankKernel, rank)
 		}
 	}
-	return says.Rank()
+	return rank
 }
 
 func (s Snapshot) exclusive(podUID string) bool {
@@ -429,7 +436,7 @@ func (s Snapshot) PeerQuorum() bool {
 // does not count.
 func (s Snapshot) PeerLife() (best Rank, words string) {
 	isBetter := func(r Rank, at Instant) bool {
-		if r = s.discountRefusal(r); s.At.Sub(at) > PeerAnswerMaxAge || r <= best {
+		if s.At.Sub(at) > PeerAnswerMaxAge || r <= best {
 			return false
 		}
 		best = r
@@ -439,7 +446,7 @@ func (s Snapshot) PeerLife() (best Rank, words string) {
 		if s.agentAnsweredRecently(v) && v.sawBoot(s.Host.BootID) && best < RankUserspace {
 			best, words = RankUserspace, "its agent answers "+v.Node
 		}
-		if isBetter(v.Port.Rank(), v.PortAsked) {
+		if isBetter(s.rankOf(v.Port), v.PortAsked) {
 			words = "port 10250 from " + v.Node + ": " + v.Port.String()
 		}
 		for _, a := range s.exclusiveProbes(v) {
@@ -523,7 +530,7 @@ func (s Snapshot) eachAgentSign(see func(Rank, LifeSign, string)) {
 		if v.sawBoot(s.Host.BootID) {
 			see(RankUserspace, v.Agent, "Agent heard by "+v.Node)
 		}
-		if r := s.discountRefusal(v.Port.Rank()); r != RankNone {
+		if r := s.rankOf(v.Port); r != RankNone {
 			see(r, LifeSign{Heard: true, NotBefore: v.PortAsked, NotAfter: v.PortHeard.NotAfter}, "KubeletPort from "+v.Node)
 		}
 		see(RankKernel, v.PortHeard, "KubeletPort from "+v.Node)
@@ -531,7 +538,7 @@ func (s Snapshot) eachAgentSign(see func(Rank, LifeSign, string)) {
 			see(s.remoteRank(a.PodUID, RemoteAnswered), a.Answered, "Application from "+v.Node)
 			see(RankKernel, a.Replied, "Application from "+v.Node)
 			if a.Answer == RemoteRefused {
-				see(s.discountRefusal(RankRefused), LifeSign{Heard: true, NotBefore: a.Asked, NotAfter: a.Asked}, "Application from "+v.Node)
+				see(s.remoteRank(a.PodUID, RemoteRefused), LifeSign{Heard: true, NotBefore: a.Asked, NotAfter: a.Asked}, "Application from "+v.Node)
 			}
 		}
 	}

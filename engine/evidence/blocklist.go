@@ -33,7 +33,7 @@ type BanOrder struct {
 }
 
 // ReadBlocklist returns the reading of a method that bans the host. It covers the drivers of which every volume is cut off by
-// the bans, and is
+// the bans, except in the pods that it spares, and is
 //
 //   - On while the bans can be set, and Stopping as well while csi-addons is at it;
 //   - Off once csi-addons has confirmed all of them;
@@ -44,11 +44,19 @@ func (s Snapshot) ReadBlocklist(method string, level int, at Instant) Power {
 	case !s.Listed:
 		p.UnreadReason = "the pods of the node cannot be listed"
 	case len(bans) > 0:
-		p.CoversDrivers, _ = s.driversCovered(func(w Writer, v Volume) string { return whyNotAmong(bans, w, v) })
+		var banned []Mount
+		for _, b := range bans {
+			banned = append(banned, b.Mounts...)
+		}
+		p.CoversDrivers, p.Spares, _ = s.coverage(banned, s.Attachments, func(w Writer, v Volume) string { return whyNotAmong(bans, w, v) })
 		p.State, p.Stopping, p.UnreadReason = s.stateOf(bans)
 	default:
+		var reported []Mount
+		for _, m := range s.Storage.Mappings {
+			reported = append(reported, m.Mounts...)
+		}
 		var uncovered string
-		if p.CoversDrivers, uncovered = s.driversCovered(s.WhyNoBanFor); len(p.CoversDrivers) > 0 {
+		if p.CoversDrivers, p.Spares, uncovered = s.coverage(reported, nil, s.WhyNoBanFor); len(p.CoversDrivers) > 0 {
 			uncovered = ""
 		}
 		if p.UnreadReason = cmp.Or(s.whyNoBan(), uncovered); p.UnreadReason == "" {
@@ -63,10 +71,43 @@ func (s Snapshot) FenceBans() []Ban {
 	return slices.DeleteFunc(slices.Clone(s.Storage.Bans), func(b Ban) bool { return !b.IsFence })
 }
 
+// coverage returns the drivers that a ban covers, the pods of those drivers that it spares, and the first obstacle that there is.
+// It spares a pod that has none of the known mounts, as one that was bound to the host after its loss. The ban covers that
+// pod's driver only while it has something else to give a proof for: a writer, or one of the attachments.
+func (s Snapshot) coverage(known []Mount, attached []Attachment, obstacle func(Writer, Volume) string) (drivers, spares []string, first string) {
+	writers := s.Unreleased()
+	unknown := func(w Writer) bool {
+		concerns := func(m Mount) bool {
+			return m.Pod == w.UID || slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.Name == m.Volume })
+		}
+		return w.IsPod() && !slices.ContainsFunc(known, concerns)
+	}
+	_, first = driversCovered(writers, obstacle)
+	others := slices.DeleteFunc(slices.Clone(writers), unknown)
+	anyUnknown := len(others) < len(writers)
+	for _, a := range attached {
+		if anyUnknown && slices.ContainsFunc(known, func(m Mount) bool { return m.Volume == a.Volume }) {
+			others = append(others, Writer{Volumes: []Volume{{Claim: a.Volume, Driver: a.Driver}}})
+		}
+	}
+	drivers, _ = driversCovered(others, obstacle)
+	for _, w := range writers {
+		if unknown(w) && slices.ContainsFunc(w.Volumes, func(v Volume) bool { return slices.Contains(drivers, v.Driver) }) {
+			spares = append(spares, w.UID)
+		}
+	}
+	return drivers, spares, first
+}
+
+// SparedBy reports whether one of the methods spares the writer.
+func (w Writer) SparedBy(methods []Power) bool {
+	return slices.ContainsFunc(methods, func(p Power) bool { return slices.Contains(p.Spares, w.UID) })
+}
+
 // driversCovered returns the drivers none of whose volumes has an obstacle, and the first obstacle that there is.
-func (s Snapshot) driversCovered(obstacle func(Writer, Volume) string) (drivers []string, first string) {
+func driversCovered(writers []Writer, obstacle func(Writer, Volume) string) (drivers []string, first string) {
 	var uncovered []string
-	for _, w := range s.Unreleased() {
+	for _, w := range writers {
 		for _, v := range w.Volumes {
 			if why := obstacle(w, v); why != "" {
 				uncovered, first = append(uncovered, v.Driver), cmp.Or(first, fmt.Sprintf("volume %s of %s %s", v.Claim, w.Name, why))
@@ -168,7 +209,7 @@ func (s Snapshot) classFor(m Mapping) (class, why string) {
 	tied := m.OfNode || slices.Contains(s.BannableAddresses(chosen.Class), m.Address)
 	switch {
 	case !chosen.CanLift:
-		return "", "needs a ban of NetworkFenceClass " + chosen.Class + ", and no test has shown that Holdfast could lift it"
+		return "", "needs a ban of NetworkFenceClass " + chosen.Class + ", and no test has shown that Holdfast could set and lift it"
 	case !m.Exclusive || slices.ContainsFunc(clients, func(c StorageClient) bool { return c.Shared }):
 		return "", "is mounted by a node that shares an address with another node"
 	case !tied:

@@ -97,7 +97,8 @@ func (s Snapshot) DetachCoversHost() bool {
 		return slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches && !p.Blocklists && p.Covers(driver) })
 	}
 	uncovered := func(a Attachment) bool { return !a.OneHost || !covered(a.Driver) && !s.BanCovers(a.Volume) }
-	return s.Listed && slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches }) &&
+	spares := slices.ContainsFunc(s.Power, func(p Power) bool { return len(p.Spares) > 0 && p.State == PowerOff })
+	return s.Listed && !spares && slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches }) &&
 		!slices.ContainsFunc(s.OtherVolumes, func(v Volume) bool { return !covered(v.Driver) && (!v.OneHost || !s.BanCovers(v.Name)) }) &&
 		!slices.ContainsFunc(s.Attachments, uncovered)
 }

@@ -229,65 +229,8 @@ type Lease struct {
 // RenewalSeen returns when this observer first saw the latest renewal. The renewal happened no later.
 func (l Lease) RenewalSeen() Instant { return l.At - Instant(l.Age) }
 
-// Answer is how a TCP port of the host answered.
-type Answer uint8
-
-const (
-	// AnswerUnread: not asked, or the request did not leave the observer.
-	AnswerUnread Answer = iota
-	// AnswerNone: no packet came back in time.
-	AnswerNone
-	// AnswerUnreachable: a router or the neighbour table reported that the host cannot be reached.
-	AnswerUnreachable
-	// AnswerReset: the connection was refused.
-	AnswerReset
-	// AnswerAccepted: the kernel accepted the connection, but no process answered.
-	AnswerAccepted
-	// AnswerSpoke: a process answered with TLS.
-	AnswerSpoke
-)
-
-// String returns the text used in status.
-func (a Answer) String() string {
-	return [...]string{"unread", "no answer", "unreachable", "reset", "accepted", "spoke"}[a]
-}
-
-// Rank returns the rank of the answer as a sign of life.
-func (a Answer) Rank() Rank {
-	switch a {
-	case AnswerReset:
-		return RankRefused
-	case AnswerAccepted:
-		return RankKernel
-	case AnswerSpoke:
-		return RankUserspace
-	default:
-		return RankNone
-	}
-}
-
-// Port is the kubelet's port 10250, probed by the observer. Answer is set only while the host is suspected. The fields
-// after Asked cover all probes.
-type Port struct {
-	Answer Answer
-	// Asked is when the request was sent. The answer cannot be older.
-	Asked Instant
-	// ProbeHistory counts an accepted connection as an answer, and a refusal as none.
-	ProbeHistory
-	// HasRefusal is true when any probe was refused. LastRefusal is when the latest refused probe was sent.
-	HasRefusal  bool
-	LastRefusal Instant
-	// HasSpoken is true when a process has answered on the port. LastSpoke is when the latest probe that a process
-	// answered was sent.
-	HasSpoken bool
-	LastSpoke Instant
-}
-
-// Silent reports whether the port was probed and did not answer.
-func (p Port) Silent() bool { return p.Answer.Silent() }
-
-// Silent reports whether a request was sent and not answered.
-func (a Answer) Silent() bool { return a == AnswerNone || a == AnswerUnreachable }
+// RenewedAfter reports whether the kubelet has reported so long after an instant that its host was healthy then.
+func (l Lease) RenewedAfter(at Instant) bool { return l.Moved && l.RenewalSeen().Sub(at) >= reportLag }
 
 // Serving says whether an application passes its own probes.
 type Serving uint8
@@ -363,6 +306,30 @@ type Volume struct {
 	Inline bool
 }
 
+// Pin is the state of a pod's annotation pinned-by.
+type Pin uint8
+
+const (
+	// PinNone: the pod does not have it.
+	PinNone Pin = iota
+	// PinStale: an earlier leader has written it, so it no longer counts.
+	PinStale
+	// PinOwn: this leader has written it.
+	PinOwn
+)
+
+// PinOf returns the state of a pin that names by, or nobody if that is empty.
+func PinOf(by, leader string) Pin {
+	switch by {
+	case "":
+		return PinNone
+	case leader:
+		return PinOwn
+	default:
+		return PinStale
+	}
+}
+
 // Writer is one pod on the host that names a guarded claim. Without a UID it is a volume that is still attached after
 // its pods have ended.
 type Writer struct {
@@ -394,6 +361,8 @@ type Writer struct {
 	Overridden bool
 	// InService is true while the pod's Services send it traffic: it is Ready, and not terminating.
 	InService bool
+	// Pin says whether the pod has the mark that keeps the node controller from taking it out of its Services.
+	Pin Pin
 	// Addresses are the pod's own IP addresses. It has none on its host's network.
 	Addresses []string
 	// FitsElsewhere says whether the pod's successor could run on another host, and NoOtherHost why not.

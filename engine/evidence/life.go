@@ -93,7 +93,7 @@ func (s Snapshot) eachAnswer(see func(Rank, Instant, string)) {
 		see(s.discountRefusal(RankRefused), s.Port.LastRefusal, port)
 	}
 	for _, a := range s.Apps {
-		a.eachAnswer(see, s.WasReachable(a.Replied) && s.discountRefusal(RankRefused) != RankNone)
+		a.eachAnswer(see, s.heedsRefusalsOf(a) && s.discountRefusal(RankRefused) != RankNone)
 	}
 }
 

@@ -85,6 +85,9 @@ type Power struct {
 	// from [Snapshot.ReadDetach], and say nothing about the host. Blocklists is true as well if it bans the host instead of
 	// deleting attachments. Its readings then come from [Snapshot.ReadBlocklist].
 	Detaches, Blocklists bool
+	// Spares has the UIDs of the pods that a ban does not cut off, although it covers their driver. They stay held, and keep
+	// no other pod from moving.
+	Spares []string
 	// KeepsOff is empty unless an Off command leaves something behind that keeps the host off. It then follows the words
 	// "To switch it on, ".
 	KeepsOff string
@@ -190,12 +193,15 @@ func (p Power) WhyTooWeak(minimum Strength) string {
 
 // UncutVolume names the first volume of the writers that none of the methods cuts off. It is empty if the methods
 // together cut off every volume of every writer (invariant I1). A writer with unknown volumes is cut off only with the
-// whole host.
+// whole host. One that a method spares is left out, and a proof by that method does not release it.
 func UncutVolume(writers []Writer, by []Power) string {
 	cut := func(driver string) bool {
 		return slices.ContainsFunc(by, func(p Power) bool { return p.Covers(driver) })
 	}
 	for _, w := range writers {
+		if w.SparedBy(by) {
+			continue
+		}
 		if len(w.Volumes) == 0 && !cut("") {
 			return "of " + w.Name
 		}

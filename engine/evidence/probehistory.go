@@ -77,14 +77,19 @@ func (s Snapshot) PortRank() Rank {
 	if s.Port.Answer == AnswerReset && !s.WasReachable(s.Port.ProbeHistory) {
 		return RankNone
 	}
-	return s.discountRefusal(s.Port.Answer.Rank())
+	return s.rankOf(s.Port.Answer)
 }
 
 // ConnectionsRefused reports whether connections to the host's port or to an application are refused that were accepted
 // before. The port's last refusal counts while the port is not probed.
 func (s Snapshot) ConnectionsRefused() bool {
 	refused := s.Port.Answer == AnswerReset || s.Port.Answer == AnswerUnread && s.Port.HasRefusal
-	return refused && s.WasReachable(s.Port.ProbeHistory) || slices.ContainsFunc(s.Apps, func(a App) bool { return a.Refused && s.WasReachable(a.Replied) })
+	return refused && s.WasReachable(s.Port.ProbeHistory) || slices.ContainsFunc(s.Apps, func(a App) bool { return a.Refused && s.heedsRefusalsOf(a) })
+}
+
+// heedsRefusalsOf reports whether a refusal of an application's probe can be the host's.
+func (s *Snapshot) heedsRefusalsOf(a App) bool {
+	return s.WasReachable(a.Replied) && !s.refusedByHeir(a)
 }
 
 // discountRefusal returns the rank, or RankNone for a refusal after a fence device has read Off for
@@ -108,13 +113,17 @@ func (s Snapshot) AppFails(a App, late bool) bool {
 	return a.Exclusive && a.Serving == ServingNo && known && (!late || s.WasReachable(a.Passed))
 }
 
-// SilentSources names the sources that do not need the API, were reachable, and are silent now.
+// SilentSources names the sources that do not need the API, were reachable, and are silent now. There are none if
+// the host may only have lost its address.
 func (s Snapshot) SilentSources() (sources []string) {
+	if s.silenceFollowsAddress() && !s.saidToBeDown() {
+		return nil
+	}
 	if s.PortSilent() {
 		sources = append(sources, "port 10250")
 	}
 	for _, a := range s.Apps {
-		if a.Exclusive && a.Replied.Failing && !s.AnswersUnexpectedly(a) && s.WasReachable(a.Replied) {
+		if s.appSilent(a) {
 			sources = append(sources, a.Pod)
 		}
 	}
@@ -122,6 +131,10 @@ func (s Snapshot) SilentSources() (sources []string) {
 		sources = append(sources, "its agent")
 	}
 	return sources
+}
+
+func (s *Snapshot) appSilent(a App) bool {
+	return a.Exclusive && a.Replied.Failing && !s.AnswersUnexpectedly(a) && s.WasReachable(a.Replied)
 }
 
 // AnswersUnexpectedly reports whether an application's address gave another answer than the probe expects. The host's
@@ -133,7 +146,7 @@ func (s Snapshot) AnswersUnexpectedly(a App) bool {
 	case a.UnexpectedAnswer, a.Serving == ServingYes && !s.AppServes(a):
 		return true
 	default:
-		return a.Refused && s.WasReachable(a.Replied) && s.discountRefusal(RankRefused) != RankNone
+		return a.Refused && s.heedsRefusalsOf(a) && s.discountRefusal(RankRefused) != RankNone
 	}
 }
 

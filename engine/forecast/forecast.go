@@ -211,6 +211,8 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 		return held(veto, "its app has "+setting)
 	case proof == evidence.ProofNone:
 		return h.refused(todo, p)
+	case proof.ByBan() && (evidence.Writer{UID: p.Name}).SparedBy(seen.Power):
+		return held(plan.BlockNoMethod, "the node's witness agent has reported no RBD mapping of it, so a ban would not cover it")
 	case proof == evidence.ProofSelfFenced && own.MinimumProof > proof.Strength():
 		return held(plan.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")
 	case p.Orphan:

@@ -69,7 +69,8 @@ func describeFailures(failing []Failure) string {
 // waitsForWrite reports whether a failing write is what keeps the incident at its step. One to a pod that is only held does not.
 func (p Plan) waitsForWrite() bool {
 	return slices.ContainsFunc(p.Failing, func(f Failure) bool {
-		return !isOneOf(f.WriteKey, ArmHold, HoldAttachment, KeepServing, StopServing, AllowEviction, RefuseEviction, EvictPod)
+		return !isOneOf(f.WriteKey, ArmHold, HoldAttachment, KeepServing, StopServing, PinEndpoint, UnpinEndpoint,
+			AllowEviction, RefuseEviction, EvictPod)
 	})
 }
 

@@ -109,7 +109,6 @@ func (p *planner) liftBans() {
 	if p.bansMustStay() {
 		p.out.Next = nextReturn
 		p.block(helpWithLastingBan(p.facts))
-		p.taintSuccessor()
 		return
 	}
 	for _, b := range p.seen.Storage.Bans {

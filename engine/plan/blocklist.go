@@ -27,13 +27,24 @@ func helpWithLastingBan(f *facts) block {
 		"If it is out of service for good, create a HostAttestation with nodeName %s, bootID %s and machineRemoved %s", h.SystemUUID, h.Node, h.BootID, h.SystemUUID)}
 }
 
-// taintSuccessor keeps pods from a Node that was created anew while the ban stays. They could attach no volume there, and
-// no incident would protect them. The taint must not make a pod of the old boot look as if it had been kept out.
-func (p *planner) taintSuccessor() {
-	n := p.seen.Node
+// rebootBeforeBan warns, as a sentence that follows another, that a pending ban would hit a node that is back. A ban is never
+// taken back within its boot, because csi-addons may be carrying it out. It is empty if the node is not back.
+func rebootBeforeBan(f *facts) string {
+	if !f.seen.SameBoot() || !f.kubeletHealthy() {
+		return ""
+	}
+	return ". The node is back, and would lose its Ceph volumes as soon as the ban is carried out. So before any repair, drain the node as far as the hold allows, and reboot it"
+}
+
+// taintWhileBanned keeps pods from any Node of the host's name while the ban stays, as from one that was created anew. They could
+// attach no volume there, and no incident would protect them. The taint must not make a pod of the old boot look as if it had
+// been kept out.
+func (p *planner) taintWhileBanned() {
+	n, j := p.seen.Node, p.seen.Journal
 	holds := slices.ContainsFunc(p.seen.Writers, func(w evidence.Writer) bool { return w.Held })
-	if p.seen.OtherMachine() && !n.FencedTaint && p.seen.Journal.ProofRecorded && len(p.seen.Journal.UnreleasedPods) == 0 && p.seen.Listed && !holds {
-		p.add(Action{Kind: Taint, Because: "another machine has the name of a node whose ban stays"})
+	allReleased := j.ProofRecorded && len(j.UnreleasedPods) == 0 && p.seen.Listed && !holds
+	if n.Read && !n.Missing && !n.FencedTaint && allReleased && p.bansMustStay() && len(p.out.Only(Taint)) == 0 {
+		p.add(Action{Kind: Taint, Because: "the Node has the name of a node whose ban stays"})
 	}
 }
 

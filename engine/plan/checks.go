@@ -6,6 +6,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -242,6 +243,13 @@ var byProof = checks[writerFacts]{
 	{name: CheckProofNotAccepted, when: func(f writerFacts) (string, bool) {
 		own := f.own()
 		return fmt.Sprintf("the proof is %s, and app %s asks for %s and %s of silence", f.found.Proof.Strength, f.writer.App, own.MinimumProof, own.ConfirmAfter), !f.found.Proof.Satisfies(own)
+	}},
+	// The proof is a ban from Ceph, and the node's witness agent has reported no mount of this pod. The pod was probably
+	// bound to the node after its loss, but it may also write from an address that is not banned.
+	//
+	// What ends it: The node reboots, or there is another proof, such as an attestation.
+	{name: CheckNotCoveredByBan, when: func(f writerFacts) (string, bool) {
+		return "the node's witness agent has reported no mount of the pod, so the ban may not cover it", slices.Contains(f.found.Proof.Spares, f.writer.UID)
 	}},
 	// Azure reports a machine as gone when its deletion begins, and a volume of the pod needs no attachment.
 	//

@@ -21,7 +21,7 @@ func kinds(all ...Kind) (set Kinds) {
 func needs(seen *evidence.Snapshot, action Action) Kinds {
 	bootIsOver := seen.Journal.ProofRecorded || !seen.SameBoot()
 	switch step := action.Step(); {
-	case action.Kind == KeepServing, action.Kind == StopServing:
+	case action.Kind == KeepServing, action.Kind == StopServing, action.Kind == PinEndpoint, action.Kind == UnpinEndpoint:
 		return 0
 	case step == evidence.StepClosed && bootIsOver:
 		// This incident stands in the way of the host's other pods. A hold that is left gets one of its own.

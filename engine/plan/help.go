@@ -23,8 +23,12 @@ func helpWithUnknown(f *facts) block {
 	case verdict.RuleNodeMissing:
 		return block{BlockNodeMissing, "the Node object is gone while the incident is open: let the machine register again, or create a Node of that name by hand" + removalHint(f)}
 	case verdict.RuleNotObservable:
+		nextTime := "open port 10250 or a probe's port to the manager, or enable agents (spec.witness.enabled of the GuardConfig)"
+		if f.seen.Heir() != "" {
+			nextTime = "give the node an InternalIP that never moves, or let the manager probe a pod that has an address of its own"
+		}
 		return block{BlockNotObservable, "the node does not report, and nobody can tell whether it lives: if it runs, restart its kubelet or reboot it; if it is dead, " + switchOffAdvice(f) +
-			". For the next time, open port 10250 or a probe's port to the manager, or enable agents (spec.witness.enabled of the GuardConfig)" + removalHint(f)}
+			". For the next time, " + nextTime + removalHint(f)}
 	case verdict.RuleOtherMachine:
 		return block{BlockOtherMachine, "another machine has taken the Node's name, and the first one may still write: power it off by hand" + removalHint(f)}
 	case verdict.RuleDeviceContradicted:
@@ -87,16 +91,17 @@ func helpWithAttempt(f *facts) block {
 	if !a.EffectOverdue && !unanswered || a.Blocklist && f.awaitsCSIAddons() {
 		return block{}
 	}
-	return block{BlockUnsettledAttempt, fmt.Sprintf("the effect of Off command %s by %s is not known, and %s%s", a.ID, a.Method, whyUnread(&f.seen, a.Method), attestationHint(f))}
+	return block{BlockUnsettledAttempt, fmt.Sprintf("the effect of Off command %s by %s is not known, and %s%s", a.ID, a.Method, whyUnread(f, a.Method), attestationHint(f))}
 }
 
 // whyUnread says why the device of a commanded method cannot be read, and what to do about it.
-func whyUnread(seen *evidence.Snapshot, method string) string {
+func whyUnread(f *facts, method string) string {
+	seen := &f.seen
 	for _, device := range seen.Power {
 		switch {
 		case device.Method != method:
 		case device.Blocklists && slices.ContainsFunc(seen.FenceBans(), isPending):
-			return device.UnreadReason + storageRemedy(seen, "Repair csi-addons and the CSI driver")
+			return device.UnreadReason + rebootBeforeBan(f) + storageRemedy(seen, "Repair csi-addons and the CSI driver")
 		case device.Detaches && !device.Blocklists && slices.ContainsFunc(seen.Attachments, evidence.Attachment.BeingDetached):
 			return device.UnreadReason + storageRemedy(seen, "Repair the CSI driver or its storage, so that the volumes are detached")
 		case device.Detaches:

@@ -56,6 +56,7 @@ const (
 	CheckForeignFinalizer      CheckName = "ForeignFinalizer"
 	CheckLeaseNotExpired       CheckName = "LeaseNotExpired"
 	CheckLeaseNotLate          CheckName = "LeaseNotLate"
+	CheckNotCoveredByBan       CheckName = "NotCoveredByBan"
 	CheckMachineBeingDeleted   CheckName = "MachineBeingDeleted"
 	CheckMaintenance           CheckName = "Maintenance"
 	CheckModePaused            CheckName = "ModePaused"

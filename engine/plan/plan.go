@@ -43,6 +43,10 @@ const (
 	KeepServing
 	// StopServing patches the pod Target (a UID) not Ready.
 	StopServing
+	// PinEndpoint has admission refuse the write of the node controller that KeepServing would have to undo for the pod Target
+	// (a UID). UnpinEndpoint takes that back.
+	PinEndpoint
+	UnpinEndpoint
 	// CloseAttempt records the outcome of the attempt Target: NewState is Settled or Superseded.
 	CloseAttempt
 	// Distrust records that the method Target gave a false reading.
@@ -111,7 +115,7 @@ const (
 // String returns the name used in status and scenarios. SwitchOff is "Isolate" there, as in the events of that reason.
 func (k Kind) String() string {
 	names := [...]string{"Invalid", "OpenIncident", "Advance", "ArmHold", "DisarmHold", "HoldAttachment", "FreeAttachment",
-		"KeepServing", "StopServing", "CloseAttempt", "Distrust", "RecordProof",
+		"KeepServing", "StopServing", "PinEndpoint", "UnpinEndpoint", "CloseAttempt", "Distrust", "RecordProof",
 		"Taint", "Detach", "LetAttachmentEnd", "RemoveOutOfServiceTaint", "Untaint", "Close", "ResetConnections", "StopConnectionReset",
 		"TakeRestorePoint", "KeepRestorePoint", "MissRestorePoint", "RecordPowerOn", "CleanUp",
 		"EndLease", "IntendBan", "RequestBan", "LiftBan", "MarkNotReady", "AllowEviction", "RefuseEviction",
@@ -235,6 +239,7 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	p.endWaits()
 	p.planVerdict()
 	p.refuseUnlessAsked()
+	p.taintWhileBanned()
 	p.followEndedPods()
 	p.letAttachmentsEnd()
 	p.markNotReady()

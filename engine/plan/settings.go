@@ -20,8 +20,8 @@ func (k Kind) RestsOn() Basis {
 	switch {
 	case kinds(DeletePod, EvictPod, DisarmHold, AllowEviction, Detach, LetAttachmentEnd, FreeAttachment)&kinds(k) != 0:
 		return OnAppsOfTarget
-	case kinds(OpenIncident, Advance, ArmHold, HoldAttachment, RefuseEviction, KeepServing, StopServing, CloseAttempt, Distrust, RecordPowerOn,
-		ResetConnections, StopConnectionReset, TakeRestorePoint, KeepRestorePoint, MissRestorePoint,
+	case kinds(OpenIncident, Advance, ArmHold, HoldAttachment, RefuseEviction, KeepServing, StopServing, PinEndpoint, UnpinEndpoint,
+		CloseAttempt, Distrust, RecordPowerOn, ResetConnections, StopConnectionReset, TakeRestorePoint, KeepRestorePoint, MissRestorePoint,
 		EndLease, RequestBan, LiftBan, MarkNotReady)&kinds(k) != 0:
 		return OnNoApp
 	default:

@@ -215,7 +215,7 @@ func (f methodFacts) whyNotReadOff() string {
 	case f.device.BeingRead:
 		return f.device.Method + " is being read"
 	case f.devices.state(f.device.Method) == evidence.PowerUnread:
-		return whyUnread(&f.seen, f.device.Method) + byHand
+		return whyUnread(f.facts, f.device.Method) + byHand
 	default:
 		return f.device.Method + " has no recent reading"
 	}

@@ -34,6 +34,37 @@ func (p *planner) planTraffic() {
 		p.add(step)
 	}
 	p.endTrafficOfEvicted()
+	p.planPins()
+}
+
+// planPins pins the endpoints that KeepServing would put back, so that they are never withdrawn. Holdfast's own StopServing is
+// not subject to a pin.
+func (p *planner) planPins() {
+	if !p.seen.Node.Read || !p.seen.Lease.Read {
+		return
+	}
+	for _, w := range p.seen.Writers {
+		switch wanted := p.ofWriter(w).wantsPin() && !p.out.Has(Action{Kind: StopServing, Target: w.UID}); {
+		case wanted && w.Pin != evidence.PinOwn:
+			p.add(Action{Kind: PinEndpoint, Target: w.UID, Because: w.Name + " answers its probes"})
+		case !wanted && w.Pin != evidence.PinNone:
+			p.add(Action{Kind: UnpinEndpoint, Target: w.UID, Because: "the pod is no longer kept in its Services"})
+		}
+	}
+}
+
+// wantsPin reports whether a held pod is to have a pin. One that has it keeps it when the kubelet is back: the node controller
+// repeats its write until it has seen the Node Ready. The pin then goes with the hold.
+func (f writerFacts) wantsPin() bool {
+	if own := f.own(); f.writer.HeldBy == "" || own.Shadow || own.Paused {
+		return false
+	}
+	return f.anyProbe(func(a appFacts) bool {
+		if f.found.Class == verdict.Healthy {
+			return f.writer.Pin == evidence.PinOwn && a.mayKeepEndpoint() && a.serves()
+		}
+		return a.keepsEndpoint() && a.serves()
+	})
 }
 
 // probesKnownAfter is how long a new leader may need until its probes say whether an application serves.
@@ -59,7 +90,7 @@ func (p *planner) endTrafficOfEvicted() {
 // that the pod is ready, or the kubelet is back and has not reported it yet. A deposed primary answers too, so a pod
 // whose role is taken stays out.
 func (f appFacts) keepsEndpoint() bool {
-	if !f.policy.Of(f.app.App).KeepTraffic || f.app.RoleTakenBy != "" {
+	if !f.mayKeepEndpoint() {
 		return false
 	}
 	switch f.found.Class {
@@ -70,6 +101,10 @@ func (f appFacts) keepsEndpoint() bool {
 	default:
 		return false
 	}
+}
+
+func (f appFacts) mayKeepEndpoint() bool {
+	return f.policy.Of(f.app.App).KeepTraffic && f.app.RoleTakenBy == ""
 }
 
 // losesEndpoint reports whether the pod is taken out of its Services.

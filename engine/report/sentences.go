@@ -25,6 +25,8 @@ var doing = map[plan.Kind]string{
 	plan.FreeAttachment:          "ending the hold of a volume",
 	plan.KeepServing:             "keeping a pod in traffic",
 	plan.StopServing:             "taking a pod out of traffic",
+	plan.PinEndpoint:             "keeping the node controller from taking a pod out of traffic",
+	plan.UnpinEndpoint:           "letting the node controller take a pod out of traffic",
 	plan.CloseAttempt:            "recording the effect of Off command %s",
 	plan.Distrust:                "no longer trusting device %s",
 	plan.RecordProof:             "recording the proof",

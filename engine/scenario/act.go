@@ -79,7 +79,7 @@ func (r *round) runReversible(action plan.Action) error {
 			p.HeldBy, p.HoldFinalizer = r.journal.Name(), p.HoldFinalizer || !p.Terminating
 		})
 	case plan.DisarmHold:
-		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.HeldBy, p.Evictable = "", false; r.EndHold(p) })
+		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.HeldBy, p.PinnedBy, p.Evictable = "", "", false; r.EndHold(p) })
 	case plan.HoldAttachment, plan.FreeAttachment:
 		return r.writeAttachment("update", action, func(a *evidence.Attachment) {
 			a.Held = action.Kind == plan.HoldAttachment
@@ -89,6 +89,10 @@ func (r *round) runReversible(action plan.Action) error {
 		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.Evictable = action.Kind == plan.AllowEviction })
 	case plan.KeepServing, plan.StopServing:
 		return r.writePod("update", "Pod/status", action, func(p *world.Pod) { p.SetServing(action.Kind == plan.KeepServing) })
+	case plan.PinEndpoint:
+		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.PinnedBy = r.World.Leader.Name() })
+	case plan.UnpinEndpoint:
+		return r.writePod("update", "Pod", action, func(p *world.Pod) { p.PinnedBy = "" })
 	case plan.Taint:
 		return r.setTaints(action, r.journal.Name(), node.OutOfService)
 	case plan.RemoveOutOfServiceTaint:

@@ -85,6 +85,7 @@ func (r *round) addWriter(p *world.Pod) {
 	writer.NoOtherHost, writer.Labelled, writer.InService, writer.Removed = "", p.Protected(), p.InServices(), p.Removed && p.HasEnded()
 	writer.SuccessorRefusal = "" // until gatherPlaces
 	writer.Held = p.HeldBy != "" && p.HeldBy == r.Journal.Name
+	writer.Pin = evidence.PinOf(p.PinnedBy, r.World.Leader.Name())
 	writer.EvictionDue = r.hasNode() && r.EvictionDue() && p.KeptOutByTaint
 	if p.Finished && p.Volumes[0].OneHost && r.ListsInUse(p) {
 		writer.StillMounted = []string{p.Volumes[0].Name}

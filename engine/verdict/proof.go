@@ -55,6 +55,7 @@ func (in *input) proveByDevices(withDetach bool) {
 		attempt, _ := lastAccepted(in.Journal, pw.Method)
 		in.proof.Parts = append(in.proof.Parts, Part{Method: pw.Method, Attempt: attempt.ID, Strength: pw.Proves()})
 		in.proof.OnlyVolumes, byBan = in.proof.OnlyVolumes && !pw.Covers(""), byBan || pw.Blocklists
+		in.proof.Spares = append(in.proof.Spares, pw.Spares...)
 		if in.proof.Strength == evidence.StrengthNone || pw.Proves() < in.proof.Strength {
 			in.proof.Strength = pw.Proves()
 		}
@@ -245,6 +246,9 @@ func (in *input) checkOffReading(pw evidence.Power) {
 		return
 	case !readable:
 		in.missingForProof = pw.Method + " cannot be read now"
+		return
+	case rank == evidence.RankRefused && in.At.Sub(pw.OffSince) >= evidence.RefusalsIgnoredAfter:
+		in.missingForProof = fmt.Sprintf("%s reads %s, but a process with an unknown certificate answers at the node's address", pw.Method, pw.State)
 		return
 	case rank == evidence.RankRefused:
 		in.missingForProof = fmt.Sprintf("%s reads %s, but connections to the node are refused (%s): that counts as life until Off has been read for %s", pw.Method, pw.State, who, evidence.RefusalsIgnoredAfter)

@@ -140,7 +140,8 @@ var rules = []rule{
 	// A source that used to answer has fallen silent, no other source answers, and no witness agent reaches the node.
 	{"NothingAnswers", Silent, nothingAnswers},
 	// The Lease is late, and the other sources did not answer even while the node was healthy. Holdfast therefore
-	// cannot conclude anything from their silence. See docs/concepts/how-it-decides.md#when-silence-counts.
+	// cannot conclude anything from their silence. The same holds if they are silent only because another node has taken
+	// over the node's address. See docs/concepts/how-it-decides.md#when-silence-counts.
 	{RuleNotObservable, Unknown, notObservable},
 	// The Lease is fresh, but a guarded pod is still terminating a minute after its grace period, or a volume is still
 	// mounted a minute after its pod ended. Usually a process waits for its storage.
@@ -539,6 +540,9 @@ func nothingAnswers(in input) (string, bool) {
 func notObservable(in input) (string, bool) {
 	if !in.leaseLate || !in.nothingHeard() || in.heardByPeer != "" || len(in.silentSources) > 0 {
 		return "", false
+	}
+	if heir := in.Heir(); heir != "" {
+		return in.describeLease() + ", and " + heir + " has the node's address now. An address can leave a living node too, and no pod with an address of its own has fallen silent", true
 	}
 	return in.describeLease() + ", and no other source answered its last check before the kubelet stopped reporting: not port 10250, no application and no agent. Check firewalls and NetworkPolicies", true
 }

@@ -156,6 +156,8 @@ type Proof struct {
 	Strength evidence.Strength
 	// OnlyVolumes is true if no part covers the whole host.
 	OnlyVolumes bool
+	// Spares has the UIDs of the pods that the proof says nothing about.
+	Spares []string
 	// Fresh is true when the proof comes from this snapshot. Only a fresh proof allows a release (invariant I6).
 	Fresh bool
 	// Silence is how long the host has been silent, if the proof is the statement of a human, a provider or a watchdog. It is zero for

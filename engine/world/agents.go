@@ -66,6 +66,7 @@ type ShutdownNotice struct {
 type peerMemory struct {
 	evidence.PeerView
 	answered time.Duration
+	ports    memory.Ports
 }
 
 // AddPeers puts agents on n other hosts. They may reset connections, as is the default.
@@ -80,7 +81,7 @@ func (w *World) AddPeers(n int) {
 // gossip lets the agents hear each other.
 func (w *World) gossip() {
 	h := &w.Host
-	if !h.Powered || !h.Kernel || !h.Userspace || !h.Agent {
+	if !h.Powered || !h.Kernel || !h.Userspace || !h.Agent || !w.HasAddress() {
 		return
 	}
 	for _, x := range w.Peers {
@@ -215,7 +216,8 @@ func (w *World) askPeer(x *Peer) {
 	if x.Heard > 0 {
 		v.Agent, v.AgentBoot = signAt(x.Heard), x.Report.BootID
 	}
-	v.Port, v.PortAsked = max(w.applyFirewall(w.Host.port(!x.Cut)), w.Host.agentPort(!x.Cut)), evidence.Instant(w.Now)
+	v.ports.Observe(memory.Round{Asked: v.At, Replies: w.peerReplies(x, v.State), Lease: w.leaseSeen(), HeardBefore: v.Agent.Heard})
+	v.Port, v.Heir, v.PortAsked = v.ports.Seen.Answer, v.ports.Seen.Heir, v.At
 	if x.Unaware {
 		v.Port, v.PortAsked, v.State, v.StateFor = evidence.AnswerUnread, 0, evidence.GossipUnread, 0
 	}
@@ -245,7 +247,10 @@ func (w *World) probeAppFromPeer(v *peerMemory, x *Peer, p *Pod) {
 	}
 	before := a.Answer
 	a.Asked, a.Answer = evidence.Instant(w.Now), evidence.RemoteSilent
-	if h := w.Host; !x.Cut && h.Powered && h.Kernel && h.Userspace && !p.ProbesBlocked {
+	if w.heirRefuses(p) {
+		a.Answer = evidence.RemoteRefused
+	}
+	if h := &w.Host; !x.Cut && h.Powered && h.Kernel && h.Userspace && w.letsProbeIn(p) {
 		a.Answer = evidence.RemoteRefused
 		if p.Serves {
 			a.Answer, a.Answered = evidence.RemoteAnswered, signAt(w.Now)

@@ -33,6 +33,8 @@ type Cluster struct {
 	// TolerantSince is since when the pods of the host tolerate a Node that is not Ready. collectedAt is the last run of
 	// the pod garbage collector.
 	TolerantSince, collectedAt time.Duration
+	// marksPodsAt is when the node controller repeats its writes to the host's pods, or zero.
+	marksPodsAt time.Duration
 }
 
 // Other is another host.

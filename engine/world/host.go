@@ -129,7 +129,8 @@ func (w *World) bootAs(boot string) {
 	h.Powered, h.RuntimeDown, h.ShuttingDown, h.kubeletSilentOnShutdown, h.Boot = true, false, false, false, boot
 	h.Watchdog.armed, h.Watchdog.feeder = false, feeder{}
 	h.reachesAPI, h.Reachable, h.SwitchedOff, h.Dark = true, true, false, false
-	clear(w.cutBy) // a host that is switched on gets its volumes back
+	w.network.heir, w.network.routeWithdrawn = noHeir, false // it announces its address again
+	clear(w.cutBy)                                           // a host that is switched on gets its volumes back
 	inThisBoot := func(after time.Duration, do func()) {
 		w.Schedule(h.BootTime+after, func() {
 			if h.Powered && h.Boot == boot {

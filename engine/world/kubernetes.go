@@ -18,6 +18,10 @@ const (
 	CollectEvery = 20 * time.Second
 	// orphanedAfter is how long it leaves the pods of a missing Node.
 	orphanedAfter = 40 * time.Second
+	// monitorPeriod is the time between two rounds of the node controller, and newLeaderGrace how long the rule HostSilence
+	// refuses its writes after a manager has become the leader.
+	monitorPeriod  = 5 * time.Second
+	newLeaderGrace = 15 * time.Second
 	// defaultGrace is the default of terminationGracePeriodSeconds, and endTime what a pod needs of it.
 	defaultGrace = 30 * time.Second
 	endTime      = 2 * time.Second
@@ -46,8 +50,16 @@ func (w *World) runKubernetes() {
 // watchNode is the node lifecycle controller: it marks a silent Node and its pods as not ready.
 func (w *World) watchNode() {
 	h, c := &w.Host, &w.Cluster
-	if w.Now-h.LastRenewal > MonitorGrace && h.Node.Ready != evidence.ReadyUnknown {
-		w.markNode("NodeStatusUnknown", h.Node.Ready == evidence.ReadyTrue) // it leaves the pods of a Node that was not Ready before
+	switch {
+	case w.Now-h.LastRenewal > MonitorGrace && h.Node.Ready != evidence.ReadyUnknown:
+		wasReady := h.Node.Ready == evidence.ReadyTrue
+		if w.markNode("NodeStatusUnknown"); wasReady { // it leaves the pods of a Node that was not Ready before
+			w.markPods()
+		}
+	case h.Node.Ready == evidence.ReadyTrue:
+		c.marksPodsAt = 0
+	case c.marksPodsAt > 0 && w.Now >= c.marksPodsAt:
+		w.markPods()
 	}
 	if !h.Node.Missing {
 		h.nodeSeenAt = w.Now
@@ -58,15 +70,33 @@ func (w *World) watchNode() {
 }
 
 // MarkNotReady marks the Node and its pods as not ready.
-func (w *World) MarkNotReady(reason string) { w.markNode(reason, true) }
+func (w *World) MarkNotReady(reason string) {
+	w.markNode(reason)
+	for _, p := range w.AllPods() {
+		p.Ready = false
+	}
+}
 
-func (w *World) markNode(reason string, withPods bool) {
+func (w *World) markNode(reason string) {
 	n := &w.Host.Node
 	n.Ready, n.ReadyReason, n.ShuttingDown = evidence.ReadyUnknown, reason, false
-	for _, p := range w.AllPods() {
-		p.Ready = p.Ready && !withPods
-	}
 	w.Changed = true
+}
+
+// markPods is the node controller's write to each pod. If the admission policies refuse one, it writes to all of them again in
+// its next round.
+func (w *World) markPods() {
+	w.Cluster.marksPodsAt = 0
+	leaderIsNew := w.Leader.since > 0 && w.Now-w.Leader.since < newLeaderGrace
+	for _, p := range w.AllPods() {
+		switch {
+		case !p.Ready:
+		case p.PinnedBy == w.Leader.Name(), p.PinnedBy != "" && leaderIsNew:
+			w.Cluster.marksPodsAt = w.Now + monitorPeriod
+		default:
+			p.Ready, w.Changed = false, true
+		}
+	}
 }
 
 // evictByTaint is the taint eviction controller. Holdfast's admission policies refuse it for a guarded pod that is not

@@ -3,12 +3,20 @@
 
 package world
 
-import "github.com/holdfast-dev/holdfast/engine/evidence"
+import (
+	"strconv"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/memory"
+)
 
 // Leader is the process of the manager that leads.
 type Leader struct {
 	// Number counts the leaders so far. A manager that finds another number than its own has died.
 	Number int
+	// since is when it took over.
+	since time.Duration
 	// WasStandby is true if it has watched the Leases and Nodes before it became the leader.
 	WasStandby bool
 	// Rebooted is true if its own host has rebooted since a manager last saw the host's lease renewed.
@@ -23,18 +31,18 @@ type Leader struct {
 // stored in the API, so the next leader knows for every source whether it answered while the kubelet reported.
 func (w *World) changeLeader() {
 	last, h := w.Leader, &w.Host
-	lease := evidence.Lease{Moved: h.renewals > last.renewalsBefore, At: evidence.Instant(w.Now), Age: w.Now - h.Renewed}
+	lease := w.leaseSeen()
 	heard := evidence.Snapshot{Host: w.ObservedHost(), Node: h.Node, Lease: lease}
 	record := func(c evidence.ProbeHistory) evidence.ProbeHistory {
 		return evidence.ProbeHistory{Recorded: heard.WasReachable(c)}
 	}
-	next := probes{port: evidence.Port{ProbeHistory: record(w.probes.port.ProbeHistory)},
+	next := probes{port: memory.Ports{Seen: evidence.Port{ProbeHistory: record(w.probes.port.Seen.ProbeHistory)}},
 		apps: map[string]*appMemory{}, peers: map[string]*peerMemory{}}
 	for uid, app := range w.probes.apps {
 		next.apps[uid] = &appMemory{since: w.Now, next: w.Now, passed: record(app.passed), replied: record(app.replied)}
 	}
 	w.probes = next
-	w.Leader = Leader{Number: last.Number + 1, Rebooted: last.Rebooted && !lease.Moved,
+	w.Leader = Leader{Number: last.Number + 1, since: w.Now, Rebooted: last.Rebooted && !lease.Moved,
 		renewalsBefore: h.renewals, diesBeforeCall: last.diesBeforeCall}
 }
 
@@ -48,3 +56,6 @@ func (w *World) leaderDiesBeforeCall() bool {
 	w.changeLeader()
 	return true
 }
+
+// Name is the leader's identity in the managers' Lease.
+func (l *Leader) Name() string { return "manager-" + strconv.Itoa(l.Number) }

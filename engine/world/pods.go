@@ -29,6 +29,8 @@ const (
 // Pod is the true state of a pod on the host.
 type Pod struct {
 	evidence.Writer
+	// PinnedBy names the leader that has pinned the pod's endpoint.
+	PinnedBy   string
 	Controller Controller
 	// Failed: somebody else than its kubelet has given it the phase Failed.
 	Failed bool

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/memory"
 )
 
 type appMemory struct {
@@ -24,7 +25,7 @@ type appMemory struct {
 
 // probes are the results of the leader's probes, and of its questions to the agents. They are lost with it.
 type probes struct {
-	port  evidence.Port
+	port  memory.Ports
 	apps  map[string]*appMemory
 	peers map[string]*peerMemory
 }
@@ -45,25 +46,21 @@ func (w *World) Probe() {
 }
 
 // Port returns the results of the probes of the kubelet's port.
-func (w *World) Port() evidence.Port { return w.probes.port }
+func (w *World) Port() evidence.Port { return w.probes.port.Seen }
 
 func (w *World) probePort() {
-	h, port := w.Host, &w.probes.port
-	before := port.Answer
-	defer func() { w.Changed = w.Changed || port.Answer != before }()
-	port.Asked = evidence.Instant(w.Now)
-	if h.PortUnasked {
-		port.Answer, port.Asked = evidence.AnswerUnread, 0
+	port := &w.probes.port
+	before := port.Seen.Answer
+	defer func() { w.Changed = w.Changed || port.Seen.Answer != before }()
+	if w.Host.PortUnasked {
+		port.Seen.Answer, port.Seen.Heir, port.Seen.Asked = evidence.AnswerUnread, "", 0
 		return
 	}
-	port.Answer = w.applyFirewall(h.port(h.Reachable))
-	port.ProbeHistory.AddProbe(port.Answer.Rank() > evidence.RankRefused, port.Asked)
-	switch port.Answer {
-	case evidence.AnswerReset:
-		port.HasRefusal, port.LastRefusal = true, port.Asked
-	case evidence.AnswerSpoke:
-		port.HasSpoken, port.LastSpoke = true, port.Asked
+	reply := w.kubeletReply(w.Host.Reachable)
+	if w.network.leaderLostRoutes {
+		reply = memory.Reply{Port: kubeletPort, NoRoute: true}
 	}
+	port.Observe(memory.Round{Asked: evidence.Instant(w.Now), Replies: []memory.Reply{reply}, Lease: w.leaseSeen(), HeardBefore: port.Seen.Recorded})
 }
 
 // applyFirewall returns the answer of port 10250 to hosts outside the control plane, behind the firewall.
@@ -121,9 +118,9 @@ func (w *World) probeApp(p *Pod) {
 	before := m.serving
 	defer func() { w.Changed = w.Changed || m.serving != before }()
 	h := w.Host
-	reached := h.Reachable && h.Powered && h.Kernel && !p.ProbesBlocked
+	reached := h.Reachable && h.Powered && h.Kernel && w.letsProbeIn(p) && !w.network.leaderLostRoutes
 	m.answered = reached && (h.Userspace && p.Serves || p.TCPOnly && !h.Userspace)
-	m.refused = reached && h.Userspace && !p.Serves || p.ProbesBlocked && w.firewall == "rejects"
+	m.refused = reached && h.Userspace && !p.Serves || p.ProbesBlocked && w.firewall == "rejects" || w.heirRefuses(p)
 	if m.onlyAccepted = reached && !h.Userspace && !m.answered; m.onlyAccepted {
 		m.lastOnlyAccepted = w.Now
 	}

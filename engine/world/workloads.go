@@ -148,7 +148,7 @@ func (w *World) startHere(p *Pod) {
 	w.Logf("%s starts on this node again", p.Name)
 	next := *p
 	p.Name += "-ended"
-	next.UID, next.Boot, next.HeldBy, next.endingSince, next.startsAt = p.UID+"+", "", "", 0, 0
+	next.UID, next.Boot, next.HeldBy, next.PinnedBy, next.endingSince, next.startsAt = p.UID+"+", "", "", "", 0, 0
 	next.Serves, next.Terminating, next.Forced, next.Removed, next.Evictable, next.detached = false, false, false, false, false, false
 	next.Finished, next.Failed, next.rejected, next.ranWhenRejected, next.replaced, next.Running = false, false, false, false, false, true
 	next.setReady(false)

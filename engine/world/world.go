@@ -95,6 +95,7 @@ type World struct {
 	LastGossip, lastPeerWrite time.Duration
 	// firewall says how a firewall treats probes of port 10250.
 	firewall string
+	network  network
 
 	Records
 	Attestations []Attestation

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/fencing/internal/stagger"
 	"github.com/holdfast-dev/holdfast/fencing/names"
 )
 
@@ -153,18 +154,22 @@ func (d Driver) within(ctx context.Context, t fencing.Target, do func(*session) 
 	return named(do(s))
 }
 
-// dial connects to the first address of host that there is a way to.
+// dial connects to the first address of host that answers. Only one of them gets a login, because a BMC has few sessions.
 func (d Driver) dial(ctx context.Context, host string, a access) (l *line, hangUp func(), err error) {
 	addresses, err := cmp.Or(d.names, names.Default).Addresses(ctx, host)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, address := range addresses {
-		if l, hangUp, err = dial(ctx, net.JoinHostPort(address, a.port)); err == nil {
-			return l, hangUp, nil
+	chosen := addresses[0]
+	if len(addresses) > 1 {
+		chosen, err = stagger.First(ctx, addresses, func(ctx context.Context, address string) (string, error) {
+			return address, ping(ctx, net.JoinHostPort(address, a.port))
+		}, func(string) {})
+		if err != nil {
+			return nil, nil, err
 		}
 	}
-	return nil, nil, err
+	return dial(ctx, net.JoinHostPort(chosen, a.port))
 }
 
 // access is a target, checked.

@@ -47,6 +47,19 @@ func dial(ctx context.Context, address string) (l *line, hangUp func(), err erro
 	return l, hangUp, nil
 }
 
+// capabilitiesRequest is Get Channel Authentication Capabilities (IPMI 2.0 §22.13), which every BMC answers outside a session.
+var capabilitiesRequest = []byte{6, 0, 0xff, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9, 0x20, 0x18, 0xc8, 0x81, 0, 0x38, 0x8e, 4, 0xb5}
+
+// ping waits until anything answers at an address.
+func ping(ctx context.Context, address string) error {
+	l, hangUp, err := dial(ctx, address)
+	if err != nil {
+		return err
+	}
+	defer hangUp()
+	return l.ask(ctx, func() ([]byte, error) { return capabilitiesRequest, nil }, func([]byte) error { return nil })
+}
+
 // newLine takes over the connection. When ctx ends, a read that waits ends.
 func newLine(ctx context.Context, conn net.Conn) (l *line, hangUp func()) {
 	long := time.Unix(1, 0)

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -65,5 +66,28 @@ func TestNameThatNeverResolvedIsNotWaitedForWithinTheWholeCall(t *testing.T) {
 	_, err := Driver{names: names.New(server.lookup)}.Observe(ctx, fencing.Target{Address: "bmc.example.com", Credentials: fencing.Credentials{Username: "u", Password: "p"}})
 	if !errors.Is(err, fencing.ErrUnreachable) || !strings.Contains(err.Error(), "bmc.example.com does not resolve") || ctx.Err() != nil {
 		t.Errorf("error %v, the call's time is over: %v; want %v with the name, in time", err, ctx.Err(), fencing.ErrUnreachable)
+	}
+}
+
+func TestDeviceIsReachedAtTheSecondAddressOfItsName(t *testing.T) {
+	b := &board{privilege: ofRAKP1, guid: bytes.Repeat([]byte{0x42}, 16)}
+	b.tamper = func(datagram []byte, honest func() []byte) []byte {
+		if bytes.Equal(datagram, capabilitiesRequest) {
+			return []byte("any answer")
+		}
+		return honest()
+	}
+	target := b.serve(t)
+	silent, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 2), Port: target.Port})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	target.Address = "bmc.example.com"
+	both := names.New(func(context.Context, string) ([]string, error) { return []string{"127.0.0.2", "127.0.0.1"}, nil })
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	if r, err := (Driver{names: both}).Observe(ctx, target); err != nil || r.Power != fencing.PowerOn {
+		t.Errorf("got %+v, %v", r, err)
 	}
 }

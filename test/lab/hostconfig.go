@@ -207,7 +207,6 @@ func (l *Lab) proxyConfig(node, address string) map[string]any {
 		"conntrack": map[string]any{
 			"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s",
 		},
-		"nftables": map[string]any{"minSyncPeriod": "100ms"},
 	}
 	if !l.atLeast("1.31") {
 		config["featureGates"] = map[string]bool{"NFTablesProxyMode": true}

@@ -153,7 +153,7 @@ func (r *exampleRun) withoutHoldfast() Course {
 // saidBriefly has the actions of the example, in words that fit its column.
 var saidBriefly = map[plan.Kind]string{
 	plan.ArmHold:     "holds " + examplePod + ": nobody may delete or replace it",
-	plan.KeepServing: "keeps " + examplePod + " in its Service, since it answers",
+	plan.PinEndpoint: "keeps " + examplePod + " in its Service, since it answers",
 	plan.SwitchOff:   "sends the BMC a power-off command, to be sure",
 	plan.RecordProof: "has proof that the node cannot write",
 	plan.DeletePod:   "releases " + examplePod + " and its volume",

@@ -248,7 +248,8 @@ func served(successors []evidence.Successor) (n int) {
 var said = map[plan.Kind]string{
 	plan.ArmHold:        "%s is held: it stays on the node, and no other pod gets its volume",
 	plan.DisarmHold:     "%s is no longer held",
-	plan.KeepServing:    "%s stays in traffic",
+	plan.KeepServing:    "%s is put back into traffic",
+	plan.PinEndpoint:    "%s stays in traffic",
 	plan.StopServing:    "%s is taken out of traffic",
 	plan.SwitchOff:      "Holdfast switches the node off by %s",
 	plan.Reboot:         "Holdfast reboots the node by %s, because an Off command would erase its disks",

@@ -92,7 +92,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 	usable := slices.Clone(s.App.Spec.Health.Probes)
 	for i := range s.Guarded.Pods {
 		health, _ := a.Health(string(s.Guarded.Pods[i].UID))
-		out = slices.Concat(out, s.probeFindings(&s.Guarded.Pods[i]), refusalFindings(health.Answer))
+		out = slices.Concat(out, s.probeFindings(&s.Guarded.Pods[i]), refusalFindings(health.Answer), proxyFindings(health.Answer))
 		for _, failure := range health.NeverPassed { // as a readinessProbe, it would take the pod out of its Services
 			usable = slices.DeleteFunc(usable, func(p v1alpha1.Probe) bool { return p.Name == failure.Probe })
 		}

@@ -26,8 +26,12 @@ func (a *Adviser) banFindings(ctx context.Context, s *subject) (out []v1alpha1.F
 		}
 		for _, c := range blocklist.RecordOf(&node).Clients {
 			ofClass := func(driver string) bool { return driver == c.Driver || storagepods.IsCeph(driver) }
-			if c.Lift == blocklist.LiftFails && slices.ContainsFunc(inventory.DriversOf(ctx, a.Cache, p), ofClass) {
+			switch {
+			case c.Lift == blocklist.LiftWorks, !slices.ContainsFunc(inventory.DriversOf(ctx, a.Cache, p), ofClass):
+			case c.Lift == blocklist.LiftFails:
 				out = append(out, finding(v1alpha1.ReasonBanCannotBeLifted, "", "%s", blocklist.CannotLift(c.Class)))
+			case c.Lift == blocklist.LiftCannotBan:
+				out = append(out, finding(v1alpha1.ReasonBanCannotBeSet, "", "%s", blocklist.CannotBan(c.Class)))
 			}
 		}
 		for host, incident := range s.Incidents {

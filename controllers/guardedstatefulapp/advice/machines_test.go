@@ -57,6 +57,9 @@ func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 	cannotLift := func(s *apptest.Cluster) {
 		s.Hosts[0].Annotations = map[string]string{v1alpha1.AnnotationStorageClients: `{"clients":[{"class":"c","lift":"Fails","address":"192.0.2.1"}]}`}
 	}
+	cannotBan := func(s *apptest.Cluster) {
+		s.Hosts[0].Annotations = map[string]string{v1alpha1.AnnotationStorageClients: `{"clients":[{"class":"c","lift":"CannotBan","address":"192.0.2.1"}]}`}
+	}
 	fenceOfAnother := func(s *apptest.Cluster) {
 		ban := v1alpha1.Ban{Addresses: []string{"192.0.2.1"}, State: v1alpha1.BanInForce, AsFence: &v1alpha1.BanAsFence{}}
 		s.More = append(s.More, &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "deleted-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "deleted"},
@@ -82,6 +85,7 @@ func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 		"and Holdfast can lift that":       {changes{plugin, recorded}, v1alpha1.ReasonDriverBanStays, "", "Fenced"},
 		"Ceph without a blocklist":         {changes{monitor}, v1alpha1.ReasonRightNotBound, "40s for the timeout of the old client in driver rook-ceph.rbd.csi.ceph.com, which Holdfast could end with the ClusterRole holdfast-blocklist", "Fenced"},
 		"a ban that cannot be lifted":      {changes{plugin, cannotLift}, v1alpha1.ReasonBanCannotBeLifted, `mon 'allow command "osd blocklist"'`, "Fenced"},
+		"a ban that cannot be set":         {changes{plugin, cannotBan}, v1alpha1.ReasonBanCannotBeSet, "ceph-csi 3.16.0", "Fenced"},
 		"and an app on other storage":      {changes{cannotLift}, v1alpha1.ReasonBanCannotBeLifted, "", "Fenced"},
 		"the address of a fenced host":     {changes{recorded, fenceOfAnother}, v1alpha1.ReasonAddressBanned, "192.0.2.1 is on the blocklist as the fence of node deleted", "Fenced"},
 		"and a host without it":            {changes{fenceOfAnother}, v1alpha1.ReasonAddressBanned, "", "Fenced"},

@@ -65,6 +65,16 @@ func refusalFindings(answer wire.ServerAnswer) []v1alpha1.Finding {
 	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeLogged, "", "%s", message)}
 }
 
+// proxyFindings says that the answer to the probes cannot be told from that of a mesh's proxy.
+func proxyFindings(answer wire.ServerAnswer) []v1alpha1.Finding {
+	if answer.Code != wire.CodeProxy {
+		return nil
+	}
+	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeIntercepted, "",
+		"the proxy of the service mesh can pass the probe without the application, so a held pod keeps its traffic even if the application hangs: "+
+			"name a probe in spec.health.probes that gets a reply in the application's protocol, at a port that accepts clients from outside the mesh")}
+}
+
 // useDatabaseProbe returns a change that makes the database's own probe of a TCP probe, or none if the port is not that of
 // a database.
 func (s *subject) useDatabaseProbe(p *corev1.Pod, i int) remedy {

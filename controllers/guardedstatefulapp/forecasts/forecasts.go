@@ -167,6 +167,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 	} else if l := r.Prober.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == observation.BootID(&node) {
 		host.ResetWithin = l.ResetWithin
 	}
+	host.Unobservable = host.Unobservable || r.Prober.SharedAddress(name) != ""
 	return host, true
 }
 

@@ -43,7 +43,8 @@ func Targets(ctx context.Context, from client.Reader, app *inventory.App, clock 
 		health.Probes, derived = Of(ctx, from, app, p)
 		out = append(out, observation.Target{Derived: derived != "", App: app.Key(), Pod: p.Namespace + "/" + p.Name, UID: string(p.UID),
 			Host: p.Spec.NodeName, IP: p.Status.PodIP, IPs: inventory.PodIPs(p), Ports: NamedPorts(p.Spec), Health: WithoutIntercepted(p, health),
-			Uptime: uptime(p, clock), Drivers: inventory.DriversOf(ctx, from, p)})
+			Proxied: proxied(p, health.Probes),
+			Uptime:  uptime(p, clock), Drivers: inventory.DriversOf(ctx, from, p)})
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/holdfast-dev/holdfast/fencing/internal/stagger"
 	"github.com/holdfast-dev/holdfast/fencing/names"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
@@ -24,7 +25,7 @@ func Client(config *tls.Config) *http.Client {
 }
 
 // dial connects to the first of the host's addresses that answers.
-func dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
@@ -33,10 +34,7 @@ func dial(ctx context.Context, network, address string) (conn net.Conn, err erro
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range addresses {
-		if conn, err = new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(a, port)); err == nil {
-			return conn, nil
-		}
-	}
-	return nil, err
+	return stagger.First(ctx, addresses, func(ctx context.Context, a string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(a, port))
+	}, func(late net.Conn) { _ = late.Close() })
 }

@@ -36,6 +36,9 @@ type UncachedPod struct {
 	ports     []int32
 }
 
+// Node returns the name of the pod's host.
+func (p UncachedPod) Node() string { return p.node }
+
 // UncachedPods has the pods that the cache leaves out. The zero value and nil have none.
 type UncachedPods struct {
 	mu    sync.RWMutex

@@ -79,6 +79,8 @@ type Agents struct {
 	Targets   func(host string) []observation.Target
 	OwnHost   string
 	Log       logr.Logger
+	// Owners tells whose answers the agents get. If it is nil, all count as the host's, and no healthy host is probed.
+	Owners Owners
 
 	clock *observation.Clock
 	// onChange is called with the name of a host whenever a peer's view of it changes.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
@@ -47,6 +48,9 @@ type peer struct {
 type hostView struct {
 	evidence.PeerView
 	report evidence.Report
+	// ports is what the peer has heard at the address of the host, also while that was healthy.
+	ports   memory.Ports
+	address string
 }
 
 const (

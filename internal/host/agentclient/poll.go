@@ -49,7 +49,7 @@ const (
 	viewTimeout = evidence.PeerAnswerMaxAge / 2
 	// probeTimeout limits a probe request: the agent's own limit, and 1 s for the network.
 	probeTimeout = wire.ProbeTimeoutMillis*time.Millisecond + time.Second
-	// maxProbeRequests is how many probe requests an agent is sent at a time. It accepts four.
+	// maxProbeRequests is how many requests about suspects an agent is sent at a time. It accepts four, and one is for the survey.
 	maxProbeRequests = 3
 	// minViewInterval is the shortest time between two awaited views.
 	minViewInterval = 250 * time.Millisecond
@@ -76,6 +76,9 @@ func (a *agentPoller) run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { a.awaitViews(ctx) })
+	if a.Owners != nil {
+		tasks.Go(func() { a.survey(ctx) })
+	}
 	a.probeSuspects(ctx)
 }
 
@@ -274,7 +277,9 @@ func (a *agentPoller) notify(hosts []string) {
 type probeTask struct {
 	host, pod string
 	agent     bool
-	question  wire.Question
+	// routine is true for a question about a healthy host, whose answer only adds to the history of its port.
+	routine  bool
+	question wire.Question
 }
 
 // probeRequests returns the probe requests of one round. They cover every suspect host but the agent's own: its agent,
@@ -286,18 +291,15 @@ func (a *agentPoller) probeRequests() (ofHosts, ofPods [][]probeTask) {
 	port := a.port
 	var suspects []Host
 	for _, h := range slices.SortedFunc(maps.Values(a.suspects), byName) {
-		if h.Node != a.node && checkQuestion(wire.Question{Address: h.Address, Port: h.portOrDefault()}) == nil {
+		if a.canProbe(h) {
 			suspects = append(suspects, h)
 		}
 	}
 	a.mu.Unlock()
 	var hosts, pods [][]probeTask
 	for _, h := range suspects {
-		hosts = append(hosts, []probeTask{
-			{host: h.Node, agent: true, question: wire.Question{Agent: h.Node, Address: h.Address}},
-			{host: h.Node, question: wire.Question{Address: h.Address, Port: h.portOrDefault(), TLS: true}},
-			{host: h.Node, question: wire.Question{Address: h.Address, Port: port}},
-		})
+		ping := probeTask{host: h.Node, agent: true, question: wire.Question{Agent: h.Node, Address: h.Address}}
+		hosts = append(hosts, append([]probeTask{ping}, portTasks(h, port)...))
 		for _, t := range a.Targets(h.Node) {
 			if all := a.podTasks(h.Node, t); len(all) > 0 {
 				pods = append(pods, all)
@@ -390,35 +392,36 @@ func (a *agentPoller) probe(ctx context.Context, request []probeTask) {
 	}
 	a.mu.Lock()
 	arrived := a.clock.Instant()
-	news := a.peer.updateProbes(request, answer.Answers, asked, arrived)
+	news := a.peer.updateProbes(a.Owners, request, answer.Answers, evidence.LifeSign{Heard: true, NotBefore: asked, NotAfter: arrived})
 	a.mu.Unlock()
 	a.notify(news)
 }
 
 // updateProbes takes the answers to one request, and returns the hosts that have changed. Each answer was given between
-// the two instants at which the request was sent and its answer arrived.
-func (v *peer) updateProbes(request []probeTask, answers []wire.Answer, asked, arrived evidence.Instant) (news []string) {
-	sign := evidence.LifeSign{Heard: true, NotBefore: asked, NotAfter: arrived}
+// the two instants of sign, at which the request was sent and its answer arrived.
+func (v *peer) updateProbes(owners Owners, request []probeTask, answers []wire.Answer, sign evidence.LifeSign) (news []string) {
 	pods := map[[2]string][]wire.Outcome{} // by host and pod
-	ports := map[string]evidence.Answer{}  // by host, the answer that proves most
+	ports := map[string][]portAnswer{}     // by host
 	for i, r := range request {
 		s, answer := v.viewOf(r.host), answers[i]
 		switch {
 		case r.pod != "":
 			key := [2]string{r.host, r.pod}
+			if answer.Outcome == wire.NoRoute && v.reachesOthers(r.host) {
+				answer.Outcome = wire.Unreachable
+			}
 			pods[key] = append(pods[key], answer.Outcome)
 		case r.agent:
 			if answer.Outcome == wire.Answered && observation.ValidBootID(answer.BootID) != "" {
 				s.observeAgent(sign, answer.BootID)
 			}
-		case r.question.TLS:
-			ports[r.host] = max(ports[r.host], observation.AnswerOf(answer.Outcome))
-		default: // an opened connection proves only that the kernel lives
-			ports[r.host] = max(ports[r.host], min(observation.AnswerOf(answer.Outcome), evidence.AnswerAccepted))
+		default:
+			ports[r.host] = append(ports[r.host], portAnswer{r, answer})
 		}
 	}
-	for host, answer := range ports {
-		if v.viewOf(host).observePort(answer, sign) {
+	for host, all := range ports {
+		seen := v.judgePorts(owners, all, sign.NotBefore)
+		if !all[0].routine && v.viewOf(host).observePort(seen, sign) {
 			news = append(news, host)
 		}
 	}
@@ -428,19 +431,6 @@ func (v *peer) updateProbes(request []probeTask, answers []wire.Answer, asked, a
 		}
 	}
 	return news
-}
-
-// observePort takes the best answer of the kubelet's and the agent's port, and reports whether it has changed.
-func (s *hostView) observePort(answer evidence.Answer, sign evidence.LifeSign) bool {
-	if answer.Rank() > evidence.RankRefused {
-		s.PortHeard = latestSign(s.PortHeard, sign)
-	}
-	if sign.NotBefore < s.PortAsked { // a later request was answered before
-		return false
-	}
-	was := s.Port
-	s.Port, s.PortAsked = answer, sign.NotBefore
-	return was != answer
 }
 
 // observePod takes the outcomes of all probes of a pod, and reports whether the combined answer has changed.

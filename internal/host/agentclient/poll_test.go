@@ -20,7 +20,7 @@ func TestPeerTakesAgentPortForKernelOnly(t *testing.T) {
 	}{
 		{wire.Silent, wire.Answered, evidence.AnswerAccepted}, {wire.Answered, wire.Answered, evidence.AnswerSpoke}, {wire.Silent, wire.Refused, evidence.AnswerReset},
 	} {
-		v.updateProbes(request, []wire.Answer{{Outcome: c.kubelet}, {Outcome: c.agent}}, 1, 2)
+		v.updateProbes(nil, request, []wire.Answer{{Outcome: c.kubelet}, {Outcome: c.agent}}, evidence.LifeSign{Heard: true, NotBefore: 1, NotAfter: 2})
 		if got := v.viewOf("a").Port; got != c.want {
 			t.Errorf("port 10250 %s, the agent's port %s: %s, want %s", c.kubelet, c.agent, got, c.want)
 		}

@@ -4,11 +4,13 @@
 package blocklist
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,8 +22,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
-// This file tests whether the bans of a class can be lifted, which takes more rights in Ceph than setting them. Each class has a
-// NetworkFence that lifts an address nobody has. Its status is the result, and so outlasts a change of the leader.
+// This file tests whether the bans of a class can be set and lifted. Lifting takes more rights in Ceph than setting, and a driver
+// may fail at either. Each class has a NetworkFence for an address that nobody has, which lifts, bans and lifts again. The results
+// are in that object, and so outlast a change of the leader.
 
 // Lift is the result of that test. It is empty until there is one.
 type Lift string
@@ -30,7 +33,23 @@ type Lift string
 const (
 	LiftWorks Lift = "Works"
 	LiftFails Lift = "Fails"
+	// LiftCannotBan: a ban could be lifted, but none can be set.
+	LiftCannotBan Lift = "CannotBan"
 )
+
+// banResult is the value of v1alpha1.AnnotationBanTest. A test of an earlier version of Holdfast lacks it, and counts by its lifting
+// until its first ban has a result.
+type banResult string
+
+const (
+	banUntested banResult = "Untested"
+	banWorks    banResult = "Works"
+	banFails    banResult = "Fails"
+)
+
+func banResultOf(test *unstructured.Unstructured) banResult {
+	return banResult(test.GetAnnotations()[v1alpha1.AnnotationBanTest])
+}
 
 // A test is repeated after these times, because the class or its Ceph user may have changed.
 const (
@@ -57,6 +76,12 @@ func CannotLift(class string) string {
 		"and for a class of CephFS also mds 'allow *'", class, LiftTestName(class))
 }
 
+// CannotBan tells people about a class whose driver fails to set a ban.
+func CannotBan(class string) string {
+	return fmt.Sprintf("Holdfast sets no ban of NetworkFenceClass %s, because its test to set one has failed; the log of csi-addons' controller has the error. "+
+		"ceph-csi 3.16.0 can set no ban: use a later version", class)
+}
+
 // liftTests are the tests of one round of the Recorder.
 type liftTests struct {
 	Recorder
@@ -66,6 +91,8 @@ type liftTests struct {
 	nodes   []corev1.Node
 	// quiet is true while every open incident is resolved. csi-addons may be down otherwise, and a test that has passed is not repeated.
 	quiet bool
+	// changed is set when a test was given its next step.
+	changed *atomic.Bool
 }
 
 func isLiftTest(o *unstructured.Unstructured) bool {
@@ -89,22 +116,25 @@ func (t liftTests) result(class string) Lift {
 	if test == nil {
 		return ""
 	}
-	switch done, err := confirms(test, unfenced); {
-	case done:
-		return LiftWorks
+	state := field(test, "spec", "fenceState")
+	switch done, err := confirms(test, state); {
+	case banResultOf(test) == banFails && !(done && state == fenced), err != nil && state == fenced:
+		return LiftCannotBan
 	case err != nil:
 		return LiftFails
+	case banResultOf(test) == banWorks, done && (state == fenced || banResultOf(test) == ""):
+		return LiftWorks
 	default:
 		return ""
 	}
 }
 
-// writes returns what starts and repeats the tests, and deletes those of other classes.
+// writes returns what starts and continues the tests, and ends those of other classes.
 func (t liftTests) writes(ctx context.Context) (writes []func() error) {
 	for i := range t.fences {
 		o := &t.fences[i]
 		if isLiftTest(o) && o.GetDeletionTimestamp() == nil && !slices.Contains(t.classes, field(o, "spec", "networkFenceClassName")) {
-			writes = append(writes, func() error { return client.IgnoreNotFound(t.Client.Delete(ctx, o)) })
+			writes = append(writes, func() error { return client.IgnoreNotFound(t.end(ctx, o)) })
 		}
 	}
 	if len(t.classes) == 0 {
@@ -117,7 +147,18 @@ func (t liftTests) writes(ctx context.Context) (writes []func() error) {
 	return writes
 }
 
-// run creates the test of a class, or gives it the other free address when it is due, so that csi-addons carries it out again.
+// end deletes a test, after csi-addons has answered the request to lift its ban.
+func (t liftTests) end(ctx context.Context, test *unstructured.Unstructured) error {
+	if field(test, "spec", "fenceState") == fenced {
+		return t.change(ctx, test, unfenced, cidrsOf(test), banResultOf(test))
+	}
+	if field(test, "status", "message") == confirmations[fenced] {
+		return nil
+	}
+	return t.Client.Delete(ctx, test)
+}
+
+// run creates the test of a class, or gives it its next step.
 func (t liftTests) run(ctx context.Context, class string, free []string) error {
 	if len(free) == 0 {
 		return fmt.Errorf("NetworkFenceClass %s cannot be tested: Nodes and NetworkFences use all addresses of %v", class, reserved)
@@ -131,21 +172,52 @@ func (t liftTests) run(ctx context.Context, class string, free []string) error {
 	if err != nil {
 		return err
 	}
-	isFree := func(a string) bool { return slices.Equal(cidrsOf(test), []string{a + "/32"}) }
-	switch {
-	case test == nil:
-		err = client.IgnoreAlreadyExists(t.Client.Create(ctx, wanted)) // the last one is being deleted
-	case isFree(address), passed && !t.quiet && slices.ContainsFunc(free, isFree):
-	default:
-		next := test.DeepCopy()
-		_ = unstructured.SetNestedStringSlice(next.Object, cidrsOf(wanted), "spec", "cidrs") // it has a spec
-		err = t.Client.Patch(ctx, next, client.MergeFrom(test))
+	if test == nil {
+		wanted.SetAnnotations(map[string]string{v1alpha1.AnnotationBanTest: string(banUntested)})
+		err = t.Client.Create(ctx, wanted)
+		t.changed.CompareAndSwap(false, err == nil)
+		err = client.IgnoreAlreadyExists(err) // the last one is being deleted
+	} else {
+		err = t.step(ctx, test, cidrsOf(wanted), passed)
 	}
 	eventqueue.TellRefusal(t.Events, wanted, err)
 	return err
 }
 
-// freeAddresses returns up to two reserved addresses that no Node has, and no ban covers.
+// step continues a test. It is due again when its address is not the one of the present period. A status names no generation, so a
+// ban follows only a confirmed lifting: a failure is then that of the ban.
+func (t liftTests) step(ctx context.Context, test *unstructured.Unstructured, cidrs []string, passed bool) error {
+	state, ban := field(test, "spec", "fenceState"), banResultOf(test)
+	done, failure := confirms(test, state)
+	due := !slices.Equal(cidrsOf(test), cidrs) || ban == ""
+	switch {
+	case state == fenced && done:
+		return t.change(ctx, test, unfenced, cidrsOf(test), banWorks)
+	case state == fenced && failure != nil:
+		return t.change(ctx, test, unfenced, cidrsOf(test), banFails)
+	case state == fenced, passed && !(done && t.quiet):
+		return nil
+	case done && (due || ban == banUntested):
+		return t.change(ctx, test, fenced, cidrs, cmp.Or(ban, banWorks))
+	case !done && due:
+		return t.change(ctx, test, unfenced, cidrs, cmp.Or(ban, banUntested)) // csi-addons carries out a changed object at once
+	default:
+		return nil
+	}
+}
+
+func (t liftTests) change(ctx context.Context, test *unstructured.Unstructured, state string, cidrs []string, ban banResult) error {
+	next := test.DeepCopy()
+	_ = unstructured.SetNestedField(next.Object, state, "spec", "fenceState") // it has a spec
+	_ = unstructured.SetNestedStringSlice(next.Object, cidrs, "spec", "cidrs")
+	_ = unstructured.SetNestedField(next.Object, string(ban), "metadata", "annotations", v1alpha1.AnnotationBanTest)
+	err := t.Client.Patch(ctx, next, client.MergeFrom(test))
+	t.changed.CompareAndSwap(false, err == nil)
+	return err
+}
+
+// freeAddresses returns up to two reserved addresses that no ban covers. It avoids a network that the cluster uses all the same,
+// because a machine that is no Node may have any address in it.
 func (t liftTests) freeAddresses() (free []string) {
 	var banned []netip.Prefix
 	for i := range t.fences {
@@ -154,6 +226,9 @@ func (t liftTests) freeAddresses() (free []string) {
 		}
 	}
 	for _, network := range reserved {
+		if slices.ContainsFunc(t.nodes, func(n corev1.Node) bool { return usesNetwork(&n, network) }) {
+			continue
+		}
 		for a := network.Addr().Next(); network.Contains(a.Next()) && len(free) < 2; a = a.Next() {
 			if !slices.ContainsFunc(banned, func(p netip.Prefix) bool { return p.Contains(a) }) && OtherUser(a.String(), "", t.nodes) == "" {
 				free = append(free, a.String())

@@ -25,6 +25,20 @@ func (c *cluster) answer(result, message string) {
 	c.must(c.Client.Update(c.t.Context(), o))
 }
 
+// runAddons plays csi-addons for some rounds of the recorder, with a driver that fails to reach one state, or none.
+func (c *cluster) runAddons(failsFor string) {
+	c.t.Helper()
+	for range 4 {
+		c.must(c.Record(c.t.Context()))
+		if state := field(c.fence(LiftTestName("ceph")), "spec", "fenceState"); state == failsFor {
+			c.answer("Failed", "invalid command")
+		} else {
+			c.answer("Succeeded", confirmations[state])
+		}
+	}
+	c.must(c.Record(c.t.Context()))
+}
+
 func (c *cluster) expectLift(want Lift) {
 	c.t.Helper()
 	withResult := own
@@ -43,16 +57,23 @@ func TestClassIsTestedWhileAnAppIsEnforced(t *testing.T) {
 	c.expectLift("")
 	c.answer("Failed", "rados: ret=-13, Permission denied")
 	c.expectLift(LiftFails)
-	c.answer("Succeeded", confirmations[unfenced])
+	c.runAddons("")
 	c.Recorder = Recorder{Client: c.Client, Live: c.Live, Clock: c.clock} // the next leader
 	c.expectLift(LiftWorks)
 
 	before := cidrsOf(c.fence(LiftTestName("ceph")))
 	c.clock.Step(repeatPassedAfter)
 	if c.expectLift(LiftWorks); slices.Equal(cidrsOf(c.fence(LiftTestName("ceph"))), before) {
-		t.Errorf("the test is not repeated: it still lifts %v", before)
+		t.Errorf("the test is not repeated: it still has %v", before)
 	}
+	c.answer("Succeeded", confirmations[fenced])
 	c.must(c.Client.Delete(t.Context(), g))
+	for range 2 {
+		if c.must(c.Record(t.Context())); field(c.fence(LiftTestName("ceph")), "spec", "fenceState") != unfenced {
+			t.Fatal("the test ends without lifting its ban")
+		}
+	}
+	c.answer("Succeeded", confirmations[unfenced])
 	if c.must(c.Record(t.Context())); c.fence(LiftTestName("ceph")) != nil {
 		t.Error("the test outlasts the last app")
 	}
@@ -66,7 +87,7 @@ func TestLiftTestLiftsNobodysBan(t *testing.T) {
 	for range 3 {
 		c.must(c.Record(t.Context()))
 		test := c.fence(LiftTestName("ceph"))
-		if got := cidrsOf(test); field(test, "spec", "fenceState") != unfenced || len(got) != 1 || got[0] != "198.51.100.2/32" && got[0] != "198.51.100.3/32" {
+		if got := cidrsOf(test); field(test, "spec", "fenceState") != unfenced || len(got) != 1 || got[0] != "203.0.113.1/32" && got[0] != "203.0.113.2/32" {
 			t.Fatalf("the test is %v", test.Object["spec"])
 		}
 		c.clock.Step(repeatOtherAfter)
@@ -78,12 +99,41 @@ func TestPassedTestIsRepeatedOnceIncidentsAreResolved(t *testing.T) {
 	for step, repeated := range map[v1alpha1.IncidentStep]bool{v1alpha1.StepFencing: false, v1alpha1.StepResolved: true} {
 		incident.Status.Step = step
 		c := newCluster(t, reportOf("DaemonSet", "10.0.0.1/32"), app(v1alpha1.ModeEnforce), incident.DeepCopy())
-		c.expectLift("")
-		c.answer("Succeeded", confirmations[unfenced])
+		c.runAddons("")
 		before := cidrsOf(c.fence(LiftTestName("ceph")))
 		c.clock.Step(repeatPassedAfter)
 		if c.expectLift(LiftWorks); slices.Equal(cidrsOf(c.fence(LiftTestName("ceph"))), before) == repeated {
 			t.Errorf("beside an incident at %s, the test must be repeated: %t", step, repeated)
 		}
 	}
+}
+
+func TestClassCountsOnlyIfItsBansAreSetAndLifted(t *testing.T) {
+	c := newCluster(t, reportOf("DaemonSet", "10.0.0.1/32"), app(v1alpha1.ModeEnforce))
+	for _, step := range []struct {
+		failsFor string
+		want     Lift
+	}{{fenced, LiftCannotBan}, {"", LiftWorks}, {unfenced, LiftFails}, {"", LiftWorks}, {fenced, LiftCannotBan}} {
+		for range 2 { // the address of a test that has failed changes with another period
+			c.clock.Step(repeatPassedAfter + repeatOtherAfter)
+			c.runAddons(step.failsFor)
+		}
+		c.expectLift(step.want)
+	}
+}
+
+func TestLiftingAloneCountsOnlyFromAnEarlierVersion(t *testing.T) {
+	c := newCluster(t, reportOf("DaemonSet", "10.0.0.1/32"), app(v1alpha1.ModeEnforce))
+	c.expectLift("")
+	c.answer("Succeeded", confirmations[unfenced])
+	c.expectLift("")
+
+	earlier := c.fence(LiftTestName("ceph"))
+	earlier.SetAnnotations(nil)
+	earlier.Object["spec"].(map[string]any)["fenceState"] = unfenced
+	c.must(c.Client.Update(t.Context(), earlier))
+	c.expectLift(LiftWorks)
+	c.expectLift(LiftWorks) // its first ban is under way
+	c.runAddons(fenced)
+	c.expectLift(LiftCannotBan)
 }

@@ -4,6 +4,7 @@
 package blocklist
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -37,7 +38,7 @@ type Client struct {
 	// Driver is the CSI driver of the class, and Cluster the fsid of its Ceph cluster.
 	Driver  string `json:"driver,omitempty"`
 	Cluster string `json:"cluster,omitempty"`
-	// Lift says whether a ban of the class can be lifted.
+	// Lift says whether a ban of the class can be set and lifted.
 	Lift Lift `json:"lift,omitempty"`
 	// Sidecar is when the host's sidecar had last started, by the host's own clock. An inherited address keeps the value of the
 	// earlier boot.
@@ -66,17 +67,13 @@ func OtherUser(address, host string, nodes []corev1.Node) string {
 	return ""
 }
 
-func hasAddress(n *corev1.Node, address string) bool {
-	return slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == address })
-}
-
 // refreshedWithin is the time within which csi-addons asks every plugin for its address again: an hour, and a margin.
 const refreshedWithin = 65 * time.Minute
 
 // nextRecord returns the record for what csi-addons reports about a healthy host. A report outlasts a reboot and has no
 // date. So an address of the boot before counts only if the Node has it too, or once csi-addons must have asked again. It asks
 // when the sidecar starts, but keeps the old report if that fails. So the start counts only if the host's kernel uses the address.
-func nextRecord(n *corev1.Node, reported Record, mappings func() []wire.Mapping, now time.Time) Record {
+func nextRecord(n *corev1.Node, reported Record, mappings []wire.Mapping, now time.Time) Record {
 	old := RecordOf(n)
 	next := Record{BootID: observation.BootID(n), Since: old.Since, Controllers: slices.Compact(slices.Sorted(slices.Values(reported.Controllers)))}
 	if old.BootID != next.BootID {
@@ -87,13 +84,42 @@ func nextRecord(n *corev1.Node, reported Record, mappings func() []wire.Mapping,
 		if i >= 0 && !hasAddress(n, c.Address) && now.Sub(next.Since.Time) < refreshedWithin {
 			before := old.Clients[i].Sidecar
 			restarted := before != "" && before != c.Sidecar
-			if !restarted || !slices.ContainsFunc(mappings(), func(m wire.Mapping) bool { return m.Address == c.Address }) {
+			if !restarted || !slices.ContainsFunc(mappings, func(m wire.Mapping) bool { return m.Address == c.Address }) {
 				c.Inherited, c.Sidecar = true, before
 			}
 		}
 		next.Clients = append(next.Clients, c)
 	}
+	next.Clients = withOtherAddresses(n, next, old, mappings)
 	slices.SortFunc(next.Clients, func(a, b Client) int { return strings.Compare(a.Class+" "+a.Address, b.Class+" "+b.Address) })
 	next.Clients = slices.Compact(next.Clients)
 	return next
+}
+
+// withOtherAddresses returns the clients of a record, and those at the host's other addresses. Each Ceph client takes the address
+// at which its first monitor sees it, so the kernel's may differ from the plugin's, and the plugin's may change. An address
+// counts if a mount uses it, and the Node or an earlier report of this boot names it.
+func withOtherAddresses(n *corev1.Node, next, old Record, mappings []wire.Mapping) []Client {
+	all := slices.Clone(next.Clients)
+	for _, c := range next.Clients {
+		for _, m := range mappings {
+			same := func(o Client) bool { return o.Class == c.Class && o.Address == m.Address }
+			reportedBefore := old.BootID == next.BootID && slices.ContainsFunc(old.Clients, func(o Client) bool { return same(o) && !o.Inherited })
+			if m.Cluster == c.Cluster && !slices.ContainsFunc(all, same) && (reportedBefore || hasAddress(n, m.Address)) {
+				other := c
+				other.Address, other.Inherited = m.Address, false
+				all = append(all, other)
+			}
+		}
+	}
+	return all
+}
+
+// withResults returns the record with the latest results of the classes' tests.
+func (r Record) withResults(of func(class string) Lift) Record {
+	r.Clients = slices.Clone(r.Clients)
+	for i := range r.Clients {
+		r.Clients[i].Lift = cmp.Or(of(r.Clients[i].Class), r.Clients[i].Lift)
+	}
+	return r
 }

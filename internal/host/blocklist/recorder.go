@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,15 +22,18 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
-// recordEvery is how often the reports of csi-addons are read.
-const recordEvery = 30 * time.Second
+const (
+	// recordEvery is how often the reports of csi-addons are read.
+	recordEvery = 30 * time.Second
+	// testStepTakes is how soon they are read again after a test was given its next step.
+	testStepTakes = 3 * time.Second
+)
 
 // Recorder copies the client addresses of healthy hosts to their Nodes, because csi-addons may delete its report once a
 // host has stopped answering. It runs on the leader.
@@ -48,11 +52,17 @@ func (r Recorder) Start(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		round, done := context.WithTimeout(ctx, recordEvery)
-		if err := r.Record(round); err != nil && ctx.Err() == nil {
+		var testChanged atomic.Bool
+		if err := r.record(round, &testChanged); err != nil && ctx.Err() == nil {
 			logf.FromContext(ctx).Error(err, "Cannot record the addresses of storage clients, retrying")
 		}
 		done()
+		var soon <-chan time.Time
+		if testChanged.Load() {
+			soon = r.Clock.After(testStepTakes)
+		}
 		select {
+		case <-soon:
 		case <-ctx.Done():
 			return nil
 		case <-tick.C():
@@ -60,9 +70,12 @@ func (r Recorder) Start(ctx context.Context) error {
 	}
 }
 
-// Record updates the record of every healthy Node. Without csi-addons or the right to read its reports, it removes all
-// records. It also tests whether bans can be lifted, and lifts those that no incident will lift.
-func (r Recorder) Record(ctx context.Context) error {
+// Record updates the record of every healthy Node. Without csi-addons or the right to read its reports, it removes
+// their records. The record of any other Node keeps its addresses, because nobody could report them again. Record also tests whether
+// bans can be set and lifted, and lifts those that no incident will lift.
+func (r Recorder) Record(ctx context.Context) error { return r.record(ctx, new(atomic.Bool)) }
+
+func (r Recorder) record(ctx context.Context, testChanged *atomic.Bool) error {
 	reports, err := list(ctx, r.Live, "CSIAddonsNodeList")
 	var fences []unstructured.Unstructured
 	if err == nil {
@@ -85,8 +98,8 @@ func (r Recorder) Record(ctx context.Context) error {
 	}
 	var reported map[string]Record
 	var writes []func() error
+	tests := liftTests{Recorder: r, fences: fences, nodes: nodes.Items, quiet: quiet, changed: testChanged}
 	if !off {
-		tests := liftTests{Recorder: r, fences: fences, nodes: nodes.Items, quiet: quiet}
 		reported = recordsByHost(reports, tests.result)
 		if tests.classes, err = r.classesToTest(ctx, reported); err != nil {
 			return err
@@ -94,8 +107,10 @@ func (r Recorder) Record(ctx context.Context) error {
 		writes = append(tests.writes(ctx), func() error { return r.liftLeftovers(ctx, fences, nodes.Items, failing) })
 	}
 	for i := range nodes.Items {
-		if n := &nodes.Items[i]; off || isReady(n) && !failing[n.Name] {
-			writes = append(writes, func() error { return r.write(ctx, n, reported[n.Name], others) })
+		if n := &nodes.Items[i]; isReady(n) && !failing[n.Name] {
+			writes = append(writes, func() error { return r.write(ctx, n, r.recordFor(ctx, n, reported[n.Name], others)) })
+		} else if kept := RecordOf(n); len(kept.Clients) > 0 {
+			writes = append(writes, func() error { return r.write(ctx, n, kept.withResults(tests.result)) })
 		}
 	}
 	return workers.Each(writes, func(write func() error) error { return write() })
@@ -134,13 +149,20 @@ func isReady(n *corev1.Node) bool {
 	})
 }
 
+// recordFor returns the next record of a healthy Node.
+func (r Recorder) recordFor(ctx context.Context, n *corev1.Node, reported Record, others Others) Record {
+	if len(reported.Clients) == 0 {
+		return Record{}
+	}
+	next := nextRecord(n, reported, reportedMappings(ctx, r.Client, n.Name, observation.BootID(n)), r.Clock.Now())
+	next.LiftedBy, _ = others.Of(n, next)
+	return next
+}
+
 // write changes a Node's record, unless the Node has changed since the cache saw it.
-func (r Recorder) write(ctx context.Context, cached *corev1.Node, reported Record, others Others) error {
+func (r Recorder) write(ctx context.Context, cached *corev1.Node, next Record) error {
 	var value []byte
-	if len(reported.Clients) > 0 {
-		mappings := func() []wire.Mapping { return reportedMappings(ctx, r.Client, cached.Name, observation.BootID(cached)) }
-		next := nextRecord(cached, reported, mappings, r.Clock.Now())
-		next.LiftedBy, _ = others.Of(cached, next)
+	if len(next.Clients) > 0 {
 		var err error
 		if value, err = json.Marshal(next); err != nil {
 			return err

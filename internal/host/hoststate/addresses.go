@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/podcache"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // noOtherPodAnswers reports whether no other pod can answer the pod's probes. It returns false if that is unknown.
@@ -141,6 +142,25 @@ func (r *Reader) addressUsers(ctx context.Context, address string) (out []addres
 		out = append(out, addressUser{namespace: p.Namespace, name: p.Name})
 	}
 	return out, err
+}
+
+// PodsAt returns the pods that have an address as their own, and have not ended. There are none if the cache cannot be read.
+func (r *Reader) PodsAt(ctx context.Context, address string) (pods []observation.PodAt) {
+	var list corev1.PodList
+	if r.Cache.List(ctx, &list, client.MatchingFields{inventory.IndexPodIP: address}, client.UnsafeDisableDeepCopy) != nil {
+		return nil
+	}
+	for i := range list.Items {
+		if p := &list.Items[i]; !p.Spec.HostNetwork && !placement.TerminalPhase(p) {
+			pods = append(pods, observation.PodAt{Name: p.Namespace + "/" + p.Name, Node: p.Spec.NodeName})
+		}
+	}
+	for _, p := range r.OtherPods.ByAddress(address) {
+		if !p.Ended {
+			pods = append(pods, observation.PodAt{Name: p.Namespace + "/" + p.Name, Node: p.Node()})
+		}
+	}
+	return pods
 }
 
 // AddressUser returns the name of a pod that has an address, or an empty string.

@@ -121,6 +121,7 @@ func observeHost(t *testing.T, first hostBehaviour) *observedHost {
 	api, own := hoststatetest.NewAPI(t, simulatedObjects()...), observation.NewClock(clock.RealClock{})
 	prober := observation.NewProber(own, func(string) {})
 	sources := Sources{Cache: api, Live: api, Clock: own, Leases: observation.NewLeases(own), Prober: prober}
+	prober.Leases = sources.Leases
 	h := &observedHost{Reader: NewReader(sources), client: api}
 	h.behaviour.Store(&first)
 	prober.Dial = func(_ context.Context, _, address string) (net.Conn, error) {

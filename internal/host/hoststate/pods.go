@@ -104,6 +104,7 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string) {
 		StillMounted:   l.stillMounted(p, volumes),
 		Overridden:     p.Annotations[v1alpha1.AnnotationOverride] != "",
 		InService:      p.DeletionTimestamp == nil && inventory.PodConditionTrue(p, corev1.PodReady),
+		Pin:            evidence.PinOf(p.Annotations[v1alpha1.AnnotationPinnedBy], l.LeaseHolder),
 		Addresses:      ownAddresses(p),
 		Running:        slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }),
 	})

@@ -77,6 +77,8 @@ type Sources struct {
 	Devices Devices
 
 	journal.Leader
+	// LeaseHolder is the identity under which this process holds the managers' Lease.
+	LeaseHolder string
 	// OwnHost is the Node that this process runs on. Its Lease does not show whether other hosts can be reached.
 	OwnHost string
 }

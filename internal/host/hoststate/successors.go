@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
@@ -103,7 +104,7 @@ func (l *look) lostApp(ctx context.Context, key types.NamespacedName, concerned 
 
 // successorServes returns whether a successor serves, by its probes. If no probe was ever answered, a firewall may be
 // the reason. Then Ready counts instead: at once if the kubelet probes the application too, else after the
-// application's startup time.
+// application's startup time. The answer of a mesh's proxy counts only together with Ready.
 func (r *Reader) successorServes(p *corev1.Pod) evidence.Serving {
 	app, _ := r.Prober.App(string(p.UID))
 	health, asked := r.Prober.Health(string(p.UID))
@@ -111,6 +112,9 @@ func (r *Reader) successorServes(p *corev1.Pod) evidence.Serving {
 		slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return c.ReadinessProbe != nil })
 	if asked && health.Serving == evidence.ServingUnread && started && inventory.PodConditionTrue(p, corev1.PodReady) {
 		return evidence.ServingYes
+	}
+	if health.Answer.Code == wire.CodeProxy && !inventory.PodConditionTrue(p, corev1.PodReady) {
+		return evidence.ServingUnread
 	}
 	return app.Serving
 }

@@ -6,7 +6,6 @@ package observation
 import (
 	"context"
 	"fmt"
-	"net"
 	"reflect"
 	"strings"
 	"time"
@@ -14,12 +13,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/memory"
 )
 
 // Kubelet is the address and port of the kubelet on a host.
 type Kubelet struct {
 	Node string
-	// Addresses are all internal addresses of the Node, of both families.
+	// Addresses are all internal addresses of the Node, of both families, or its external ones if it has no others.
 	Addresses []string
 	Port      int32
 }
@@ -30,12 +30,20 @@ func KubeletOf(n *corev1.Node) Kubelet {
 	if k.Port == 0 {
 		k.Port = DefaultKubeletPort
 	}
-	for _, a := range n.Status.Addresses {
-		if a.Type == corev1.NodeInternalIP {
-			k.Addresses = append(k.Addresses, a.Address)
-		}
+	k.Addresses = addressesOf(n, corev1.NodeInternalIP)
+	if len(k.Addresses) == 0 {
+		k.Addresses = addressesOf(n, corev1.NodeExternalIP)
 	}
 	return k
+}
+
+func addressesOf(n *corev1.Node, kind corev1.NodeAddressType) (addresses []string) {
+	for _, a := range n.Status.Addresses {
+		if a.Type == kind {
+			addresses = append(addresses, a.Address)
+		}
+	}
+	return addresses
 }
 
 // suspectEvery and portTimeout pace the probes of a suspect host's kubelet port. A kernel that lives accepts a
@@ -65,7 +73,10 @@ type portState struct {
 	poke    chan struct{}
 	suspect bool
 	listed  bool
-	latest  evidence.Port
+	heard   memory.Ports
+	// watched is true if the host was suspect when its port last answered or failed to.
+	watched      bool
+	certificates certificates
 	// blocked is true if the port failed again after its kubelet had reported. Until then the host may just have been
 	// down.
 	blocked bool
@@ -77,16 +88,17 @@ func (b *Prober) updateKubelets(all []Kubelet) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	listed := map[string]bool{}
+	b.listers = make(map[string][]string, len(all))
 	for _, k := range all {
 		if len(k.Addresses) > 0 {
 			listed[k.Node] = true
 			b.portOf(k)
 		}
+		for _, address := range k.Addresses {
+			b.listers[address] = append(b.listers[address], k.Node)
+		}
 	}
-	guarded := map[string]bool{}
-	for _, p := range b.pods {
-		guarded[p.target.Host] = true
-	}
+	guarded := b.hostsOfPods()
 	b.guardedHosts = len(guarded)
 	for host, p := range b.ports {
 		switch p.listed = listed[host]; {
@@ -99,6 +111,21 @@ func (b *Prober) updateKubelets(all []Kubelet) {
 			delete(b.ports, host)
 		}
 	}
+}
+
+// GuardedHosts returns the hosts that have a guarded pod.
+func (b *Prober) GuardedHosts() map[string]bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.hostsOfPods()
+}
+
+func (b *Prober) hostsOfPods() map[string]bool {
+	guarded := map[string]bool{}
+	for _, p := range b.pods {
+		guarded[p.target.Host] = true
+	}
+	return guarded
 }
 
 // portOf returns the port of a kubelet. A kubelet with another address or port gets a new portState. The caller holds
@@ -164,14 +191,13 @@ func (b *Prober) portsToSweep() (ports []*portState) {
 // sweepPort probes a port, and once more if it does not answer: a packet may have been lost.
 func (b *Prober) sweepPort(ctx context.Context, p *portState) {
 	for range 2 {
-		asked := b.clock.Instant()
-		answer := b.askPorts(ctx, p.kubelet)
+		round := b.askPorts(ctx, p.kubelet)
 		if ctx.Err() != nil {
 			return
 		}
 		b.mu.Lock()
-		b.observePort(p, answer, asked)
-		again := p.latest.Failing
+		b.observePort(p, round)
+		again := p.heard.Seen.Failing
 		b.mu.Unlock()
 		if !again || !b.pause(ctx, nil, time.Second) {
 			return
@@ -210,7 +236,7 @@ func (b *Prober) UnwatchPort(host string) {
 	if !known || !p.suspect {
 		return
 	}
-	p.suspect, p.latest.Answer, p.latest.Asked = false, evidence.AnswerUnread, 0
+	p.suspect, p.watched = false, false
 	if !p.listed {
 		p.stopPolling()
 		delete(b.ports, host)
@@ -219,14 +245,13 @@ func (b *Prober) UnwatchPort(host string) {
 
 func (b *Prober) pollPort(ctx context.Context, p *portState) {
 	for {
-		asked := b.clock.Instant()
-		answer := b.askPorts(ctx, p.kubelet)
+		round := b.askPorts(ctx, p.kubelet)
 		if ctx.Err() != nil {
 			return
 		}
 		b.mu.Lock()
-		changed := b.observePort(p, answer, asked)
-		next := b.nextPoll(p, b.clock.Instant().Sub(asked))
+		changed := b.observePort(p, round)
+		next := b.nextPoll(p, b.clock.Instant().Sub(round.Asked))
 		b.mu.Unlock()
 		if changed {
 			b.onChange(p.kubelet.Node)
@@ -237,60 +262,36 @@ func (b *Prober) pollPort(ctx context.Context, p *portState) {
 	}
 }
 
-// observePort takes an answer, and reports whether the host is suspect and the answer has changed. The caller holds the
-// lock.
-func (b *Prober) observePort(p *portState, answer evidence.Answer, asked evidence.Instant) (news bool) {
-	if answer != evidence.AnswerUnread {
-		p.latest.AddProbe(answer.Rank() > evidence.RankRefused, asked)
-		p.blocked = b.reportedSinceFailure(p)
+// observePort takes a round of probes, and reports whether the host is suspect and its answer has changed. The caller holds
+// the lock.
+func (b *Prober) observePort(p *portState, round memory.Round) (news bool) {
+	before := p.latest().Answer
+	p.heard.Observe(round)
+	p.blocked = b.reportedSinceFailure(p)
+	p.watched = p.suspect
+	return p.latest().Answer != before
+}
+
+// latest returns the history of the port, with its last answer only if the host is suspect.
+func (p *portState) latest() evidence.Port {
+	seen := p.heard.Seen
+	if !p.watched {
+		seen.Answer, seen.Heir, seen.Asked = evidence.AnswerUnread, "", 0
 	}
-	switch answer {
-	case evidence.AnswerReset:
-		p.latest.HasRefusal, p.latest.LastRefusal = true, asked
-	case evidence.AnswerSpoke:
-		p.latest.HasSpoken, p.latest.LastSpoke = true, asked
-	}
-	if !p.suspect {
-		return false
-	}
-	news = p.latest.Answer != answer
-	p.latest.Answer, p.latest.Asked = answer, asked
-	return news
+	return seen
 }
 
 // nextPoll returns the time until the next probe of the port. A port that did not answer is probed again soon: a packet
 // may have been lost. The caller holds the lock.
 func (b *Prober) nextPoll(p *portState, took time.Duration) time.Duration {
-	switch {
+	switch seen := &p.heard.Seen; {
 	case p.suspect:
 		return suspectEvery - took
-	case p.latest.Failing && p.latest.HasAnswer && b.clock.Instant().Sub(p.latest.FailingSince) < pollEvery:
+	case seen.Failing && seen.HasAnswer && b.clock.Instant().Sub(seen.FailingSince) < pollEvery:
 		return time.Second
 	default:
 		return jitter(max(pollEvery, time.Duration(b.guardedHosts)*time.Second/maxPollsPerSecond))
 	}
-}
-
-// askPorts probes a kubelet at all its addresses at once, and returns the answer that proves most.
-func (b *Prober) askPorts(ctx context.Context, k Kubelet) (best evidence.Answer) {
-	call, done := context.WithTimeout(ctx, portTimeout)
-	defer done()
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		soon, done := context.WithTimeout(ctx, portConnect)
-		defer done()
-		return b.Dial(soon, network, address)
-	}
-	answers := make(chan evidence.Answer, len(k.Addresses))
-	for _, ip := range k.Addresses {
-		go func() { answers <- askPort(call, dial, ip, k.Port) }()
-	}
-	for range k.Addresses {
-		best = max(best, <-answers) // answers are ordered by how much they prove
-		if best == evidence.AnswerSpoke {
-			break
-		}
-	}
-	return best
 }
 
 // KubeletPort returns what is known of a host's kubelet port. Its latest answer is AnswerUnread unless the host is
@@ -300,7 +301,7 @@ func (b *Prober) KubeletPort(host string) evidence.Port {
 	defer b.mu.Unlock()
 	out := evidence.Port{}
 	if p, ok := b.ports[host]; ok {
-		out = p.latest
+		out = p.latest()
 	}
 	out.Recorded = b.Records.port(host)
 	return out
@@ -320,7 +321,7 @@ func (b *Prober) UnreachableHosts(hosts []string) (unreachable []string, known i
 			continue
 		}
 		switch {
-		case !p.latest.Failing:
+		case p.heard.Seen.HasAnswer && !p.heard.Seen.Failing:
 			known++
 		case p.blocked && b.reportedSinceFailure(p):
 			known++
@@ -333,11 +334,12 @@ func (b *Prober) UnreachableHosts(hosts []string) (unreachable []string, known i
 // reportedSinceFailure reports whether the port fails, and its kubelet has reported to the API since. The caller holds
 // the lock.
 func (b *Prober) reportedSinceFailure(p *portState) bool {
-	if b.Leases == nil || !p.latest.Failing {
+	history := p.heard.Seen.ProbeHistory
+	if !history.Failing {
 		return false
 	}
-	seen := evidence.Snapshot{Lease: b.Leases.Lease(p.kubelet.Node, true, false)}
-	return seen.Lease.Moved && !seen.WasReachable(p.latest.ProbeHistory) && seen.Lease.RenewalSeen() > p.latest.FailingSince
+	seen := evidence.Snapshot{Lease: b.LeaseOf(p.kubelet.Node)}
+	return seen.Lease.Moved && !seen.WasReachable(history) && seen.Lease.RenewalSeen() > history.FailingSince
 }
 
 // maxNamedHosts is how many hosts a message names.
@@ -355,5 +357,5 @@ func FormatHosts(hosts []string, of int) string {
 // UnreachableMessage says which kubelet ports do not answer, how to correct it, and what happens otherwise.
 func UnreachableMessage(unreachable []string, known int) string {
 	return "port 10250 of " + FormatHosts(unreachable, known) + " does not answer the manager: open it, or enable agents (spec.witness.enabled of the GuardConfig); " +
-		"if one of them hangs, it may be held instead of fenced"
+		"if one of them hangs, it may be held instead of fenced, and one without a kubelet is switched off if the probes of its pods stop getting through"
 }

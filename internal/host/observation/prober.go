@@ -34,11 +34,23 @@ type Target struct {
 	Health v1alpha1.Health
 	// Derived is true if the probes are Holdfast's guess.
 	Derived bool
+	// Proxied has the probes, by name, that the proxy of a service mesh can pass by itself.
+	Proxied map[string]Proxied
 	// Uptime is how long the pod's containers had been running when the target was made.
 	Uptime time.Duration
 	// Drivers are the CSI drivers of the pod's volumes. Like Uptime, they may change without a new start of the probes.
 	Drivers []string
 }
+
+// Proxied says which answers to a probe a proxy can give without the application.
+type Proxied uint8
+
+const (
+	// ProxiedHandshake: the proxy ends TLS. A reply in the application's protocol is still the application's.
+	ProxiedHandshake Proxied = iota + 1
+	// ProxiedWholly: the proxy answers the probe, after it has only opened a connection to the application.
+	ProxiedWholly
+)
 
 // Prober probes guarded pods and the kubelet ports of their hosts all the time, and returns the latest answers. It
 // probes the ports of other hosts seldom. A standby probes too, but seldom: silence counts only if the same process had
@@ -59,6 +71,10 @@ type Prober struct {
 	Leases *Leases
 	// Records holds the answers that earlier processes on this host recorded; nil for none.
 	Records *Records
+	// OwnHost is the Node that this process runs on.
+	OwnHost string
+	// PodsAt returns the pods that have an address, without making a request; nil for none.
+	PodsAt func(ctx context.Context, address string) []PodAt
 
 	clock *Clock
 	// onChange is called with the name of a host whenever an answer there changes. The first failure of a probe is a
@@ -69,6 +85,8 @@ type Prober struct {
 	ctx   context.Context
 	pods  map[string]*podProbes // by pod UID
 	ports map[string]*portState
+	// listers has the hosts whose Nodes list an address.
+	listers map[string][]string
 	// guardedHosts is how many hosts had a guarded pod when they were last counted.
 	guardedHosts int
 }
@@ -332,6 +350,9 @@ func (p *podProbes) unfit(now evidence.Instant) bool {
 // observe takes the result of one probe.
 func (p *podProbes) observe(probe v1alpha1.Probe, got result, sent evidence.Instant) {
 	t, err := p.tally[probe.Name], got.err
+	if how := p.target.Proxied[probe.Name]; err == nil && (how == ProxiedWholly || how == ProxiedHandshake && got.said.Code == wire.CodeTLS) {
+		got.said = wire.ServerAnswer{State: wire.ServerAnswers, Code: wire.CodeProxy}
+	}
 	passed, replied := t.streak > 0, t.streak > 0 || errors.Is(t.err, errUnhealthy)
 	t.count(err == nil, probe)
 	t.result = got

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
@@ -201,7 +202,10 @@ func TestAskPortTellsKernelFromProcess(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			ctx, done := context.WithTimeout(t.Context(), 500*time.Millisecond)
 			defer done()
-			if got := askPort(ctx, test.dial, "127.0.0.1", int32(test.port)); got != test.want {
+			b := NewProber(NewClock(clock.RealClock{}), func(string) {})
+			b.Dial = test.dial
+			round := b.askPorts(ctx, Kubelet{Node: "a", Addresses: []string{"127.0.0.1"}, Port: int32(test.port)})
+			if got := round.Replies[0].Answer; got != test.want {
 				t.Errorf("got %s, want %s", got, test.want)
 			}
 		})
@@ -465,8 +469,10 @@ func TestProberTriesAllAddresses(t *testing.T) {
 		}
 		return acceptOnly(ctx, network, address)
 	}
-	if answer := b.askPorts(t.Context(), Kubelet{Node: "a", Addresses: []string{"fd00::9", "10.0.0.9"}, Port: 4711}); answer != evidence.AnswerAccepted {
-		t.Error(answer)
+	var heard memory.Ports
+	heard.Observe(b.askPorts(t.Context(), Kubelet{Node: "a", Addresses: []string{"fd00::9", "10.0.0.9"}, Port: 4711}))
+	if heard.Seen.Answer != evidence.AnswerAccepted {
+		t.Error(heard.Seen.Answer)
 	}
 	probe := v1alpha1.Probe{TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromInt(4711)}}
 	if err := askAll(t.Context(), b.Dial, probe, Target{IP: "fd00::9", IPs: []string{"fd00::9", "10.0.0.9"}}).err; err != nil {

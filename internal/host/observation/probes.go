@@ -133,30 +133,6 @@ func QuestionOf(p v1alpha1.Probe, t Target) (wire.Question, error) {
 	return q, nil
 }
 
-// askPort probes a kubelet's port, and returns whether a process, only the kernel, or nothing answered.
-func askPort(ctx context.Context, dial Dial, ip string, port int32) evidence.Answer {
-	answer, _ := probe.Ask(ctx, dial, wire.Question{Address: ip, Port: port, TLS: true})
-	return AnswerOf(answer.Outcome)
-}
-
-// AnswerOf converts the outcome of a question to a kubelet's port.
-func AnswerOf(outcome wire.Outcome) evidence.Answer {
-	switch outcome {
-	case wire.Answered:
-		return evidence.AnswerSpoke
-	case wire.Failed:
-		return evidence.AnswerAccepted
-	case wire.Refused:
-		return evidence.AnswerReset
-	case wire.Unreachable:
-		return evidence.AnswerUnreachable
-	case wire.Silent:
-		return evidence.AnswerNone
-	default:
-		return evidence.AnswerUnread
-	}
-}
-
 // tally counts the successes and failures of one probe in a row, and applies the probe's thresholds.
 type tally struct {
 	streak  int32 // successes in a row if positive, failures if negative

@@ -39,7 +39,7 @@ func TestRecordsTellOfOwnReboot(t *testing.T) {
 	source, _ := newFakeClock()
 	start := func(boot, stored string, renewed time.Time) *replica {
 		r, own := newReplica(t, source, stored), node(boot, 0, corev1.ConditionTrue)
-		own.Name, r.prober.Records.OwnHost = "own", "own"
+		own.Name, r.prober.OwnHost = "own", "own"
 		r.leases.ObserveBoot(own)
 		r.renews(renewed)
 		r.asks(evidence.AnswerSpoke)

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,8 +31,6 @@ type Records struct {
 	Load func(context.Context) (string, error)
 	Save func(context.Context, string) error
 	Log  logr.Logger
-	// OwnHost is the Node that this process runs on.
-	OwnHost string
 
 	clock  *Clock
 	leases *Leases
@@ -53,6 +52,8 @@ type hostRecord struct {
 	Boot string `json:"boot,omitempty"`
 	// Port is true when the kubelet's port answered.
 	Port bool `json:"port,omitempty"`
+	// Certificates are the digests of those that the kubelet has shown.
+	Certificates []string `json:"certificates,omitempty"`
 	// Pods holds bits by pod UID: podPassed if the pod's probes passed, podReplied if anything answered at its address.
 	Pods map[string]int `json:"pods,omitempty"`
 }
@@ -123,6 +124,9 @@ func (r *Records) load(ctx context.Context) {
 func (r *Records) save(ctx context.Context) error {
 	r.mu.Lock()
 	text, err := pack(r.hosts)
+	if len(text) > maxRecordBytes {
+		text, err = pack(withoutCertificates(r.hosts))
+	}
 	r.mu.Unlock()
 	if err != nil {
 		return err
@@ -131,6 +135,16 @@ func (r *Records) save(ctx context.Context) error {
 		return fmt.Errorf("the record has %d bytes, the limit is %d", len(text), maxRecordBytes)
 	}
 	return r.Save(ctx, text)
+}
+
+// withoutCertificates makes room in the records of a very large cluster.
+func withoutCertificates(hosts map[string]hostRecord) map[string]hostRecord {
+	less := make(map[string]hostRecord, len(hosts))
+	for host, one := range hosts {
+		one.Certificates = nil
+		less[host] = one
+	}
+	return less
 }
 
 // pack writes the records as JSON. If that is longer than maxPlainBytes, it is compressed by gzip and encoded as
@@ -164,7 +178,7 @@ func unpack(text string) (hosts map[string]hostRecord, err error) {
 
 // update renews the record of every host whose kubelet has reported since, and reports whether any record has changed.
 func (r *Records) update() (news bool) {
-	now, boot := r.prober.contacts(), r.leases.BootOf(r.OwnHost)
+	now, boot := r.prober.contacts(), r.leases.BootOf(r.prober.OwnHost)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for host, c := range now {
@@ -178,6 +192,10 @@ func (r *Records) update() (news bool) {
 			return seen.WasReachable(c)
 		}
 		one := hostRecord{Renewed: renewed, Boot: boot, Port: reachable(c.port, before.Port), Pods: map[string]int{}}
+		one.Certificates = c.certificates
+		if len(c.certificates) == 0 && stillValid(before, renewed) {
+			one.Certificates = before.Certificates
+		}
 		if !seen.Lease.Moved && stillValid(before, renewed) {
 			maps.Copy(one.Pods, before.Pods) // the pods may not be listed yet
 			one.Boot = cmp.Or(before.Boot, boot)
@@ -194,7 +212,7 @@ func (r *Records) update() (news bool) {
 				one.Pods[uid] = bits
 			}
 		}
-		news = news || before.Port != one.Port || !maps.Equal(before.Pods, one.Pods)
+		news = news || before.Port != one.Port || !maps.Equal(before.Pods, one.Pods) || !slices.Equal(before.Certificates, one.Certificates)
 		r.hosts[host] = one
 	}
 	for host, one := range r.hosts {
@@ -233,13 +251,20 @@ func (r *Records) RebootedSinceHeard(host string) bool {
 	if !known || one.Boot == "" {
 		return false
 	}
-	now := r.leases.BootOf(r.OwnHost)
+	now := r.leases.BootOf(r.prober.OwnHost)
 	return now != "" && now != one.Boot
 }
 
 func (r *Records) port(host string) bool {
 	one, known := r.validRecord(host)
 	return known && one.Port
+}
+
+func (r *Records) certificates(host string) []string {
+	if one, known := r.validRecord(host); known {
+		return one.Certificates
+	}
+	return nil
 }
 
 func (r *Records) pod(host, uid string) (passed, replied bool) {
@@ -249,8 +274,9 @@ func (r *Records) pod(host, uid string) (passed, replied bool) {
 
 // contacts is the probe history of one host.
 type contacts struct {
-	port evidence.ProbeHistory
-	pods map[string]podContacts
+	port         evidence.ProbeHistory
+	certificates []string
+	pods         map[string]podContacts
 }
 
 type podContacts struct{ passed, replied evidence.ProbeHistory }
@@ -261,7 +287,7 @@ func (b *Prober) contacts() map[string]contacts {
 	defer b.mu.Unlock()
 	out := map[string]contacts{}
 	for host, p := range b.ports {
-		out[host] = contacts{port: p.latest.ProbeHistory, pods: map[string]podContacts{}}
+		out[host] = contacts{port: p.heard.Seen.ProbeHistory, certificates: p.certificates.own, pods: map[string]podContacts{}}
 	}
 	for uid, p := range b.pods {
 		if c, known := out[p.target.Host]; known {

@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/memory"
 )
 
 // replica is a manager process that probes the kubelet port of host a.
@@ -45,7 +46,7 @@ func (r *replica) renews(at time.Time) {
 }
 
 func (r *replica) asks(answer evidence.Answer) {
-	r.prober.observePort(r.prober.ports["a"], answer, r.prober.clock.Instant())
+	r.prober.observePort(r.prober.ports["a"], memory.Round{Asked: r.prober.clock.Instant(), Replies: []memory.Reply{{Answer: answer}}})
 }
 
 // stored returns the records that the replica saves.

@@ -40,8 +40,9 @@ func (s *Cluster) AwaitBannable(ctx context.Context, host *lab.Host) error {
 		var node corev1.Node
 		test := classTest() // the Node's record outlasts the test of an earlier app for a moment
 		err := errors.Join(client.IgnoreNotFound(s.Client.Get(ctx, client.ObjectKeyFromObject(test), test)), s.Client.Get(ctx, client.ObjectKey{Name: host.Name()}, &node))
-		result, _, _ := unstructured.NestedString(test.Object, "status", "result")
-		return result == "Succeeded" && slices.ContainsFunc(blocklist.RecordOf(&node).Clients, func(c blocklist.Client) bool { return c.Lift == blocklist.LiftWorks }), err
+		message, _, _ := unstructured.NestedString(test.Object, "status", "message")
+		banned := test.GetAnnotations()[v1alpha1.AnnotationBanTest] == "Works"
+		return banned && message == "unfencing operation successful" && slices.ContainsFunc(blocklist.RecordOf(&node).Clients, func(c blocklist.Client) bool { return c.Lift == blocklist.LiftWorks }), err
 	})
 }
 
@@ -57,11 +58,12 @@ func (s *Cluster) SetFenceUser(ctx context.Context, user lab.CephUser) error {
 	return errors.Join(s.Lab.SetFenceUser(ctx, user), client.IgnoreNotFound(s.Client.Delete(ctx, classTest())))
 }
 
-// BannedRanges returns the ranges on Ceph's blocklist. Ceph's own entries for single clients are left out.
+// BannedRanges returns the ranges on Ceph's blocklist. Ceph's own entries for single clients are left out, and so is
+// the address that the test of the class bans for a moment.
 func (s *Cluster) BannedRanges(ctx context.Context) (ranges []string, err error) {
 	list, err := s.Lab.Ceph(ctx, "osd", "blocklist", "ls")
 	for entry := range strings.FieldsSeq(list) {
-		if cidr, found := strings.CutPrefix(entry, "cidr:"); found {
+		if cidr, found := strings.CutPrefix(entry, "cidr:"); found && !strings.HasPrefix(cidr, "192.0.2.") {
 			ranges = append(ranges, strings.Replace(cidr, ":0/", "/", 1))
 		}
 	}

@@ -99,7 +99,11 @@ func kubeletOnly(t *testing.T) {
 		if !s.CanProbeApps() {
 			break
 		}
-		s.firstRequest("HoldfastKeepsServing of "+p.Name, holdfastStatusPatch(p.pod.Name, "HoldfastKeepsServing"))
+		// On a busy machine the node controller may come before the pin, and Holdfast then puts the pod back.
+		kept, restored := refusedUnready(p.pod.Name), holdfastStatusPatch(p.pod.Name, "HoldfastKeepsServing")
+		either := kept
+		either.Match = func(r events.Request) bool { return kept.Match(r) || restored.Match(r) }
+		s.firstRequest("Holdfast to keep "+p.Name+" in its Service", either)
 	}
 	s.Must(s.host.StartKubelet(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))

@@ -342,6 +342,12 @@ func holdfastStatusPatch(pod, reason string) events.Query {
 		}}
 }
 
+// refusedUnready matches a write of the node controller to a pod's status that the rule StillServing has refused.
+func refusedUnready(pod string) events.Query {
+	return events.Query{Verbs: []string{"update", "patch"}, Resource: "pods", Subresource: "status", Namespace: cluster.Namespace, Name: pod,
+		Match: func(r events.Request) bool { return r.Code/100 == 4 && strings.Contains(r.Message, "[StillServing]") }}
+}
+
 // firstRequest returns the first request since the fault for which the condition is true.
 func (s *scenario) firstRequest(what string, q events.Query) events.Request {
 	s.Helper()

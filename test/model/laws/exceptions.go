@@ -75,6 +75,9 @@ var exceptions = []exception{
 	}},
 	{"OffUnnoticed", func(w, _ *run) bool { return w.Host.SwitchedOff && w.Host.OffUnnoticed }},
 	{"StorageDaemonKeptAway", func(w, _ *run) bool { return w.DaemonKeptAway() && w.Host.Powered }},
+	{"BannedByDriver", func(w, _ *run) bool {
+		return slices.ContainsFunc(w.Last.Plan.Refusals, func(r plan.Refusal) bool { return r.By == plan.CheckBannedByDriver })
+	}},
 	{"DetachFails", func(w, _ *run) bool { return w.StuckVolumes && len(w.Replacements) > 0 && w.Host.Powered }},
 	{"SuccessorCannotStart", func(w, _ *run) bool {
 		return slices.ContainsFunc(w.Replacements, func(r *world.Replacement) bool {

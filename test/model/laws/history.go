@@ -116,7 +116,9 @@ func (h *history) execute(sentence string) {
 }
 
 func (h *history) randomSentence(sentences []string) string {
-	switch rapid.IntRange(0, 11).Draw(h.t, "kind") {
+	switch rapid.IntRange(0, 12).Draw(h.t, "kind") {
+	case 12:
+		return rapid.SampledFrom(networkEvents).Draw(h.t, "network")
 	case 11:
 		return rapid.SampledFrom(copyEvents).Draw(h.t, "copy")
 	case 10:
@@ -183,7 +185,7 @@ func (h *history) hasOpenCommand() bool {
 // heardByPeer reports the truth: a peer that answers the observer also hears the host's agent, or reaches the host's
 // kernel. A refused connection counts only until a device has read Off for evidence.RefusalsIgnoredAfter.
 func (h *history) heardByPeer() bool {
-	reached := h.Host.Powered && h.Host.Kernel && (h.Host.Kubelet || !h.refusalsIgnored())
+	reached := h.Host.Powered && h.Host.Kernel && h.HasAddress() && (h.Host.Kubelet || !h.refusalsIgnored())
 	return slices.ContainsFunc(h.Peers, func(x *world.Peer) bool {
 		return !x.Silent && !x.Dead && (h.LastGossip == h.Now || (!x.Cut && reached))
 	})

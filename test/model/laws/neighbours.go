@@ -50,13 +50,14 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 }
 
 // waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/limits.md says. A proof by detaching
-// needs every attachment, the owner of a machine drains every pod before it destroys the machine, and a profile may keep every
-// local volume.
+// needs every attachment, the owner of a machine drains every pod before it destroys the machine, a profile may keep every
+// local volume, and a volume without a pod is no reason to fence a host that has one.
 func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 	told, about := s.String(), func(text string) bool { return strings.Contains(oddity, text) }
 	return strings.Contains(told, "profile detaches") && about("VolumeAttachment") ||
 		strings.Contains(told, "owns the machine") && about("update Pod ") && at > 0 ||
-		strings.Contains(told, "eraseLocalVolumes=Deny") && about("no other host")
+		strings.Contains(told, "eraseLocalVolumes=Deny") && about("no other host") ||
+		(strings.Contains(told, "unmounts fail") || strings.Contains(told, "stays mounted")) && about("no other host")
 }
 
 // outcome has, for each app that serves in the end, the time since which it does.

@@ -93,6 +93,7 @@ var generators = []struct {
 	{"blocklist", 10, blocklistSequence}, {"everyday", 20, everydaySequence}, {"full", 1, fullSequence},
 	{"copies", 5, copySequence},
 	{"mounts", 10, mountSequence},
+	{"networks", 10, networkSequence},
 }
 
 func seeded(seed, number uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, number)) } //nolint:gosec // it has to repeat
@@ -174,6 +175,11 @@ var specialMends = map[string]string{
 	"host shuts down in order":    "host reboots",
 	"Node is drained":             "Node is uncordoned",
 	"Node gets a NoExecute taint": "Node loses that taint",
+	nodeInherits:                  addressReturns,
+	newNodeInherits:               addressReturns,
+	podInherits:                   addressReturns,
+	routeGoes:                     routeReturns,
+	managerLosesRoutes:            managerHasRoutes,
 }
 
 // bySetup are the clusters that kubectl guard setup leaves behind: with BMCs, with Ceph beside them, on a control plane of three
@@ -242,7 +248,8 @@ func blocklistSequence(seed, number uint64) sequence {
 		chooseOne(r, "3 witnesses watch; profile bans the host as a fence; policy minimumProof=Detached"),
 		chooseOne(r, "", "", "unguarded apps are on the same storage", "csi-addons leads on the host", "driver bans hosts by itself"),
 		chooseOne(r, "", "", "", "", "host has a second address; "+second, second, "host shares a second address with another; "+second,
-			"host has a second address; "+second+"; agent has reported only an earlier pod of db-0"),
+			"host has a second address; "+second+"; agent has reported only an earlier pod of db-0",
+			"app late-0; app late-0 mounts from the second address; agent has reported only an earlier pod of late-0"),
 	)...)
 	if at := s.anyMoment(r); at > 0 {
 		s.add(at, time.Duration(10+r.IntN(90))*time.Second,

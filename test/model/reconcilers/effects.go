@@ -98,7 +98,7 @@ func (s *store) updated(object runtime.Object) {
 
 func (s *store) updatedPod(o *corev1.Pod) {
 	p := s.podOf(o)
-	p.HeldBy, p.Evictable = o.Labels[v1alpha1.LabelHold], admission.Evictable(o)
+	p.HeldBy, p.PinnedBy, p.Evictable = o.Labels[v1alpha1.LabelHold], o.Annotations[v1alpha1.AnnotationPinnedBy], admission.Evictable(o)
 	p.Ready, p.ContainersReady = inventory.PodConditionTrue(o, corev1.PodReady), inventory.PodConditionTrue(o, corev1.ContainersReady)
 	p.Stopped = slices.ContainsFunc(o.Status.Conditions, func(c corev1.PodCondition) bool { return c.Reason == hoststate.ReasonStopsServing })
 	if o.Status.Phase == corev1.PodFailed && !p.HasEnded() {

@@ -117,6 +117,7 @@ func (p *process) wire(clock *observation.Clock, leases *observation.Leases) {
 	p.hosts = hoststate.NewReader(hoststate.Sources{
 		Cache: cache, Live: live, Clock: clock, Leases: leases, Prober: played, Agents: played, Resets: played, Devices: awaitedDevices{devices, p},
 		Leader: journal.Leader{Self: strconv.Itoa(p.number), CallDeadline: journal.DefaultCallDeadline}, OwnHost: world.OwnHost,
+		LeaseHolder: p.Leader.Name(),
 	})
 	p.hosts.StartObserving()
 	p.incidents = &hostincident.Reconciler{Hosts: p.hosts, Client: cache, Devices: devices, Agents: played, Resetter: played, Events: cache}

@@ -113,6 +113,7 @@ func (s *store) putPod(p *world.Pod) {
 		set(&o.Labels, v1alpha1.LabelHold, p.HeldBy)
 		set(&o.Labels, roleLabel(p), when(p.Role != "", "primary"))
 		set(&o.Annotations, v1alpha1.AnnotationEvictable, when(p.Evictable, p.HeldBy))
+		set(&o.Annotations, v1alpha1.AnnotationPinnedBy, p.PinnedBy)
 		setFinalizer(o, v1alpha1.FinalizerHold, p.HoldFinalizer)
 		setFinalizer(o, "example.org/other", p.HasForeignFinalizer())
 		if grace := when(!p.Forced, p.Grace()); p.Terminating {
