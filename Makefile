@@ -337,6 +337,12 @@ test-hypervisors: check-root deps components ### Move the ledger off a hung host
 test-mounts: check-root deps components ### Hang a host on which a volume has outlived its pod, and see that the volume moves only after a proof (root; 12 minutes).
 	@$(alone) $(extended) -timeout 1h -run TestMountedVolume $(TESTFLAGS) ./test/e2e/failover
 
+.PHONY: test-networks
+test-networks: check-root deps components ### Lose hosts on networks that answer in their place, also with keepalived and bird2, and count the requests that a held pod loses (root; 30 minutes).
+	@hack/debian-packages keepalived bird2 iproute2
+	@$(alone) $(extended) -timeout 1h -run 'TestNetworkAnswersForHost|TestRealRouters' $(TESTFLAGS) ./test/e2e/failover -args -agents
+	@$(alone) $(extended) -timeout 1h -run TestHeldPodLosesNoRequest $(TESTFLAGS) ./test/e2e/failover -args -timings default
+
 .PHONY: test-successors
 test-successors: check-root deps components ### Reboot and then lose the host of a pod whose successor Pod Security refuses (root; 5 minutes).
 	@$(alone) $(extended) -timeout 1h -run TestRefusedSuccessor $(TESTFLAGS) ./test/e2e/failover

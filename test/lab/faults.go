@@ -35,9 +35,10 @@ const (
 	faultCut         = "net-cut" // Args: plane, direction
 	faultConnection  = "hang-connection"
 	faultFirewall    = "close-firewall"
-	faultBMC         = "bmc"      // Args: mode
-	faultDetach      = "detach"   // Target: the volume; Args: mode
-	faultAPI         = "api-stop" // Target: the API server, for example kube-apiserver-1
+	faultAnswer      = "network-answers" // Args: how
+	faultBMC         = "bmc"             // Args: mode
+	faultDetach      = "detach"          // Target: the volume; Args: mode
+	faultAPI         = "api-stop"        // Target: the API server, for example kube-apiserver-1
 )
 
 func (l *Lab) faults() fault.Journal { return fault.JournalOf(l.dir) }

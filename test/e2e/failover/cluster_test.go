@@ -38,10 +38,11 @@ func TestMain(m *testing.M) {
 }
 
 func setUp(ctx context.Context) (err error) {
+	agents := *full || *withAgents
 	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site),
-		APIServers: 2, FenceBudget: 50, Agents: *full, FenceAgents: *full, Databases: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
+		APIServers: 2, FenceBudget: 50, Agents: agents, FenceAgents: *full, Databases: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
 		Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
-	if err == nil && *full && shared.CanProbeApps() { // this loads their image; scenarios enable them again
+	if err == nil && agents && shared.CanProbeApps() { // this loads their image; scenarios enable them again
 		err = shared.Cluster.SetAgents(ctx, false)
 	}
 	return err

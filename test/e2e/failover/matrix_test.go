@@ -27,6 +27,7 @@ var (
 	site        = flag.String("site", string(lab.PlainSite), "of the lab: plain or hardened")
 	kubernetes  = flag.String("kubernetes", "", "version of the lab's Kubernetes, such as 1.35; empty means the newest, or that of the lab that is up")
 	cases       = flag.String("cases", "", "numbered cases to run, separated by commas; a case can be limited to variants that begin with a text, as in 3/killed; empty means all")
+	withAgents  = flag.Bool("agents", false, "load the image of the witness agents, as a full run does")
 	seed        = flag.Uint64("seed", 1, "seed for the moments of faults in a full run")
 )
 
