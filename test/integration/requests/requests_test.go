@@ -24,10 +24,16 @@ import (
 
 // Limits on the number of requests.
 const (
-	restTime = 10 * time.Second
-	// maxWrites is the limit of 0.1 writes per second, applied to restTime.
-	maxWrites = 1
-	// maxRequests limits all requests at rest. They include a check of the API server every 1.5 s and the reads
+	// restTime is the period of the manager's slowest frequent work, the check of the admission configuration. So the counts
+	// do not depend on when they begin. At most periodsAtRest such checks fall into it.
+	restTime      = 30 * time.Second
+	periodsAtRest = 2
+	// answersRecordedWithin is how long the record of answers may stand still before it is complete. A new pod enters it with
+	// the next report of its kubelet, which comes every 10 s.
+	answersRecordedWithin = 14 * time.Second
+	// maxWrites is the limit of 0.1 writes per second, applied to restTime, and one more on its edge.
+	maxWrites = 4
+	// maxRequests limits all requests in 10 s at rest. They include a check of the API server every 1.5 s and the reads
 	// of the admission configuration. Dry runs are counted apart, because the manager sends one a second.
 	maxRequests = 30
 	// maxUnderway allows for one dry run each in the apps' namespace, in Holdfast's and in none, and for rounding.
@@ -68,7 +74,7 @@ func TestRequests(t *testing.T) {
 					!meta.IsStatusConditionTrue(a.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
 			}), err
 		})
-		got := countUntilRest(t, c)
+		got := countUntilQuiet(t, c, 2*time.Second)
 		t.Logf("when %d apps were put under guard: %s", c.Apps, got)
 		if n := got.Sum() - got.DryRuns(); n > maxRequests+c.Apps*maxRequestsPerApp {
 			t.Errorf("%d requests, want at most %d", n, maxRequests+c.Apps*maxRequestsPerApp)
@@ -77,6 +83,7 @@ func TestRequests(t *testing.T) {
 	})
 
 	t.Run("at rest", func(t *testing.T) {
+		countUntilQuiet(t, c, answersRecordedWithin)
 		began := time.Now()
 		count(t, c)
 		if err := c.BackdateStatus(t.Context(), time.Hour); err != nil {
@@ -92,9 +99,10 @@ func TestRequests(t *testing.T) {
 		if n := got.Writes(); n > maxWrites {
 			t.Errorf("%d writes in %s, want at most %d", n, restTime, maxWrites)
 		}
-		if n := got.Sum() - got.DryRuns(); n > maxRequests {
-			t.Errorf("%d requests in %s, want at most %d", n, restTime, maxRequests)
+		if n, most := got.Sum()-got.DryRuns(), maxRequests*int(restTime/(10*time.Second)); n > most {
+			t.Errorf("%d requests in %s, want at most %d", n, restTime, most)
 		}
+		got["list all hostincidents"] -= periodsAtRest // the check also looks for incidents that have expired
 		checkLists(t, got, 0)
 	})
 
@@ -161,18 +169,22 @@ func waitUntil(t *testing.T, what string, is func() (bool, error)) {
 	}
 }
 
-// countUntilRest returns the requests since the last count, when the manager has changed nothing for two seconds.
-func countUntilRest(t *testing.T, c *cluster.Cluster) cluster.Requests {
+// countUntilQuiet returns the requests since the last count, when the manager has changed nothing for the given time.
+func countUntilQuiet(t *testing.T, c *cluster.Cluster, quiet time.Duration) cluster.Requests {
 	t.Helper()
 	all := cluster.Requests{}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if err := await.Every(ctx, 2*time.Second, "the manager to come to rest", func() (bool, error) {
+	lastWrite := time.Now()
+	if err := await.Every(ctx, 200*time.Millisecond, "the manager to come to rest", func() (bool, error) {
 		more, err := c.NewRequests()
 		for kind, n := range more {
 			all[kind] += n
 		}
-		return more.Writes() == 0, err
+		if more.Writes() > 0 {
+			lastWrite = time.Now()
+		}
+		return time.Since(lastWrite) >= quiet, err
 	}); err != nil {
 		t.Fatal(err)
 	}
