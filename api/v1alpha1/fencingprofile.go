@@ -346,6 +346,9 @@ type HostReadiness struct {
 	Reason string `json:"reason"`
 	// Message describes the problem, or names the checks that are turned off.
 	Message string `json:"message,omitempty"`
+	// UntrustedCertificate is the SHA-256 fingerprint of the device's certificate, if the certificate is neither trusted nor
+	// pinned. `kubectl guard pin-certificates` pins it. It is empty if the device shows another certificate than the pinned one.
+	UntrustedCertificate string `json:"untrustedCertificate,omitempty"`
 	// Power is what the device last read: On, Off, Gone or Unreadable.
 	Power string `json:"power,omitempty"`
 	// Identity says whether the device reported the node's identity: Matches, Differs or Unchecked.

@@ -127,6 +127,10 @@ const (
 	// On a blocked incident: The node is still on its storage's blocklist.
 	ReasonBanNotLifted = "BanNotLifted"
 
+	// On a blocked incident: Holdfast has planned a step that cannot be undone, and its own second check, the permit, finds that
+	// the evidence is not enough for that step. This is a defect of Holdfast.
+	ReasonPermitRefused = "PermitRefused"
+
 	// On a blocked incident: Ceph's blocklist is all that keeps the node's machine from writing, and its Node is gone,
 	// or another machine has its name or its address.
 	ReasonBanMustStay = "BanMustStay"

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/drill"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
@@ -38,14 +39,17 @@ func (r *Reconciler) act(ctx context.Context, s *state, todo drill.Plan) error {
 	case drill.Evict:
 		return r.evict(ctx, s)
 	case drill.ShutDown:
-		err := r.Agents.PowerOff(ctx, s.host.Node, wire.PowerOffRequest{BootID: s.host.BootID, Reason: "drill of FencingProfile " + s.profile.Name})
-		if errors.Is(err, wire.ErrNothingDone) { // after any other error it may be shutting down
+		grant, err := s.drill.ForPermit(s.host.BootID).ShutDown()
+		if err == nil {
+			err = r.shutDown(ctx, grant, s.profile.Name)
+		}
+		if err != nil {
 			failure = err.Error()
 		}
 	default:
 		m := todo.Methods[todo.Method]
 		key = methodKey(m.Host, m.Name)
-		if result := r.command(ctx, s, todo.Action, s.devices[key]); result.State != evidence.AttemptAccepted && !result.Needless {
+		if result := r.command(ctx, s, todo, s.devices[key]); result.State != evidence.AttemptAccepted && !result.Needless {
 			failure = "method " + m.Name + ": " + result.Message
 		}
 	}
@@ -53,19 +57,39 @@ func (r *Reconciler) act(ctx context.Context, s *state, todo drill.Plan) error {
 	return nil
 }
 
-func (r *Reconciler) command(ctx context.Context, s *state, action drill.Action, dev power.Device) power.Result {
-	if action == drill.SwitchOn {
-		return r.Devices.SwitchOn(ctx, dev)
+// shutDown has the host's agent shut it down. It returns an error only if the host will not: after a lost answer it may.
+func (r *Reconciler) shutDown(ctx context.Context, grant permit.Shutdown, profile string) error {
+	err := r.Agents.PowerOff(ctx, grant.Node(), wire.PowerOffRequest{BootID: grant.BootID(), Reason: "drill of FencingProfile " + profile})
+	if errors.Is(err, wire.ErrNothingDone) {
+		return err
+	}
+	return nil
+}
+
+// command gives the plan's command to a device, if the permit allows it. The permit gets the method as it was read and journalled,
+// and not as the plan has changed it.
+func (r *Reconciler) command(ctx context.Context, s *state, todo drill.Plan, dev power.Device) power.Result {
+	drilled, device := s.drill.ForPermit(s.host.BootID), s.drill.Methods[todo.Method].ForPermit()
+	if todo.Action == drill.SwitchOn {
+		grant, refusal := drilled.PowerOn(device)
+		if refusal != nil {
+			return power.Withdraw(refusal)
+		}
+		return r.Devices.SwitchOn(ctx, dev, grant)
+	}
+	grant, refusal := drilled.Cut(device)
+	if refusal != nil {
+		return power.Withdraw(refusal)
 	}
 	ctx, cancel := context.WithTimeout(ctx, memory.SessionPause+dev.Timeout) // another leader waits for longer
 	defer cancel()
-	return r.Devices.SwitchOff(ctx, dev, power.OffOrder{Permit: func(ctx context.Context) error {
+	return r.Devices.SwitchOff(ctx, dev, power.OffOrder{Permit: grant, LastCheck: func(ctx context.Context) error {
 		fresh := *s
 		if err := r.gatherHost(ctx, &fresh); err != nil {
 			return fmt.Errorf("%w: %w", power.ErrNotCommanded, err)
 		}
 		fresh.drill.Methods = s.drill.Methods
-		if again := drill.Decide(fresh.drill); again.Action != action {
+		if again := drill.Decide(fresh.drill); again.Action != todo.Action {
 			return fmt.Errorf("%w: the node has changed since the decision", power.ErrNotCommanded)
 		}
 		return nil

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// maxExplained is how many entries that are not ready keep their message for as long as any entry can. The plugin takes the
-	// fingerprints of certificates from these messages.
+	// maxExplained is how many entries that are not ready keep their message and their untrusted certificate for as long
+	// as any entry can.
 	maxExplained = 500
-	// pinBytes is what the spec grows by when such a fingerprint is pinned.
+	// pinBytes is what the spec grows by when such a certificate is pinned.
 	pinBytes = 128
 )
 
@@ -23,6 +23,7 @@ const (
 var shortenings = []func(*v1alpha1.HostReadiness){
 	func(h *v1alpha1.HostReadiness) { h.LastGoodRead = nil },
 	func(h *v1alpha1.HostReadiness) { h.Message = "" },
+	func(h *v1alpha1.HostReadiness) { h.UntrustedCertificate = "" },
 	func(h *v1alpha1.HostReadiness) {
 		if h.Identity == "Matches" && h.Account == "" { // a new leader does not need the reading of On
 			dropReading(h)
@@ -72,7 +73,7 @@ func fit(readiness, otherMethods []v1alpha1.HostReadiness, room int) (first, oth
 
 func sizeOf(h *v1alpha1.HostReadiness) int {
 	size := admission.JSONSize(h) + len(",")
-	if !isReady(*h) && h.Message != "" {
+	if h.UntrustedCertificate != "" {
 		size += pinBytes
 	}
 	return size

@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 )
 
 // errPlanChanged means that a fresh plan no longer has the action. Nothing was done, and the next reconcile decides
@@ -69,10 +68,16 @@ func (r *round) writeIrreversibly(ctx context.Context, action plan.Action) error
 	if err != nil {
 		return err
 	}
-	if r.Node, r.Pods = fresh.Node, fresh.Pods; action.Kind == plan.EvictPod {
+	r.Node = fresh.Node
+	r.Pods = fresh.Pods
+	if action.Kind == plan.EvictPod {
 		return r.evictPod(ctx, action)
 	}
-	return r.writeTaints(ctx, action, nil, hoststate.OutOfService)
+	grant, refusal := fresh.Case().TaintOutOfService()
+	if err := r.heed(ctx, action, refusal); err != nil {
+		return err
+	}
+	return r.taintOutOfService(ctx, grant)
 }
 
 // journalAndReadAgain prepares the irreversible step that the plan's last n actions make up. It returns a round whose state was
@@ -93,6 +98,8 @@ func (r *round) run(ctx context.Context, action plan.Action) error {
 	at, carryOut := len(r.done), r.runReversible
 	if action.Kind.Irreversible() {
 		carryOut = r.runIrreversible
+	} else if action.NeedsPermit() {
+		carryOut = r.runWithPermit
 	}
 	err := carryOut(ctx, action)
 	if err == nil {
@@ -143,10 +150,8 @@ func (r *round) runReversible(ctx context.Context, action plan.Action) error {
 		return r.write(ctx, action.Key(), r.openIncident)
 	case plan.ArmHold:
 		return r.addHold(ctx, action)
-	case plan.DisarmHold:
-		return r.writePod(ctx, action, r.removeHold)
-	case plan.HoldAttachment, plan.FreeAttachment:
-		return r.setAttachmentHold(ctx, action)
+	case plan.HoldAttachment:
+		return r.holdAttachment(ctx, action)
 	case plan.AllowEviction, plan.RefuseEviction:
 		return r.setEvictable(ctx, action)
 	case plan.KeepServing, plan.StopServing:
@@ -155,24 +160,12 @@ func (r *round) runReversible(ctx context.Context, action plan.Action) error {
 		return r.writePod(ctx, action, r.setPin(action))
 	case plan.Taint:
 		return r.writeTaints(ctx, action, nil, r.fencedTaint())
-	case plan.Detach:
-		return r.deleteAttachment(ctx, action)
-	case plan.LetAttachmentEnd:
-		return r.letAttachmentEnd(ctx, action)
 	case plan.RemoveOutOfServiceTaint:
 		return r.writeTaints(ctx, action, []string{v1alpha1.TaintOutOfService})
-	case plan.Untaint:
-		return r.writeTaints(ctx, action, []string{v1alpha1.TaintOutOfService, v1alpha1.TaintFenced})
-	case plan.CleanUp:
-		r.cleanUp(ctx, action.Target)
-	case plan.EndLease, plan.IntendBan, plan.RequestBan, plan.LiftBan, plan.MarkNotReady:
+	case plan.EndLease, plan.IntendBan, plan.MarkNotReady:
 		r.runAfterProof(ctx, action)
 	case plan.Advance:
 		r.advance(action.Step())
-	case plan.Close:
-		return r.closeIncident(ctx, action)
-	case plan.RecordProof:
-		r.recordProof()
 	case plan.ResetConnections:
 		r.resetConnections(action.Target)
 	case plan.StopConnectionReset:

@@ -6,6 +6,7 @@ package hostincident
 import (
 	"context"
 	"fmt"
+	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,21 +17,26 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 )
 
-// runAfterProof carries out an action that only makes the failover faster, or that ends a ban. No error of it stops the
-// plan.
-func (r *round) runAfterProof(ctx context.Context, action plan.Action) {
+// beginAfterProof limits the time of an action that only makes the failover faster, or that ends a ban. The caller calls end.
+func (r *round) beginAfterProof(ctx context.Context, action plan.Action) (limited context.Context, within time.Duration, end func()) {
 	began := r.Hosts.Clock.Instant()
-	defer func() { r.afterProofTook += r.Hosts.Clock.Instant().Sub(began) }()
-	within := r.AfterProofWithin(action, r.afterProofTook)
-	ctx, done := context.WithTimeout(ctx, within)
-	defer done()
+	within = r.AfterProofWithin(action, r.afterProofTook)
+	limited, cancel := context.WithTimeout(ctx, within)
+	return limited, within, func() {
+		cancel()
+		r.afterProofTook += r.Hosts.Clock.Instant().Sub(began)
+	}
+}
+
+// runAfterProof carries out such an action that needs no permit. No error of it stops the plan.
+func (r *round) runAfterProof(ctx context.Context, action plan.Action) {
+	ctx, within, end := r.beginAfterProof(ctx, action)
+	defer end()
 	switch action.Kind {
 	case plan.EndLease:
 		r.endLease(ctx, action.Target)
 	case plan.IntendBan:
 		r.intendBan(ctx, action.Target)
-	case plan.RequestBan, plan.LiftBan:
-		r.changeBan(ctx, action)
 	case plan.MarkNotReady:
 		if err := r.markNotReady(ctx, within); err != nil {
 			logf.FromContext(ctx).Info("Cannot mark the host as not ready; Kubernetes will do that", "because", err.Error())

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
@@ -23,7 +24,7 @@ func (r *round) fences() blocklist.Fences {
 
 // banHost is the Off command of a method with a blocklist. Its bans are in the journal. It tries them as dry runs, checks the host
 // once more, taints the Node, and creates their NetworkFences.
-func (r *round) banHost(ctx context.Context, call offCall) power.Result {
+func (r *round) banHost(ctx context.Context, grant permit.Cut, call offCall) power.Result {
 	ctx, cancel := context.WithTimeout(ctx, r.timeLeft(call))
 	defer cancel()
 	bans := r.Journal.FenceBans()
@@ -47,7 +48,8 @@ func (r *round) banHost(ctx context.Context, call offCall) power.Result {
 	if err != nil {
 		return power.Withdraw(err)
 	}
-	if err := forEach(r.fences().Request); err != nil {
+	request := func(ctx context.Context, ban v1alpha1.Ban) error { return r.fences().Request(ctx, grant, ban) }
+	if err := forEach(request); err != nil {
 		return power.Answered(evidence.AttemptUnclear, err.Error())
 	}
 	return power.Answered(evidence.AttemptAccepted, fmt.Sprintf("NetworkFences created: %d", len(bans)))
@@ -62,25 +64,34 @@ func (r *round) intendBan(ctx context.Context, class string) {
 	}
 }
 
-// changeBan requests or lifts a ban of the journal.
-func (r *round) changeBan(ctx context.Context, action plan.Action) {
+// requestBan creates the NetworkFence of a ban that follows a proof. A failure is noted in the ban, and does not stop the plan.
+func (r *round) requestBan(ctx context.Context, grant permit.Cut, action plan.Action) error {
+	ctx, _, end := r.beginAfterProof(ctx, action)
+	defer end()
 	ban := r.Journal.Ban(action.Target)
-	if action.Kind == plan.RequestBan {
-		if ban.Message != "" && len(r.Policy.ToRelease(r.Seen)) > 0 {
-			return // the next try comes after the release
-		}
-		err := r.fences().Request(ctx, ban)
-		r.noteBan(ban.Class, journal.BanStep{To: v1alpha1.BanRequested, Reached: err == nil, Err: err})
-		return
+	if ban.Message != "" && len(r.Policy.ToRelease(r.Seen)) > 0 {
+		return nil // the next try comes after the release
 	}
+	err := r.fences().Request(ctx, grant, ban)
+	r.noteBan(ban.Class, journal.BanStep{To: v1alpha1.BanRequested, Reached: err == nil, Err: err})
+	return nil
+}
+
+// liftBan takes the next step to end a ban of the journal. A failure is noted in the ban, and does not stop the plan.
+func (r *round) liftBan(ctx context.Context, grant permit.Lift, action plan.Action) error {
+	ctx, _, end := r.beginAfterProof(ctx, action)
+	defer end()
+	ban := r.Journal.Ban(action.Target)
 	r.noteBan(ban.Class, journal.BanStep{To: v1alpha1.BanLifting, Reached: true})
-	done, err := r.fences().Lift(ctx, ban)
+	done, err := r.fences().Lift(ctx, grant, ban)
 	r.noteBan(ban.Class, journal.BanStep{To: v1alpha1.BanLifted, Reached: done, Err: err})
+	return nil
 }
 
 // noteBan journals a step of a ban, and sends an event if it has reached its state.
 func (r *round) noteBan(class string, step journal.BanStep) {
-	if r.Journal.NoteBan(class, step, r.Hosts.Now()); !step.Reached {
+	r.Journal.NoteBan(class, step, r.Hosts.Now())
+	if !step.Reached {
 		return
 	}
 	ban, host := r.Journal.Ban(class), r.Seen.Host.Node

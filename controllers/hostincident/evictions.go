@@ -22,7 +22,8 @@ func (r *round) evictPod(ctx context.Context, action plan.Action) error {
 		state += ", and stays held"
 	}
 	return r.writePod(ctx, action, func(ctx context.Context, p *corev1.Pod) error {
-		err := r.deletePod(ctx, p, max(1, ptr.Deref(p.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)))
+		grace := ptr.Deref(p.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
+		err := r.Client.Delete(ctx, p, client.GracePeriodSeconds(max(1, grace)), unchanged(p))
 		if err == nil {
 			tell("Warning", "Evicted", "pod %s/%s %s: %s", p.Namespace, p.Name, state, action.Because)
 		}

@@ -8,6 +8,7 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -42,37 +43,25 @@ func (r *round) addHold(ctx context.Context, action plan.Action) error {
 	})
 }
 
-// removeHold removes the label and the finalizer of a hold.
-func (r *Reconciler) removeHold(ctx context.Context, p *corev1.Pod) error {
-	return client.IgnoreNotFound(r.patch(ctx, p, func() {
-		delete(p.Labels, v1alpha1.LabelHold)
-		delete(p.Annotations, v1alpha1.AnnotationEvictable)
-		delete(p.Annotations, v1alpha1.AnnotationPinnedBy)
-		controllerutil.RemoveFinalizer(p, v1alpha1.FinalizerHold)
-	}))
-}
-
 // heldWithoutIncident stands in the hold's label in place of an incident's name.
 const heldWithoutIncident = "armed"
 
-// setAttachmentHold puts the hold's labels on a VolumeAttachment, or removes them. It needs no lock: a lost race leaves a label
-// that the next reconcile corrects.
-func (r *round) setAttachmentHold(ctx context.Context, action plan.Action) error {
-	base, tell := r.attachment(action.Target), r.tellerAbout(action.Target)
-	a := base.DeepCopy()
-	delete(a.Labels, v1alpha1.LabelHold)
-	delete(a.Labels, v1alpha1.LabelExclusive)
-	if action.Kind == plan.HoldAttachment {
-		metav1.SetMetaDataLabel(&a.ObjectMeta, v1alpha1.LabelHold, cmp.Or(r.Journal.Name(), heldWithoutIncident))
-		if seen, _ := r.Seen.AttachmentNamed(a.Name); !seen.Shared {
+// holdAttachment puts the hold's labels on a VolumeAttachment. It needs no lock: a lost race leaves a label that the next reconcile
+// corrects.
+func (r *round) holdAttachment(ctx context.Context, action plan.Action) error {
+	incident, tell := cmp.Or(r.Journal.Name(), heldWithoutIncident), r.tellerAbout(action.Target)
+	seen, _ := r.Seen.AttachmentNamed(action.Target)
+	return r.writeAttachment(ctx, action, func(ctx context.Context, a *storagev1.VolumeAttachment) error {
+		before := client.MergeFrom(a.DeepCopy())
+		metav1.SetMetaDataLabel(&a.ObjectMeta, v1alpha1.LabelHold, incident)
+		delete(a.Labels, v1alpha1.LabelExclusive)
+		if !seen.Shared {
 			metav1.SetMetaDataLabel(&a.ObjectMeta, v1alpha1.LabelExclusive, "true")
 		}
-	}
-	return r.writeBeside(ctx, action.Key(), func(ctx context.Context) error {
-		err := r.Client.Patch(ctx, a, client.MergeFrom(base))
-		if err == nil && action.Kind == plan.HoldAttachment {
+		err := r.Client.Patch(ctx, a, before)
+		if err == nil {
 			tell("Warning", "Held", "VolumeAttachment %s is held on node %s: %s", a.Name, a.Spec.NodeName, action.Because)
 		}
-		return client.IgnoreNotFound(err)
+		return err
 	})
 }

@@ -4,7 +4,6 @@
 package hostincident
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/internal/host/power"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
@@ -33,14 +31,6 @@ func (r *round) openIncident(ctx context.Context) error {
 	return nil
 }
 
-func (r *round) closeIncident(ctx context.Context, action plan.Action) error {
-	err := r.forgetTaints(ctx, action)
-	if err == nil {
-		r.advance(evidence.StepClosed)
-	}
-	return err
-}
-
 func (r *round) advance(to evidence.IncidentStep) {
 	r.Journal.Advance(to, r.Hosts.Now())
 	kind := "Normal"
@@ -49,18 +39,6 @@ func (r *round) advance(to evidence.IncidentStep) {
 	}
 	meaning := report.StepMeaning(r.Journal.Incident().Status.Step)
 	r.event(kind, string(to), "node %s: incident %s is %s: %s", r.Seen.Host.Node, r.Journal.Name(), to, meaning)
-}
-
-func (r *round) recordProof() {
-	identity := func(method string) string {
-		d, _ := r.Device(method)
-		return power.FormatIdentity(cmp.Or(d.SystemUUID, r.Seen.Host.SystemUUID))
-	}
-	r.Journal.RecordProof(r.Found.Proof, r.Seen.Power, identity, r.Hosts.Now())
-	if r.Journal.Incident().Status.Proof == nil {
-		return
-	}
-	r.event("Warning", "ProofEstablished", "node %s is lost: %s", r.Seen.Host.Node, r.Found.Findings[0].Because)
 }
 
 // writeJournal stores the incident's status under its optimistic lock, unless the stored one is alike, and reports whether it

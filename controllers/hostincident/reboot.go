@@ -14,6 +14,9 @@ import (
 
 // reboot journals the command that reboots the host, and sends it in the background if a new plan still has it.
 func (r *round) reboot(ctx context.Context, action plan.Action) error {
+	if err := r.heed(ctx, action, r.AskPermit(action)); err != nil {
+		return err
+	}
 	incident := r.Journal.Name()
 	if err := r.recordRebootIntent(ctx, action); err != nil {
 		return err
@@ -22,9 +25,11 @@ func (r *round) reboot(ctx context.Context, action plan.Action) error {
 		if err := fresh.checkStillPlanned(incident, action); err != nil {
 			return power.Withdraw(err)
 		}
-		return fresh.command(ctx, action.Target, func(ctx context.Context, d power.Device) power.Result {
-			return r.Devices.Reboot(ctx, d, fresh.permit)
-		})
+		grant, refusal := fresh.Case().Cut(action.Target)
+		if err := fresh.heed(ctx, action, refusal); err != nil {
+			return power.Withdraw(err)
+		}
+		return fresh.command(action.Target, func(d power.Device) power.Result { return r.Devices.Reboot(ctx, d, grant, fresh.lastCheck) })
 	})
 }
 

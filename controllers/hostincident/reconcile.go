@@ -79,7 +79,7 @@ type round struct {
 	waited time.Duration
 	// restorePointFailed is true once the API server has not created a VolumeSnapshot.
 	restorePointFailed bool
-	// afterProofTook is the time that runAfterProof has used.
+	// afterProofTook is the time that the actions of beginAfterProof have used.
 	afterProofTook time.Duration
 }
 

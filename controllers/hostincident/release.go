@@ -8,43 +8,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
-
-// deleteAttachment deletes a VolumeAttachment. Kubernetes deletes it too when its pod is gone, but then polls only every
-// 500 ms for the result (csiAttacher in pkg/volume/csi).
-//
-// The API server looks for finalizers only when a deletion arrives. Without the preconditions, a slow deletion would pass over
-// the finalizer that the attacher has added meanwhile, and nobody would ever detach the volume from the lost host.
-func (r *round) deleteAttachment(ctx context.Context, action plan.Action) error {
-	a := r.attachment(action.Target).DeepCopy()
-	return r.writeBeside(ctx, action.Key(), func(ctx context.Context) error {
-		return client.IgnoreNotFound(r.Client.Delete(ctx, a, client.Preconditions{UID: &a.UID, ResourceVersion: &a.ResourceVersion}))
-	})
-}
-
-// attachment returns the object of an attachment that the snapshot has.
-func (r *round) attachment(name string) *storagev1.VolumeAttachment {
-	return &r.Attached[slices.IndexFunc(r.Attached, func(a storagev1.VolumeAttachment) bool { return a.Name == name })]
-}
-
-// deletePod deletes a pod by UID and resource version.
-func (r *Reconciler) deletePod(ctx context.Context, p *corev1.Pod, graceSeconds int64) error {
-	return r.Client.Delete(ctx, p, client.GracePeriodSeconds(graceSeconds), client.Preconditions{UID: &p.UID, ResourceVersion: &p.ResourceVersion})
-}
 
 // releasePods removes pods after proof, one after the other and on one reading. Before each but the first, it checks what has
 // become known since. The next reconcile goes on with those that are left.
@@ -55,23 +30,30 @@ func (r *round) releasePods(ctx context.Context, releases []plan.Action) {
 		log.Info("No pod is released, because the journal cannot be written", "because", err.Error())
 		return
 	}
-	r.Node, r.Pods = fresh.Node, fresh.Pods
+	r.Node = fresh.Node
+	r.Pods = fresh.Pods
 	var gone []string
 	for i, action := range releases {
 		err := fresh.checkStillPlanned(r.Journal.Name(), action)
 		if err == nil && i > 0 {
-			err = cmp.Or(r.checkLead(), r.Hosts.StillPermitsRelease(ctx, fresh.State, action.Target))
+			err = cmp.Or(r.checkLead(), r.Hosts.RecheckRelease(ctx, fresh.State, action.Target))
+		}
+		var grant permit.Deletion
+		if err == nil {
+			grant, err = fresh.Case().DeletePod(action.Target)
+			err = r.heed(ctx, action, err)
 		}
 		isGone := false
 		if err == nil {
 			log.Info("Running an action", "action", action.Kind.String(), "target", r.targetName(action), "because", action.Because)
-			isGone, err = r.releasePod(ctx, action)
+			isGone, err = r.releasePod(ctx, grant)
 		}
 		if err != nil {
 			log.Info("An action is not done", "action", action.Kind.String(), "target", r.targetName(action), "because", err.Error())
 			continue
 		}
-		if r.done = append(r.done, action); isGone {
+		r.done = append(r.done, action)
+		if isGone {
 			gone = append(gone, action.Target)
 		}
 	}
@@ -90,10 +72,13 @@ func (r *round) checkLead() error {
 }
 
 // releasePod removes one pod, and reports whether its object is gone. If that takes long, a later round journals it.
-func (r *round) releasePod(ctx context.Context, action plan.Action) (bool, error) {
-	tell, gone := r.tellerAbout(action.Target), false
+func (r *round) releasePod(ctx context.Context, grant permit.Deletion) (bool, error) {
+	action := plan.Action{Kind: plan.DeletePod, Target: grant.Pod()}
+	tell := r.tellerAbout(action.Target)
+	gone := false
 	err := r.writePod(ctx, action, func(ctx context.Context, p *corev1.Pod) (err error) {
-		if gone, err = r.removePod(ctx, p); err == nil {
+		gone, err = r.removePod(ctx, grant, p)
+		if err == nil {
 			tell("Warning", "Released", "pod %s/%s was released from node %s after proof", p.Namespace, p.Name, p.Spec.NodeName)
 		}
 		return err
@@ -103,24 +88,6 @@ func (r *round) releasePod(ctx context.Context, action plan.Action) (bool, error
 	}
 	r.Journal.Released(action.Target, r.Hosts.Now())
 	return gone, nil
-}
-
-// removePod deletes a pod with grace 0, and removes the hold's finalizer. It is gone unless it has somebody else's. It then gets
-// the phase Failed, as from the pod garbage collector, because the Job controller waits for that. The phase comes last: a pod
-// that had it and was not deleted would be replaced by a controller that has checked nothing.
-func (r *Reconciler) removePod(ctx context.Context, p *corev1.Pod) (gone bool, err error) {
-	if err := r.deletePod(ctx, p, 0); client.IgnoreNotFound(err) != nil {
-		return false, err
-	}
-	var left corev1.Pod
-	err = r.Hosts.Live.Get(ctx, client.ObjectKeyFromObject(p), &left)
-	if err == nil && left.UID == p.UID && controllerutil.ContainsFinalizer(&left, v1alpha1.FinalizerHold) {
-		err = r.patch(ctx, &left, func() { controllerutil.RemoveFinalizer(&left, v1alpha1.FinalizerHold) })
-	}
-	if gone = err != nil || left.UID != p.UID || len(left.Finalizers) == 0; !gone && !placement.TerminalPhase(&left) {
-		err = r.failPod(ctx, &left)
-	}
-	return gone, client.IgnoreNotFound(err)
 }
 
 // failPod sets the phase Failed, with conditions that tell it from a kubelet's report. A Job's podFailurePolicy may ask for the

@@ -35,6 +35,9 @@ var errNoMethod = errors.New("the method is no longer configured")
 // switchOff sends one Off command: journal the intent, count the budget, read the state again, plan again, command the
 // device, journal the answer (invariants I2, I5, I6, I9). All after the budget runs in the background.
 func (r *round) switchOff(ctx context.Context, action plan.Action) error {
+	if err := r.heed(ctx, action, r.AskPermit(action)); err != nil { // a refusal must not use up the method's attempts
+		return err
+	}
 	if r.TriesTaintFirst(action) {
 		try := func(ctx context.Context) error {
 			if err := r.tryTaint(ctx); err != nil {
@@ -98,20 +101,26 @@ func (r *round) withdrawAttempt(id string, why error) {
 	r.event("Warning", "Isolate", "node %s: Off command %s was withdrawn, and its device not called: %s", r.Seen.Host.Node, id, why)
 }
 
-// recheckAndSwitchOff commands the device if this round's plan, with the budget as counted before, still has the action.
+// recheckAndSwitchOff commands the device if this round's plan, with the budget as counted before, still has the action, and the
+// permit allows it.
 func (r *round) recheckAndSwitchOff(ctx context.Context, call offCall) power.Result {
-	r.Plan = plan.Make(r.Found, r.Seen, call.budget)
+	r.Budget = call.budget
+	r.Plan = plan.Make(r.Found, r.Seen, r.Budget)
 	if err := r.checkStillPlanned(call.incident, call.action); err != nil {
 		return power.Withdraw(err)
 	}
 	if err := r.Journal.CheckAttempt(call.attempt, r.Seen.PowerOf(call.attempt.Method)); err != nil {
 		return power.Withdraw(err)
 	}
+	grant, refusal := r.Case().Cut(call.attempt.Method)
+	if err := r.heed(ctx, call.action, refusal); err != nil {
+		return power.Withdraw(err)
+	}
 	if call.attempt.Blocklist {
-		return r.banHost(ctx, call)
+		return r.banHost(ctx, grant, call)
 	}
 	if call.attempt.Detach {
-		return r.detachVolumes(ctx, call)
+		return r.detachVolumes(ctx, grant, call)
 	}
 	d, usable := r.Device(call.attempt.Method)
 	switch {
@@ -123,11 +132,12 @@ func (r *round) recheckAndSwitchOff(ctx context.Context, call offCall) power.Res
 	tainted := r.Seen.Node.FencedTaint
 	if call.action.TaintNode {
 		err := r.taintBeforeOff(ctx, call.action.Because)
-		if tainted = err == nil; !tainted {
+		tainted = err == nil
+		if !tainted {
 			logf.FromContext(ctx).Info("Cannot taint the Node before the Off command; it is tainted afterwards", "because", err.Error())
 		}
 	}
-	order := power.OffOrder{Permit: r.permit}
+	order := power.OffOrder{Permit: grant, LastCheck: r.lastCheck}
 	if !tainted { // the host may be restarting
 		order.IfAlreadyOff = errors.New("the device reads Off; it is asked again after the Node is tainted")
 	}
@@ -145,9 +155,9 @@ func (r *round) timeLeft(call offCall) time.Duration {
 	return r.Hosts.CallLength(call.attempt) - r.Hosts.Clock.Instant().Sub(call.startedAt)
 }
 
-// permit checks the host once more in the session that commands Off. test/integration/crash/fresh_test.go and slow_test.go test it.
-func (r *round) permit(ctx context.Context) error {
-	if err := r.StillPermitsOff(r.Hosts.Glance(ctx, r.Seen.Host.Node)); err != nil {
+// lastCheck checks the host once more in the session that commands Off. test/integration/crash/fresh_test.go and slow_test.go test it.
+func (r *round) lastCheck(ctx context.Context) error {
+	if err := r.RecheckOff(r.Hosts.Glance(ctx, r.Seen.Host.Node)); err != nil {
 		return fmt.Errorf("%w: %w", power.ErrNotCommanded, err)
 	}
 	return nil

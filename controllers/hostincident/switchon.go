@@ -7,12 +7,16 @@ import (
 	"context"
 
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
 // switchOn journals the command that switches the host on, and sends it in the background if a new plan still has it.
 func (r *round) switchOn(ctx context.Context, action plan.Action) error {
+	if err := r.heed(ctx, action, r.AskPermit(action)); err != nil {
+		return err
+	}
 	incident, undo := r.Journal.Name(), r.Journal.IntendOn(action.Target, r.Hosts.Now())
 	if _, err := r.writeJournal(ctx, journal.EqualStatus); err != nil {
 		undo()
@@ -22,18 +26,24 @@ func (r *round) switchOn(ctx context.Context, action plan.Action) error {
 		if err := fresh.checkStillPlanned(incident, action); err != nil {
 			return power.Withdraw(err)
 		}
-		return fresh.command(ctx, action.Target, r.Devices.SwitchOn)
+		grant, refusal := fresh.Case().PowerOn(action.Target)
+		if err := fresh.heed(ctx, action, refusal); err != nil {
+			return power.Withdraw(err)
+		}
+		return fresh.command(action.Target, func(d power.Device) power.Result { return r.Devices.SwitchOn(ctx, d, grant) })
 	})
 }
 
-// cleanUp has a method's driver remove what keeps the host off.
-func (r *round) cleanUp(ctx context.Context, method string) {
-	r.Journal.NoteCleanUp(method, r.Methods, r.command(ctx, method, r.Devices.CleanUp).Answer)
+// cleanUp has a method's driver remove what keeps the host off. A failure is noted in the journal, and does not stop the plan.
+func (r *round) cleanUp(ctx context.Context, grant permit.PowerBack, method string) error {
+	result := r.command(method, func(d power.Device) power.Result { return r.Devices.CleanUp(ctx, d, grant) })
+	r.Journal.NoteCleanUp(method, r.Methods, result.Answer)
+	return nil
 }
 
-func (r *round) command(ctx context.Context, method string, give func(context.Context, power.Device) power.Result) power.Result {
+func (r *round) command(method string, give func(power.Device) power.Result) power.Result {
 	if d, usable := r.Device(method); usable {
-		return give(ctx, d)
+		return give(d)
 	}
 	return power.Withdraw(errNoMethod)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
@@ -110,6 +111,26 @@ func (r *round) writePod(ctx context.Context, action plan.Action, write podWrite
 		r.Pods[action.Target] = p
 	}
 	return err
+}
+
+// writeAttachment is writeBeside for the VolumeAttachment that an action names. The function write gets a copy of it. One that is
+// gone is no error.
+func (r *round) writeAttachment(ctx context.Context, action plan.Action, write func(context.Context, *storagev1.VolumeAttachment) error) error {
+	a := r.attachment(action.Target)
+	if a == nil {
+		return errPlanChanged
+	}
+	return r.writeBeside(ctx, action.Key(), func(ctx context.Context) error { return client.IgnoreNotFound(write(ctx, a)) })
+}
+
+// attachment returns a copy of an attachment of the host, or nil.
+func (r *round) attachment(name string) *storagev1.VolumeAttachment {
+	for i := range r.Attached {
+		if r.Attached[i].Name == name {
+			return r.Attached[i].DeepCopy()
+		}
+	}
+	return nil
 }
 
 // patch changes an object, unless somebody else has since it was read.

@@ -310,7 +310,9 @@ func (s Snapshot) heardBy(v PeerView) string {
 // agentAnsweredRecently reports whether the host's agent, in any boot, answered this peer within AgentAnswerMaxAge, and
 // after the peer's gossip last declared it dead.
 func (s Snapshot) agentAnsweredRecently(v PeerView) bool {
-	return v.Agent.Heard && s.At.Sub(v.Agent.NotBefore) <= AgentAnswerMaxAge && (v.State != GossipDead || v.Agent.NotBefore >= v.At-Instant(v.StateFor))
+	recent := v.Agent.Heard && s.At.Sub(v.Agent.NotBefore) <= AgentAnswerMaxAge
+	declaredDeadSince := v.State == GossipDead && v.Agent.NotBefore < v.At-Instant(v.StateFor)
+	return recent && !declaredDeadSince
 }
 
 // exclusiveProbes returns the peer's probes of applications that share their address with no other pod.
@@ -360,7 +362,8 @@ func (s Snapshot) PeersReportDead() bool {
 func (s Snapshot) ReportedDeadSince() (since Instant, known bool) {
 	for _, v := range s.answeringPeers() {
 		if v.State == GossipDead {
-			since, known = max(since, v.At-Instant(v.StateFor)), true
+			since = max(since, v.At-Instant(v.StateFor))
+			known = true
 		}
 	}
 	return since, known
@@ -382,11 +385,23 @@ func (s Snapshot) AgentLeaseOverdue() bool {
 // update would prove nothing.
 func (s Snapshot) AgentLeaseOverdueIn() (in time.Duration, counts bool) {
 	since, known := s.ReportedDeadSince()
-	l, r := s.AgentLease, s.AgentReports.OwnReport
-	known = known && s.PeersReportDead() && s.isMajority(s.peersReachedByAgent()) && s.LastLife() <= since
-	able := l.Read && !l.Missing && s.Host.BootID != "" && l.BootID == s.Host.BootID && r.Heard && r.BootID == s.Host.BootID && r.API == HealthAlive
+	l := s.AgentLease
 	due := max(AgentLeaseGrace-l.Asked.Sub(since), l.Interval+agentLeaseMargin-l.Age+1)
-	return max(0, due+s.WriteLag), known && able
+	return max(0, due+s.WriteLag), known && s.deadToPeersSince(since) && s.agentCouldWrite()
+}
+
+// deadToPeersSince reports whether most peers used to hear the host's agent, now report the host dead, and nobody has heard it since.
+func (s *Snapshot) deadToPeersSince(since Instant) bool {
+	return s.PeersReportDead() && s.isMajority(s.peersReachedByAgent()) && s.LastLife() <= since
+}
+
+// agentCouldWrite reports whether the agent of this boot has a Lease, and reached the API when it was last heard.
+func (s *Snapshot) agentCouldWrite() bool {
+	lease := s.AgentLease
+	report := s.AgentReports.OwnReport
+	hasLease := lease.Read && !lease.Missing && s.isThisBoot(lease.BootID)
+	reachedAPI := report.Heard && s.isThisBoot(report.BootID) && report.API == HealthAlive
+	return hasLease && reachedAPI
 }
 
 // peersReachedByAgent is the number of answering peers that the agent of this boot has answered.
@@ -411,7 +426,8 @@ func (s Snapshot) AgentReportsIsolation() bool {
 // has not seen the Lease change.
 func (s Snapshot) lastAgentLeaseSign() (LifeSign, bool) {
 	l := s.AgentLease
-	return LifeSign{Heard: true, NotBefore: l.NotBefore, NotAfter: l.At - Instant(l.Age)}, s.AgentReports.Enabled && l.Moved && s.Host.BootID != "" && l.BootID == s.Host.BootID
+	seen := s.AgentReports.Enabled && l.Moved && s.isThisBoot(l.BootID)
+	return LifeSign{Heard: true, NotBefore: l.NotBefore, NotAfter: l.At - Instant(l.Age)}, seen
 }
 
 // PeerProbesUnanswered is the number of peers whose latest probe of the host's port was not answered. The probe must be
@@ -490,7 +506,8 @@ func (s Snapshot) AppFailsForPeers(podUID string) bool {
 // CurrentReport returns the report of the host's own agent, if it is recent and of this boot.
 func (s Snapshot) CurrentReport() (Report, bool) {
 	r := s.AgentReports.OwnReport
-	return r, s.AgentReports.Enabled && r.Heard && r.BootID != "" && r.BootID == s.Host.BootID && s.At.Sub(r.NotBefore) <= AgentAnswerMaxAge
+	recent := r.Heard && s.At.Sub(r.NotBefore) <= AgentAnswerMaxAge
+	return r, s.AgentReports.Enabled && recent && s.isThisBoot(r.BootID)
 }
 
 // AgentHeardSince names a peer or server that the agent of this boot answered directly, not before the given instant.
@@ -520,7 +537,7 @@ func (s Snapshot) eachAgentSign(see func(Rank, LifeSign, string)) {
 	if !w.Enabled {
 		return
 	}
-	if w.OwnReport.BootID != "" && w.OwnReport.BootID == s.Host.BootID {
+	if s.isThisBoot(w.OwnReport.BootID) {
 		see(RankUserspace, w.OwnReport.LifeSign, "Agent")
 	}
 	if sign, ok := s.lastAgentLeaseSign(); ok {

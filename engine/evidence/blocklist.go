@@ -44,11 +44,7 @@ func (s Snapshot) ReadBlocklist(method string, level int, at Instant) Power {
 	case !s.Listed:
 		p.UnreadReason = "the pods of the node cannot be listed"
 	case len(bans) > 0:
-		var banned []Mount
-		for _, b := range bans {
-			banned = append(banned, b.Mounts...)
-		}
-		p.CoversDrivers, p.Spares, _ = s.coverage(banned, s.Attachments, func(w Writer, v Volume) string { return whyNotAmong(bans, w, v) })
+		p.CoversDrivers, p.Spares, _ = s.coverage(mountsOf(bans), s.Attachments, func(w Writer, v Volume) string { return whyNotAmong(bans, w, v) })
 		p.State, p.Stopping, p.UnreadReason = s.stateOf(bans)
 	default:
 		var reported []Mount
@@ -265,10 +261,15 @@ func (s Snapshot) BanCovers(volume string) bool {
 	if !slices.ContainsFunc(s.Power, func(p Power) bool { return p.Blocklists && p.State == PowerOff }) {
 		return false
 	}
-	var banned []Mount
-	for _, b := range s.Storage.Bans {
-		banned = append(banned, b.Mounts...)
+	banned := mountsOf(s.Storage.Bans)
+	isBanned := slices.ContainsFunc(banned, func(m Mount) bool { return m.Volume == volume })
+	hasOtherMount := slices.ContainsFunc(s.OtherMounts, func(m Mount) bool { return m.Volume == volume && !slices.Contains(banned, m) })
+	return isBanned && !hasOtherMount
+}
+
+func mountsOf(bans []Ban) (mounts []Mount) {
+	for _, b := range bans {
+		mounts = append(mounts, b.Mounts...)
 	}
-	return slices.ContainsFunc(banned, func(m Mount) bool { return m.Volume == volume }) &&
-		!slices.ContainsFunc(s.OtherMounts, func(m Mount) bool { return m.Volume == volume && !slices.Contains(banned, m) })
+	return mounts
 }

@@ -22,7 +22,8 @@ func (s Snapshot) ReadDetach(method string, level int, drivers []string, at Inst
 		p.UnreadReason = "the attachments of the node cannot be listed"
 		return p
 	}
-	if p.UnreadReason = s.volumeWithoutAttachment(p); p.UnreadReason != "" {
+	p.UnreadReason = s.volumeWithoutAttachment(p)
+	if p.UnreadReason != "" {
 		return p
 	}
 	attempt, commanded := s.Journal.LastDetach()
@@ -32,10 +33,13 @@ func (s Snapshot) ReadDetach(method string, level int, drivers []string, at Inst
 			p.UnreadReason = fmt.Sprintf("volume %s (VolumeAttachment %s) %s", a.Volume, a.Name, why)
 			return p
 		}
-		attached, pending = attached || !a.Ending, pending || a.Attached || a.DriverFinalizer
+		attached = attached || !a.Ending
+		pending = pending || a.Attached || a.DriverFinalizer
 	}
-	if p.State, p.Stopping = PowerOn, !attached && pending; !attached && !pending {
-		p.State = PowerOff
+	p.State = PowerOff
+	if attached || pending {
+		p.State = PowerOn
+		p.Stopping = !attached
 	}
 	return p
 }
@@ -86,21 +90,35 @@ func (v Volume) attachedBy(a Attachment) bool { return a.Driver == v.Driver && a
 // ending by themselves, because their pods have ended or were released.
 func (s Snapshot) ToDetach(drivers []string) []Attachment {
 	return slices.DeleteFunc(slices.Clone(s.Attachments), func(a Attachment) bool {
-		endsByItself := a.Ending && !a.OwnFinalizer && !s.InUse(a) && !s.MountIsWriter(a)
+		deletedByOthers := a.Ending && !a.OwnFinalizer
+		endsByItself := deletedByOthers && !s.InUse(a) && !s.MountIsWriter(a)
 		return !slices.Contains(drivers, a.Driver) || endsByItself
 	})
 }
 
 // DetachCoversHost reports whether every volume of the host, guarded or not, is taken from it by a detach, or cut off by a ban.
 func (s Snapshot) DetachCoversHost() bool {
-	covered := func(driver string) bool {
+	byStorage := slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches })
+	sparesPod := slices.ContainsFunc(s.Power, func(p Power) bool { return len(p.Spares) > 0 && p.State == PowerOff })
+	if !s.Listed || !byStorage || sparesPod {
+		return false
+	}
+	detaches := func(driver string) bool {
 		return slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches && !p.Blocklists && p.Covers(driver) })
 	}
-	uncovered := func(a Attachment) bool { return !a.OneHost || !covered(a.Driver) && !s.BanCovers(a.Volume) }
-	spares := slices.ContainsFunc(s.Power, func(p Power) bool { return len(p.Spares) > 0 && p.State == PowerOff })
-	return s.Listed && !spares && slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches }) &&
-		!slices.ContainsFunc(s.OtherVolumes, func(v Volume) bool { return !covered(v.Driver) && (!v.OneHost || !s.BanCovers(v.Name)) }) &&
-		!slices.ContainsFunc(s.Attachments, uncovered)
+	for _, v := range s.OtherVolumes {
+		banned := v.OneHost && s.BanCovers(v.Name)
+		if !detaches(v.Driver) && !banned {
+			return false
+		}
+	}
+	for _, a := range s.Attachments {
+		cutOff := detaches(a.Driver) || s.BanCovers(a.Volume)
+		if !a.OneHost || !cutOff {
+			return false
+		}
+	}
+	return true
 }
 
 // LastDetach returns the latest command to detach the volumes that may have been carried out.

@@ -205,6 +205,9 @@ type Node struct {
 	MachineSince Instant
 }
 
+// Exists reports whether the Node was read, and is there.
+func (n *Node) Exists() bool { return n.Read && !n.Missing }
+
 // OwnOutOfService reports whether the Node has an out-of-service taint that Holdfast has set.
 func (n Node) OwnOutOfService() bool { return n.OutOfService && !n.ForeignOutOfService }
 
@@ -442,33 +445,35 @@ type Attachment struct {
 // SameBoot reports whether the Node, as last read, is in the boot of the snapshot. It is true if the Node was not read
 // or has no boot ID.
 func (s Snapshot) SameBoot() bool {
-	if !s.Node.Read || s.Node.Missing || s.Node.BootID == "" {
+	if !s.Node.Exists() || s.Node.BootID == "" {
 		return true
 	}
 	return s.Node.BootID == s.Host.BootID
 }
 
+func (s *Snapshot) isThisBoot(bootID string) bool { return bootID != "" && bootID == s.Host.BootID }
+
 // SameMachine reports whether the Node was read and still names the machine of the snapshot, by system UUID and by UID
 // (invariant I4).
 func (s Snapshot) SameMachine() bool {
-	return s.Node.Read && !s.Node.Missing && s.Node.SystemUUID == s.Host.SystemUUID && s.Node.UID == s.Host.NodeUID
+	return s.Node.Exists() && s.Node.SystemUUID == s.Host.SystemUUID && s.Node.UID == s.Host.NodeUID
 }
 
 // SameHost reports whether the Node was read and still names the machine of the snapshot (invariant I4). A recreated
 // Node has another UID. It names the same machine if system UUID and boot ID are unchanged.
 func (s Snapshot) SameHost() bool {
-	same := s.Node.Read && !s.Node.Missing && s.Node.SystemUUID == s.Host.SystemUUID
-	return s.SameMachine() || same && s.Node.BootID != "" && s.Node.BootID == s.Host.BootID
+	recreated := s.Node.Exists() && s.Node.SystemUUID == s.Host.SystemUUID && s.isThisBoot(s.Node.BootID)
+	return s.SameMachine() || recreated
 }
 
 // Unreported reports whether no kubelet has yet reported to the Node object, so that it names no machine.
 func (s Snapshot) Unreported() bool {
-	return s.Node.Read && !s.Node.Missing && s.Node.SystemUUID == "" && s.Node.BootID == ""
+	return s.Node.Exists() && s.Node.SystemUUID == "" && s.Node.BootID == ""
 }
 
 // OtherMachine reports whether the Node names another machine than that of the snapshot.
 func (s Snapshot) OtherMachine() bool {
-	return s.Node.Read && !s.Node.Missing && s.Node.SystemUUID != s.Host.SystemUUID && !s.Unreported()
+	return s.Node.Exists() && s.Node.SystemUUID != s.Host.SystemUUID && !s.Unreported()
 }
 
 // FenceStarted reports whether an Off command was recorded for the host, or proof of its loss.

@@ -45,7 +45,8 @@ func (s Snapshot) LifeSince(since Instant) (Rank, string) {
 	best, who := RankNone, ""
 	s.eachLifeSign(func(r Rank, at Instant, by string) {
 		if at >= since && r > best {
-			best, who = r, by
+			best = r
+			who = by
 		}
 	})
 	return best, who
@@ -98,14 +99,15 @@ func (s Snapshot) eachAnswer(see func(Rank, Instant, string)) {
 }
 
 // eachAnswer calls see for every answer of one application. On the host's network any answer shows that the host lives.
-// A refusal counts only if heard is true.
-func (a App) eachAnswer(see func(Rank, Instant, string), heard bool) {
+// A refusal counts only with withRefusals.
+func (a App) eachAnswer(see func(Rank, Instant, string), withRefusals bool) {
 	who, rank := "Application "+a.Pod, RankWriter
 	if a.TCPOnly {
 		rank = RankKernel
 	}
 	if !a.Exclusive {
-		who, rank = "Port of "+a.Pod, min(rank, RankUserspace)
+		who = "Port of " + a.Pod
+		rank = min(rank, RankUserspace)
 	}
 	if !a.Exclusive && !a.HostNetwork {
 		return
@@ -116,7 +118,7 @@ func (a App) eachAnswer(see func(Rank, Instant, string), heard bool) {
 	if a.HasUnexpectedAnswer {
 		see(RankKernel, a.LastUnexpectedAnswer, who)
 	}
-	if a.HasRefusal && heard {
+	if a.HasRefusal && withRefusals {
 		see(RankRefused, a.LastRefusal, who)
 	}
 }

@@ -10,12 +10,13 @@ import "slices"
 // LeftMounted reports whether the pods of a guarded volume have ended, and the host's kernel may still write to it. That ends
 // with a reported unmount, a new boot, a release after proof, or an override.
 func (s Snapshot) LeftMounted(a Attachment) bool {
-	heldByIncident := a.Held && s.Journal.Open() // that counts even if no app guards the volume any more
+	heldByIncident := a.Held && s.Journal.Open()         // that counts even if no app guards the volume any more
+	machineUnheard := s.OtherMachine() || s.Unreported() // the Node says nothing about the machine that has the mount
 	switch {
 	case a.App == "" && !heldByIncident, a.Overridden, s.InUse(a):
 		return false
-	case heldByIncident && (s.OtherMachine() || s.Unreported()):
-		return true // the Node says nothing about the machine that has the mount
+	case heldByIncident && machineUnheard:
+		return true
 	case a.Unmounted, !s.SameBoot():
 		return false
 	default:
@@ -26,10 +27,10 @@ func (s Snapshot) LeftMounted(a Attachment) bool {
 // wasLetGo reports whether a volume without a hold is past the point at which it could get one. Only a proof or an override
 // takes it there: the API server refuses anybody else to delete its Node, to taint it, or to remove a held pod.
 func (s Snapshot) wasLetGo(a Attachment) bool {
-	nodeGivenUp := s.Node.Missing || s.Node.OutOfService
+	nodeGivenUp := !s.Node.Exists() || s.Node.OutOfService
 	detachedAfterProof := a.Ending && s.Journal.ProofRecorded
 	leftWithPod := func(m Mount) bool { return m.Volume == a.Volume && !s.HasPod(m.Pod) }
-	return !s.Node.Read || nodeGivenUp || detachedAfterProof || slices.ContainsFunc(s.Journal.HeldMounts, leftWithPod)
+	return nodeGivenUp || detachedAfterProof || slices.ContainsFunc(s.Journal.HeldMounts, leftWithPod)
 }
 
 // MountIsWriter reports whether the volume is left mounted, and is for one host at a time.

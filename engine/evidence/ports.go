@@ -123,5 +123,6 @@ func (s *Snapshot) saidToBeDown() bool {
 	attested := slices.ContainsFunc(s.Attestations, func(a Attestation) bool { return a.Valid && a.BootID == s.Host.BootID })
 	resetAfter := s.AgentLease.ResetCertainAfter()
 	wasReset := resetAfter > 0 && s.AgentLease.UnchangedFor() >= resetAfter
-	return readsOff || attested || wasReset || s.Machine.Gone.By != ""
+	stated := attested || wasReset || s.Machine.Gone.By != ""
+	return readsOff || stated
 }

@@ -165,7 +165,8 @@ func (p PowerState) OffOrGone() bool { return p == PowerOff || p == PowerGone }
 
 // SaysOn reports whether the device may be this machine's and reads On.
 func (p Power) SaysOn() bool {
-	return p.State == PowerOn && !p.Detaches && (p.Identity == IdentityMatches || p.Identity == IdentityNeverOn)
+	mayBeOfMachine := p.Identity == IdentityMatches || p.Identity == IdentityNeverOn
+	return p.State == PowerOn && !p.Detaches && mayBeOfMachine
 }
 
 // Proves returns the strength that the method's present state, or a fence by it, would prove.
@@ -179,7 +180,10 @@ func (p Power) Proves() Strength {
 // Covers reports whether a fence by this method cuts off volumes of the CSI driver. A volume with an unknown driver is
 // cut off only with the whole host. A machine that is gone covers everything.
 func (p Power) Covers(driver string) bool {
-	return p.CoversHost || p.State == PowerGone || (driver != "" && slices.Contains(p.CoversDrivers, driver))
+	if p.CoversHost || p.State == PowerGone {
+		return true
+	}
+	return driver != "" && slices.Contains(p.CoversDrivers, driver)
 }
 
 // WhyTooWeak says why a successful fence by this method would prove less than the minimum. It is empty if the method is

@@ -26,8 +26,8 @@ const (
 // PowerBack is the record in the journals about switching the host on again.
 type PowerBack struct {
 	State PowerBackState
-	// Commands counts the On commands, and Ago is the time since the last. A release that gave one command at most did
-	// not count it.
+	// Commands counts the On commands, and Ago is the time since the last. An old version of Holdfast sent at most one
+	// command and did not count it, so its journals have zero here.
 	Commands int
 	Ago      time.Duration
 	// Underway is true while this process sends an On command.

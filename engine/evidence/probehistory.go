@@ -45,10 +45,12 @@ const (
 func (c *ProbeHistory) AddProbe(answered bool, sent Instant) {
 	switch {
 	case answered:
-		c.HasAnswer, c.LastAnswer = true, max(c.LastAnswer, sent)
+		c.HasAnswer = true
+		c.LastAnswer = max(c.LastAnswer, sent)
 		c.Failing = c.Failing && c.FailingSince > sent
 	case !c.Failing && sent >= c.LastAnswer:
-		c.Failing, c.FailingSince = true, sent
+		c.Failing = true
+		c.FailingSince = sent
 	}
 }
 
@@ -83,8 +85,12 @@ func (s Snapshot) PortRank() Rank {
 // ConnectionsRefused reports whether connections to the host's port or to an application are refused that were accepted
 // before. The port's last refusal counts while the port is not probed.
 func (s Snapshot) ConnectionsRefused() bool {
-	refused := s.Port.Answer == AnswerReset || s.Port.Answer == AnswerUnread && s.Port.HasRefusal
-	return refused && s.WasReachable(s.Port.ProbeHistory) || slices.ContainsFunc(s.Apps, func(a App) bool { return a.Refused && s.heedsRefusalsOf(a) })
+	lastRefused := s.Port.Answer == AnswerUnread && s.Port.HasRefusal
+	refused := s.Port.Answer == AnswerReset || lastRefused
+	if refused && s.WasReachable(s.Port.ProbeHistory) {
+		return true
+	}
+	return slices.ContainsFunc(s.Apps, func(a App) bool { return a.Refused && s.heedsRefusalsOf(a) })
 }
 
 // heedsRefusalsOf reports whether a refusal of an application's probe can be the host's.
@@ -99,7 +105,9 @@ func (s Snapshot) discountRefusal(r Rank) Rank {
 		return r
 	}
 	for _, p := range s.Power {
-		if p.State.OffOrGone() && p.Identity == IdentityMatches && p.HasOff && !s.Journal.Distrusts(p.Method) && s.At.Sub(p.OffSince) >= RefusalsIgnoredAfter {
+		trusted := p.Identity == IdentityMatches && !s.Journal.Distrusts(p.Method)
+		offForLong := p.State.OffOrGone() && p.HasOff && s.At.Sub(p.OffSince) >= RefusalsIgnoredAfter
+		if trusted && offForLong {
 			return RankNone
 		}
 	}
@@ -109,8 +117,13 @@ func (s Snapshot) discountRefusal(r Rank) Rank {
 // AppFails reports whether an application fails its probes after it passed them with their present settings. If the
 // lease is late, it must also have passed them while the kubelet still reported.
 func (s Snapshot) AppFails(a App, late bool) bool {
-	known := a.Passed.HasAnswer || a.Passed.Recorded
-	return a.Exclusive && a.Serving == ServingNo && known && (!late || s.WasReachable(a.Passed))
+	if !a.Exclusive || a.Serving != ServingNo {
+		return false
+	}
+	if late {
+		return s.WasReachable(a.Passed)
+	}
+	return a.Passed.HasAnswer || a.Passed.Recorded
 }
 
 // SilentSources names the sources that do not need the API, were reachable, and are silent now. There are none if
@@ -134,7 +147,8 @@ func (s Snapshot) SilentSources() (sources []string) {
 }
 
 func (s *Snapshot) appSilent(a App) bool {
-	return a.Exclusive && a.Replied.Failing && !s.AnswersUnexpectedly(a) && s.WasReachable(a.Replied)
+	unanswered := a.Exclusive && a.Replied.Failing
+	return unanswered && !s.AnswersUnexpectedly(a) && s.WasReachable(a.Replied)
 }
 
 // AnswersUnexpectedly reports whether an application's address gave another answer than the probe expects. The host's
@@ -196,10 +210,11 @@ func (s Snapshot) AppServes(a App) bool {
 // AppNotServingFor is how long an application is known not to serve. It is zero if that is not known.
 func (s Snapshot) AppNotServingFor(a App, late bool) time.Duration {
 	since, frozen := s.Frozen()
+	onlyKernelAccepts := a.Exclusive && a.TCPOnly && frozen
 	switch {
 	case s.AppFails(a, late):
 		return a.FailingFor
-	case a.Exclusive && a.TCPOnly && a.Serving == ServingYes && frozen:
+	case onlyKernelAccepts && a.Serving == ServingYes:
 		return s.At.Sub(since)
 	default:
 		return 0

@@ -22,7 +22,8 @@ type Twin struct {
 // MayBeNextBoot reports whether the twin may be the boot that has followed the snapshot's.
 func (s *Snapshot) MayBeNextBoot(t Twin) bool {
 	otherBoot := t.BootID != "" && t.BootID != s.Host.BootID
-	return t.Newer && otherBoot && s.SameHost() && s.SameBoot()
+	nodeUnchanged := s.SameHost() && s.SameBoot()
+	return t.Newer && otherBoot && nodeUnchanged
 }
 
 // WithoutAnswersOf returns the snapshot without the signs of life that a twin gives at the host's address: the answers of

@@ -18,11 +18,12 @@ func (s Snapshot) UnreleasedOf(counts func(app string) bool) []Writer {
 			out = append(out, *w)
 		}
 	}
-	onlyVolumesLeft := len(out) == 0 && s.Node.Read && !s.Node.Missing && !s.Node.OutOfService
+	onlyVolumesLeft := len(out) == 0 && s.Node.Exists() && !s.Node.OutOfService
 	for _, a := range s.Attachments {
 		leavesInOrder := a.Unmounted && a.Ending && !s.FenceStarted() // a fence would gain nothing
 		awaitsDetach := onlyVolumesLeft && a.App != "" && !leavesInOrder
-		if counts(a.App) && (awaitsDetach || s.MountIsWriter(a)) {
+		isWriter := awaitsDetach || s.MountIsWriter(a)
+		if isWriter && counts(a.App) {
 			out = append(out, a.AsWriter())
 		}
 	}

@@ -3,7 +3,10 @@
 
 package evidence
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // WriteKey identifies the write of an action: by the name of the action's kind, and by its target.
 type WriteKey struct{ Action, Target string }
@@ -24,6 +27,13 @@ type Write struct {
 	For, Ago time.Duration
 }
 
+// PermitRefuses begins the Message of a write that was not sent, because package permit has refused it. Incidents store the message,
+// so the words must not change.
+const PermitRefuses = "the permit refuses: "
+
+// RefusedByPermit reports whether the last try has ended at the permit.
+func (w Write) RefusedByPermit() bool { return strings.HasPrefix(w.Message, PermitRefuses) }
+
 // WriteOf returns a write that is under way or has failed.
 func (s *Snapshot) WriteOf(key WriteKey) (Write, bool) {
 	for _, w := range s.Writes {
@@ -38,7 +48,8 @@ func (s *Snapshot) WriteOf(key WriteKey) (Write, bool) {
 // of somebody else keeps it.
 func (s *Snapshot) Undeletable(w Writer) bool {
 	write, _ := s.WriteOf(WriteKey{ActionDeletePod, w.UID})
-	return w.UID != "" && (w.Removed || write.Message != "" && !s.PassingConflict(write))
+	failed := write.Message != "" && !s.PassingConflict(write)
+	return w.IsPod() && (w.Removed || failed)
 }
 
 // FailingAfter is how long a write may go wrong before that is more than a passing fault.

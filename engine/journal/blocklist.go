@@ -70,12 +70,16 @@ func (j *Journal) ObserveFenceBans(read func(v1alpha1.Ban) BanReading, now Momen
 	return requests
 }
 
-// CameOutOfServiceFirst reports whether the Node has had the out-of-service taint before a ban that could be its fence. It
-// notes that, because ceph-csi's own ban outlasts the taint.
-func (j *Journal) CameOutOfServiceFirst(node evidence.Node) bool {
+// NoteOutOfService notes if the Node has the out-of-service taint before a ban that could be its fence. ceph-csi's own ban
+// outlasts the taint.
+func (j *Journal) NoteOutOfService(node evidence.Node) {
 	if node.OutOfService {
 		j.afterProof().OutOfServiceFirst = true
 	}
+}
+
+// CameOutOfServiceFirst reports whether that was noted in this incident.
+func (j *Journal) CameOutOfServiceFirst() bool {
 	return j.status.AfterProof != nil && j.status.AfterProof.OutOfServiceFirst
 }
 

@@ -45,11 +45,11 @@ func TestStepKeepsItsTimeOnFlappingHost(t *testing.T) {
 func TestProofPartWithoutDeviceCoversHost(t *testing.T) {
 	record := func(part verdict.Part) (v1alpha1.ProofPart, bool) {
 		j := journalWith(new(memory.Host))
-		j.RecordProof(verdict.Proof{Parts: []verdict.Part{part}}, nil, func(string) string { return "m1" }, at(0))
-		if j.status.Proof == nil {
+		proof, complete := j.storedProof(verdict.Proof{Parts: []verdict.Part{part}}, nil, func(string) string { return "m1" }, at(0))
+		if !complete {
 			return v1alpha1.ProofPart{}, false
 		}
-		return j.status.Proof.Parts[0], true
+		return proof.Parts[0], true
 	}
 	for _, part := range []verdict.Part{{Method: evidence.MethodSelfFence, Attempt: evidence.MethodSelfFence,
 		Strength: evidence.StrengthSelfFenced}, {Method: evidence.MethodAttestation,

@@ -6,6 +6,7 @@ package memory
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -66,6 +67,21 @@ func (w *Writes) End(key evidence.WriteKey, failure Failure, now evidence.Instan
 	news = one.Failure != failure
 	one.Failure, one.underway, one.ended = failure, false, now
 	return news
+}
+
+// NotePermit notes the permit's answer about an action. A refusal counts as a failed write, and a later grant takes that back. It
+// reports whether there is a refusal other than the last one.
+func (w *Writes) NotePermit(key evidence.WriteKey, refusal error, now evidence.Instant) (news bool) {
+	if refusal != nil {
+		w.Begin(key, now)
+		return w.End(key, Failure{Message: refusal.Error()}, now)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if one := w.all[key]; one != nil && strings.HasPrefix(one.Message, evidence.PermitRefuses) {
+		delete(w.all, key)
+	}
+	return false
 }
 
 // Inherit notes a failure that an earlier leader has journalled.

@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,6 +46,7 @@ func advise(f *facts, plan Plan) advice {
 	default:
 		a.block = a.block.and("Also, " + failures)
 	}
+	a.block = cmp.Or(helpWithPermit(plan.Failing), a.block)
 	return a
 }
 
@@ -53,7 +55,7 @@ const RemedyForWrites = "Repair that webhook, or exempt the ServiceAccount holdf
 
 // describeFailures asks for help with the writes that keep failing. It is empty if none has failed for long enough.
 func describeFailures(failing []Failure) string {
-	i := slices.IndexFunc(failing, func(f Failure) bool { return f.For >= evidence.FailingAfter })
+	i := slices.IndexFunc(failing, func(f Failure) bool { return !f.RefusedByPermit() && f.For >= evidence.FailingAfter })
 	if i < 0 {
 		return ""
 	}

@@ -35,6 +35,7 @@ const (
 	BlockCleanUpFails     BlockReason = "CleanUpFails"
 	BlockBanNotLifted     BlockReason = "BanNotLifted"
 	BlockWriteRefused     BlockReason = "WriteRefused"
+	BlockPermitRefused    BlockReason = "PermitRefused"
 )
 
 // BlockReasons lists the reasons.
@@ -42,7 +43,7 @@ func BlockReasons() []BlockReason {
 	return []BlockReason{BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
 		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay, BlockNodeRenamed,
 		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails,
-		BlockBanNotLifted, BlockWriteRefused}
+		BlockBanNotLifted, BlockWriteRefused, BlockPermitRefused}
 }
 
 // block tells a human what to do. The zero value means that none is needed.

@@ -13,11 +13,13 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// Decision is one look at a host: the evidence, the verdict on it, and the plan.
+// Decision is one look at a host: the evidence, the settings and the budget, and the verdict and the plan that follow from them.
 type Decision struct {
-	Seen  evidence.Snapshot
-	Found verdict.Result
-	Plan  Plan
+	Seen   evidence.Snapshot
+	Policy verdict.Policy
+	Budget Budget
+	Found  verdict.Result
+	Plan   Plan
 }
 
 // Has reports whether the plan has an action of this kind and target.
@@ -74,9 +76,9 @@ func (d *Decision) FencesLivingHost() bool {
 	return f.ProofRefuted || renews
 }
 
-// StillPermitsOff is the last check before the Off command of this decision (invariants I4, I6). now has only the Node, its
+// RecheckOff is the last check before the Off command of this decision (invariants I4, I6). now has only the Node, its
 // maintenance and its lease, all read in the device's session. It returns an error if one has changed or was not read.
-func (d *Decision) StillPermitsOff(now evidence.Snapshot) error {
+func (d *Decision) RecheckOff(now evidence.Snapshot) error {
 	now.Host = d.Seen.Host
 	before := d.Seen.Lease
 	leaseChanged := before.Missing || now.Lease.Moved != before.Moved || now.Lease.NotBefore != before.NotBefore

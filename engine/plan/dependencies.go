@@ -23,6 +23,8 @@ func needs(seen *evidence.Snapshot, action Action) Kinds {
 	switch step := action.Step(); {
 	case action.Kind == KeepServing, action.Kind == StopServing, action.Kind == PinEndpoint, action.Kind == UnpinEndpoint:
 		return 0
+	case step == evidence.StepReleasing, step == evidence.StepRecovering, action.Kind == TaintOutOfService, action.Kind == DeletePod:
+		return kinds(OpenIncident, RecordProof)
 	case step == evidence.StepClosed && bootIsOver:
 		// This incident stands in the way of the host's other pods. A hold that is left gets one of its own.
 		return kinds(Untaint)

@@ -643,6 +643,22 @@ func TestI1ReleaseOnlyOnProof(t *testing.T) {
 	})
 }
 
+// TestEveryPlanIsPermitted has snapshots that no story leads to.
+func TestEveryPlanIsPermitted(t *testing.T) {
+	checkProperty(t, func(t *rapid.T, s situation) {
+		d := plan.Decision{Seen: s.seen, Policy: s.policy, Budget: s.budget}
+		d.Found, d.Plan = s.decide()
+		if hasAction(d.Plan, plan.OpenIncident) {
+			return // the reconciler plans again once the incident exists
+		}
+		for _, action := range d.Plan.Actions {
+			if refusal := d.AskPermit(action); refusal != nil {
+				t.Fatalf("%s by %s plans %s %s, but %v", d.Found.Class, d.Found.Rule(), action.Kind, action.Target, refusal)
+			}
+		}
+	})
+}
+
 // TestNothingIsTakenUnlessAllWasAsked checks that an incomplete snapshot leads to no fence, proof or release.
 func TestNothingIsTakenUnlessAllWasAsked(t *testing.T) {
 	checkProperty(t, func(t *rapid.T, s situation) {

@@ -39,7 +39,7 @@ var beforeSwitchOn = checks[methodFacts]{
 	// What ends it: A person powers the node on.
 	{name: CheckSwitchedOnBefore, when: func(f methodFacts) (string, bool) {
 		back := f.seen.Journal.PowerBack
-		uncounted := back.Commands == 0 && back.State != evidence.PowerBackOwed && powerOwed(f.seen.Journal) // that release did not record the effect
+		uncounted := back.Commands == 0 && back.State != evidence.PowerBackOwed && powerOwed(f.seen.Journal) // an old version did not record the effect
 		return "the node stays off: it was commanded on before, so somebody may have switched it off again on purpose. Switch it on by hand", back.SeenOn || uncounted
 	}},
 	// The node's FencingProfile has `afterRelease: StayOff`.

@@ -88,8 +88,8 @@ func (d *Decision) lifeShown(now evidence.Snapshot) bool {
 	return now.LastLifeNotBefore() > d.Seen.LastLifeNotBefore()
 }
 
-// StillPermitsRelease is the check between two releases of this decision (invariant I6). now is as for [Decision.Overtaken].
-func (d *Decision) StillPermitsRelease(now evidence.Snapshot) error {
+// RecheckRelease is the check between two releases of this decision (invariant I6). now is as for [Decision.Overtaken].
+func (d *Decision) RecheckRelease(now evidence.Snapshot) error {
 	switch {
 	case now.At.Sub(d.Seen.Node.At) > evidence.FreshFor || d.readingExpired(now):
 		return errors.New("the reading is too old")

@@ -226,6 +226,7 @@ var blockedReasons = map[plan.BlockReason]string{
 	plan.BlockCleanUpFails:       v1alpha1.ReasonCleanUpFails,
 	plan.BlockBanNotLifted:       v1alpha1.ReasonBanNotLifted,
 	plan.BlockWriteRefused:       v1alpha1.ReasonWriteRefused,
+	plan.BlockPermitRefused:      v1alpha1.ReasonPermitRefused,
 	plan.BlockNoSuccessor:        v1alpha1.ReasonNoSuccessor,
 	plan.BlockHostNeedsRepair:    v1alpha1.ReasonHostNeedsRepair,
 	plan.BlockHostStaysOff:       v1alpha1.ReasonHostStaysOff,

@@ -104,7 +104,8 @@ func (r *round) runReversible(action plan.Action) error {
 	case plan.LetAttachmentEnd:
 		return r.writeAttachment("update", action, func(a *evidence.Attachment) { r.LetAttachmentEnd(a.Name) })
 	case plan.RecordProof:
-		r.journal.RecordProof(r.Found.Proof, r.Seen.Power, func(string) string { return r.Seen.Host.SystemUUID }, r.Moment())
+		grant, _ := r.Case().RecordProof(r.Found.Proof.Kind) // Simulation.Act reports a refusal
+		return r.journal.RecordProof(grant, r.Found.Proof, r.Seen.Power, func(string) string { return r.Seen.Host.SystemUUID }, r.Moment())
 	case plan.ResetConnections:
 		r.journal.BeginReset(target, r.Moment())
 		r.ResetConnections(target)
@@ -167,7 +168,7 @@ func (r *round) releaseAll(releases []plan.Action) {
 	fresh := r.gather(live, "")
 	var gone []string
 	for i, action := range releases {
-		if !fresh.Plan.Has(action) || i > 0 && !fresh.stillPermitsRelease(action.Target) || r.release(action) != nil {
+		if !fresh.Plan.Has(action) || i > 0 && !fresh.passesRecheck(action.Target) || r.release(action) != nil {
 			continue
 		}
 		if r.done = append(r.done, action); r.Pod(action.Target) == nil {
@@ -177,17 +178,17 @@ func (r *round) releaseAll(releases []plan.Action) {
 	if len(gone) > 0 {
 		after := r.Seen.WithoutWriters(gone...)
 		r.gatherAddresses(&after)
-		r.runAll(plan.Make(r.Found, after, r.budget).Only(plan.ResetConnections))
+		r.runAll(plan.Make(r.Found, after, r.Budget).Only(plan.ResetConnections))
 	}
 }
 
-func (r *round) stillPermitsRelease(pod string) bool {
+func (r *round) passesRecheck(pod string) bool {
 	if r.now() == r.Seen.At {
 		return true // nothing happens in the world without time
 	}
 	now, p := r.gather(fromCache, ""), r.Pod(pod)
 	now.Seen.Power = r.Seen.Power
-	return p != nil && now.policy.Of(p.App) == r.policy.Of(p.App) && r.StillPermitsRelease(now.Seen) == nil
+	return p != nil && now.Policy.Of(p.App) == r.Policy.Of(p.App) && r.RecheckRelease(now.Seen) == nil
 }
 
 func (r *round) release(action plan.Action) error {

@@ -40,11 +40,12 @@ func (r *round) gatherBans() {
 	s, truth := &r.Seen, &r.Blocklist
 	s.Storage = r.storageClients(s.Host.BootID)
 	if len(r.journal.Bans()) == 0 && slices.ContainsFunc(r.methods(), func(d *world.Device) bool { return d.Blocklists }) {
-		s.Storage.OutOfServiceFirst = r.journal.CameOutOfServiceFirst(s.Node)
+		r.journal.NoteOutOfService(s.Node)
+		s.Storage.OutOfServiceFirst = r.journal.CameOutOfServiceFirst()
 	}
 	requests := r.journal.ObserveFenceBans(r.readFenceBan, r.Moment())
 	for _, b := range r.journal.Bans() {
-		if b.AsFence == nil && b.State == v1alpha1.BanRequested && len(r.policy.ToRelease(*s)) == 0 && !r.Cluster.APISilent {
+		if b.AsFence == nil && b.State == v1alpha1.BanRequested && len(r.Policy.ToRelease(*s)) == 0 && !r.Cluster.APISilent {
 			r.journal.NoteBan(b.Class, journal.BanStep{To: v1alpha1.BanInForce, Reached: truth.Fence.Confirmed}, r.Moment())
 		}
 		ban := r.journal.BanEvidence(b.Class, r.Moment())
@@ -84,7 +85,7 @@ func (r *round) ban(d *world.Device, action plan.Action, deadline time.Duration)
 		return r.write(plan.CreateBans, write, deadline-r.Now, apply)
 	}
 	dryRun := func() {}
-	if create(dryRun) != nil || r.permit(d, deadline) != nil || r.taintBeforeOff(action, deadline-r.Now) != nil {
+	if create(dryRun) != nil || r.lastCheck(d, deadline) != nil || r.taintBeforeOff(action, deadline-r.Now) != nil {
 		return withdrawn
 	}
 	err := create(func() {

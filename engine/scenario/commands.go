@@ -66,7 +66,7 @@ func (r *round) switchOff(action plan.Action) error {
 		default:
 			_ = fresh.taintBeforeOff(action, world.WriteTimeout) // it is tainted afterwards otherwise
 			fresh.command(d.Method, answered, func(end func(memory.Answer)) {
-				r.CommandOff(d, func() error { return fresh.permit(d, deadline) }, end)
+				r.CommandOff(d, func() error { return fresh.lastCheck(d, deadline) }, end)
 			})
 		}
 	})
@@ -95,14 +95,14 @@ func (r *round) tryDeletions(writers []evidence.Writer) (refusal error) {
 	return refusal
 }
 
-func (r *round) permit(d *world.Device, deadline time.Duration) error {
+func (r *round) lastCheck(d *world.Device, deadline time.Duration) error {
 	if d.Identity != evidence.IdentityMatches {
 		return errIdentity
 	}
 	if r.Now >= deadline {
 		return errors.New("the time for the call is over")
 	}
-	return r.StillPermitsOff(r.glance(live))
+	return r.RecheckOff(r.glance(live))
 }
 
 func (r *round) taintBeforeOff(action plan.Action, within time.Duration) error {
@@ -124,7 +124,7 @@ func (r *round) detach(d *world.Device, action plan.Action, deadline time.Durati
 			return withdrawn
 		}
 	}
-	if r.permit(d, deadline) != nil || r.taintBeforeOff(action, deadline-r.Now) != nil {
+	if r.lastCheck(d, deadline) != nil || r.taintBeforeOff(action, deadline-r.Now) != nil {
 		return withdrawn
 	}
 	for _, a := range all {
@@ -159,7 +159,7 @@ func (r *round) reboot(action plan.Action) error {
 	}
 	r.send(journal.RebootCommand, action, func(fresh *round, answered func(memory.Answer)) {
 		fresh.command(d.Method, answered, func(end func(memory.Answer)) {
-			answer := r.CommandReboot(d, func() error { return fresh.permit(d, r.Now+d.Timeout()) })
+			answer := r.CommandReboot(d, func() error { return fresh.lastCheck(d, r.Now+d.Timeout()) })
 			r.InSession(d, true, func() { end(answer) })
 		})
 	})

@@ -86,7 +86,7 @@ func (r *round) readDevices(devices []*world.Device) {
 		_, all := r.device(d.Method, s.Host.BootID)
 		s.Power = append(s.Power, all.with(d, all.last))
 	}
-	age, final := plan.MaxReadingAge(*s, r.policy, r.budget), make([]bool, len(devices))
+	age, final := plan.MaxReadingAge(*s, r.Policy, r.Budget), make([]bool, len(devices))
 	allRead := func() bool {
 		for i, d := range devices {
 			if !final[i] {

@@ -45,7 +45,9 @@ func (m *direct) runDrill() {
 	if !d.IsOpen() || m.Now < known.nextLook || !m.CanDrill() {
 		return
 	}
-	before, next := d.Plan, drill.Decide(m.gatherDrill())
+	seen := m.gatherDrill()
+	before, next := d.Plan, drill.Decide(seen)
+	m.mustBePermitted(string(next.Action)+" in the drill", askPermit(seen, next, d.Boot))
 	m.JournalDrill(next)
 	m.updateTrust()
 	if next.Step == drill.Draining || next.Step.Over() && before.Step != "" {
@@ -57,6 +59,18 @@ func (m *direct) runDrill() {
 	if before.Step != "" {
 		m.actInDrill()
 	}
+}
+
+func askPermit(seen drill.Snapshot, next drill.Plan, boot string) (refusal error) {
+	switch drilled := seen.ForPermit(boot); next.Action {
+	case drill.ShutDown:
+		_, refusal = drilled.ShutDown()
+	case drill.SwitchOff:
+		_, refusal = drilled.Cut(seen.Methods[next.Method].ForPermit())
+	case drill.SwitchOn:
+		_, refusal = drilled.PowerOn(seen.Methods[next.Method].ForPermit())
+	}
+	return refusal
 }
 
 func (m *direct) lastCall(command drillCommand) drill.Call {

@@ -22,7 +22,7 @@ func (s *Simulation) Forecast() forecast.Host {
 	}
 	heard := slices.ContainsFunc(seen.Apps, func(a evidence.App) bool { return a.Exclusive && seen.WasReachable(a.Replied) })
 	h := forecast.Host{
-		Name: s.Host.Name, ProviderID: s.Cloud.ProviderID, Policy: r.policy, Budget: r.budget, Maintenance: seen.Maintenance,
+		Name: s.Host.Name, ProviderID: s.Cloud.ProviderID, Policy: r.Policy, Budget: r.Budget, Maintenance: seen.Maintenance,
 		Nodes: 1 + max(len(s.Cluster.Others), len(s.Peers)+absent), Late: r.late, ResetWithin: seen.AgentLease.ResetWithin,
 		Unobservable: len(s.Peers) == 0 && !seen.WasReachable(seen.Port.ProbeHistory) && !heard,
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
@@ -19,8 +18,6 @@ import (
 type round struct {
 	*direct
 	plan.Decision
-	policy verdict.Policy
-	budget plan.Budget
 	// journal is nil if no incident is open.
 	journal       *journal.Journal
 	around        journal.Surroundings
@@ -35,7 +32,8 @@ type round struct {
 
 // gather shows the world as package hoststate would find it, and decides.
 func (m *direct) gather(isLive bool, unsent memory.Command) *round {
-	r := &round{direct: m, policy: m.PolicyNow(), around: journal.Surroundings{Unsent: unsent}}
+	r := &round{direct: m, around: journal.Surroundings{Unsent: unsent}}
+	r.Policy = m.PolicyNow()
 	s, began := &r.Seen, m.now()
 	*s = m.glance(isLive)
 	if s.Listed = m.ListsReadable(); isLive {
@@ -60,8 +58,8 @@ func (m *direct) gather(isLive bool, unsent memory.Command) *round {
 		r.gatherPower(began)
 	}
 	s.AgentReports, s.At = m.AgentReports(), m.now()
-	r.Found = m.memory.Decide(*s, r.policy)
-	r.Plan = plan.Make(r.Found, *s, r.budget)
+	r.Found = m.memory.Decide(*s, r.Policy)
+	r.Plan = plan.Make(r.Found, *s, r.Budget)
 	return r
 }
 
@@ -117,7 +115,7 @@ func (r *round) gatherStuck() {
 func (r *round) gatherJournal() {
 	s := &r.Seen
 	if !r.Cluster.APISilent {
-		r.around.Incidents, r.budget = r.Incidents, journal.BudgetFor(r.Host.Name, r.Budget, r.Incidents, r.Moment().Wall)
+		r.around.Incidents, r.Budget = r.Incidents, journal.BudgetFor(r.Host.Name, r.World.Budget, r.Incidents, r.Moment().Wall)
 		s.Repairs = r.around.Restarts(r.Host.Name, r.Moment())
 	}
 	open := r.OpenIncident()
@@ -181,7 +179,7 @@ func (r *round) gatherAddresses(s *evidence.Snapshot) {
 // gatherPlaces finds out which of the pods that are to move have another host to go to.
 func (r *round) gatherPlaces() {
 	for i := range r.Seen.Writers {
-		if w := &r.Seen.Writers[i]; r.Seen.MayWrite(w) && !r.policy.Stays(w.App) {
+		if w := &r.Seen.Writers[i]; r.Seen.MayWrite(w) && !r.Policy.Stays(w.App) {
 			w.NoOtherHost = r.Pod(w.UID).NoOtherHost
 			w.SuccessorRefusal = r.Pod(w.UID).SuccessorRefusal
 			w.FitsElsewhere = evidence.FactOf(w.NoOtherHost == "")
@@ -212,7 +210,7 @@ func (r *round) gatherMachine() {
 	if m.Owner.Name == "" && cloud.InPool {
 		m.Owner.Name = "GKE"
 	}
-	if m.Owner.Name == "" && r.policy.Trusts(r.Seen.Host) {
+	if m.Owner.Name == "" && r.Policy.Trusts(r.Seen.Host) {
 		m.Owner.Name = "its scaling group"
 	}
 	switch {

@@ -108,20 +108,20 @@ func (r *round) gatherCluster() {
 			cordoned[other.Name] = true
 		}
 	}
-	c, summary, nodes := r.memory.View(r.now()), r.leases.Summarize(names, r.policy.LeaseLate, r.now()), len(names)
+	c, summary, nodes := r.memory.View(r.now()), r.leases.Summarize(names, r.Policy.LeaseLate, r.now()), len(names)
 	if !r.Host.Node.Missing || s.Journal.ProofRecorded {
 		nodes++
 	}
 	r.late = r.leases.LateBeside(s.Host.Node, summary, cordoned, r.now())
-	c.CountLate(nodes, r.late, r.hasNode() && r.policy.LeaseLate(r.leases.LeaseAt(s.Host.Node, r.now())))
+	c.CountLate(nodes, r.late, r.hasNode() && r.Policy.LeaseLate(r.leases.LeaseAt(s.Host.Node, r.now())))
 	c.APISilent, c.ObserverAge = r.Now-r.apiAnswered, r.Now-r.startedAt
 	c.OtherHostSeen, c.OtherHostNotBefore = summary.OtherHostWrote(s.Host.Node, world.OwnHost)
 	c.OwnHostNotBefore = r.leases.LeaseAt(world.OwnHost, r.now()).NotBefore
-	if r.policy.LeaseLate(s.Lease) {
+	if r.Policy.LeaseLate(s.Lease) {
 		c.ObserverRebooted, c.Reboots = r.World.Leader.Rebooted, slices.DeleteFunc(slices.Clone(r.leases.Reboots()), r.Incidents.CausedReboot)
 	}
 	if r.hasNode() {
-		c.ControlPlane = r.controlPlane(func(o world.Other) bool { return !r.policy.LeaseLate(r.leases.LeaseAt(o.Name, r.now())) })
+		c.ControlPlane = r.controlPlane(func(o world.Other) bool { return !r.Policy.LeaseLate(r.leases.LeaseAt(o.Name, r.now())) })
 	}
 	s.Cluster = c
 }

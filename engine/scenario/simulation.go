@@ -9,6 +9,7 @@
 package scenario
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -97,7 +98,9 @@ func (s *Simulation) Wait(longest time.Duration, until func() bool) {
 // Look has the manager decide, but not act.
 func (s *Simulation) Look() plan.Decision {
 	s.Probe()
-	return s.leading().Look()
+	d := s.leading().Look()
+	s.checkPermits(&d)
+	return d
 }
 
 // Act has the manager reconcile the host once.
@@ -105,11 +108,28 @@ func (s *Simulation) Act() (r Round) {
 	s.Probe()
 	r.Decision, r.Done = s.leading().Act()
 	s.CheckResets()
+	s.checkPermits(&r.Decision)
 	r.Events, s.Messages, s.Changed = s.Messages, nil, false
 	if s.Last = r; s.OnRound != nil {
 		s.OnRound(r)
 	}
 	return r
+}
+
+func (s *Simulation) checkPermits(d *plan.Decision) {
+	for _, action := range d.Plan.Actions {
+		if action.NeedsPermit() {
+			s.mustBePermitted(action.Kind.String()+" "+action.Target, d.AskPermit(action))
+		}
+	}
+}
+
+// mustBePermitted panics if the permit has refused what is planned. Both have read the same evidence, so one of them is wrong. No
+// fault of the world excuses that, and so no test that plays a story or a law can overlook it.
+func (s *Simulation) mustBePermitted(planned string, refusal error) {
+	if refusal != nil {
+		panic(fmt.Sprintf("scenario: at %s the plan has %s, but %v. The story so far: %q", s.Clock(), planned, refusal, s.Executed))
+	}
 }
 
 // Next returns the time until the manager looks again, unless something changes before. What follows an irreversible action

@@ -55,7 +55,7 @@ func (r *round) takeRestorePoint(claim string) {
 func (r *round) gatherStorage() {
 	s, truth := &r.Seen, &r.Blocklist
 	r.gatherBans()
-	r.journal.AddWaits(s, r.policy, func() (found journal.Inspection) {
+	r.journal.AddWaits(s, r.Policy, func() (found journal.Inspection) {
 		if truth.AttacherLeads && s.Listed {
 			found.Leaders = []string{world.AttacherLease}
 		}

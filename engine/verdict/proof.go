@@ -371,11 +371,12 @@ func (in *input) missingForOffProof(pw evidence.Power) string {
 }
 
 // releaseFollows reports whether a proof may still release something: a writer, or by the out-of-service taint the pods that
-// nobody guards.
+// nobody guards. A pod that could not be deleted counts too, because its release is tried again with every proof.
 func (in *input) releaseFollows() bool {
 	step := in.Journal.Step
 	taintFollows := !in.Node.OutOfService && step != evidence.StepRecovering && step != evidence.StepResolved
-	return len(in.policy.ToRelease(in.Snapshot)) > 0 || taintFollows
+	moves := func(app string) bool { return !in.policy.Stays(app) }
+	return len(in.UnreleasedOf(moves)) > 0 || taintFollows
 }
 
 // awaitsOffEffect reports whether an accepted Off command may not have taken effect yet.

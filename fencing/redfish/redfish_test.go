@@ -120,6 +120,10 @@ func TestCertificates(t *testing.T) {
 		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: error %v, want %v with %q", name, err, c.want, c.says)
 		}
+		untrusted, offered := errors.AsType[*fencing.UntrustedCertificateError](err)
+		if offered != (c.options == nil) || offered && untrusted.SHA256 != b.Fingerprint() {
+			t.Errorf("%s: the certificate to pin is %+v", name, untrusted)
+		}
 	}
 }
 

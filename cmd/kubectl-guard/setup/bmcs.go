@@ -36,8 +36,8 @@ var bmcProfileName = regexp.MustCompile(`^(` + bmcProfile + `|` + bmcPart + `\d+
 
 func isBMCProfile(f *profile) bool { return bmcProfileName.MatchString(f.Name) }
 
-// takesBMCs is also true of the profile for the blocklist. If its nodes moved to another, it could be left without any, which no
-// selector by name can say.
+// takesBMCs reports whether setup adds BMCs to this profile. That includes the profile for the blocklist, whose nodes therefore stay
+// in it. Moving them to a profile for BMCs could leave it without nodes, and a selector with an empty list of names is invalid.
 func takesBMCs(f *profile) bool { return isBMCProfile(f) || f.Name == blocklistProfile }
 
 // bmcProfiles returns the profiles that take BMCs, that for the blocklist last.
@@ -99,14 +99,16 @@ func (p *planner) newMerger() *merger {
 		sources: map[string]int{}, usual: bmclist.Redfish}
 	uses := map[string]int{}
 	for _, e := range entriesOf(p.bmcProfiles()...) {
-		if m.stored[e.NodeName] = append(m.stored[e.NodeName], e); len(m.stored[e.NodeName]) > 1 {
+		m.stored[e.NodeName] = append(m.stored[e.NodeName], e)
+		if len(m.stored[e.NodeName]) > 1 {
 			continue
 		}
 		m.members[e.of] = append(m.members[e.of], e.NodeName)
 		if m.isFormer(e.NodeName) {
 			m.leaving[e.of]++
 		}
-		if uses[e.in.driver]++; uses[e.in.driver] > uses[m.usual] {
+		uses[e.in.driver]++
+		if uses[e.in.driver] > uses[m.usual] {
 			m.usual = e.in.driver
 		}
 	}

@@ -4,16 +4,11 @@
 package setup
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/fencing/redfish"
 )
-
-// offered is how the manager names the fingerprint of a certificate that it does not trust. It uses other words for a
-// device that has a fingerprint and shows another certificate, and that needs a person.
-var offered = regexp.MustCompile(`certificate is not trusted: .*? ` + redfish.OptionCertificateSHA256 + ` to ((?:[0-9A-Fa-f]{2}:?){32}) `)
 
 // Certificate is one that a fence device has shown to the manager.
 type Certificate struct {
@@ -34,11 +29,11 @@ func (c Certificate) Pin() {
 // Untrusted returns the certificates that the status of a profile names, of the devices that its spec lists.
 func Untrusted(profile *v1alpha1.FencingProfile) (found []Certificate) {
 	for _, h := range slices.Concat(profile.Status.Readiness, profile.Status.OtherMethods) {
-		match, device := offered.FindStringSubmatch(h.Message), deviceNamed(profile, h.Method)
-		if match == nil || device == nil {
+		device := deviceNamed(profile, h.Method)
+		if h.UntrustedCertificate == "" || device == nil {
 			continue
 		}
-		c := Certificate{Device: h.Device, Fingerprint: match[1]}
+		c := Certificate{Device: h.Device, Fingerprint: h.UntrustedCertificate}
 		if device.Address != "" {
 			c.Device, c.options = device.Address, &device.Options
 		} else if i := slices.IndexFunc(device.Hosts, func(d v1alpha1.HostDevice) bool { return d.NodeName == h.NodeName }); i >= 0 {

@@ -91,6 +91,7 @@ var byReason = map[string][]string{
 	v1alpha1.ReasonBanNotLifted:     {"kubectl get networkfences", "repair csi-addons or the CSI driver, so that the ban of HOST is lifted"},
 	v1alpha1.ReasonBanMustStay:      {"boot the machine that HOST was", "or, if it will never run again, say so: kubectl guard attest HOST --machine-removed --reason TEXT"},
 	v1alpha1.ReasonWriteRefused:     {"repair the webhook that is named above, or exempt Holdfast from it or from that policy"},
+	v1alpha1.ReasonPermitRefused:    {"do by hand what the message above names", "report the defect, with the output of: kubectl guard support-bundle"},
 	v1alpha1.ReasonHostStaysOff:     {"find out why HOST failed, and switch it on by hand", "if it is gone for good: kubectl delete node HOST"},
 }
 

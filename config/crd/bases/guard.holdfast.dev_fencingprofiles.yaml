@@ -1045,6 +1045,11 @@ spec:
                       description: Reboots is true if such a method can reboot the
                         node instead, which keeps that data.
                       type: boolean
+                    untrustedCertificate:
+                      description: |-
+                        UntrustedCertificate is the SHA-256 fingerprint of the device's certificate, if the certificate is neither trusted nor
+                        pinned. `kubectl guard pin-certificates` pins it. It is empty if the device shows another certificate than the pinned one.
+                      type: string
                   required:
                   - nodeName
                   - ready
@@ -1111,6 +1116,11 @@ spec:
                       description: Reboots is true if such a method can reboot the
                         node instead, which keeps that data.
                       type: boolean
+                    untrustedCertificate:
+                      description: |-
+                        UntrustedCertificate is the SHA-256 fingerprint of the device's certificate, if the certificate is neither trusted nor
+                        pinned. `kubectl guard pin-certificates` pins it. It is empty if the device shows another certificate than the pinned one.
+                      type: string
                   required:
                   - nodeName
                   - ready

@@ -83,8 +83,9 @@ func Explain(err error, secrets ...string) error {
 		err = request.Err // the URL has the address, which the caller adds
 	}
 	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(refused.UnverifiedCertificates) > 0 {
-		return fmt.Errorf("the device's certificate is not trusted: set %s for its authority, or %s to %s if that is the device's: %w",
-			OptionCertificateAuthority, OptionCertificateSHA256, fingerprint(refused.UnverifiedCertificates[0]), foreign.Error(refused.Err))
+		untrusted := &fencing.UntrustedCertificateError{SHA256: fingerprint(refused.UnverifiedCertificates[0])}
+		return fmt.Errorf("%w: set %s for its authority, or %s to %s if that is the device's: %w",
+			untrusted, OptionCertificateAuthority, OptionCertificateSHA256, untrusted.SHA256, foreign.Error(refused.Err))
 	}
 	return foreign.Error(err, secrets...)
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
@@ -89,7 +90,15 @@ func (f Fences) DryRun(ctx context.Context, b v1alpha1.Ban) error {
 }
 
 // Request creates the ban's NetworkFence. After an error it may exist.
-func (f Fences) Request(ctx context.Context, b v1alpha1.Ban) error { return f.create(ctx, b, fenced) }
+func (f Fences) Request(ctx context.Context, grant permit.Cut, b v1alpha1.Ban) error {
+	if !grant.CoversBoot(f.Host.Node, f.Host.BootID) {
+		return errNotGranted
+	}
+	return f.create(ctx, b, fenced)
+}
+
+// errNotGranted means that the permit's value is for another node or boot.
+var errNotGranted = errors.New("the permit is not for this node")
 
 // Read returns how far csi-addons has come with a ban. The error may be that of csi-addons.
 func (f Fences) Read(ctx context.Context, b v1alpha1.Ban) (evidence.BanRequest, error) {
@@ -118,7 +127,10 @@ func cidrsOf(o *unstructured.Unstructured) []string {
 
 // Lift takes the next step to end a ban, and reports whether csi-addons has confirmed the end. Deleting a NetworkFence
 // lifts nothing, so a missing one is created again.
-func (f Fences) Lift(ctx context.Context, b v1alpha1.Ban) (bool, error) {
+func (f Fences) Lift(ctx context.Context, grant permit.Lift, b v1alpha1.Ban) (bool, error) {
+	if grant.Node() != f.Host.Node {
+		return false, errNotGranted
+	}
 	o := networkFence(b.NetworkFence)
 	switch err := f.Live.Get(ctx, client.ObjectKeyFromObject(o), o); {
 	case apierrors.IsNotFound(err):
@@ -126,10 +138,13 @@ func (f Fences) Lift(ctx context.Context, b v1alpha1.Ban) (bool, error) {
 	case err != nil:
 		return false, err
 	}
-	return f.lift(ctx, o)
+	return f.lift(ctx, grant, o)
 }
 
-func (f Fences) lift(ctx context.Context, o *unstructured.Unstructured) (bool, error) {
+func (f Fences) lift(ctx context.Context, grant permit.Lift, o *unstructured.Unstructured) (bool, error) {
+	if grant.Node() != f.Host.Node {
+		return false, errNotGranted
+	}
 	if field(o, "spec", "fenceState") != unfenced {
 		return false, f.Client.Patch(ctx, o, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"fenceState":"`+unfenced+`"}}`)))
 	}

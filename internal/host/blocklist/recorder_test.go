@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 )
 
 // cluster has the Node a, whose address is 10.0.0.1.
@@ -204,7 +205,7 @@ func TestBanWithoutJournalIsLiftedAfterItsBoot(t *testing.T) {
 	foreign := networkFence("foreign")
 	foreign.Object["spec"] = map[string]any{"fenceState": fenced}
 	c := newCluster(t, foreign)
-	c.must(Fences{Client: c.Client, Host: evidence.Host{Node: "a", BootID: "b1"}}.Request(t.Context(), v1alpha1.Ban{NetworkFence: "own", Class: "ceph", Addresses: []string{"10.0.0.1"}}))
+	c.must(c.request(evidence.Host{Node: "a", BootID: "b1"}, v1alpha1.Ban{NetworkFence: "own", Class: "ceph", Addresses: []string{"10.0.0.1"}}))
 	expect := func(name, want string) {
 		t.Helper()
 		c.must(c.Record(t.Context()))
@@ -223,7 +224,7 @@ func TestBanWithoutJournalIsLiftedAfterItsBoot(t *testing.T) {
 func TestFenceWithoutJournalEndsOnlyWithTheNextBootOfItsMachine(t *testing.T) {
 	c := newCluster(t)
 	ban := v1alpha1.Ban{NetworkFence: "own", Class: "ceph", Addresses: []string{"10.0.0.1"}, AsFence: &v1alpha1.BanAsFence{}}
-	c.must(Fences{Client: c.Client, Host: evidence.Host{Node: "a", SystemUUID: "m1", BootID: "b1"}}.Request(t.Context(), ban))
+	c.must(c.request(evidence.Host{Node: "a", SystemUUID: "m1", BootID: "b1"}, ban))
 	annotations := c.fence("own").GetAnnotations()
 	if annotations[v1alpha1.AnnotationBannedBoot] != "" {
 		t.Error("the NetworkFence has the annotation by which version 0.4.0 would lift it")
@@ -234,10 +235,18 @@ func TestFenceWithoutJournalEndsOnlyWithTheNextBootOfItsMachine(t *testing.T) {
 	for name, nodes := range map[string][]corev1.Node{
 		"the same boot": node("m1", "b1"), "no Node": nil, "a Node made by hand": node("", ""), "another machine": node("m2", "b2"), "the next boot": node("m1", "b2"),
 	} {
-		if _, over := banIsOver(annotations, nodes); over != (name == "the next boot") {
-			t.Errorf("with %s, over is %t", name, over)
+		leftover, _ := leftoverOf(annotations)
+		if _, refusal := permit.LiftLeftover(leftover, hostsOf(nodes)); (refusal == nil) != (name == "the next boot") {
+			t.Errorf("with %s, the refusal to lift it is %v", name, refusal)
 		}
 	}
+}
+
+// request bans a boot whose loss is proven.
+func (c *cluster) request(host evidence.Host, ban v1alpha1.Ban) error {
+	grant, err := permit.Case{Snapshot: &evidence.Snapshot{Host: host, Journal: evidence.Journal{ProofRecorded: true}}}.Ban()
+	c.must(err)
+	return Fences{Client: c.Client, Host: host}.Request(c.t.Context(), grant, ban)
 }
 
 func (c *cluster) fence(name string) *unstructured.Unstructured {

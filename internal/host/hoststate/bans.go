@@ -32,7 +32,8 @@ func (l *look) gatherBans(ctx context.Context) {
 	hosts, host, storage := blocklist.Hosts{Nodes: nodes.Items, Incidents: l.Incidents, Unread: unread}, l.Seen.Host.Node, &l.Seen.Storage
 	if mayFence {
 		hosts = hosts.WithAgents(ctx, l.Cache)
-		storage.OutOfServiceFirst = l.Journal.CameOutOfServiceFirst(l.Seen.Node)
+		l.Journal.NoteOutOfService(l.Seen.Node)
+		storage.OutOfServiceFirst = l.Journal.CameOutOfServiceFirst()
 		l.gatherMappings(ctx, hosts, record)
 	}
 	storage.Clients = hosts.ClientsOf(host, record)

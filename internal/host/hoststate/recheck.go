@@ -44,13 +44,13 @@ func (r *Reader) CountBudget(ctx context.Context, host string) plan.Budget {
 	return journal.BudgetFor(host, config.Spec.FenceBudget, list.Items, r.Clock.Now())
 }
 
-// StillPermitsRelease returns an error if what the watches, the probes and the agents have shown since a state was read speaks
+// RecheckRelease returns an error if what the watches, the probes and the agents have shown since a state was read speaks
 // against the release of one of its pods. It makes no request.
-func (r *Reader) StillPermitsRelease(ctx context.Context, s *State, pod string) error {
+func (r *Reader) RecheckRelease(ctx context.Context, s *State, pod string) error {
 	if r.appHasChanged(ctx, s, pod) {
 		return errors.New("an app of the pod has changed")
 	}
-	return s.StillPermitsRelease(r.withNews(ctx, s))
+	return s.RecheckRelease(r.withNews(ctx, s))
 }
 
 // withNews returns the snapshot of a state with what the watches, the probes and the agents have shown since.

@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
@@ -27,9 +26,7 @@ import (
 // State is a decision about a host, with the objects that its snapshot was made from.
 type State struct {
 	plan.Decision
-	Policy   verdict.Policy
 	Settings []v1alpha1.DecidedSetting
-	Budget   plan.Budget
 	// BudgetSince is when the budget's window begins. If it is zero, everything counts.
 	BudgetSince time.Time
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
@@ -44,9 +45,10 @@ func Answered(state evidence.AttemptState, message string) Result {
 
 // OffOrder has the conditions of an Off command.
 type OffOrder struct {
-	// Permit is asked in the device's session, after the checks of identity and leadership and right before the command,
+	Permit permit.Cut
+	// LastCheck is asked in the device's session, after the checks of identity and leadership and right before the command,
 	// because a login may take a minute. Its error should wrap ErrNotCommanded.
-	Permit func(context.Context) error
+	LastCheck func(context.Context) error
 	// IfAlreadyOff is the result if the device reads Off and its driver therefore sends nothing. Nil accepts that.
 	IfAlreadyOff error
 }
@@ -54,11 +56,14 @@ type OffOrder struct {
 // SwitchOff commands a device off (invariants I4, I6). The caller has journalled the command, and ctx ends before another
 // leader may assume that the call has ended.
 func (d *Devices) SwitchOff(ctx context.Context, dev Device, o OffOrder) Result {
+	if err := dev.mayCut(o.Permit); err != nil {
+		return Withdraw(err)
+	}
 	var receipt fencing.Receipt
 	var ended evidence.Instant
 	out, err := d.command(ctx, dev, "Commanding Off", func(call context.Context) (_ fencing.Receipt, err error) {
 		receipt, err = dev.driver.Isolate(call, dev.target, func(identity string) error {
-			return d.permit(call, dev, identity, o.Permit)
+			return d.checkInSession(call, dev, identity, o.LastCheck)
 		})
 		ended = d.Clock.Instant()
 		if err == nil && receipt.AlreadyOff && o.IfAlreadyOff != nil {
@@ -70,15 +75,33 @@ func (d *Devices) SwitchOff(ctx context.Context, dev Device, o OffOrder) Result 
 		}
 		return receipt, err
 	})
-	out.FoundOn, out.Needless = receipt.Before == fencing.PowerOn, errors.Is(err, fencing.ErrUnsupported)
+	out.FoundOn = receipt.Before == fencing.PowerOn
+	out.Needless = errors.Is(err, fencing.ErrUnsupported)
 	if err == nil && powerStates[receipt.After.Power].OffOrGone() {
 		out.OffAt = ended - evidence.Instant(receipt.After.Took)
 	}
 	return out
 }
 
-// permit has the checks in a device's session before a command that ends a boot.
-func (d *Devices) permit(call context.Context, dev Device, identity string, last func(context.Context) error) error {
+// errNotGranted means that the permit's value is for another node, boot or method.
+var errNotGranted = errors.New("the permit is not for this device")
+
+func (d Device) mayCut(grant permit.Cut) error {
+	if d.Err == nil && !grant.Covers(d.target.Node, d.bootID, d.Method) {
+		return errNotGranted
+	}
+	return d.Err
+}
+
+func (d Device) mayPowerOn(grant permit.PowerBack) error {
+	if d.Err == nil && !grant.Covers(d.target.Node, d.Method) {
+		return errNotGranted
+	}
+	return d.Err
+}
+
+// checkInSession has the checks in a device's session before a command that ends a boot.
+func (d *Devices) checkInSession(call context.Context, dev Device, identity string, last func(context.Context) error) error {
 	if err := dev.checkIdentity(identity); err != nil {
 		return err
 	}
@@ -89,23 +112,32 @@ func (d *Devices) permit(call context.Context, dev Device, identity string, last
 }
 
 // Reboot commands a device to reboot its machine, after the same checks as SwitchOff. The caller has journalled the command.
-func (d *Devices) Reboot(ctx context.Context, dev Device, permit func(context.Context) error) Result {
+func (d *Devices) Reboot(ctx context.Context, dev Device, grant permit.Cut, lastCheck func(context.Context) error) Result {
+	if err := dev.mayCut(grant); err != nil {
+		return Withdraw(err)
+	}
 	return d.commandAsLeader(ctx, dev, "Commanding a reboot", func(call context.Context) (fencing.Receipt, error) {
 		driver, can := dev.driver.(fencing.Rebooter)
 		if !can {
 			return fencing.Receipt{}, fencing.ErrUnsupported
 		}
-		return driver.Reboot(call, dev.target, func(identity string) error { return d.permit(call, dev, identity, permit) })
+		return driver.Reboot(call, dev.target, func(identity string) error { return d.checkInSession(call, dev, identity, lastCheck) })
 	})
 }
 
 // SwitchOn commands a device on. The caller has journalled the command.
-func (d *Devices) SwitchOn(ctx context.Context, dev Device) Result {
+func (d *Devices) SwitchOn(ctx context.Context, dev Device, grant permit.PowerBack) Result {
+	if err := dev.mayPowerOn(grant); err != nil {
+		return Withdraw(err)
+	}
 	return d.commandAsLeader(ctx, dev, "Commanding On", func(call context.Context) (fencing.Receipt, error) { return dev.driver.Release(call, dev.target) })
 }
 
 // CleanUp removes what the driver's Off command has left behind to keep the host off.
-func (d *Devices) CleanUp(ctx context.Context, dev Device) Result {
+func (d *Devices) CleanUp(ctx context.Context, dev Device, grant permit.PowerBack) Result {
+	if err := dev.mayPowerOn(grant); err != nil {
+		return Withdraw(err)
+	}
 	return d.commandAsLeader(ctx, dev, "Cleaning up after an Off command", func(call context.Context) (_ fencing.Receipt, err error) {
 		if cleaner, leavesState := dev.driver.(fencing.Cleaner); leavesState {
 			err = cleaner.CleanUp(call, dev.target)
@@ -127,16 +159,14 @@ func (d *Devices) commandAsLeader(ctx context.Context, dev Device, what string, 
 		return do(call)
 	})
 	if errors.Is(err, ErrNotCommanded) {
-		out.Called, out.Message = false, Withdrawn+strings.TrimPrefix(dev.cut(err.Error()), ErrNotCommanded.Error()+": ")
+		out.Called = false
+		out.Message = Withdrawn + strings.TrimPrefix(dev.cut(err.Error()), ErrNotCommanded.Error()+": ")
 	}
 	return out
 }
 
 // command calls the driver when the device is free, within the method's timeout.
 func (d *Devices) command(ctx context.Context, dev Device, what string, do func(context.Context) (fencing.Receipt, error)) (Result, error) {
-	if dev.Err != nil {
-		return Withdraw(dev.Err), dev.Err
-	}
 	end, err := d.openSession(ctx, dev)
 	if err != nil {
 		return Withdraw(errors.New("the device was busy for too long")), err

@@ -250,7 +250,7 @@ func TestAReplacementIsNeverCommanded(t *testing.T) {
 	incident := HostOf(c.a)
 	c.machines["i-new"], c.a.Spec.ProviderID = running, "cloud://i-new"
 	dev := c.restart().devices.ForHost(t.Context(), c.profile, c.a, incident)[0]
-	c.devices.SwitchOff(t.Context(), dev, OffOrder{Permit: func(context.Context) error { return nil }})
+	c.devices.SwitchOff(t.Context(), dev, orderFor(dev))
 	if fmt.Sprint(c.commanded) != "[i-a]" || dev.Address() != "i-a" || !dev.wasOn {
 		t.Errorf("%v was commanded by the device %v, want the machine of the incident", c.commanded, dev)
 	}

@@ -75,6 +75,9 @@ func (d *Devices) Readiness(ctx context.Context, dev Device, c Check) (h v1alpha
 			h.Identity = "Matches"
 		}
 	}
+	if untrusted, is := errors.AsType[*fencing.UntrustedCertificateError](a.err); is {
+		h.UntrustedCertificate = untrusted.SHA256
+	}
 	if h.Reason, h.Message = known.whyNotReady(dev, a); h.Reason != "" {
 		return h, true
 	}

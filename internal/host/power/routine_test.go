@@ -132,7 +132,7 @@ func (b *busyBox) incident(dev Device, maxAge, lasts time.Duration) (longest tim
 
 func (b *busyBox) switchOff(dev Device) {
 	b.t.Helper()
-	if result := b.SwitchOff(b.t.Context(), dev, OffOrder{}); result.State != evidence.AttemptAccepted {
+	if result := b.SwitchOff(b.t.Context(), dev, orderFor(dev)); result.State != evidence.AttemptAccepted {
 		b.t.Errorf("the Off command failed: %s", result.Message)
 	}
 }
@@ -154,7 +154,7 @@ func TestIncidentComesBeforeRoutineSessions(t *testing.T) {
 							routine(b, dev)
 							b.setDead(true)
 							for range 2 {
-								b.SwitchOff(b.t.Context(), dev, OffOrder{})
+								b.SwitchOff(b.t.Context(), dev, orderFor(dev))
 							}
 							b.setDead(false)
 							time.Sleep(2*time.Minute + phase)

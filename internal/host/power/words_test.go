@@ -50,7 +50,7 @@ func TestAllThatADriverSaysIsCut(t *testing.T) {
 		b.driver.isolate = func(context.Context, func(string) error) (fencing.Receipt, error) {
 			return fencing.Receipt{Detail: junk, After: fencing.Reading{Power: fencing.PowerOff, Identity: junk, Detail: junk}}, err
 		}
-		got := b.SwitchOff(t.Context(), b.dev, OffOrder{Permit: permitted})
+		got := b.SwitchOff(t.Context(), b.dev, orderFor(b.dev))
 		if short("a command", got.Message, b.record(b.dev).last.Reading); got.State != want {
 			t.Errorf("the command is %s, want %s", got.State, want)
 		}

@@ -57,6 +57,10 @@ func WantRefused(t testing.TB, d fencing.Driver, target fencing.Target, want err
 		t.Errorf("the driver reads %v (%s), want Unreadable", r.Power, r.Detail)
 	}
 	WantError(t, err, want, words...)
+	_, canPin := errors.AsType[*fencing.UntrustedCertificateError](err)
+	if err != nil && canPin != strings.Contains(err.Error(), "is not trusted") {
+		t.Errorf("the error has a certificate to pin: %t, but says: %v", canPin, err)
+	}
 	_, err = d.Isolate(Within(t), target, Permit(target))
 	WantError(t, err, want, words...)
 }

@@ -106,6 +106,9 @@ func (w *testCluster) startManager() *managerProcess {
 
 // Eventf records the event. It implements events.EventRecorder.
 func (w *testCluster) Eventf(about, _ runtime.Object, _, reason, _, note string, args ...any) {
+	if reason == v1alpha1.ReasonPermitRefused {
+		w.t.Errorf(note, args...)
+	}
 	kind := fmt.Sprintf("%T", about)
 	if k := about.GetObjectKind().GroupVersionKind().Kind; k != "" {
 		kind = k

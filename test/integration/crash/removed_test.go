@@ -55,13 +55,7 @@ func TestRemovedMachineIsReleased(t *testing.T) {
 	w.startPod(set, "b", nextIP)
 	l.reconcileApps()
 	l.waitFor("the successor serves", stepIs(w, v1alpha1.StepResolved))
-	w.must(w.admin.Delete(t.Context(), w.node("a")))
-	for over, n := stepIs(w, v1alpha1.StepRetired), 0; !over(); n++ {
-		if l.reconcileHost(); n > maxReconciles {
-			t.Fatalf("the Node is deleted, and the incident is still %s", w.incident().Status.Step)
-		}
-		w.advanceClock(time.Second)
-	}
+	l.retireNode()
 	if w.countTrace("Off") != 0 {
 		t.Errorf("%d Off commands", w.countTrace("Off"))
 	}
@@ -94,5 +88,18 @@ func TestNewMainboardIsAcceptedByAttestation(t *testing.T) {
 	}
 	if a := w.incident().Status.Attempts; len(a) != 1 || a[0].State != v1alpha1.AttemptSuperseded {
 		t.Errorf("attempts %+v", a)
+	}
+}
+
+// retireNode deletes the Node of host a, and waits until its incident is retired. waitFor would need that Node.
+func (l *managerProcess) retireNode() {
+	l.t.Helper()
+	l.must(l.admin.Delete(l.ctx(), l.node("a")))
+	for n := 0; l.incident().Status.Step != v1alpha1.StepRetired; n++ {
+		if n > maxReconciles {
+			l.t.Fatalf("the Node is deleted, and the incident is still %s", l.incident().Status.Step)
+		}
+		l.reconcileHost()
+		l.advanceClock(time.Second)
 	}
 }

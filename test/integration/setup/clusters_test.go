@@ -27,8 +27,7 @@ func TestBareMetal(t *testing.T) {
 
 	fingerprint := strings.Repeat("AB:", 31) + "CD"
 	s.run(fmt.Sprintf(`kubectl patch fp bmcs --subresource=status --type=merge -p '{"status":{"observedGeneration":1,"readiness":[{"nodeName":"node-2","method":"redfish",
-		"ready":"False","reason":"DeviceUnreadable","device":"192.0.2.2","message":%q}]}}'`,
-		"the certificate is not trusted: set certificateAuthority for its authority, or certificateSHA256 to "+fingerprint+" if that is its own"))
+		"ready":"False","reason":"DeviceUnreadable","device":"192.0.2.2","untrustedCertificate":%q}]}}'`, fingerprint))
 	s.want(s.guard("pin-certificates", "bmcs", "--yes"), fingerprint+"  192.0.2.2  node-2")
 	s.want(s.follow(setup...), "certificateSHA256: "+fingerprint)
 	s.run(`kubectl patch fp bmcs --type=merge -p '{"spec":{"floors":{"confirmAfterSeconds":77}}}'`)

@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"path"
 	"reflect"
 	"slices"
@@ -28,6 +29,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/world"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
@@ -54,7 +56,10 @@ var indexes = func() map[[2]string]client.IndexerFunc {
 }()
 
 // Eventf counts the request that an event of an incident would cost.
-func (a api) Eventf(_, _ runtime.Object, _, _, _, _ string, _ ...any) {
+func (a api) Eventf(_, _ runtime.Object, _, reason, _, note string, args ...any) {
+	if reason == v1alpha1.ReasonPermitRefused { // the simulation does not see the second reading before a step
+		panic(fmt.Sprintf(note, args...))
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.requests["create Event"]++

@@ -53,8 +53,9 @@ type bmcs struct{ fencing.Driver }
 
 func (bmcs) Observe(_ context.Context, t fencing.Target) (fencing.Reading, error) {
 	if t.Options[redfish.OptionCertificateSHA256] == "" {
-		return fencing.Reading{}, fmt.Errorf("GET /redfish/v1/Systems at %s: the device's certificate is not trusted: set certificateAuthority for its authority, "+
-			"or %s to %s if that is the device's: x509: certificate signed by unknown authority", t.Address, redfish.OptionCertificateSHA256, fingerprint)
+		return fencing.Reading{}, fmt.Errorf("GET /redfish/v1/Systems at %s: %w: set certificateAuthority for its authority, "+
+			"or %s to %s if that is the device's: x509: certificate signed by unknown authority",
+			t.Address, &fencing.UntrustedCertificateError{SHA256: fingerprint}, redfish.OptionCertificateSHA256, fingerprint)
 	}
 	return fencing.Reading{Power: fencing.PowerOn, Identity: t.Identity}, nil
 }

@@ -1,0 +1,165 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hostincident
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/permit"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
+)
+
+// This file has the exits: the functions that carry out an act which cannot be undone. Each takes a value that only package permit
+// can fill, and acts on the object that this value names. docs/concepts/audit.md lists the exits of other packages.
+
+// errNotGranted means that the permit's value names another object, or none.
+var errNotGranted = errors.New("the permit is not for this object")
+
+// recordProof writes the verdict's proof into the journal.
+func (r *round) recordProof(grant permit.Recording) error {
+	identity := func(method string) string {
+		device, _ := r.Device(method)
+		return power.FormatIdentity(cmp.Or(device.SystemUUID, r.Seen.Host.SystemUUID))
+	}
+	if err := r.Journal.RecordProof(grant, r.Found.Proof, r.Seen.Power, identity, r.Hosts.Now()); err != nil {
+		return err
+	}
+	r.event("Warning", "ProofEstablished", "node %s is lost: %s", r.Seen.Host.Node, r.Found.Findings[0].Because)
+	return nil
+}
+
+// removePod deletes a pod with grace 0, and removes the hold's finalizer. It is gone unless it has somebody else's. It then gets
+// the phase Failed, as from the pod garbage collector, because the Job controller waits for that. The phase comes last: a pod
+// that had it and was not deleted would be replaced by a controller that has checked nothing.
+func (r *Reconciler) removePod(ctx context.Context, grant permit.Deletion, p *corev1.Pod) (gone bool, err error) {
+	if string(p.UID) != grant.Pod() {
+		return false, errNotGranted
+	}
+	err = r.Client.Delete(ctx, p, client.GracePeriodSeconds(0), unchanged(p))
+	if client.IgnoreNotFound(err) != nil {
+		return false, err
+	}
+	var left corev1.Pod
+	err = r.Hosts.Live.Get(ctx, client.ObjectKeyFromObject(p), &left)
+	if err != nil || left.UID != p.UID {
+		return true, client.IgnoreNotFound(err)
+	}
+	if controllerutil.ContainsFinalizer(&left, v1alpha1.FinalizerHold) {
+		err = r.patch(ctx, &left, func() { controllerutil.RemoveFinalizer(&left, v1alpha1.FinalizerHold) })
+	}
+	if err != nil || len(left.Finalizers) == 0 {
+		return true, client.IgnoreNotFound(err)
+	}
+	if !placement.TerminalPhase(&left) {
+		err = r.failPod(ctx, &left)
+	}
+	return false, client.IgnoreNotFound(err)
+}
+
+// unchanged makes a deletion fail if the object has changed since the permit saw it.
+func unchanged(o client.Object) client.Preconditions {
+	return client.Preconditions{UID: new(o.GetUID()), ResourceVersion: new(o.GetResourceVersion())}
+}
+
+// endPodHold removes the label and the finalizer of a hold.
+func (r *round) endPodHold(ctx context.Context, grant permit.PodHoldEnd) error {
+	return r.writePod(ctx, plan.Action{Kind: plan.DisarmHold, Target: grant.Pod()}, func(ctx context.Context, p *corev1.Pod) error {
+		return client.IgnoreNotFound(r.patch(ctx, p, func() {
+			delete(p.Labels, v1alpha1.LabelHold)
+			delete(p.Annotations, v1alpha1.AnnotationEvictable)
+			delete(p.Annotations, v1alpha1.AnnotationPinnedBy)
+			controllerutil.RemoveFinalizer(p, v1alpha1.FinalizerHold)
+		}))
+	})
+}
+
+// endVolumeHold removes the labels of a hold from a VolumeAttachment. It needs no lock: a lost race leaves a label that the next
+// reconcile corrects.
+func (r *round) endVolumeHold(ctx context.Context, grant permit.VolumeHoldEnd) error {
+	action := plan.Action{Kind: plan.FreeAttachment, Target: grant.Attachment()}
+	return r.writeAttachment(ctx, action, func(ctx context.Context, a *storagev1.VolumeAttachment) error {
+		before := client.MergeFrom(a.DeepCopy())
+		delete(a.Labels, v1alpha1.LabelHold)
+		delete(a.Labels, v1alpha1.LabelExclusive)
+		return r.Client.Patch(ctx, a, before)
+	})
+}
+
+// deleteAttachment deletes a VolumeAttachment after a proof. Kubernetes deletes it too when its pod is gone, but then polls only
+// every 500 ms for the result (csiAttacher in pkg/volume/csi).
+//
+// The API server looks for finalizers only when a deletion arrives. Without the preconditions, a slow deletion would pass over
+// the finalizer that the attacher has added meanwhile, and nobody would ever detach the volume from the lost host.
+func (r *round) deleteAttachment(ctx context.Context, grant permit.Detachment) error {
+	action := plan.Action{Kind: plan.Detach, Target: grant.Attachment()}
+	return r.writeAttachment(ctx, action, func(ctx context.Context, a *storagev1.VolumeAttachment) error {
+		return r.Client.Delete(ctx, a, unchanged(a))
+	})
+}
+
+// deleteAsFence deletes the VolumeAttachments of a method that detaches. The preconditions make sure that each still has the
+// finalizers of its attacher and of Holdfast.
+func (r *round) deleteAsFence(ctx context.Context, grant permit.Cut, method string, attachments []*storagev1.VolumeAttachment) error {
+	for _, a := range attachments {
+		if !grant.Covers(a.Spec.NodeName, r.Seen.Host.BootID, method) {
+			return errNotGranted
+		}
+		remove := func(ctx context.Context) error { return r.Client.Delete(ctx, a, unchanged(a)) }
+		if err := r.write(ctx, plan.Action{Kind: plan.Detach, Target: a.Name}.Key(), remove); err != nil {
+			return fmt.Errorf("VolumeAttachment %s cannot be deleted: %w", a.Name, err)
+		}
+	}
+	return nil
+}
+
+// letAttachmentEnd removes Holdfast's finalizer from a VolumeAttachment.
+func (r *round) letAttachmentEnd(ctx context.Context, grant permit.FinalizerEnd) error {
+	action := plan.Action{Kind: plan.LetAttachmentEnd, Target: grant.Attachment()}
+	return r.writeAttachment(ctx, action, func(ctx context.Context, a *storagev1.VolumeAttachment) error {
+		return r.patch(ctx, a, func() { controllerutil.RemoveFinalizer(a, v1alpha1.FinalizerDetach) })
+	})
+}
+
+// taintOutOfService has Kubernetes delete the Node's pods and detach its volumes.
+func (r *round) taintOutOfService(ctx context.Context, grant permit.OutOfService) error {
+	if grant.Node() != r.Seen.Host.Node {
+		return errNotGranted
+	}
+	return r.writeTaints(ctx, plan.Action{Kind: plan.TaintOutOfService}, nil, hoststate.OutOfService)
+}
+
+// untaint removes both taints of Holdfast.
+func (r *round) untaint(ctx context.Context, grant permit.Return) error {
+	if grant.Node() != r.Seen.Host.Node {
+		return errNotGranted
+	}
+	return r.writeTaints(ctx, plan.Action{Kind: plan.Untaint}, []string{v1alpha1.TaintOutOfService, v1alpha1.TaintFenced})
+}
+
+// endIncident closes or retires the incident.
+func (r *round) endIncident(ctx context.Context, grant permit.IncidentEnd, action plan.Action) error {
+	if grant.Incident() != r.Journal.Name() {
+		return errNotGranted
+	}
+	if action.Step() == evidence.StepClosed {
+		if err := r.forgetTaints(ctx, action); err != nil {
+			return err
+		}
+	}
+	r.advance(action.Step())
+	return nil
+}

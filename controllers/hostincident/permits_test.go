@@ -1,0 +1,85 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hostincident
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clocktesting "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/permit"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
+)
+
+// noWrites is a client that panics at any use.
+type noWrites struct{ client.Client }
+
+// roundWithoutProof returns a round for a silent host with a guarded pod, which cannot write to the API.
+func roundWithoutProof(t *testing.T) *round {
+	t.Helper()
+	api := hoststatetest.NewAPI(t, append(hoststatetest.GuardedPod(), hoststatetest.ReadyNode("h"))...)
+	r := newIdleReconciler(api, api, clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
+	state := r.Hosts.Cached(t.Context(), "h")
+	r.Client = noWrites{}
+	state.Seen.Journal = evidence.Journal{Name: "h-1", Step: evidence.StepHolding}
+	state.Seen.Attachments = []evidence.Attachment{{Name: "a1", Handle: "left-mounted", App: "shop/db", Held: true}}
+	state.Seen.Journal.Attempts = []evidence.Attempt{{Detach: true, State: evidence.AttemptSettled}}
+	state.Seen.Storage.Bans = []evidence.Ban{{Class: "ceph", IsFence: true}}
+	state.Attached = []storagev1.VolumeAttachment{{ObjectMeta: metav1.ObjectMeta{Name: "a1"}}}
+	return r.roundFor(state)
+}
+
+// TestWrongPlanEndsAtThePermit gives the reconciler what only a defect of the verdict or the plan could.
+func TestWrongPlanEndsAtThePermit(t *testing.T) {
+	for _, action := range []plan.Action{
+		{Kind: plan.RecordProof}, {Kind: plan.DeletePod, Target: "p1"}, {Kind: plan.Detach, Target: "a1"}, {Kind: plan.TaintOutOfService},
+		{Kind: plan.DisarmHold, Target: "p1"}, {Kind: plan.FreeAttachment, Target: "a1"}, {Kind: plan.LetAttachmentEnd, Target: "a1"},
+		{Kind: plan.Untaint}, {Kind: plan.Close}, {Kind: plan.Advance, Target: string(evidence.StepRetired)},
+		{Kind: plan.RequestBan, Target: "ceph"}, {Kind: plan.LiftBan, Target: "ceph"},
+		{Kind: plan.SwitchOff, Target: "ipmi"}, {Kind: plan.Reboot, Target: "ipmi"}, {Kind: plan.SwitchOn, Target: "ipmi"}, {Kind: plan.CleanUp, Target: "ipmi"},
+	} {
+		t.Run(action.Kind.String(), func(t *testing.T) {
+			r := roundWithoutProof(t)
+			r.Plan = plan.Plan{Actions: []plan.Action{action}}
+			r.act(t.Context())
+			r.Memory.Writes.AddTo(&r.Seen, r.Hosts.Clock.Instant())
+			if failed, _ := r.Seen.WriteOf(action.Key()); len(r.done) > 0 || !failed.RefusedByPermit() {
+				t.Errorf("done: %v, and the action is remembered as %+v", r.done, failed)
+			}
+		})
+	}
+}
+
+func TestExitsNeedTheirOwnPermit(t *testing.T) {
+	r, ctx := roundWithoutProof(t), t.Context()
+	r.Hosts.Opened(r.State, &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "h-1"}})
+	_, deletion := r.removePod(ctx, permit.Deletion{}, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "p1"}})
+	for exit, err := range map[string]error{
+		"removePod":         deletion,
+		"deleteAsFence":     r.deleteAsFence(ctx, permit.Cut{}, "detach", []*storagev1.VolumeAttachment{r.attachment("a1")}),
+		"taintOutOfService": r.taintOutOfService(ctx, permit.OutOfService{}),
+		"untaint":           r.untaint(ctx, permit.Return{}),
+		"endIncident":       r.endIncident(ctx, permit.IncidentEnd{}, plan.Action{Kind: plan.Close}),
+		"endPodHold":        r.endPodHold(ctx, permit.PodHoldEnd{}),
+		"endVolumeHold":     r.endVolumeHold(ctx, permit.VolumeHoldEnd{}),
+		"deleteAttachment":  r.deleteAttachment(ctx, permit.Detachment{}),
+		"letAttachmentEnd":  r.letAttachmentEnd(ctx, permit.FinalizerEnd{}),
+	} {
+		if !errors.Is(err, errNotGranted) && !errors.Is(err, errPlanChanged) {
+			t.Errorf("%s with an empty permit: %v", exit, err)
+		}
+	}
+	if r.recordProof(permit.Recording{}) == nil {
+		t.Error("a proof is recorded with an empty permit")
+	}
+}
