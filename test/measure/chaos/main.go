@@ -4,7 +4,7 @@
 //go:build linux
 
 // Command chaos applies random faults to the host of a guarded ledger, between everyday work, under managers that keep
-// running. It compares Holdfast's verdict at the deadline with test/model/scenario/matrix.csv, which was written independently
+// running unless a flag says otherwise. It compares Holdfast's verdict at the deadline with test/model/scenario/matrix.csv, which was written independently
 // of the code, and checks that the ledger comes back. Rows are appended as they are measured, and a repeated run only
 // runs the missing cases. docs/results/chaos/README.md has the method. It needs root.
 package main
@@ -39,6 +39,8 @@ type options struct {
 	campaign.Options
 	seed, from, n uint64
 	only          int64
+	// losesLeader has the leading manager lost in every case.
+	losesLeader bool
 }
 
 func main() {
@@ -48,11 +50,17 @@ func main() {
 	flags.Uint64Var(&o.n, "n", 200, "number of cases")
 	flags.Uint64Var(&o.from, "from", 0, "the number of the first case, so that two labs can share a run")
 	flags.Int64Var(&o.only, "case", -1, "run only this case, even if it has a row")
+	flags.BoolVar(&o.losesLeader, "managers", false, "also kill the leading manager, freeze it or cut it off from the API, at a random step of each incident")
 	o.Flags(flags, "docs/results/chaos", "rows.csv")
 	campaign.Main(flags, func(ctx context.Context) error { return run(ctx, o) })
 }
 
-func (o options) rows() string { return filepath.Join(o.Out, "rows.csv") }
+func (o options) rows() string {
+	if o.losesLeader {
+		return filepath.Join(o.Out, "managers.csv")
+	}
+	return filepath.Join(o.Out, "rows.csv")
+}
 
 // missing returns the numbers of the cases that have no row of this commit.
 func (o options) missing(commit string) ([]uint64, error) {

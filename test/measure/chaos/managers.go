@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/measure/campaign"
@@ -75,18 +76,16 @@ func (m managers) hostsWithout(hosts []*lab.Host) (names []string) {
 	return names
 }
 
-// checkManagers fails the case if a manager has reported a data race, has ended, or has lost the lead. No fault and no
-// work touches a manager's host.
+// checkManagers fails the case if a manager has reported a data race or a refusal by the permit. Unless the case loses the leader,
+// it also fails if a manager has ended or has lost the lead, because no other fault and no work touches a manager's host.
 func (p *runner) checkManagers(ctx context.Context, r *row) error {
-	races, err := readRaces(p.cluster.Lab.StateDir())
-	if err != nil {
+	if err := p.checkLogs(r); err != nil {
 		return err
 	}
-	for _, report := range races {
-		if !slices.Contains(p.races, report) {
-			p.races = append(p.races, report)
-			r.fail("a manager has reported a data race")
-			campaign.Logf("%s", report)
+	if p.o.losesLeader {
+		if err := p.awaitManagers(ctx); err != nil {
+			r.fail("the managers do not come back")
+			return err
 		}
 	}
 	now, err := p.readManagers(ctx)
@@ -94,11 +93,29 @@ func (p *runner) checkManagers(ctx context.Context, r *row) error {
 		r.fail("the managers cannot be read")
 		return err
 	}
-	if now.leader != p.managers.leader || !slices.Equal(now.replicas, p.managers.replicas) {
+	changed := now.leader != p.managers.leader || !slices.Equal(now.replicas, p.managers.replicas)
+	if changed && !p.o.losesLeader {
 		r.fail("the managers were %+v under %s, and are %+v under %s", p.managers.replicas, p.managers.leader, now.replicas, now.leader)
 	}
 	p.managers, r.leader = now, now.usage
 	return nil
+}
+
+func (p *runner) checkLogs(r *row) error {
+	reports, err := readReports(p.cluster.Lab.StateDir())
+	for _, report := range reports {
+		if slices.Contains(p.reports, report) {
+			continue
+		}
+		p.reports = append(p.reports, report)
+		campaign.Logf("%s", report)
+		if strings.HasPrefix(report, raceBegins) {
+			r.fail("a manager has reported a data race")
+		} else {
+			r.fail("the permit has refused an action")
+		}
+	}
+	return err
 }
 
 func (p *runner) readManagers(ctx context.Context) (m managers, err error) {
@@ -164,9 +181,9 @@ func parseUsage(metrics io.Reader) (u usage, err error) {
 	return u, err
 }
 
-// readRaces returns the reports of the race detector in the managers' logs. It reads the disks of the lab's hosts, which
-// also have the logs of a container that has ended.
-func readRaces(labDir string) (reports []string, err error) {
+// readReports returns the reports of the race detector and the refusals by the permit in the managers' logs. It reads the disks of
+// the lab's hosts, which also have the logs of a container that has ended.
+func readReports(labDir string) (reports []string, err error) {
 	logs, err := filepath.Glob(filepath.Join(labDir, "hosts/*/disk/var/log/pods", cluster.HoldfastNamespace+"_*/manager/*.log*"))
 	if err != nil {
 		return nil, err
@@ -179,6 +196,11 @@ func readRaces(labDir string) (reports []string, err error) {
 		for _, rest := range strings.Split(string(text), raceBegins)[1:] {
 			report, _, _ := strings.Cut(rest, raceEnds)
 			reports = append(reports, raceBegins+report)
+		}
+		for line := range strings.Lines(string(text)) {
+			if strings.Contains(line, evidence.PermitRefuses) {
+				reports = append(reports, line)
+			}
 		}
 	}
 	return reports, nil

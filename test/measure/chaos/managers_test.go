@@ -13,10 +13,10 @@ import (
 	"testing"
 )
 
-func TestReadRaces(t *testing.T) {
+func TestReadReports(t *testing.T) {
 	dir := t.TempDir()
 	for file, text := range map[string]string{
-		"host-1/disk/var/log/pods/holdfast-system_a_1/manager/0.log":          "leading\n",
+		"host-1/disk/var/log/pods/holdfast-system_a_1/manager/0.log":          "leading\nthe permit refuses: no\n",
 		"host-2/disk/var/log/pods/holdfast-system_b_2/manager/0.log.20300101": "==================\nWARNING: DATA RACE\nWrite at 0x1\n==================\nmore\n",
 		"host-2/disk/var/log/pods/holdfast-system_b_2/manager/1.log":          "WARNING: DATA RACE\nRead at",
 	} {
@@ -28,8 +28,8 @@ func TestReadRaces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []string{"WARNING: DATA RACE\nWrite at 0x1\n", "WARNING: DATA RACE\nRead at"}
-	if got, err := readRaces(dir); err != nil || !slices.Equal(got, want) {
+	want := []string{"the permit refuses: no\n", "WARNING: DATA RACE\nWrite at 0x1\n", "WARNING: DATA RACE\nRead at"}
+	if got, err := readReports(dir); err != nil || !slices.Equal(got, want) {
 		t.Errorf("the reports are %q (%v), want %q", got, err, want)
 	}
 }

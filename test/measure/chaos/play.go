@@ -46,8 +46,8 @@ type runner struct {
 	failed  int
 	// managers are those that ran at the end of the last case.
 	managers managers
-	// races are the reports of the race detector that have failed a case.
-	races []string
+	// reports are those in the managers' logs that have failed a case.
+	reports []string
 }
 
 // errUnhealthy ends a run after the row of its case, because no further case can begin.
@@ -132,6 +132,10 @@ func (p *runner) runCase(ctx context.Context, r *row) error {
 // breakAndHeal applies the case's faults, observes the verdict and the ledger, and undoes the faults.
 func (p *runner) breakAndHeal(ctx context.Context, r *row, active *activeFaults) (err error) {
 	f, host := draw.Case(p.o.seed, r.number), active.host
+	var loss draw.LeaderLoss
+	if p.o.losesLeader {
+		f, loss = draw.CaseWithLeaderLoss(p.o.seed, r.number)
+	}
 	r.host, r.faults = host.Name(), f.String()
 	if r.want, r.by, err = p.expected(f); err != nil {
 		return err
@@ -140,6 +144,14 @@ func (p *runner) breakAndHeal(ctx context.Context, r *row, active *activeFaults)
 	if err != nil {
 		return err
 	}
+	awaitLeaderLoss := func() error { return nil }
+	if p.o.losesLeader {
+		r.faults += " + " + loss.String()
+		r.by = 2*r.by + handover
+		if awaitLeaderLoss, err = p.armLeaderLoss(ctx, host.Name(), loss); err != nil {
+			return err
+		}
+	}
 	began := mono.Nanoseconds()
 	if err = active.apply(ctx, f); err == nil {
 		r.seen, err = p.followVerdicts(ctx, host.Name(), boot, began, r.by)
@@ -147,6 +159,7 @@ func (p *runner) breakAndHeal(ctx context.Context, r *row, active *activeFaults)
 	if err == nil {
 		err = p.checkRecovery(ctx, r, f)
 	}
+	err = errors.Join(err, awaitLeaderLoss())
 	err = errors.Join(err, p.setWhenNotServing(ctx, v1alpha1.NotServingHold), active.healAll(ctx))
 	if err == nil && f.Device == bmc.LieOff {
 		err = p.rebootAfterLie(ctx, host, boot)
@@ -244,6 +257,9 @@ func (p *runner) followVerdicts(ctx context.Context, host, boot string, began in
 		}
 		if len(seen) == 0 || seen[len(seen)-1].verdict != v {
 			seen = append(seen, verdictChange{v, time.Duration(mono.Nanoseconds() - began)})
+		}
+		if p.o.losesLeader && v == "Lost" { // the host may be back by the later deadline
+			return seen, nil
 		}
 		select {
 		case <-look.C:
