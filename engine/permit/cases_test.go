@@ -130,6 +130,7 @@ func otherMachine(c *permit.Case) {
 func nodeDeleted(c *permit.Case) { c.Node = evidence.Node{Read: true, Missing: true} }
 
 func kubeletRenews(c *permit.Case) {
+	c.Node.Ready = evidence.ReadyTrue
 	c.Lease.Age = time.Second
 	c.Lease.NotBefore = at(998)
 }

@@ -197,6 +197,7 @@ var releases = []allowed{
 // endings are allowed without any settings, because an incident has to end also after its apps were deleted or set to Observe.
 var endings = []allowed{
 	{"the hold ends on a recovered node", endPodHold, []change{kubeletRenews}, map[string]change{
+		"the kubelet does not report that it can run or end pods": func(c *permit.Case) { c.Node.Ready, c.Node.RuntimeDown = evidence.ReadyFalse, true },
 		"there is no Node":                            nodeDeleted,
 		"the kubelet is another machine's":            otherMachine,
 		"the kubelet was not seen to renew its Lease": func(c *permit.Case) { c.Lease.Moved = false },
