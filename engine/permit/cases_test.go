@@ -53,7 +53,7 @@ func deviceOn(c *permit.Case) {
 }
 
 func commanded(c *permit.Case) {
-	c.Journal.Attempts = []evidence.Attempt{{ID: "off-1", Method: "ipmi", State: evidence.AttemptSettled, StateSince: at(940)}}
+	c.Journal.Attempts = []evidence.Attempt{{ID: "off-1", Method: "ipmi", State: evidence.AttemptSettled, StateSince: at(940), PowerBefore: evidence.PowerOn}}
 }
 
 func deviceOff(c *permit.Case) {

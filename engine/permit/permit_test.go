@@ -74,6 +74,7 @@ var releases = []allowed{
 	}},
 	{"a pod is deleted after a reset by the watchdog", deletePod, []change{tainted, watchdogRanOut}, map[string]change{
 		"no other node has been heard meanwhile":            func(c *permit.Case) { c.Cluster.OtherHostSeen = false },
+		"the agent's Lease was read before the Node":        func(c *permit.Case) { c.Node.At = at(1001) },
 		"no watchdog is armed":                              func(c *permit.Case) { c.AgentLease.ResetWithin = 0 },
 		"the watchdog's proof is too weak":                  accepts(evidence.StrengthPowerOff),
 		"the agent's Lease is missing or unread":            func(c *permit.Case) { c.AgentLease.Read = false },
@@ -101,6 +102,7 @@ var releases = []allowed{
 	{"a pod is deleted after an attestation", deletePod, []change{tainted, attested}, map[string]change{
 		"nobody has attested the loss":                        func(c *permit.Case) { c.Attestations = nil },
 		"the attestation is of another boot":                  func(c *permit.Case) { c.Attestations[0].BootID = "b0" },
+		"the attestation was read before the Node":            func(c *permit.Case) { c.Node.At = at(1000) },
 		"the attestation has expired":                         func(c *permit.Case) { c.Attestations[0].Valid = false },
 		"the attestation is too weak":                         accepts(evidence.StrengthPowerOff),
 		"an attestation was refuted in this incident":         distrusted(evidence.MethodAttestation),
@@ -137,6 +139,7 @@ var releases = []allowed{
 		map[string]change{
 			"the attestation confirms no accepted Off command":              func(c *permit.Case) { c.Journal.Attempts[0].State = evidence.AttemptUnclear },
 			"the confirmed command does not power the node off":             func(c *permit.Case) { c.Power[0].CoversHost = false },
+			"the device had not read this machine before the command":       func(c *permit.Case) { c.Journal.Attempts[0].PowerBefore = evidence.PowerUnread },
 			"the attestation is older than the command":                     func(c *permit.Case) { c.Attestations[0].FirstSeen = at(935) },
 			"the device of the confirmed command has given a false reading": distrusted("ipmi"),
 		}},
@@ -167,6 +170,10 @@ var releases = []allowed{
 		"the proof is not recorded yet":               func(c *permit.Case) { c.Journal.ProofRecorded = false },
 		"the app does not allow its pods to be moved": withApp(func(a *permit.App) { a.Moves = false }),
 	}},
+	{"an attachment without a writer is deleted", detach, []change{verifiedOff, recorded(evidence.ProofPowerOff), func(c *permit.Case) {
+		c.Attachments[0].Handle = "unmounted"
+		c.Attachments[0].Unmounted = true
+	}}, map[string]change{"the node has no fencing method": func(c *permit.Case) { c.Power = nil }}},
 	{"a Node that is off is tainted out of service", outOfService, []change{verifiedOff, withApp(func(a *permit.App) { a.Moves = false })},
 		map[string]change{
 			"the reading of Off is too old":               func(c *permit.Case) { c.Power[0].At = at(990) },
@@ -286,6 +293,7 @@ var replacements = []allowed{
 	{"a provider's rule ends the ban of a replaced machine", liftBan, []change{bannedAsFence, otherMachine, func(c *permit.Case) { c.Machine.Owner.UniqueNames = true }},
 		map[string]change{"no other machine has the Node's name": func(c *permit.Case) { c.Node = situation().Node }}},
 	{"an attestation ends the holds of a replaced machine", endPodHold, []change{otherMachine, attested}, map[string]change{
+		"an attestation was refuted in this incident":   distrusted(evidence.MethodAttestation),
 		"the statement is older than the other machine": func(c *permit.Case) { c.Attestations[0].FirstSeen = at(910) },
 		"the attestation is too weak":                   accepts(evidence.StrengthPowerOff),
 	}},
@@ -309,6 +317,7 @@ var fences = []allowed{
 		deviceOn(c)
 		deviceOff(c)
 		c.Power[0].CoversHost = false
+		c.Power[0].CoversDrivers = []string{"csi"}
 		c.Power[1].Method = "pdu"
 		c.Settings.Fence.IfSilent = false
 	}}, map[string]change{"nothing says that the node is down": distrusted("pdu")}},

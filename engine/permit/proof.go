@@ -133,13 +133,26 @@ func firstOff(device evidence.Power) evidence.Instant {
 	return device.OffSince
 }
 
-// contradictedByDevice reports whether a trusted device for the whole machine reads On, or last did after this one read Off.
+// contradictedByDevice reports whether a trusted device for the same thing reads On, or last did after this one read Off.
 func (c Case) contradictedByDevice(off evidence.Power) bool {
-	return off.Covers("") && slices.ContainsFunc(c.Power, func(other evidence.Power) bool {
+	return slices.ContainsFunc(c.Power, func(other evidence.Power) bool {
 		wasOn := !other.State.OffOrGone() && wasOnSince(other, off.OffSince)
-		trusted := other.Covers("") && !c.Journal.Distrusts(other.Method)
-		return trusted && (other.SaysOn() || wasOn)
+		counts := mayCoverSame(off, other) && !c.Journal.Distrusts(other.Method)
+		return counts && (other.SaysOn() || wasOn)
 	})
+}
+
+// mayCoverSame is false for a device of the whole machine beside one of certain volumes, which can be cut off while the machine is on.
+func mayCoverSame(a, b evidence.Power) bool {
+	unknown := func(p evidence.Power) bool { return !p.Covers("") && len(p.CoversDrivers) == 0 }
+	switch {
+	case unknown(a) || unknown(b):
+		return true
+	case a.Covers("") || b.Covers(""):
+		return a.Covers("") && b.Covers("")
+	default:
+		return slices.ContainsFunc(a.CoversDrivers, b.Covers)
+	}
 }
 
 func wasOnSince(device evidence.Power, since evidence.Instant) bool {

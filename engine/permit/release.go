@@ -45,7 +45,7 @@ func (c Case) deviceReadsGone() bool {
 // order to get a proof is a [Case.Cut].
 func (c Case) Detach(name string) (Detachment, error) {
 	attachment, listed := c.attachment(name)
-	missing := all(listed, need(c.Journal.ProofRecorded, "the proof is not recorded yet"))
+	missing := all(listed, need(c.Journal.ProofRecorded, "the proof is not recorded yet"), c.proven(c.Settings.Least.demand()))
 	for _, writer := range c.Unreleased() {
 		if writer.Uses(attachment) {
 			missing = all(missing, c.mayLeave(writer))

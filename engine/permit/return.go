@@ -73,7 +73,7 @@ func (c Case) machineReplaced() error {
 		for _, app := range c.Settings.Apps {
 			accepted = all(accepted, c.attestationCounts(a, app.demand()))
 		}
-		return all(accepted, c.replacedSince(a.FirstSeen))
+		return all(accepted, c.noAttestationRefuted(), c.replacedSince(a.FirstSeen))
 	}))
 }
 
@@ -92,10 +92,11 @@ func (c Case) replacedAtProvider() error {
 // replacedSince requires that the first machine has not claimed the Node back. Its kubelet would do so with its next status.
 func (c Case) replacedSince(stated evidence.Instant) error {
 	_, agentHeard := c.AgentHeardSince(stated)
+	settled := max(ownDuration(c.Lease), c.Settings.Fence.ConfirmAfter)
 	return all(
 		c.nameIsTaken(),
 		need(stated >= c.Node.MachineSince, "the statement is older than the other machine"),
-		need(c.At.Sub(c.Node.MachineSince) >= ownDuration(c.Lease), "the other machine has only just taken the name"),
+		need(c.At.Sub(c.Node.MachineSince) >= settled, "the other machine has only just taken the name"),
 		need(!agentHeard, "the first machine's witness agent was heard since"),
 		c.noPowerSince(stated),
 	)

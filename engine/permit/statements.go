@@ -40,6 +40,7 @@ func (c Case) resetByWatchdog(d demand) error {
 		need(resetAfter > 0, "no watchdog is armed"),
 		need(evidence.StrengthSelfFenced >= d.strength, "the watchdog's proof is too weak"),
 		need(lease.Read && !lease.Missing, "the agent's Lease is missing or unread"),
+		need(lease.Asked >= c.Node.At, "the agent's Lease was read before the Node"),
 		need(c.isThisBoot(lease.BootID), "the agent's Lease is of another boot"),
 		need(lease.UnchangedFor() >= resetAfter, "the watchdog may not have reset the node yet"),
 		need(!lease.WatchdogFailed, "this boot has outlived its watchdog"),
@@ -93,11 +94,11 @@ func (c Case) attestedLost(a evidence.Attestation, d demand) error {
 	if a.ReturnedAs != "" {
 		silent = c.returnedUnderOtherName(a, d.silence)
 	}
-	return all(
-		c.attestationCounts(a, d),
-		need(!c.Journal.AttestationRefuted(), "an attestation was refuted in this incident"),
-		silent,
-	)
+	return all(c.attestationCounts(a, d), c.noAttestationRefuted(), silent)
+}
+
+func (c Case) noAttestationRefuted() error {
+	return need(!c.Journal.AttestationRefuted(), "an attestation was refuted in this incident")
 }
 
 // attestationCounts has the conditions that do not depend on the state of the node.
@@ -110,6 +111,7 @@ func (c Case) attestationCounts(a evidence.Attestation, d demand) error {
 	return all(
 		need(c.isThisBoot(a.BootID), "the attestation is of another boot"),
 		need(a.Valid, "the attestation has expired"),
+		need(a.At >= c.Node.At, "the attestation was read before the Node"),
 		claim,
 		strongEnough,
 	)
@@ -143,6 +145,7 @@ func (c Case) confirmsOffCommand(a evidence.Attestation) error {
 	return all(
 		need(command.Accepted(), "the attestation confirms no accepted Off command"),
 		need(c.method(command.Method).CoversHost, "the confirmed command does not power the node off"),
+		need(command.PowerBefore != evidence.PowerUnread, "the device had not read this machine before the command"),
 		need(a.FirstSeen >= command.StateSince, "the attestation is older than the command"),
 		need(!c.Journal.Distrusts(command.Method), "the device of the confirmed command has given a false reading"),
 	)
