@@ -23,6 +23,8 @@ FENCE_AGENTS ?= false
 WITNESS_RIGHTS ?= true
 # What a test run may take beyond what is written here, such as TESTFLAGS='-run TestDefaults -v'.
 TESTFLAGS ?=
+# make test plays a sample of the random cases. With SHORT= it plays all, as CI does.
+SHORT ?= -short
 # What the demo may be told, such as DEMOFLAGS=--keep or DEMOFLAGS='--site hardened'.
 DEMOFLAGS ?=
 # What the bench may be told, such as BENCHFLAGS='--n 20 --seed 7'; make bench-failover BENCHFLAGS=--help lists it.
@@ -46,6 +48,10 @@ witness_img = $(or $(WITNESS_IMG),$(call beside_img,witness))
 images = bin/images -platforms '$(PLATFORMS)'
 # The linter vets all code, tests included.
 gotestsum = bin/gotestsum --format standard-quiet --hide-summary skipped -- -vet=off
+# Many tests wait for timers, so more packages run at once than there may be CPUs.
+untagged = $(gotestsum) -p 4 -timeout 40m
+# The model takes longest, and comes first so that it does not run alone at the end.
+all_packages = ./test/model/... ./...
 # $(call tagged,TAG PATHSPECS,FLAGS) runs the tests that have a build tag. Go's cache does not know the programs that they start.
 tagged = selection=$$(hack/tagged $(1)) && $(gotestsum) -count 1 $(2) $$selection $(TESTFLAGS)
 # The packages in which goroutines share memory, and the stories that the real reconcilers play under the race detector.
@@ -263,14 +269,14 @@ docs: bin/crd-ref-docs ## Generate docs/reference from the code, the manifests a
 ##@ Check
 
 .PHONY: test
-test: ## Lint, and run all tests that need only Go: the stories, both laws, the real reconcilers (eight minutes).
-	@MAKE=$(MAKE) hack/stages verify-mutants lint test-long; result=$$?; \
+test: ## Lint, and run all tests that need only Go: the stories, a sample of both laws, the real reconcilers. SHORT= runs the full laws.
+	@MAKE=$(MAKE) hack/stages verify-mutants lint $(if $(SHORT),test-unit,test-long); result=$$?; \
 		printf '\n%s\n%s\n' "Not run: the tests that need an API server, real servers or a lab, the packaging and the race detector." \
 			"make test-cluster runs them, as root. make help-all lists the longer suites."; exit $$result
 
 .PHONY: test-unit
-test-unit: ## Run the same tests with fewer random cases, and without the linter.
-	@go test -vet=off -p 4 -short $(TESTFLAGS) ./...
+test-unit: bin/gotestsum ## Run the same tests without the linter.
+	@$(untagged) -short $(TESTFLAGS) $(all_packages)
 
 .PHONY: test-cluster
 test-cluster: check-root deps ## Test on real API servers, databases and labs, validate the packaging, and run the race detector (root; 20 minutes).
@@ -279,10 +285,8 @@ test-cluster: check-root deps ## Test on real API servers, databases and labs, v
 	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers -- test-bundle test-envtest test-storage test-race
 
 .PHONY: test-long
-test-long: bin/gotestsum ### Run the tests of make test, without the linter.
-	@# Many tests wait for timers, so more packages run at once than there may be CPUs.
-	@# The model takes longest, and comes first so that it does not run alone at the end.
-	@$(gotestsum) -p 4 -timeout 40m $(TESTFLAGS) ./test/model/... ./...
+test-long: bin/gotestsum ### Run the tests of make test with all their random cases, and without the linter.
+	@$(untagged) $(TESTFLAGS) $(all_packages)
 
 .PHONY: test-servers
 test-servers: bin/gotestsum ### Test against real databases, fence agents, an IPMI simulator and promtool (installs Debian packages, as root).
@@ -302,7 +306,7 @@ test-handover: bin/gotestsum ### Test how one manager takes over from another.
 	@$(call tagged,integration test/integration/handover)
 
 .PHONY: test-bundle
-test-bundle: bin/gotestsum bin/kustomize ### Validate the images, the OLM bundle, the Helm chart and the health checks with the libraries of OLM, Helm, Flux and Argo CD.
+test-bundle: bin/gotestsum bin/kustomize lint-packaging ### Validate the images, the OLM bundle, the Helm chart and the health checks with the libraries of OLM, Helm, Flux and Argo CD.
 	@cd test/packaging/bundle && ../../../$(gotestsum) -tags json1,containers_image_openpgp,exclude_graphdriver_btrfs -count 1 $(TESTFLAGS) ./...
 	@cd test/packaging/chart && ../../../$(gotestsum) -count 1 $(TESTFLAGS) ./...
 	@cd hack/images && ../../$(gotestsum) $(TESTFLAGS) ./...
@@ -473,12 +477,16 @@ simulate: ### Run 10, 100 and 1,000 agents in one process, over a network that l
 		-out $(CURDIR)/docs/results/simulation/rows.csv $(SIMULATEFLAGS)
 
 .PHONY: lint
-lint: bin/golangci-lint ## Run the linters and go vet on all code, whatever its build tags.
-	@hack/lint
+lint: bin/golangci-lint ## Run the linters and go vet on all code but the packaging's, whatever its build tags.
+	@hack/lint . test/lab/storage
+
+.PHONY: lint-packaging
+lint-packaging: bin/golangci-lint ### Lint the modules that only test-bundle compiles. Their libraries are as large as all others.
+	@hack/lint hack/images test/packaging/chart test/packaging/bundle
 
 .PHONY: verify
 verify: tools ## Regenerate everything and compare, lint, and break the laws on purpose.
-	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-docs verify-workflows verify-darwin lint verify-laws
+	@MAKE=$(MAKE) hack/stages verify-mutants verify-generated verify-imports verify-docs verify-workflows verify-darwin lint lint-packaging verify-laws
 
 .PHONY: verify-generated
 verify-generated: ### Regenerate in a copy and compare with the checkout.

@@ -14,7 +14,7 @@ jobs:
       fail-fast: false
       matrix:
         command:
-        - make test
+        - make test SHORT=
         - sudo --preserve-env env "PATH=$PATH" make test-cluster
         - make verify vulnerabilities
     steps:

@@ -154,6 +154,15 @@ func TestImportsOfEngine(t *testing.T) {
 	}
 }
 
+// TestImportsOfExample keeps the README's first command quick to compile.
+func TestImportsOfExample(t *testing.T) {
+	for path := range list(t, "./cmd/example") {
+		if within(path, "k8s.io/client-go", "sigs.k8s.io/controller-runtime", "k8s.io/api") && path != "k8s.io/api/core/v1" {
+			t.Errorf("the example reaches %s", path)
+		}
+	}
+}
+
 func TestImportsOfControllersCmdAndTest(t *testing.T) {
 	for path, p := range list(t, "./...") {
 		for _, direct := range p.Imports {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-dev/holdfast/cmd/example/play"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/simulate"
@@ -73,11 +74,15 @@ Faults:
 }
 
 func (sh *shell) simulateExample(out *output) error {
-	played, err := simulate.PlayExample()
+	played, err := play.Failures()
 	if err != nil {
 		return err
 	}
-	return out.print(sh, played, func(p *show.Page) { show.Example(p, played) })
+	return out.print(sh, played, func(p *show.Page) {
+		for line := range strings.Lines(played.String()) {
+			p.Line("%s", strings.TrimSuffix(line, "\n"))
+		}
+	})
 }
 
 func simulated(s *cluster.State, name, fault string) (*simulate.Result, error) {

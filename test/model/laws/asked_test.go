@@ -4,6 +4,7 @@
 package laws
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -19,33 +20,25 @@ import (
 // it. The plan must then not switch off, detach, taint or release unless it does so with the field. A new field that fails
 // here needs an unknown state as its zero value, or an entry in evidence.Asked.
 func TestNotAskedIsNeverGoAhead(t *testing.T) {
-	stories, err := story.ReadAll("../scenario")
-	if err != nil {
-		t.Fatal(err)
+	for _, finding := range replayStories(t).goesAhead {
+		t.Error(finding)
 	}
-	reported := map[string]bool{}
-	for file, text := range stories {
-		_, err := story.Teller{OnStory: func(s *story.Story) {
-			last := ""
-			s.OnRound = func(r scenario.Round) {
-				now := r.Found.Rule()
-				for _, refusal := range r.Plan.Refusals {
-					now += string(refusal.By)
-				}
-				if now == last {
-					return
-				}
-				last = now
-				for field, action := range goesAheadWithout(r.Seen, r.Found.Policy) {
-					if !reported[field] {
-						reported[field] = true
-						t.Errorf("%s at %s, after %v: without %s, the plan has %s", file, s.Clock(), s.Executed, field, story.Describe(action))
-					}
-				}
-			}
-		}}.Rewrite(text)
-		if err != nil {
-			t.Fatal(err)
+}
+
+// noteGoAheads returns the function that tries this with each round of a story that differs from the one before.
+func noteGoAheads(file string, s *story.Story, findings map[string]string) func(scenario.Round) {
+	last := ""
+	return func(r scenario.Round) {
+		now := r.Found.Rule()
+		for _, refusal := range r.Plan.Refusals {
+			now += string(refusal.By)
+		}
+		if now == last {
+			return
+		}
+		last = now
+		for field, action := range goesAheadWithout(r.Seen, r.Found.Policy) {
+			findings[field] = fmt.Sprintf("%s at %s, after %v: without %s, the plan has %s", file, s.Clock(), s.Executed, field, story.Describe(action))
 		}
 	}
 }

@@ -6,7 +6,6 @@ package laws
 import (
 	"cmp"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -65,11 +64,11 @@ type verdictChange struct{ From, To string }
 // stepChange is a change of an incident's step. The first one has an empty From.
 type stepChange struct{ From, To evidence.IncidentStep }
 
-// noteChanges has the changes in a story's rounds added to the sets.
-func noteChanges(s *story.Story, steps map[stepChange]bool, verdicts map[verdictChange]bool) {
+// noteChanges returns the function that adds the changes in a story's rounds to the sets.
+func noteChanges(s *story.Story, steps map[stepChange]bool, verdicts map[verdictChange]bool) func(scenario.Round) {
 	implied := map[plan.Kind]evidence.IncidentStep{plan.OpenIncident: evidence.StepSuspected, plan.SwitchOff: evidence.StepFencing}
 	step, class := evidence.StepNone, ""
-	s.OnRound = func(r scenario.Round) {
+	return func(r scenario.Round) {
 		for _, action := range r.Done {
 			if to := cmp.Or(action.Step(), implied[action.Kind], step); to != step {
 				steps[stepChange{step, to}], step = true, to
@@ -80,34 +79,11 @@ func noteChanges(s *story.Story, steps map[stepChange]bool, verdicts map[verdict
 	}
 }
 
-// runScenarios runs all scenarios. It returns the changes of steps by file, and the changes of verdicts.
-func runScenarios(t *testing.T) (moves map[string]map[stepChange]bool, taken map[verdictChange]bool) {
-	t.Helper()
-	moves, taken = map[string]map[stepChange]bool{}, map[verdictChange]bool{}
-	files, err := filepath.Glob("../scenario/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no scenarios: %v", err)
-	}
-	for _, file := range files {
-		text, err := os.ReadFile(file) //nolint:gosec // a scenario of this repository
-		if err != nil {
-			t.Fatal(err)
-		}
-		m := map[stepChange]bool{}
-		if _, err := (story.Teller{OnStory: func(s *story.Story) { noteChanges(s, m, taken) }}).Rewrite(string(text)); err != nil {
-			t.Fatalf("%s: %v", file, err)
-		}
-		moves[filepath.Base(file)] = m
-	}
-	return moves, taken
-}
-
 // TestScenariosCoverStepChanges checks that the scenarios make exactly the changes of steps that docs/concepts/incident.md
 // lists.
 func TestScenariosCoverStepChanges(t *testing.T) {
 	listed, made := listedStepChanges(t), map[stepChange]bool{}
-	stories, _ := runScenarios(t)
-	for file, moves := range stories {
+	for file, moves := range replayStories(t).steps {
 		for m := range moves {
 			made[m] = true
 			if !listed[m] {
@@ -126,7 +102,7 @@ func TestScenariosCoverStepChanges(t *testing.T) {
 // changes must lead to Healthy and to Lost. AppDown need not lead to Lost.
 func TestVerdictsReachHealthyAndLost(t *testing.T) {
 	listed := listedVerdictChanges(t)
-	_, taken := runScenarios(t)
+	taken := replayStories(t).verdicts
 	for turn := range listed {
 		if !taken[turn] {
 			t.Errorf("docs/concepts/incident.md lists a change from %s to %s, which no scenario makes", turn.From, turn.To)

@@ -47,7 +47,7 @@ const forecastHorizon = 20 * time.Minute
 func TestForecastComesTrue(t *testing.T) {
 	t.Parallel()
 	clusters := map[string][]string{}
-	for _, s := range storySequences(t) {
+	for _, s := range replayStories(t).sequences {
 		var sentences []string
 		for _, x := range s.sentences {
 			if x.Sentence = strings.TrimSpace(x.Sentence); !describesCluster.MatchString(x.Sentence) {

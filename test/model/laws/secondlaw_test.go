@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -20,7 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/world"
 	"github.com/holdfast-dev/holdfast/test/model/matrix"
-	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 
 var (
@@ -72,7 +70,7 @@ func TestSecondLaw(t *testing.T) {
 		workers.Wait()
 	}
 	ran := 0
-	t.Run("stories", func(t *testing.T) { ran++; check(t, storySequences(t)) })
+	t.Run("stories", func(t *testing.T) { ran++; check(t, replayStories(t).sequences) })
 	t.Run("matrix", func(t *testing.T) { ran++; check(t, matrixSequences(t)) })
 	for _, g := range generators {
 		t.Run(g.name, func(t *testing.T) {
@@ -118,25 +116,6 @@ func TestLimitsListExceptions(t *testing.T) {
 	if !slices.Equal(slices.Sorted(slices.Values(told)), slices.Sorted(slices.Values(known))) {
 		t.Errorf("docs/limits.md lists the exceptions %v, and the test has %v", told, known)
 	}
-}
-
-// storySequences returns the faults of all stories, at the times at which they happen there.
-func storySequences(t *testing.T) (all []sequence) {
-	t.Helper()
-	stories, err := story.ReadAll("../scenario")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range slices.Sorted(maps.Keys(stories)) {
-		var told []*story.Story
-		if _, err := (story.Teller{OnStory: func(s *story.Story) { told = append(told, s) }}).Rewrite(stories[file]); err != nil {
-			t.Fatalf("%s: %v", file, err)
-		}
-		for i, w := range told {
-			all = append(all, sequence{name: fmt.Sprintf("story %d of %s", i+1, filepath.Base(file)), boot: w.FirstBoot, sentences: w.Executed})
-		}
-	}
-	return all
 }
 
 // matrixSequences returns every state of the matrix. In turn the faults last for 40 s, for 3 minutes or for ever, and the

@@ -1,7 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package simulate
+// Package play plays three failures on a made-up cluster, with Kubernetes alone and with Holdfast. It is what a new user runs first,
+// so it must compile quickly: it uses no client of Kubernetes.
+package play
 
 import (
 	"fmt"
@@ -33,6 +35,14 @@ type Comparison struct {
 	With  Course `json:"withHoldfast"`
 	// Remarks say what Holdfast had said beforehand, if the pod stays held.
 	Remarks []string `json:"remarks,omitempty"`
+	// sentence is the failure in the language of the simulation.
+	sentence string
+}
+
+// Event is something that happens, After the failure.
+type Event struct {
+	After float64 `json:"afterSeconds"`
+	What  string  `json:"what"`
 }
 
 // Course is what happens after a failure.
@@ -44,7 +54,11 @@ type Course struct {
 	Outcome     string  `json:"outcome"`
 }
 
-const examplePod = "db-0"
+const (
+	examplePod = "db-0"
+	// longest is how long a failure is followed.
+	longest = 30 * time.Minute
+)
 
 var (
 	// exampleCluster has three nodes, and all settings at their defaults.
@@ -52,14 +66,14 @@ var (
 	// exampleWatchdog takes the step forecast.AddWatchdog, with the defaults.
 	exampleWatchdog = []string{"2 witnesses watch", "host has a watchdog that is no longer fed after 20s and resets after 60s", "policy minimumProof=SelfFenced"}
 	exampleFailures = []Comparison{
-		{Fault: faultKubelet, Means: "The kubelet dies, and the database keeps running"},
-		{Fault: faultPower, Means: "The node loses power, and its BMC still answers"},
-		{Fault: faultDark, Means: "The node dies together with its BMC, as after a pulled power cord"},
+		{Fault: "kubelet", sentence: "kubelet dies", Means: "The kubelet dies, and the database keeps running"},
+		{Fault: "power", sentence: "host loses power", Means: "The node loses power, and its BMC still answers"},
+		{Fault: "dark", sentence: "host goes dark", Means: "The node dies together with its BMC, as after a pulled power cord"},
 	}
 )
 
-// PlayExample plays the built-in example. It needs no cluster.
-func PlayExample() (*Example, error) {
+// Failures plays the example.
+func Failures() (*Example, error) {
 	out := &Example{
 		Setting: []string{
 			"A simulation: Holdfast's real engine decides in a model of Kubernetes. No cluster is touched.",
@@ -77,19 +91,20 @@ func PlayExample() (*Example, error) {
 }
 
 func (c *Comparison) play() error {
-	fault := Faults[slices.IndexFunc(Faults, func(f Fault) bool { return f.Name == c.Fault })]
-	alone, err := startExample(fault)
+	alone, err := startExample(c.sentence)
 	if err != nil {
 		return err
 	}
-	with, err := startExample(fault)
+	with, err := startExample(c.sentence)
 	if err != nil {
 		return err
 	}
-	if c.Alone, c.With = alone.withoutHoldfast(), with.withHoldfast(); c.With.Serves || with.ifDark.Step != forecast.AddWatchdog {
+	c.Alone = alone.withoutHoldfast()
+	c.With = with.withHoldfast()
+	if c.With.Serves || with.ifDark.Step != forecast.AddWatchdog {
 		return nil
 	}
-	helped, err := startExample(fault, exampleWatchdog...)
+	helped, err := startExample(c.sentence, exampleWatchdog...)
 	if err != nil {
 		return err
 	}
@@ -110,7 +125,7 @@ type exampleRun struct {
 	failedAt, seenAt, downAt, down time.Duration
 }
 
-func startExample(fault Fault, more ...string) (*exampleRun, error) {
+func startExample(fault string, more ...string) (*exampleRun, error) {
 	r := &exampleRun{Simulation: scenario.New("node-3", "1")}
 	if err := r.Execute(slices.Concat(exampleCluster, more)...); err != nil {
 		return nil, err
@@ -118,7 +133,7 @@ func startExample(fault Fault, more ...string) (*exampleRun, error) {
 	r.Advance(world.WarmUp)
 	host := r.Forecast()
 	r.ifDark, r.pod, r.failedAt, r.seenAt, r.course.Serves = host.IfDark(host.Pods[0]), r.Pods[0], r.Now, r.Now, true
-	return r, r.Execute(fault.sentences...)
+	return r, r.Execute(fault)
 }
 
 // tellOnce adds an event the first time that it is so.
@@ -136,9 +151,12 @@ func (r *exampleRun) ask() (over bool) {
 	if r.seenAt, r.course.Serves = r.Now, r.Serves(r.pod.App); !r.course.Serves && r.down == 0 {
 		r.downAt = r.Now - r.failedAt
 	}
-	moved := served(r.Successors) > 0
-	r.tellOnce(moved, examplePod+" serves on another node")
-	return moved || r.Now-r.failedAt >= longest
+	r.tellOnce(r.moved(), examplePod+" serves on another node")
+	return r.moved() || r.Now-r.failedAt >= longest
+}
+
+func (r *exampleRun) moved() bool {
+	return slices.ContainsFunc(r.Successors, func(s evidence.Successor) bool { return s.Serving == evidence.ServingYes })
 }
 
 func (r *exampleRun) withoutHoldfast() Course {
@@ -178,7 +196,7 @@ func (r *exampleRun) end() Course {
 		c.Outcome = fmt.Sprintf("down from %.0f s, and still after %d min", wholeSeconds(r.downAt), minutes)
 	case !c.Serves:
 		c.Outcome = fmt.Sprintf("still down after %d min", minutes)
-	case served(r.Successors) == 0:
+	case !r.moved():
 		c.Outcome = fmt.Sprintf("down for %.0f s in %d min", c.DownSeconds, minutes)
 	default:
 		c.Outcome = fmt.Sprintf("down for %.0f s", c.DownSeconds)

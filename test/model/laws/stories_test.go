@@ -1,0 +1,68 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package laws
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/story"
+)
+
+// replay is what the tests of this package learn from the stories, which are played once for all of them.
+type replay struct {
+	// sequences are the faults of each story, at the times at which they happen there.
+	sequences []sequence
+	// steps has the changes of steps by file, and verdicts the changes of verdicts.
+	steps    map[string]map[stepChange]bool
+	verdicts map[verdictChange]bool
+	// goesAhead describes, by field of the snapshot, a plan that takes something away because that field is missing.
+	goesAhead map[string]string
+}
+
+var replayOnce = sync.OnceValues(func() (*replay, error) {
+	stories, err := story.ReadAll("../scenario")
+	if err != nil {
+		return nil, err
+	}
+	r := &replay{steps: map[string]map[stepChange]bool{}, verdicts: map[verdictChange]bool{}, goesAhead: map[string]string{}}
+	for _, path := range slices.Sorted(maps.Keys(stories)) {
+		if err := r.play(filepath.Base(path), stories[path]); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return r, nil
+})
+
+func replayStories(t *testing.T) *replay {
+	t.Helper()
+	r, err := replayOnce()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func (r *replay) play(file, text string) error {
+	r.steps[file] = map[stepChange]bool{}
+	var told []*story.Story
+	_, err := story.Teller{OnStory: func(s *story.Story) {
+		told = append(told, s)
+		changes := noteChanges(s, r.steps[file], r.verdicts)
+		gaps := noteGoAheads(file, s, r.goesAhead)
+		s.OnRound = func(round scenario.Round) {
+			changes(round)
+			gaps(round)
+		}
+	}}.Rewrite(text)
+	for i, s := range told {
+		r.sequences = append(r.sequences, sequence{name: fmt.Sprintf("story %d of %s", i+1, file), boot: s.FirstBoot, sentences: s.Executed})
+	}
+	return err
+}
