@@ -174,6 +174,9 @@ func read(root string, only []string) ([]mutant, error) {
 // failed matches the first test that has failed, and captures the name of its subtest if that follows at once.
 var failed = regexp.MustCompile(`(?m)^(?:--- FAIL: .*\n )?\s*--- FAIL: (\S+)`)
 
+// refused matches the panic with which the model answers a refusal by the permit. From a reconciler's goroutine, it names no test.
+var refused = regexp.MustCompile(`(?m)^panic: .* is planned, but the permit refuses`)
+
 // run applies the mutant to the copy, runs its tests, and reverts it.
 func (m mutant) run(dir string) (verdict, said string) {
 	if said, err := output(dir, "git", "apply", "--whitespace=nowarn", m.patch); err != nil {
@@ -190,6 +193,8 @@ func (m mutant) run(dir string) (verdict, said string) {
 		switch {
 		case strings.Contains(said, "[build failed]") || strings.Contains(said, "[setup failed]"):
 			return "BROKEN: does not compile", said
+		case err != nil && hit == nil && refused.MatchString(said):
+			return "killed by a refusal of the permit", said
 		case err != nil && hit == nil:
 			return "BROKEN: the tests did not run", said
 		case err != nil:
