@@ -12,7 +12,42 @@ import (
 	"net/http"
 	"regexp"
 	"sync"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 )
+
+// withoutDeadlines returns a client whose requests outlast their context. The manager's deadlines are in real time, and
+// the tests have their own clock, so a busy machine must not fail a request. A transport could not see to that: client-go
+// sends nothing if the deadline has passed while a test checked the write.
+func withoutDeadlines(c client.WithWatch) client.WithWatch {
+	return interceptor.NewClient(c, interceptor.Funcs{
+		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+			return c.Get(context.WithoutCancel(ctx), key, o, opts...)
+		},
+		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+			return c.List(context.WithoutCancel(ctx), list, opts...)
+		},
+		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+			return c.Create(context.WithoutCancel(ctx), o, opts...)
+		},
+		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
+			return c.Update(context.WithoutCancel(ctx), o, opts...)
+		},
+		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
+			return c.Patch(context.WithoutCancel(ctx), o, p, opts...)
+		},
+		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
+			return c.Delete(context.WithoutCancel(ctx), o, opts...)
+		},
+		SubResourceUpdate: func(ctx context.Context, c client.Client, sub string, o client.Object, opts ...client.SubResourceUpdateOption) error {
+			return c.SubResource(sub).Update(context.WithoutCancel(ctx), o, opts...)
+		},
+		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
+			return c.SubResource(sub).Patch(context.WithoutCancel(ctx), o, p, opts...)
+		},
+	})
+}
 
 // resourceInPath finds the resource, such as pods, in the path of a request.
 var resourceInPath = regexp.MustCompile(`^/(?:api|apis/[^/]+)/[^/]+/(?:namespaces/[^/]+/)?([^/]+)`)
@@ -40,8 +75,6 @@ func repeatReads(next http.RoundTripper) http.RoundTripper {
 }
 
 func (t *repeatingTransport) RoundTrip(request *http.Request) (*http.Response, error) {
-	// The manager's deadlines are in real time, and the tests have their own. A busy machine must not fail a request.
-	request = request.WithContext(context.WithoutCancel(request.Context()))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	match, query := resourceInPath.FindStringSubmatch(request.URL.Path), request.URL.Query()

@@ -137,7 +137,7 @@ func newAdminClient(t *testing.T, world string) client.WithWatch {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return interceptor.NewClient(c, interceptor.Funcs{
+	return interceptor.NewClient(withoutDeadlines(c), interceptor.Funcs{
 		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 			if hasClusterLabel(o) {
 				labels := maps.Clone(o.GetLabels())
