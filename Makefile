@@ -65,6 +65,7 @@ debian_servers = postgresql openipmi mariadb-server-core mariadb-client-core red
 debian_lab = ipmitool iproute2
 # Tests that shape the network and start kubelets run one at a time on a machine, whatever the checkout.
 alone = flock /var/tmp/holdfast-lab-tests.lock
+demo_packages = ./cmd/manager ./test/e2e/demo
 # A suite that takes too long for make test-cluster.
 extended = go test -tags lab,extended -count 1 -v
 
@@ -90,11 +91,13 @@ export GIT_CONFIG_VALUE_0 = $(CURDIR)
 endif
 
 # One setting for every build and test: packages are compiled once, also for another checkout, and binaries are static.
+# hack/pinned builds the lab's components with the same flags.
 export CGO_ENABLED = 0
-export GOFLAGS := $(strip $(go_flags) -trimpath)
+export GOFLAGS := $(strip $(go_flags) -trimpath -gcflags=all=-dwarf=false)
 # Compiler, linker and API servers collect garbage less often, until a process has 2 GiB.
-test-unit test-long test-envtest test-handover test-race mutate: export GOGC = 400
-test-unit test-long test-envtest test-handover test-race mutate: export GOMEMLIMIT = 2GiB
+roomy = demo-programs lint lint-packaging verify-darwin test-unit test-long test-envtest test-handover test-race mutate
+$(roomy): export GOGC = 400
+$(roomy): export GOMEMLIMIT = 2GiB
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
@@ -120,9 +123,16 @@ build: ## Build bin/manager, bin/kubectl-guard and bin/lab.
 	go build -trimpath -o bin/lab ./test/lab/cmd/lab
 
 .PHONY: demo
-demo: check-root deps ## Watch both promises on a lab of three hosts (root; 20 minutes the first time, then two).
-	@go build -trimpath -o bin/lab ./test/lab/cmd/lab
+demo: check-root deps demo-programs ## Watch both promises on a lab of three hosts (root; 20 minutes the first time, then two).
 	@go run ./test/e2e/demo $(DEMOFLAGS)
+
+# Holdfast's own modules are downloaded while the components compile. Most of its libraries are among theirs.
+.PHONY: demo-programs
+demo-programs: ### Build what the demo runs.
+	@go list -deps $(demo_packages) >/dev/null 2>&1 & go run ./hack/pinned/cmd/pinned -quiet; built=$$?; wait; exit $$built
+	@echo "Compiling Holdfast and the demo." >&2
+	@go list -export $(demo_packages) >/dev/null
+	@go build -o bin/lab ./test/lab/cmd/lab
 
 .PHONY: clean-caches
 clean-caches: ## Remove bin, out, and your caches: Holdfast's, the linter's and all of Go's. With sudo, remove those of root.

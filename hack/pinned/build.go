@@ -18,8 +18,11 @@ import (
 // bytes from its end.
 const shownOutput = 4096
 
+// SharedFlags are the flags of every build, also of those that make starts. Go compiles a package again for other flags.
+var SharedFlags = []string{"-trimpath", "-gcflags=all=-dwarf=false"}
+
 // build makes the entry's directory. The caller holds the entry's lock.
-func (e entry) build(ctx context.Context) error {
+func (e entry) build(ctx context.Context, w *work) error {
 	partial := e.dir + ".partial"
 	if err := os.RemoveAll(partial); err != nil {
 		return err
@@ -28,7 +31,7 @@ func (e entry) build(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(partial)
-	if err := e.compile(ctx, filepath.Join(partial, e.spec.Name)); err != nil {
+	if err := e.compile(ctx, filepath.Join(partial, e.spec.Name), w); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(e.dir); err != nil {
@@ -39,13 +42,14 @@ func (e entry) build(ctx context.Context) error {
 
 // compile runs go build, at a low priority where nice exists, in a process
 // group of its own that ends with ctx.
-func (e entry) compile(ctx context.Context, output string) error {
-	argv := []string{"go", "build"}
+func (e entry) compile(ctx context.Context, output string, w *work) error {
+	argv := []string{"go", "build", "-v"}
 	if e.spec.Test {
 		argv = []string{"go", "test", "-c", "-vet=off"}
 	}
+	argv = append(argv, SharedFlags...)
 	argv = append(argv,
-		"-trimpath", "-buildvcs=false",
+		"-buildvcs=false",
 		"-tags="+strings.Join(e.spec.Tags, ","),
 		"-ldflags="+strings.Join(append([]string{"-s", "-w"}, e.spec.LDFlags...), " "),
 		"-o", output, e.spec.Package,
@@ -58,15 +62,35 @@ func (e entry) compile(ctx context.Context, output string) error {
 	cmd.Env = buildEnv(e.spec.CGO)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	out := &buildOutput{work: w}
+	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Run(); err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
-		return fmt.Errorf("build %s in %s: %w\n%s", e.spec.Package, e.spec.Dir, err, tail(out.Bytes(), shownOutput))
+		return fmt.Errorf("build %s in %s: %w\n%s", e.spec.Package, e.spec.Dir, err, tail(append(out.messages, out.partial...), shownOutput))
 	}
 	return nil
+}
+
+// buildOutput separates the messages of go build -v from the names of the packages that it compiles.
+type buildOutput struct {
+	work              *work
+	messages, partial []byte
+}
+
+func (o *buildOutput) Write(text []byte) (int, error) {
+	o.partial = append(o.partial, text...)
+	for {
+		line, rest, complete := bytes.Cut(o.partial, []byte("\n"))
+		if !complete {
+			return len(text), nil
+		}
+		if !o.work.noteCompiled(string(line)) {
+			o.messages = fmt.Appendf(o.messages, "%s\n", line)
+		}
+		o.partial = rest
+	}
 }
 
 // buildEnv is the caller's environment with the settings that a pinned build
@@ -76,7 +100,8 @@ func buildEnv(cgo bool) []string {
 	if cgo {
 		enabled = "CGO_ENABLED=1"
 	}
-	return append(os.Environ(), "GOFLAGS=-mod=readonly", "GOWORK=off", enabled)
+	// The compiler and the linker collect garbage less often, until they have 2 GiB.
+	return append(os.Environ(), "GOFLAGS=-mod=readonly", "GOWORK=off", "GOGC=400", "GOMEMLIMIT=2GiB", enabled)
 }
 
 func tail(b []byte, n int) []byte {

@@ -19,6 +19,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -45,8 +46,8 @@ type Spec struct {
 // [CacheRoot] does not have. root is the repository's root. Concurrent callers, also in other processes, build each
 // binary once, and the others wait.
 //
-// progress gets a line when a build starts and one when a binary is ready. The error of a failed build ends with the
-// end of the build's output. A failed build leaves no cache entry.
+// progress gets a line when a build starts, while it lasts, and when a binary is ready. The error of a failed build ends
+// with the end of the build's output. A failed build leaves no cache entry.
 func Ensure(ctx context.Context, root string, specs []Spec, progress io.Writer) (map[string]string, error) {
 	cache, err := CacheRoot()
 	if err != nil {
@@ -56,15 +57,22 @@ func Ensure(ctx context.Context, root string, specs []Spec, progress io.Writer) 
 	if err != nil {
 		return nil, err
 	}
+	w := newWork()
+	ctx, cancel := context.WithCancel(ctx)
+	var downloads sync.WaitGroup
+	downloads.Go(func() { w.download(ctx, slices.DeleteFunc(slices.Clone(entries), entry.cached)) })
+	defer downloads.Wait()
+	defer cancel()
 	paths := make(map[string]string, len(entries))
 	for i, e := range entries {
 		report := func(format string, args ...any) {
 			label := fmt.Sprintf("[%d/%d] %s %s", i+1, len(entries), e.spec.Name, e.version)
 			fmt.Fprintf(progress, "%-42s %s\n", label, fmt.Sprintf(format, args...))
 		}
-		if err := e.ensure(ctx, report); err != nil {
+		if err := e.ensure(ctx, w, report); err != nil {
 			return nil, err
 		}
+		w.noteBuilt(e.spec.Name)
 		paths[e.spec.Name] = e.binary()
 	}
 	return paths, nil
@@ -153,7 +161,7 @@ func Install(binaries map[string]string, into string) error {
 }
 
 // ensure builds the entry's binary unless it exists. report gets the text of one progress line.
-func (e entry) ensure(ctx context.Context, report func(format string, args ...any)) error {
+func (e entry) ensure(ctx context.Context, w *work, report func(format string, args ...any)) error {
 	if e.cached() {
 		report("cached")
 		return nil
@@ -169,9 +177,20 @@ func (e entry) ensure(ctx context.Context, report func(format string, args ...an
 	}
 	report("building")
 	began := time.Now()
-	if err := e.build(ctx); err != nil {
-		return err
+	result := make(chan error)
+	go func() { result <- e.build(ctx, w) }()
+	for {
+		select {
+		case <-time.After(reportEvery):
+			report("building; %s", w.left())
+		case err := <-result:
+			if err == nil {
+				report("built in %.0f s", time.Since(began).Seconds())
+			}
+			return err
+		}
 	}
-	report("built in %.0f s", time.Since(began).Seconds())
-	return nil
 }
+
+// reportEvery is the time between two lines of progress during a build.
+const reportEvery = 30 * time.Second

@@ -41,12 +41,12 @@ func (s *Cluster) installHoldfast(ctx context.Context) error {
 	if s.options.FenceAgents {
 		config = "config/fence-agents"
 	}
-	yaml, err := s.kustomize(ctx, config) // without the time limit: Go may have to build kustomize first
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	yaml, err := s.kustomize(ctx, config)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	if s.options.RaceDetector { // it needs several times the memory
 		yaml = memoryLimit.ReplaceAll(yaml, []byte("${1}2Gi"))
 	}
@@ -85,14 +85,14 @@ func (s *Cluster) AwaitConfig(ctx context.Context, what string, reached func(*v1
 	return awaitObject(ctx, s, &v1alpha1.GuardConfigList{}, what, reached)
 }
 
-// kustomize builds a directory of the checkout with the pinned version of kustomize.
+// kustomize builds a directory of the checkout with the kustomize that kubectl contains.
 func (s *Cluster) kustomize(ctx context.Context, dir string) ([]byte, error) {
 	var errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, "go", "tool", "-modfile=hack/tools/kustomize/go.mod", "kustomize", "build", dir)
+	cmd := s.kubectlCommand(ctx, "kustomize", dir)
 	cmd.Dir, cmd.Stderr = s.Lab.Root(), &errs
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("kustomize build %s: %w: %s", dir, err, errs.String())
+		return nil, fmt.Errorf("kubectl kustomize %s: %w: %s", dir, err, errs.String())
 	}
 	return out, nil
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
+	"github.com/holdfast-dev/holdfast/test/lab/components"
 )
 
 var etcdutl = pinned.Spec{Name: "etcdutl", Dir: "test/e2e/install/etcdutl", Package: "go.etcd.io/etcd/etcdutl/v3"}
@@ -22,7 +23,7 @@ var controlPlane = []string{"etcd", "kube-apiserver-1", "kube-controller-manager
 
 // TestRestoreOfEtcd follows the page on restores, with a snapshot from before a failover.
 func TestRestoreOfEtcd(t *testing.T) {
-	s := newSite(t, etcdutl)
+	s := newSite(t, etcdutl, components.EtcdctlSpec())
 	s.manual("README.md", "make deploy")
 	s.guardLedger()
 	before, err := s.CurrentPod(s.Wait())

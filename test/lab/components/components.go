@@ -26,7 +26,6 @@ func (r Release) Specs() []pinned.Spec {
 	return []pinned.Spec{
 		r.command("kube-apiserver"),
 		{Name: "etcd", Dir: DefaultRelease().dir(), Package: "go.etcd.io/etcd/server/v3"},
-		{Name: "etcdctl", Dir: DefaultRelease().dir(), Package: "go.etcd.io/etcd/etcdctl/v3"},
 		r.command("kube-controller-manager"),
 		r.command("kube-scheduler"),
 		DefaultRelease().command("kubectl"),
@@ -55,6 +54,11 @@ func (r Release) Specs() []pinned.Spec {
 			LDFlags: []string{"-X main.version=v4.13.0"},
 		},
 	}
+}
+
+// EtcdctlSpec returns etcd's client. It is not among [Specs], because few labs need it.
+func EtcdctlSpec() pinned.Spec {
+	return pinned.Spec{Name: "etcdctl", Dir: DefaultRelease().dir(), Package: "go.etcd.io/etcd/etcdctl/v3"}
 }
 
 func containerd(name string) pinned.Spec {

@@ -56,7 +56,7 @@ func checkLinkedVersions(t *testing.T, specs []pinned.Spec) {
 
 func TestFindRelease(t *testing.T) {
 	for asked, want := range map[string]string{
-		"": "v1.37.1", "1.37": "v1.37.1", "1.35": "v1.35.12", "v1.35": "v1.35.12", "1.35.12": "v1.35.12", "v1.36.8": "v1.36.8",
+		"": "v1.37.2", "1.37": "v1.37.2", "1.35": "v1.35.12", "v1.35": "v1.35.12", "1.35.12": "v1.35.12", "v1.36.8": "v1.36.8",
 	} {
 		if got, err := FindRelease(asked); err != nil || got.Version != want {
 			t.Errorf("FindRelease(%q) returns %s, %v; want %s", asked, got.Version, err, want)
@@ -64,7 +64,7 @@ func TestFindRelease(t *testing.T) {
 	}
 	for _, asked := range []string{"1.34", "1.3", "1", "1.35.1", "1.35.", "latest", "v"} {
 		_, err := FindRelease(asked)
-		if err == nil || !strings.Contains(err.Error(), "use one of 1.35.12, 1.36.8, 1.37.1") {
+		if err == nil || !strings.Contains(err.Error(), "use one of 1.35.12, 1.36.8, 1.37.2") {
 			t.Errorf("FindRelease(%q): %v; want an error that lists the versions", asked, err)
 		}
 	}

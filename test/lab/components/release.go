@@ -28,7 +28,7 @@ type Release struct {
 var Releases = []Release{
 	{Version: "v1.35.12", tagged: "2026-12-08T22:10:19Z", module: "kubernetes-1.35"},
 	{Version: "v1.36.8", tagged: "2026-12-08T22:09:26Z", module: "kubernetes-1.36"},
-	{Version: "v1.37.1", tagged: "2026-09-23T17:06:22Z", module: "kubernetes"},
+	{Version: "v1.37.2", tagged: "2026-10-27T12:01:04Z", module: "kubernetes"},
 }
 
 // DefaultRelease returns the release that the lab runs unless told otherwise.

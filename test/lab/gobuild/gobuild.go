@@ -8,6 +8,9 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/hack/pinned"
 )
 
 // Command returns a command that writes a static program without symbols to output, an absolute path. It runs in dir,
@@ -15,7 +18,7 @@ import (
 //
 // go build would link the program again for each new output, which takes seconds. go run keeps it in the build cache.
 func Command(ctx context.Context, dir, pkg, output string, flags ...string) *exec.Cmd {
-	args := append([]string{"run", "-trimpath", "-buildvcs=false", "-exec", "install"}, flags...)
+	args := slices.Concat([]string{"run", "-buildvcs=false", "-exec", "install"}, pinned.SharedFlags, flags)
 	cmd := exec.CommandContext(ctx, "go", append(args, pkg, output)...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")

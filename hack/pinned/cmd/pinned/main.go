@@ -39,6 +39,7 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("pinned", flag.ContinueOnError)
 	list := flags.Bool("list", false, "list the components with versions and paths, and build nothing")
+	quiet := flags.Bool("quiet", false, "print nothing but the progress of builds")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -53,6 +54,9 @@ func run(ctx context.Context, args []string) error {
 	if *list {
 		return show(ctx, os.Stdout, root, specs)
 	}
+	if *quiet {
+		return buildMissing(ctx, root, specs)
+	}
 	binaries, err := pinned.Ensure(ctx, root, specs, os.Stderr)
 	if err != nil {
 		return err
@@ -61,6 +65,21 @@ func run(ctx context.Context, args []string) error {
 		fmt.Printf("%s=%s\n", s.Name, binaries[s.Name])
 	}
 	return nil
+}
+
+func buildMissing(ctx context.Context, root string, specs []pinned.Spec) error {
+	found, err := pinned.Lookup(ctx, root, specs)
+	if err != nil {
+		return err
+	}
+	var missing []pinned.Spec
+	for i, f := range found {
+		if !f.Cached {
+			missing = append(missing, specs[i])
+		}
+	}
+	_, err = pinned.Ensure(ctx, root, missing, os.Stderr)
+	return err
 }
 
 func show(ctx context.Context, w io.Writer, root string, specs []pinned.Spec) error {

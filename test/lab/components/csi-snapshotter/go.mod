@@ -9,7 +9,7 @@ tool (
 )
 
 require (
-	cel.dev/expr v0.25.1 // indirect
+	cel.dev/expr v0.25.3 // indirect
 	github.com/NYTimes/gziphandler v1.1.1 // indirect
 	github.com/antlr4-go/antlr/v4 v4.13.1 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
@@ -24,7 +24,7 @@ require (
 	github.com/felixge/httpsnoop v1.0.4 // indirect
 	github.com/fsnotify/fsnotify v1.9.0 // indirect
 	github.com/fxamacker/cbor/v2 v2.9.1 // indirect
-	github.com/go-logr/logr v1.4.3 // indirect
+	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/go-logr/zapr v1.3.0 // indirect
 	github.com/go-openapi/jsonpointer v1.0.0 // indirect
@@ -71,42 +71,42 @@ require (
 	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
 	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.68.0 // indirect
 	go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.69.0 // indirect
-	go.opentelemetry.io/otel v1.44.0 // indirect
+	go.opentelemetry.io/otel v1.45.0 // indirect
 	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.44.0 // indirect
 	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.44.0 // indirect
-	go.opentelemetry.io/otel/metric v1.44.0 // indirect
-	go.opentelemetry.io/otel/sdk v1.44.0 // indirect
-	go.opentelemetry.io/otel/trace v1.44.0 // indirect
+	go.opentelemetry.io/otel/metric v1.45.0 // indirect
+	go.opentelemetry.io/otel/sdk v1.45.0 // indirect
+	go.opentelemetry.io/otel/trace v1.45.0 // indirect
 	go.opentelemetry.io/proto/otlp v1.10.0 // indirect
 	go.uber.org/automaxprocs v1.6.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
-	go.uber.org/zap v1.27.1 // indirect
+	go.uber.org/zap v1.28.0 // indirect
 	go.yaml.in/yaml/v2 v2.4.4 // indirect
 	go.yaml.in/yaml/v3 v3.0.4 // indirect
-	golang.org/x/crypto v0.54.0 // indirect
+	golang.org/x/crypto v0.57.0 // indirect
 	golang.org/x/exp v0.0.0-20260410095643-746e56fc9e2f // indirect
-	golang.org/x/net v0.57.0 // indirect
+	golang.org/x/net v0.60.0 // indirect
 	golang.org/x/oauth2 v0.36.0 // indirect
-	golang.org/x/sync v0.22.0 // indirect
-	golang.org/x/sys v0.47.0 // indirect
-	golang.org/x/term v0.45.0 // indirect
-	golang.org/x/text v0.40.0 // indirect
+	golang.org/x/sync v0.23.0 // indirect
+	golang.org/x/sys v0.49.0 // indirect
+	golang.org/x/term v0.46.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
 	golang.org/x/time v0.15.0 // indirect
-	google.golang.org/genproto/googleapis/api v0.0.0-20260526163538-3dc84a4a5aaa // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260526163538-3dc84a4a5aaa // indirect
-	google.golang.org/grpc v1.82.1 // indirect
-	google.golang.org/protobuf v1.36.12-0.20260120151049-f2248ac996af // indirect
+	google.golang.org/genproto/googleapis/api v0.0.0-20260817212433-ac3dfec99bb1 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
+	google.golang.org/grpc v1.85.0 // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/evanphx/json-patch.v4 v4.13.0 // indirect
 	gopkg.in/inf.v0 v0.9.1 // indirect
-	k8s.io/api v0.37.1 // indirect
-	k8s.io/apimachinery v0.37.1 // indirect
-	k8s.io/apiserver v0.37.1 // indirect
-	k8s.io/client-go v0.37.1 // indirect
-	k8s.io/component-base v0.37.1 // indirect
-	k8s.io/component-helpers v0.37.1 // indirect
+	k8s.io/api v0.37.2 // indirect
+	k8s.io/apimachinery v0.37.2 // indirect
+	k8s.io/apiserver v0.37.2 // indirect
+	k8s.io/client-go v0.37.2 // indirect
+	k8s.io/component-base v0.37.2 // indirect
+	k8s.io/component-helpers v0.37.2 // indirect
 	k8s.io/klog/v2 v2.140.0 // indirect
 	k8s.io/kube-openapi v0.0.0-20260721132016-d427ff9ee9ad // indirect
-	k8s.io/streaming v0.37.1 // indirect
+	k8s.io/streaming v0.37.2 // indirect
 	k8s.io/utils v0.0.0-20260626114624-be93311217bd // indirect
 	sigs.k8s.io/apiserver-network-proxy/konnectivity-client v0.36.0 // indirect
 	sigs.k8s.io/json v0.0.0-20250730193827-2d320260d730 // indirect
@@ -115,221 +115,85 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
+// These versions are newer than those of Holdfast and Kubernetes. Without them, what all need is compiled once.
 exclude (
-	golang.org/x/net v0.58.0
-	golang.org/x/net v0.62.0
-)
-
-exclude (
-	google.golang.org/grpc v1.83.2
-	google.golang.org/grpc v1.85.0
-)
-
-exclude golang.org/x/sys v0.49.0
-
-exclude google.golang.org/protobuf v1.36.12
-
-exclude (
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260825221802-da73d73af1c5
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20261019180522-ce908d29299b
-)
-
-exclude (
-	golang.org/x/text v0.41.0
-	golang.org/x/text v0.43.0
-)
-
-exclude github.com/container-storage-interface/spec v1.13.0
-
-exclude (
+	cel.dev/expr v0.26.0
+	github.com/container-storage-interface/spec v1.13.0
+	github.com/emicklei/go-restful/v3 v3.14.0
+	github.com/felixge/httpsnoop v1.1.0
+	github.com/fsnotify/fsnotify v1.10.1
 	github.com/fxamacker/cbor/v2 v2.9.2
 	github.com/fxamacker/cbor/v2 v2.9.3
 	github.com/fxamacker/cbor/v2 v2.10.0
-)
-
-exclude k8s.io/apimachinery v0.37.0
-
-exclude github.com/go-logr/logr v1.4.4
-
-exclude k8s.io/utils v0.0.0-20260707023825-cf1189d6abe3
-
-exclude k8s.io/kube-openapi v0.0.0-20260821135717-be32def86098
-
-exclude go.yaml.in/yaml/v2 v2.4.5
-
-exclude k8s.io/client-go v0.37.0
-
-exclude golang.org/x/term v0.47.0
-
-exclude golang.org/x/oauth2 v0.38.0
-
-exclude golang.org/x/time v0.16.0
-
-exclude github.com/spf13/pflag v1.1.0
-
-exclude github.com/prometheus/client_model v0.6.3
-
-exclude (
-	github.com/prometheus/common v0.70.1
-	github.com/prometheus/common v0.74.0
-)
-
-exclude (
-	github.com/prometheus/client_golang v1.24.1
-	github.com/prometheus/client_golang v1.25.0
-)
-
-exclude github.com/prometheus/procfs v0.23.0
-
-exclude (
-	go.opentelemetry.io/otel v1.46.0
-	go.opentelemetry.io/otel v1.47.0
-)
-
-exclude (
-	go.opentelemetry.io/otel/trace v1.46.0
-	go.opentelemetry.io/otel/trace v1.47.0
-)
-
-exclude k8s.io/component-base v0.37.0
-
-exclude (
-	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.71.0
-	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.72.0
-)
-
-exclude (
-	go.opentelemetry.io/otel/metric v1.46.0
-	go.opentelemetry.io/otel/metric v1.47.0
-)
-
-exclude k8s.io/api v0.37.0
-
-exclude github.com/google/gnostic-models v0.7.1
-
-exclude (
-	go.yaml.in/yaml/v3 v3.0.5
-	go.yaml.in/yaml/v3 v3.0.6
-)
-
-exclude github.com/go-openapi/jsonpointer v1.0.2
-
-exclude (
+	github.com/go-openapi/jsonpointer v1.0.2
 	github.com/go-openapi/jsonreference v1.0.1
 	github.com/go-openapi/jsonreference v1.0.3
-)
-
-exclude (
-	github.com/go-openapi/swag/cmdutils v0.29.1
-	github.com/go-openapi/swag/cmdutils v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/conv v0.29.1
-	github.com/go-openapi/swag/conv v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/fileutils v0.29.1
-	github.com/go-openapi/swag/fileutils v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/jsonutils v0.29.1
-	github.com/go-openapi/swag/jsonutils v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/pools v0.29.1
-	github.com/go-openapi/swag/pools v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/typeutils v0.29.1
-	github.com/go-openapi/swag/typeutils v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/yamlutils v0.29.1
-	github.com/go-openapi/swag/yamlutils v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/loading v0.29.1
-	github.com/go-openapi/swag/loading v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/mangling v0.29.1
-	github.com/go-openapi/swag/mangling v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/netutils v0.29.1
-	github.com/go-openapi/swag/netutils v0.29.2
-)
-
-exclude (
-	github.com/go-openapi/swag/stringutils v0.29.1
-	github.com/go-openapi/swag/stringutils v0.29.2
-)
-
-exclude (
 	github.com/go-openapi/swag v0.29.1
 	github.com/go-openapi/swag v0.29.2
-)
-
-exclude github.com/emicklei/go-restful/v3 v3.14.0
-
-exclude k8s.io/apiserver v0.37.0
-
-exclude (
-	golang.org/x/crypto v0.55.0
-	golang.org/x/crypto v0.58.0
-)
-
-exclude (
-	cel.dev/expr v0.25.2
-	cel.dev/expr v0.26.0
-)
-
-exclude google.golang.org/genproto/googleapis/api v0.0.0-20261026165753-2ffab32bce7e
-
-exclude golang.org/x/exp v0.0.0-20261014143641-f0251eb4aa3e
-
-exclude golang.org/x/sync v0.24.0
-
-exclude github.com/felixge/httpsnoop v1.1.0
-
-exclude go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.72.0
-
-exclude (
+	github.com/go-openapi/swag/cmdutils v0.29.1
+	github.com/go-openapi/swag/cmdutils v0.29.2
+	github.com/go-openapi/swag/conv v0.29.1
+	github.com/go-openapi/swag/conv v0.29.2
+	github.com/go-openapi/swag/fileutils v0.29.1
+	github.com/go-openapi/swag/fileutils v0.29.2
+	github.com/go-openapi/swag/jsonutils v0.29.1
+	github.com/go-openapi/swag/jsonutils v0.29.2
+	github.com/go-openapi/swag/loading v0.29.1
+	github.com/go-openapi/swag/loading v0.29.2
+	github.com/go-openapi/swag/mangling v0.29.1
+	github.com/go-openapi/swag/mangling v0.29.2
+	github.com/go-openapi/swag/netutils v0.29.1
+	github.com/go-openapi/swag/netutils v0.29.2
+	github.com/go-openapi/swag/pools v0.29.1
+	github.com/go-openapi/swag/pools v0.29.2
+	github.com/go-openapi/swag/stringutils v0.29.1
+	github.com/go-openapi/swag/stringutils v0.29.2
+	github.com/go-openapi/swag/typeutils v0.29.1
+	github.com/go-openapi/swag/typeutils v0.29.2
+	github.com/go-openapi/swag/yamlutils v0.29.1
+	github.com/go-openapi/swag/yamlutils v0.29.2
+	github.com/google/gnostic-models v0.7.1
+	github.com/grpc-ecosystem/go-grpc-middleware/providers/prometheus v1.1.1
+	github.com/grpc-ecosystem/go-grpc-middleware/v2 v2.3.4
+	github.com/grpc-ecosystem/grpc-gateway/v2 v2.33.0
+	github.com/prometheus/client_golang v1.24.1
+	github.com/prometheus/client_golang v1.25.0
+	github.com/prometheus/client_model v0.6.3
+	github.com/prometheus/common v0.70.1
+	github.com/prometheus/common v0.74.0
+	github.com/prometheus/procfs v0.23.0
+	github.com/spf13/pflag v1.1.0
+	go.etcd.io/etcd/api/v3 v3.7.3
+	go.etcd.io/etcd/client/pkg/v3 v3.7.3
+	go.etcd.io/etcd/client/v3 v3.7.3
+	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.71.0
+	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.72.0
+	go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.72.0
+	go.opentelemetry.io/otel v1.46.0
+	go.opentelemetry.io/otel v1.47.0
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.47.0
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.47.0
+	go.opentelemetry.io/otel/metric v1.46.0
+	go.opentelemetry.io/otel/metric v1.47.0
 	go.opentelemetry.io/otel/sdk v1.46.0
 	go.opentelemetry.io/otel/sdk v1.47.0
+	go.opentelemetry.io/otel/trace v1.46.0
+	go.opentelemetry.io/otel/trace v1.47.0
+	go.opentelemetry.io/proto/otlp v1.11.1
+	go.yaml.in/yaml/v2 v2.4.5
+	go.yaml.in/yaml/v3 v3.0.5
+	go.yaml.in/yaml/v3 v3.0.6
+	golang.org/x/crypto v0.58.0
+	golang.org/x/exp v0.0.0-20261014143641-f0251eb4aa3e
+	golang.org/x/net v0.62.0
+	golang.org/x/oauth2 v0.38.0
+	golang.org/x/sync v0.24.0
+	golang.org/x/term v0.47.0
+	golang.org/x/text v0.43.0
+	golang.org/x/time v0.16.0
+	google.golang.org/genproto/googleapis/api v0.0.0-20261026165753-2ffab32bce7e
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20260825221802-da73d73af1c5
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261019180522-ce908d29299b
+	k8s.io/kube-openapi v0.0.0-20260821135717-be32def86098
+	k8s.io/utils v0.0.0-20260707023825-cf1189d6abe3
 )
-
-exclude go.opentelemetry.io/proto/otlp v1.11.1
-
-exclude go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.47.0
-
-exclude go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.47.0
-
-exclude github.com/grpc-ecosystem/grpc-gateway/v2 v2.33.0
-
-exclude github.com/fsnotify/fsnotify v1.10.1
-
-exclude k8s.io/streaming v0.37.0
-
-exclude go.etcd.io/etcd/api/v3 v3.7.3
-
-exclude go.etcd.io/etcd/client/pkg/v3 v3.7.3
-
-exclude go.uber.org/zap v1.28.0
-
-exclude go.etcd.io/etcd/client/v3 v3.7.3
-
-exclude github.com/grpc-ecosystem/go-grpc-middleware/v2 v2.3.4
-
-exclude github.com/grpc-ecosystem/go-grpc-middleware/providers/prometheus v1.1.1
-
-exclude k8s.io/component-helpers v0.37.0
