@@ -50,7 +50,7 @@ type StorageClient struct {
 
 // BannableAddresses returns the addresses of a class that only this host had, in the boot of the snapshot. There are none unless
 // their ban could be lifted.
-func (s Snapshot) BannableAddresses(class string) (out []string) {
+func (s *Snapshot) BannableAddresses(class string) (out []string) {
 	for _, c := range s.Storage.Clients {
 		if c.Class == class && c.CanLift && !c.Shared && c.BootID != "" && c.BootID == s.Host.BootID {
 			out = append(out, c.Address)
@@ -111,7 +111,7 @@ const (
 const storageExpectedWithin = 45 * time.Second
 
 // LongAwaitsStorage reports whether a fenced host has an attachment or a ban for longer than that.
-func (s Snapshot) LongAwaitsStorage() bool {
+func (s *Snapshot) LongAwaitsStorage() bool {
 	return s.Node.FencedTaint && s.Journal.OpenFor >= storageExpectedWithin && (slices.ContainsFunc(s.Attachments, Attachment.BeingDetached) ||
 		slices.ContainsFunc(s.Storage.Bans, func(b Ban) bool { return b.State == BanLifting || b.Request == RequestPending }))
 }

@@ -238,7 +238,7 @@ const (
 func (v PeerView) sawBoot(boot string) bool { return v.AgentBoot != "" && v.AgentBoot == boot }
 
 // answeringPeers returns the peers that answered in this round, each once. The host's own agent is not among them.
-func (s Snapshot) answeringPeers() []PeerView {
+func (s *Snapshot) answeringPeers() []PeerView {
 	if !s.AgentReports.Enabled {
 		return nil
 	}
@@ -271,17 +271,17 @@ func keep[T any](all []T, passes func(int) bool) []T {
 
 // ExpectsPeers reports whether at least one peer should answer. If not, the rules are those of a cluster without
 // agents.
-func (s Snapshot) ExpectsPeers() bool { return s.AgentReports.Enabled && s.AgentReports.Expected > 0 }
+func (s *Snapshot) ExpectsPeers() bool { return s.AgentReports.Enabled && s.AgentReports.Expected > 0 }
 
 // PeersAnswering is the number of peers that answered in this round.
-func (s Snapshot) PeersAnswering() int { return len(s.answeringPeers()) }
+func (s *Snapshot) PeersAnswering() int { return len(s.answeringPeers()) }
 
 // isMajority reports whether n is more than half of the expected peers.
-func (s Snapshot) isMajority(n int) bool { return s.ExpectsPeers() && 2*n > s.AgentReports.Expected }
+func (s *Snapshot) isMajority(n int) bool { return s.ExpectsPeers() && 2*n > s.AgentReports.Expected }
 
 // HeardByPeer names a peer that has any current sign of life of the host, on any network path and in any boot, and
 // describes the sign. One peer is enough: it may be the only one with a working path.
-func (s Snapshot) HeardByPeer() (words string, hears bool) {
+func (s *Snapshot) HeardByPeer() (words string, hears bool) {
 	for _, v := range s.answeringPeers() {
 		if words := s.heardBy(v); words != "" {
 			return v.Node + " hears it (" + words + ")", true
@@ -290,7 +290,7 @@ func (s Snapshot) HeardByPeer() (words string, hears bool) {
 	return "", false
 }
 
-func (s Snapshot) heardBy(v PeerView) string {
+func (s *Snapshot) heardBy(v PeerView) string {
 	switch {
 	case v.State == GossipAlive || v.State == GossipSuspect:
 		return "gossip: " + v.State.String()
@@ -309,24 +309,24 @@ func (s Snapshot) heardBy(v PeerView) string {
 
 // agentAnsweredRecently reports whether the host's agent, in any boot, answered this peer within AgentAnswerMaxAge, and
 // after the peer's gossip last declared it dead.
-func (s Snapshot) agentAnsweredRecently(v PeerView) bool {
+func (s *Snapshot) agentAnsweredRecently(v PeerView) bool {
 	recent := v.Agent.Heard && s.At.Sub(v.Agent.NotBefore) <= AgentAnswerMaxAge
 	declaredDeadSince := v.State == GossipDead && v.Agent.NotBefore < v.At-Instant(v.StateFor)
 	return recent && !declaredDeadSince
 }
 
 // exclusiveProbes returns the peer's probes of applications that share their address with no other pod.
-func (s Snapshot) exclusiveProbes(v PeerView) []RemoteProbe {
+func (s *Snapshot) exclusiveProbes(v PeerView) []RemoteProbe {
 	return keep(v.Apps, func(i int) bool { return s.exclusive(v.Apps[i].PodUID) })
 }
 
 // remoteRank returns the rank of an application's answer to a peer as a sign of life.
-func (s Snapshot) remoteRank(podUID string, says RemoteAnswer) Rank {
+func (s *Snapshot) remoteRank(podUID string, says RemoteAnswer) Rank {
 	rank := s.discountRefusal(says.Rank())
-	for _, a := range s.Apps {
-		switch {
+	for i := range s.Apps { // by index, because a full host asks this for each pair of pod and peer
+		switch a := &s.Apps[i]; {
 		case a.PodUID != podUID:
-		case says == RemoteRefused && s.refusedByHeir(a):
+		case says == RemoteRefused && s.refusedByHeir(*a):
 			return RankNone
 		case a.TCPOnly:
 			return min(RankKernel, rank)
@@ -335,9 +335,9 @@ func (s Snapshot) remoteRank(podUID string, says RemoteAnswer) Rank {
 	return rank
 }
 
-func (s Snapshot) exclusive(podUID string) bool {
-	for _, a := range s.Apps {
-		if a.PodUID == podUID {
+func (s *Snapshot) exclusive(podUID string) bool {
+	for i := range s.Apps {
+		if a := &s.Apps[i]; a.PodUID == podUID {
 			return a.Exclusive
 		}
 	}
@@ -346,7 +346,7 @@ func (s Snapshot) exclusive(podUID string) bool {
 
 // PeersReportDead reports whether gossip at more than half of the expected peers has declared the host dead and no peer
 // has a sign of life of it.
-func (s Snapshot) PeersReportDead() bool {
+func (s *Snapshot) PeersReportDead() bool {
 	dead := 0
 	for _, v := range s.answeringPeers() {
 		if v.State == GossipDead {
@@ -359,7 +359,7 @@ func (s Snapshot) PeersReportDead() bool {
 
 // ReportedDeadSince is when the last of the peers that report the host dead did so, at the earliest. known is false if
 // none reports it dead.
-func (s Snapshot) ReportedDeadSince() (since Instant, known bool) {
+func (s *Snapshot) ReportedDeadSince() (since Instant, known bool) {
 	for _, v := range s.answeringPeers() {
 		if v.State == GossipDead {
 			since = max(since, v.At-Instant(v.StateFor))
@@ -376,14 +376,14 @@ func (s Snapshot) ReportedDeadSince() (since Instant, known bool) {
 // has answered a majority of the peers. Nobody has heard the host since, so it is not only the agent that died. The
 // agent of this boot could write its Lease, and reached the API when it was last heard. The Lease was read long enough
 // after gossip declared the host dead, and the next update is overdue, also if a slow API server delays it.
-func (s Snapshot) AgentLeaseOverdue() bool {
+func (s *Snapshot) AgentLeaseOverdue() bool {
 	in, counts := s.AgentLeaseOverdueIn()
 	return counts && in == 0
 }
 
 // AgentLeaseOverdueIn is how long the agent may still live without an update of its Lease. counts is false if a missing
 // update would prove nothing.
-func (s Snapshot) AgentLeaseOverdueIn() (in time.Duration, counts bool) {
+func (s *Snapshot) AgentLeaseOverdueIn() (in time.Duration, counts bool) {
 	since, known := s.ReportedDeadSince()
 	l := s.AgentLease
 	due := max(AgentLeaseGrace-l.Asked.Sub(since), l.Interval+agentLeaseMargin-l.Age+1)
@@ -399,13 +399,13 @@ func (s *Snapshot) deadToPeersSince(since Instant) bool {
 func (s *Snapshot) agentCouldWrite() bool {
 	lease := s.AgentLease
 	report := s.AgentReports.OwnReport
-	hasLease := lease.Read && !lease.Missing && s.isThisBoot(lease.BootID)
-	reachedAPI := report.Heard && s.isThisBoot(report.BootID) && report.API == HealthAlive
+	hasLease := lease.Read && !lease.Missing && s.IsThisBoot(lease.BootID)
+	reachedAPI := report.Heard && s.IsThisBoot(report.BootID) && report.API == HealthAlive
 	return hasLease && reachedAPI
 }
 
 // peersReachedByAgent is the number of answering peers that the agent of this boot has answered.
-func (s Snapshot) peersReachedByAgent() int {
+func (s *Snapshot) peersReachedByAgent() int {
 	n := 0
 	for _, v := range s.answeringPeers() {
 		if v.Agent.Heard && v.sawBoot(s.Host.BootID) {
@@ -417,22 +417,22 @@ func (s Snapshot) peersReachedByAgent() int {
 
 // AgentReportsIsolation reports whether the agent of this boot said recently, through its Lease, that no other agent
 // answers it. In a large cluster, where updates are less frequent, an update counts until the next one is overdue.
-func (s Snapshot) AgentReportsIsolation() bool {
+func (s *Snapshot) AgentReportsIsolation() bool {
 	sign, called := s.lastAgentLeaseSign()
 	return called && !s.AgentLease.Heartbeat && s.At.Sub(sign.NotAfter) <= max(AgentAnswerMaxAge, min(s.AgentLease.Interval, maxAgentLeaseInterval)+PeerAnswerMaxAge)
 }
 
 // lastAgentLeaseSign is the latest update that the agent of this boot made to its Lease. It is false if this observer
 // has not seen the Lease change.
-func (s Snapshot) lastAgentLeaseSign() (LifeSign, bool) {
+func (s *Snapshot) lastAgentLeaseSign() (LifeSign, bool) {
 	l := s.AgentLease
-	seen := s.AgentReports.Enabled && l.Moved && s.isThisBoot(l.BootID)
+	seen := s.AgentReports.Enabled && l.Moved && s.IsThisBoot(l.BootID)
 	return LifeSign{Heard: true, NotBefore: l.NotBefore, NotAfter: l.At - Instant(l.Age)}, seen
 }
 
 // PeerProbesUnanswered is the number of peers whose latest probe of the host's port was not answered. The probe must be
 // recent and later than the host's last sign of life.
-func (s Snapshot) PeerProbesUnanswered() int {
+func (s *Snapshot) PeerProbesUnanswered() int {
 	n := 0
 	for _, v := range s.answeringPeers() {
 		if v.Port.Silent() && s.At.Sub(v.PortAsked) <= PeerAnswerMaxAge && v.PortAsked >= s.LastLife() {
@@ -444,13 +444,13 @@ func (s Snapshot) PeerProbesUnanswered() int {
 
 // PeerQuorum reports whether more than half of the expected peers have probed the host without an answer. It is true if
 // no peer is expected.
-func (s Snapshot) PeerQuorum() bool {
+func (s *Snapshot) PeerQuorum() bool {
 	return !s.ExpectsPeers() || s.isMajority(s.PeerProbesUnanswered())
 }
 
 // PeerLife is the strongest current sign of life of this boot that a peer has, with a description. The state in gossip
 // does not count.
-func (s Snapshot) PeerLife() (best Rank, words string) {
+func (s *Snapshot) PeerLife() (best Rank, words string) {
 	isBetter := func(r Rank, at Instant) bool {
 		if s.At.Sub(at) > PeerAnswerMaxAge || r <= best {
 			return false
@@ -475,7 +475,7 @@ func (s Snapshot) PeerLife() (best Rank, words string) {
 }
 
 // AppAnswersPeer names a peer whose latest probe the application passes.
-func (s Snapshot) AppAnswersPeer(podUID string) (peer string, ok bool) {
+func (s *Snapshot) AppAnswersPeer(podUID string) (peer string, ok bool) {
 	for _, v := range s.answeringPeers() {
 		for _, a := range s.exclusiveProbes(v) {
 			if a.PodUID == podUID && a.Answer == RemoteAnswered && s.At.Sub(a.Asked) <= PeerAnswerMaxAge {
@@ -488,7 +488,7 @@ func (s Snapshot) AppAnswersPeer(podUID string) (peer string, ok bool) {
 
 // AppFailsForPeers reports whether the application passes the probe of no peer, and more than half of the expected
 // peers have probed it recently. Without expected peers only the first condition counts.
-func (s Snapshot) AppFailsForPeers(podUID string) bool {
+func (s *Snapshot) AppFailsForPeers(podUID string) bool {
 	if _, ok := s.AppAnswersPeer(podUID); ok {
 		return false
 	}
@@ -504,15 +504,15 @@ func (s Snapshot) AppFailsForPeers(podUID string) bool {
 }
 
 // CurrentReport returns the report of the host's own agent, if it is recent and of this boot.
-func (s Snapshot) CurrentReport() (Report, bool) {
+func (s *Snapshot) CurrentReport() (Report, bool) {
 	r := s.AgentReports.OwnReport
 	recent := r.Heard && s.At.Sub(r.NotBefore) <= AgentAnswerMaxAge
-	return r, s.AgentReports.Enabled && recent && s.isThisBoot(r.BootID)
+	return r, s.AgentReports.Enabled && recent && s.IsThisBoot(r.BootID)
 }
 
 // AgentHeardSince names a peer or server that the agent of this boot answered directly, not before the given instant.
 // Like a kubelet's status, and unlike its lease, such an answer names its boot.
-func (s Snapshot) AgentHeardSince(since Instant) (to string, spoke bool) {
+func (s *Snapshot) AgentHeardSince(since Instant) (to string, spoke bool) {
 	if !s.AgentReports.Enabled || s.Host.BootID == "" {
 		return "", false
 	}
@@ -532,12 +532,12 @@ func (s Snapshot) AgentHeardSince(since Instant) (to string, spoke bool) {
 
 // eachAgentSign calls see for every dated sign of life of this boot that the agents report. The states in gossip are
 // not among them.
-func (s Snapshot) eachAgentSign(see func(Rank, LifeSign, string)) {
+func (s *Snapshot) eachAgentSign(see func(Rank, LifeSign, string)) {
 	w := s.AgentReports
 	if !w.Enabled {
 		return
 	}
-	if s.isThisBoot(w.OwnReport.BootID) {
+	if s.IsThisBoot(w.OwnReport.BootID) {
 		see(RankUserspace, w.OwnReport.LifeSign, "Agent")
 	}
 	if sign, ok := s.lastAgentLeaseSign(); ok {
@@ -551,11 +551,12 @@ func (s Snapshot) eachAgentSign(see func(Rank, LifeSign, string)) {
 			see(r, LifeSign{Heard: true, NotBefore: v.PortAsked, NotAfter: v.PortHeard.NotAfter}, "KubeletPort from "+v.Node)
 		}
 		see(RankKernel, v.PortHeard, "KubeletPort from "+v.Node)
+		application := "Application from " + v.Node
 		for _, a := range s.exclusiveProbes(v) {
-			see(s.remoteRank(a.PodUID, RemoteAnswered), a.Answered, "Application from "+v.Node)
-			see(RankKernel, a.Replied, "Application from "+v.Node)
+			see(s.remoteRank(a.PodUID, RemoteAnswered), a.Answered, application)
+			see(RankKernel, a.Replied, application)
 			if a.Answer == RemoteRefused {
-				see(s.remoteRank(a.PodUID, RemoteRefused), LifeSign{Heard: true, NotBefore: a.Asked, NotAfter: a.Asked}, "Application from "+v.Node)
+				see(s.remoteRank(a.PodUID, RemoteRefused), LifeSign{Heard: true, NotBefore: a.Asked, NotAfter: a.Asked}, application)
 			}
 		}
 	}

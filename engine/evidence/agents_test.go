@@ -26,7 +26,8 @@ func deadHost() Snapshot {
 }
 
 func TestHeardByPeerOneIsEnough(t *testing.T) {
-	if _, heard := deadHost().HeardByPeer(); heard || !deadHost().PeersReportDead() || !deadHost().PeerQuorum() || !deadHost().AppFailsForPeers("u") {
+	dead := deadHost()
+	if _, heard := dead.HeardByPeer(); heard || !dead.PeersReportDead() || !dead.PeerQuorum() || !dead.AppFailsForPeers("u") {
 		t.Fatal("a host that all peers report dead counts as heard")
 	}
 	for name, c := range map[string]struct {
@@ -241,7 +242,7 @@ func silentAgentHost() Snapshot {
 }
 
 func TestAgentLeaseOverdue(t *testing.T) {
-	if !silentAgentHost().AgentLeaseOverdue() {
+	if !new(silentAgentHost()).AgentLeaseOverdue() {
 		t.Fatal("the Lease is not overdue although every condition holds")
 	}
 	for name, c := range map[string]struct {

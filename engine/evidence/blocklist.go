@@ -38,7 +38,7 @@ type BanOrder struct {
 //   - On while the bans can be set, and Stopping as well while csi-addons is at it;
 //   - Off once csi-addons has confirmed all of them;
 //   - Unread if a ban would prove nothing, or has not.
-func (s Snapshot) ReadBlocklist(method string, level int, at Instant) Power {
+func (s *Snapshot) ReadBlocklist(method string, level int, at Instant) Power {
 	p := Power{Method: method, Level: level, Detaches: true, Blocklists: true, Strength: StrengthDetached, Identity: IdentityMatches, At: at}
 	switch bans := s.FenceBans(); {
 	case !s.Listed:
@@ -63,14 +63,14 @@ func (s Snapshot) ReadBlocklist(method string, level int, at Instant) Power {
 }
 
 // FenceBans returns the bans of the journal that are the host's fence.
-func (s Snapshot) FenceBans() []Ban {
+func (s *Snapshot) FenceBans() []Ban {
 	return slices.DeleteFunc(slices.Clone(s.Storage.Bans), func(b Ban) bool { return !b.IsFence })
 }
 
 // coverage returns the drivers that a ban covers, the pods of those drivers that it spares, and the first obstacle that there is.
 // It spares a pod that has none of the known mounts, as one that was bound to the host after its loss. The ban covers that
 // pod's driver only while it has something else to give a proof for: a writer, or one of the attachments.
-func (s Snapshot) coverage(known []Mount, attached []Attachment, obstacle func(Writer, Volume) string) (drivers, spares []string, first string) {
+func (s *Snapshot) coverage(known []Mount, attached []Attachment, obstacle func(Writer, Volume) string) (drivers, spares []string, first string) {
 	writers := s.Unreleased()
 	unknown := func(w Writer) bool {
 		concerns := func(m Mount) bool {
@@ -128,7 +128,7 @@ func whyNotAmong(bans []Ban, w Writer, v Volume) string {
 }
 
 // stateOf returns how far the bans of the journal have come.
-func (s Snapshot) stateOf(bans []Ban) (state PowerState, pending bool, unread string) {
+func (s *Snapshot) stateOf(bans []Ban) (state PowerState, pending bool, unread string) {
 	attempt, _ := s.Journal.LastBan()
 	missing := false
 	for _, b := range bans {
@@ -165,7 +165,7 @@ func (b Ban) whyNoProof(overdue bool) string {
 }
 
 // whyNoBan says why no ban can be the host's fence, whatever its pods have mounted.
-func (s Snapshot) whyNoBan() string {
+func (s *Snapshot) whyNoBan() string {
 	switch {
 	case len(s.Storage.Bans) > 0:
 		return "the node has a ban from an earlier proof"
@@ -182,7 +182,7 @@ func (s Snapshot) whyNoBan() string {
 
 // WhyNoBanFor says why no ban could keep a writer from one of its volumes, in words that follow the volume's name. It is empty
 // if one could.
-func (s Snapshot) WhyNoBanFor(w Writer, v Volume) string {
+func (s *Snapshot) WhyNoBanFor(w Writer, v Volume) string {
 	mount := Mount{w.UID, v.Name}
 	i := slices.IndexFunc(s.Storage.Mappings, func(m Mapping) bool { return slices.Contains(m.Mounts, mount) })
 	switch {
@@ -196,7 +196,7 @@ func (s Snapshot) WhyNoBanFor(w Writer, v Volume) string {
 }
 
 // classFor returns the class by which a mapping can be banned, or says why there is none.
-func (s Snapshot) classFor(m Mapping) (class, why string) {
+func (s *Snapshot) classFor(m Mapping) (class, why string) {
 	clients := slices.DeleteFunc(slices.Clone(s.Storage.Clients), func(c StorageClient) bool { return c.Cluster == "" || c.Cluster != m.Cluster })
 	if len(clients) == 0 {
 		return "", "is in a Ceph cluster for which csi-addons has reported no address of the node"
@@ -217,7 +217,7 @@ func (s Snapshot) classFor(m Mapping) (class, why string) {
 
 // preference ranks the classes of one Ceph cluster. That of the volumes' own driver is better than one of CephFS, whose ban
 // needs a metadata server.
-func (s Snapshot) preference(c StorageClient) int {
+func (s *Snapshot) preference(c StorageClient) int {
 	ofDriver := func(w Writer) bool {
 		return slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.Driver == c.Driver })
 	}
@@ -233,7 +233,7 @@ func (s Snapshot) preference(c StorageClient) int {
 
 // BansToOrder returns the bans that a first command adds to the journal, one for each Ceph cluster with a guarded volume. Each
 // has the addresses of the mounts, and those that csi-addons has reported.
-func (s Snapshot) BansToOrder() (orders []BanOrder) {
+func (s *Snapshot) BansToOrder() (orders []BanOrder) {
 	if len(s.Storage.Bans) > 0 {
 		return nil
 	}
@@ -257,7 +257,7 @@ func (s Snapshot) BansToOrder() (orders []BanOrder) {
 }
 
 // BanCovers reports whether the host's fence keeps every pod on the host from a PersistentVolume.
-func (s Snapshot) BanCovers(volume string) bool {
+func (s *Snapshot) BanCovers(volume string) bool {
 	if !slices.ContainsFunc(s.Power, func(p Power) bool { return p.Blocklists && p.State == PowerOff }) {
 		return false
 	}

@@ -84,7 +84,7 @@ const (
 // CommonOutage reports whether the host has not been heard since an outage after which other hosts have rebooted. It
 // returns one of those hosts, and how long ago the first was back. An outage of the network or the API does not count:
 // hosts do not have to boot after it.
-func (s Snapshot) CommonOutage() (witness string, ago time.Duration, found bool) {
+func (s *Snapshot) CommonOutage() (witness string, ago time.Duration, found bool) {
 	if s.Cluster.ObserverRebooted && !s.Lease.Moved {
 		return "the manager's own node", s.Cluster.ObserverAge, true
 	}

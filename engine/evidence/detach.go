@@ -16,7 +16,7 @@ import (
 //   - Unread if deleting an attachment would prove nothing, or has not.
 //
 // docs/adr/0026-detaching-as-a-fence.md has the reasons.
-func (s Snapshot) ReadDetach(method string, level int, drivers []string, at Instant) Power {
+func (s *Snapshot) ReadDetach(method string, level int, drivers []string, at Instant) Power {
 	p := Power{Method: method, Level: level, Detaches: true, Strength: StrengthDetached, CoversDrivers: drivers, Identity: IdentityMatches, At: at}
 	if !s.Listed {
 		p.UnreadReason = "the attachments of the node cannot be listed"
@@ -73,7 +73,7 @@ func (a Attachment) whyNoProof(overdue bool) string {
 func (a Attachment) BeingDetached() bool { return a.Ending && a.DriverFinalizer }
 
 // volumeWithoutAttachment says which volume of a pod on the host the method covers although there is nothing to detach.
-func (s Snapshot) volumeWithoutAttachment(p Power) string {
+func (s *Snapshot) volumeWithoutAttachment(p Power) string {
 	for _, w := range s.Writers {
 		for _, v := range w.Volumes {
 			if s.MayWrite(&w) && p.Covers(v.Driver) && !slices.ContainsFunc(s.Attachments, v.attachedBy) {
@@ -88,7 +88,7 @@ func (v Volume) attachedBy(a Attachment) bool { return a.Driver == v.Driver && a
 
 // ToDetach returns the attachments of these drivers that a proof by detaching rests on. It leaves out those that are
 // ending by themselves, because their pods have ended or were released.
-func (s Snapshot) ToDetach(drivers []string) []Attachment {
+func (s *Snapshot) ToDetach(drivers []string) []Attachment {
 	return slices.DeleteFunc(slices.Clone(s.Attachments), func(a Attachment) bool {
 		deletedByOthers := a.Ending && !a.OwnFinalizer
 		endsByItself := deletedByOthers && !s.InUse(a) && !s.MountIsWriter(a)
@@ -97,7 +97,7 @@ func (s Snapshot) ToDetach(drivers []string) []Attachment {
 }
 
 // DetachCoversHost reports whether every volume of the host, guarded or not, is taken from it by a detach, or cut off by a ban.
-func (s Snapshot) DetachCoversHost() bool {
+func (s *Snapshot) DetachCoversHost() bool {
 	byStorage := slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches })
 	sparesPod := slices.ContainsFunc(s.Power, func(p Power) bool { return len(p.Spares) > 0 && p.State == PowerOff })
 	if !s.Listed || !byStorage || sparesPod {

@@ -444,37 +444,38 @@ type Attachment struct {
 
 // SameBoot reports whether the Node, as last read, is in the boot of the snapshot. It is true if the Node was not read
 // or has no boot ID.
-func (s Snapshot) SameBoot() bool {
+func (s *Snapshot) SameBoot() bool {
 	if !s.Node.Exists() || s.Node.BootID == "" {
 		return true
 	}
 	return s.Node.BootID == s.Host.BootID
 }
 
-func (s *Snapshot) isThisBoot(bootID string) bool { return bootID != "" && bootID == s.Host.BootID }
+// IsThisBoot reports whether a source names the boot that the snapshot is about.
+func (s *Snapshot) IsThisBoot(bootID string) bool { return bootID != "" && bootID == s.Host.BootID }
 
 // SameMachine reports whether the Node was read and still names the machine of the snapshot, by system UUID and by UID
 // (invariant I4).
-func (s Snapshot) SameMachine() bool {
+func (s *Snapshot) SameMachine() bool {
 	return s.Node.Exists() && s.Node.SystemUUID == s.Host.SystemUUID && s.Node.UID == s.Host.NodeUID
 }
 
 // SameHost reports whether the Node was read and still names the machine of the snapshot (invariant I4). A recreated
 // Node has another UID. It names the same machine if system UUID and boot ID are unchanged.
-func (s Snapshot) SameHost() bool {
-	recreated := s.Node.Exists() && s.Node.SystemUUID == s.Host.SystemUUID && s.isThisBoot(s.Node.BootID)
+func (s *Snapshot) SameHost() bool {
+	recreated := s.Node.Exists() && s.Node.SystemUUID == s.Host.SystemUUID && s.IsThisBoot(s.Node.BootID)
 	return s.SameMachine() || recreated
 }
 
 // Unreported reports whether no kubelet has yet reported to the Node object, so that it names no machine.
-func (s Snapshot) Unreported() bool {
+func (s *Snapshot) Unreported() bool {
 	return s.Node.Exists() && s.Node.SystemUUID == "" && s.Node.BootID == ""
 }
 
 // OtherMachine reports whether the Node names another machine than that of the snapshot.
-func (s Snapshot) OtherMachine() bool {
+func (s *Snapshot) OtherMachine() bool {
 	return s.Node.Exists() && s.Node.SystemUUID != s.Host.SystemUUID && !s.Unreported()
 }
 
 // FenceStarted reports whether an Off command was recorded for the host, or proof of its loss.
-func (s Snapshot) FenceStarted() bool { return len(s.Journal.Attempts) > 0 || s.Journal.ProofRecorded }
+func (s *Snapshot) FenceStarted() bool { return len(s.Journal.Attempts) > 0 || s.Journal.ProofRecorded }

@@ -37,7 +37,7 @@ func TestLifeSinceStrongest(t *testing.T) {
 		"after all signs: a shared address does not count": {9 * time.Second, RankNone, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if rank, who := alive().LifeSince(ago(c.since)); rank != c.rank || who != c.who {
+			if rank, who := new(alive()).LifeSince(ago(c.since)); rank != c.rank || who != c.who {
 				t.Errorf("got %s by %q, want %s by %q", rank, who, c.rank, c.who)
 			}
 		})

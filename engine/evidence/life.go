@@ -10,7 +10,7 @@ import (
 // LastLife is the latest instant at which the host can have shown a sign of life to this observer or to an agent. For a
 // lease it is when the renewal was first seen, for a probe when it was sent, for an agent the latest time that its
 // answer can have. Without any sign of life it is the observer's start, or the time at which its view was last bad.
-func (s Snapshot) LastLife() Instant {
+func (s *Snapshot) LastLife() Instant {
 	last := s.At - Instant(s.Cluster.ObservedFor)
 	see := func(i Instant) {
 		if i > last {
@@ -37,11 +37,11 @@ func (s Snapshot) LastLife() Instant {
 }
 
 // SilentFor is how long the host has shown no sign of life to this observer or to an agent.
-func (s Snapshot) SilentFor() time.Duration { return s.At.Sub(s.LastLife()) }
+func (s *Snapshot) SilentFor() time.Duration { return s.At.Sub(s.LastLife()) }
 
 // LifeSince returns the strongest sign of life that cannot have happened before the given instant, and its source.
 // Leases, statuses and agents of another boot do not count.
-func (s Snapshot) LifeSince(since Instant) (Rank, string) {
+func (s *Snapshot) LifeSince(since Instant) (Rank, string) {
 	best, who := RankNone, ""
 	s.eachLifeSign(func(r Rank, at Instant, by string) {
 		if at >= since && r > best {
@@ -54,7 +54,7 @@ func (s Snapshot) LifeSince(since Instant) (Rank, string) {
 
 // LastLifeNotBefore is the latest instant before which a sign of life cannot have happened. LifeSince finds none after
 // it. It is zero without any sign of life.
-func (s Snapshot) LastLifeNotBefore() Instant {
+func (s *Snapshot) LastLifeNotBefore() Instant {
 	last := Instant(0)
 	s.eachLifeSign(func(r Rank, at Instant, _ string) {
 		if r != RankNone {
@@ -65,7 +65,7 @@ func (s Snapshot) LastLifeNotBefore() Instant {
 }
 
 // eachLifeSign calls see for every sign of life of this boot, with the instant before which it cannot have happened.
-func (s Snapshot) eachLifeSign(see func(Rank, Instant, string)) {
+func (s *Snapshot) eachLifeSign(see func(Rank, Instant, string)) {
 	if s.Lease.Moved && s.SameBoot() { // also counts when the lease cannot be read now
 		see(RankUserspace, s.Lease.NotBefore, "Lease")
 	}
@@ -81,7 +81,7 @@ func (s Snapshot) eachLifeSign(see func(Rank, Instant, string)) {
 }
 
 // eachAnswer calls see for every answer that the host gave this observer.
-func (s Snapshot) eachAnswer(see func(Rank, Instant, string)) {
+func (s *Snapshot) eachAnswer(see func(Rank, Instant, string)) {
 	const port = "KubeletPort"
 	see(s.PortRank(), s.Port.Asked, port)
 	if s.Port.HasAnswer {

@@ -15,4 +15,4 @@ type Maintenance struct {
 }
 
 // InMaintenance reports whether the host's announced maintenance is under way.
-func (s Snapshot) InMaintenance() bool { return s.Maintenance.Set && s.Maintenance.Left > 0 }
+func (s *Snapshot) InMaintenance() bool { return s.Maintenance.Set && s.Maintenance.Left > 0 }

@@ -9,7 +9,7 @@ import "slices"
 
 // LeftMounted reports whether the pods of a guarded volume have ended, and the host's kernel may still write to it. That ends
 // with a reported unmount, a new boot, a release after proof, or an override.
-func (s Snapshot) LeftMounted(a Attachment) bool {
+func (s *Snapshot) LeftMounted(a Attachment) bool {
 	heldByIncident := a.Held && s.Journal.Open()         // that counts even if no app guards the volume any more
 	machineUnheard := s.OtherMachine() || s.Unreported() // the Node says nothing about the machine that has the mount
 	switch {
@@ -26,7 +26,7 @@ func (s Snapshot) LeftMounted(a Attachment) bool {
 
 // wasLetGo reports whether a volume without a hold is past the point at which it could get one. Only a proof or an override
 // takes it there: the API server refuses anybody else to delete its Node, to taint it, or to remove a held pod.
-func (s Snapshot) wasLetGo(a Attachment) bool {
+func (s *Snapshot) wasLetGo(a Attachment) bool {
 	nodeGivenUp := !s.Node.Exists() || s.Node.OutOfService
 	detachedAfterProof := a.Ending && s.Journal.ProofRecorded
 	leftWithPod := func(m Mount) bool { return m.Volume == a.Volume && !s.HasPod(m.Pod) }
@@ -34,7 +34,7 @@ func (s Snapshot) wasLetGo(a Attachment) bool {
 }
 
 // MountIsWriter reports whether the volume is left mounted, and is for one host at a time.
-func (s Snapshot) MountIsWriter(a Attachment) bool { return !a.Shared && s.LeftMounted(a) }
+func (s *Snapshot) MountIsWriter(a Attachment) bool { return !a.Shared && s.LeftMounted(a) }
 
 // AsWriter returns the writer that stands for the volume when no pod does.
 func (a Attachment) AsWriter() Writer {
@@ -47,7 +47,7 @@ func (a Attachment) AsWriter() Writer {
 func (w Writer) IsPod() bool { return w.UID != "" }
 
 // HasPod reports whether the pod with this UID is among the writers.
-func (s Snapshot) HasPod(uid string) bool {
+func (s *Snapshot) HasPod(uid string) bool {
 	return slices.ContainsFunc(s.Writers, func(w Writer) bool { return w.UID == uid })
 }
 

@@ -56,7 +56,7 @@ func (c *ProbeHistory) AddProbe(answered bool, sent Instant) {
 
 // WasReachable reports whether the source answered the last probe that was made while the kubelet still reported. Only
 // then does its silence count.
-func (s Snapshot) WasReachable(c ProbeHistory) bool {
+func (s *Snapshot) WasReachable(c ProbeHistory) bool {
 	if !c.HasAnswer && !c.Recorded {
 		return false
 	}
@@ -71,11 +71,11 @@ func (s Snapshot) WasReachable(c ProbeHistory) bool {
 }
 
 // PortSilent reports whether the kubelet's port was reachable and did not answer the latest probe.
-func (s Snapshot) PortSilent() bool { return s.Port.Silent() && s.WasReachable(s.Port.ProbeHistory) }
+func (s *Snapshot) PortSilent() bool { return s.Port.Silent() && s.WasReachable(s.Port.ProbeHistory) }
 
 // PortRank is the rank of the port's latest answer as a sign of life. It is RankNone for a refusal if the port was
 // already refused while the kubelet reported.
-func (s Snapshot) PortRank() Rank {
+func (s *Snapshot) PortRank() Rank {
 	if s.Port.Answer == AnswerReset && !s.WasReachable(s.Port.ProbeHistory) {
 		return RankNone
 	}
@@ -84,7 +84,7 @@ func (s Snapshot) PortRank() Rank {
 
 // ConnectionsRefused reports whether connections to the host's port or to an application are refused that were accepted
 // before. The port's last refusal counts while the port is not probed.
-func (s Snapshot) ConnectionsRefused() bool {
+func (s *Snapshot) ConnectionsRefused() bool {
 	lastRefused := s.Port.Answer == AnswerUnread && s.Port.HasRefusal
 	refused := s.Port.Answer == AnswerReset || lastRefused
 	if refused && s.WasReachable(s.Port.ProbeHistory) {
@@ -100,7 +100,7 @@ func (s *Snapshot) heedsRefusalsOf(a App) bool {
 
 // discountRefusal returns the rank, or RankNone for a refusal after a fence device has read Off for
 // RefusalsIgnoredAfter. A firewall may have sent such a refusal.
-func (s Snapshot) discountRefusal(r Rank) Rank {
+func (s *Snapshot) discountRefusal(r Rank) Rank {
 	if r != RankRefused {
 		return r
 	}
@@ -116,7 +116,7 @@ func (s Snapshot) discountRefusal(r Rank) Rank {
 
 // AppFails reports whether an application fails its probes after it passed them with their present settings. If the
 // lease is late, it must also have passed them while the kubelet still reported.
-func (s Snapshot) AppFails(a App, late bool) bool {
+func (s *Snapshot) AppFails(a App, late bool) bool {
 	if !a.Exclusive || a.Serving != ServingNo {
 		return false
 	}
@@ -128,7 +128,7 @@ func (s Snapshot) AppFails(a App, late bool) bool {
 
 // SilentSources names the sources that do not need the API, were reachable, and are silent now. There are none if
 // the host may only have lost its address.
-func (s Snapshot) SilentSources() (sources []string) {
+func (s *Snapshot) SilentSources() (sources []string) {
 	if s.silenceFollowsAddress() && !s.saidToBeDown() {
 		return nil
 	}
@@ -153,7 +153,7 @@ func (s *Snapshot) appSilent(a App) bool {
 
 // AnswersUnexpectedly reports whether an application's address gave another answer than the probe expects. The host's
 // kernel then lives.
-func (s Snapshot) AnswersUnexpectedly(a App) bool {
+func (s *Snapshot) AnswersUnexpectedly(a App) bool {
 	switch {
 	case !a.Exclusive && !a.HostNetwork:
 		return false
@@ -166,7 +166,7 @@ func (s Snapshot) AnswersUnexpectedly(a App) bool {
 
 // agentSilent reports whether gossip at a majority of the peers has declared the host dead, and the host's agent
 // answered them while the kubelet still reported.
-func (s Snapshot) agentSilent() bool {
+func (s *Snapshot) agentSilent() bool {
 	var last Instant
 	dead := 0
 	for _, v := range s.answeringPeers() {
@@ -183,7 +183,7 @@ func (s Snapshot) agentSilent() bool {
 // Frozen reports whether the host's kernel accepts connections while no process answers, and since when. Either the
 // kubelet's port answered with TLS before and no longer does, or the host's agent fell silent. No process may have
 // answered since.
-func (s Snapshot) Frozen() (since Instant, frozen bool) {
+func (s *Snapshot) Frozen() (since Instant, frozen bool) {
 	mute := s.Port.Answer == AnswerAccepted && s.Port.HasSpoken && s.WasReachable(s.Port.ProbeHistory)
 	since = s.Port.LastSpoke
 	if !mute {
@@ -199,16 +199,19 @@ func (s Snapshot) Frozen() (since Instant, frozen bool) {
 
 // AppServes reports whether an application is known to serve. On a frozen host, an accepted connection does not show
 // that.
-func (s Snapshot) AppServes(a App) bool {
+func (s *Snapshot) AppServes(a App) bool {
 	if !a.Exclusive || a.Serving != ServingYes {
 		return false
 	}
+	if !a.TCPOnly {
+		return true
+	}
 	_, frozen := s.Frozen()
-	return !a.TCPOnly || !frozen
+	return !frozen
 }
 
 // AppNotServingFor is how long an application is known not to serve. It is zero if that is not known.
-func (s Snapshot) AppNotServingFor(a App, late bool) time.Duration {
+func (s *Snapshot) AppNotServingFor(a App, late bool) time.Duration {
 	since, frozen := s.Frozen()
 	onlyKernelAccepts := a.Exclusive && a.TCPOnly && frozen
 	switch {
@@ -222,7 +225,7 @@ func (s Snapshot) AppNotServingFor(a App, late bool) time.Duration {
 }
 
 // NeverPassed names a pod whose probes have never passed since they were set. It is empty if there is none.
-func (s Snapshot) NeverPassed() string {
+func (s *Snapshot) NeverPassed() string {
 	for _, a := range s.Apps {
 		if a.Asked > 0 && !a.Passed.HasAnswer && !a.Passed.Recorded {
 			return a.Pod

@@ -31,7 +31,7 @@ func TestWasReachable(t *testing.T) {
 		"recorded by an earlier process":         {ProbeHistory{Recorded: true, Failing: true, FailingSince: ago(20 * time.Second)}, Lease{Read: true, At: now, Age: 20 * time.Second}, true},
 		"recorded by an earlier process, silent while the kubelet reports": {ProbeHistory{Recorded: true, Failing: true, FailingSince: ago(20 * time.Second)}, reported(10 * time.Second), false},
 	} {
-		if got := (Snapshot{At: now, Lease: c.lease}).WasReachable(c.history); got != c.want {
+		if got := (&Snapshot{At: now, Lease: c.lease}).WasReachable(c.history); got != c.want {
 			t.Errorf("%s: reachable %v, want %v", name, got, c.want)
 		}
 	}

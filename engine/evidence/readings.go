@@ -17,7 +17,7 @@ func (p Power) Fresh(now Instant) bool { return now.Sub(p.Ended()) <= FreshFor }
 
 // ReadingValidFrom is the instant from which a new reading of the method can count as proof: after Holdfast's taint was
 // seen on the Node, and after the device was known to have accepted the Off command.
-func (s Snapshot) ReadingValidFrom(method string) Instant {
+func (s *Snapshot) ReadingValidFrom(method string) Instant {
 	from := Instant(0)
 	if s.Node.FencedTaint {
 		from = s.Node.FencedTaintSince
@@ -31,7 +31,7 @@ func (s Snapshot) ReadingValidFrom(method string) Instant {
 }
 
 // PowerOf returns the state that a method reads.
-func (s Snapshot) PowerOf(method string) PowerState {
+func (s *Snapshot) PowerOf(method string) PowerState {
 	for _, p := range s.Power {
 		if p.Method == method {
 			return p.State

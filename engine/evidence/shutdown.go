@@ -16,7 +16,7 @@ type Shutdown struct {
 // Shutdown returns the announcement that counts for the boot of the snapshot, made by the kubelet, by the host's own
 // agent or by kured. It ends when the agent cancels it. It also ends when the kubelet is Ready, unless one of the others
 // announces the shutdown now. The API may show the kubelet as Ready until the host has been silent for a while.
-func (s Snapshot) Shutdown() Shutdown {
+func (s *Snapshot) Shutdown() Shutdown {
 	l := s.AgentLease
 	agent := s.AgentReports.Enabled && s.Host.BootID != "" && l.BootID == s.Host.BootID
 	announced := s.Node.ShuttingDown && s.Node.Ready != ReadyTrue || agent && l.ShuttingDown || s.Node.RebootPlanned

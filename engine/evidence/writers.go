@@ -8,10 +8,10 @@ import "slices"
 // Unreleased returns the pods that may write, and then the volumes that are left mounted. Without such a pod, it also returns
 // the other volumes that ended pods have left attached. Kubernetes detaches them from a silent host only after six minutes, or
 // once the Node has the out-of-service taint.
-func (s Snapshot) Unreleased() []Writer { return s.UnreleasedOf(func(string) bool { return true }) }
+func (s *Snapshot) Unreleased() []Writer { return s.UnreleasedOf(func(string) bool { return true }) }
 
 // UnreleasedOf is Unreleased for the apps that count.
-func (s Snapshot) UnreleasedOf(counts func(app string) bool) []Writer {
+func (s *Snapshot) UnreleasedOf(counts func(app string) bool) []Writer {
 	out := make([]Writer, 0, len(s.Writers))
 	for i := range s.Writers {
 		if w := &s.Writers[i]; s.MayWrite(w) && counts(w.App) {
@@ -46,7 +46,7 @@ func (w Writer) Gone() bool { return w.Finished && w.HeldBy == "" && !w.Terminat
 func (w Writer) WouldMove() bool { return w.FitsElsewhere == Yes && w.SuccessorRefusal == "" }
 
 // Guarded reports whether a guarded pod is on the host, or a volume that one has left attached.
-func (s Snapshot) Guarded() bool {
+func (s *Snapshot) Guarded() bool {
 	return len(s.Attachments) > 0 || slices.ContainsFunc(s.Writers, func(w Writer) bool { return !w.Gone() })
 }
 
@@ -56,7 +56,7 @@ func (w Writer) Uses(a Attachment) bool {
 }
 
 // InUse reports whether a pod on the host that has not finished uses the attachment's volume.
-func (s Snapshot) InUse(a Attachment) bool {
+func (s *Snapshot) InUse(a Attachment) bool {
 	for i := range s.Writers { // by index, because a full host asks this for each pair of pod and volume
 		w := &s.Writers[i]
 		for j := range w.Volumes {
@@ -75,7 +75,7 @@ func (s Snapshot) WithoutWriters(uids ...string) Snapshot {
 }
 
 // AttachmentNamed returns one of the guarded attachments.
-func (s Snapshot) AttachmentNamed(name string) (Attachment, bool) {
+func (s *Snapshot) AttachmentNamed(name string) (Attachment, bool) {
 	for _, a := range s.Attachments {
 		if a.Name == name {
 			return a, true

@@ -58,5 +58,3 @@ func (c Case) leaseDuration() time.Duration {
 
 // ownDuration is the duration that a Lease names, or else the kubelet's default.
 func ownDuration(lease evidence.Lease) time.Duration { return cmp.Or(lease.Duration, 40*time.Second) }
-
-func (c Case) isThisBoot(bootID string) bool { return bootID != "" && bootID == c.Host.BootID }

@@ -41,7 +41,7 @@ func (c Case) resetByWatchdog(d demand) error {
 		need(evidence.StrengthSelfFenced >= d.strength, "the watchdog's proof is too weak"),
 		need(lease.Read && !lease.Missing, "the agent's Lease is missing or unread"),
 		need(lease.Asked >= c.Node.At, "the agent's Lease was read before the Node"),
-		need(c.isThisBoot(lease.BootID), "the agent's Lease is of another boot"),
+		need(c.IsThisBoot(lease.BootID), "the agent's Lease is of another boot"),
 		need(lease.UnchangedFor() >= resetAfter, "the watchdog may not have reset the node yet"),
 		need(!lease.WatchdogFailed, "this boot has outlived its watchdog"),
 		need(!c.Journal.Distrusts(evidence.MethodSelfFence), "the watchdog's proof was refuted in this incident"),
@@ -109,7 +109,7 @@ func (c Case) attestationCounts(a evidence.Attestation, d demand) error {
 		strongEnough = oneOf(strongEnough, c.overrides(a))
 	}
 	return all(
-		need(c.isThisBoot(a.BootID), "the attestation is of another boot"),
+		need(c.IsThisBoot(a.BootID), "the attestation is of another boot"),
 		need(a.Valid, "the attestation has expired"),
 		need(a.At >= c.Node.At, "the attestation was read before the Node"),
 		claim,

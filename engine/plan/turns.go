@@ -83,7 +83,8 @@ func (d *Decision) readingExpired(now evidence.Snapshot) bool {
 
 func (d *Decision) lifeShown(now evidence.Snapshot) bool {
 	if twin := d.Found.Twin; d.Found.ReturnAttested {
-		return now.WithoutAnswersOf(twin).LastLifeNotBefore() > d.Seen.WithoutAnswersOf(twin).LastLifeNotBefore()
+		later, earlier := now.WithoutAnswersOf(twin), d.Seen.WithoutAnswersOf(twin)
+		return later.LastLifeNotBefore() > earlier.LastLifeNotBefore()
 	}
 	return now.LastLifeNotBefore() > d.Seen.LastLifeNotBefore()
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-func blocklisted(in input) (string, bool) {
+func blocklisted(in *input) (string, bool) {
 	if in.provingRule() != ruleBlocklisted {
 		return "", false
 	}

@@ -17,7 +17,7 @@ func (in *input) detachMayProve() bool {
 	return detached && !strongerStands
 }
 
-func volumesDetached(in input) (string, bool) {
+func volumesDetached(in *input) (string, bool) {
 	if in.provingRule() != ruleVolumesDetached {
 		return "", false
 	}

@@ -38,9 +38,10 @@ type input struct {
 	replacedBy      string             // statement by which another machine has the Node's name for good
 }
 
-func newInput(s evidence.Snapshot, p Policy) input {
-	in := input{Snapshot: s, policy: p, leaseLate: p.LeaseLate(s.Lease), portRank: s.PortRank(), silentSources: s.SilentSources(), missingForProof: noDevice, peersReportDead: s.PeersReportDead()}
-	in.statements = p.forRelease(s)
+func newInput(s *evidence.Snapshot, p Policy) *input {
+	in := &input{Snapshot: *s, policy: p, leaseLate: p.LeaseLate(s.Lease), portRank: s.PortRank(), silentSources: s.SilentSources(),
+		missingForProof: noDevice, peersReportDead: s.PeersReportDead()}
+	in.statements = p.forRelease(*s)
 	in.policy.MinimumProof = in.statements.MinimumProof
 	in.heardByPeer, _ = s.HeardByPeer()
 	in.peerRank, in.peerSign = s.PeerLife()
@@ -81,19 +82,19 @@ func newInput(s evidence.Snapshot, p Policy) input {
 // kubeletLost reports whether the control plane has lost the kubelet. The observer's own view of the lease decides.
 // Until it has seen the lease change, the node lifecycle controller's condition decides, because that controller has
 // watched for longer.
-func (in input) kubeletLost() bool {
+func (in *input) kubeletLost() bool {
 	lostBeforeWeLooked := in.Node.Ready == evidence.ReadyUnknown && !in.Lease.Moved
 	return in.leaseLate || lostBeforeWeLooked
 }
 
 // isSuspected reports whether any evidence speaks against the host.
-func (in input) isSuspected() bool {
+func (in *input) isSuspected() bool {
 	return in.leaseLate || in.Node.Ready != evidence.ReadyTrue || len(in.failing) > 0 || in.peersReportDead
 }
 
 // nothingHeard reports whether an application, the lease or the peers raise a suspicion, and no source of this observer
 // shows a sign of life.
-func (in input) nothingHeard() bool {
+func (in *input) nothingHeard() bool {
 	suspected := len(in.failing) > 0 || in.leaseLate || in.peersReportDead
 	if len(in.serving) > 0 || !suspected || in.portRank != evidence.RankNone {
 		return false
@@ -106,11 +107,11 @@ func (in input) nothingHeard() bool {
 }
 
 // silentToUs reports whether, in addition, a source that was reachable before is silent now.
-func (in input) silentToUs() bool { return in.nothingHeard() && len(in.silentSources) > 0 }
+func (in *input) silentToUs() bool { return in.nothingHeard() && len(in.silentSources) > 0 }
 
 // isUnreachable reports whether the port of a host with a renewed lease fell silent together with an application or
 // with the agent. A firewall may explain the silence of one of them, but not of both at once.
-func (in input) isUnreachable() bool {
+func (in *input) isUnreachable() bool {
 	port := in.Port.ProbeHistory
 	if !in.Port.Silent() || !port.HasAnswer {
 		return false
@@ -128,7 +129,7 @@ func (in input) isUnreachable() bool {
 
 // unprobedAppAnsweredRecently reports whether a pod that is not being probed answered within ConfirmAfter. It may still
 // serve.
-func (in input) unprobedAppAnsweredRecently() bool {
+func (in *input) unprobedAppAnsweredRecently() bool {
 	for _, a := range in.Apps {
 		if a.Exclusive && a.Serving == evidence.ServingUnread && a.HasAnswer && in.At.Sub(a.LastAnswer) < in.policy.ConfirmAfter {
 			return true
@@ -141,7 +142,7 @@ func (in input) unprobedAppAnsweredRecently() bool {
 // answer of an application that now fails, or after every peer had reported the host dead. A host that dies does so
 // within one probe period of its last answer, and before gossip reports it. Admission makes sure that ConfirmAfter is
 // at least two probe periods.
-func (in input) renewedWhileFailing() bool {
+func (in *input) renewedWhileFailing() bool {
 	if in.leaseLate || !in.Lease.Moved {
 		return false
 	}
@@ -157,7 +158,7 @@ func (in input) renewedWhileFailing() bool {
 }
 
 // unexpectedAnswer names a pod whose address gave another answer than the probe expects.
-func (in input) unexpectedAnswer() (pod string, ok bool) {
+func (in *input) unexpectedAnswer() (pod string, ok bool) {
 	for _, a := range in.Apps {
 		if in.AnswersUnexpectedly(a) {
 			return a.Pod, true

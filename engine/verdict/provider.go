@@ -86,7 +86,7 @@ func (in *input) providerContradicted() bool {
 	return in.Machine.Gone.By != "" && rank > evidence.RankRefused
 }
 
-func providerReportsGone(in input) (string, bool) {
+func providerReportsGone(in *input) (string, bool) {
 	if in.provingRule() != ruleProviderReportsGone {
 		return "", false
 	}
@@ -108,8 +108,8 @@ func (in *input) machineGone() bool {
 
 // inputFor returns the input under the policy that applies. Kubernetes alone gets the pods of a machine that is gone back,
 // so mode Shadow does not keep them there.
-func inputFor(s evidence.Snapshot, p Policy) input {
-	p = p.besideMounts(&s)
+func inputFor(s *evidence.Snapshot, p Policy) *input {
+	p = p.besideMounts(s)
 	said := s.Journal.MachineGone() || s.Machine.Gone.By != "" || slices.ContainsFunc(s.Power, func(pw evidence.Power) bool { return pw.State == evidence.PowerGone })
 	if said {
 		if in := newInput(s, p.withoutShadow()); in.machineGone() {

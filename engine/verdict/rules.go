@@ -15,7 +15,7 @@ import (
 type rule struct {
 	name  string
 	class Class
-	when  func(input) (because string, fires bool)
+	when  func(*input) (because string, fires bool)
 }
 
 // Names of the rules that other packages refer to.
@@ -51,7 +51,7 @@ const (
 )
 
 // provingRule names the rule that fires for the proof of this snapshot. It is empty if there is no proof.
-func (in input) provingRule() string {
+func (in *input) provingRule() string {
 	switch in.proof.Kind {
 	case evidence.ProofPowerOff, evidence.ProofDeviceGone:
 		return ruleVerifiedOff
@@ -154,7 +154,7 @@ var rules = []rule{
 	{RuleNotEnoughSeen, Unknown, notEnoughSeen},
 }
 
-func proofRefuted(in input) (string, bool) {
+func proofRefuted(in *input) (string, bool) {
 	if !in.Journal.Open() || !in.Journal.ProofRecorded || !in.Journal.Proof.RefutedByLife() || !in.SameBoot() || in.Node.Missing {
 		return "", false
 	}
@@ -191,7 +191,7 @@ func proofRefuted(in input) (string, bool) {
 
 // untrustedInProof names a distrusted method that was commanded Off. It is empty if trusted methods, commanded and read
 // Off, cut off everything that the distrusted one does.
-func (in input) untrustedInProof() string {
+func (in *input) untrustedInProof() string {
 	var trusted []evidence.Power
 	for _, a := range in.Journal.Attempts {
 		if !in.Journal.Distrusts(a.Method) && a.State == evidence.AttemptSettled {
@@ -219,7 +219,7 @@ func cutsAll(by []evidence.Power, other evidence.Power) bool {
 
 // power returns the latest reading of a method. A method that is no longer configured counts as covering the host, as
 // it must have when it was used alone.
-func (in input) power(method string) evidence.Power {
+func (in *input) power(method string) evidence.Power {
 	for _, pw := range in.Power {
 		if pw.Method == method {
 			return pw
@@ -230,7 +230,7 @@ func (in input) power(method string) evidence.Power {
 
 // latestOff returns the latest result of when for the trusted devices that this observer has read Off in this boot. For
 // a proof without a device, it is at least the time at which the proof was first seen.
-func (in input) latestOff(when func(evidence.Power) evidence.Instant) (latest evidence.Instant, seen bool) {
+func (in *input) latestOff(when func(evidence.Power) evidence.Instant) (latest evidence.Instant, seen bool) {
 	if in.Journal.Proof.IsStatement() {
 		latest, seen = in.Journal.ProvenSince, true
 	}
@@ -254,7 +254,7 @@ func offBegan(p evidence.Power) evidence.Instant {
 
 func lastOff(p evidence.Power) evidence.Instant { return p.LastOff }
 
-func verifiedOff(in input) (string, bool) {
+func verifiedOff(in *input) (string, bool) {
 	if in.provingRule() != ruleVerifiedOff {
 		return "", false
 	}
@@ -272,7 +272,7 @@ func verifiedOff(in input) (string, bool) {
 	return fmt.Sprintf("%s, the Node is tainted, and %s since", strings.Join(parts, ", "), verb), true
 }
 
-func selfFenced(in input) (string, bool) {
+func selfFenced(in *input) (string, bool) {
 	if in.provingRule() != ruleSelfFenced {
 		return "", false
 	}
@@ -280,7 +280,7 @@ func selfFenced(in input) (string, bool) {
 		formatDuration(in.AgentLease.ResetWithin), formatDuration(in.AgentLease.UnchangedFor())), true
 }
 
-func attestedDead(in input) (string, bool) {
+func attestedDead(in *input) (string, bool) {
 	if in.provingRule() != ruleAttestedDead {
 		return "", false
 	}
@@ -297,13 +297,13 @@ func attestedDead(in input) (string, bool) {
 }
 
 // lossIsComplete reports whether proof was established and nothing is left to release.
-func (in input) lossIsComplete() bool {
+func (in *input) lossIsComplete() bool {
 	return in.Journal.Open() && in.Journal.ProofRecorded && in.Listed && len(in.policy.ToRelease(in.Snapshot)) == 0
 }
 
 // nothingLeftOfLostMachine reports whether the loss is proven, and no pod of that machine is left. A pod that is not in the
 // journal has come after the proof, so it belongs to the machine that has the name now.
-func (in input) nothingLeftOfLostMachine() bool {
+func (in *input) nothingLeftOfLostMachine() bool {
 	j := in.Journal
 	ofLostMachine := func(w evidence.Writer) bool {
 		heldVolume := !w.IsPod() && w.Labelled
@@ -314,14 +314,14 @@ func (in input) nothingLeftOfLostMachine() bool {
 
 // otherMachine fires while another machine runs under the Node's name. The boot ID of that machine says nothing about
 // the first one. An attestation can say that the first one is gone.
-func otherMachine(in input) (string, bool) {
+func otherMachine(in *input) (string, bool) {
 	if !in.Journal.Open() || !in.OtherMachine() || in.nothingLeftOfLostMachine() || in.replacedBy != "" {
 		return "", false
 	}
 	return fmt.Sprintf("the Node now names machine %s; machine %s may still run", in.Node.SystemUUID, in.Host.SystemUUID), true
 }
 
-func newBoot(in input) (string, bool) {
+func newBoot(in *input) (string, bool) {
 	if !in.Journal.Open() || !in.Node.Read || in.Node.Missing || !in.Listed || in.SameBoot() {
 		return "", false
 	}
@@ -333,7 +333,7 @@ func newBoot(in input) (string, bool) {
 }
 
 // lossStands keeps the verdict while nothing is left to release. It releases nothing.
-func lossStands(in input) (string, bool) {
+func lossStands(in *input) (string, bool) {
 	doubtedByLife := len(in.outdatedOff) > 0 && in.Journal.Proof.RefutedByLife()
 	if !in.lossIsComplete() || !in.Node.Read || doubtedByLife {
 		return "", false
@@ -347,21 +347,21 @@ func lossStands(in input) (string, bool) {
 	return "proof was established, every writer that is to move is released, and this boot has shown no sign of life since", true
 }
 
-func observerDeaf(in input) (string, bool) {
+func observerDeaf(in *input) (string, bool) {
 	if in.Cluster.APISilent < in.policy.BlindAPISilent {
 		return "", false
 	}
 	return "the API has not answered for " + formatDuration(in.Cluster.APISilent), true
 }
 
-func notRead(in input) (string, bool) {
+func notRead(in *input) (string, bool) {
 	if in.Node.Read && in.Lease.Read && in.Listed {
 		return "", false
 	}
 	return "the Node, its Lease, or what the API lists for it could not be read", true
 }
 
-func nodeMissing(in input) (string, bool) {
+func nodeMissing(in *input) (string, bool) {
 	if !in.Node.Read || !in.Node.Missing {
 		return "", false
 	}
@@ -371,7 +371,7 @@ func nodeMissing(in input) (string, bool) {
 // deviceContradicted fires if a device reads Off although the host has shown a sign of life recently. It does not fire
 // if the application answers or the lease is renewed, because rules on signs of life then say more. It also does not
 // fire after a long silence: a device with a false reading is then no reason to wait.
-func deviceContradicted(in input) (string, bool) {
+func deviceContradicted(in *input) (string, bool) {
 	said := slices.Concat(in.contradicted, in.outdatedOff)
 	if len(said) == 0 || !in.leaseLate || in.SilentFor() >= in.policy.ConfirmAfter {
 		return "", false
@@ -387,7 +387,7 @@ func deviceContradicted(in input) (string, bool) {
 // lease, or a silent port together with a failing application or a majority of peers that report the host dead. So a
 // false reading of Off has no effect on a healthy host. A method that only cuts off volumes says nothing about the
 // host.
-func powerReadsOff(in input) (string, bool) {
+func powerReadsOff(in *input) (string, bool) {
 	off := slices.DeleteFunc(slices.Clone(in.readsOff), func(method string) bool { return !in.power(method).Covers("") })
 	if len(off) == 0 || len(in.serving) > 0 || in.unprobedAppAnsweredRecently() {
 		return "", false
@@ -408,7 +408,7 @@ func powerReadsOff(in input) (string, bool) {
 	return because, true
 }
 
-func manyHostsLate(in input) (string, bool) {
+func manyHostsLate(in *input) (string, bool) {
 	c := in.Cluster
 	if !in.isSuspected() || c.StaleHosts < 2 || c.Hosts == 0 || c.StaleHosts*100 < in.policy.BlindPercent*c.Hosts {
 		return "", false
@@ -416,21 +416,21 @@ func manyHostsLate(in input) (string, bool) {
 	return fmt.Sprintf("%d of %d nodes have a late lease: either they have failed together, or the manager's view is at fault", c.StaleHosts, c.Hosts), true
 }
 
-func runtimeDown(in input) (string, bool) {
+func runtimeDown(in *input) (string, bool) {
 	if in.leaseLate || in.Node.Ready != evidence.ReadyFalse || !in.Node.RuntimeDown {
 		return "", false
 	}
 	return "the kubelet says that its container runtime does not answer", true
 }
 
-func writerAnswers(in input) (string, bool) {
+func writerAnswers(in *input) (string, bool) {
 	if !in.kubeletLost() || len(in.serving) == 0 {
 		return "", false
 	}
 	return fmt.Sprintf("the kubelet does not report (%s), but the application in %s answers", in.describeLease(), strings.Join(in.serving, ", ")), true
 }
 
-func userspaceAnswers(in input) (string, bool) {
+func userspaceAnswers(in *input) (string, bool) {
 	if !in.kubeletLost() {
 		return "", false
 	}
@@ -447,7 +447,7 @@ func userspaceAnswers(in input) (string, bool) {
 
 // cutFromAPI fires if the host's own agent reports to a peer that it does not reach the API server. So it separates an
 // isolated host from one whose kubelet died.
-func cutFromAPI(in input) (string, bool) {
+func cutFromAPI(in *input) (string, bool) {
 	rank, words := in.peerRank, in.peerSign
 	report, ok := in.CurrentReport()
 	if !in.kubeletLost() || !in.silentToUs() || rank < evidence.RankUserspace || !ok || report.API != evidence.HealthDead {
@@ -458,7 +458,7 @@ func cutFromAPI(in input) (string, bool) {
 
 // heardByWitness fires if a peer has a sign of life from the host's userspace or its application, even if the host is
 // silent to this observer.
-func heardByWitness(in input) (string, bool) {
+func heardByWitness(in *input) (string, bool) {
 	rank, words := in.peerRank, in.peerSign
 	if !in.kubeletLost() || rank < evidence.RankUserspace {
 		return "", false
@@ -469,7 +469,7 @@ func heardByWitness(in input) (string, bool) {
 	return in.describeLease() + "; " + words, true
 }
 
-func onlyKernelAnswers(in input) (string, bool) {
+func onlyKernelAnswers(in *input) (string, bool) {
 	rank, words := in.peerRank, in.peerSign
 	if rank >= evidence.RankUserspace {
 		return "", false
@@ -490,7 +490,7 @@ func onlyKernelAnswers(in input) (string, bool) {
 }
 
 // onlyLeaseMoves separates a host that cannot be reached from one that is dead.
-func onlyLeaseMoves(in input) (string, bool) {
+func onlyLeaseMoves(in *input) (string, bool) {
 	if len(in.serving) > 0 || in.portRank != evidence.RankNone {
 		return "", false
 	}
@@ -511,7 +511,7 @@ func onlyLeaseMoves(in input) (string, bool) {
 
 // outOfOurReach fires if a host whose lease is not late yet answers peers but not this observer. The observer is then
 // cut off from the host.
-func outOfOurReach(in input) (string, bool) {
+func outOfOurReach(in *input) (string, bool) {
 	rank, words := in.peerRank, in.peerSign
 	unreached := in.silentToUs() || in.isUnreachable()
 	if in.leaseLate || len(in.failing) == 0 || !unreached || rank < evidence.RankUserspace {
@@ -521,14 +521,14 @@ func outOfOurReach(in input) (string, bool) {
 }
 
 // witnessesSilent fires if a host is silent and no peer answers either. The observer itself may then be cut off.
-func witnessesSilent(in input) (string, bool) {
+func witnessesSilent(in *input) (string, bool) {
 	if !in.AgentReports.Enabled || in.AgentReports.Expected < 2 || in.PeersAnswering() > 0 || !in.silentToUs() {
 		return "", false
 	}
 	return fmt.Sprintf("neither the node nor any of the %d agents on other nodes answers: the manager's view is probably at fault, not the nodes", in.AgentReports.Expected), true
 }
 
-func nothingAnswers(in input) (string, bool) {
+func nothingAnswers(in *input) (string, bool) {
 	if !in.silentToUs() || in.heardByPeer != "" {
 		return "", false
 	}
@@ -537,7 +537,7 @@ func nothingAnswers(in input) (string, bool) {
 
 // notObservable fires if the lease is late and no other source was reachable while the host was healthy. Nothing can
 // then show whether the host lives.
-func notObservable(in input) (string, bool) {
+func notObservable(in *input) (string, bool) {
 	if !in.leaseLate || !in.nothingHeard() || in.heardByPeer != "" || len(in.silentSources) > 0 {
 		return "", false
 	}
@@ -551,7 +551,7 @@ func notObservable(in input) (string, bool) {
 // within it.
 const StuckAfter = time.Minute
 
-func podCannotEnd(in input) (string, bool) {
+func podCannotEnd(in *input) (string, bool) {
 	if in.leaseLate || !in.Lease.Moved || in.Node.Ready != evidence.ReadyTrue || in.Stuck.For < max(StuckAfter, in.policy.ConfirmAfter) {
 		return "", false
 	}
@@ -560,7 +560,7 @@ func podCannotEnd(in input) (string, bool) {
 
 // appFails needs a sign of the kubelet besides the failing application: on its port or, if the port does not
 // contradict, by its lease.
-func appFails(in input) (string, bool) {
+func appFails(in *input) (string, bool) {
 	if in.leaseLate || len(in.failing) == 0 || in.isUnreachable() {
 		return "", false
 	}
@@ -574,7 +574,7 @@ func appFails(in input) (string, bool) {
 	return words, true
 }
 
-func leaseFresh(in input) (string, bool) {
+func leaseFresh(in *input) (string, bool) {
 	if in.leaseLate || len(in.failing) > 0 || in.Lease.Missing {
 		return "", false
 	}
@@ -592,7 +592,7 @@ func leaseFresh(in input) (string, bool) {
 	}
 }
 
-func notEnoughSeen(in input) (string, bool) {
+func notEnoughSeen(in *input) (string, bool) {
 	words := fmt.Sprintf("lease %s old, Ready %s, port 10250 %s", formatDuration(in.Lease.Age), in.Node.Ready, in.Port.Answer)
 	if in.heardByPeer != "" {
 		words += "; " + in.heardByPeer
@@ -600,7 +600,7 @@ func notEnoughSeen(in input) (string, bool) {
 	return words + ": this alone gives no verdict", true
 }
 
-func (in input) describeLease() string {
+func (in *input) describeLease() string {
 	switch {
 	case in.Lease.Missing:
 		return "lease missing"

@@ -283,7 +283,7 @@ func (p Policy) HasContrast(s evidence.Snapshot) bool {
 
 // Decide returns the verdict. It evaluates every rule, and the first that fires gives the class.
 func Decide(s evidence.Snapshot, p Policy) Result {
-	in := inputFor(s, p)
+	in := inputFor(&s, p)
 	found := Result{Policy: in.policy, Statement: in.statement, LossStatedBy: in.statedBy, Attested: in.statement.ByHuman(),
 		MachineRemoved: in.statement == evidence.ProofMachineRemoved, MachineGone: in.machineGone(),
 		MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
@@ -312,7 +312,7 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 
 // untrustedMethods returns the contradicted methods and, once a proof is refuted, those it was based on: commanded, and
 // read Off.
-func (in input) untrustedMethods(refuted bool) []string {
+func (in *input) untrustedMethods(refuted bool) []string {
 	if !in.Journal.Open() {
 		return nil
 	}

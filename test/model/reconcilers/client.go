@@ -107,9 +107,9 @@ func (a api) List(ctx context.Context, list client.ObjectList, opts ...client.Li
 	kind, options := kindOf(list), (&client.ListOptions{}).ApplyOptions(opts)
 	return a.read(ctx, kind, "", func() error {
 		var items []runtime.Object
-		for _, o := range a.all(kind) {
+		for _, o := range a.some(kind, selector(options, kind)) {
 			switch {
-			case !selects(options, kind, o), kind == "Lease" && a.hidden(kind, o.GetName()):
+			case kind == "Lease" && a.hidden(kind, o.GetName()):
 			case ptr.Deref(options.UnsafeDisableDeepCopy, false):
 				items = append(items, o)
 			default:
@@ -120,16 +120,26 @@ func (a api) List(ctx context.Context, list client.ObjectList, opts ...client.Li
 	})
 }
 
-func selects(options *client.ListOptions, kind string, o client.Object) bool {
-	if options.Namespace != "" && options.Namespace != o.GetNamespace() {
-		return false
+// selector returns a test for the objects that a list asks for.
+func selector(options *client.ListOptions, kind string) func(client.Object) bool {
+	var required fields.Requirements
+	if options.FieldSelector != nil {
+		required = options.FieldSelector.Requirements()
 	}
-	if options.LabelSelector != nil && !options.LabelSelector.Matches(labels.Set(o.GetLabels())) {
-		return false
+	return func(o client.Object) bool {
+		if options.Namespace != "" && options.Namespace != o.GetNamespace() {
+			return false
+		}
+		if options.LabelSelector != nil && !options.LabelSelector.Matches(labels.Set(o.GetLabels())) {
+			return false
+		}
+		for _, r := range required {
+			if slices.Contains(indexes[[2]string{kind, r.Field}](o), r.Value) == (r.Operator == selection.NotEquals) {
+				return false
+			}
+		}
+		return true
 	}
-	return options.FieldSelector == nil || !slices.ContainsFunc(options.FieldSelector.Requirements(), func(r fields.Requirement) bool {
-		return slices.Contains(indexes[[2]string{kind, r.Field}](o), r.Value) == (r.Operator == selection.NotEquals)
-	})
 }
 
 // write runs do if the world admits the write.

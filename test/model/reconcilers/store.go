@@ -119,10 +119,17 @@ func (s *store) replace(o client.Object) {
 }
 
 // all returns the objects of a kind, in the order of their keys.
-func (s *store) all(kind string) (list []client.Object) {
+func (s *store) all(kind string) []client.Object {
+	return s.some(kind, func(client.Object) bool { return true })
+}
+
+// some returns the objects of a kind that pass a test, in the order of their names.
+func (s *store) some(kind string, passes func(client.Object) bool) (list []client.Object) {
 	s.render()
 	for _, o := range s.objects[kind] {
-		list = append(list, o.Object)
+		if passes(o.Object) {
+			list = append(list, o.Object)
+		}
 	}
 	slices.SortFunc(list, func(a, b client.Object) int {
 		return cmp.Or(cmp.Compare(a.GetNamespace(), b.GetNamespace()), cmp.Compare(a.GetName(), b.GetName()))
