@@ -33,6 +33,8 @@ const (
 type fullOptions struct {
 	campaign.Options
 	n, apps int
+	// onlyRaised leaves out the setups with the attacher's default rate.
+	onlyRaised bool
 }
 
 // measureFullNode is the main function of "bench full". It does not return.
@@ -41,6 +43,7 @@ func measureFullNode() {
 	flags := flag.NewFlagSet("full", flag.ContinueOnError)
 	flags.IntVar(&o.n, "n", 3, "cases of each setup")
 	flags.IntVar(&o.apps, "apps", 60, "apps on the full node; 1 measures only the lone app")
+	flags.BoolVar(&o.onlyRaised, "raised", false, "measure the full node only with the raised rate of the attacher")
 	o.Flags(flags, "docs/results/bench-failover", "full-node.csv")
 	timings := flags.Lookup("timings")
 	o.Timings, timings.DefValue, timings.Usage = string(lab.FastTimings), string(lab.FastTimings), "timings of a new lab: default or fast"
@@ -68,6 +71,9 @@ func (o fullOptions) setups() []fullSetup {
 	lone := fullSetup{1, defaultAttacherRate, byHoldfast}
 	if o.apps == 1 {
 		return []fullSetup{lone}
+	}
+	if o.onlyRaised {
+		return []fullSetup{{o.apps, raisedAttacherRate, byTaint}, {o.apps, raisedAttacherRate, byHoldfast}}
 	}
 	return []fullSetup{lone, {o.apps, defaultAttacherRate, byTaint}, {o.apps, raisedAttacherRate, byTaint},
 		{o.apps, raisedAttacherRate, byHoldfast}, {o.apps, defaultAttacherRate, byHoldfast}}

@@ -10,11 +10,15 @@ import (
 	_ "embed"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
+	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 	"github.com/holdfast-dev/holdfast/test/measure/scale/cluster"
 )
 
@@ -44,6 +48,24 @@ func (o *options) build(ctx context.Context, dir string) error {
 		o.manager, err = cluster.Build(ctx, dir)
 	}
 	return err
+}
+
+// builtManager is a manager's binary, with the commit that the rows name.
+type builtManager struct{ commit, binary string }
+
+// buildEarlier builds the manager of an earlier commit.
+func buildEarlier(ctx context.Context, revision, dir string) (builtManager, error) {
+	hash, err := exec.CommandContext(ctx, "git", "rev-parse", "--verify", "--short=12", "--end-of-options", revision+"^{commit}").Output()
+	if err != nil {
+		return builtManager{}, fmt.Errorf("-beside %s: this checkout has no such commit; git log lists them", revision)
+	}
+	source := filepath.Join(dir, "earlier")
+	m := builtManager{commit: strings.TrimSpace(string(hash)), binary: filepath.Join(source, "manager")}
+	unpack := exec.CommandContext(ctx, "sh", "-c", `mkdir "$1" && git archive "$2" | tar -x -C "$1"`, "sh", source, m.commit)
+	if text, err := unpack.CombinedOutput(); err != nil {
+		return m, fmt.Errorf("unpack %s: %w: %s", m.commit, err, text)
+	}
+	return m, gobuild.Program(ctx, source, "./cmd/manager", m.binary)
 }
 
 // profiled is a file that is added to cmd/manager for a build that writes profiles.

@@ -35,7 +35,7 @@ var sameApps = cluster.Size{Hosts: 1000, Pods: 10000, Apps: 20}
 
 // options are the flags.
 type options struct {
-	hosts, steps, manager, controllerManager, profiles, out string
+	hosts, steps, manager, controllerManager, profiles, out, beside string
 
 	rest time.Duration
 	peer int
@@ -51,6 +51,7 @@ func main() {
 	flags.StringVar(&o.steps, "steps", strings.Join(stepNames(), ","), "measurements to run; the order is always this")
 	flags.DurationVar(&o.rest, "rest", 30*time.Second, "how long the cluster is watched at rest")
 	flags.StringVar(&o.manager, "manager", "", "the manager's binary; empty builds cmd/manager")
+	flags.StringVar(&o.beside, "beside", "", "an earlier commit, whose manager is measured before this one at each size; both run with this checkout's manifests")
 	flags.StringVar(&o.profiles, "profiles", "", "directory for profiles of the processor and the heap after each step; this uses a special build of the manager, whose figures do not count")
 	flags.IntVar(&o.peer, "peer", 1000, "the size at which kube-controller-manager is measured too")
 	flags.StringVar(&o.out, "out", "docs/results/scale", "directory of rows.csv")
@@ -61,6 +62,9 @@ func runSessions(ctx context.Context, o options) error {
 	all, err := parseSizes(o.hosts)
 	if err != nil {
 		return err
+	}
+	if o.beside != "" && o.profiles != "" {
+		return errors.New("-beside and -profiles exclude each other, because the figures of a profiled manager do not count")
 	}
 	chosen := strings.Split(o.steps, ",")
 	for _, name := range chosen {
@@ -84,9 +88,17 @@ func runSessions(ctx context.Context, o options) error {
 	if err := o.build(ctx, dir); err != nil {
 		return err
 	}
+	managers := []builtManager{{commit: commit, binary: o.manager}}
+	if o.beside != "" {
+		earlier, err := buildEarlier(ctx, o.beside, dir)
+		if err != nil {
+			return err
+		}
+		managers = slices.Insert(managers, 0, earlier)
+	}
 	session := sessionOptions{
-		Steps: chosen, Rest: o.rest, Peer: o.peer, Manager: o.manager, ControllerManager: o.controllerManager, Profiles: o.profiles,
-		Rows: rows, Commit: commit, Run: time.Now().UTC().Format(time.RFC3339),
+		Steps: chosen, Rest: o.rest, Peer: o.peer, ControllerManager: o.controllerManager, Profiles: o.profiles,
+		Rows: rows, Run: time.Now().UTC().Format(time.RFC3339),
 	}
 	if slices.Contains(chosen, "failover") {
 		all = append(all, cluster.Crowded)
@@ -94,11 +106,11 @@ func runSessions(ctx context.Context, o options) error {
 	if o.steps == "failover" {
 		all = []cluster.Size{cluster.Crowded}
 	}
-	return session.runAll(ctx, withComparison(all), dir)
+	return session.runAll(ctx, withComparison(all), managers, dir)
 }
 
-// runAll runs a session for each size, one after the other, and prints the results.
-func (o sessionOptions) runAll(ctx context.Context, sizes []cluster.Size, dir string) (failed error) {
+// runAll runs a session for each size and manager, one after the other, and prints the results.
+func (o sessionOptions) runAll(ctx context.Context, sizes []cluster.Size, managers []builtManager, dir string) (failed error) {
 	for _, size := range sizes {
 		one := o
 		switch one.Size = size; size {
@@ -107,11 +119,17 @@ func (o sessionOptions) runAll(ctx context.Context, sizes []cluster.Size, dir st
 		case cluster.Crowded:
 			one.Steps = []string{"guard", "failover"}
 		}
-		failed = errors.Join(failed, isolate(ctx, one, dir))
+		for _, m := range managers {
+			one.Commit, one.Manager = m.commit, m.binary
+			failed = errors.Join(failed, isolate(ctx, one, dir))
+		}
 	}
-	measured, err := valuesOf(o.Rows, o.Run)
-	fmt.Print("\n", measured.table(sizes))
-	return errors.Join(failed, err)
+	for _, m := range managers {
+		measured, err := valuesOf(o.Rows, o.Run, m.commit)
+		fmt.Printf("\nThe manager of %s:\n%s", m.commit, measured.table(sizes))
+		failed = errors.Join(failed, err)
+	}
+	return failed
 }
 
 func parseSizes(list string) (all []cluster.Size, err error) {

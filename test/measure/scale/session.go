@@ -62,7 +62,7 @@ func stepNames() (names []string) {
 
 func run(ctx context.Context, o sessionOptions) (err error) {
 	began := time.Now()
-	campaign.Logf("== %s", o.Size)
+	campaign.Logf("== %s, with the manager of %s", o.Size, o.Commit)
 	c, err := cluster.Start(ctx, o.Dir, o.Size)
 	if err != nil {
 		return err

@@ -19,8 +19,8 @@ import (
 // values are the results of one run, by size and measure.
 type values map[cluster.Size]map[measure]float64
 
-// valuesOf reads the values from the rows.
-func valuesOf(path, run string) (values, error) {
+// valuesOf reads the values of one manager from the rows.
+func valuesOf(path, run, commit string) (values, error) {
 	rows, err := results.Read(path)
 	if err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func valuesOf(path, run string) (values, error) {
 		if len(r) != len(header) {
 			return nil, fmt.Errorf("%s: a row has %d columns, want %d", path, len(r), len(header))
 		}
-		if r[1] != run {
+		if r[0] != commit || r[1] != run {
 			continue
 		}
 		var numbers [4]float64

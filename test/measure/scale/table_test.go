@@ -19,6 +19,7 @@ func TestTable(t *testing.T) {
 	for _, row := range [][]string{
 		{"c", "before", "100", "1000", "20", "memory_mib", "999", "80"},
 		{"c", "now", "100", "1000", "20", "memory_mib", "81", "80"},
+		{"earlier", "now", "100", "1000", "20", "memory_mib", "70", "80"},
 		{"c", "now", "100", "1000", "20", "cpu_cores", "0.03", "0.03"},
 		{"c", "now", "100", "1000", "20", "resident_mib", "60", ""},
 		{"c", "now", "1000", "10000", "20", "resident_mib", "90", ""},
@@ -28,7 +29,7 @@ func TestTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	measured, err := valuesOf(path, "now")
+	measured, err := valuesOf(path, "now", "c")
 	if err != nil {
 		t.Fatal(err)
 	}
