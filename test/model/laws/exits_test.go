@@ -20,11 +20,11 @@ import (
 	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 
-// listedChanges returns the pairs of names, from and to, in a section of docs/concepts/incident.md. A cell may have several
-// names. A dash is the empty name.
+// listedChanges returns the pairs of names, from and to, in a section of docs/contributing/invariants.md. A cell may have
+// several names. A dash is the empty name.
 func listedChanges(t *testing.T, heading string) (pairs [][2]string) {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/concepts/incident.md")
+	text, err := os.ReadFile("../../../docs/contributing/invariants.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,21 +79,21 @@ func noteChanges(s *story.Story, steps map[stepChange]bool, verdicts map[verdict
 	}
 }
 
-// TestScenariosCoverStepChanges checks that the scenarios make exactly the changes of steps that docs/concepts/incident.md
-// lists.
+// TestScenariosCoverStepChanges checks that the scenarios make exactly the changes of steps that
+// docs/contributing/invariants.md lists.
 func TestScenariosCoverStepChanges(t *testing.T) {
 	listed, made := listedStepChanges(t), map[stepChange]bool{}
 	for file, moves := range replayStories(t).steps {
 		for m := range moves {
 			made[m] = true
 			if !listed[m] {
-				t.Errorf("%s goes from %q to %s, which docs/concepts/incident.md does not list", file, m.From, m.To)
+				t.Errorf("%s goes from %q to %s, which docs/contributing/invariants.md does not list", file, m.From, m.To)
 			}
 		}
 	}
 	for m := range listed {
 		if !made[m] {
-			t.Errorf("docs/concepts/incident.md lists a change from %q to %s, which no scenario makes", m.From, m.To)
+			t.Errorf("docs/contributing/invariants.md lists a change from %q to %s, which no scenario makes", m.From, m.To)
 		}
 	}
 }
@@ -105,13 +105,13 @@ func TestVerdictsReachHealthyAndLost(t *testing.T) {
 	taken := replayStories(t).verdicts
 	for turn := range listed {
 		if !taken[turn] {
-			t.Errorf("docs/concepts/incident.md lists a change from %s to %s, which no scenario makes", turn.From, turn.To)
+			t.Errorf("docs/contributing/invariants.md lists a change from %s to %s, which no scenario makes", turn.From, turn.To)
 		}
 	}
 	for c := verdict.KubeletDown; c <= verdict.Unknown; c++ {
 		for _, end := range []verdict.Class{verdict.Healthy, verdict.Lost} {
 			if c != end && c != verdict.AppDown && !isReachable(listed, c.String(), end.String()) {
-				t.Errorf("the changes in docs/concepts/incident.md do not lead from %s to %s", c, end)
+				t.Errorf("the changes in docs/contributing/invariants.md do not lead from %s to %s", c, end)
 			}
 		}
 	}
@@ -145,13 +145,13 @@ func TestStepsReachClosed(t *testing.T) {
 	}
 	for m := range listed {
 		if m.From == evidence.StepClosed || m.From == evidence.StepRetired {
-			t.Errorf("%s is an end, but docs/concepts/incident.md lists a change to %s", m.From, m.To)
+			t.Errorf("%s is an end, but docs/contributing/invariants.md lists a change to %s", m.From, m.To)
 		}
 	}
 }
 
-// TestRandomStepChangesAreListed checks that random histories make only the changes of steps that docs/concepts/incident.md
-// lists.
+// TestRandomStepChangesAreListed checks that random histories make only the changes of steps that
+// docs/contributing/invariants.md lists.
 func TestRandomStepChangesAreListed(t *testing.T) {
 	listed := listedStepChanges(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -163,7 +163,7 @@ func TestRandomStepChangesAreListed(t *testing.T) {
 		h.runFor(2 * time.Minute)
 		for m := range made {
 			if !listed[m] {
-				h.fail("goes from " + string(m.From) + " to " + string(m.To) + ", which docs/concepts/incident.md does not list")
+				h.fail("goes from " + string(m.From) + " to " + string(m.To) + ", which docs/contributing/invariants.md does not list")
 			}
 		}
 	})
