@@ -4,6 +4,7 @@
 package forecast
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -39,6 +40,15 @@ func (h Host) Typical(death Death, p Pod, withAgents bool) time.Duration {
 		proven += usuallySlowAPI
 	}
 	return (proven + h.Leaders.Takes/2 + h.usuallyMoved(p)).Round(time.Second)
+}
+
+// WithTypical returns a result whose message has the typical times after the limit, if a fence method moves the pod.
+func (h Host) WithTypical(r Result, p Pod, withAgents bool) Result {
+	if r.Outcome == Moves && (r.Reason == ReasonFenced || r.Reason == ReasonDetached || r.Reason == ReasonBlocklisted) {
+		r.Message += fmt.Sprintf("; it typically starts there after %s if the node loses power, and after %s if it hangs",
+			h.Typical(PowerLoss, p, withAgents), h.Typical(Hang, p, withAgents))
+	}
+	return r
 }
 
 // TypicalOnceGone is Typical for the forecast of OnceGone.

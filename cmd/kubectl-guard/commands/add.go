@@ -39,7 +39,7 @@ type adding struct {
 // newApp is an app that does not exist yet.
 type newApp struct {
 	*unstructured.Unstructured
-	workload scan.Ref
+	workload *scan.Workload
 }
 
 func newAdd(sh *shell) *cobra.Command {
@@ -91,6 +91,9 @@ func (a *adding) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 	apps := a.newApps(workloads, state.Apps)
+	for _, warning := range weakProofs(apps, state) {
+		a.remark("%s", warning)
+	}
 	switch {
 	case len(apps) == 0:
 		return cluster.Problemf(cluster.CodeNotNeeded, "there is no app to add in %s: kubectl guard scan lists the workloads and their apps", found.Where())
@@ -140,7 +143,7 @@ func (a *adding) newApps(workloads []*scan.Workload, existing []v1alpha1.Guarded
 		default:
 			app := w.NewApp(a.mode, func(name string) bool { return taken[client.ObjectKey{Namespace: w.Namespace, Name: name}] })
 			taken[client.ObjectKeyFromObject(app)] = true
-			apps = append(apps, newApp{app, w.Ref})
+			apps = append(apps, newApp{app, w})
 		}
 	}
 	return apps

@@ -110,6 +110,32 @@ func TestAddAllLeavesOutTheStorageItself(t *testing.T) {
 	}
 }
 
+func TestAddWarnsOfAWeakProof(t *testing.T) {
+	for name, detaches := range map[string]bool{"a device": false, "only detaching": true} {
+		t.Run(name, func(t *testing.T) {
+			b := newWorkloadBench(t)
+			b.statefulSet("db", "")
+			profile := b.objects.Profile.DeepCopy()
+			profile.ResourceVersion = ""
+			if detaches {
+				profile.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "volumes", Detach: &v1alpha1.DetachMethod{}}}}}
+			}
+			if err := b.client.Create(t.Context(), profile); err != nil {
+				t.Fatal(err)
+			}
+			b.expect(0, "add -n shop sts/db", "name: db")
+			for _, words := range []string{"statefulset/db in shop would not be fenced", "answer from memory", "must not accept it"} {
+				if strings.Contains(b.errOut, words) != detaches {
+					t.Errorf("about %q, add says:\n%s", words, b.errOut)
+				}
+			}
+			if strings.Contains(b.out, "minimumProof") {
+				t.Errorf("add has chosen a proof:\n%s", b.out)
+			}
+		})
+	}
+}
+
 func TestAddAll(t *testing.T) {
 	b := newWorkloadBench(t)
 	long := strings.Repeat("a", 53) + "." + strings.Repeat("b", 20)

@@ -36,7 +36,7 @@ func TestSetupGivesATypicalTimeAndTheDarkCase(t *testing.T) {
 	s.setUp(s.file(threeBMCs))
 	s.says("no: What prevents", "after 10s if the node loses power, and after 30s if it hangs", "within 3m29s",
 		"together with its BMC", "stays held", "To change that, if the node is a physical machine",
-		`node from "Host", address from "BMC IP", username from "User", password from "Password"`, "For 3 of them, the driver is redfish, because that is the default")
+		`node from "Host", address from "BMC IP", username from "User", password from "Password"`, "For 3 BMCs, the driver is redfish, because that is the default")
 }
 
 func TestSetupPromisesNothingThatTheManagerHasFoundFalse(t *testing.T) {
@@ -228,7 +228,7 @@ func TestSetupUsesMetal3OnlyWhereItHasABMC(t *testing.T) {
 	s.says("Nothing can fence node-1, node-2, node-3", "--bmcs FILE", "have no BMC", "no: kind: FencingProfile", "no: typically")
 	s.add("BareMetalHost machines/node-1", managedMachine)
 	s.setUp(s.file(threeBMCs))
-	s.says("no: What prevents", "The rows of node-1 are left out", "driver: metal3", "- node-1", "nodeName: node-2", "no: nodeName: node-1")
+	s.says("no: What prevents", "leaves out the list's 1 row for node-1, because Metal3 manages the power", "driver: metal3", "- node-1", "nodeName: node-2", "no: nodeName: node-1")
 }
 
 func TestSetupAsksOnlyForWhatThePlatformHas(t *testing.T) {
@@ -249,7 +249,7 @@ func TestSetupForgetsFinishedSteps(t *testing.T) {
 	s.add("Prometheus monitoring/main", "spec: {ruleSelector: {matchExpressions: [{key: team, operator: In, values: [ops]}]}, ruleNamespaceSelector: {matchLabels: {watched: 'yes'}}, serviceMonitorSelector: {}}")
 	s.grant("monitoring", "default", ofPrometheus)
 	s.sync("")
-	s.says("create-pod-identity-association", "instance managers", "select the PrometheusRule", "holdfast-on-call", "kubectl guard scan")
+	s.says("create-pod-identity-association", "instance managers", "can lose acknowledged writes", "select the PrometheusRule", "holdfast-on-call", "kubectl guard scan")
 
 	s.add("Pod holdfast-system/manager", managerWithRole)
 	s.add("Pod longhorn-system/a", instanceManager+"spec: {tolerations: [{operator: Exists}]}")

@@ -77,6 +77,16 @@ type claim struct {
 	unattached bool
 }
 
+// Hosts returns the nodes of its pods.
+func (w *Workload) Hosts() (hosts []string) {
+	for _, p := range w.parts {
+		if p.pod != nil && p.pod.Spec.NodeName != "" {
+			hosts = append(hosts, p.pod.Spec.NodeName)
+		}
+	}
+	return hosts
+}
+
 // HasClaimForOneHost reports whether a claim is ReadWriteOnce or ReadWriteOncePod, or does not exist yet.
 func (w *Workload) HasClaimForOneHost() bool {
 	return slices.ContainsFunc(w.parts, func(p part) bool { return len(p.claims) > 0 })

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/bmclist"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/fencing/redfish"
 )
 
@@ -71,14 +72,15 @@ func (p *planner) planBMCs() {
 	}
 	m := p.newMerger()
 	var taken []bmclist.BMC
-	var leftOut []string
+	leftOut := map[string][]string{} // the nodes by the reason
 	for _, b := range p.BMCs.BMCs {
 		e, listed := m.entryFor(b)
 		if !listed {
-			if e.of = m.profileFor(p.linuxNodes[b.Node]); e.of == nil {
-				leftOut = append(leftOut, b.Node)
+			if why := m.whyNotOurs(b.Node); why != "" {
+				leftOut[why] = append(leftOut[why], b.Node)
 				continue
 			}
+			e.of = m.profileFor(p.linuxNodes[b.Node])
 		}
 		m.merge(b, e)
 		taken = append(taken, b)
@@ -129,17 +131,27 @@ func (m *merger) entryFor(b bmclist.BMC) (e entry, listed bool) {
 	return all[max(i, 0)], true
 }
 
-// profileFor returns the profile for a node that none lists, and has it select the node. It is nil if the node is not the list's to fence.
+// whyNotOurs says why a node that no profile lists is not the list's to fence. It is empty if it is.
+func (m *merger) whyNotOurs(node string) string {
+	n := m.linuxNodes[node]
+	switch {
+	case n == nil:
+		return "Holdfast fences only nodes that run Linux"
+	case m.byMetal3[node]:
+		return "Metal3 manages the power"
+	}
+	for _, f := range m.profilesOf(n) {
+		if !takesBMCs(f) {
+			return "the FencingProfile " + f.Name + " already does the fencing"
+		}
+	}
+	return ""
+}
+
+// profileFor returns the profile for a node that none lists, and has it select the node.
 // A listed node never leaves its profile, however large that is, because the status has the results of its drills.
 func (m *merger) profileFor(n *corev1.Node) *profile {
-	if n == nil || m.byMetal3[n.Name] {
-		return nil
-	}
-	selecting := m.profilesOf(n)
-	if slices.ContainsFunc(selecting, func(f *profile) bool { return !takesBMCs(f) }) {
-		return nil
-	}
-	f := cmp.Or(selecting...)
+	f := cmp.Or(m.profilesOf(n)...)
 	if f != nil && m.sizeOf(f) >= bmcsPerProfile && reflect.DeepEqual(f.Spec.NodeSelector, allLinux()) {
 		f.setSelector(m.byName(m.members[f]))
 		f = nil
@@ -255,26 +267,26 @@ func (m *merger) removeFormerNodes() {
 }
 
 // describe says how the list was understood.
-func (m *merger) describe(leftOut []string) {
+func (m *merger) describe(leftOut map[string][]string) {
 	var columns []string
 	for _, h := range m.BMCs.Headings {
 		columns = append(columns, fmt.Sprintf("%s from %q", h.Column, h.Text))
 	}
-	m.found("The list has the BMCs of %d nodes. These columns are read: %s.", len(m.BMCs.BMCs), strings.Join(columns, ", "))
+	m.found("The list has %s. These columns are read: %s.", show.Plural(len(m.BMCs.BMCs), "BMC"), strings.Join(columns, ", "))
 	for _, heading := range m.BMCs.OtherPorts {
 		m.found("The column %q is not read, because it may be about a switch or an outlet. To give the BMCs' TCP or UDP ports, name their column \"BMC port\".", heading)
 	}
 	for _, source := range slices.Sorted(maps.Keys(m.sources)) {
-		m.found("For %d of them, the driver is %s.", m.sources[source], source)
+		m.found("For %s, the driver is %s.", show.Plural(m.sources[source], "BMC"), source)
 	}
 	if m.webPages > 0 {
-		m.found("For %d of them, the address is that of a web page. IPMI uses its host, with the port 623.", m.webPages)
+		m.found("For %s, the address is that of a web page. IPMI uses its host, with the port 623.", show.Plural(m.webPages, "BMC"))
 	}
 	if m.BMCs.Strangers > 0 {
-		m.found("%d of its rows name no Node, and are left out.", m.BMCs.Strangers)
+		m.found("The file leaves out %s of the list, because the cluster has no such Node.", show.Plural(m.BMCs.Strangers, "row"))
 	}
-	if len(leftOut) > 0 {
-		m.found("The rows of %s are left out, because another FencingProfile selects those nodes, Metal3 manages their power, or they do not run Linux.", some(leftOut))
+	for _, why := range slices.Sorted(maps.Keys(leftOut)) {
+		m.found("The file leaves out the list's %s for %s, because %s.", show.Plural(len(leftOut[why]), "row"), some(leftOut[why]), why)
 	}
 	if kept := m.namesOf(func(n *corev1.Node) bool { return len(m.stored[n.Name]) > 0 && !m.BMCs.Mentions(n.Name) }); len(kept) > 0 {
 		m.found("The list lacks %s, whose stored BMCs are kept.", some(kept))

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
@@ -102,7 +103,8 @@ func (p *planner) survey() {
 	}
 	if len(p.nodes) > 0 {
 		n := &p.nodes[0]
-		p.found("The cluster runs %s %s on %d nodes.", cmp.Or(distribution(n), "Kubernetes"), cmp.Or(p.ServerVersion, n.Status.NodeInfo.KubeletVersion), len(p.nodes))
+		p.found("The cluster runs %s %s on %s.", cmp.Or(distribution(n), "Kubernetes"), cmp.Or(p.ServerVersion, n.Status.NodeInfo.KubeletVersion),
+			show.Plural(len(p.nodes), "node"))
 		if provider(n) != "" {
 			p.found("The provider of its machines is %s.", provider(n))
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -185,7 +186,7 @@ func (p *planner) planMetal3() {
 		}
 	}
 	if len(used) > 0 {
-		p.found("Metal3 manages the power of %d nodes.", len(used))
+		p.found("Metal3 manages the power of %s.", show.Plural(len(used), "node"))
 	}
 	for _, namespace := range namespacesOf(used, func(*unstructured.Unstructured) bool { return true }) {
 		p.bind("The driver metal3 reads the BareMetalHosts and the credentials of their BMCs.", metal3Role, namespace, account(p.Namespace, "holdfast-fencer"))

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
@@ -203,7 +204,7 @@ func (p *planner) planApps() {
 	}
 	sentences := []string{"Let the apps accept the proof, in git if they come from there.", advice}
 	if more := len(commands) - maxAppCommands; more > 0 {
-		commands, sentences = commands[:maxAppCommands], append(sentences, fmt.Sprintf("Afterwards, run this command again for %d more apps.", more))
+		commands, sentences = commands[:maxAppCommands], append(sentences, fmt.Sprintf("Afterwards, run this command again for %s.", show.Plural(more, "more app")))
 	}
 	p.step(strings.Join(sentences, " "), commands...)
 }

@@ -137,6 +137,9 @@ func (p *planner) planLonghorn() {
 	if !slices.ContainsFunc(p.drivers, func(d string) bool { return forecast.StorageOf(d).Name == forecast.Longhorn }) {
 		return
 	}
+	p.Expect = append(p.Expect, "A failover on Longhorn can lose acknowledged writes. A node that is cut off goes on writing to a replica of its own, "+
+		"and the pod moves to replicas that lack those writes. Choose a remedy before you use mode Enforce: "+
+		manual("guides/longhorn.md#a-failover-can-lose-acknowledged-writes")+".")
 	var managers corev1.PodList
 	p.read("Pod", p.from.List(p.ctx, &managers, client.MatchingLabels{storagepods.LonghornComponent: storagepods.LonghornInstanceManager}))
 	if len(managers.Items) == 0 || slices.ContainsFunc(managers.Items, func(pod corev1.Pod) bool { return storagepods.EvictedWithoutKubelet(&pod) }) {

@@ -59,7 +59,8 @@ func (p Plan) steps() []Step {
 	if missing == 0 || len(p.Unread) > 0 {
 		return slices.Concat(p.Before, p.After)
 	}
-	apply := fmt.Sprintf("Apply this file, which is the output of this command, or commit it where your cluster syncs from. Of its %d objects, %d are missing or differ.", len(p.Objects), missing)
+	apply := fmt.Sprintf("Apply this file, which is the output of this command, or commit it where your cluster syncs from. It creates or changes %s.",
+		show.Plural(missing, "object"))
 	if len(p.changes()) > 0 {
 		apply += " First read below what it removes or replaces."
 	}

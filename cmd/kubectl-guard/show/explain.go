@@ -248,7 +248,7 @@ const withItsDevice = "with its BMC"
 
 func (a AppState) print(p *Page, s *cluster.State, alone bool) {
 	p.Title("App " + a.Name)
-	p.pairs([][2]string{{"verdict", cmp.Or(a.Verdict, "none")}, {"healthy", a.Healthy}, {"held", plural(a.Held, "pod")}, {"mode", a.Mode}, {"if it died", a.Forecast},
+	p.pairs([][2]string{{"verdict", cmp.Or(a.Verdict, "none")}, {"healthy", a.Healthy}, {"held", Plural(a.Held, "pod")}, {"mode", a.Mode}, {"if it died", a.Forecast},
 		{withItsDevice, a.IfDark}, {"old", a.StaleFor}})
 	for _, problem := range a.Problems {
 		p.Line("  - %s: %s: %s", problem.Object, problem.Reason, problem.Message)
@@ -266,6 +266,6 @@ func (a AppState) print(p *Page, s *cluster.State, alone bool) {
 
 func (h HostState) print(p *Page) {
 	p.Title("Node " + h.Name)
-	p.pairs([][2]string{{"verdict", h.Verdict}, {"guarded", plural(h.Pods, "pod")}, {"if it died", h.IfLost},
+	p.pairs([][2]string{{"verdict", h.Verdict}, {"guarded", Plural(h.Pods, "pod")}, {"if it died", h.IfLost},
 		{withItsDevice, h.IfDark}, {"drill", h.Drill}, {"past", strings.Join(h.Past, ", ")}})
 }

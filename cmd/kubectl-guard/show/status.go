@@ -354,7 +354,8 @@ func (st Status) printTables(p *Page) {
 	}
 }
 
-func plural(n int, noun string) string {
+// Plural returns a number with a noun whose plural ends in s.
+func Plural(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}

@@ -39,11 +39,11 @@ func heldTitle(pods, volumes int) string {
 	case pods == 0 && volumes == 0:
 		return "Nothing is held"
 	case volumes == 0:
-		return "Held: " + plural(pods, "pod")
+		return "Held: " + Plural(pods, "pod")
 	case pods == 0:
-		return "Held: " + plural(volumes, "volume")
+		return "Held: " + Plural(volumes, "volume")
 	default:
-		return "Held: " + plural(pods, "pod") + " and " + plural(volumes, "volume")
+		return "Held: " + Plural(pods, "pod") + " and " + Plural(volumes, "volume")
 	}
 }
 

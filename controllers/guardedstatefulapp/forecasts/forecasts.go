@@ -90,7 +90,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 			if byUID[p.Name].Status.Phase == corev1.PodPending && host.AwaitsArming(p) {
 				continue // as for a pod that has no host yet
 			}
-			f := Pod{Result: host.Worst(p), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
+			f := Pod{Result: host.WithTypical(host.Worst(p), p, s.Config.Spec.Witness.Enabled), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
 				Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
 			if host.OnlyDetaches() {
 				f.Detaching = ptr.To(host.WhyNotDetach(p))

@@ -22,7 +22,8 @@ func TestForecastInStatus(t *testing.T) {
 		outcome       v1alpha1.Outcome
 		reason, words string
 	}{
-		"all is well": {func(*apptest.Cluster) {}, moves, "Fenced", "within 1m59s"},
+		"all is well": {func(*apptest.Cluster) {}, moves, "Fenced",
+			"within 1m59s; it typically starts there after 13s if the node loses power, and after 30s if it hangs"},
 		"a local volume": {func(s *apptest.Cluster) {
 			s.RestrictVolume("rack", corev1.NodeSelectorOpIn, "a")
 		}, inPlace, "NoOtherHost", "node-2 cannot use its volume"},
