@@ -26,6 +26,7 @@ func main() {
 		{"api.md", "the comments in api/v1alpha1", apiPage},
 		{"status.md", "the comments in api/v1alpha1", statusPage},
 		{"names.md", "the comments on the names in the code", namesPage},
+		{"exceptions.md", "the comments in " + lawsDir + "/exceptions.go", exceptionsPage},
 		{"rbac.md", "the roles in config and their comments", rbacPage},
 		{"metrics.md", "internal/manager/metrics and " + alertsFile, metricsPage},
 		{"manager.md", "the flags in cmd/manager", managerPage},

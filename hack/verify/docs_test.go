@@ -16,6 +16,7 @@ import (
 
 var (
 	markdownLink = regexp.MustCompile(`\]\(([^):]+)\)`)
+	linkOfSetup  = regexp.MustCompile(`\bmanual\("([\w/-]+\.md[^"]*)"\)`)
 	codeSpan     = regexp.MustCompile("`[^`\n]+`") // a pattern in it may look like a link
 )
 
@@ -25,6 +26,9 @@ func TestDocsLinksResolve(t *testing.T) {
 		if !strings.HasSuffix(file, ".md") {
 			for _, target := range pages.Address.FindAllString(read(t, file), -1) {
 				checkLink(t, file, target)
+			}
+			for _, call := range linkOfSetup.FindAllStringSubmatch(read(t, file), -1) {
+				checkLink(t, file, "docs/"+call[1])
 			}
 			continue
 		}

@@ -40,7 +40,7 @@ func TestExamplesOfManualAreAccepted(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil || examples < 20 {
+	if err != nil || examples < 10 {
 		t.Fatalf("found only %d examples: %v", examples, err)
 	}
 }

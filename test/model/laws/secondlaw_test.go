@@ -7,8 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
-	"regexp"
 	"runtime"
 	"slices"
 	"sync"
@@ -97,24 +95,6 @@ func TestSecondLaw(t *testing.T) {
 		if !blocked[string(reason)] && reason != plan.BlockDeviceContradicted && reason != plan.BlockPermitRefused {
 			t.Errorf("no sequence ends blocked with the reason %s, so its remedy is never played: write a story that does", reason)
 		}
-	}
-}
-
-// TestLimitsListExceptions checks that docs/limits.md gives the reason for every exception, and for no other.
-func TestLimitsListExceptions(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/limits.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var told, known []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|").FindAllStringSubmatch(string(text), -1) {
-		told = append(told, row[1])
-	}
-	for _, e := range slices.Concat(exceptions, endpointExceptions) {
-		known = append(known, e.name)
-	}
-	if !slices.Equal(slices.Sorted(slices.Values(told)), slices.Sorted(slices.Values(known))) {
-		t.Errorf("docs/limits.md lists the exceptions %v, and the test has %v", told, known)
 	}
 }
 
