@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package drill carries out the drills of FencingProfiles, on request or by schedule: gather, plan, journal, act. The
-// function DecideDrill of engine/plan decides every step. See docs/runbooks/drill.md.
+// function Decide of engine/drill decides every step. See docs/runbooks/drill.md.
 package drill
 
 import (

@@ -50,7 +50,7 @@ const (
 // AttemptState is the state of one Off command, as in the API.
 type AttemptState string
 
-// States of an attempt; see docs/concepts/fencing.md.
+// States of an attempt; see docs/reference/status.md#attemptstate.
 const (
 	AttemptIntended   AttemptState = "Intended"
 	AttemptAccepted   AttemptState = "Accepted"

@@ -12,7 +12,7 @@ const RepeatedFenceWindow = 24 * time.Hour
 // PowerBackState says how far switching a fenced host on again has come, as in the API.
 type PowerBackState string
 
-// States of switching on; see docs/concepts/fencing.md.
+// States of switching on; see docs/reference/status.md#powerbackstate.
 const (
 	// PowerBackNone: the journal does not ask for the host to be switched on again.
 	PowerBackNone     PowerBackState = ""

@@ -8,7 +8,7 @@ import "time"
 // RestorePointState says how far the snapshot of a claim has come, as in the API.
 type RestorePointState string
 
-// States of a restore point; see docs/concepts/incident.md#reading-a-hostincident.
+// States of a restore point; see docs/reference/status.md#restorepointstate.
 const (
 	// RestorePointNone: no snapshot was asked for yet.
 	RestorePointNone   RestorePointState = ""

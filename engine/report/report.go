@@ -117,7 +117,7 @@ func distinctApps(pods []v1alpha1.IncidentPod) map[string]bool {
 	return apps
 }
 
-// EndsWhen says what ends a verdict. The whole table is in docs/concepts/incident.md.
+// EndsWhen says what ends a verdict. The whole table is in docs/contributing/invariants.md.
 func EndsWhen(c verdict.Class) string {
 	switch c {
 	case verdict.Healthy:

@@ -146,7 +146,8 @@ func (in *input) watchdogFailed() bool {
 }
 
 // proveByAttestation accepts an attestation as proof if no device gives one. It is the weakest proof. It needs
-// everything that is needed to fence a host whose power reads On, and no device that contradicts it.
+// everything that is needed to fence a host whose power reads On, and no device that contradicts it. It switches nothing
+// off, so it needs neither an approval nor the fence budget.
 func (in *input) proveByAttestation() {
 	for _, a := range in.Attestations {
 		kind, missing := in.attestationKind(a)

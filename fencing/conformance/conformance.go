@@ -19,7 +19,7 @@ import (
 // grace is how much later than its context a call may return.
 const grace = 2 * time.Second
 
-// Run tests the driver of the rig against every line of the contract (docs/concepts/fencing.md).
+// Run tests the driver of the rig against every line of the contract in package fencing.
 func Run(t *testing.T, rig Rig) {
 	if len(rig.Hosts) < 2 {
 		t.Fatalf("a rig needs two hosts or more, this one has %d", len(rig.Hosts))

@@ -28,5 +28,6 @@ validation:
   anchors: warn
   omitted_files: warn
 not_in_nav: |
-  /docs/adr/0*
+  /docs/adr/
+  /docs/contributing/
   /docs/spec/

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package foreign bounds what others send: how much of an answer is read, and how much of its text is kept. Call it where
-// the bytes enter, so that the code behind the border can treat them like its own. docs/limits.md lists the limits.
+// the bytes enter, so that the code behind the border can treat them like its own.
 package foreign
 
 import (

@@ -73,6 +73,9 @@ func accountOf(server *unstructured.Unstructured) string {
 
 // findPrometheus returns the one that may read Holdfast's metrics, or else the first that may watch the whole cluster. A tenant's
 // may do neither. OpenShift's own take no monitor or rule of this form. It is nil if there is none.
+//
+// Red Hat supports no further monitors in openshift-monitoring, and the Prometheus for user workloads refuses
+// bearerTokenFile and replaces the label namespace, by which the alerts name an app.
 func (p *planner) findPrometheus() *unstructured.Unstructured {
 	servers, _ := p.list(monitoringV1, "Prometheus")
 	servers = slices.DeleteFunc(servers, func(s unstructured.Unstructured) bool {

@@ -36,6 +36,7 @@ func TestFalseOffOfAHostThatIsCutOff(t *testing.T) {
 
 // TestFalseOffOfAHostThatStillLeads: only the control plane's programs still work, and nobody can see that but in their Leases.
 // Holdfast spares those. The test then deletes them, as Holdfast would if the host's clock were seconds behind.
+// On a busy machine, the old and the new leader then both ran for 11 s.
 func TestFalseOffOfAHostThatStillLeads(t *testing.T) {
 	s := newStage(t, false, allLeaders...)
 	incident := s.failOver(func(ctx context.Context) error {

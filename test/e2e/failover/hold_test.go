@@ -32,7 +32,7 @@ const (
 	// maxEndpointGap is the promised limit when only the kubelet fails.
 	maxEndpointGap = time.Second
 	// maxEndpointGapManyApps is the limit for four apps at once on an overloaded machine. It is more than the promised
-	// one: up to 1.8 s were measured, see docs/limits.md.
+	// one: up to 1.8 s were measured, when Kubernetes removed the endpoints before Holdfast had pinned them.
 	maxEndpointGapManyApps = 3 * time.Second
 	// interruption is a pause that no load explains. A ledger that stops, or an endpoint that Holdfast does not put
 	// back, is missing until the fault ends, which takes at least twice as long.

@@ -49,9 +49,10 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 	return ordinary, odd
 }
 
-// waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/limits.md says. A proof by detaching
-// needs every attachment, the owner of a machine drains every pod before it destroys the machine, a profile may keep every
-// local volume, and a volume without a pod is no reason to fence a host that has one.
+// waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/limits.md and
+// docs/reference/exceptions.md say. A proof by detaching needs every attachment, the owner of a machine drains every pod
+// before it destroys the machine, a profile may keep every local volume, and a volume without a pod is no reason to fence
+// a host that has one.
 func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 	told, about := s.String(), func(text string) bool { return strings.Contains(oddity, text) }
 	return strings.Contains(told, "profile detaches") && about("VolumeAttachment") ||
