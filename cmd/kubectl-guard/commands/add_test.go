@@ -117,9 +117,11 @@ func TestAddWarnsOfAWeakProof(t *testing.T) {
 			b.statefulSet("db", "")
 			profile := b.objects.Profile.DeepCopy()
 			profile.ResourceVersion = ""
-			if detaches {
-				profile.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "volumes", Detach: &v1alpha1.DetachMethod{}}}}}
+			methods := []v1alpha1.FencingMethod{{Name: "volumes", Detach: &v1alpha1.DetachMethod{}}}
+			if !detaches {
+				methods = append(methods, v1alpha1.FencingMethod{Name: "bmc", IPMI: &v1alpha1.IPMIMethod{}})
 			}
+			profile.Spec.Levels = []v1alpha1.FencingLevel{{Methods: methods}}
 			if err := b.client.Create(t.Context(), profile); err != nil {
 				t.Fatal(err)
 			}
