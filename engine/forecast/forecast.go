@@ -56,6 +56,8 @@ type Host struct {
 	Leaders Term
 	// LocalVolumes are the PersistentVolumes on its own disks. They are needed only if a method erases.
 	LocalVolumes []string
+	// Plans may be shared by any forecasts, and may be nil.
+	Plans *Plans
 }
 
 // Pod is a guarded pod.
@@ -193,7 +195,7 @@ func (h Host) Worst(p Pod) Result {
 // ifWritesSucceed returns the forecast if every write succeeds sooner or later.
 func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	seen := h.afterDeath(death)
-	todo := plan.Make(verdict.Decide(seen, h.Policy), seen, h.Budget)
+	todo := h.Plans.planFor(&planInput{seen: seen, policy: h.Policy, budget: h.Budget})
 	own, proof := h.Policy.Of(p.App), proofAfter(todo.LastAction())
 	reboots := todo.LastAction().Kind == plan.Reboot
 	switch veto, setting := Veto(own); {

@@ -5,6 +5,7 @@ package forecast
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -42,7 +43,12 @@ func (h Host) afterDeath(death Death) evidence.Snapshot {
 		s.AgentReports.Enabled = true
 		s.AgentLease = evidence.AgentLease{Read: true, At: lookedAt, Asked: lookedAt, BootID: boot, Heartbeat: true, ResetWithin: h.ResetWithin, NotAfter: before, Age: lookedAt.Sub(before)}
 	}
-	for _, p := range h.Pods {
+	// The snapshot is the same for whichever app it is made, so that its plan can be shared.
+	volumesMatter := h.fencesByStorage() || len(h.Attachments) > 0
+	for _, p := range slices.SortedFunc(slices.Values(h.Pods), func(a, b Pod) int { return cmp.Compare(a.Name, b.Name) }) {
+		if !volumesMatter {
+			p.Volumes = nil
+		}
 		s.Writers = append(s.Writers, evidence.Writer{App: p.App, Name: p.Name, UID: p.Name, Held: true,
 			FitsElsewhere: evidence.FactOf(p.NoOtherHost == ""), NoOtherHost: p.NoOtherHost, SuccessorRefusal: p.SuccessorRefusal, Volumes: p.Volumes})
 	}

@@ -28,6 +28,8 @@ type SharedCluster struct {
 	mu   sync.Mutex
 	last clusterView
 
+	plans forecast.Plans
+
 	leaders observation.Recent[[]leaders.Wait]
 	// attachers and sidecars are by CSI driver.
 	attachers observation.Recent[[]forecast.Term]

@@ -77,7 +77,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 		}
 	}
 	for name, pods := range byHost {
-		host, known := r.hostNow(ctx, s, forecast.Host{Name: name, Pods: pods}, incidents)
+		host, known := r.hostNow(ctx, s, forecast.Host{Name: name, Pods: pods, Plans: &r.Cluster.plans}, incidents)
 		if !known {
 			continue // the condition FencingReady says that the Node is missing
 		}
