@@ -123,7 +123,7 @@ build: ## Build bin/manager, bin/kubectl-guard and bin/lab.
 	go build -trimpath -o bin/lab ./test/lab/cmd/lab
 
 .PHONY: demo
-demo: check-root deps demo-programs ## Watch both promises on a lab of three hosts (root; 20 minutes the first time, then two).
+demo: check-root deps demo-programs ## Watch both promises on a lab of three hosts (root; up to half an hour the first time, then two minutes).
 	@go run ./test/e2e/demo $(DEMOFLAGS)
 
 # Holdfast's own modules are downloaded while the components compile. Most of its libraries are among theirs.
@@ -241,7 +241,7 @@ deps: ### Check that Go can build the lab, and install the Debian packages that 
 tools: $(filter-out bin/cosign bin/govulncheck,$(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod))) ### Build the tools of make verify into bin (15 minutes the first time).
 
 .PHONY: components
-components: ### Build Kubernetes and what else the lab consists of (15 minutes the first time).
+components: ### Build Kubernetes and what else the lab consists of (20 minutes the first time).
 	@go run ./hack/pinned/cmd/pinned >/dev/null
 
 # Each tool has a module of its own, because their requirements conflict. bin gets a copy and no link, because Go trims

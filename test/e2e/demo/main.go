@@ -80,7 +80,7 @@ func perform(ctx context.Context, o options, t *printer) error {
 	}
 	t.title("Holdfast", "a real cluster of three hosts on this machine")
 	t.say("Each host has its own network, processes, containerd, kubelet and BMC. Holdfast runs in the cluster as two pods. " +
-		"The storage array is outside the hosts and logs every write. The first time, the components are built from source: 15 to 20 minutes on two cores.")
+		"The storage array is outside the hosts and logs every write.")
 	s, err := cluster.SetUp(ctx, cluster.Options{Lab: o.lab, Site: lab.Site(o.site), Kubernetes: o.kubernetes, WithoutHoldfast: o.withoutHoldfast, Progress: t.progress})
 	if err == nil {
 		err = (&demo{printer: t, cluster: s, o: o}).run(ctx)
