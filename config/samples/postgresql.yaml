@@ -1,4 +1,4 @@
-# PostgreSQL. Its GuardedStatefulApp needs only the probe postgresql: {port: sql}.
+# PostgreSQL. Holdfast recognises its port, so its GuardedStatefulApp needs no probe.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: orders-db, namespace: shop}

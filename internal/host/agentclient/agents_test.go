@@ -400,7 +400,7 @@ func TestAgentsProbeHostWhoseNodeWasMadeByHand(t *testing.T) {
 	c.pass(2 * listHostsEvery)
 	c.suspect()
 	c.pass(2 * evidence.PeerAnswerMaxAge)
-	c.until("all agents to probe the host in vain", func() bool { return c.snapshot().PeerProbesUnanswered() == 3 })
+	c.until("all agents to probe the host in vain", func() bool { return new(c.snapshot()).PeerProbesUnanswered() == 3 })
 }
 
 // TestProbeQueuePrefersHosts: with 5 requests about hosts and 50 about pods, an agent that answers 4 requests in a
@@ -669,7 +669,7 @@ func TestAgentsDisabled(t *testing.T) {
 func TestSuspectWaitsForAnswer(t *testing.T) {
 	c := newAgentsFixture(t, "a", "b", "c")
 	c.pass(20 * time.Second)
-	if n := c.snapshot().PeersAnswering(); n != 0 {
+	if n := new(c.snapshot()).PeersAnswering(); n != 0 {
 		t.Fatalf("%d agents have answered lately, want 0", n)
 	}
 	hold, over := make(chan struct{}), make(chan struct{})
@@ -688,7 +688,7 @@ func TestSuspectWaitsForAnswer(t *testing.T) {
 	c.cluster.set(func() { c.cluster.hold = nil })
 	close(hold)
 	<-over
-	if n := c.snapshot().PeersAnswering(); n == 0 {
+	if n := new(c.snapshot()).PeersAnswering(); n == 0 {
 		t.Error("Suspect returned without an answer")
 	}
 	c.Unsuspect("h")

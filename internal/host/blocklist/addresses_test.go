@@ -46,7 +46,7 @@ func (c *cluster) seen() evidence.Snapshot {
 
 func (c *cluster) expectBannable(when string, want bool) {
 	c.t.Helper()
-	if why := c.seen().WhyNoBanFor(evidence.Writer{UID: "pod"}, evidence.Volume{Name: "volume", OneHost: true}); (why == "") != want {
+	if why := new(c.seen()).WhyNoBanFor(evidence.Writer{UID: "pod"}, evidence.Volume{Name: "volume", OneHost: true}); (why == "") != want {
 		c.t.Fatalf("%s, a ban must cover the volume: %t. The obstacle is %q", when, want, why)
 	}
 }
@@ -70,7 +70,7 @@ func TestAddressOfTheTunnelIsInEveryBan(t *testing.T) {
 	c.must(c.Client.Update(t.Context(), n))
 	c.runAddons("")
 	c.expectBannable("with the Node's range", true)
-	if got := c.seen().BannableAddresses("ceph"); !slices.Equal(got, []string{tunnel, bridge}) {
+	if got := new(c.seen()).BannableAddresses("ceph"); !slices.Equal(got, []string{tunnel, bridge}) {
 		t.Errorf("a ban after a power-off has the addresses %v", got)
 	}
 }

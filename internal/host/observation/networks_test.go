@@ -98,7 +98,7 @@ func TestPortWithoutRouteIsReportedBeforehand(t *testing.T) {
 			if unreachable, _ := n.UnreachableHosts([]string{"a", "b"}); !slices.Equal(unreachable, []string{"a"}) {
 				t.Errorf("the unreachable hosts are %v", unreachable)
 			}
-			if n.loseA(n.errors).PortSilent() {
+			if new(n.loseA(n.errors)).PortSilent() {
 				t.Error("a port that has never answered counts as silent")
 			}
 		})

@@ -51,7 +51,7 @@ Every host has its own kernel namespaces, containerd, kubelet and BMC; volumes c
 storage array outside the hosts. Labs of different names coexist. All commands are idempotent
 but "up", which refuses a name that is taken, and each fault names the command that undoes it.
 
-  lab up --hosts 3 --timings fast          make it (the first time builds Kubernetes: 15 minutes)
+  lab up --hosts 3 --timings fast          make it (the first time builds Kubernetes: 20 minutes)
   kubectl --kubeconfig $(lab kubeconfig)   use it
   lab host power-off host-2                break it
   lab down                                 remove all of it`,
