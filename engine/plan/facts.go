@@ -4,7 +4,6 @@
 package plan
 
 import (
-	"slices"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -68,7 +67,12 @@ func (f *facts) ofApp(a evidence.App) appFacts { return appFacts{f, a} }
 
 // anyProbe reports whether the probes of the writer's pod pass the test.
 func (f writerFacts) anyProbe(test func(appFacts) bool) bool {
-	return slices.ContainsFunc(f.seen.Apps, func(a evidence.App) bool { return a.PodUID == f.writer.UID && test(f.ofApp(a)) })
+	for i := range f.seen.Apps { // by index, because a full host asks this for each pair of pods
+		if a := &f.seen.Apps[i]; a.PodUID == f.writer.UID && test(f.ofApp(*a)) {
+			return true
+		}
+	}
+	return false
 }
 
 func (f *facts) because() string {

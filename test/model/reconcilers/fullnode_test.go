@@ -54,11 +54,15 @@ func requestsPerApp(t *testing.T, apps int) (all float64, each map[string]float6
 func TestRequestsGrowWithThePods(t *testing.T) {
 	t.Parallel()
 	few, fewByKind := requestsPerApp(t, 11)
-	many, manyByKind := requestsPerApp(t, 110)
-	t.Logf("requests for each app: %.1f with 11 apps, %.1f with 110", few, many)
+	apps := 110
+	if testing.Short() {
+		apps = 33
+	}
+	many, manyByKind := requestsPerApp(t, apps)
+	t.Logf("requests for each app: %.1f with 11 apps, %.1f with %d", few, many, apps)
 	for _, kind := range slices.Sorted(maps.Keys(manyByKind)) {
 		if manyByKind[kind] > 1.5*fewByKind[kind] {
-			t.Errorf("%s: %.1f requests for each of 110 apps, and %.1f for each of 11", kind, manyByKind[kind], fewByKind[kind])
+			t.Errorf("%s: %.1f requests for each of %d apps, and %.1f for each of 11", kind, manyByKind[kind], apps, fewByKind[kind])
 		}
 	}
 }
