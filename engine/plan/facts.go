@@ -4,7 +4,6 @@
 package plan
 
 import (
-
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
