@@ -78,5 +78,5 @@ func (w *work) left() string {
 			left++
 		}
 	}
-	return fmt.Sprintf("%d of %d packages are left for all programs", left, len(done))
+	return fmt.Sprintf("at most %d of %d packages are left for all programs", left, len(done))
 }

@@ -16,14 +16,14 @@ func TestWorkCountsWhatIsLeft(t *testing.T) {
 	out := &buildOutput{work: w}
 	fmt.Fprint(out, "sha")
 	fmt.Fprint(out, "red\n./main.go:3: undefined: x\n")
-	if got := w.left(); !strings.HasPrefix(got, "3 of 4 ") {
+	if got := w.left(); !strings.HasPrefix(got, "at most 3 of 4 ") {
 		t.Errorf("after one package: %s", got)
 	}
 	if got := string(out.messages); got != "./main.go:3: undefined: x\n" {
 		t.Errorf("the messages are %q", got)
 	}
 	w.noteBuilt("first")
-	if got := w.left(); !strings.HasPrefix(got, "1 of 4 ") {
+	if got := w.left(); !strings.HasPrefix(got, "at most 1 of 4 ") {
 		t.Errorf("after the first binary: %s", got)
 	}
 }
