@@ -110,12 +110,12 @@ func (c *candidate) ask(ctx context.Context, write bool, effect func() error) (*
 	}
 	var lease *coordinationv1.Lease
 	answered := make(chan error, 1)
-	time.AfterFunc(latency+its.before, func() {
+	runAfter(latency+its.before, func() {
 		c.server.locked(func() {
 			if ctx.Err() == nil || its.outlivesCaller {
 				err := effect()
 				lease = c.server.lease.DeepCopy()
-				time.AfterFunc(its.after, func() { answered <- err })
+				runAfter(its.after, func() { answered <- err })
 			}
 		})
 	})
@@ -257,4 +257,14 @@ func (s *leaseServer) terms(t *testing.T) (terms []candidate) {
 func (s *leaseServer) leader() (c *candidate) {
 	s.locked(func() { c = s.leaders[len(s.leaders)-1] })
 	return c
+}
+
+// runAfter is time.AfterFunc. In a bubble of synctest, a timer that is due at once can crash the runtime under the race
+// detector, so this starts none.
+func runAfter(delay time.Duration, f func()) {
+	if delay <= 0 {
+		go f()
+		return
+	}
+	time.AfterFunc(delay, f)
 }
