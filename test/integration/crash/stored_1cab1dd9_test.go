@@ -37,13 +37,15 @@ func TestStoredByFifthReleaseLostHostIsFenced(t *testing.T) {
 }
 
 func TestStoredByFifthReleaseProofReleasesThePod(t *testing.T) {
-	withStored(t, fifthRelease, map[string]string{"after a shutdown": "host-2-e149a06d-1-s3"}, func(t *testing.T, w *testCluster) {
-		w.holdPod()
-		w.fenceHost()
-		w.startUpgraded().waitFor("the volume is detached", stepIs(w, v1alpha1.StepRecovering))
-		w.checkAllReleased(t)
-		w.notFencedAgain(t)
-	})
+	withStored(t, fifthRelease, map[string]string{"after a shutdown": "host-2-e149a06d-1-s3"}, checkStoredProofReleases)
+}
+
+func checkStoredProofReleases(t *testing.T, w *testCluster) {
+	w.holdPod()
+	w.fenceHost()
+	w.startUpgraded().waitFor("the volume is detached", stepIs(w, v1alpha1.StepRecovering))
+	w.checkAllReleased(t)
+	w.notFencedAgain(t)
 }
 
 func TestStoredByFifthReleaseOwedPowerComesBack(t *testing.T) {
