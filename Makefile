@@ -348,8 +348,9 @@ test-hypervisors: check-root deps components ### Move the ledger off a hung host
 	@$(alone) $(extended) -timeout 40m -run TestHypervisors $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-mounts
-test-mounts: check-root deps components ### Hang a host on which a volume has outlived its pod, and see that the volume moves only after a proof (root; 12 minutes).
+test-mounts: check-root deps components ### Hang a host on which a volume has outlived its pod, and try migrated volumes, common shares and affinities (root; 20 minutes).
 	@$(alone) $(extended) -timeout 1h -run TestMountedVolume $(TESTFLAGS) ./test/e2e/failover
+	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/volumes
 
 .PHONY: test-networks
 test-networks: check-root deps components ### Lose hosts on networks that answer in their place, also with keepalived and bird2, and count the requests that a held pod loses (root; 30 minutes).

@@ -47,7 +47,7 @@ const (
 	// As a finding: Two pods that run the same program on the same files both have a node. Holdfast stops neither. The message
 	// says which of them would wait next time.
 	//
-	// Remedy: Stop one of them. If the program is made for sharing its files, annotate the app with
+	// Remedy: Stop one of them, or give a worker an environment variable of its own. If the program is made for sharing its files, annotate the app with
 	// `guard.holdfast.dev/allow-copies=true`. See docs/workloads/shared-volumes.md#a-copy-waits.
 	ReasonCopyRuns = "CopyRuns"
 
@@ -76,8 +76,8 @@ const (
 
 	// As a finding: Other workloads write to a guarded `ReadWriteMany` claim.
 	//
-	// Remedy: If that is intended, exclude the claim with `excludeClaims`, or delete the app if it guards no other claim.
-	// Under guard, all its writers must run on one node. See docs/workloads/guard.md#claims-that-are-not-guarded.
+	// Remedy: If that is intended, exclude the claim with `excludeClaims` in every app that the message names. Delete an app
+	// that guards no other claim. See docs/workloads/shared-volumes.md#a-common-share.
 	ReasonClaimShared = "ClaimShared"
 
 	// As a finding: `excludeClaims` names only some claims of a StatefulSet's template, which has no effect.

@@ -198,8 +198,8 @@ func (r *Reconciler) markVolumes(ctx context.Context, s *state) error {
 	for _, name := range s.volumes() {
 		var pv corev1.PersistentVolume
 		err := r.markStorage(ctx, name, &pv)
-		if err == nil && pv.Spec.CSI != nil {
-			drivers[pv.Spec.CSI.Driver] = true
+		if err == nil && inventory.IDOf(&pv).Driver != "" {
+			drivers[inventory.IDOf(&pv).Driver] = true
 		}
 		failed = append(failed, err)
 	}

@@ -101,6 +101,11 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	if s.OtherPods, err = r.findOtherPods(ctx, s); err != nil {
 		return nil, err
 	}
+	if len(s.OtherPods) > 0 || len(s.App.Spec.ExcludeClaims) > 0 {
+		if s.Sharing, err = s.Guarded.ReadSharing(ctx, r.Client); err != nil {
+			return nil, err
+		}
+	}
 	err = r.Client.Get(ctx, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &s.Config)
 	if client.IgnoreNotFound(err) != nil {
 		return nil, err

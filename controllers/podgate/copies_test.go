@@ -206,7 +206,9 @@ func TestGuardedWorkloadsThatCopyEachOther(t *testing.T) {
 	// Even if each has been judged a copy of the other, one starts.
 	next := withGate(database("db-5c-b", ofReplicaSet))
 	s.create(next)
-	s.change(next, func() { next.Status.Conditions = (&placement.Copy{App: "shop/twin", Outside: true}).Record() })
+	s.change(next, func() {
+		next.Status.Conditions = (&placement.Copy{Pod: next, Original: s.pod("other-0"), App: "shop/twin", Outside: true}).Record()
+	})
 	s.decide()
 	s.expectAdmitted("db-5c-b", "")
 	s.expectCopy("other-0", "pod shop/db-5c-b")

@@ -20,14 +20,17 @@ var (
 	groups = flag.Uint64("groups", 40, "how many random groups each property gets; a quarter of them with -short")
 )
 
+func groupCount() uint64 {
+	if testing.Short() {
+		return *groups / 4
+	}
+	return *groups
+}
+
 // TestGateHasNoDeadlock checks the second law for the gate on healthy nodes.
 func TestGateHasNoDeadlock(t *testing.T) {
-	count := *groups
-	if testing.Short() {
-		count /= 4
-	}
 	for name, property := range map[string]func(*testing.T, *rand.Rand){"together": linkedGroupStarts, "anyhow": nobodyWaitsInVain} {
-		for i := range count {
+		for i := range groupCount() {
 			t.Run(fmt.Sprint(name, "/", i), func(t *testing.T) { property(t, rand.New(rand.NewPCG(*seed, i))) })
 		}
 	}

@@ -32,7 +32,7 @@ type state struct {
 	guardingApps inventory.GuardingApps
 	hosts        placement.Hosts
 	hostRules    *inventory.HostRules
-	affinities   *affinities
+	affinities   *inventory.Affinities
 	// misses has [placement.WaitingPod.Misses] for the pods without a host.
 	misses map[types.UID]string
 	notes  notes
@@ -129,11 +129,11 @@ func (s *state) claimsOnVolumes(pods ...*gatedPod) (claims []string) {
 // readState reads the Namespace before the pods, so that a decision on these pods is recorded under the Namespace's
 // lock. The state is complete if one of the pods in markable takes a mark.
 func (r *Reconciler) readState(ctx context.Context, namespace string, known notes, markable []*gatedPod) (s *state, err error) {
-	s = &state{readAt: r.Clock.Instant(), notes: known, hostRules: inventory.CachedHostRules(ctx, r.Client)}
+	s = &state{readAt: r.Clock.Instant(), notes: known, affinities: inventory.NewAffinities(r.Client, r.Live)}
 	if err := r.Live.Get(ctx, types.NamespacedName{Name: namespace}, &s.namespace); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
-	s.affinities = &affinities{cache: r.Client, live: r.Live, listed: map[podQuery]podAnswer{}}
+	s.hostRules = inventory.CachedHostRules(ctx, r.Client, s.affinities)
 	s.original = s.namespace.DeepCopy()
 	if s.complete, err = r.catchUp(ctx, markable); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func (s *state) gatherMisses(ctx context.Context) {
 			continue
 		}
 		if w := s.waitingAs(p); w == nil || !s.blocksNobody(w) {
-			s.misses[p.UID] = s.affinities.missedBy(ctx, p, s.volumeUsers)
+			s.misses[p.UID] = s.affinities.MissedBy(ctx, p, s.volumeUsers)
 		}
 	}
 }
@@ -247,17 +247,7 @@ func (r *Reconciler) gatherHosts(ctx context.Context, pods []*corev1.Pod) (place
 		if err != nil {
 			return nil, fmt.Errorf("get node %s: %w", name, err)
 		}
-		host := placement.Host{Label: n.Labels[corev1.LabelHostname], Problem: nodeProblem(&n)}
-		host.SelectedBy = func(p *corev1.Pod) bool { return inventory.NeedsOf(p, nil).Selects(&n) }
-		if host.Problem == "" && n.Spec.Unschedulable {
-			host.Problem, host.Cordoned = "is cordoned", true
-		}
-		for i := range incidents.Items {
-			if h := &incidents.Items[i]; h.Spec.NodeName == name && h.InForce() {
-				host.Problem, host.Cordoned = "has the open incident "+h.Name, false
-			}
-		}
-		out[name] = host
+		out[name] = inventory.PlacementHost(&n, incidents.Items)
 	}
 	return out, nil
 }
@@ -285,37 +275,14 @@ func (r *Reconciler) nodeNamesOf(ctx context.Context, pods []*corev1.Pod) (map[s
 	return out, nil
 }
 
-func nodeProblem(n *corev1.Node) string {
-	if n.DeletionTimestamp != nil {
-		return "is being deleted"
-	}
-	for _, t := range n.Spec.Taints {
-		if t.Key == v1alpha1.TaintFenced || t.Key == v1alpha1.TaintOutOfService {
-			return "has the taint " + t.Key
-		}
-	}
-	if !inventory.NodeReady(n) {
-		return "is not Ready"
-	}
-	return ""
-}
-
-// newGatedPod finds the guarded claims and the app of a pod with the gate. A claim that many hosts may mount is left
-// out if the pod only reads it, or if its app has several replicas, because these are meant to run at the same time. An
-// app with one replica has one writer, whatever the volume allows.
+// newGatedPod finds the guarded claims and the app of a pod with the gate.
 func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
-	w := &gatedPod{pod: p, note: s.notes.of(p), ruledOut: s.movedFrom(p)}
-	listed := s.namespace.Annotations[v1alpha1.AnnotationClaims]
-	written := s.claims.WrittenBy(p)
-	for _, claim := range inventory.ClaimsOf(p) {
-		apps := s.guardingApps.OfClaim(p.Namespace + "/" + claim)
-		for _, app := range apps {
+	w := &gatedPod{pod: p, note: s.notes.of(p), ruledOut: s.movedFrom(p),
+		claims: s.guardingApps.GatedClaims(p, s.namespace.Annotations[v1alpha1.AnnotationClaims])}
+	for _, app := range s.guardingApps.OfPod(p) {
+		if !w.ofWorkload {
 			w.app = app
-			w.ofWorkload = w.ofWorkload || isOwnPod(app, p)
-		}
-		several := len(apps) > 0 && !slices.ContainsFunc(apps, func(a *inventory.App) bool { return a.Workload == nil || a.Workload.Replicas < 2 })
-		if slices.Contains(written, claim) && (len(apps) > 0 || admission.AppOf(listed, []string{claim}) != "") && !(several && s.claims.ManyHosts(p.Namespace+"/"+claim)) {
-			w.claims = append(w.claims, claim)
+			w.ofWorkload = isOwnPod(app, p)
 		}
 	}
 	return w
@@ -324,40 +291,26 @@ func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 // waitingPod returns the input for the decision on a waiting pod.
 func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
 	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut, Misses: s.misses[w.pod.UID],
-		HasTurn: w.note.hasTurn, Held: w.held, Volumes: s.volumesOf(w)}
+		HasTurn: w.note.hasTurn, Held: w.held, Volumes: s.volumesOf(w), Shares: s.guardingApps.SharesAmong(w.pod.Namespace, w.claims)}
 	admitted := placement.ParseAdmissions(s.namespace.Annotations[v1alpha1.AnnotationAdmitted])
 	for _, p := range s.volumeUsers {
-		claim, shares := s.sharedClaim(w, p)
+		user, shares := s.claims.UserOf(w.pod.Namespace, w.claims, p)
 		if !shares || p.UID == w.pod.UID {
 			continue
 		}
 		other := s.waitingAs(p)
-		isCopy := other != nil && other.decision.Copy != nil // the pods that could go first are decided on first
-		own := (other != nil && other.ofWorkload) ||
+		user.IsCopy = other != nil && other.decision.Copy != nil // the pods that could go first are decided on first
+		user.OfWorkload = (other != nil && other.ofWorkload) ||
 			!placement.Gated(p) && slices.ContainsFunc(s.guardingApps.OfPod(p), func(a *inventory.App) bool { return isOwnPod(a, p) })
-		out.OtherUsers = append(out.OtherUsers, placement.VolumeUser{Pod: p, OfWorkload: own, IsCopy: isCopy, Misses: s.misses[p.UID] != "", Claim: claim,
-			OnePod: s.claims.OnePod(w.pod.Namespace + "/" + claim), ManyHosts: s.claims.ManyHosts(w.pod.Namespace + "/" + claim),
-			Admitted: slices.ContainsFunc(admitted, func(a placement.Admission) bool { return a.Pod == p.UID })})
+		user.Misses = s.misses[p.UID] != ""
+		user.Admitted = slices.ContainsFunc(admitted, func(a placement.Admission) bool { return a.Pod == p.UID })
+		out.OtherUsers = append(out.OtherUsers, user)
 	}
 	return out
 }
 
 // shares reports whether another pod may still write to a volume of the waiting pod.
 func (s *state) shares(w *gatedPod, other *corev1.Pod) bool {
-	_, found := s.sharedClaim(w, other)
+	_, found := s.claims.UserOf(w.pod.Namespace, w.claims, other)
 	return found && other.UID != w.pod.UID && !placement.HasLeft(other)
-}
-
-// sharedClaim returns a claim of the waiting pod to whose volume the other pod may write too. It prefers one for a single
-// host, for which the rules are stricter.
-func (s *state) sharedClaim(w *gatedPod, other *corev1.Pod) (shared string, found bool) {
-	written := s.claims.WrittenBy(other)
-	for _, claim := range w.claims {
-		same := s.claims.SameVolume(w.pod.Namespace + "/" + claim)
-		writes := slices.ContainsFunc(written, func(theirs string) bool { return slices.Contains(same, other.Namespace+"/"+theirs) })
-		if writes && (!found || s.claims.ManyHosts(w.pod.Namespace+"/"+shared)) {
-			shared, found = claim, true
-		}
-	}
-	return shared, found
 }

@@ -23,6 +23,8 @@ type note struct {
 	closedSince evidence.Instant
 	// inTheWay has the unscheduled pods that keep it from starting, and since when. The map is replaced, never changed.
 	inTheWay map[types.UID]evidence.Instant
+	// strandedSince is since when it has been [placement.Stranded], or nil.
+	strandedSince *evidence.Instant
 	// hasTurn is [placement.WaitingPod.HasTurn].
 	hasTurn bool
 	// preferredInVain is true if another pod has preferred hosts for its sake, and could not be scheduled.

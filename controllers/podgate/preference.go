@@ -99,16 +99,16 @@ func (s *state) keepSuitable(ctx context.Context, nodes []*corev1.Node, p *corev
 	nodes = slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return needs.WhyUnfit(n) != "" })
 	if rules := p.Spec.Affinity; rules != nil && rules.PodAntiAffinity != nil {
 		for _, term := range rules.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-			avoided, _ := s.affinities.hostsWith(ctx, p, term)
+			avoided, _ := s.affinities.HostsWith(ctx, p, term)
 			nodes = slices.DeleteFunc(nodes, s.near(avoided, term.TopologyKey))
 		}
 	}
 	terms := placement.RequiredPods(p)
-	bringsAlong := func(other *corev1.Pod) bool { return other != p && s.affinities.selects(ctx, p, other, terms...) }
+	bringsAlong := func(other *corev1.Pod) bool { return other != p && s.affinities.Selects(ctx, p, other, terms...) }
 	if len(terms) == 0 || slices.ContainsFunc(group, bringsAlong) {
 		return nodes
 	}
-	required, _ := s.affinities.hostsWith(ctx, p, terms...)
+	required, _ := s.affinities.HostsWith(ctx, p, terms...)
 	if len(required) == 0 { // that pod may yet start anywhere
 		return nodes
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
@@ -25,6 +26,7 @@ const reasonReplaced = "ConstraintObsolete"
 // They have never run. Their owners create new ones, which wait like all others.
 func (r *Reconciler) replaceObsolete(ctx context.Context, s *state) (outdated bool) {
 	for _, c := range s.constrained {
+		c.note.trackStranded(c.pod, s.readAt)
 		why := s.constrainedPod(c).WhyObsolete(s.hosts)
 		if why == "" || c.note.write.pauses(s.readAt) {
 			continue
@@ -43,6 +45,14 @@ func (r *Reconciler) replaceObsolete(ctx context.Context, s *state) (outdated bo
 	return outdated
 }
 
+func (n *note) trackStranded(p *corev1.Pod, now evidence.Instant) {
+	if !placement.Stranded(p) {
+		n.strandedSince = nil
+	} else if n.strandedSince == nil {
+		n.strandedSince = &now
+	}
+}
+
 // deleteUnscheduled deletes a pod for the sake of w, unless it has changed since it was read without a host. The scheduler's
 // binding is such a change, and the API server binds no pod that is being deleted, so only one of the two succeeds.
 func (r *Reconciler) deleteUnscheduled(ctx context.Context, w *gatedPod, p *corev1.Pod, why string) error {
@@ -58,6 +68,9 @@ func (r *Reconciler) deleteUnscheduled(ctx context.Context, w *gatedPod, p *core
 // constrainedPod returns the input for the decision on a pod with constraints.
 func (s *state) constrainedPod(c *gatedPod) placement.ConstrainedPod {
 	out := placement.ConstrainedPod{Pod: c.pod, Added: s.addedTo(c.pod), MovedFrom: s.movedFrom(c.pod)}
+	if since := c.note.strandedSince; since != nil {
+		out.StrandedFor = s.readAt.Sub(*since)
+	}
 	asWaiting := s.waitingPod(c)
 	for _, o := range asWaiting.OtherUsers {
 		stranded := placement.Replaceable(o.Pod) && placement.Unschedulable(o.Pod) && s.addedTo(o.Pod).Host != "" // also without a record

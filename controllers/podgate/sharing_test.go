@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
 // mounting gives the pod a container for each value, which mounts its claim read-only or not.
@@ -37,7 +39,6 @@ func TestReadersKeepNobodyWaiting(t *testing.T) {
 		"all mounts are read-only":    {corev1.ReadWriteMany, readOnly, false},
 		"the volume is read-only":     {corev1.ReadWriteMany, func(p *corev1.Pod) { p.Spec.Volumes[0].PersistentVolumeClaim.ReadOnly = true }, false},
 		"the claim is for one host":   {corev1.ReadWriteOnce, readOnly, true},
-		"one container writes":        {corev1.ReadWriteMany, func(p *corev1.Pod) { mounting(p, true, false) }, true},
 		"nothing is known of a mount": {corev1.ReadWriteMany, func(*corev1.Pod) {}, true},
 		"the cache may lack a mount":  {corev1.ReadWriteMany, func(p *corev1.Pod) { mounting(p, true).Labels = nil }, true},
 		"an init container writes": {corev1.ReadWriteMany, func(p *corev1.Pod) {
@@ -125,4 +126,53 @@ func TestGateClosesForOperatorsPodFirst(t *testing.T) {
 	s.listClaims("app=data,app=data@pg-1")
 	later()
 	s.expectAdmitted("backup", "")
+}
+
+// TestCommonShare has writers of other workloads on two nodes, and changes the second or adds a third.
+func TestCommonShare(t *testing.T) {
+	const apart = "another pod that uses the same volumes is on node node-1"
+	writer := func(name, node string) *corev1.Pod {
+		return runningOn(node, mounting(podOnClaim(name, "data", nil), true, false))
+	}
+	node := func(edit func(*corev1.Node)) func(*testNamespace) {
+		return func(s *testNamespace) {
+			n := readyNode("node-2")
+			s.change(n, func() { edit(n) })
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*testNamespace)
+		waits  string
+	}{
+		"both nodes are healthy": {func(*testNamespace) {}, ""},
+		"one is cordoned":        {node(func(n *corev1.Node) { n.Spec.Unschedulable = true }), ""},
+		"one is not Ready":       {node(func(n *corev1.Node) { n.Status.Conditions = nil }), "add data to spec.excludeClaims of each of the apps shop/app. During an incident"},
+		"a third writer ends":    {func(s *testNamespace) { s.createTerminating(writer("c", "node-1")) }, "it is terminating"},
+		"a third has no Node":    {func(s *testNamespace) { s.create(writer("c", "node-3")) }, "node-3 is unknown"},
+		"a third is held": {func(s *testNamespace) {
+			p := writer("c", "node-1")
+			p.Labels[v1alpha1.LabelHold] = "one"
+			s.create(p)
+		}, "it is held"},
+		"one has not started": {func(s *testNamespace) {
+			p := s.pod("b")
+			s.change(p, func() { p.Status.Phase = corev1.PodPending })
+		}, apart},
+		"it is a block device": {func(s *testNamespace) {
+			data := claim("shop", "data", "")
+			s.change(data, func() { data.Spec.VolumeMode = new(corev1.PersistentVolumeBlock) })
+		}, apart},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newDeploymentNamespace(t, writer("a", "node-1"), writer("b", "node-2"), withGate(database("db-5c-a", ofReplicaSet)))
+			s.setAccessMode(corev1.ReadWriteMany)
+			c.change(s)
+			s.decide()
+			if c.waits != "" {
+				s.expectWaiting("db-5c-a", c.waits)
+			} else {
+				s.expectAdmitted("db-5c-a", "")
+			}
+		})
+	}
 }

@@ -152,7 +152,7 @@ func (s Sweeper) sweepDriver(ctx context.Context, driver *storagev1.CSIDriver) (
 		return settled, nil
 	}
 	uses := func(pv corev1.PersistentVolume) bool {
-		return pv.Spec.CSI != nil && pv.Spec.CSI.Driver == driver.Name && !s.unlabelled[pv.Name]
+		return inventory.IDOf(&pv).Driver == driver.Name && !s.unlabelled[pv.Name]
 	}
 	var cached, live corev1.PersistentVolumeList
 	enough := client.Limit(len(s.unlabelled) + 1)

@@ -67,8 +67,8 @@ func (s Sweeper) TakeBack(ctx context.Context, app *v1alpha1.GuardedStatefulApp,
 		for i := range attachments.Items {
 			note(s.sweepAttachment(ctx, &attachments.Items[i]))
 		}
-		if pv.Spec.CSI != nil {
-			drivers[pv.Spec.CSI.Driver] = true
+		if inventory.IDOf(&pv).Driver != "" {
+			drivers[inventory.IDOf(&pv).Driver] = true
 		}
 	}
 	for name := range drivers {

@@ -160,8 +160,8 @@ func (s Sweeper) volumeChanged(ctx context.Context, before, after *corev1.Persis
 		return nil
 	}
 	out := s.sameStorage(ctx, before)
-	if before.Spec.CSI != nil {
-		out = append(out, named(kindDriver, before.Spec.CSI.Driver))
+	if driver := inventory.IDOf(before).Driver; driver != "" {
+		out = append(out, named(kindDriver, driver))
 	}
 	var attachments storagev1.VolumeAttachmentList
 	_ = s.Client.List(ctx, &attachments, client.MatchingFields{inventory.IndexAttachmentVolume: before.Name}, client.UnsafeDisableDeepCopy)

@@ -104,7 +104,7 @@ func (w Writer) SparedBy(methods []Power) bool {
 func driversCovered(writers []Writer, obstacle func(Writer, Volume) string) (drivers []string, first string) {
 	var uncovered []string
 	for _, w := range writers {
-		for _, v := range w.Volumes {
+		for _, v := range VolumesToCut(w.Volumes) {
 			if why := obstacle(w, v); why != "" {
 				uncovered, first = append(uncovered, v.Driver), cmp.Or(first, fmt.Sprintf("volume %s of %s %s", v.Claim, w.Name, why))
 			} else if !slices.Contains(drivers, v.Driver) {

@@ -75,8 +75,9 @@ func (a Attachment) BeingDetached() bool { return a.Ending && a.DriverFinalizer 
 // volumeWithoutAttachment says which volume of a pod on the host the method covers although there is nothing to detach.
 func (s *Snapshot) volumeWithoutAttachment(p Power) string {
 	for _, w := range s.Writers {
-		for _, v := range w.Volumes {
-			if s.MayWrite(&w) && p.Covers(v.Driver) && !slices.ContainsFunc(s.Attachments, v.attachedBy) {
+		for _, v := range VolumesToCut(w.Volumes) {
+			confirms := func(a Attachment) bool { return v.attachedBy(&a) && a.Driver == v.Driver }
+			if s.MayWrite(&w) && p.Covers(v.Driver) && !slices.ContainsFunc(s.Attachments, confirms) {
 				return fmt.Sprintf("claim %s of pod %s has no guarded VolumeAttachment on this node, so no driver can confirm that it is detached", v.Claim, w.Name)
 			}
 		}
@@ -84,7 +85,11 @@ func (s *Snapshot) volumeWithoutAttachment(p Power) string {
 	return ""
 }
 
-func (v Volume) attachedBy(a Attachment) bool { return a.Driver == v.Driver && a.Handle == v.Handle }
+// attachedBy goes by the handle too, because several PersistentVolumes for one volume have one attachment on a host.
+func (v *Volume) attachedBy(a *Attachment) bool {
+	sameObject := v.Name != "" && v.Name == a.Volume
+	return sameObject || (v.Handle == a.Handle && v.Driver == a.Driver)
+}
 
 // ToDetach returns the attachments of these drivers that a proof by detaching rests on. It leaves out those that are
 // ending by themselves, because their pods have ended or were released.
@@ -92,7 +97,7 @@ func (s *Snapshot) ToDetach(drivers []string) []Attachment {
 	return slices.DeleteFunc(slices.Clone(s.Attachments), func(a Attachment) bool {
 		deletedByOthers := a.Ending && !a.OwnFinalizer
 		endsByItself := deletedByOthers && !s.InUse(a) && !s.MountIsWriter(a)
-		return !slices.Contains(drivers, a.Driver) || endsByItself
+		return !slices.Contains(drivers, a.Driver) || endsByItself || s.NeedsNoCut(a)
 	})
 }
 
@@ -100,7 +105,8 @@ func (s *Snapshot) ToDetach(drivers []string) []Attachment {
 func (s *Snapshot) DetachCoversHost() bool {
 	byStorage := slices.ContainsFunc(s.Power, func(p Power) bool { return p.Detaches })
 	sparesPod := slices.ContainsFunc(s.Power, func(p Power) bool { return len(p.Spares) > 0 && p.State == PowerOff })
-	if !s.Listed || !byStorage || sparesPod {
+	sparesShare := slices.ContainsFunc(s.Writers, func(w Writer) bool { return !w.Finished && slices.ContainsFunc(w.Volumes, needsNoCut) })
+	if !s.Listed || !byStorage || sparesPod || sparesShare {
 		return false
 	}
 	detaches := func(driver string) bool {

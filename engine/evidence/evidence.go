@@ -307,6 +307,8 @@ type Volume struct {
 	OneHost bool
 	// Inline is true if the volume has no claim. Claim is then its name in the pod, and it has no driver.
 	Inline bool
+	// NeedsNoCut is true for a share that the pod only reads, or that no app guards. A proof need not cover it.
+	NeedsNoCut bool
 }
 
 // Pin is the state of a pod's annotation pinned-by.

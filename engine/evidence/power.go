@@ -209,7 +209,7 @@ func UncutVolume(writers []Writer, by []Power) string {
 		if len(w.Volumes) == 0 && !cut("") {
 			return "of " + w.Name
 		}
-		for _, v := range w.Volumes {
+		for _, v := range VolumesToCut(w.Volumes) {
 			if !cut(v.Driver) {
 				return v.Claim
 			}

@@ -24,7 +24,9 @@ func (s *Snapshot) UnreleasedOf(counts func(app string) bool) []Writer {
 		awaitsDetach := onlyVolumesLeft && a.App != "" && !leavesInOrder
 		isWriter := awaitsDetach || s.MountIsWriter(a)
 		if isWriter && counts(a.App) {
-			out = append(out, a.AsWriter())
+			left := a.AsWriter()
+			left.Volumes[0].NeedsNoCut = s.NeedsNoCut(a)
+			out = append(out, left)
 		}
 	}
 	return out
@@ -52,7 +54,7 @@ func (s *Snapshot) Guarded() bool {
 
 // Uses reports whether the pod names the attachment's volume.
 func (w Writer) Uses(a Attachment) bool {
-	return slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.attachedBy(a) })
+	return slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.attachedBy(&a) })
 }
 
 // InUse reports whether a pod on the host that has not finished uses the attachment's volume.
@@ -60,7 +62,7 @@ func (s *Snapshot) InUse(a Attachment) bool {
 	for i := range s.Writers { // by index, because a full host asks this for each pair of pod and volume
 		w := &s.Writers[i]
 		for j := range w.Volumes {
-			if v := &w.Volumes[j]; !w.Finished && v.Handle == a.Handle && v.Driver == a.Driver {
+			if v := &w.Volumes[j]; !w.Finished && v.attachedBy(&a) {
 				return true
 			}
 		}

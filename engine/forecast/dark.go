@@ -6,6 +6,8 @@ package forecast
 import (
 	"slices"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // Location is where a fence device is, seen from its host. The zero value promises least.
@@ -58,7 +60,7 @@ func (h Host) methodsInTheDark() []Method {
 // drivers returns the CSI drivers of all guarded volumes on the host.
 func (h Host) drivers() (drivers []string) {
 	for _, p := range h.Pods {
-		for _, v := range p.Volumes {
+		for _, v := range evidence.VolumesToCut(p.Volumes) {
 			if !slices.Contains(drivers, v.Driver) {
 				drivers = append(drivers, v.Driver)
 			}
@@ -90,7 +92,7 @@ func (h Host) couldDetachInTheDark() bool {
 
 // The schemes of provider IDs that tell what a machine is. Others, such as k3s, are also used on bare metal.
 var (
-	clouds      = []string{"aws", "azure", "gce", "hcloud"}
+	clouds      = []string{"aws", "azure", "digitalocean", "gce", "hcloud"}
 	hypervisors = []string{"vsphere", "proxmox", "openstack", "kubevirt", "harvester", "ovirt", "nutanix"}
 )
 

@@ -85,11 +85,11 @@ func (h Host) obstacleOf(p Pod) Obstacle {
 			Message: h.storageFence() + " is not accepted as proof: set both onHostLoss.minimumProof of the app and minimumProof of the FencingProfile to Detached"}
 	}
 	drivers := h.detachDrivers()
-	for _, v := range p.Volumes {
+	for _, v := range evidence.VolumesToCut(p.Volumes) {
 		switch {
 		case v.Inline:
 			return Obstacle{Reason: ReasonVolumeNotCovered,
-				Message: "volume " + v.Claim + " of the pod has no claim, so no detach cuts a node off from it: use a fence device"}
+				Message: "volume " + v.Claim + " of the pod has no claim, so no detach cuts a node off from it: use a fence device, or give a share a claim that the app excludes"}
 		case slices.Contains(drivers, v.Driver):
 		case h.Bans():
 			if why := h.whyNoBanFor(p, v); why != "" {

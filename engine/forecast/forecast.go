@@ -54,6 +54,8 @@ type Host struct {
 	Maintenance   evidence.Maintenance
 	// Leaders is the longest wait for a standby of the control plane, if the host is a member and may be the leader when it dies.
 	Leaders Term
+	// OnlyControlPlane is true if the API server dies with it.
+	OnlyControlPlane bool
 	// LocalVolumes are the PersistentVolumes on its own disks. They are needed only if a method erases.
 	LocalVolumes []string
 	// Plans may be shared by any forecasts, and may be nil.
@@ -69,6 +71,8 @@ type Pod struct {
 	Orphan      bool
 	// SuccessorRefusal says why the API server would refuse to create it again.
 	SuccessorRefusal string
+	// SuccessorWaits says what Holdfast's gate would keep the next pod waiting for. It begins with "for".
+	SuccessorWaits string
 	// SnapshotWithin and StartsWithin are how long its restore point and its start may take.
 	SnapshotWithin, StartsWithin time.Duration
 	Volumes                      []evidence.Volume
@@ -130,6 +134,18 @@ const (
 	// In a forecast, with StaysHeld or RestartsInPlace: The only method would erase the node's disks. If it can reboot
 	// the node, the outcome is `RestartsInPlace`. See docs/concepts/fencing.md#fences-that-erase-disks.
 	ReasonWouldErase = "FenceWouldErase"
+
+	// In a forecast, with StaysHeld: The pod would be released, but its replacement would wait for pods of other workloads that
+	// write to one of its claims.
+	//
+	// Remedy: If several workloads may write to that claim, exclude it in every app that the message names. See
+	// docs/workloads/shared-volumes.md#a-common-share.
+	ReasonSuccessorWaits = "SuccessorWaits"
+
+	// In a forecast, with StaysHeld: The pod runs on the only node of the control plane. Nothing moves without an API server.
+	//
+	// Remedy: Keep the pod off that node, or run the control plane on three nodes.
+	ReasonOnlyControlPlane = "OnlyControlPlane"
 )
 
 // Outcome is what becomes of a pod. The API has the same values, and describes them.
@@ -219,6 +235,8 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 		return held(plan.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")
 	case p.Orphan:
 		return Result{Outcome: StaysHeld, Reason: string(plan.BlockNoSuccessor), Message: "the pod is deleted and not created again, because it has no controller"}
+	case p.SuccessorWaits != "":
+		return Result{Outcome: StaysHeld, Reason: ReasonSuccessorWaits, Message: "the pod's replacement waits " + p.SuccessorWaits}
 	}
 	r := Result{Outcome: Moves, Reason: reasonToMove(proof)}
 	r.Terms = h.terms(death, p, seen, r.Reason)

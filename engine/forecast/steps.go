@@ -76,6 +76,7 @@ var obstacles = map[string]string{
 	string(plan.CheckModeShadow):       "set spec.mode to Enforce",
 	string(plan.BlockActionHold):       "set onHostLoss.action to FenceAndMigrate",
 	string(plan.BlockAwaitingApproval): "set onHostLoss.approval to Automatic",
+	ReasonOnlyControlPlane:             "keep the pod off that node, or run the control plane on three nodes",
 	ReasonNeighbour:                    "change the setting by which another app prevents a fence, or keep the two apps on different nodes",
 	string(plan.CheckMaintenance):      "end the maintenance of the node",
 	string(plan.CheckNoContrast):       "give the cluster three nodes that report",

@@ -32,6 +32,12 @@ const (
 	Mayastor = "Mayastor"
 )
 
+// The CSI drivers of the clouds on which detaching is the only fence.
+const (
+	HetznerDriver      = "csi.hetzner.cloud"
+	DigitalOceanDriver = "dobs.csi.digitalocean.com"
+)
+
 // named matches drivers' names, also behind a prefix. Rook puts its namespace there.
 func named(names ...string) *regexp.Regexp {
 	return regexp.MustCompile(`(^|[.-])(` + strings.ReplaceAll(strings.Join(names, "|"), ".", `\.`) + `)$`)
@@ -59,6 +65,8 @@ var knownStorage = []Storage{
 	{Name: "GCE PD", drivers: named("pd.csi.storage.gke.io"), Wait: time.Minute, WaitsFor: detach, DetachesDarkHost: true},
 	{Name: "Azure Disk", drivers: named("disk.csi.azure.com"), Wait: 90 * time.Second, WaitsFor: detach, DetachesDarkHost: true},
 	{Name: "Cinder", drivers: named("cinder.csi.openstack.org"), Wait: time.Minute, WaitsFor: detach},
+	{Name: "Hetzner Cloud", drivers: named(HetznerDriver), Wait: time.Minute, WaitsFor: detach},
+	{Name: "DigitalOcean", drivers: named(DigitalOceanDriver), Wait: time.Minute, WaitsFor: detach},
 }
 
 // byHypervisor matches the drivers whose volumes are disks of a virtual machine, so that its hypervisor has to detach them.

@@ -101,6 +101,10 @@ func (p Pod) lastingRefusal(writes ...Write) (Refusal, bool) {
 
 // After returns the forecast for one way to die.
 func (h Host) After(death Death, p Pod) Result {
+	if h.OnlyControlPlane {
+		return Result{Outcome: StaysHeld, Reason: ReasonOnlyControlPlane,
+			Message: "the pod is down until the node is back, because the cluster's only API server dies with the node: " + obstacles[ReasonOnlyControlPlane]}
+	}
 	if death == Dark {
 		h.Methods = h.methodsInTheDark()
 	}

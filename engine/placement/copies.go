@@ -25,9 +25,21 @@ type Volume struct {
 	// OnePod is true if only one pod may mount it.
 	OnePod    bool
 	Workloads []Workload
-	// ForcedTogether reports whether their own rules and volumes put two pods on one host. If it is nil, nothing does.
-	ForcedTogether func(a, b *corev1.Pod) bool
+	// BondOf says whether their own rules and volumes put two pods on one host. If it is nil, nothing does.
+	BondOf func(a, b *corev1.Pod) Bond
 }
+
+// Bond is what puts two pods on one host with Kubernetes alone. With any bond, neither waits as a copy.
+type Bond uint8
+
+const (
+	// NoBond means that the scheduler is free to part them.
+	NoBond Bond = iota
+	// ByZone means that their volume happens to reach only one host. Nobody may have meant them to run together.
+	ByZone
+	// ByUser means an affinity, a selector or a local volume.
+	ByUser
+)
 
 // Workload is a guarded workload on a volume.
 type Workload struct {
@@ -51,6 +63,8 @@ type Copy struct {
 	OnePod bool
 	// Outside is true if the pod is not of that app's workload. The caller records this with [v1alpha1.ConditionCopyOf].
 	Outside bool
+	// Bond is ByZone for a started copy that would start again.
+	Bond Bond
 }
 
 // findCopy returns why the waiting pod is a copy, or nil. A judgement that has to be recorded comes before any other.
@@ -141,14 +155,25 @@ func (s sharing) wouldJoin(p *corev1.Pod, users []VolumeUser) *corev1.Pod {
 func (o VolumeUser) mayRun() bool { return !Gated(o.Pod) || o.Admitted }
 
 // areCopies reports whether two pods on the volume must not run together. Their order does not matter.
-func (s sharing) areCopies(a, b *corev1.Pod) bool {
+func (s sharing) areCopies(a, b *corev1.Pod) bool { return s.areAlike(a, b) && s.bond(a, b) == NoBond }
+
+func (s sharing) areAlike(a, b *corev1.Pod) bool {
 	concerned := func(p *corev1.Pod) bool { return s.isMember(p) || s.isKnownCopy(p) }
 	if !concerned(a) && !concerned(b) {
 		return false
 	}
 	judgedBefore := func(p, original *corev1.Pod) bool { return s.isKnownCopy(p) && s.isMember(original) }
-	alike := judgedBefore(a, b) || judgedBefore(b, a) || s.runAlike(a, b)
-	return alike && !s.areArranged(a, b)
+	return judgedBefore(a, b) || judgedBefore(b, a) || s.runAlike(a, b) || s.repeatsInit(a, b) || s.repeatsInit(b, a)
+}
+
+// repeatsInit reports whether a pod without an owner has a writing init container of a member, which kubectl debug keeps.
+// Such a container takes the application for stopped.
+func (s sharing) repeatsInit(p, original *corev1.Pod) bool {
+	if !isBare(p) || !s.isMember(original) {
+		return false
+	}
+	theirs := s.allWritesBy(original)
+	return slices.ContainsFunc(s.allWritesBy(p), func(w write) bool { return w.Stage != mainStage && slices.ContainsFunc(theirs, w.repeats) })
 }
 
 func (v Volume) runAlike(a, b *corev1.Pod) bool {
@@ -162,13 +187,16 @@ func (v Volume) runAlike(a, b *corev1.Pod) bool {
 	return compare(v.writesBy(a), v.writesBy(b)) >= needed
 }
 
-// areArranged reports whether the user means two pods to run together. A pod without a controller has only inherited its rules.
-func (v Volume) areArranged(a, b *corev1.Pod) bool {
+// bond says what makes two pods run together. A pod without a controller has only inherited its rules.
+func (v Volume) bond(a, b *corev1.Pod) Bond {
 	if migrates(a, b) || migrates(b, a) {
-		return true
+		return ByUser
 	}
 	controlled := metav1.GetControllerOfNoCopy(a) != nil && metav1.GetControllerOfNoCopy(b) != nil
-	return controlled && v.ForcedTogether != nil && v.ForcedTogether(a, b)
+	if !controlled || v.BondOf == nil {
+		return NoBond
+	}
+	return v.BondOf(a, b)
 }
 
 func (w Workload) isMember(p *corev1.Pod) bool {
@@ -198,7 +226,21 @@ func (v Volume) namesIn(p *corev1.Pod) (names []string) {
 	return names
 }
 
+// writesBy returns what a pod writes while it runs. Sidecars among its init containers are not told apart.
 func (v Volume) writesBy(p *corev1.Pod) []write {
+	writes := slices.DeleteFunc(v.allWritesBy(p), func(w write) bool { return w.Stage == initStage })
+	for i := range writes {
+		if writes[i].Stage == sidecarStage {
+			writes[i].Program = ""
+		}
+	}
+	return writes
+}
+
+// IsWrittenBy reports whether a container that goes on running mounts the volume writable.
+func (v Volume) IsWrittenBy(p *corev1.Pod) bool { return len(v.writesBy(p)) > 0 }
+
+func (v Volume) allWritesBy(p *corev1.Pod) []write {
 	names := v.namesIn(p)
 	return slices.DeleteFunc(writesOf(p), func(w write) bool { return !slices.Contains(names, w.Volume) })
 }
@@ -225,6 +267,9 @@ func (c *Copy) Record() []corev1.PodCondition {
 	if c == nil || !c.Outside {
 		return nil
 	}
+	if isBare(c.Original) && !isBare(c.Pod) { // it may be the original that was copied by hand
+		return nil
+	}
 	return []corev1.PodCondition{{Type: v1alpha1.ConditionCopyOf, Status: corev1.ConditionTrue, Reason: v1alpha1.ReasonCopy, Message: c.App}}
 }
 
@@ -242,5 +287,13 @@ func (c *Copy) Remedy() string {
 		return "The claim is for one pod at a time (ReadWriteOncePod), so " + v1alpha1.AnnotationAllowCopies + " would not let it start"
 	}
 	app := strings.TrimSpace("GuardedStatefulApp " + c.App)
-	return fmt.Sprintf("Only if the program is made for that, annotate the %s with %s=true", app, v1alpha1.AnnotationAllowCopies)
+	allow := fmt.Sprintf("Only if the program is made for that, annotate the %s with %s=true", app, v1alpha1.AnnotationAllowCopies)
+	switch {
+	case areReplicas(c.Pod, c.Original):
+		return allow
+	case isBare(c.Pod) || isBare(c.Original):
+		return "For a shell, give kubectl debug --keep-init-containers=false. " + allow
+	default:
+		return "If their tasks differ, give the worker an environment variable of its own, with a literal value. " + allow
+	}
 }

@@ -6,6 +6,7 @@ package placement
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -19,6 +20,8 @@ type ConstrainedPod struct {
 	// OtherUsers are the other pods on its guarded volumes, without those of [WaitingPod.GivesUpOn]. Two pods
 	// would otherwise keep each other on a host that has no room for them.
 	OtherUsers []*corev1.Pod
+	// StrandedFor is how long the pod has been [Stranded].
+	StrandedFor time.Duration
 }
 
 // WhyObsolete says why a constraint of the pod no longer holds, so that the pod has to be replaced. It returns "" while all
@@ -27,7 +30,7 @@ func (c ConstrainedPod) WhyObsolete(hosts Hosts) string {
 	if c.Added.RuledOut != "" && c.Added.RuledOut != c.MovedFrom {
 		return fmt.Sprintf("node %s is ruled out for it, and no move from there is open for it", c.Added.RuledOut)
 	}
-	if c.Added.Prefers && Unschedulable(c.Pod) {
+	if c.Added.Prefers && c.StrandedFor >= schedulerPatience {
 		return "it cannot be scheduled, and an autoscaler may add no node for a pod that prefers hostnames"
 	}
 	if c.Added.Host == "" {
@@ -61,6 +64,9 @@ func (h Hosts) haveLabel(label string) bool {
 	}
 	return false
 }
+
+// Stranded reports whether the scheduler has found no host for a pod, and evicts nobody to make room for it.
+func Stranded(p *corev1.Pod) bool { return Unschedulable(p) && p.Status.NominatedNodeName == "" }
 
 // Unschedulable reports whether the scheduler has found no host for a pod.
 func Unschedulable(p *corev1.Pod) bool {

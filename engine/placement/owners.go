@@ -40,14 +40,17 @@ func areReplicas(a, b *corev1.Pod) bool {
 	return isOrphanBeside(a, b) || isOrphanBeside(b, a)
 }
 
-// isOrphanBeside reports whether a pod has left the Deployment of another, as when its labels were changed. It still has the name
-// of its ReplicaSet in generateName.
+// isOrphanBeside reports whether a pod has left the Deployment of another, as when its labels were changed.
 func isOrphanBeside(orphan, p *corev1.Pod) bool {
-	if !isBare(orphan) {
-		return false
+	return isBare(orphan) && OwnerOf(p) == Owner{orphan.Namespace, "Deployment", DeploymentByName(orphan)}
+}
+
+// DeploymentByName returns the Deployment that has created a pod, or "". An orphan still has its ReplicaSet's name in generateName.
+func DeploymentByName(p *corev1.Pod) string {
+	if name := generatedByDeployment.FindStringSubmatch(p.GenerateName); name != nil {
+		return name[1]
 	}
-	name := generatedByDeployment.FindStringSubmatch(orphan.GenerateName)
-	return name != nil && OwnerOf(p) == Owner{orphan.Namespace, "Deployment", name[1]}
+	return ""
 }
 
 // generatedByDeployment matches a Deployment's name and the hash of a template, for which Kubernetes uses only these characters.

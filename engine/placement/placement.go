@@ -25,6 +25,8 @@ type WaitingPod struct {
 	OtherUsers []VolumeUser
 	// Volumes are its guarded volumes for one host, on which it may be a copy.
 	Volumes []Volume
+	// Shares are the guarded shares that it writes to.
+	Shares []Share
 	// RuledOut is the Node that the pod may not run on, because its predecessor is moved from there. It may be empty.
 	RuledOut string
 	// Misses is the selector of a required pod affinity that no pod on a host matches, so that the pod cannot be scheduled. It
@@ -43,8 +45,9 @@ type HeldVolume struct{ Claim, Node, Incident string }
 type VolumeUser struct {
 	Pod        *corev1.Pod
 	OfWorkload bool
-	// Claim is a shared claim, by its name in the waiting pod's namespace.
-	Claim string
+	// Claim is a shared claim, by its name in the waiting pod's namespace. Common has all of them.
+	Claim  string
+	Common []string
 	// OnePod is true if only one pod may mount the claim, and ManyHosts if pods on several hosts may.
 	OnePod, ManyHosts bool
 	// Admitted is true once the pod's admission is decided and recorded.
@@ -86,15 +89,25 @@ type Decision struct {
 // way unless it has finished or waits at the gate itself. If all others run on one healthy host, the waiting pod may
 // start on that host, unless it is ruled out. The pods of two revisions of a guarded Deployment never share a claim for
 // one host: the application expects to have it alone. For the same reason, a copy never joins its original.
+// A share that is written on several healthy hosts already does not decide the host.
 func (n WaitingPod) Decide(hosts Hosts) Decision {
+	decision := n.decide(hosts)
+	if !decision.Admitted && decision.Copy == nil {
+		decision.WaitReason += n.ShareRemedy(hosts)
+	}
+	return decision
+}
+
+func (n WaitingPod) decide(hosts Hosts) Decision {
 	others := slices.Clone(n.OtherUsers)
 	slices.SortFunc(others, func(a, b VolumeUser) int { return strings.Compare(a.name(), b.name()) })
 	if found := n.findCopy(others); found != nil {
 		return Decision{WaitReason: found.waitReason(), Copy: found}
 	}
 	joins := ""
+	spread := n.spreadShares(hosts)
 	for _, o := range others {
-		host, waits := n.hostToJoin(o, hosts)
+		host, waits := n.hostToJoin(o, hosts, spread)
 		switch {
 		case waits != "":
 			return Decision{WaitReason: fmt.Sprintf("for pod %s on claim %s: %s", o.name(), o.Claim, waits)}
@@ -119,7 +132,7 @@ func (n WaitingPod) Decide(hosts Hosts) Decision {
 
 // hostToJoin returns the host on which the waiting pod may share the volume with another user, or the reason to wait.
 // Both are empty if the other user is not in the way.
-func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts) (host, waits string) {
+func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts, spread []Share) (host, waits string) {
 	switch {
 	case HasLeft(o.Pod):
 		return "", ""
@@ -141,7 +154,8 @@ func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts) (host, waits string) {
 	if host == "" {
 		return "", "it is on no node yet and may start on any"
 	}
-	if migrates(o.Pod, n.Pod) && (hosts[host].Problem == "" || hosts[host].Cordoned) {
+	mayRunApart := migrates(o.Pod, n.Pod) || o.hasOnly(spread)
+	if mayRunApart && hosts.isHealthy(host) {
 		return "", ""
 	}
 	if trouble := hosts[host].Problem; trouble != "" {

@@ -21,8 +21,18 @@ const CachedWrites = "cached writes"
 // maxWrites is how many writable mounts of a pod are told apart.
 const maxWrites = 128
 
-// program is the hash of what a container runs. It is empty for a sidecar among the init containers, which is not compared.
+// program is the hash of what a container runs. An empty one is like no other.
 type program string
+
+// stage is when a container runs.
+type stage uint8
+
+const (
+	mainStage stage = iota
+	// sidecarStage is that of an init container that goes on running.
+	sidecarStage
+	initStage
+)
 
 // write is a part of a volume that a container mounts writable.
 type write struct {
@@ -30,6 +40,7 @@ type write struct {
 	Volume  string  `json:"v"`
 	Part    part    `json:"d,omitempty"`
 	Program program `json:"p,omitempty"`
+	Stage   stage   `json:"s,omitempty"`
 }
 
 // RememberWrites keeps what tells a copy in the annotation [CachedWrites], so that the containers can be trimmed. It leaves a
@@ -59,20 +70,24 @@ func findWrites(meta *metav1.ObjectMeta, spec *corev1.PodSpec) (writes []write) 
 	for _, v := range spec.Volumes {
 		ignored[v.Name] = v.PersistentVolumeClaim == nil || v.PersistentVolumeClaim.ReadOnly
 	}
-	for _, c := range byImportance(meta, spec.Containers) {
+	add := func(c *corev1.Container, when stage) {
 		own := writableParts(meta, c, ignored)
 		if len(own) == 0 {
-			continue
+			return
 		}
 		runs := programOf(c)
 		for _, w := range own {
-			w.Program = runs
-			writes = append(writes, w)
+			writes = append(writes, write{Volume: w.Volume, Part: w.Part, Program: runs, Stage: when})
 		}
+	}
+	for _, c := range byImportance(meta, spec.Containers) {
+		add(c, mainStage)
 	}
 	for i := range spec.InitContainers {
 		if c := &spec.InitContainers[i]; c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways {
-			writes = append(writes, writableParts(meta, c, ignored)...)
+			add(c, sidecarStage)
+		} else {
+			add(c, initStage)
 		}
 	}
 	if len(writes) > maxWrites {

@@ -26,8 +26,13 @@ func (v Volume) StartedCopies(pods []*corev1.Pod) (copies []*Copy) {
 		for i, p := range pods {
 			for j, original := range pods {
 				givesWay := s.isOutside(p, original) || (j < i && !s.isOutside(original, p))
-				if givesWay && s.areCopies(p, original) {
-					copies = append(copies, s.judge(p, original))
+				if !givesWay || !s.areAlike(p, original) {
+					continue
+				}
+				found := s.judge(p, original)
+				found.Bond = s.bond(p, original)
+				if found.Bond != ByUser {
+					copies = append(copies, found)
 					break
 				}
 			}
@@ -42,11 +47,23 @@ func (c *Copy) Describe() string {
 		c.Pod.Namespace, c.Pod.Name, c.Original.Namespace, c.Original.Name, c.Claim)
 }
 
+// Outlook says what the gate does when one of a started pair is replaced. The gate stops whichever comes second.
+func (c *Copy) Outlook() string {
+	switch {
+	case c.Bond == ByZone:
+		return "the copy would start next time too, as with Kubernetes alone, because only one node can use their volume"
+	case c.Outside:
+		return "the copy would wait next time, and the application itself would not start again while the copy runs"
+	default:
+		return "the copy would wait next time"
+	}
+}
+
 // LastingWriters returns the long-running workloads whose started pods mount the volume writable, as "kind name", sorted.
 func (v Volume) LastingWriters(pods []*corev1.Pod) (workloads []string) {
 	for _, p := range started(pods) {
 		owner := OwnerOf(p)
-		if owner.Name != "" && !EndsByItself(p) && len(v.writesBy(p)) > 0 {
+		if owner.Name != "" && !EndsByItself(p) && v.IsWrittenBy(p) {
 			workloads = append(workloads, owner.Kind+" "+owner.Name)
 		}
 	}

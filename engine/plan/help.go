@@ -125,13 +125,17 @@ func whyUnread(f *facts, method string) string {
 // switchOffAdvice says how a human gets the pods off a host. That takes a device which can tell that the host is off.
 func switchOffAdvice(f *facts) string {
 	const words = "switch it off by hand, which moves its pods"
+	device := slices.IndexFunc(f.seen.Power, func(p evidence.Power) bool { return !p.Detaches })
+	lives := f.found.Class == verdict.Hung || f.found.Class == verdict.Isolated // its silence would be news, and let the storage fence it
 	switch {
-	case f.anyMethod(func(m methodFacts) bool { return m.device.BeingRead || m.whyUnusable() == "" }):
+	case f.anyMethod(func(m methodFacts) bool {
+		return (lives || !m.device.Detaches) && (m.device.BeingRead || m.whyUnusable() == "")
+	}):
 		return words
-	case len(f.seen.Power) == 0:
+	case device < 0:
 		return words + " once a FencingProfile gives it a fence device"
 	default:
-		return words + " once you repair the device (" + f.ofMethod(f.seen.Power[0]).whyUnusable() + ")"
+		return words + " once you repair the device (" + f.ofMethod(f.seen.Power[device]).whyUnusable() + ")"
 	}
 }
 

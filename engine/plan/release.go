@@ -34,8 +34,7 @@ func (p *planner) planLost() {
 	if !p.provenHostMayRun() || len(writers) == 0 {
 		p.noteOutOfService()
 	}
-	goesWithoutTaint := (!p.provenHostMayRun() || p.found.Proof.Kind.ByBan()) && !p.needsOutOfService()
-	mayDetach := p.seen.Node.OutOfService || goesWithoutTaint
+	mayDetach := p.seen.Node.OutOfService || !p.needsOutOfService()
 	if mayDetach && j.ProofRecorded { // the proof is journalled first
 		p.detach(turn, because)
 	}
@@ -141,7 +140,7 @@ func (p *planner) detach(turn releaseTurn, because string) {
 		return slices.IndexFunc(among, func(w evidence.Writer) bool { return w.Uses(a) })
 	}
 	due := slices.DeleteFunc(slices.Clone(p.seen.Attachments), func(a evidence.Attachment) bool {
-		uncut := p.found.Proof.Kind.ByBan() && !p.seen.Node.OutOfService && !p.seen.BanCovers(a.Volume)
+		uncut := p.provenHostMayRun() && !p.seen.Node.OutOfService && !p.seen.BanCovers(a.Volume) && !p.seen.NeedsNoCut(a)
 		return a.Ending || waits[a.App] || uncut || place(a, turn.later) >= 0
 	})
 	slices.SortStableFunc(due, func(a, b evidence.Attachment) int { return place(a, turn.now) - place(b, turn.now) })

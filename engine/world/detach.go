@@ -27,6 +27,13 @@ var detachPhrases = []Phrase{
 	{"app <pod> has an inline NFS volume", onPod(func(_ *World, p *Pod) {
 		p.Volumes = append(p.Volumes, evidence.Volume{Claim: "share", Inline: true})
 	})},
+	{"app <pod> writes to a share that it excludes", onPod(func(_ *World, p *Pod) { p.addShare(ExcludedShare, FileShareDriver) })},
+	{"app <pod> only reads a share", onPod(func(_ *World, p *Pod) { p.addShare(ReadShare, FileShareDriver) })},
+	{"app <pod> only reads an attached share", onPod(func(w *World, p *Pod) {
+		v := p.addShare(ReadShare, DefaultDriver)
+		w.Attached = append(w.Attached, evidence.Attachment{Name: "att-" + v.Claim, Volume: v.Name, Driver: v.Driver, Handle: v.Handle,
+			Claim: p.Namespace + "/" + v.Claim, App: p.App, Attached: true, Shared: true, DriverFinalizer: true})
+	})},
 	{"unguarded app <pod> has an inline NFS volume", func(w *World, a []string) error {
 		i := slices.IndexFunc(w.Unguarded, func(p *Pod) bool { return p.Name == a[0] })
 		if i < 0 {
@@ -37,6 +44,18 @@ var detachPhrases = []Phrase{
 	}},
 	{"human removes the attacher's finalizer of <pod>", onAttachment(func(a *evidence.Attachment) { a.DriverFinalizer = false })},
 	{"human removes the attachment of <pod> by force", onPod((*World).removeAttachment)},
+}
+
+// The claims of the shares that need no cut.
+const (
+	ExcludedShare = "uploads"
+	ReadShare     = "videos"
+)
+
+func (p *Pod) addShare(claim, driver string) evidence.Volume {
+	v := evidence.Volume{Claim: claim, Name: claim, Handle: claim, Driver: driver, NeedsNoCut: true}
+	p.Volumes = append(p.Volumes, v)
+	return v
 }
 
 func onAttachment(change func(*evidence.Attachment)) func(*World, []string) error {

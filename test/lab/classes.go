@@ -20,6 +20,9 @@ const (
 	RBDClass = "rbd"
 	// HostedClass has enforcing volumes of the array, whose attacher runs in pods on the hosts.
 	HostedClass = "hosted"
+	// MigratedClass has enforcing volumes of the array as the in-tree kind awsElasticBlockStore. Kubernetes migrates them to the
+	// lab's driver, which runs under the name of that of EBS.
+	MigratedClass = "migrated"
 )
 
 // StorageNamespace has the objects of these classes' controllers.
@@ -29,7 +32,12 @@ const StorageNamespace = "storage-system"
 var arrayClasses = []string{"enforcing", "permissive"}
 
 // Driver returns the name of the CSI driver of a class.
-func Driver(class string) string { return class + ".lab.holdfast.dev" }
+func Driver(class string) string {
+	if class == MigratedClass {
+		return "ebs.csi.aws.com"
+	}
+	return class + ".lab.holdfast.dev"
+}
 
 // Classes returns the lab's classes of volumes.
 func (l *Lab) Classes() []string { return slices.Concat(arrayClasses, l.state.Classes) }
@@ -41,7 +49,7 @@ func (l *Lab) checkClass(class string) error {
 	if l.has(class) {
 		return nil
 	}
-	return fmt.Errorf("class %q: use %s; `bin/lab up --storage ceph,hosted` adds two classes", class, strings.Join(l.Classes(), " or "))
+	return fmt.Errorf("class %q: use %s; `bin/lab up --storage ceph,hosted,migrated` adds three classes", class, strings.Join(l.Classes(), " or "))
 }
 
 // completeStorage checks the further classes, and returns each of them once.
@@ -50,8 +58,8 @@ func completeStorage(classes []string, guests int) ([]string, error) {
 		switch {
 		case class == RBDClass && (guests == 0 || !slices.Contains(classes, CephClass)):
 			return nil, fmt.Errorf("storage %q: only a lab with guests and the storage ceph can have it", class)
-		case class != CephClass && class != HostedClass && class != RBDClass:
-			return nil, fmt.Errorf("storage %q: use ceph, hosted or both", class)
+		case !slices.Contains([]string{CephClass, HostedClass, MigratedClass, RBDClass}, class):
+			return nil, fmt.Errorf("storage %q: use ceph, hosted, migrated or several of them", class)
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(classes))), nil

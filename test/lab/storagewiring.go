@@ -65,7 +65,8 @@ func (l *Lab) startCSIControllers(ctx context.Context) error {
 }
 
 // attacherProcesses names the process of each class whose attacher does not run on the hosts.
-var attacherProcesses = map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph", RBDClass: "csi-attacher-rbd"}
+var attacherProcesses = map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph", RBDClass: "csi-attacher-rbd",
+	MigratedClass: "csi-attacher-migrated"}
 
 func (l *Lab) startAttacher(ctx context.Context, class string, flags ...string) error {
 	name, found := attacherProcesses[class]
@@ -133,6 +134,8 @@ type Volume struct {
 	SizeBytes int64
 	// Claim is the claim's name. Default Name. The claims of a StatefulSet are named <template>-<pod>.
 	Claim string
+	// Share makes it ReadWriteMany, which an enforcing volume cannot be.
+	Share bool
 	// Content is a directory whose files a new volume of the class rbd gets. Default: none.
 	Content string
 }
@@ -192,7 +195,7 @@ func (l *Lab) createStorage(ctx context.Context, v Volume) error {
 		return l.createCephVolume(v.Name)
 	case RBDClass:
 		return l.createImage(ctx, v)
-	case HostedClass:
+	case HostedClass, MigratedClass:
 		v.Class = "enforcing"
 	}
 	return l.arrayRequest(ctx, http.MethodPost, "/volumes", map[string]any{"name": v.Name, "class": v.Class, "sizeBytes": v.SizeBytes})
@@ -204,6 +207,9 @@ func (v Volume) createObjects(ctx context.Context, client kubernetes.Interface) 
 	}
 	size := corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(v.SizeBytes, resource.BinarySI)}
 	modes := []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	if v.Share {
+		modes[0] = corev1.ReadWriteMany
+	}
 	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.Name}, Spec: corev1.PersistentVolumeSpec{
 		Capacity: size, AccessModes: modes, StorageClassName: v.Class,
 		PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimRetain,
@@ -215,6 +221,9 @@ func (v Volume) createObjects(ctx context.Context, client kubernetes.Interface) 
 	if csi := volume.Spec.CSI; v.Class == RBDClass {
 		csi.FSType, csi.VolumeAttributes = "ext4", map[string]string{"monitor": cephMonitor, "pool": rbdPool}
 		csi.NodeStageSecretRef = &corev1.SecretReference{Namespace: StorageNamespace, Name: string(WeakUser)}
+	}
+	if v.Class == MigratedClass {
+		volume.Spec.PersistentVolumeSource = corev1.PersistentVolumeSource{AWSElasticBlockStore: &corev1.AWSElasticBlockStoreVolumeSource{VolumeID: v.Name}}
 	}
 	_, err := client.CoreV1().PersistentVolumes().Create(ctx, volume, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {

@@ -82,7 +82,7 @@ func (a *adding) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 	}
-	for _, warning := range found.Warnings {
+	for _, warning := range slices.Concat(found.Warnings, found.CommonShares(workloads, state.Apps)) {
 		a.remark("%s", warning)
 	}
 	for _, w := range workloads {
@@ -90,7 +90,7 @@ func (a *adding) run(cmd *cobra.Command, args []string) error {
 			a.remark("%s", warning)
 		}
 	}
-	apps := a.newApps(workloads, state.Apps)
+	apps := a.newApps(found, workloads, state.Apps)
 	for _, warning := range weakProofs(apps, state) {
 		a.remark("%s", warning)
 	}
@@ -127,7 +127,7 @@ func (a *adding) remark(format string, args ...any) {
 }
 
 // newApps returns an app for each workload that has none and can have one.
-func (a *adding) newApps(workloads []*scan.Workload, existing []v1alpha1.GuardedStatefulApp) (apps []newApp) {
+func (a *adding) newApps(found *scan.Found, workloads []*scan.Workload, existing []v1alpha1.GuardedStatefulApp) (apps []newApp) {
 	taken := map[client.ObjectKey]bool{}
 	for i := range existing {
 		taken[client.ObjectKeyFromObject(&existing[i])] = true
@@ -141,7 +141,7 @@ func (a *adding) newApps(workloads []*scan.Workload, existing []v1alpha1.Guarded
 		case !w.Guardable():
 			a.remark("%s in %s is left out: spec.workloadRef cannot name a %s, so write an app with spec.podSelector for it", w, w.Namespace, w.Kind)
 		default:
-			app := w.NewApp(a.mode, func(name string) bool { return taken[client.ObjectKey{Namespace: w.Namespace, Name: name}] })
+			app := w.NewApp(a.mode, found.ToExclude(w), func(name string) bool { return taken[client.ObjectKey{Namespace: w.Namespace, Name: name}] })
 			taken[client.ObjectKeyFromObject(app)] = true
 			apps = append(apps, newApp{app, w})
 		}

@@ -16,8 +16,8 @@ import (
 
 // NewApp returns a GuardedStatefulApp for the workload. It has no other fields than these, so that all defaults apply.
 // taken reports whether another app of the namespace has a name.
-func (w *Workload) NewApp(mode v1alpha1.Mode, taken func(name string) bool) *unstructured.Unstructured {
-	return &unstructured.Unstructured{Object: map[string]any{
+func (w *Workload) NewApp(mode v1alpha1.Mode, excluded []string, taken func(name string) bool) *unstructured.Unstructured {
+	app := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": v1alpha1.GroupVersion.String(),
 		"kind":       "GuardedStatefulApp",
 		"metadata":   map[string]any{"namespace": w.Namespace, "name": w.appName(taken)},
@@ -26,6 +26,10 @@ func (w *Workload) NewApp(mode v1alpha1.Mode, taken func(name string) bool) *uns
 			"mode":        string(mode),
 		},
 	}}
+	if len(excluded) > 0 {
+		_ = unstructured.SetNestedStringSlice(app.Object, excluded, "spec", "excludeClaims") // spec is a map
+	}
+	return app
 }
 
 // appName returns the workload's name if an app can have it. Pods carry the name of their app as a label.

@@ -38,9 +38,9 @@ func (f *Found) Copies(w *Workload, all []v1alpha1.GuardedStatefulApp) (warnings
 	}
 	for _, claim := range claims {
 		key := w.Namespace + "/" + claim
-		volume := placement.Volume{Claim: claim, Claims: []string{key}, Workloads: []placement.Workload{guarded}, ForcedTogether: f.rules.ForceTogether}
+		volume := placement.Volume{Claim: claim, Claims: []string{key}, Workloads: []placement.Workload{guarded}, BondOf: f.rules.BondOf}
 		for _, c := range volume.StartedCopies(f.users[key]) {
-			warnings = append(warnings, c.Describe()+". With "+w.String()+" under guard, the copy would wait next time. "+c.Remedy())
+			warnings = append(warnings, c.Describe()+". With "+w.String()+" under guard, "+c.Outlook()+". "+c.Remedy())
 		}
 	}
 	return warnings
@@ -72,7 +72,9 @@ func (r *reader) readSharing(ctx context.Context) error {
 	if shared && r.List(ctx, &nodes) != nil {
 		nodes.Items = r.nodesOfPods()
 	}
-	r.found.sharing = sharing{users, inventory.HostRules{Nodes: func() []corev1.Node { return nodes.Items }, Volumes: r.volumeAffinities}}
+	pods := inventory.NewAffinities(r, r)
+	r.found.sharing = sharing{users, inventory.HostRules{Nodes: func() []corev1.Node { return nodes.Items }, Volumes: r.volumeAffinities,
+		Follows: func(p, other *corev1.Pod) bool { return pods.Follows(ctx, p, other) }}}
 	return nil
 }
 

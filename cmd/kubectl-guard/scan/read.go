@@ -33,6 +33,8 @@ type Found struct {
 	// Warnings say what the caller may not read, and what is unknown because of that.
 	Warnings []string
 	sharing
+	// shareWriters has the long-running workloads that write to each share.
+	shareWriters map[shareID][]*Workload
 }
 
 // object is the key of an object.
@@ -69,6 +71,7 @@ func Read(ctx context.Context, c client.Client, namespace string) (*Found, error
 	r.found.Workloads = slices.SortedFunc(maps.Values(r.workloads), func(a, b *Workload) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), cmp.Compare(a.String(), b.String()))
 	})
+	r.found.shareWriters = shareWriters(r.found.Workloads)
 	return &r.found, nil
 }
 
@@ -174,7 +177,8 @@ func (r *reader) addParts(ctx context.Context) error {
 			r.workloads[top] = &Workload{Namespace: top.namespace, Ref: top.Ref}
 		}
 		w := r.workloads[top]
-		w.parts = append(w.parts, part{chain, s.template.Labels, s.pod, r.claimsForOneHost(s.namespace, names, s.claimTemplates)})
+		w.parts = append(w.parts, part{chain, s.template.Labels, s.pod, r.claimsForOneHost(s.namespace, names, s.claimTemplates),
+			r.sharesOf(s.namespace, s.template)})
 	}
 	return nil
 }
@@ -228,7 +232,7 @@ func (r *reader) claimsForOneHost(namespace string, names []string, templates []
 		}
 		c := claim{name: all[i].Name, onePod: slices.Contains(modes, corev1.ReadWriteOncePod), volume: r.volumes[all[i].Spec.VolumeName]}
 		if v := c.volume; v != nil {
-			c.unattached = v.Spec.NFS != nil || v.Spec.CSI != nil && r.unattached[v.Spec.CSI.Driver]
+			c.unattached = v.Spec.NFS != nil || r.unattached[inventory.IDOf(v).Driver]
 		}
 		out = append(out, c)
 	}

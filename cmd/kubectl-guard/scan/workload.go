@@ -64,6 +64,7 @@ type part struct {
 	pod *corev1.Pod
 	// claims are those for one host.
 	claims []claim
+	shares []share
 }
 
 // claim is a claim for one host.

@@ -174,7 +174,7 @@ func (p *planner) checkFencing() {
 	}
 	for on := range platforms {
 		if names := unfenced[on]; len(names) > 0 {
-			p.askForFencing(on, some(names))
+			p.askForFencing(on, names)
 		}
 	}
 }

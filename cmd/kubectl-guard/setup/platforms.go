@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -43,6 +44,7 @@ const (
 	onDisks
 	onHypervisor
 	onHetzner
+	onDigitalOcean
 	onKind
 	// onOther is any other cloud or hypervisor.
 	onOther
@@ -70,6 +72,8 @@ func (p *planner) platformOf(n *corev1.Node) platform {
 		return onHypervisor
 	case "hcloud":
 		return onHetzner
+	case "digitalocean":
+		return onDigitalOcean
 	case "kind":
 		return onKind
 	}
@@ -77,12 +81,14 @@ func (p *planner) platformOf(n *corev1.Node) platform {
 }
 
 // askForFencing names nodes without a fence method. It has a step only where one can be taken.
-func (p *planner) askForFencing(on platform, nodes string) {
+func (p *planner) askForFencing(on platform, names []string) {
+	nodes := some(names)
 	problem := "Nothing can fence " + nodes + ", so the pods of such a node stay held when it hangs or loses power."
 	switch on {
 	case onBareMetal:
 		p.step("List the BMCs of "+nodes+" in a CSV file with the columns node, address, username and password. For virtual machines, see "+
 			manual("guides/vsphere-proxmox.md")+".", "kubectl guard setup --bmcs FILE")
+		p.offerWatchdog(names)
 	case onMetal3:
 		p.step("Have a FencingProfile with the driver metal3 select " + nodes + ": " + manual("guides/bare-metal.md#metal3") + ".")
 	case onUnseenMachine, onNeverOff, onUnprovisioned:
@@ -98,6 +104,10 @@ func (p *planner) askForFencing(on platform, nodes string) {
 		p.step("Write a FencingProfile with the address of the hypervisor's API and an account there: " + manual("guides/vsphere-proxmox.md") + ".")
 	case onHetzner:
 		problem += " Holdfast has no fence driver for Hetzner Cloud: " + manual("guides/clouds.md") + "."
+		p.offerDetaching(forecast.HetznerDriver)
+	case onDigitalOcean:
+		problem += " Holdfast has no fence driver for DigitalOcean: " + manual("guides/clouds.md") + "."
+		p.offerDetaching(forecast.DigitalOceanDriver)
 	case onKind:
 		problem += " The nodes of kind are containers, which have no fence device. Holdfast still holds the pods when a kubelet dies."
 	default:
@@ -105,6 +115,21 @@ func (p *planner) askForFencing(on platform, nodes string) {
 			manual("guides/fence-agents.md") + ". If they are servers with BMCs, give their list to --bmcs instead.")
 	}
 	p.obstacle("%s", problem)
+}
+
+func (p *planner) offerWatchdog(names []string) {
+	fit := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return p.noWatchdog[name] != "" })
+	if len(fit) > 0 && p.whyImpossible(Watchdog) == "" {
+		p.step("If there are no BMCs for " + some(fit) + ", the hardware watchdog of a physical machine can prove its loss. That is a weaker proof, " +
+			"so read its risks in " + manual("guides/without-device.md#hardware-watchdog") + " before you run kubectl guard setup --proof watchdog.")
+	}
+}
+
+func (p *planner) offerDetaching(driver string) {
+	if slices.Contains(p.drivers, driver) {
+		p.step("Holdfast can detach the volumes of a machine that hangs or is stopped, if a FencingProfile lists the driver " + driver +
+			". That is a weaker proof than cutting its power, so decide for yourself: " + manual("guides/without-device.md#detaching-as-a-fence") + ".")
+	}
 }
 
 func (p *planner) askForEC2(nodes string) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
@@ -38,9 +39,10 @@ func (p *planner) readDrivers() {
 		}
 	}
 	for i := range volumes.Items {
-		if v := &volumes.Items[i].Spec; v.CSI != nil {
-			all = append(all, v.CSI.Driver)
-		} else if v.Local == nil && v.HostPath == nil {
+		v := &volumes.Items[i]
+		if driver := inventory.IDOf(v).Driver; driver != "" {
+			all = append(all, driver)
+		} else if v.Spec.Local == nil && v.Spec.HostPath == nil {
 			p.sharedStorage = true
 		}
 	}

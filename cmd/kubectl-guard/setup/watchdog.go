@@ -27,11 +27,8 @@ const (
 	labelHypervisor = "feature.node.kubernetes.io/cpu-cpuid.HYPERVISOR"
 )
 
-// findWatchdogs notes the nodes that cannot have a watchdog, if any is to have one.
+// findWatchdogs notes the nodes that cannot have a watchdog.
 func (p *planner) findWatchdogs() {
-	if !p.asks(Watchdog) && p.config.Spec.Witness.Watchdog == nil {
-		return
-	}
 	p.noWatchdog = map[string]string{}
 	for name, n := range p.linuxNodes {
 		if arch := cmp.Or(n.Labels[corev1.LabelArchStable], "amd64"); arch != "amd64" {

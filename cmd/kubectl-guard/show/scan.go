@@ -29,6 +29,7 @@ type Scan struct {
 // NewScan judges the workloads that have a claim for one host.
 func NewScan(found *scan.Found, s *cluster.State) Scan {
 	out := Scan{Warnings: found.Warnings, Workloads: []scan.Row{}, where: found.Where(), old: s.Old() != ""}
+	out.Warnings = append(out.Warnings, found.CommonShares(found.Workloads, s.Apps)...)
 	for _, w := range found.Workloads {
 		if !w.HasClaimForOneHost() {
 			continue

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
@@ -25,14 +26,14 @@ func (a *Adviser) sharingFindings(ctx context.Context, s *subject) (out []v1alph
 			}
 		}
 	}
-	rules := inventory.CachedHostRules(ctx, a.Cache)
+	rules := inventory.CachedHostRules(ctx, a.Cache, inventory.NewAffinities(a.Cache, a.Live))
 	for _, claim := range s.Guarded.ClaimKeys() {
 		if len(users[claim]) < 2 || s.Claims.ManyHosts(claim) {
 			continue
 		}
 		volume := s.Claims.GuardedVolume(claim, rules, &s.Guarded)
 		for _, c := range volume.StartedCopies(users[claim]) {
-			out = append(out, finding(v1alpha1.ReasonCopyRuns, "", "%s. Holdfast stops neither, and %s. %s", c.Describe(), s.nextCopy(), c.Remedy()))
+			out = append(out, finding(v1alpha1.ReasonCopyRuns, "", "%s. Holdfast stops neither, and %s. %s", c.Describe(), s.nextCopy(c), c.Remedy()))
 		}
 		if writers := volume.LastingWriters(users[claim]); len(writers) > 1 {
 			out = append(out, finding(v1alpha1.ReasonWorkloadsShareClaim, "",
@@ -43,14 +44,14 @@ func (a *Adviser) sharingFindings(ctx context.Context, s *subject) (out []v1alph
 	return out
 }
 
-func (s *subject) nextCopy() string {
+func (s *subject) nextCopy(c *placement.Copy) string {
 	switch {
 	case !s.Capable.MutatingPolicies:
-		return "only from Kubernetes 1.36 on would the copy wait next time"
+		return "from Kubernetes 1.36 on " + c.Outlook()
 	case s.App.Spec.Mode == v1alpha1.ModeObserve:
-		return "in mode Enforce the copy would wait next time"
+		return "in mode Enforce " + c.Outlook()
 	default:
-		return "the copy would wait next time"
+		return c.Outlook()
 	}
 }
 

@@ -51,7 +51,7 @@ func TestFindingsOnSharing(t *testing.T) {
 	}{
 		"the pod from outside is the copy":      {changes{beside}, v1alpha1.ReasonCopyRuns, "pod shop/another is a copy of pod shop/db-0"},
 		"an observed app is told too":           {changes{beside, observed}, v1alpha1.ReasonCopyRuns, "in mode Enforce the copy would wait"},
-		"nothing waits without a gate":          {changes{beside, noGate}, v1alpha1.ReasonCopyRuns, "only from Kubernetes 1.36"},
+		"nothing waits without a gate":          {changes{beside, noGate}, v1alpha1.ReasonCopyRuns, "from Kubernetes 1.36"},
 		"copies are allowed":                    {changes{beside, allow("true")}, v1alpha1.ReasonCopyRuns, ""},
 		"a share has no copies":                 {changes{beside, forManyHosts}, v1alpha1.ReasonCopyRuns, ""},
 		"a worker is no copy":                   {changes{beside, works}, v1alpha1.ReasonCopyRuns, ""},

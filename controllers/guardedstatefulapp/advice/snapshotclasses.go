@@ -54,7 +54,7 @@ func (a *Adviser) snapshotClassFindings(ctx context.Context, s *subject) (out []
 	for claim := range s.Guarded.Claims {
 		switch pv, err := inventory.VolumeOf(ctx, a.Cache, s.App.Namespace, claim); {
 		case err != nil: // not bound yet
-		case pv.Spec.CSI == nil:
+		case pv.Spec.CSI == nil: // Kubernetes' snapshot controller does not translate in-tree volumes
 			add("of claim " + claim + " because its volume has no CSI driver: move the data to one that has")
 		default:
 			if problem := classProblem(classes, asked.VolumeSnapshotClassName, pv.Spec.CSI.Driver); problem != "" {

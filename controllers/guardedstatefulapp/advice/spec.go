@@ -35,26 +35,42 @@ func (s *subject) rolloutFindings() []v1alpha1.Finding {
 			"and its maxUnavailable lets the old one stop only when the new one is ready, or when you delete its ReplicaSet", w.Name, claim)}
 }
 
-// sharedClaimFindings returns the claims for many hosts that other workloads write to. Their pods and the app's wait for
-// each other.
+// sharedClaimFindings returns the guarded claims for many hosts that other workloads write to. Their pods and the app's wait for
+// each other, also if only another app guards the claim.
 func (s *subject) sharedClaimFindings() (out []v1alpha1.Finding) {
-	for _, p := range s.OtherPods {
-		for _, claim := range s.Claims.WrittenBy(p) {
-			if p.Namespace != s.App.Namespace || placement.Finished(p) || !s.Guarded.Claims[claim] || !s.Claims.ManyHosts(p.Namespace+"/"+claim) {
-				continue
-			}
-			const shared = "other workloads write to claim %s too, and under guard all its writers must run on one node: "
-			if len(s.Guarded.ClaimEntries()) == 1 { // an app without a claim is not accepted
-				out = append(out, finding(v1alpha1.ReasonClaimShared, "", shared+"delete this GuardedStatefulApp if several may write at once, because it guards no other claim", claim))
-				continue
-			}
-			exclude := s.changeApp("add "+claim+" to spec.excludeClaims", "merge",
-				map[string]any{"spec": map[string]any{"excludeClaims": append(slices.Clone(s.App.Spec.ExcludeClaims), claim)}})
-			out = append(out, exclude.finding(v1alpha1.ReasonClaimShared,
-				shared+"add it to spec.excludeClaims if several may write at once", claim))
+	if len(s.Sharing.Others) == 0 {
+		return nil
+	}
+	guards := s.Sharing.Guards
+	claims := slices.Collect(maps.Keys(s.Guarded.Claims))
+	for _, p := range s.LivePods() {
+		claims = append(claims, guards.GatedClaims(p, "")...)
+	}
+	slices.Sort(claims)
+	for _, claim := range slices.Compact(claims) {
+		writes := func(p *corev1.Pod) bool {
+			user, found := guards.Claims().UserOf(s.App.Namespace, []string{claim}, p)
+			return found && user.ManyHosts && !placement.Finished(p)
+		}
+		if slices.ContainsFunc(s.Sharing.Others, writes) {
+			out = append(out, s.sharedClaimFinding(claim))
 		}
 	}
 	return out
+}
+
+func (s *subject) sharedClaimFinding(claim string) v1alpha1.Finding {
+	const shared = "other workloads write to claim %s too, and under guard its writers wait for each other and are kept on one node. %s"
+	advice := placement.ExclusionAdvice([]string{claim}, s.Sharing.Guards.KeysOfClaim(s.App.Namespace+"/"+claim))
+	switch {
+	case !s.Guarded.Claims[claim]:
+		return finding(v1alpha1.ReasonClaimShared, "", shared, claim, advice)
+	case len(s.Guarded.ClaimEntries()) == 1: // an app without a claim is not accepted
+		return finding(v1alpha1.ReasonClaimShared, "", shared+". This app guards no other claim, so delete this GuardedStatefulApp instead of changing it", claim, advice)
+	}
+	exclude := s.changeApp("add "+claim+" to spec.excludeClaims", "merge",
+		map[string]any{"spec": map[string]any{"excludeClaims": append(slices.Clone(s.App.Spec.ExcludeClaims), claim)}})
+	return exclude.finding(v1alpha1.ReasonClaimShared, shared, claim, advice)
 }
 
 // exclusionFindings returns the claims that are guarded although the app excludes them.

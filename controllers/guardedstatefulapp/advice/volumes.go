@@ -28,6 +28,7 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 		if err != nil {
 			continue // not bound yet
 		}
+		driver := inventory.IDOf(pv).Driver
 		switch local := a.onOneNode(ctx, pv); {
 		case isLoose(pv):
 			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "",
@@ -41,11 +42,11 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
 				"the volume of claim %s is used without attaching it: Kubernetes does not prevent a second node from writing, only Holdfast does%s",
 				claim, s.onlyHoldfastRemedy()))
-		case pv.Spec.CSI != nil && (forecast.StorageOf(pv.Spec.CSI.Driver).EnforcesNothing || inventory.WhyDetachCutsNothing(pv) != ""):
+		case forecast.StorageOf(driver).EnforcesNothing, inventory.WhyDetachCutsNothing(pv) != "":
 			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
 				"an attachment of driver %s enforces nothing by default: "+
 					"once a pod is deleted by force, Kubernetes does not prevent a second node from writing, only Holdfast does%s",
-				pv.Spec.CSI.Driver, s.onlyHoldfastRemedy()))
+				driver, s.onlyHoldfastRemedy()))
 		}
 	}
 	return out
@@ -141,10 +142,11 @@ var operators = map[corev1.NodeSelectorOperator]selection.Operator{
 
 // needsAttach reports whether a volume must be attached to a host before use.
 func (a *Adviser) needsAttach(ctx context.Context, pv *corev1.PersistentVolume) bool {
+	name := inventory.IDOf(pv).Driver
 	switch s := pv.Spec.PersistentVolumeSource; {
-	case s.CSI != nil:
+	case name != "":
 		var driver storagev1.CSIDriver
-		if err := a.Cache.Get(ctx, types.NamespacedName{Name: s.CSI.Driver}, &driver); err != nil {
+		if err := a.Cache.Get(ctx, types.NamespacedName{Name: name}, &driver); err != nil {
 			return true // attaching is the default
 		}
 		return driver.Spec.AttachRequired == nil || *driver.Spec.AttachRequired

@@ -26,6 +26,7 @@ type State struct {
 	Claims  *inventory.ClaimIndex
 	// OtherPods use one of the app's volumes but are not its own pods. They may be in any namespace.
 	OtherPods []*corev1.Pod
+	Sharing   inventory.Sharing
 	// HeldVolumes are those of its volumes that are held without a pod.
 	HeldVolumes []v1alpha1.HeldVolume
 	// Incidents are the open ones, by node.

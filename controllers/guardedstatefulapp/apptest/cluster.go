@@ -27,6 +27,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 )
@@ -45,6 +46,8 @@ type Cluster struct {
 	MorePods []*corev1.Pod
 	Budgets  []*policyv1.PodDisruptionBudget
 	Hosts    []*corev1.Node
+	// Listed is the namespace's list of guarded claims at the start.
+	Listed string
 	// Profile is the FencingProfile, or nil.
 	Profile *v1alpha1.FencingProfile
 	// LeaseStaleSeconds is a setting of the GuardConfig.
@@ -141,7 +144,9 @@ func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 	if !c.NoMutatingPolicies || c.Effective != "" {
 		mapper.Add(admissionv1.SchemeGroupVersion.WithKind("MutatingAdmissionPolicy"), meta.RESTScopeRoot)
 	}
-	objects := []client.Object{c.App, c.Claim, c.Volume, c.Driver, c.Pod, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}}
+	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
+	admission.SetList(shop, v1alpha1.AnnotationClaims, c.Listed)
+	objects := []client.Object{c.App, c.Claim, c.Volume, c.Driver, c.Pod, shop}
 	objects = append(objects, c.More...)
 	if c.Workload != nil {
 		objects = append(objects, c.Workload)

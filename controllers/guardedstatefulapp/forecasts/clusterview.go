@@ -42,6 +42,8 @@ type SharedCluster struct {
 type clusterView struct {
 	at    evidence.Instant
 	nodes []corev1.Node
+	// controlPlane has the names of its Nodes.
+	controlPlane []string
 	// overdue has the leases that have missed a renewal, by host.
 	overdue map[string]overdueLease
 	// rooms is dropped after roomsMaxAge, because it takes requests to the API server.
@@ -74,10 +76,14 @@ func (c *SharedCluster) view(ctx context.Context, r *Reader) clusterView {
 	}
 	slices.SortFunc(nodes.Items, func(a, b corev1.Node) int { return strings.Compare(a.Name, b.Name) })
 	v.at, v.nodes, v.overdue = now, nodes.Items, map[string]overdueLease{}
+	v.controlPlane = nil
 	for i := range v.nodes {
 		n := &v.nodes[i]
+		if leaders.RunsControlPlane(n) {
+			v.controlPlane = append(v.controlPlane, n.Name)
+		}
 		if r.Prober.Leases == nil {
-			break
+			continue
 		}
 		if l := r.Prober.Leases.Lease(n.Name, true, false); l.Age > verdict.RenewalDueAfter(l) {
 			v.overdue[n.Name] = overdueLease{l, n.Spec.Unschedulable || n.Annotations[v1alpha1.AnnotationMaintenance] != ""}

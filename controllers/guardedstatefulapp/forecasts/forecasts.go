@@ -71,7 +71,8 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 		if p := &s.Guarded.Pods[i]; p.Spec.NodeName != "" && !placement.Finished(p) {
 			why, _ := others.WhyNone(ctx, p, s.Guarded.Workload) // a read that fails now says nothing about an incident
 			pod := podOf(&s.App, string(p.UID), why)
-			pod.Orphan, pod.Volumes = metav1.GetControllerOfNoCopy(p) == nil, inventory.VolumesOf(ctx, r.Cache, p)
+			pod.Orphan, pod.Volumes = metav1.GetControllerOfNoCopy(p) == nil, inventory.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
+			pod.SuccessorWaits = gate{s, cluster, others, incidents}.successorWaits(ctx, p)
 			pod.SuccessorRefusal = inventory.SuccessorRefusal(ctx, r.Cache, p)
 			byHost[p.Spec.NodeName], byUID[pod.Name] = append(byHost[p.Spec.NodeName], pod), p
 		}
@@ -82,6 +83,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 			continue // the condition FencingReady says that the Node is missing
 		}
 		host.Nodes, host.Late = len(cluster.nodes), cluster.lateBeside(name, host.Policy)
+		host.OnlyControlPlane = slices.Equal(cluster.controlPlane, []string{name})
 		host.Attachments = r.attachmentsOf(ctx, host)
 		r.addBlocklist(ctx, &host, blocklist.Hosts{Nodes: cluster.nodes, Incidents: incidents}, cluster.node(name))
 		host.DetachRefused = host.Detaches() && r.Writes.DetachRefused(host)
@@ -121,7 +123,7 @@ func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulA
 	var p corev1.Pod
 	key := types.NamespacedName{Namespace: app.Namespace, Name: m.Pod}
 	if withVolumes && r.Cache.Get(ctx, key, &p, client.UnsafeDisableDeepCopy) == nil && !placement.Finished(&p) {
-		out.Volumes = inventory.VolumesOf(ctx, r.Cache, &p)
+		out.Volumes = inventory.GuardedVolumesOf(ctx, r.Cache, &p, app)
 	}
 	return out
 }

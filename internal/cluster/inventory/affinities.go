@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package podgate
+package inventory
 
 import (
 	"context"
@@ -13,21 +13,25 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 const (
-	// maxQueries is how many lists of pods one state asks for, and maxMatches how many pods each may have.
+	// maxQueries is how many lists of pods one reconcile asks for, and maxMatches how many pods each may have.
 	maxQueries = 32
 	maxMatches = 200
 )
 
-// affinities evaluates the required rules between pods as the scheduler does, for one state. It asks the API server, because the
-// cache lacks the pods without claims. What it cannot read keeps no pod waiting.
-type affinities struct {
+// Affinities evaluates the required rules between pods as the scheduler does, for one reconcile. It asks the API server, because the
+// cache lacks the pods without claims.
+type Affinities struct {
 	cache, live client.Reader
 	listed      map[podQuery]podAnswer
+}
+
+// NewAffinities reads Namespaces from cache, and pods from live.
+func NewAffinities(cache, live client.Reader) *Affinities {
+	return &Affinities{cache: cache, live: live, listed: map[podQuery]podAnswer{}}
 }
 
 type podQuery struct{ namespace, selector string }
@@ -40,15 +44,15 @@ type podAnswer struct {
 
 func isOnHost(p *corev1.Pod) bool { return p.Spec.NodeName != "" && !placement.TerminalPhase(p) }
 
-// missedBy returns the labels that a pod's affinity requires, if no pod on a host has them. One of the known pods may spare it
-// the request.
-func (a *affinities) missedBy(ctx context.Context, p *corev1.Pod, known []*corev1.Pod) string {
+// MissedBy returns the labels that a pod's affinity requires, if no pod on a host has them. One of the known pods may spare it
+// the request. What cannot be read is not missed.
+func (a *Affinities) MissedBy(ctx context.Context, p *corev1.Pod, known []*corev1.Pod) string {
 	terms := placement.RequiredPods(p)
-	satisfies := func(other *corev1.Pod) bool { return isOnHost(other) && a.selects(ctx, p, other, terms...) }
-	if a.selects(ctx, p, p, terms...) || slices.ContainsFunc(known, satisfies) { // the first pod of a group needs no other
+	satisfies := func(other *corev1.Pod) bool { return isOnHost(other) && a.Selects(ctx, p, other, terms...) }
+	if a.Selects(ctx, p, p, terms...) || slices.ContainsFunc(known, satisfies) { // the first pod of a group needs no other
 		return ""
 	}
-	if hosts, complete := a.hostsWith(ctx, p, terms...); len(hosts) > 0 || !complete {
+	if hosts, complete := a.HostsWith(ctx, p, terms...); len(hosts) > 0 || !complete {
 		return ""
 	}
 	var wanted []string
@@ -58,17 +62,17 @@ func (a *affinities) missedBy(ctx context.Context, p *corev1.Pod, known []*corev
 	return foreign.Text(strings.Join(wanted, ","))
 }
 
-// selects reports whether all these terms of a pod select the other. The scheduler counts no pod that meets only a part of an affinity.
-func (a *affinities) selects(ctx context.Context, p, other *corev1.Pod, terms ...corev1.PodAffinityTerm) bool {
+// Selects reports whether all these terms of a pod select the other. The scheduler counts no pod that meets only a part of an affinity.
+func (a *Affinities) Selects(ctx context.Context, p, other *corev1.Pod, terms ...corev1.PodAffinityTerm) bool {
 	for _, term := range terms {
-		if !inventory.Selects(term.LabelSelector, other.Labels) || !a.looksInto(ctx, p, term, other.Namespace) {
+		if !Selects(term.LabelSelector, other.Labels) || !a.looksInto(ctx, p, term, other.Namespace) {
 			return false
 		}
 	}
 	return true
 }
 
-func (a *affinities) looksInto(ctx context.Context, p *corev1.Pod, term corev1.PodAffinityTerm, namespace string) bool {
+func (a *Affinities) looksInto(ctx context.Context, p *corev1.Pod, term corev1.PodAffinityTerm, namespace string) bool {
 	switch {
 	case slices.Contains(term.Namespaces, namespace):
 		return true
@@ -77,7 +81,7 @@ func (a *affinities) looksInto(ctx context.Context, p *corev1.Pod, term corev1.P
 	}
 	var ns corev1.Namespace
 	err := a.cache.Get(ctx, client.ObjectKey{Name: namespace}, &ns, client.UnsafeDisableDeepCopy)
-	return err != nil || inventory.Selects(term.NamespaceSelector, ns.Labels)
+	return err != nil || Selects(term.NamespaceSelector, ns.Labels)
 }
 
 // onlyNamespace returns the namespace in which a term selects pods, or "" if there may be several.
@@ -92,19 +96,19 @@ func onlyNamespace(p *corev1.Pod, term corev1.PodAffinityTerm) string {
 	}
 }
 
-// hostsWith returns the Nodes with a pod that all these terms select. There must be at least one term.
-func (a *affinities) hostsWith(ctx context.Context, p *corev1.Pod, terms ...corev1.PodAffinityTerm) (nodes map[string]bool, complete bool) {
+// HostsWith returns the Nodes with a pod that all these terms select. There must be at least one term.
+func (a *Affinities) HostsWith(ctx context.Context, p *corev1.Pod, terms ...corev1.PodAffinityTerm) (nodes map[string]bool, complete bool) {
 	found := a.list(ctx, onlyNamespace(p, terms[0]), terms[0].LabelSelector)
 	nodes = map[string]bool{}
 	for _, other := range found.pods {
-		if a.selects(ctx, p, other, terms...) {
+		if a.Selects(ctx, p, other, terms...) {
 			nodes[other.Spec.NodeName] = true
 		}
 	}
 	return nodes, found.complete
 }
 
-func (a *affinities) list(ctx context.Context, namespace string, wanted *metav1.LabelSelector) podAnswer {
+func (a *Affinities) list(ctx context.Context, namespace string, wanted *metav1.LabelSelector) podAnswer {
 	if wanted == nil {
 		return podAnswer{complete: true}
 	}

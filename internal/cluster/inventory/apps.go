@@ -228,7 +228,7 @@ func (a App) owns(p *corev1.Pod) bool {
 		return slices.ContainsFunc(ClaimsOf(p), func(claim string) bool { return w.Kind != KindPods || !Excludes(&a.GuardedStatefulApp, claim) })
 	}
 	left := metav1.GetControllerOfNoCopy(p) == nil || a.Workload == nil
-	return left && p.Labels[v1alpha1.LabelApp] == a.Name && looksOwnedBy(a.Spec.WorkloadRef, p.Name)
+	return left && p.Labels[v1alpha1.LabelApp] == a.Name && looksOwnedBy(a.Spec.WorkloadRef, p)
 }
 
 // addClaims adds the existing claims that the template or the namespace's list names. A claim whose last pod is deleted

@@ -22,7 +22,7 @@ import (
 )
 
 // DescribeAttachment returns an attachment as the engine sees it, without its app. If its PersistentVolume cannot be read or
-// is not of a CSI driver, it has no handle, and counts as one that several hosts may attach.
+// its handle is in doubt, it has no handle, and counts as one that several hosts may attach.
 func DescribeAttachment(ctx context.Context, c client.Reader, a *storagev1.VolumeAttachment) evidence.Attachment {
 	seen := evidence.Attachment{
 		Name: a.Name, Volume: ptr.Deref(a.Spec.Source.PersistentVolumeName, ""), Driver: a.Spec.Attacher,
@@ -43,8 +43,8 @@ func DescribeAttachment(ctx context.Context, c client.Reader, a *storagev1.Volum
 	}
 	seen.Claim = claimedBy(&pv)
 	seen.Shared = !forOneHost(&pv)
-	if pv.Spec.CSI != nil {
-		seen.Handle = pv.Spec.CSI.VolumeHandle
+	seen.Handle = IDOf(&pv).trustedHandle(a)
+	if seen.Handle != "" {
 		seen.WhyMany = cmp.Or(WhyDetachCutsNothing(&pv), whySharedMapping(a))
 		seen.OneHost = forOneHost(&pv) && seen.WhyMany == ""
 		seen.AttachedOnly = seen.OneHost && !forecast.StorageOf(seen.Driver).EnforcesNothing
@@ -76,7 +76,7 @@ func forOneHost(pv *corev1.PersistentVolume) bool {
 // WhyDetachCutsNothing says why a host can write to a CSI volume after its detach, if the volume shows that. The words follow the
 // volume's name.
 func WhyDetachCutsNothing(pv *corev1.PersistentVolume) string {
-	switch storage := forecast.StorageOf(pv.Spec.CSI.Driver); {
+	switch storage := forecast.StorageOf(IDOf(pv).Driver); {
 	case storage.Name == forecast.Mayastor:
 		return "is of Mayastor, whose detach succeeds without reaching a node that does not answer"
 	case storage.Name == forecast.Trident && pv.Spec.CSI.VolumeAttributes["protocol"] != "block":
@@ -106,13 +106,19 @@ func whySharedMapping(a *storagev1.VolumeAttachment) string {
 func AttachedOnly(ctx context.Context, c client.Reader, p *corev1.Pod) bool {
 	for _, claim := range ClaimsOf(p) {
 		pv, err := VolumeOf(ctx, c, p.Namespace, claim)
-		if err != nil || pv.Spec.CSI == nil || !forOneHost(pv) || WhyDetachCutsNothing(pv) != "" ||
-			forecast.StorageOf(pv.Spec.CSI.Driver).EnforcesNothing {
+		if err != nil || !forOneHost(pv) {
+			return false
+		}
+		id := IDOf(pv)
+		if id.Driver == "" || WhyDetachCutsNothing(pv) != "" || forecast.StorageOf(id.Driver).EnforcesNothing {
 			return false
 		}
 		var driver storagev1.CSIDriver
-		err = c.Get(ctx, client.ObjectKey{Name: pv.Spec.CSI.Driver}, &driver, client.UnsafeDisableDeepCopy)
-		if client.IgnoreNotFound(err) != nil || !ptr.Deref(driver.Spec.AttachRequired, true) {
+		err = c.Get(ctx, client.ObjectKey{Name: id.Driver}, &driver, client.UnsafeDisableDeepCopy)
+		if !id.migrated { // without its CSIDriver, the cluster may not migrate a volume
+			err = client.IgnoreNotFound(err)
+		}
+		if err != nil || !ptr.Deref(driver.Spec.AttachRequired, true) {
 			return false
 		}
 	}

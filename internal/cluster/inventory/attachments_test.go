@@ -35,7 +35,7 @@ func TestDetachCountsOnlyWhereItCutsTheHostOff(t *testing.T) {
 		"a group of another host": {trident, "block", "node-12", "iscsiIgroup", "node-1" + uuid, "initiator group"},
 	} {
 		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
-		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: c.driver, VolumeAttributes: map[string]string{"protocol": c.protocol}}
+		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: c.driver, VolumeHandle: "h", VolumeAttributes: map[string]string{"protocol": c.protocol}}
 		a := &storagev1.VolumeAttachment{
 			Spec:   storagev1.VolumeAttachmentSpec{Attacher: c.driver, NodeName: c.host, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
 			Status: storagev1.VolumeAttachmentStatus{Attached: true, AttachmentMetadata: map[string]string{c.key: c.group}}}

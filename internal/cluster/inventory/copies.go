@@ -41,7 +41,7 @@ func CopyPolicyOf(app client.Object) CopyPolicy {
 // GuardedVolume returns what tells the copies on a claim for one host, which is given as "namespace/claim". The apps guard it.
 func (c *ClaimIndex) GuardedVolume(claim string, rules *HostRules, apps ...*App) placement.Volume {
 	_, name, _ := strings.Cut(claim, "/")
-	v := placement.Volume{Claim: name, Claims: c.SameVolume(claim), OnePod: c.OnePod(claim), ForcedTogether: rules.ForceTogether}
+	v := placement.Volume{Claim: name, Claims: c.SameVolume(claim), OnePod: c.OnePod(claim), BondOf: rules.BondOf}
 	for _, a := range apps {
 		w := placement.Workload{App: a.Key(), AllowsCopies: CopyPolicyOf(a) == CopiesAllowed, Owns: a.ownsOrWill}
 		for _, same := range v.Claims {

@@ -38,7 +38,7 @@ func (a App) ExpectedPods(lost []string) []string {
 		}
 		return out
 	}
-	if a.Workload.Kind == KindDeployment && !slices.ContainsFunc(lost, func(name string) bool { return looksOwnedBy(a.Spec.WorkloadRef, name) }) {
+	if a.Workload.Kind == KindDeployment && !slices.ContainsFunc(lost, func(name string) bool { return strings.HasPrefix(name, a.Workload.Name+"-") }) {
 		return nil
 	}
 	// A Deployment may ask for billions. Any number above that of its pods says just as well that some are missing.

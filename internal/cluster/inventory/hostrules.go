@@ -21,11 +21,14 @@ type HostRules struct {
 	// Nodes returns all Nodes, and Volumes the node affinities of a pod's volumes.
 	Nodes   func() []corev1.Node
 	Volumes func(*corev1.Pod) []*corev1.NodeSelector
+	// Follows is [Affinities.Follows].
+	Follows func(p, other *corev1.Pod) bool
 }
 
 // CachedHostRules returns rules for one reconcile, which read the cache only when they are asked.
-func CachedHostRules(ctx context.Context, c client.Reader) *HostRules {
+func CachedHostRules(ctx context.Context, c client.Reader, pods *Affinities) *HostRules {
 	return &HostRules{
+		Follows: func(p, other *corev1.Pod) bool { return pods.Follows(ctx, p, other) },
 		Nodes: sync.OnceValue(func() []corev1.Node {
 			var nodes corev1.NodeList
 			_ = c.List(ctx, &nodes, client.UnsafeDisableDeepCopy) // see HostRules
@@ -38,48 +41,51 @@ func CachedHostRules(ctx context.Context, c client.Reader) *HostRules {
 	}
 }
 
-// ForceTogether reports whether two pods would have to run on one host without Holdfast too.
-func (r *HostRules) ForceTogether(a, b *corev1.Pod) bool {
-	if follows(a, b) || follows(b, a) {
-		return true
+// BondOf says what would put two pods on one host without Holdfast too.
+func (r *HostRules) BondOf(a, b *corev1.Pod) placement.Bond {
+	if r.Follows(a, b) || r.Follows(b, a) {
+		return placement.ByUser
 	}
-	host := r.onlyHost(a)
-	return host != "" && host == r.onlyHost(b)
+	volumes := r.Volumes(a)
+	host := r.onlyHost(a, volumes)
+	if host == nil || host != r.onlyHost(b, r.Volumes(b)) {
+		return placement.NoBond
+	}
+	isLocal := func(v *corev1.NodeSelector) bool {
+		return slices.ContainsFunc(valuesIn(v), func(name string) bool { return name == host.Name || name == host.Labels[corev1.LabelHostname] })
+	}
+	if slices.ContainsFunc(volumes, isLocal) || r.onlyHost(a, nil) != nil {
+		return placement.ByUser
+	}
+	return placement.ByZone
 }
 
-// follows reports whether a pod requires the host of the other, or both require that of the same third pod.
-func follows(p, other *corev1.Pod) bool {
-	for _, term := range sameHostTerms(p) {
-		if p.Namespace != other.Namespace && !slices.Contains(term.Namespaces, other.Namespace) {
-			continue
-		}
-		same := func(theirs corev1.PodAffinityTerm) bool { return reflect.DeepEqual(term, theirs) }
-		if Selects(term.LabelSelector, other.Labels) || slices.ContainsFunc(sameHostTerms(other), same) {
-			return true
+// Follows reports whether a pod's affinity leaves it only the host of the other: it requires that pod, or both require the same
+// third one. A term selects labels, so that holds only while no further host has a pod with them. It is false in doubt.
+func (a *Affinities) Follows(ctx context.Context, p, other *corev1.Pod) bool {
+	terms := placement.RequiredPods(p)
+	if !slices.ContainsFunc(terms, func(term corev1.PodAffinityTerm) bool { return term.TopologyKey == corev1.LabelHostname }) {
+		return false
+	}
+	hosts, complete := a.HostsWith(ctx, p, terms...)
+	sameThird := len(hosts) > 0 && p.Namespace == other.Namespace && reflect.DeepEqual(terms, placement.RequiredPods(other))
+	for _, one := range []*corev1.Pod{p, other} {
+		if isOnHost(one) {
+			hosts[one.Spec.NodeName] = true
 		}
 	}
-	return false
+	return complete && len(hosts) <= 1 && (sameThird || a.Selects(ctx, p, other, terms...))
 }
 
-func sameHostTerms(p *corev1.Pod) (terms []corev1.PodAffinityTerm) {
-	for _, term := range placement.RequiredPods(p) {
-		if term.TopologyKey == corev1.LabelHostname && term.LabelSelector != nil {
-			terms = append(terms, term)
-		}
-	}
-	return terms
-}
-
-// onlyHost returns the one Node that the rules of a pod and of its volumes leave, or "". Taints and cordons come and go, and do not count.
-func (r *HostRules) onlyHost(p *corev1.Pod) (host string) {
+// onlyHost returns the one Node that the rules of a pod and of its volumes leave, or nil. Taints and cordons come and go, and do not count.
+func (r *HostRules) onlyHost(p *corev1.Pod, volumes []*corev1.NodeSelector) (host *corev1.Node) {
 	own := &corev1.Pod{Spec: corev1.PodSpec{NodeSelector: maps.Clone(p.Spec.NodeSelector), Affinity: p.Spec.Affinity}}
 	if placement.RecordedConstraints(p).Host != "" {
 		delete(own.Spec.NodeSelector, corev1.LabelHostname)
 	}
-	volumes := r.Volumes(p)
 	hasAffinity := p.Spec.Affinity != nil && p.Spec.Affinity.NodeAffinity != nil
 	if len(volumes)+len(own.Spec.NodeSelector) == 0 && !hasAffinity {
-		return ""
+		return nil
 	}
 	needs := NeedsOf(own, volumes)
 	nodes := r.Nodes()
@@ -87,10 +93,10 @@ func (r *HostRules) onlyHost(p *corev1.Pod) (host string) {
 		if !needs.Selects(&nodes[i]) {
 			continue
 		}
-		if host != "" {
-			return ""
+		if host != nil {
+			return nil
 		}
-		host = nodes[i].Name
+		host = &nodes[i]
 	}
 	return host
 }

@@ -85,7 +85,7 @@ func Indexes() []CacheIndex {
 		{replicaSet, IndexReplicaSetOwner, controllerUID},
 		{&corev1.PersistentVolumeClaim{}, IndexClaimVolume, func(o client.Object) []string { return nonEmpty(o.(*corev1.PersistentVolumeClaim).Spec.VolumeName) }},
 		{&corev1.PersistentVolumeClaim{}, indexClaimStem, func(o client.Object) []string { return []string{admission.Stem(o.GetName())} }},
-		{&corev1.PersistentVolume{}, IndexVolumeStorage, volume(func(pv *corev1.PersistentVolume) []string { return nonEmpty(volumeKey(pv)) })},
+		{&corev1.PersistentVolume{}, IndexVolumeStorage, volume(func(pv *corev1.PersistentVolume) []string { return nonEmpty(VolumeKey(pv)) })},
 		{&corev1.PersistentVolume{}, IndexVolumeClaim, volume(func(pv *corev1.PersistentVolume) []string { return nonEmpty(claimedBy(pv)) })},
 		{&corev1.PersistentVolume{}, IndexVolumeDriver, volume(guardedDriver)},
 		{&corev1.PersistentVolume{}, IndexVolumeHost, volume(hostsOf)},
@@ -125,10 +125,10 @@ func constrained(p *corev1.Pod) []string {
 }
 
 func guardedDriver(pv *corev1.PersistentVolume) []string {
-	if pv.Spec.CSI == nil || pv.Labels[v1alpha1.LabelGuardedVolume] == "" {
+	if pv.Labels[v1alpha1.LabelGuardedVolume] == "" {
 		return nil
 	}
-	return []string{pv.Spec.CSI.Driver}
+	return nonEmpty(IDOf(pv).Driver)
 }
 
 func nonEmpty(s string) []string {

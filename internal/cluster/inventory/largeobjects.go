@@ -65,7 +65,8 @@ func shrinkIfLarge(o client.Object) {
 		o.Spec.Selector, o.Spec.Ports = labelsUnlessLarge(o.Spec.Selector), slices.Clone(o.Spec.Ports[:min(len(o.Spec.Ports), maxKept)])
 	case *corev1.PersistentVolumeClaim:
 		o.Labels, o.Annotations, o.Status = nil, nil, corev1.PersistentVolumeClaimStatus{Phase: o.Status.Phase}
-		o.Spec = corev1.PersistentVolumeClaimSpec{VolumeName: short(o.Spec.VolumeName), AccessModes: slices.Clone(slices.Compact(slices.Sorted(slices.Values(o.Spec.AccessModes))))}
+		o.Spec = corev1.PersistentVolumeClaimSpec{VolumeName: short(o.Spec.VolumeName), VolumeMode: o.Spec.VolumeMode,
+			AccessModes: slices.Clone(slices.Compact(slices.Sorted(slices.Values(o.Spec.AccessModes))))}
 	case *metav1.PartialObjectMetadata:
 	default:
 		return

@@ -18,14 +18,15 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
-// VolumesOf returns the CSI volumes of a pod's claims. A claim that cannot be resolved has an empty driver, which is
+// VolumesOf returns the volumes of a pod's claims. A claim that no CSI driver is known for has an empty driver, which is
 // covered only by isolation of the whole host. So has a volume in the pod's own spec that another host may reach.
 func VolumesOf(ctx context.Context, c client.Reader, p *corev1.Pod) []evidence.Volume {
 	var out []evidence.Volume
 	for _, claim := range ClaimsOf(p) {
 		v := evidence.Volume{Claim: claim}
-		if pv, err := VolumeOf(ctx, c, p.Namespace, claim); err == nil && pv.Spec.CSI != nil {
-			v.Driver, v.Handle, v.Name, v.OneHost = pv.Spec.CSI.Driver, pv.Spec.CSI.VolumeHandle, pv.Name, forOneHost(pv)
+		if pv, err := VolumeOf(ctx, c, p.Namespace, claim); err == nil {
+			id := IDOf(pv)
+			v = evidence.Volume{Claim: claim, Driver: id.Driver, Handle: id.Handle, Name: pv.Name, OneHost: forOneHost(pv)}
 		}
 		out = append(out, v)
 	}
@@ -62,18 +63,22 @@ func LocalVolumesOn(ctx context.Context, c client.Reader, n *corev1.Node) (names
 }
 
 // hostsOf returns the values by which a volume that was ever claimed may name its host. Each local driver has a key of its own.
-func hostsOf(pv *corev1.PersistentVolume) (hosts []string) {
+func hostsOf(pv *corev1.PersistentVolume) []string {
 	if pv.Spec.ClaimRef == nil || pv.Spec.NodeAffinity == nil || pv.Spec.NodeAffinity.Required == nil {
 		return nil
 	}
-	for _, term := range pv.Spec.NodeAffinity.Required.NodeSelectorTerms {
+	return valuesIn(pv.Spec.NodeAffinity.Required)
+}
+
+func valuesIn(selector *corev1.NodeSelector) (values []string) {
+	for _, term := range selector.NodeSelectorTerms {
 		for _, r := range slices.Concat(term.MatchExpressions, term.MatchFields) {
 			if r.Operator == corev1.NodeSelectorOpIn {
-				hosts = append(hosts, r.Values...)
+				values = append(values, r.Values...)
 			}
 		}
 	}
-	return hosts
+	return values
 }
 
 var errNotBound = errors.New("not bound")
@@ -106,7 +111,7 @@ type ClaimIndex struct {
 }
 
 // accessModes summarizes the access modes of a claim.
-type accessModes struct{ manyHosts, onePod bool }
+type accessModes struct{ manyHosts, onePod, share bool }
 
 // ReadClaimIndex returns the index of all claims and PersistentVolumes that share a volume with the given ones. The
 // reader must have [Indexes].
@@ -128,7 +133,7 @@ func ReadClaimIndex(ctx context.Context, c client.Reader, claims []string, persi
 			continue
 		}
 		if err == nil {
-			err = out.readAliases(ctx, c, volumeKey(&pv))
+			err = out.readAliases(ctx, c, VolumeKey(&pv))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read volume %s: %w", name, err)
@@ -150,13 +155,13 @@ func (c *ClaimIndex) volumeOf(ctx context.Context, from client.Reader, claim str
 		return "", err
 	}
 	if err == nil {
-		c.modes[claim] = modesOf(pvc.Spec.AccessModes)
+		c.modes[claim] = modesOf(&pvc)
 	}
 	if pvc.Spec.VolumeName != "" {
 		var pv corev1.PersistentVolume
 		err := from.Get(ctx, types.NamespacedName{Name: pvc.Spec.VolumeName}, &pv, client.UnsafeDisableDeepCopy)
 		if err == nil {
-			return c.bind(claim, volumeKey(&pv)), nil
+			return c.bind(claim, VolumeKey(&pv)), nil
 		}
 		if !apierrors.IsNotFound(err) {
 			return "", err
@@ -167,7 +172,7 @@ func (c *ClaimIndex) volumeOf(ctx context.Context, from client.Reader, claim str
 		return "", err
 	}
 	first := slices.MinFunc(naming.Items, func(a, b corev1.PersistentVolume) int { return strings.Compare(a.Name, b.Name) })
-	return c.bind(claim, volumeKey(&first)), nil
+	return c.bind(claim, VolumeKey(&first)), nil
 }
 
 // readAliases adds every PersistentVolume and every claim of a volume.
@@ -207,11 +212,12 @@ func claimedBy(pv *corev1.PersistentVolume) string {
 	return ""
 }
 
-func modesOf(list []corev1.PersistentVolumeAccessMode) accessModes {
+func modesOf(pvc *corev1.PersistentVolumeClaim) accessModes {
+	list := pvc.Spec.AccessModes
 	one := func(m corev1.PersistentVolumeAccessMode) bool {
 		return m != corev1.ReadWriteMany && m != corev1.ReadOnlyMany
 	}
-	return accessModes{manyHosts: len(list) > 0 && !slices.ContainsFunc(list, one), onePod: slices.Contains(list, corev1.ReadWriteOncePod)}
+	return accessModes{manyHosts: len(list) > 0 && !slices.ContainsFunc(list, one), onePod: slices.Contains(list, corev1.ReadWriteOncePod), share: IsShare(pvc)}
 }
 
 func (c *ClaimIndex) bind(claim, key string) string {
@@ -225,14 +231,6 @@ func (c *ClaimIndex) ManyHosts(claim string) bool { return c.modes[claim].manyHo
 
 // OnePod reports whether only one pod may mount a claim.
 func (c *ClaimIndex) OnePod(claim string) bool { return c.modes[claim].onePod }
-
-// volumeKey returns the same key for PersistentVolumes with the same storage.
-func volumeKey(pv *corev1.PersistentVolume) string {
-	if pv.Spec.CSI != nil {
-		return pv.Spec.CSI.Driver + "/" + pv.Spec.CSI.VolumeHandle
-	}
-	return "volume " + pv.Name
-}
 
 // SameVolume returns the claim and all others of the same volume.
 func (c *ClaimIndex) SameVolume(claim string) []string {
@@ -259,7 +257,7 @@ func (c *ClaimIndex) ClaimsOn(pv string) []string { return c.claimsOfVolume[c.vo
 // Aliases returns the names of all PersistentVolumes for the same volume as the given one, which need not exist any more.
 func Aliases(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) ([]string, error) {
 	var same corev1.PersistentVolumeList
-	err := c.List(ctx, &same, client.MatchingFields{IndexVolumeStorage: volumeKey(pv)}, client.UnsafeDisableDeepCopy)
+	err := c.List(ctx, &same, client.MatchingFields{IndexVolumeStorage: VolumeKey(pv)}, client.UnsafeDisableDeepCopy)
 	var names []string
 	for i := range same.Items {
 		names = append(names, same.Items[i].Name)

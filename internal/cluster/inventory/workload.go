@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // Kinds of workloads.
@@ -199,14 +200,14 @@ func (w *Workload) owns(p *corev1.Pod) bool {
 }
 
 // looksOwnedBy reports whether a pod's name fits a workload that was deleted or has orphaned its pods.
-func looksOwnedBy(ref *v1alpha1.WorkloadReference, name string) bool {
+func looksOwnedBy(ref *v1alpha1.WorkloadReference, p *corev1.Pod) bool {
 	if BuiltInKind(ref) == KindPods {
 		return false
 	}
-	rest, ok := strings.CutPrefix(name, ref.Name+"-")
 	if BuiltInKind(ref) == KindDeployment {
-		return ok && rest != ""
+		return placement.DeploymentByName(p) == ref.Name
 	}
+	rest, ok := strings.CutPrefix(p.Name, ref.Name+"-")
 	_, err := strconv.Atoi(rest)
 	return ok && err == nil
 }

@@ -6,7 +6,6 @@ package hoststate
 import (
 	"context"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -58,32 +57,18 @@ func (l *look) gatherAttachments(ctx context.Context, guards inventory.GuardingA
 		if guardedBy != "" || marked { // nobody may guard it any more
 			seen := inventory.DescribeAttachment(ctx, l.Cache, a)
 			seen.App = guardedBy
-			seen.Unmounted = l.unmounted(seen.Driver, seen.Handle)
+			seen.Unmounted = l.Node != nil && !inventory.MayBeMounted(l.Node, seen.Driver, seen.Handle)
 			l.Seen.Attachments = append(l.Seen.Attachments, seen)
 		}
 	}
 }
 
-// unmounted reports whether the Node lacks a volume among those in use. A kubelet lists a volume before it mounts it. Without
-// a handle, any volume of the same driver may be this one.
-func (l *look) unmounted(driver, handle string) bool {
-	name := "kubernetes.io/csi/" + driver + "^" + handle
-	return l.Node != nil && !slices.ContainsFunc(l.Node.Status.VolumesInUse, func(used corev1.UniqueVolumeName) bool {
-		return string(used) == name || handle == "" && strings.HasPrefix(string(used), name)
-	})
-}
-
 // stillMounted returns [evidence.Writer.StillMounted].
-func (l *look) stillMounted(p *corev1.Pod, volumes []evidence.Volume) (names []string) {
+func (l *look) stillMounted(ctx context.Context, p *corev1.Pod) []string {
 	if l.Node == nil || !placement.Finished(p) {
 		return nil
 	}
-	for _, v := range volumes {
-		if v.OneHost && !l.unmounted(v.Driver, v.Handle) {
-			names = append(names, v.Name)
-		}
-	}
-	return names
+	return inventory.StillMounted(ctx, l.Cache, p, l.Node)
 }
 
 // storageMethods returns the methods of the host's profile that have no device, without a reading.

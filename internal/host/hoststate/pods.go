@@ -37,7 +37,7 @@ func (l *look) gatherGuarded(ctx context.Context) {
 	concerned := map[string]inventory.App{}
 	l.gatherWriters(ctx, pods.Items, guards, concerned)
 	if l.observeOnly {
-		l.gatherObserved(ctx, pods.Items, concerned)
+		l.gatherObserved(ctx, pods.Items, guards, concerned)
 	}
 	l.Seen.Asked.Apps = true
 	l.Attached, l.allPods, l.guards = attached, pods.Items, guards
@@ -62,9 +62,10 @@ func (l *look) gatherWriters(ctx context.Context, pods []corev1.Pod, guards inve
 		}
 		switch {
 		case len(guarding) > 0:
-			l.addWriter(ctx, p, appOfWriter(guarding, p))
+			app := appOfWriter(guarding, p)
+			l.addWriter(ctx, p, app.Key(), guards.VolumesOf(ctx, l.Cache, p, &app.GuardedStatefulApp))
 		case p.Labels[v1alpha1.LabelHold] != "" && !admission.IsCanary(p):
-			l.addWriter(ctx, p, p.Namespace+"/"+p.Labels[v1alpha1.LabelApp])
+			l.addWriter(ctx, p, p.Namespace+"/"+p.Labels[v1alpha1.LabelApp], inventory.VolumesOf(ctx, l.Cache, p))
 		}
 	}
 }
@@ -76,19 +77,18 @@ func NeedsNodeKept(p *corev1.Pod) bool {
 
 // appOfWriter returns the app that a pod is counted to: the one in its label if that guards it, else the first that
 // does.
-func appOfWriter(guarding []*inventory.App, p *corev1.Pod) string {
+func appOfWriter(guarding []*inventory.App, p *corev1.Pod) *inventory.App {
 	for _, app := range guarding {
 		if app.Namespace == p.Namespace && app.Name == p.Labels[v1alpha1.LabelApp] {
-			return app.Key()
+			return app
 		}
 	}
-	return guarding[0].Key()
+	return guarding[0]
 }
 
-func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string) {
+func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string, volumes []evidence.Volume) {
 	uid := string(p.UID)
 	l.Pods[uid] = p
-	volumes := inventory.VolumesOf(ctx, l.Cache, p)
 	l.Seen.Writers = append(l.Seen.Writers, evidence.Writer{
 		App: app, Namespace: p.Namespace, Name: p.Name, UID: uid, Volumes: volumes,
 		Priority:    ptr.Deref(p.Spec.Priority, 0),
@@ -101,7 +101,7 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string) {
 		Labelled:       p.Labels[v1alpha1.LabelApp] != "" || p.Labels[v1alpha1.LabelHold] != "",
 		KeptOutByTaint: !inventory.ToleratesFence(p),
 		Finished:       placement.Finished(p),
-		StillMounted:   l.stillMounted(p, volumes),
+		StillMounted:   l.stillMounted(ctx, p),
 		Overridden:     p.Annotations[v1alpha1.AnnotationOverride] != "",
 		InService:      p.DeletionTimestamp == nil && inventory.PodConditionTrue(p, corev1.PodReady),
 		Pin:            evidence.PinOf(p.Annotations[v1alpha1.AnnotationPinnedBy], l.LeaseHolder),
@@ -158,7 +158,7 @@ func wasReady(p *corev1.Pod) bool {
 
 // gatherObserved adds the pods of the apps in mode Observe to the writers. They have no label, and their claims are in no
 // list, so the status of their app names them.
-func (l *look) gatherObserved(ctx context.Context, pods []corev1.Pod, concerned map[string]inventory.App) {
+func (l *look) gatherObserved(ctx context.Context, pods []corev1.Pod, guards inventory.GuardingApps, concerned map[string]inventory.App) {
 	apps, err := inventory.AppsOn(ctx, l.Cache, l.Seen.Host.Node, inventory.Observes)
 	l.Seen.Listed, l.Observed = l.Seen.Listed && err == nil, map[string]bool{}
 	for _, app := range apps {
@@ -167,7 +167,7 @@ func (l *look) gatherObserved(ctx context.Context, pods []corev1.Pod, concerned 
 			if l.Pods[uid] == nil && !placement.TerminalPhase(p) &&
 				slices.ContainsFunc(app.Status.Members, func(m v1alpha1.Member) bool { return m.PodUID == uid }) {
 				concerned[app.Key()], l.Observed[uid] = app, true
-				l.addWriter(ctx, p, app.Key())
+				l.addWriter(ctx, p, app.Key(), guards.VolumesOf(ctx, l.Cache, p, &app.GuardedStatefulApp))
 			}
 		}
 	}

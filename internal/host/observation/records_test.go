@@ -5,8 +5,11 @@ package observation
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"os"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -186,5 +189,17 @@ func TestRecordsEndWithGuardedPods(t *testing.T) {
 	next.renews(begin.Add(evidence.AnswerValidFor + time.Second))
 	if text := next.stored(t); text != "{}" {
 		t.Errorf("the record of a host without guarded pods is still saved: %s", text)
+	}
+}
+
+func TestStoredRecordOpensWhole(t *testing.T) {
+	stored, err := os.ReadFile("../../../test/compat/testdata/d41ea796/heard.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, _ := newFakeClock()
+	again, err := json.Marshal(newReplica(t, source, string(stored)).prober.Records.hosts)
+	if err != nil || string(again) != strings.TrimSpace(string(stored)) {
+		t.Errorf("it was read as %s (%v)", again, err)
 	}
 }

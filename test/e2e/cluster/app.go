@@ -39,8 +39,10 @@ type AppSpec struct {
 	MinimumProof v1alpha1.MinimumProof
 	// Interval between two lines, in the form of the ledger's flag. Default 10ms.
 	Interval string
-	// Placement is one line of a StatefulSet's pod spec, such as "nodeSelector: {pool: a}".
+	// Placement is one line of its pod's spec, such as "nodeSelector: {pool: a}".
 	Placement string
+	// Share is a further claim that a Deployment mounts writable.
+	Share string
 }
 
 // Workload returns the workload's name in the form that kubectl takes.

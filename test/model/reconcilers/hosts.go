@@ -101,6 +101,9 @@ func (s *store) volumesInUse() (names []corev1.UniqueVolumeName) {
 			names = append(names, corev1.UniqueVolumeName("kubernetes.io/csi/"+p.Volumes[0].Driver+"^"+p.Volumes[0].Handle))
 		}
 	}
+	if a := s.Attachment("att-" + world.ReadShare); a != nil {
+		names = append(names, corev1.UniqueVolumeName("kubernetes.io/csi/"+a.Driver+"^"+a.Handle))
+	}
 	return names
 }
 

@@ -25,6 +25,7 @@ func (s *store) putApp(p *world.Pod) {
 		own, spec, before := s.SettingsOf(p.App), &g.Spec, g.Spec.DeepCopy()
 		g.Finalizers = []string{v1alpha1.FinalizerApp}
 		spec.PodSelector = &metav1.LabelSelector{MatchLabels: map[string]string{v1alpha1.LabelApp: p.Name}}
+		spec.ExcludeClaims = []string{world.ExcludedShare}
 		spec.Mode = cmp.Or(when(own.Paused, v1alpha1.ModePaused), when(own.Shadow, v1alpha1.ModeShadow), v1alpha1.ModeEnforce)
 		spec.OnHostLoss = v1alpha1.OnHostLoss{
 			Action: when(own.OnLoss == verdict.Hold, "Hold"), Approval: when(own.ManualApproval, "Manual"),

@@ -56,7 +56,7 @@ func (s *store) renderApps() {
 	for _, p := range s.Workloads {
 		for _, v := range slices.DeleteFunc(slices.Clone(p.Volumes), func(v evidence.Volume) bool { return v.Inline }) {
 			s.putVolume(p, v)
-			claims = append(claims, when(!p.Unguarded, []admission.Claim{{App: p.Name, Name: v.Claim}})...)
+			claims = append(claims, when(!p.Unguarded && v.Claim != world.ExcludedShare, []admission.Claim{{App: p.Name, Name: v.Claim}})...)
 		}
 		if !p.Unguarded {
 			s.putApp(p)
@@ -72,10 +72,13 @@ func (s *store) renderApps() {
 }
 
 func (s *store) putVolume(p *world.Pod, v evidence.Volume) {
-	put(s, &corev1.PersistentVolumeClaim{}, p.Namespace+"/"+v.Claim, func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = v.Name })
+	put(s, &corev1.PersistentVolumeClaim{}, p.Namespace+"/"+v.Claim, func(c *corev1.PersistentVolumeClaim) {
+		c.Spec.VolumeName = v.Name
+		c.Spec.AccessModes = when(v.NeedsNoCut, []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany})
+	})
 	put(s, &storagev1.CSIDriver{}, v.Driver, func(d *storagev1.CSIDriver) { d.Spec.AttachRequired = ptr.To(v.Driver != world.FileShareDriver) })
 	put(s, &corev1.PersistentVolume{}, v.Name, func(pv *corev1.PersistentVolume) {
-		shared := slices.ContainsFunc(s.Attached, func(a evidence.Attachment) bool { return a.Volume == pv.Name && !a.OneHost })
+		shared := v.NeedsNoCut || slices.ContainsFunc(s.Attached, func(a evidence.Attachment) bool { return a.Volume == pv.Name && !a.OneHost })
 		here := corev1.NodeSelectorRequirement{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{s.Host.Name}}
 		local := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{here}}}}
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: v.Driver, VolumeHandle: pv.Name}
@@ -101,7 +104,7 @@ func (s *store) putAttachment(a evidence.Attachment) {
 
 func onClaim(claim string) corev1.Volume {
 	return corev1.Volume{Name: claim,
-		VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}
+		VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim, ReadOnly: claim == world.ReadShare}}}
 }
 
 func (s *store) putPod(p *world.Pod) {

@@ -31,6 +31,8 @@ const version = "0.1.0"
 const (
 	// Hosted serves enforcing volumes under another name, so that it can have an attacher of its own.
 	Hosted array.Class = "hosted"
+	// Migrated serves enforcing volumes under the name to which Kubernetes migrates awsElasticBlockStore.
+	Migrated array.Class = "migrated"
 	// Ceph serves directories of CephFS. As with ceph-csi, its attachments enforce nothing.
 	Ceph array.Class = "ceph"
 	// RBD serves images of Ceph with the kernel's client. Its attachments enforce nothing either.
@@ -40,8 +42,13 @@ const (
 // maxSocketPath is the size of sockaddr_un.sun_path without its terminating zero.
 const maxSocketPath = 107
 
-// Name returns the name of the driver for a class: the class followed by ".lab.holdfast.dev".
-func Name(class array.Class) string { return string(class) + ".lab.holdfast.dev" }
+// Name returns the name of the driver for a class.
+func Name(class array.Class) string {
+	if class == Migrated {
+		return "ebs.csi.aws.com"
+	}
+	return string(class) + ".lab.holdfast.dev"
+}
 
 // identity is the CSI Identity service. ready returns nil if the driver can work.
 type identity struct {
@@ -81,7 +88,7 @@ func checkCapability(class array.Class, c *csi.VolumeCapability) error {
 	switch {
 	case mode == csi.VolumeCapability_AccessMode_UNKNOWN:
 		return status.Error(codes.InvalidArgument, "volume_capability.access_mode: missing")
-	case (class == array.Enforcing || class == Hosted) && strings.HasPrefix(mode.String(), "MULTI_NODE"):
+	case (class == array.Enforcing || class == Hosted || class == Migrated) && strings.HasPrefix(mode.String(), "MULTI_NODE"):
 		return status.Errorf(codes.InvalidArgument, "volume_capability.access_mode %s: an enforcing volume has one host at a time; use a SINGLE_NODE mode", mode)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,7 +23,7 @@ import (
 const usage = `  lab-csi node       --class CLASS --array HOST:PORT --host NAME --boot-id-file PATH [--kubelet-dir DIR] [--io-timeout 30s] [--ceph-conf PATH]
   lab-csi controller --class CLASS --control SOCKET --endpoint unix://PATH`
 
-const classes = "enforcing, permissive, hosted, ceph or rbd"
+const classes = "enforcing, permissive, hosted, migrated, ceph or rbd"
 
 func main() {
 	if len(os.Args) < 2 {
@@ -88,7 +89,8 @@ func parse(f *flag.FlagSet, args []string, class *string, required ...*string) e
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	if c := array.Class(*class); c != array.Enforcing && c != array.Permissive && c != csidriver.Hosted && c != csidriver.Ceph && c != csidriver.RBD {
+	known := []array.Class{array.Enforcing, array.Permissive, csidriver.Hosted, csidriver.Migrated, csidriver.Ceph, csidriver.RBD}
+	if !slices.Contains(known, array.Class(*class)) {
 		return fmt.Errorf("--class %q: use %s", *class, classes)
 	}
 	for _, value := range required {

@@ -1,0 +1,119 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package scan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+)
+
+// maxExcluded is the API's limit for spec.excludeClaims.
+const maxExcluded = 16
+
+// shareID is the same for all claims on one share.
+type shareID string
+
+// share is a claim of a part on a file system for many hosts.
+type share struct {
+	claim string
+	id    shareID
+	// written is true if the part writes to it, and does not end by itself.
+	written bool
+}
+
+func (r *reader) sharesOf(namespace string, template corev1.PodTemplateSpec) (shares []share) {
+	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: template.Spec}
+	for _, name := range inventory.ClaimsOf(p) {
+		key := client.ObjectKey{Namespace: namespace, Name: name}
+		pvc := r.claims[key]
+		if pvc == nil || !inventory.IsShare(pvc) {
+			continue
+		}
+		written := placement.Volume{Claims: []string{key.String()}}.IsWrittenBy(p)
+		found := share{claim: name, id: shareID(key.String()), written: written && !placement.EndsByItself(p)}
+		if pv := r.volumes[pvc.Spec.VolumeName]; pv != nil {
+			found.id = shareID(inventory.VolumeKey(pv))
+		}
+		shares = append(shares, found)
+	}
+	return shares
+}
+
+func (w *Workload) shares() (shares []share) {
+	for _, p := range w.parts {
+		shares = append(shares, p.shares...)
+	}
+	return shares
+}
+
+// shareWriters does not count a pod without a controller, such as a shell beside a database.
+func shareWriters(all []*Workload) map[shareID][]*Workload {
+	writers := map[shareID][]*Workload{}
+	for _, w := range all {
+		for _, s := range w.shares() {
+			if s.written && w.Kind != "Pod" && !slices.Contains(writers[s.id], w) {
+				writers[s.id] = append(writers[s.id], w)
+			}
+		}
+	}
+	return writers
+}
+
+// ToExclude returns the workload's claims on shares that several long-running workloads write to, if it has another claim to guard.
+func (f *Found) ToExclude(w *Workload) []string {
+	common, keepsAnother := f.commonShares(w)
+	if !keepsAnother {
+		return nil
+	}
+	return common[:min(len(common), maxExcluded)]
+}
+
+func (f *Found) commonShares(w *Workload) (claims []string, hasOther bool) {
+	hasOther = w.HasClaimForOneHost()
+	for _, s := range w.shares() {
+		if len(f.shareWriters[s.id]) > 1 {
+			claims = append(claims, s.claim)
+		} else {
+			hasOther = true
+		}
+	}
+	slices.Sort(claims)
+	return slices.Compact(claims), hasOther
+}
+
+// CommonShares returns a warning for each claim on a common share that one of the workloads has, and does not exclude yet.
+func (f *Found) CommonShares(workloads []*Workload, all []v1alpha1.GuardedStatefulApp) (warnings []string) {
+	excluding := map[string][]string{}
+	for _, w := range workloads {
+		apps := w.Apps(all)
+		claims, hasOther := f.commonShares(w)
+		for _, claim := range claims {
+			switch key := w.Namespace + "/" + claim; {
+			case len(apps) == 0 && !w.Guardable():
+			case slices.ContainsFunc(apps, func(app *v1alpha1.GuardedStatefulApp) bool { return inventory.Excludes(app, claim) }):
+			case hasOther:
+				excluding[key] = append(excluding[key], w.String())
+			default:
+				warnings = append(warnings, fmt.Sprintf("several workloads write to the share %s, and %s has no other claim: "+
+					"while it is guarded, they all wait for each other", key, w))
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(excluding)) {
+		warnings = append(warnings, fmt.Sprintf("several workloads write to the share %s, and under guard they would wait for each other. "+
+			"Name it in spec.excludeClaims for %s, as kubectl guard add does in a new app. "+
+			"If a database keeps its files there, do not exclude it, because an excluded claim can get a second writer", key, strings.Join(excluding[key], ", ")))
+	}
+	return warnings
+}

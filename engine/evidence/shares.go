@@ -1,0 +1,32 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package evidence
+
+import "slices"
+
+// This file says which shares a ban or a detach may leave to a host that still runs.
+
+// VolumesToCut returns the volumes that a proof has to cover. The caller must not change them.
+func VolumesToCut(all []Volume) []Volume {
+	if !slices.ContainsFunc(all, needsNoCut) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), needsNoCut)
+}
+
+func needsNoCut(v Volume) bool { return v.NeedsNoCut }
+
+// NeedsNoCut reports whether an attachment is that of a share which all its pods on the host may keep. That stays so when the
+// storage's proof has released them.
+func (s *Snapshot) NeedsNoCut(a Attachment) bool {
+	if !a.Shared || s.LeftMounted(a) {
+		return false
+	}
+	for _, w := range s.Writers {
+		if !w.Finished && slices.ContainsFunc(VolumesToCut(w.Volumes), func(v Volume) bool { return v.attachedBy(&a) }) {
+			return false
+		}
+	}
+	return s.InUse(a) || s.Journal.Detached()
+}

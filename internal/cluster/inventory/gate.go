@@ -1,0 +1,132 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/admission"
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+)
+
+// This file has the input of package placement that the gate and the forecast have in common.
+
+// GatedClaims returns the claims on which a pod waits for others: those that an app guards, or that the namespace's list has.
+// A claim that many hosts may mount is left out if the pod only reads it, or if its app has several replicas, because these are
+// meant to run at the same time. An app with one replica has one writer, whatever the volume allows.
+func (g GuardingApps) GatedClaims(p *corev1.Pod, listed string) (claims []string) {
+	for _, claim := range g.claims.WrittenBy(p) {
+		apps := g.OfClaim(p.Namespace + "/" + claim)
+		several := len(apps) > 0 && !slices.ContainsFunc(apps, func(a *App) bool { return a.Workload == nil || a.Workload.Replicas < 2 })
+		if several && g.claims.ManyHosts(p.Namespace+"/"+claim) {
+			continue
+		}
+		if len(apps) > 0 || admission.AppOf(listed, []string{claim}) != "" {
+			claims = append(claims, claim)
+		}
+	}
+	return claims
+}
+
+// UserOf describes another pod if it may write to the volume of one of these claims of a namespace.
+func (c *ClaimIndex) UserOf(namespace string, claims []string, other *corev1.Pod) (user placement.VolumeUser, found bool) {
+	user.Pod = other
+	written := c.WrittenBy(other)
+	for _, claim := range claims {
+		key := namespace + "/" + claim
+		same := c.SameVolume(key)
+		if !slices.ContainsFunc(written, func(theirs string) bool { return slices.Contains(same, other.Namespace+"/"+theirs) }) {
+			continue
+		}
+		if user.Claim == "" || user.ManyHosts { // the rules are stricter for a single host
+			user.Claim = claim
+			user.ManyHosts = c.ManyHosts(key)
+		}
+		user.OnePod = user.OnePod || c.OnePod(key)
+		user.Common = append(user.Common, claim)
+	}
+	return user, len(user.Common) > 0
+}
+
+// PlacementHost says whether a pod may join others on a Node.
+func PlacementHost(n *corev1.Node, incidents []v1alpha1.HostIncident) placement.Host {
+	host := placement.Host{Label: n.Labels[corev1.LabelHostname], Problem: nodeProblem(n)}
+	host.SelectedBy = func(p *corev1.Pod) bool { return NeedsOf(p, nil).Selects(n) }
+	for i := range incidents {
+		if h := &incidents[i]; h.Spec.NodeName == n.Name && h.InForce() {
+			host.Problem = "has the open incident " + h.Name
+		}
+	}
+	if host.Problem == "" && n.Spec.Unschedulable {
+		host.Problem = "is cordoned"
+		host.Cordoned = true
+	}
+	return host
+}
+
+func nodeProblem(n *corev1.Node) string {
+	if n.DeletionTimestamp != nil {
+		return "is being deleted"
+	}
+	for _, t := range n.Spec.Taints {
+		if t.Key == v1alpha1.TaintFenced || t.Key == v1alpha1.TaintOutOfService {
+			return "has the taint " + t.Key
+		}
+	}
+	if !NodeReady(n) {
+		return "is not Ready"
+	}
+	return ""
+}
+
+// Sharing is who else uses and guards the volumes of an app's pods, also those that the app excludes. The zero value is nobody.
+type Sharing struct {
+	Guards GuardingApps
+	// Others are the pods of other workloads.
+	Others []*corev1.Pod
+}
+
+// ReadSharing counts the app itself as a guard even in mode Observe.
+func (a App) ReadSharing(ctx context.Context, c client.Reader) (s Sharing, err error) {
+	if s.Guards, err = FindGuardingApps(ctx, c, c, a.Pods); err != nil {
+		return s, err
+	}
+	for claim, apps := range s.Guards.byClaim { // the namespace's list may not show the app's latest spec yet
+		s.Guards.byClaim[claim] = slices.DeleteFunc(apps, func(other *App) bool { return other.Key() == a.Key() })
+	}
+	for _, other := range s.Guards.Apps() {
+		if other.Workload, err = WorkloadOf(ctx, c, &other.GuardedStatefulApp); err != nil {
+			return s, err
+		}
+	}
+	for _, claim := range a.ClaimKeys() {
+		s.Guards.add(claim, &a)
+	}
+	users, err := PodsUsing(ctx, c, slices.Collect(maps.Keys(s.Guards.byClaim)))
+	s.Others = slices.DeleteFunc(users, a.ownsOrWill)
+	return s, err
+}
+
+// Successor returns the pod that comes to the gate after the loss of a pod's host. Pods of other hosts are in its way, unless they
+// are about to end.
+func (s Sharing) Successor(p *corev1.Pod, workload *Workload) placement.WaitingPod {
+	next := withoutGateRules(p, workload).DeepCopy()
+	next.Spec.NodeName = ""
+	claims := s.Guards.GatedClaims(p, "")
+	out := placement.WaitingPod{Pod: next, OfWorkload: true, Shares: s.Guards.SharesAmong(p.Namespace, claims)}
+	for _, other := range s.Others {
+		elsewhere := other.Spec.NodeName != "" && other.Spec.NodeName != p.Spec.NodeName
+		stays := other.DeletionTimestamp == nil || other.Labels[v1alpha1.LabelHold] != ""
+		if user, found := s.Guards.claims.UserOf(p.Namespace, claims, other); found && elsewhere && stays {
+			out.OtherUsers = append(out.OtherUsers, user)
+		}
+	}
+	return out
+}

@@ -1,0 +1,81 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+)
+
+// IsShare reports whether a claim is for a file system that several hosts mount at once. Kubernetes does not keep a pod from
+// writing to one with ReadOnlyMany.
+func IsShare(pvc *corev1.PersistentVolumeClaim) bool {
+	modes := pvc.Spec.AccessModes
+	many := slices.Contains(modes, corev1.ReadWriteMany) || slices.Equal(modes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany})
+	return many && ptr.Deref(pvc.Spec.VolumeMode, "") != corev1.PersistentVolumeBlock
+}
+
+// VolumesOf is [VolumesOf] for a pod of an app, and marks the shares that need no cut. A share counts as unguarded only if that
+// app excludes it, because the app may be in mode Observe, or may not have listed the claim yet. Nobody can exclude a share in the
+// pod's own spec.
+func (g GuardingApps) VolumesOf(ctx context.Context, c client.Reader, p *corev1.Pod, app *v1alpha1.GuardedStatefulApp) []evidence.Volume {
+	volumes := VolumesOf(ctx, c, p)
+	for i := range volumes {
+		v := &volumes[i]
+		switch claim := p.Namespace + "/" + v.Claim; {
+		case v.Inline:
+			v.NeedsNoCut = onlyReadsNFS(p, v.Claim)
+		case g.claims.modes[claim].share:
+			unguarded := Excludes(app, v.Claim) && len(g.OfClaim(claim)) == 0
+			v.NeedsNoCut = unguarded || !slices.Contains(g.claims.WrittenBy(p), v.Claim)
+		}
+	}
+	return volumes
+}
+
+func onlyReadsNFS(p *corev1.Pod, volume string) bool {
+	return slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool {
+		return v.Name == volume && v.NFS != nil && (v.NFS.ReadOnly || mountedReadOnly(p, volume))
+	})
+}
+
+// GuardedVolumesOf is [GuardingApps.VolumesOf] for a caller who has not looked for the guarding apps.
+func GuardedVolumesOf(ctx context.Context, c client.Reader, p *corev1.Pod, app *v1alpha1.GuardedStatefulApp) []evidence.Volume {
+	volumes := VolumesOf(ctx, c, p)
+	if !slices.ContainsFunc(volumes, func(v evidence.Volume) bool { return !v.OneHost }) {
+		return volumes
+	}
+	guards, err := FindGuardingApps(ctx, c, c, []corev1.Pod{*p})
+	if err != nil {
+		return volumes
+	}
+	return guards.VolumesOf(ctx, c, p, app)
+}
+
+// SharesAmong returns those of the claims of a namespace that are shares.
+func (g GuardingApps) SharesAmong(namespace string, claims []string) (shares []placement.Share) {
+	for _, claim := range claims {
+		if key := namespace + "/" + claim; g.claims.modes[key].share {
+			shares = append(shares, placement.Share{Claim: claim, Claims: g.claims.SameVolume(key), Apps: g.KeysOfClaim(key)})
+		}
+	}
+	return shares
+}
+
+// KeysOfClaim returns the sorted keys of [GuardingApps.OfClaim].
+func (g GuardingApps) KeysOfClaim(claim string) (keys []string) {
+	for _, app := range g.OfClaim(claim) {
+		keys = append(keys, app.Key())
+	}
+	slices.Sort(keys)
+	return keys
+}
