@@ -356,7 +356,7 @@ test-mounts: check-root deps components ### Hang a host on which a volume has ou
 test-networks: check-root deps components ### Lose hosts on networks that answer in their place, also with keepalived and bird2, and count the requests that a held pod loses (root; 30 minutes).
 	@hack/debian-packages keepalived bird2 iproute2
 	@$(alone) $(extended) -timeout 1h -run 'TestNetworkAnswersForHost|TestRealRouters' $(TESTFLAGS) ./test/e2e/failover -args -agents
-	@$(alone) $(extended) -timeout 1h -run TestHeldPodLosesNoRequest $(TESTFLAGS) ./test/e2e/failover -args -timings default
+	@$(alone) $(extended) -timeout 1h -run 'TestHeldPodLosesNoRequest|TestPinLeavesNeighbourReady' $(TESTFLAGS) ./test/e2e/failover -args -timings default
 
 .PHONY: test-successors
 test-successors: check-root deps components ### Reboot and then lose the host of a pod whose successor Pod Security refuses (root; 5 minutes).

@@ -166,6 +166,7 @@ func (c Canary) proveServer(ctx context.Context, s Server) ServerProof {
 		})
 	}
 	all.Wait()
+	blameAuthorizer(checks, problems)
 	for i, p := range checks {
 		what := problems[i]
 		if what == "" {
@@ -203,6 +204,25 @@ type check struct {
 	try  func(ctx context.Context, c client.Client) error
 }
 
+const wasAllowed = "was allowed: install the policies again, and check that their bindings exist"
+
+// blameAuthorizer changes the words of the problems if only the checks of the verb override were allowed. The policies then work,
+// and it is the authorizer that refuses nobody.
+func blameAuthorizer(checks []check, problems []string) {
+	for i, p := range checks {
+		asksAuthorizer := p.rule.name == podOverrideKey.name || p.rule.name == attestationOverride.name
+		if asksAuthorizer != (problems[i] == wasAllowed) {
+			return
+		}
+	}
+	for i := range problems {
+		if problems[i] == wasAllowed {
+			problems[i] = "was allowed, because the cluster grants that verb to an account without any role for it: " +
+				"turn on RBAC, as with microk8s enable rbac, or remove the binding that allows everybody everything"
+		}
+	}
+}
+
 // judge returns what is wrong with the answer to a check, or "".
 func (c Canary) judge(p check, err error) string {
 	if p.rule.name == "" {
@@ -215,7 +235,7 @@ func (c Canary) judge(p check, err error) string {
 	case errors.Is(err, errGated):
 		return ""
 	case err == nil:
-		return "was allowed: install the policies again, and check that their bindings exist"
+		return wasAllowed
 	case !apierrors.IsForbidden(err):
 		return "could not be tested: " + err.Error()
 	case !strings.Contains(err.Error(), p.rule.messagePrefix()):

@@ -54,8 +54,10 @@ func (r *round) runIrreversible(ctx context.Context, action plan.Action) error {
 		return r.reboot(ctx, action)
 	case plan.SwitchOn:
 		return r.switchOn(ctx, action)
-	default:
+	case plan.TaintOutOfService, plan.EvictPod:
 		return r.writeIrreversibly(ctx, action)
+	default:
+		return r.heed(ctx, action, plan.ErrNoPermit)
 	}
 }
 
@@ -71,7 +73,11 @@ func (r *round) writeIrreversibly(ctx context.Context, action plan.Action) error
 	r.Node = fresh.Node
 	r.Pods = fresh.Pods
 	if action.Kind == plan.EvictPod {
-		return r.evictPod(ctx, action)
+		grant, refusal := fresh.Case().Evict(action.Target)
+		if err := r.heed(ctx, action, refusal); err != nil {
+			return err
+		}
+		return r.evictPod(ctx, grant, action.Because)
 	}
 	grant, refusal := fresh.Case().TaintOutOfService()
 	if err := r.heed(ctx, action, refusal); err != nil {
@@ -152,18 +158,18 @@ func (r *round) runReversible(ctx context.Context, action plan.Action) error {
 		return r.addHold(ctx, action)
 	case plan.HoldAttachment:
 		return r.holdAttachment(ctx, action)
-	case plan.AllowEviction, plan.RefuseEviction:
-		return r.setEvictable(ctx, action)
+	case plan.RefuseEviction:
+		return r.writePod(ctx, action, r.refuseEviction)
 	case plan.KeepServing, plan.StopServing:
 		return r.writePod(ctx, action, r.setReadiness(action))
 	case plan.PinEndpoint, plan.UnpinEndpoint:
 		return r.writePod(ctx, action, r.setPin(action))
-	case plan.Taint:
-		return r.writeTaints(ctx, action, nil, r.fencedTaint())
 	case plan.RemoveOutOfServiceTaint:
 		return r.writeTaints(ctx, action, []string{v1alpha1.TaintOutOfService})
-	case plan.EndLease, plan.IntendBan, plan.MarkNotReady:
-		r.runAfterProof(ctx, action)
+	case plan.IntendBan:
+		limited, _, end := r.beginAfterProof(ctx, action)
+		defer end()
+		r.intendBan(limited, action.Target)
 	case plan.Advance:
 		r.advance(action.Step())
 	case plan.ResetConnections:

@@ -11,7 +11,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
@@ -25,22 +24,6 @@ func (r *round) beginAfterProof(ctx context.Context, action plan.Action) (limite
 	return limited, within, func() {
 		cancel()
 		r.afterProofTook += r.Hosts.Clock.Instant().Sub(began)
-	}
-}
-
-// runAfterProof carries out such an action that needs no permit. No error of it stops the plan.
-func (r *round) runAfterProof(ctx context.Context, action plan.Action) {
-	ctx, within, end := r.beginAfterProof(ctx, action)
-	defer end()
-	switch action.Kind {
-	case plan.EndLease:
-		r.endLease(ctx, action.Target)
-	case plan.IntendBan:
-		r.intendBan(ctx, action.Target)
-	case plan.MarkNotReady:
-		if err := r.markNotReady(ctx, within); err != nil {
-			logf.FromContext(ctx).Info("Cannot mark the host as not ready; Kubernetes will do that", "because", err.Error())
-		}
 	}
 }
 

@@ -11,8 +11,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -73,6 +76,35 @@ func (r *Reconciler) removePod(ctx context.Context, grant permit.Deletion, p *co
 // unchanged makes a deletion fail if the object has changed since the permit saw it.
 func unchanged(o client.Object) client.Preconditions {
 	return client.Preconditions{UID: new(o.GetUID()), ResourceVersion: new(o.GetResourceVersion())}
+}
+
+// evictPod deletes a pod with its grace period, unless it has changed since it was read.
+func (r *round) evictPod(ctx context.Context, grant permit.Eviction, because string) error {
+	action := plan.Action{Kind: plan.EvictPod, Target: grant.Pod()}
+	tell, state := r.tellerAbout(action.Target), "is terminating"
+	if r.Journal != nil {
+		state += ", and stays held"
+	}
+	return r.writePod(ctx, action, func(ctx context.Context, p *corev1.Pod) error {
+		grace := ptr.Deref(p.Spec.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
+		err := r.Client.Delete(ctx, p, client.GracePeriodSeconds(max(1, grace)), unchanged(p))
+		if err == nil {
+			tell("Warning", "Evicted", "pod %s/%s %s: %s", p.Namespace, p.Name, state, because)
+		}
+		return client.IgnoreNotFound(err)
+	})
+}
+
+// allowEviction lets others evict a held pod. The lock makes sure that the pod's status is the one that the permit has seen.
+func (r *round) allowEviction(ctx context.Context, grant permit.Eviction, because string) error {
+	incident, tell := r.Journal.Name(), r.tellerAbout(grant.Pod())
+	return r.writePod(ctx, plan.Action{Kind: plan.AllowEviction, Target: grant.Pod()}, func(ctx context.Context, p *corev1.Pod) error {
+		err := r.patch(ctx, p, func() { metav1.SetMetaDataAnnotation(&p.ObjectMeta, v1alpha1.AnnotationEvictable, incident) })
+		if err == nil {
+			tell("Warning", "EvictionAllowed", "pod %s/%s may be evicted, and stays held: %s", p.Namespace, p.Name, because)
+		}
+		return client.IgnoreNotFound(err)
+	})
 }
 
 // endPodHold removes the label and the finalizer of a hold.
@@ -142,6 +174,14 @@ func (r *round) taintOutOfService(ctx context.Context, grant permit.OutOfService
 	return r.writeTaints(ctx, plan.Action{Kind: plan.TaintOutOfService}, nil, hoststate.OutOfService)
 }
 
+// taintFenced has Kubernetes evict the Node's unguarded pods, and keeps new pods away.
+func (r *round) taintFenced(ctx context.Context, grant permit.Exclusion) error {
+	if grant.Node() != r.Seen.Host.Node {
+		return errNotGranted
+	}
+	return r.writeTaints(ctx, plan.Action{Kind: plan.Taint}, nil, r.fencedTaint())
+}
+
 // untaint removes both taints of Holdfast.
 func (r *round) untaint(ctx context.Context, grant permit.Return) error {
 	if grant.Node() != r.Seen.Host.Node {
@@ -160,6 +200,22 @@ func (r *round) endIncident(ctx context.Context, grant permit.IncidentEnd, actio
 			return err
 		}
 	}
-	r.advance(action.Step())
+	r.Journal.End(grant, action.Step(), r.Hosts.Now())
+	r.tellStep(action.Step())
+	return nil
+}
+
+// declareDown ends the Lease of a leader on the node, or marks the node as not ready. No error of that stops the plan.
+func (r *round) declareDown(ctx context.Context, grant permit.Declaration, action plan.Action) error {
+	if grant.Node() != r.Seen.Host.Node {
+		return errNotGranted
+	}
+	ctx, within, end := r.beginAfterProof(ctx, action)
+	defer end()
+	if action.Kind == plan.EndLease {
+		r.endLease(ctx, action.Target)
+	} else if err := r.markNotReady(ctx, within); err != nil {
+		logf.FromContext(ctx).Info("Cannot mark the host as not ready; Kubernetes will do that", "because", err.Error())
+	}
 	return nil
 }

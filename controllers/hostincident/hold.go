@@ -65,3 +65,8 @@ func (r *round) holdAttachment(ctx context.Context, action plan.Action) error {
 		return err
 	})
 }
+
+// refuseEviction takes back that others may evict a held pod.
+func (r *Reconciler) refuseEviction(ctx context.Context, p *corev1.Pod) error {
+	return client.IgnoreNotFound(r.patch(ctx, p, func() { delete(p.Annotations, v1alpha1.AnnotationEvictable) }))
+}

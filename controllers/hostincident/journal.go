@@ -33,6 +33,10 @@ func (r *round) openIncident(ctx context.Context) error {
 
 func (r *round) advance(to evidence.IncidentStep) {
 	r.Journal.Advance(to, r.Hosts.Now())
+	r.tellStep(to)
+}
+
+func (r *round) tellStep(to evidence.IncidentStep) {
 	kind := "Normal"
 	if to == evidence.StepFencing || to == evidence.StepConfirmed {
 		kind = "Warning"

@@ -49,9 +49,20 @@ func (r *round) runWithPermit(ctx context.Context, action plan.Action) error {
 	case plan.CleanUp:
 		grant, refusal := c.CleanUp(action.Target)
 		return unless(refusal, func() error { return r.cleanUp(ctx, grant, action.Target) })
-	default:
+	case plan.Taint:
+		grant, refusal := c.Taint()
+		return unless(refusal, func() error { return r.taintFenced(ctx, grant) })
+	case plan.AllowEviction:
+		grant, refusal := c.Evict(action.Target)
+		return unless(refusal, func() error { return r.allowEviction(ctx, grant, action.Because) })
+	case plan.EndLease, plan.MarkNotReady:
+		grant, refusal := c.DeclareDown()
+		return unless(refusal, func() error { return r.declareDown(ctx, grant, action) })
+	case plan.Close, plan.Advance:
 		grant, refusal := c.EndIncident()
 		return unless(refusal, func() error { return r.endIncident(ctx, grant, action) })
+	default:
+		return r.heed(ctx, action, plan.ErrNoPermit)
 	}
 }
 

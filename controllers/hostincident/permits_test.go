@@ -5,6 +5,7 @@ package hostincident
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -41,13 +42,21 @@ func roundWithoutProof(t *testing.T) *round {
 
 // TestWrongPlanEndsAtThePermit gives the reconciler what only a defect of the verdict or the plan could.
 func TestWrongPlanEndsAtThePermit(t *testing.T) {
-	for _, action := range []plan.Action{
+	actions := []plan.Action{
+		{Kind: plan.Advance, Target: string(evidence.StepClosed)}, {Kind: plan.Taint}, {Kind: plan.EndLease}, {Kind: plan.MarkNotReady},
+		{Kind: plan.EvictPod, Target: "p1"}, {Kind: plan.AllowEviction, Target: "p1"},
 		{Kind: plan.RecordProof}, {Kind: plan.DeletePod, Target: "p1"}, {Kind: plan.Detach, Target: "a1"}, {Kind: plan.TaintOutOfService},
 		{Kind: plan.DisarmHold, Target: "p1"}, {Kind: plan.FreeAttachment, Target: "a1"}, {Kind: plan.LetAttachmentEnd, Target: "a1"},
 		{Kind: plan.Untaint}, {Kind: plan.Close}, {Kind: plan.Advance, Target: string(evidence.StepRetired)},
 		{Kind: plan.RequestBan, Target: "ceph"}, {Kind: plan.LiftBan, Target: "ceph"},
 		{Kind: plan.SwitchOff, Target: "ipmi"}, {Kind: plan.Reboot, Target: "ipmi"}, {Kind: plan.SwitchOn, Target: "ipmi"}, {Kind: plan.CleanUp, Target: "ipmi"},
-	} {
+	}
+	for _, kind := range plan.AllKinds() {
+		if (plan.Action{Kind: kind}).NeedsPermit() && !slices.ContainsFunc(actions, func(a plan.Action) bool { return a.Kind == kind }) {
+			t.Errorf("%s is missing in this test", kind)
+		}
+	}
+	for _, action := range actions {
 		t.Run(action.Kind.String(), func(t *testing.T) {
 			r := roundWithoutProof(t)
 			r.Plan = plan.Plan{Actions: []plan.Action{action}}
@@ -68,6 +77,10 @@ func TestExitsNeedTheirOwnPermit(t *testing.T) {
 		"removePod":         deletion,
 		"deleteAsFence":     r.deleteAsFence(ctx, permit.Cut{}, "detach", []*storagev1.VolumeAttachment{r.attachment("a1")}),
 		"taintOutOfService": r.taintOutOfService(ctx, permit.OutOfService{}),
+		"taintFenced":       r.taintFenced(ctx, permit.Exclusion{}),
+		"evictPod":          r.evictPod(ctx, permit.Eviction{}, ""),
+		"allowEviction":     r.allowEviction(ctx, permit.Eviction{}, ""),
+		"declareDown":       r.declareDown(ctx, permit.Declaration{}, plan.Action{Kind: plan.MarkNotReady}),
 		"untaint":           r.untaint(ctx, permit.Return{}),
 		"endIncident":       r.endIncident(ctx, permit.IncidentEnd{}, plan.Action{Kind: plan.Close}),
 		"endPodHold":        r.endPodHold(ctx, permit.PodHoldEnd{}),

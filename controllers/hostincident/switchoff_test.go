@@ -25,6 +25,7 @@ func TestSwitchOffTaintsFirstAfterConflict(t *testing.T) {
 		r := newIdleReconciler(api, api, clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
 		state := r.Hosts.Cached(t.Context(), "h")
 		r.Hosts.Opened(state, &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "h-1"}})
+		state.Seen.Journal.ProofRecorded = true // the shortest way to a permit
 		other := state.Node.DeepCopy()
 		other.Status.NodeInfo.BootID = boot
 		if err := api.Status().Update(t.Context(), other); err != nil {

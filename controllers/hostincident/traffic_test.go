@@ -256,3 +256,18 @@ func TestEnqueueAfterDelay(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyThisLeadersPinsOnOtherHostsCount(t *testing.T) {
+	objects := append(hoststatetest.GuardedPod(), hoststatetest.ReadyNode("h"))
+	objects[1].SetLabels(map[string]string{v1alpha1.LabelHold: "h-1"})
+	for host, leader := range map[string]string{"a": "this", "b": "earlier", "h": "this", "x": "this", "y": "this"} {
+		objects = append(objects, &corev1.Pod{Spec: corev1.PodSpec{NodeName: host},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: host, Annotations: map[string]string{v1alpha1.AnnotationPinnedBy: leader}}})
+	}
+	api := hoststatetest.NewAPI(t, objects...)
+	r := newIdleReconciler(api, api, clocktesting.NewFakeClock(time.Now()))
+	r.Hosts.LeaseHolder = "this"
+	if c := r.Hosts.Cached(t.Context(), "h").Seen.Cluster; c.PinsBefore != 1 || c.PinsAfter != 2 {
+		t.Errorf("%d pins come before the host, and %d after it", c.PinsBefore, c.PinsAfter)
+	}
+}

@@ -7,6 +7,8 @@ import "time"
 
 // Cluster is the observer's view of the other hosts, by which it checks itself.
 type Cluster struct {
+	// PinsBefore and PinsAfter count this leader's pins on the hosts whose names come before and after that of this one.
+	PinsBefore, PinsAfter int
 	// Hosts counts the Nodes that should report. StaleHosts counts those of them whose lease is late, as seen by the
 	// observer. [Cluster.CountLate] sets both.
 	Hosts      int

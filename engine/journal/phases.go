@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 )
 
 const (
@@ -43,8 +44,21 @@ func (j *Journal) runningPhase() *v1alpha1.Phase {
 	return find(j.status.Phases, func(p *v1alpha1.Phase) bool { return p.DurationMillis <= running })
 }
 
-// Advance moves the incident to a step, and ends the phase of the step before.
+// Advance moves the incident to a step, and ends the phase of the step before. Only [Journal.End] reaches a final step.
 func (j *Journal) Advance(to evidence.IncidentStep, now Moment) {
+	if !steps.stored(to).Over() {
+		j.enter(to, now)
+	}
+}
+
+// End closes or retires the incident, if the permit is for this one.
+func (j *Journal) End(grant permit.IncidentEnd, final evidence.IncidentStep, now Moment) {
+	if grant.Incident() == j.Name() {
+		j.enter(final, now)
+	}
+}
+
+func (j *Journal) enter(to evidence.IncidentStep, now Moment) {
 	step := steps.stored(to)
 	if j.status.Step == step {
 		return

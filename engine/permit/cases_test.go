@@ -194,6 +194,12 @@ func cut(c permit.Case) error           { return refusal(c.Cut("ipmi")) }
 func powerOn(c permit.Case) error       { return refusal(c.PowerOn("ipmi")) }
 func cleanUp(c permit.Case) error       { return refusal(c.CleanUp("ipmi")) }
 
+func taint(c permit.Case) error       { return refusal(c.Taint()) }
+func evict(c permit.Case) error       { return refusal(c.Evict("p1")) }
+func declareDown(c permit.Case) error { return refusal(c.DeclareDown()) }
+
+func neverObservable(c *permit.Case) { c.Port.HasAnswer = false }
+
 func record(kind evidence.ProofKind) act {
 	return func(c permit.Case) error { return refusal(c.RecordProof(kind)) }
 }

@@ -54,6 +54,24 @@ type OutOfService struct{ tainted string }
 // Node returns the Node's name.
 func (o OutOfService) Node() string { return o.tainted }
 
+// Eviction allows one pod to become terminating.
+type Eviction struct{ evicted string }
+
+// Pod returns the pod's UID.
+func (e Eviction) Pod() string { return e.evicted }
+
+// Exclusion allows the fenced taint on one Node.
+type Exclusion struct{ excluded string }
+
+// Node returns the Node's name.
+func (e Exclusion) Node() string { return e.excluded }
+
+// Declaration allows others to be told that one node is down.
+type Declaration struct{ down string }
+
+// Node returns the Node's name.
+func (d Declaration) Node() string { return d.down }
+
 // Return allows the fenced taint to be removed from one Node.
 type Return struct{ untainted string }
 

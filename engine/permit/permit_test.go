@@ -300,14 +300,37 @@ var replacements = []allowed{
 }
 
 var fences = []allowed{
+	{"a node is tainted before a cut", taint, []change{deviceOn}, map[string]change{"no method may cut the node off": portAnswersAt(990)}},
+	{"a node is tainted after a cut, whatever its apps say by then", taint,
+		[]change{commanded, deviceOff, func(c *permit.Case) { c.Settings.Least.Moves = false }}, map[string]change{
+			"no method has cut the node off": func(c *permit.Case) { c.Journal.Attempts = nil },
+		}},
+	{"a Node that was created again is tainted after a proof", taint,
+		[]change{recorded(evidence.ProofBlocklisted), func(c *permit.Case) { c.Node = evidence.Node{Read: true, UID: "n2"} }}, map[string]change{
+			"the journal has no proof": func(c *permit.Case) { c.Journal.ProofRecorded = false },
+		}},
+	{"an attested node is tainted although it was never observable", taint, []change{neverObservable, attested}, map[string]change{
+		"the node has shown life since the statement": func(c *permit.Case) { c.Port.HasAnswer, c.Port.LastAnswer = true, at(990) },
+	}},
+	{"its pod is deleted", deletePod, []change{neverObservable, attested, tainted}, nil},
+	{"a proven node is declared down", declareDown, []change{verifiedOff, recorded(evidence.ProofPowerOff)}, map[string]change{
+		"the journal has no proof":    func(c *permit.Case) { c.Journal.ProofRecorded = false },
+		"the Node is in another boot": rebooted,
+	}},
+	{"a held pod is evicted", evict, []change{func(c *permit.Case) { c.Writers[0].Running = true }}, map[string]change{
+		"the pod is not held":                              func(c *permit.Case) { c.Writers[0].Held = false },
+		"the pod's last status shows no running container": func(c *permit.Case) { c.Writers[0].Running = false },
+	}},
 	{"a silent node is powered off", cut, []change{deviceOn}, map[string]change{
-		"a source of evidence was not asked":             func(c *permit.Case) { c.Asked.Maintenance = false },
-		"the node is in maintenance":                     inMaintenance,
-		"no app on the node allows its pods to be moved": func(c *permit.Case) { c.Settings.Least.Moves = false },
-		"an app on the node does not allow a fence":      func(c *permit.Case) { c.Settings.Fence.IfSilent = false },
-		"the node has not been silent for long enough":   portAnswersAt(990),
-		"nobody has approved the fence":                  func(c *permit.Case) { c.Settings.Fence.WithoutApproval = false },
-		"the fence budget is spent":                      func(c *permit.Case) { c.Settings.Fence.BudgetLeft = false },
+		"nothing but the Lease has fallen silent":                         neverObservable,
+		"the kubelet's port has answered before, and could not be probed": func(c *permit.Case) { c.Port.Answer = evidence.AnswerUnread },
+		"a source of evidence was not asked":                              func(c *permit.Case) { c.Asked.Maintenance = false },
+		"the node is in maintenance":                                      inMaintenance,
+		"no app on the node allows its pods to be moved":                  func(c *permit.Case) { c.Settings.Least.Moves = false },
+		"an app on the node does not allow a fence":                       func(c *permit.Case) { c.Settings.Fence.IfSilent = false },
+		"the node has not been silent for long enough":                    portAnswersAt(990),
+		"nobody has approved the fence":                                   func(c *permit.Case) { c.Settings.Fence.WithoutApproval = false },
+		"the fence budget is spent":                                       func(c *permit.Case) { c.Settings.Fence.BudgetLeft = false },
 	}},
 	{"a node that is off is commanded off at the wish of one app", cut, []change{deviceOff, func(c *permit.Case) { c.Settings.Fence = permit.Fence{} }}, map[string]change{
 		"the method is not off already":                      func(c *permit.Case) { c.Power[0].State = evidence.PowerOn },

@@ -29,6 +29,34 @@ func (c Case) Cut(name string) (Cut, error) {
 	return grant(Cut{c.Host.Node, c.Host.BootID, name}, missing)
 }
 
+// Taint allows the fenced taint, which evicts the node's pods and stays until a reboot. After a proof, it is allowed for any Node
+// of that name.
+func (c Case) Taint() (Exclusion, error) {
+	mayCut := slices.ContainsFunc(c.Power, func(method evidence.Power) bool {
+		_, refusal := c.Cut(method.Method)
+		return refusal == nil
+	})
+	isCut := slices.ContainsFunc(c.Power, func(method evidence.Power) bool {
+		commanded := method.State == evidence.PowerGone || c.readAfterCommand(method)
+		return commanded && c.readsOff(method) == nil
+	})
+	return grant(Exclusion{c.Host.Node}, oneOf(
+		c.proofIsRecorded(),
+		need(mayCut, "no method may cut the node off"),
+		need(isCut, "no method has cut the node off"),
+		c.statedLost(c.Settings.Least.demand()),
+	))
+}
+
+// DeclareDown allows Holdfast to tell Kubernetes early that the node is down, and to end the Leases of its leaders.
+func (c Case) DeclareDown() (Declaration, error) {
+	return grant(Declaration{c.Host.Node}, all(c.proofIsRecorded(), c.proven(c.Settings.Least.demand())))
+}
+
+func (c Case) proofIsRecorded() error {
+	return need(c.Journal.ProofRecorded, "the journal has no proof")
+}
+
 func (c Case) method(name string) evidence.Power {
 	for _, method := range c.Power {
 		if method.Method == name {
@@ -50,10 +78,21 @@ func (c Case) mayBeginFence(method evidence.Power) error {
 		someAppMoves,
 		oneOf(c.readsOff(method), all(
 			oneOf(need(fence.IfSilent, "an app on the node does not allow a fence"), down),
-			oneOf(c.silenceConfirmed(fence.ConfirmAfter), c.nothingServes(), c.podIsStuck(), down, c.wentOffAfterCommand()),
+			oneOf(c.fellSilent(), c.nothingServes(), c.podIsStuck(), down, c.wentOffAfterCommand()),
 			need(fence.WithoutApproval || c.Journal.Approved, "nobody has approved the fence"),
 			need(fence.BudgetLeft, "the fence budget is spent"),
 		)),
+	)
+}
+
+// fellSilent requires more than the absence of signs of life. Those are also absent if the probes were always blocked, if only an
+// address has left the node, or if the manager has lost its routes.
+func (c Case) fellSilent() error {
+	portUnread := c.Port.Answer == evidence.AnswerUnread && c.WasReachable(c.Port.ProbeHistory)
+	return all(
+		c.silenceConfirmed(c.Settings.Fence.ConfirmAfter),
+		need(!portUnread, "the kubelet's port has answered before, and could not be probed"),
+		need(len(c.SilentSources()) > 0, "nothing but the Lease has fallen silent"),
 	)
 }
 

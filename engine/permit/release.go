@@ -79,6 +79,15 @@ func (c Case) isPodOrMount(writer evidence.Writer) bool {
 	})
 }
 
+// Evict allows a pod to become terminating, by Holdfast or by others. Kubernetes takes a terminating pod without a running
+// container for ended, and detaches its volumes. Only a kubelet that works makes that true.
+func (c Case) Evict(uid string) (Eviction, error) {
+	pod, listed := c.pod(uid)
+	keepsVolumes := all(need(pod.Held, "the pod is not held"), need(pod.Running, "the pod's last status shows no running container"))
+	endsInOrder := all(c.kubeletWorks(), oneOf(c.kubeletIsOwn(), c.bootIsOver()))
+	return grant(Eviction{uid}, all(listed, oneOf(keepsVolumes, endsInOrder)))
+}
+
 // EndPodHold allows the hold to be removed from a pod that is not released: when the node's trouble is over, or the pod has ended.
 func (c Case) EndPodHold(uid string) (PodHoldEnd, error) {
 	pod, listed := c.pod(uid)

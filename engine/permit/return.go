@@ -19,14 +19,20 @@ func (c Case) troubleIsOver() error {
 
 // kubeletIsBack requires a kubelet that works, in a boot that was never fenced.
 func (c Case) kubeletIsBack() error {
+	return all(c.kubeletWorks(), c.kubeletIsOwn(), c.bootNotFenced())
+}
+
+func (c Case) kubeletIsOwn() error {
+	return need(!c.OtherMachine(), "the kubelet is another machine's")
+}
+
+func (c Case) kubeletWorks() error {
 	endsPods := c.Node.Ready == evidence.ReadyFalse && !c.Node.RuntimeDown
 	return all(
 		need(c.Node.Exists(), "there is no Node"),
-		need(!c.OtherMachine(), "the kubelet is another machine's"),
 		need(c.Lease.Read && c.Lease.Moved, "the kubelet was not seen to renew its Lease"),
 		need(!c.leaseLate(), "the kubelet's Lease is late"),
 		need(c.Node.Ready == evidence.ReadyTrue || endsPods, "the kubelet does not report that it can run or end pods"),
-		c.bootNotFenced(),
 	)
 }
 

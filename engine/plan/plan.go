@@ -24,7 +24,7 @@ import (
 // Kind says what an action does. The zero value is illegal.
 type Kind uint8
 
-// Kinds of actions. SwitchOff and all kinds after it cannot be undone.
+// Kinds of actions. SwitchOff and all kinds after it cannot be undone. Each needs a row in permittable.go.
 const (
 	// OpenIncident creates the HostIncident, which is also the lock.
 	OpenIncident Kind = iota + 1
@@ -110,7 +110,17 @@ const (
 	EvictPod
 	// Reboot has the method Target reboot a host whose Off command would erase data.
 	Reboot
+	// endOfKinds has to stay the last. It has another type, so that no switch needs a case for it.
+	endOfKinds = iota + 1
 )
+
+// AllKinds returns all kinds of actions.
+func AllKinds() (all []Kind) {
+	for kind := OpenIncident; kind < endOfKinds; kind++ {
+		all = append(all, kind)
+	}
+	return all
+}
 
 // String returns the name used in status and scenarios. SwitchOff is "Isolate" there, as in the events of that reason.
 func (k Kind) String() string {

@@ -21,7 +21,7 @@ const (
 	// ShutdownAnnounced: The node's kubelet or witness agent has reported a shutdown, so the node is probably
 	// rebooting.
 	//
-	// What ends it: The node is back, or the wait ends.
+	// What ends it: The node is back, the wait ends, or a manual confirmation shows that the node is down.
 	ShutdownAnnounced CheckName = "ShutdownAnnounced"
 	// CommonOutage: The node fell silent together with another node that has since rebooted. The silent node is
 	// probably still booting after a power outage.
@@ -73,9 +73,10 @@ func awaitingReboot(name CheckName, wait rebootWait) check[*facts] {
 	}}
 }
 
+// sinceShutdown ends with a person's attestation. A watchdog's reset is no news, because the host was going to reboot anyway.
 func sinceShutdown(f *facts) (string, time.Duration) {
 	shutdown := f.seen.Shutdown()
-	return reasonIf(shutdown.Announced, "the node announced its shutdown"), shutdown.Ago
+	return reasonIf(shutdown.Announced && !f.found.Attested, "the node announced its shutdown"), shutdown.Ago
 }
 
 // sinceOutage does not apply to a host that a human or its watchdog has declared dead, or whose kubelet reports.

@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -43,14 +44,36 @@ func (p *planner) planPins() {
 	if !p.seen.Node.Read || !p.seen.Lease.Read {
 		return
 	}
+	pins := map[string]bool{}
 	for _, w := range p.seen.Writers {
-		switch wanted := p.ofWriter(w).wantsPin() && !p.out.Has(Action{Kind: StopServing, Target: w.UID}); {
+		if p.ofWriter(w).wantsPin() && !p.out.Has(Action{Kind: StopServing, Target: w.UID}) {
+			pins[w.UID] = true
+		}
+	}
+	if len(pins) > p.roomForPins() {
+		clear(pins) // beside one pin, the node controller would withdraw the other pods again after each repair
+	}
+	for _, w := range p.seen.Writers {
+		switch wanted := pins[w.UID]; {
 		case wanted && w.Pin != evidence.PinOwn:
 			p.add(Action{Kind: PinEndpoint, Target: w.UID, Because: w.Name + " answers its probes"})
 		case !wanted && w.Pin != evidence.PinNone:
 			p.add(Action{Kind: UnpinEndpoint, Target: w.UID, Because: "the pod is no longer kept in its Services"})
 		}
 	}
+}
+
+// MaxPins is the limit for the whole cluster. Each pin costs the node controller a refused request in every pass, and it sends
+// 100 requests in the 5 s between two passes.
+const MaxPins = 100
+
+// roomForPins returns how many pins the host may have. If several hosts have taken the last room at once, their names say which
+// of them keep it.
+func (f *facts) roomForPins() int {
+	if slices.ContainsFunc(f.seen.Writers, func(w evidence.Writer) bool { return w.Pin == evidence.PinOwn }) {
+		return MaxPins - f.seen.Cluster.PinsBefore
+	}
+	return MaxPins - f.seen.Cluster.PinsBefore - f.seen.Cluster.PinsAfter
 }
 
 // wantsPin reports whether a held pod is to have a pin. One that has it keeps it when the kubelet is back: the node controller

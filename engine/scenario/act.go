@@ -73,7 +73,13 @@ func (r *round) runReversible(action plan.Action) error {
 	case plan.OpenIncident:
 		return r.openIncident(action)
 	case plan.Advance, plan.Close:
-		r.journal.Advance(action.Step(), r.Moment())
+		if !action.NeedsPermit() {
+			r.journal.Advance(action.Step(), r.Moment())
+			return nil
+		}
+		grant, refusal := r.Case().EndIncident()
+		r.journal.End(grant, action.Step(), r.Moment())
+		return refusal
 	case plan.ArmHold:
 		return r.writePod("update", "Pod", action, func(p *world.Pod) {
 			p.HeldBy, p.HoldFinalizer = r.journal.Name(), p.HoldFinalizer || !p.Terminating

@@ -118,6 +118,9 @@ func (s *Simulation) Act() (r Round) {
 
 func (s *Simulation) checkPermits(d *plan.Decision) {
 	for _, action := range d.Plan.Actions {
+		if action.TaintNode {
+			s.mustBePermitted("a taint before "+action.Target, d.AskPermit(plan.Action{Kind: plan.Taint}))
+		}
 		if action.NeedsPermit() {
 			s.mustBePermitted(action.Kind.String()+" "+action.Target, d.AskPermit(action))
 		}

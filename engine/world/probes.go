@@ -153,6 +153,7 @@ func (w *World) Probed(p *Pod) (evidence.App, bool) {
 		Refused: m.refused, HasRefusal: m.hasRefusal, LastRefusal: evidence.Instant(m.lastRefusal),
 		UnexpectedAnswer: m.onlyAccepted, HasUnexpectedAnswer: m.lastOnlyAccepted > 0, LastUnexpectedAnswer: evidence.Instant(m.lastOnlyAccepted),
 	}
+	a.Replied.Failing = a.Replied.Failing && !w.network.leaderLostRoutes // as the prober judges a missing route
 	switch {
 	case m.answered:
 		a.Answered = 1

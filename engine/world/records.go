@@ -96,7 +96,7 @@ func (w *World) incidentElsewhere(host string, keep func(*journal.Journal)) {
 	seen := &evidence.Snapshot{Host: evidence.Host{Node: host}}
 	j := journal.Leader{}.Continue(w.Incidents.Next(seen, "", false), &memory.Host{}, 0)
 	keep(j)
-	j.Advance(evidence.StepClosed, w.Moment())
+	j.Incident().Status.Step = v1alpha1.StepClosed
 	w.Store(j.Incident())
 }
 

@@ -19,6 +19,10 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: reference DIRECTORY")
 		os.Exit(2)
 	}
+	if err := writeAuditParts(); err != nil {
+		fmt.Fprintln(os.Stderr, "reference:", err)
+		os.Exit(1)
+	}
 	for _, page := range []struct {
 		file, source string
 		text         func() (string, error)

@@ -22,6 +22,8 @@ var irreversible = map[string]*regexp.Regexp{
 	"deletes an attachment":    regexp.MustCompile(`(?s)storagev1\.VolumeAttachment.*\.Delete\(`),
 	"taints out of service":    regexp.MustCompile(`hoststate\.OutOfService\b`),
 	"removes the fenced taint": regexp.MustCompile(`\[\]string\{.*TaintFenced`),
+	"sets the fenced taint":    regexp.MustCompile(`writeTaints\(.*fencedTaint\(`),
+	"evicts a held pod":        regexp.MustCompile(`GracePeriodSeconds\(max|SetMetaDataAnnotation\(.*AnnotationEvictable`),
 	"lifts a ban":              regexp.MustCompile(`"fenceState":"|\.create\(ctx, \w+, unfenced`),
 	"sets a ban":               regexp.MustCompile(`\.create\(ctx, \w+, fenced\)`),
 	"commands a device":        regexp.MustCompile(`(driver|cleaner)\.(Isolate|Release|Reboot|CleanUp)\(`),

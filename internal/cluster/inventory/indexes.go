@@ -27,6 +27,8 @@ const (
 	IndexPodGated = "gated"
 	// IndexPodConstrained finds replaceable pods to which Holdfast may have added constraints, under "true".
 	IndexPodConstrained = "constrained"
+	// IndexPodPin finds pods by the leader that has pinned their endpoints.
+	IndexPodPin = "pin"
 	// IndexPodIP finds pods by each of their addresses.
 	IndexPodIP = "status.podIP"
 	// IndexPodClaim finds pods by each claim that they use, as "namespace/claim".
@@ -77,6 +79,7 @@ func Indexes() []CacheIndex {
 		{&corev1.Pod{}, IndexPodNode, pod(func(p *corev1.Pod) []string { return nonEmpty(p.Spec.NodeName) })},
 		{&corev1.Pod{}, IndexPodGated, pod(func(p *corev1.Pod) []string { return nonEmpty(map[bool]string{true: "true"}[placement.Gated(p)]) })},
 		{&corev1.Pod{}, IndexPodConstrained, pod(constrained)},
+		{&corev1.Pod{}, IndexPodPin, pod(func(p *corev1.Pod) []string { return nonEmpty(p.Annotations[v1alpha1.AnnotationPinnedBy]) })},
 		{&corev1.Pod{}, IndexPodIP, pod(PodIPs)},
 		{&corev1.Pod{}, IndexPodClaim, pod(ClaimKeysOf)},
 		{&corev1.Pod{}, IndexPodOwner, controllerUID},

@@ -56,6 +56,7 @@ func (l *look) gatherCluster(ctx context.Context) {
 	c := &l.Seen.Cluster
 	c.APISilent, c.ObserverAge = l.api.SilentFor(), now.Sub(l.createdAt)
 	l.gatherOtherLeases(ctx)
+	l.countPins(ctx)
 	if own := l.Leases.Lease(l.OwnHost, true, false); own.Moved && l.OwnHost != host {
 		c.OwnHostNotBefore = own.NotBefore
 	}
@@ -164,5 +165,22 @@ func (l *look) readAllLeases(ctx context.Context) {
 	}
 	for i := range list.Items {
 		l.Leases.ObserveLease(&list.Items[i], l.startedAt, true)
+	}
+}
+
+// countPins counts the pins of the other hosts, if this one has a held pod.
+func (l *look) countPins(ctx context.Context) {
+	if !slices.ContainsFunc(l.Seen.Writers, func(w evidence.Writer) bool { return w.HeldBy != "" }) {
+		return
+	}
+	var pinned corev1.PodList
+	_ = l.Cache.List(ctx, &pinned, client.MatchingFields{inventory.IndexPodPin: l.LeaseHolder}, client.UnsafeDisableDeepCopy) // the next look counts again
+	for i := range pinned.Items {
+		switch host := pinned.Items[i].Spec.NodeName; {
+		case host < l.Seen.Host.Node:
+			l.Seen.Cluster.PinsBefore++
+		case host > l.Seen.Host.Node:
+			l.Seen.Cluster.PinsAfter++
+		}
 	}
 }

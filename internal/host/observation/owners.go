@@ -83,7 +83,7 @@ func (b *Prober) OwnerOf(host, address, certificate string, asked evidence.Insta
 			certificate = seen.certificate
 		}
 	} else if p.certificates.observe(address, certificate, asked, b.LeaseOf(host)) && b.sharerOf(host, address) == "" {
-		p.certificates.addOwn(certificate)
+		b.adopt(host, certificate)
 	}
 	if certificate == "" {
 		return memory.Owner{Heir: b.listedBy(host, address)}
@@ -97,6 +97,20 @@ func (b *Prober) OwnerOf(host, address, certificate string, asked evidence.Insta
 	}
 	heir := cmp.Or(b.shownBy(host, certificate), b.listedBy(host, address))
 	return memory.Owner{Heir: heir, Stranger: heir == ""}
+}
+
+// adopt takes a certificate for the host's own, unless another node shows it: a host may report before its address is back from
+// its heir. It also forgets one that was taken before that heir was known. The caller holds the lock.
+func (b *Prober) adopt(host, certificate string) {
+	known := &b.ports[host].certificates
+	if slices.Equal(known.own, []string{certificate}) {
+		return
+	}
+	isAnothers := func(one string) bool { return b.shownBy(host, one) != "" }
+	if !isAnothers(certificate) {
+		known.own = slices.DeleteFunc(slices.Clone(known.own), isAnothers)
+		known.addOwn(certificate)
+	}
 }
 
 // shownBy names another node that reports, and at whose own address the certificate was last seen. The caller holds the lock.
@@ -137,7 +151,7 @@ func (b *Prober) sharerOf(host, address string) string {
 }
 
 // SharedAddress says why no answer at the addresses of a host that reports can be known to be its own: other nodes list them
-// all. It is empty if the host has an address to itself.
+// all, or answer there. It is empty if the host has an address to itself.
 func (b *Prober) SharedAddress(host string) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -145,9 +159,19 @@ func (b *Prober) SharedAddress(host string) string {
 	if !known || !b.reports(host) {
 		return ""
 	}
+	other := func(address string) string {
+		if sharer := b.sharerOf(host, address); sharer != "" {
+			return "node " + sharer
+		}
+		own, shown := p.certificates.own, p.certificates.latest[address].certificate
+		if len(own) == 0 || slices.Contains(own, shown) {
+			return ""
+		}
+		return b.shownBy(host, shown)
+	}
 	addresses := p.kubelet.Addresses
-	if slices.ContainsFunc(addresses, func(address string) bool { return b.sharerOf(host, address) == "" }) {
+	if slices.ContainsFunc(addresses, func(address string) bool { return other(address) == "" }) {
 		return ""
 	}
-	return "node " + host + " shares its address " + addresses[0] + " with node " + b.sharerOf(host, addresses[0])
+	return "node " + host + " shares its address " + addresses[0] + " with " + other(addresses[0])
 }

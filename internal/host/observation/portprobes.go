@@ -5,6 +5,7 @@ package observation
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -100,4 +101,26 @@ func (b *Prober) controls(host, address string) (questions []wire.Question) {
 		}
 	}
 	return questions
+}
+
+// mayLackOwnRoute reports whether a pod has no route, and nothing on another node has answered since. The pod's silence then says
+// nothing about its host. The caller holds the lock.
+func (b *Prober) mayLackOwnRoute(p *podProbes) bool {
+	if !p.replied.Failing || !errors.Is(p.worst().err, errNoRoute) {
+		return false
+	}
+	answers := func(host string, heard evidence.ProbeHistory) bool {
+		return host != p.target.Host && host != b.OwnHost && !heard.Failing && heard.LastAnswer > p.replied.FailingSince
+	}
+	for _, other := range b.pods {
+		if answers(other.target.Host, other.replied) {
+			return false
+		}
+	}
+	for host, port := range b.ports {
+		if answers(host, port.heard.Seen.ProbeHistory) {
+			return false
+		}
+	}
+	return true
 }

@@ -461,6 +461,9 @@ func (b *Prober) App(uid string) (a evidence.App, ok bool) {
 		HasAnswer: p.hasAnswer, LastAnswer: p.lastAnswer, HasUnexpectedAnswer: p.hasKernel, LastUnexpectedAnswer: p.lastKernel, HasRefusal: p.hasRefusal, LastRefusal: p.lastRefusal,
 		Passed: p.passed, Replied: p.replied}
 	a.Passed.Recorded, a.Replied.Recorded = b.Records.pod(p.target.Host, uid)
+	if b.mayLackOwnRoute(p) {
+		a.Replied.Failing = false
+	}
 	for _, t := range p.tally {
 		if t.streak > 0 {
 			a.Answered++

@@ -26,6 +26,9 @@ var errUnhealthy = errors.New("answered")
 // errRefused means that the connection was refused, by the host's kernel or by a firewall on its behalf.
 var errRefused = errors.New("refused")
 
+// errNoRoute means that the manager's kernel or a router has no way to the address. The error does not say which.
+var errNoRoute = errors.New("not routed")
+
 // Dial opens a connection, as net.Dialer does.
 type Dial = probe.Dial
 
@@ -56,6 +59,8 @@ func errorOf(outcome wire.Outcome, err error) error {
 	switch outcome {
 	case wire.Refused:
 		return fmt.Errorf("%w: %w", errRefused, err)
+	case wire.NoRoute:
+		return fmt.Errorf("%w: %w", errNoRoute, err)
 	case wire.Failed: // also after an accepted connection without any data: a kernel accepted it
 		return fmt.Errorf("%w: %w", errUnhealthy, err)
 	default:

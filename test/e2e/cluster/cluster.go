@@ -106,6 +106,8 @@ type Cluster struct {
 	ctx                                            context.Context //nolint:containedctx // ends the watches and the client
 	stop                                           context.CancelFunc
 	tasks                                          sync.WaitGroup
+	// refusals are those that CheckPermit has reported.
+	refusals []string
 }
 
 // SetUp returns once the ledger's client is served and, with Holdfast, the GuardConfig has PoliciesEffective and the
@@ -239,9 +241,10 @@ func (s *Cluster) Detach() {
 
 // TearDown stops everything and removes the lab with that name. s may be nil.
 func TearDown(ctx context.Context, s *Cluster, name string) error {
+	refusals := s.CheckPermit(ctx)
 	s.Detach()
 	_, err := lab.Down(ctx, name)
-	return err
+	return errors.Join(refusals, err)
 }
 
 // lineWriter passes on complete lines.

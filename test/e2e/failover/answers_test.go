@@ -7,7 +7,11 @@ package failover
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -32,6 +36,14 @@ func TestNetworkAnswersForHost(t *testing.T) {
 	t.Run("dead without a route", func(t *testing.T) { startAnswered(t).checkDeadHostMoves(loseRoute) })
 	t.Run("alive without a route", func(t *testing.T) { startAnswered(t).checkLivingHostStays(loseRoute, (*scenario).endAnswers) })
 	t.Run("dead with an heir", func(t *testing.T) { startAnswered(t).checkDeadHostMoves(loseAddress) })
+	t.Run("dead with an heir that has answered before", func(t *testing.T) {
+		s := startAnswered(t)
+		loseAddress(s)
+		s.sleep(2 * learnsHostsWithin)
+		s.endAnswers()
+		s.sleep(learnsHostsWithin)
+		s.checkDeadHostMoves(loseAddress)
+	})
 	t.Run("alive with an heir", func(t *testing.T) { startAnswered(t).checkLivingHostStays(loseAddress, (*scenario).endAnswers) })
 	t.Run("dead behind a firewall that rejects the agents", func(t *testing.T) { startWithRejectedAgents(t).checkDeadHostMoves(nothing) })
 	t.Run("alive behind a firewall that rejects the agents", func(t *testing.T) { startWithRejectedAgents(t).checkLivingHostStays(nothing, nothing) })
@@ -148,6 +160,33 @@ func TestHeldPodLosesNoRequest(t *testing.T) {
 		s.Errorf("the endpoint was withdrawn: %+v", s.Endpoints.Changes())
 	}
 	s.checkSameContainers()
+}
+
+// TestPinLeavesNeighbourReady lets a kubelet return without its network plugin, so that its Node stays not Ready. Kubernetes alone
+// then leaves a pod ready that has no readiness probe.
+func TestPinLeavesNeighbourReady(t *testing.T) {
+	s := startScenario(t, freeHost)
+	s.Stage.Run("run", "neighbour", "--image="+lab.PauseImage, fmt.Sprintf(`--overrides={"spec":{"nodeName":%q}}`, s.host.Name()))
+	defer s.Stage.Run("delete", "pod/neighbour", "--wait=false")
+	s.Stage.Run("wait", "pod/neighbour", "--for=condition=Ready", "--timeout=1m")
+	s.markFault()
+	s.Must(s.host.KillKubelet(s.ctx))
+	s.firstRequest("the refusal of the node controller", refusedUnready(s.pod.Name))
+	config := filepath.Join(s.Lab.StateDir(), "hosts", s.host.Name(), "etc/net.d/10-lab.conflist")
+	s.Must(os.Rename(config, config+".away"))
+	defer func() { s.Must(os.Rename(config+".away", config)) }()
+	s.Must(s.host.StartKubelet(s.ctx))
+	s.Stage.Run("wait", "node/"+s.host.Name(), "--for=condition=Ready=False", "--timeout=1m")
+	s.sleep(35 * time.Second)
+	// Every write changes the version, so a withdrawal shows even if the kubelet undoes it at once.
+	state := func() string {
+		return s.Stage.Run("get", "pod/neighbour", `-o=jsonpath={.status.conditions[?(@.type=="Ready")].status} in version {.metadata.resourceVersion}`)
+	}
+	before := state()
+	s.sleep(25 * time.Second)
+	if after := state(); after != before || !strings.HasPrefix(after, "True") {
+		s.Errorf("the neighbour's readiness was %s, and is %s", before, after)
+	}
 }
 
 // connectSteadily opens a connection every 20 ms until stop is called.

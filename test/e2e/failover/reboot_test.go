@@ -6,13 +6,16 @@
 package failover
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab/bmc"
 )
@@ -24,6 +27,7 @@ func TestCase9HostReboots(t *testing.T) {
 		variant{"announced", false, rebootAnnounced},
 		variant{"unannounced", false, rebootUnannounced},
 		variant{"shut down for good", false, shutDown},
+		variant{"unplugged after a shutdown and attested", false, shutDownAndAttested},
 	)
 }
 
@@ -143,5 +147,25 @@ func shutDown(t *testing.T) {
 			t.Errorf("%s was down for %v, want at most %v", p.Name, s.times["recovered"], maxShutDown)
 		}
 	}
+	s.checkLedgers()
+}
+
+// shutDownAndAttested: the host's agent announces the shutdown, and its BMC is dead. An attestation ends the wait for a reboot.
+func shutDownAndAttested(t *testing.T) {
+	s := startScenario(t, freeHost)
+	s.enableAgents()
+	s.Must(s.InstallPlugin(s.ctx))
+	s.markFault()
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
+	s.Must(s.host.ShutDownUntold(s.ctx))
+	s.awaitIncident("the wait for the reboot", func(h *v1alpha1.HostIncident) bool {
+		return h.Status.Verdict == "Silent" && strings.Contains(fmt.Sprint(h.Status), string(plan.ShutdownAnnounced))
+	})
+	_, err := s.Shell(s.ctx, "kubectl guard attest "+s.host.Name()+" --override --reason unplugged --yes")
+	s.Must(err)
+	s.markTime("held")
+	s.Must(s.AwaitGone(s.withTimeout(time.Minute), s.pod))
+	s.awaitServedElsewhere(s.apps[0])
+	s.markTime("recovered")
 	s.checkLedgers()
 }

@@ -13,8 +13,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -181,23 +179,18 @@ func parseUsage(metrics io.Reader) (u usage, err error) {
 	return u, err
 }
 
-// readReports returns the reports of the race detector and the refusals by the permit in the managers' logs. It reads the disks of
-// the lab's hosts, which also have the logs of a container that has ended.
+// readReports returns the reports of the race detector and the refusals by the permit in the managers' logs.
 func readReports(labDir string) (reports []string, err error) {
-	logs, err := filepath.Glob(filepath.Join(labDir, "hosts/*/disk/var/log/pods", cluster.HoldfastNamespace+"_*/manager/*.log*"))
+	logs, err := cluster.ManagerLogs(labDir)
 	if err != nil {
 		return nil, err
 	}
-	for _, log := range logs {
-		text, err := os.ReadFile(log)
-		if err != nil && !os.IsNotExist(err) { // the kubelet rotates logs
-			return nil, err
-		}
-		for _, rest := range strings.Split(string(text), raceBegins)[1:] {
+	for _, text := range logs {
+		for _, rest := range strings.Split(text, raceBegins)[1:] {
 			report, _, _ := strings.Cut(rest, raceEnds)
 			reports = append(reports, raceBegins+report)
 		}
-		for line := range strings.Lines(string(text)) {
+		for line := range strings.Lines(text) {
 			if strings.Contains(line, evidence.PermitRefuses) {
 				reports = append(reports, line)
 			}

@@ -69,6 +69,9 @@ func checkRefusal(t *testing.T, d plan.Decision, refused plan.Action) {
 	if waiting.BlockedBy != plan.BlockPermitRefused || !strings.Contains(waiting.Blocked, "for a reason") || !strings.Contains(waiting.Blocked, "by hand") {
 		t.Errorf("after the refusal of %s, the incident is blocked by %q: %s", refused.Kind, waiting.BlockedBy, waiting.Blocked)
 	}
+	if !strings.HasPrefix(waiting.Blocked, "first check whether the node serves") {
+		t.Errorf("after the refusal of %s, the advice is: %s", refused.Kind, waiting.Blocked)
+	}
 	writes.NotePermit(refused.Key(), nil, d.Seen.At)
 	if granted := planAgain(); !granted.Has(refused) || len(granted.Failing) > 0 {
 		t.Errorf("after %s is granted, the plan has %v, and %v fails", refused.Kind, granted.Actions, granted.Failing)
