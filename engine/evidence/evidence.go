@@ -203,6 +203,8 @@ type Node struct {
 	// MachineSince is the instant since which every live read of this observer has shown the Node with this system
 	// UUID.
 	MachineSince Instant
+	// ReadyUnchangedFor is for how long the live reads of this observer have shown this value of Ready.
+	ReadyUnchangedFor time.Duration
 }
 
 // Exists reports whether the Node was read, and is there.

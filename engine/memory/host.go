@@ -28,6 +28,7 @@ type Host struct {
 	mu      sync.Mutex
 	taint   streak[taintState]
 	machine streak[string]
+	ready   streak[evidence.Ready]
 	// named is the machine and the boot that the Node named last.
 	named     evidence.Host
 	incidents map[UID]*Incident
@@ -52,6 +53,7 @@ func (h *Host) ObserveNode(n evidence.Node, live bool) evidence.Node {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n.MachineSince = h.machine.observe(n.SystemUUID, n.At)
+	n.ReadyUnchangedFor = n.At.Sub(h.ready.observe(n.Ready, n.At))
 	if since := h.taint.observe(taintState{n.UID, n.BootID, n.FencedTaint}, n.At); n.FencedTaint {
 		n.FencedTaintSince = since
 	}

@@ -79,7 +79,7 @@ func (f *facts) roomForPins() int {
 // wantsPin reports whether a held pod is to have a pin. One that has it keeps it when the kubelet is back: the node controller
 // repeats its write until it has seen the Node Ready. The pin then goes with the hold.
 func (f writerFacts) wantsPin() bool {
-	if own := f.own(); f.writer.HeldBy == "" || own.Shadow || own.Paused {
+	if own := f.own(); f.writer.HeldBy == "" || own.Shadow || own.Paused || f.keepsReportingNotReady() {
 		return false
 	}
 	return f.anyProbe(func(a appFacts) bool {
@@ -88,6 +88,15 @@ func (f writerFacts) wantsPin() bool {
 		}
 		return a.keepsEndpoint() && a.serves()
 	})
+}
+
+// kubeletStartsWithin is for how long a kubelet may report its Node as not Ready only because it has just started.
+const kubeletStartsWithin = 15 * time.Second
+
+// keepsReportingNotReady reports whether a kubelet keeps reporting its Node as not Ready. Beside a pin, the node controller would withdraw
+// the other pods again each time that this kubelet has marked them as Ready.
+func (f *facts) keepsReportingNotReady() bool {
+	return f.seen.Node.Ready == evidence.ReadyFalse && f.seen.Node.ReadyUnchangedFor >= kubeletStartsWithin && !f.leaseLate()
 }
 
 // probesKnownAfter is how long a new leader may need until its probes say whether an application serves.

@@ -166,7 +166,8 @@ func TestHeldPodLosesNoRequest(t *testing.T) {
 // then leaves a pod ready that has no readiness probe.
 func TestPinLeavesNeighbourReady(t *testing.T) {
 	s := startScenario(t, freeHost)
-	s.Stage.Run("run", "neighbour", "--image="+lab.PauseImage, fmt.Sprintf(`--overrides={"spec":{"nodeName":%q}}`, s.host.Name()))
+	spec := fmt.Sprintf(`{"spec":{"nodeName":%q,"tolerations":[{"operator":"Exists"}]}}`, s.host.Name())
+	s.Stage.Run("run", "neighbour", "--image="+lab.PauseImage, "--overrides="+spec)
 	defer s.Stage.Run("delete", "pod/neighbour", "--wait=false")
 	s.Stage.Run("wait", "pod/neighbour", "--for=condition=Ready", "--timeout=1m")
 	s.markFault()

@@ -6,7 +6,6 @@
 package failover
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab/bmc"
 )
@@ -159,9 +157,9 @@ func shutDownAndAttested(t *testing.T) {
 	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
 	s.Must(s.host.ShutDownUntold(s.ctx))
 	s.awaitIncident("the wait for the reboot", func(h *v1alpha1.HostIncident) bool {
-		return h.Status.Verdict == "Silent" && strings.Contains(fmt.Sprint(h.Status), string(plan.ShutdownAnnounced))
+		return h.Status.Verdict == "Silent" && strings.Contains(h.Status.Next, "announced a shutdown")
 	})
-	_, err := s.Shell(s.ctx, "kubectl guard attest "+s.host.Name()+" --override --reason unplugged --yes")
+	_, err := s.Shell(s.ctx, "kubectl guard attest "+s.host.Name()+" --override --reason 'both power cords are pulled' --yes")
 	s.Must(err)
 	s.markTime("held")
 	s.Must(s.AwaitGone(s.withTimeout(time.Minute), s.pod))
