@@ -54,10 +54,20 @@ const isExpectedPod = "(g[2].endsWith('*')" +
 // matchingEntries returns an expression for the entries of the namespace's annotation that cover any of the claims, as
 // [app, claim, expected pod].
 func matchingEntries(claims string) string {
-	return namespaceEntries(v1alpha1.AnnotationClaims) + ".filter(e, e.contains('='))" +
+	return candidateEntries(claims) + ".map(e, e.trim()).filter(e, e.contains('='))" +
 		".map(e, [e.substring(0, e.indexOf('=')).trim(), e.substring(e.indexOf('=') + 1)])" +
 		".map(e, [e[0]] + (e[1].contains('@') ? [e[1].substring(0, e[1].indexOf('@')), e[1].substring(e[1].indexOf('@') + 1)] : [e[1], '']))" +
 		".filter(g, " + claims + ".exists(c, " + covers + "))"
+}
+
+// candidateEntries returns an expression for some entries of the namespace's annotation, in their order, and among them all that
+// cover one of the claims. One search costs the API server far less than a loop in CEL. But CEL charges for a search by the sizes
+// of text and pattern, so one that could exceed its budget is not made.
+func candidateEntries(claims string) string {
+	list := "string(" + valueOf("namespaceObject", "annotations", v1alpha1.AnnotationClaims) + ")"
+	pattern := "('[^,]*=(?:' + " + claims + ".map(c, string(c) + '|' + string(c).find('^.*[^0-9]') + '[0-9]*[*]').join('|') + ')[^,]*')"
+	searchable := fmt.Sprintf("%[1]s.size() <= 16 && %[1]s.all(c, c.matches('^[-.a-z0-9]+$')) && %s.size() * %s.size() < 10000000", claims, list, pattern)
+	return fmt.Sprintf("(%s ? %[2]s.findAll(%s) : %[2]s.split(','))", searchable, list, pattern)
 }
 
 // labelling returns the MutatingAdmissionPolicy that gives a new pod the label and the gate that follow from its claims,

@@ -39,6 +39,9 @@ var labelCases = map[string]struct {
 	"an empty annotation":                                   {"", []string{"data-db-0"}, ""},
 	"a star alone does not match a name with letters":       {"db=*", []string{"data-db-0"}, ""},
 	"a star alone matches a name of digits":                 {"db=*", []string{"0"}, "db"},
+	"a star after a digit":                                  {"db=data-db1*", []string{"data-db12"}, "db"},
+	"a claim with a dot":                                    {"a=data-db-*,db=data.db-*", []string{"data.db-0"}, "db"},
+	"a claim that would be no valid pattern":                {"db=data-db-*", []string{"a(b", "data-db-0"}, "db"},
 	"two entries of one app":                                {"db=data-db-*,db=log-db-*", []string{"log-db-3"}, "db"},
 	"500 entries and ten claims stay within the cost limit": {strings.Repeat("other=some-other-claim-of-a-set-*,", 500) + "db=data-db-*", tenClaims(), "db"},
 }
@@ -161,5 +164,32 @@ func TestAnnotationsRoundTrip(t *testing.T) {
 	}
 	if got := admission.ParseHeld(admission.FormatHeld(holds)); fmt.Sprint(got) != fmt.Sprint(holds) {
 		t.Errorf("ParseHeld returns %v", got)
+	}
+}
+
+// BenchmarkBystander creates an unguarded pod with a claim, in namespaces with more and more guarded claims.
+func BenchmarkBystander(b *testing.B) {
+	if err := installPolicies(); err != nil {
+		b.Fatal(err)
+	}
+	for _, n := range []int{1, 60, 500} {
+		var entries []string
+		for i := range n {
+			entries = append(entries, fmt.Sprintf("db%[1]d=data-db%[1]d-*@db%[1]d-*", i))
+		}
+		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+			GenerateName: "bystander-", Annotations: map[string]string{v1alpha1.AnnotationClaims: strings.Join(entries, ",")},
+		}}
+		if err := holdfast.client(b).Create(b.Context(), ns); err != nil {
+			b.Fatal(err)
+		}
+		b.Run(fmt.Sprint(n, " claims"), func(b *testing.B) {
+			user := alice.client(b)
+			for b.Loop() {
+				if err := user.Create(b.Context(), podOn(ns.Name, []string{"data-web-0"}, nil, nil), client.DryRunAll); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

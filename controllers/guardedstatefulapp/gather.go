@@ -62,7 +62,7 @@ type state struct {
 	claimsListed bool
 	// statusChanged is true if the status has a change that is not written yet.
 	statusChanged bool
-	// inRush is true if the status shows a held pod on a full node that is failing over. It has no forecasts and no advice then.
+	// inRush is the result of statusMayWait. The state has no forecasts and no advice then.
 	inRush bool
 	// allIncidents are shared with the cache.
 	allIncidents []v1alpha1.HostIncident
@@ -137,8 +137,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	s.noteKilledPods()
 	r.refuseWithoutTaints(ctx, s)
 	s.allIncidents = incidents.Items
-	s.inRush = !inventory.LacksSelector(&s.App) && // others know the pods of such an app only from its status
-		slices.ContainsFunc(s.App.Status.Members, func(m v1alpha1.Member) bool { return m.Held != "" && r.Rush.Has(m.Host) })
+	s.inRush = r.statusMayWait(s)
 	if !s.inRush {
 		r.forecastAndAdvise(ctx, s)
 	}

@@ -77,6 +77,8 @@ const (
 	repairEvery = 5 * time.Second
 	// rushEvery is the interval while the status waits for the failover of a full node.
 	rushEvery = 5 * time.Second
+	// afterConflict gives the cache time to show what has changed.
+	afterConflict = 100 * time.Millisecond
 	// recycleEvery is the interval while connections are being recycled, or are about to be.
 	recycleEvery = 2 * time.Second
 )
@@ -103,12 +105,15 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		if acted == nil && !seen.statusChanged {
 			return ctrl.Result{RequeueAfter: rushEvery}, nil
 		}
+		if apierrors.IsConflict(acted) && !seen.statusChanged {
+			return ctrl.Result{RequeueAfter: afterConflict}, nil
+		}
 		r.forecastAndAdvise(ctx, seen)
 	}
 	err = errors.Join(acted, r.record(ctx, seen, acted))
 	if apierrors.IsConflict(err) {
 		logf.FromContext(ctx).V(1).Info("Status or object changed meanwhile, reconciling again", "error", err.Error())
-		return ctrl.Result{RequeueAfter: 100 * time.Millisecond}, nil
+		return ctrl.Result{RequeueAfter: afterConflict}, nil
 	}
 	if err != nil {
 		return ctrl.Result{}, err

@@ -7,13 +7,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
@@ -48,4 +51,28 @@ func (w *writtenStatuses) checkRead(app *v1alpha1.GuardedStatefulApp, clock *obs
 		return nil
 	}
 	return apierrors.NewConflict(v1alpha1.GroupVersion.WithResource("guardedstatefulapps").GroupResource(), app.Name, errors.New("the cache does not show the last status update yet"))
+}
+
+// statusMayWait reports whether the app is on its way off a full node, and its status has nothing new to say but a step on that
+// way. A blocked incident is no rush, and an app that serves again has no current incident.
+func (r *Reconciler) statusMayWait(s *state) bool {
+	rushes := slices.ContainsFunc(s.Guarded.Pods, func(p corev1.Pod) bool { return r.Rush.Has(p.Spec.NodeName) })
+	if incident := s.CurrentIncident(); incident != nil {
+		rushes = r.Rush.Has(incident.Spec.NodeName)
+	}
+	// Other controllers learn from the status whether such an app guards, and which pods are its own.
+	readByOthers := !hasFinalizer(&s.App) || inventory.LacksSelector(&s.App) || !slices.Equal(s.App.Status.Owners, s.owners)
+	return rushes && !readByOthers && s.App.Status.ObservedGeneration == s.App.Generation && s.showsAllHolds()
+}
+
+func (s *state) showsAllHolds() bool {
+	for i := range s.Guarded.Pods {
+		p := &s.Guarded.Pods[i]
+		hold := p.Labels[v1alpha1.LabelHold]
+		shows := func(m v1alpha1.Member) bool { return m.PodUID == string(p.UID) && m.Held == hold }
+		if hold != "" && !slices.ContainsFunc(s.App.Status.Members, shows) {
+			return false
+		}
+	}
+	return slices.Equal(s.App.Status.HeldVolumes, s.HeldVolumes)
 }

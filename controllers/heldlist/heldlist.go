@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -48,9 +49,14 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	}
 	return ctrl.NewControllerManagedBy(mgr).Named("heldlist").
 		For(&corev1.Namespace{}, builder.WithPredicates(changes(list))).
-		Watches(&corev1.Pod{}, ofPod, builder.WithPredicates(changes(hold))).
+		Watches(&corev1.Pod{}, handler.Funcs{CreateFunc: ofPod.Create, UpdateFunc: ofPod.Update, DeleteFunc: enqueueLater}, builder.WithPredicates(changes(hold))).
 		WithOptions(workers.Several[ctrl.Request]()).
 		Complete(r)
+}
+
+// enqueueLater lets the pods of one turn of releases share a read and a write.
+func enqueueLater(_ context.Context, e event.DeleteEvent, q workqueue.TypedRateLimitingInterface[ctrl.Request]) {
+	q.AddAfter(ctrl.Request{NamespacedName: client.ObjectKey{Name: e.Object.GetNamespace()}}, time.Second)
 }
 
 // changes selects the events by which a value appears, changes or goes. The update of an object that the cache then drops

@@ -7,7 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
 
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -35,13 +37,48 @@ func (r *round) act(ctx context.Context) {
 
 // runAll carries out actions. One that fails stops only those that need it.
 func (r *round) runAll(ctx context.Context, actions []plan.Action) {
-	plan.Run(actions, func(action plan.Action) bool {
-		err := r.run(ctx, action)
-		if err != nil {
-			logf.FromContext(ctx).Info("An action is not done", "action", action.Kind.String(), "target", r.targetName(action), "because", err.Error())
+	plan.Run(actions, func(group []plan.Action) bool {
+		if len(group) == 1 {
+			return r.logUndone(ctx, group[0], r.run(ctx, group[0]))
 		}
-		return err == nil
+		return r.runSideBySide(ctx, group)
 	})
+}
+
+// runSideBySide runs actions for different objects at the same time, each in a round of its own. It reports whether all are done.
+func (r *round) runSideBySide(ctx context.Context, actions []plan.Action) bool {
+	rounds, panics := make([]*round, len(actions)), make([]any, len(actions))
+	var all sync.WaitGroup
+	for i, action := range actions {
+		own := *r.State
+		own.Pods = maps.Clone(r.Pods)
+		rounds[i] = &round{Reconciler: r.Reconciler, State: &own, waited: r.waited, neighbours: len(actions) - 1}
+		all.Go(func() {
+			defer func() { panics[i] = recover() }()
+			rounds[i].runAll(ctx, []plan.Action{action})
+		})
+	}
+	all.Wait()
+	before := len(r.done)
+	for i, one := range rounds {
+		if panics[i] != nil {
+			panic(panics[i]) // as if the reconcile had run the action itself
+		}
+		r.done = append(r.done, one.done...)
+		r.waited = max(r.waited, one.waited)
+		if p := one.Pods[actions[i].Target]; p != nil {
+			r.Pods[actions[i].Target] = p
+		}
+	}
+	return len(r.done)-before == len(actions)
+}
+
+// logUndone logs the error of an action, and reports whether there is none.
+func (r *round) logUndone(ctx context.Context, action plan.Action, err error) (done bool) {
+	if err != nil {
+		logf.FromContext(ctx).Info("An action is not done", "action", action.Kind.String(), "target", r.targetName(action), "because", err.Error())
+	}
+	return err == nil
 }
 
 func (r *round) runIrreversible(ctx context.Context, action plan.Action) error {

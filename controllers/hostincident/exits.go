@@ -48,14 +48,15 @@ func (r *round) recordProof(grant permit.Recording) error {
 // removePod deletes a pod with grace 0, and removes the hold's finalizer. It is gone unless it has somebody else's. It then gets
 // the phase Failed, as from the pod garbage collector, because the Job controller waits for that. The phase comes last: a pod
 // that had it and was not deleted would be replaced by a controller that has checked nothing.
-func (r *Reconciler) removePod(ctx context.Context, grant permit.Deletion, p *corev1.Pod) (gone bool, err error) {
-	if string(p.UID) != grant.Pod() {
+func (r *Reconciler) removePod(ctx context.Context, grant permit.Deletion, p *corev1.Pod, onDeleted func()) (gone bool, err error) {
+	if p == nil || string(p.UID) != grant.Pod() {
 		return false, errNotGranted
 	}
 	err = r.Client.Delete(ctx, p, client.GracePeriodSeconds(0), unchanged(p))
 	if client.IgnoreNotFound(err) != nil {
 		return false, err
 	}
+	onDeleted()
 	var left corev1.Pod
 	err = r.Hosts.Live.Get(ctx, client.ObjectKeyFromObject(p), &left)
 	if err != nil || left.UID != p.UID {

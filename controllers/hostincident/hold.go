@@ -6,9 +6,13 @@ package hostincident
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -23,23 +27,45 @@ import (
 func (r *round) addHold(ctx context.Context, action plan.Action) error {
 	incident, tell, slow := r.Journal.Name(), r.tellerAbout(action.Target), r.Seen.WriteLag > 0
 	return r.writePod(ctx, action, func(ctx context.Context, p *corev1.Pod) error {
-		// On a slow API server the hold must not wait: the pod's readiness would be written first, and the hold would conflict.
-		// The controller guardconfig protects the records of every open incident too.
+		// On a slow API server the hold must not wait for this. The controller guardconfig protects the records of every
+		// open incident too.
 		if r.LockRecords != nil && !slow {
 			if err := r.LockRecords(ctx); err != nil {
 				logf.FromContext(ctx).Error(err, "Cannot protect Holdfast's own objects from deletion; the pod is held anyway", "pod", klog.KObj(p))
 			}
 		}
-		err := r.patch(ctx, p, func() {
-			metav1.SetMetaDataLabel(&p.ObjectMeta, v1alpha1.LabelHold, incident)
-			if p.DeletionTimestamp == nil { // the API refuses new finalizers on a pod that is terminating
-				controllerutil.AddFinalizer(p, v1alpha1.FinalizerHold)
-			}
-		})
+		err := r.patchHold(ctx, p, incident)
 		if err == nil {
 			tell("Warning", "Held", "pod %s/%s is held on node %s", p.Namespace, p.Name, p.Spec.NodeName)
 		}
 		return err
+	})
+}
+
+// patchHold names the pod's UID in place of its version, because a hold only adds protection, and must not fail on a write of the
+// status. p keeps its old version, so that no later write passes its lock over a change that no decision has seen.
+func (r *Reconciler) patchHold(ctx context.Context, p *corev1.Pod, incident string) error {
+	base, held := p.DeepCopy(), p.DeepCopy()
+	base.UID = ""
+	metav1.SetMetaDataLabel(&held.ObjectMeta, v1alpha1.LabelHold, incident)
+	if p.DeletionTimestamp == nil { // the API refuses new finalizers on a pod that is terminating
+		controllerutil.AddFinalizer(held, v1alpha1.FinalizerHold)
+	}
+	err := r.Client.Patch(ctx, held, client.StrategicMergeFrom(base))
+	if replacedOrTerminating(err) {
+		return fmt.Errorf("%w: %w", errPlanChanged, err)
+	}
+	return err
+}
+
+// replacedOrTerminating reports whether a patch is invalid because of what has happened to its pod since that was read.
+func replacedOrTerminating(err error) bool {
+	var status apierrors.APIStatus
+	if !errors.As(err, &status) || status.Status().Details == nil {
+		return false
+	}
+	return slices.ContainsFunc(status.Status().Details.Causes, func(cause metav1.StatusCause) bool {
+		return cause.Field == "metadata.uid" || cause.Field == "metadata.finalizers"
 	})
 }
 

@@ -66,6 +66,7 @@ func (r *round) writeJournal(ctx context.Context, alike journal.Comparison) (wri
 	if changed == nil {
 		return false, nil
 	}
+	changed.ManagedFields = nil // they are a third of the object, and the API server keeps its own
 	if err = r.write(ctx, plan.WriteJournal, func(ctx context.Context) error { return r.Client.Status().Update(ctx, changed) }); err == nil {
 		j.Stored(changed)
 	}

@@ -72,7 +72,7 @@ func TestWrongPlanEndsAtThePermit(t *testing.T) {
 func TestExitsNeedTheirOwnPermit(t *testing.T) {
 	r, ctx := roundWithoutProof(t), t.Context()
 	r.Hosts.Opened(r.State, &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "h-1"}})
-	_, deletion := r.removePod(ctx, permit.Deletion{}, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "p1"}})
+	_, deletion := r.removePod(ctx, permit.Deletion{}, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "p1"}}, func() {})
 	for exit, err := range map[string]error{
 		"removePod":         deletion,
 		"deleteAsFence":     r.deleteAsFence(ctx, permit.Cut{}, "detach", []*storagev1.VolumeAttachment{r.attachment("a1")}),

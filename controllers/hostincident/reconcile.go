@@ -54,7 +54,7 @@ type Reconciler struct {
 	// LockRecords protects the records of holds from deletion. It is called before a hold is added. If nil, nothing is
 	// protected.
 	LockRecords func(context.Context) error
-	// Rush is told of every live decision. It may be nil.
+	// Rush is told of the latest decision about each host. It may be nil.
 	Rush *rush.Hosts
 	// OnRequest, if set, is told of every request, because the results of probes come only to this controller's queue.
 	OnRequest func(ctx context.Context, host string)
@@ -77,6 +77,8 @@ type round struct {
 	done []plan.Action
 	// waited is how long it has waited in writeBeside.
 	waited time.Duration
+	// neighbours is how many other rounds write side by side with this one.
+	neighbours int
 	// restorePointFailed is true once the API server has not created a VolumeSnapshot.
 	restorePointFailed bool
 	// afterProofTook is the time that the actions of beginAfterProof have used.
@@ -107,6 +109,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 // and longer: the plan says when a failed write is tried again.
 func (r *Reconciler) Handle(ctx context.Context, host string) Outcome {
 	cached := r.roundFor(r.Hosts.Cached(ctx, host))
+	if cached.Journal == nil {
+		r.Rush.Note(&cached.Decision) // failing probes and the first holds already cause hundreds of reports
+	}
 	unmarked := cached.markNode(ctx)
 	r.watchedLeases.stop(host)
 	if !cached.NeedsLiveLook() && !nodeShowsIncident(cached.Node) {

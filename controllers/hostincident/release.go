@@ -21,18 +21,17 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
-// releasePods removes pods after proof, one after the other and on one reading. Before each but the first, it checks what has
+// releasePods deletes pods after proof, one after the other and on one reading. Before each but the first, it checks what has
 // become known since. The next reconcile goes on with those that are left.
 func (r *round) releasePods(ctx context.Context, releases []plan.Action) {
-	log := logf.FromContext(ctx)
 	fresh, err := r.journalAndReadAgain(ctx, len(releases))
 	if err != nil {
-		log.Info("No pod is released, because the journal cannot be written", "because", err.Error())
+		logf.FromContext(ctx).Info("No pod is released, because the journal cannot be written", "because", err.Error())
 		return
 	}
 	r.Node = fresh.Node
 	r.Pods = fresh.Pods
-	var gone []string
+	var begun []*release
 	for i, action := range releases {
 		err := fresh.checkStillPlanned(r.Journal.Name(), action)
 		if err == nil && i > 0 {
@@ -43,24 +42,11 @@ func (r *round) releasePods(ctx context.Context, releases []plan.Action) {
 			grant, err = fresh.Case().DeletePod(action.Target)
 			err = r.heed(ctx, action, err)
 		}
-		isGone := false
-		if err == nil {
-			log.Info("Running an action", "action", action.Kind.String(), "target", r.targetName(action), "because", action.Because)
-			isGone, err = r.releasePod(ctx, grant)
-		}
-		if err != nil {
-			log.Info("An action is not done", "action", action.Kind.String(), "target", r.targetName(action), "because", err.Error())
-			continue
-		}
-		r.done = append(r.done, action)
-		if isGone {
-			gone = append(gone, action.Target)
+		if r.logUndone(ctx, action, err) {
+			begun = append(begun, r.beginRelease(ctx, action, grant))
 		}
 	}
-	if len(gone) > 0 {
-		// The resets do not wait for the next reconcile: a successor may start while clients still use old connections.
-		r.runAll(ctx, r.Hosts.PlanWithout(ctx, r.State, gone...).Only(plan.ResetConnections))
-	}
+	r.finishReleases(ctx, begun)
 }
 
 // checkLead returns an error if this process is known not to lead any more.
@@ -71,23 +57,47 @@ func (r *round) checkLead() error {
 	return nil
 }
 
-// releasePod removes one pod, and reports whether its object is gone. If that takes long, a later round journals it.
-func (r *round) releasePod(ctx context.Context, grant permit.Deletion) (bool, error) {
-	action := plan.Action{Kind: plan.DeletePod, Target: grant.Pod()}
-	tell := r.tellerAbout(action.Target)
-	gone := false
-	err := r.writePod(ctx, action, func(ctx context.Context, p *corev1.Pod) (err error) {
-		gone, err = r.removePod(ctx, grant, p)
+// release is the deletion of a pod, and the clean-up after it.
+type release struct {
+	action plan.Action
+	write  *sentWrite
+	// gone says whether the pod's object is gone, once the write has ended.
+	gone bool
+}
+
+// beginRelease awaits only the deletion. The clean-up goes on beside those of the other pods.
+func (r *round) beginRelease(ctx context.Context, action plan.Action, grant permit.Deletion) *release {
+	logf.FromContext(ctx).Info("Running an action", "action", action.Kind.String(), "target", r.targetName(action), "because", action.Because)
+	p, tell := r.Pods[action.Target].DeepCopy(), r.tellerAbout(action.Target)
+	one, deleted := &release{action: action}, make(chan struct{})
+	one.write = r.start(ctx, action.Key(), func(ctx context.Context) (err error) {
+		one.gone, err = r.removePod(ctx, grant, p, func() { close(deleted) })
 		if err == nil {
 			tell("Warning", "Released", "pod %s/%s was released from node %s after proof", p.Namespace, p.Name, p.Spec.NodeName)
 		}
 		return err
 	})
-	if err != nil {
-		return false, err
+	r.await(one.write, deleted)
+	return one
+}
+
+// finishReleases journals the releases. If one takes long, a later round does that.
+func (r *round) finishReleases(ctx context.Context, begun []*release) {
+	var gone []string
+	for _, one := range begun {
+		if !r.logUndone(ctx, one.action, r.resultOf(one.write)) {
+			continue
+		}
+		r.Journal.Released(one.action.Target, r.Hosts.Now())
+		r.done = append(r.done, one.action)
+		if one.gone {
+			gone = append(gone, one.action.Target)
+		}
 	}
-	r.Journal.Released(action.Target, r.Hosts.Now())
-	return gone, nil
+	if len(gone) > 0 {
+		// The resets do not wait for the next reconcile: a successor may start while clients still use old connections.
+		r.runAll(ctx, r.Hosts.PlanWithout(ctx, r.State, gone...).Only(plan.ResetConnections))
+	}
 }
 
 // failPod sets the phase Failed, with conditions that tell it from a kubelet's report. A Job's podFailurePolicy may ask for the

@@ -64,7 +64,7 @@ func (r *round) recordOffIntent(ctx context.Context, action plan.Action) (offCal
 	defer r.offMu.Unlock()
 	host, begun := r.Seen.Host.Node, r.Hosts.Now()
 	intent := journal.OffIntent{Action: action, Address: r.Methods.Named(action.Target).Address, Before: r.Seen.PowerOf(action.Target),
-		WriteLag: r.Seen.WriteLag, Attachments: len(r.Attached), Bans: r.Seen.BansToOrder()}
+		WriteLag: r.Lag(), Attachments: len(r.Attached), Bans: r.Seen.BansToOrder()}
 	if d, usable := r.Device(action.Target); usable {
 		intent.Timeout, intent.Slow = d.Timeout, r.Devices.Slow(d, r.Hosts.CallDeadline/2)
 	}

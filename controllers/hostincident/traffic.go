@@ -29,15 +29,9 @@ func (r *Reconciler) RestoreTraffic(ctx context.Context, host string) (done []pl
 		return nil // a host that was to be switched off serves by what a live look says
 	}
 	actions := slices.DeleteFunc(state.Plan.Only(plan.KeepServing), func(a plan.Action) bool { return !unreadyByOthers(state.Pods[a.Target]) })
-	restored := make([][]plan.Action, len(actions))
-	workqueue.ParallelizeUntil(ctx, len(actions), len(actions), func(i int) {
-		own := *state
-		own.Pods = map[string]*corev1.Pod{actions[i].Target: state.Pods[actions[i].Target]}
-		one := r.roundFor(&own)
-		one.runAll(ctx, actions[i:i+1]) // if it fails, Handle tries again
-		restored[i] = one.done
-	})
-	return slices.Concat(restored...)
+	cached := r.roundFor(state)
+	cached.runSideBySide(ctx, actions) // if one fails, Handle tries again
+	return cached.done
 }
 
 // endpointDelay is how long to wait before an endpoint that was removed is restored. If a pod changes again before the

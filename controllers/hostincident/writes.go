@@ -72,28 +72,54 @@ func (r *round) write(ctx context.Context, key evidence.WriteKey, write func(con
 // writeBeside sends a write, and waits for it while the round has patience left and the write is not known to be slow. The
 // function write must not use the round.
 func (r *round) writeBeside(ctx context.Context, key evidence.WriteKey, write func(context.Context) error) error {
+	return r.resultOf(r.start(ctx, key, write))
+}
+
+// sentWrite is a write that goes on beside its round.
+type sentWrite struct {
+	// abandoned is true if the round does not wait for it, or no longer.
+	abandoned bool
+	// ended is closed when err and panicked are set.
+	ended    chan struct{}
+	err      error
+	panicked any
+}
+
+func (r *round) start(ctx context.Context, key evidence.WriteKey, write func(context.Context) error) *sentWrite {
 	send, lastTook := r.begin(key, write)
-	var err error
-	var panicked any
-	ended := make(chan struct{})
+	w := &sentWrite{abandoned: lastTook >= plan.Patience, ended: make(chan struct{})}
 	go func() {
-		defer func() { panicked = recover(); close(ended) }()
-		err = send(ctx)
+		defer func() { w.panicked = recover(); close(w.ended) }()
+		w.err = send(ctx)
 	}()
-	if lastTook >= plan.Patience {
-		return errUnderway
+	return w
+}
+
+// await waits until a write has reached a stage, and abandons it if the round's patience ends first.
+func (r *round) await(w *sentWrite, stage <-chan struct{}) {
+	if w.abandoned {
+		return
 	}
-	began, timer := r.Hosts.Clock.Instant(), r.Hosts.Clock.NewTimer(max(plan.Patience-r.waited, plan.MinPatience))
-	defer func() { timer.Stop(); r.waited += r.Hosts.Clock.Instant().Sub(began) }()
+	began, timer := r.Hosts.Clock.Instant(), r.Hosts.Clock.NewTimer(plan.PatienceLeft(r.waited, 1+r.neighbours))
+	defer timer.Stop()
 	select {
 	case <-timer.C():
+		w.abandoned = true
+	case <-stage:
+	case <-w.ended:
+	}
+	r.waited += r.Hosts.Clock.Instant().Sub(began)
+}
+
+// resultOf awaits the end of a write.
+func (r *round) resultOf(w *sentWrite) error {
+	if r.await(w, w.ended); w.abandoned {
 		return errUnderway
-	case <-ended:
 	}
-	if panicked != nil {
-		panic(panicked) // as if the reconcile had made the write itself
+	if w.panicked != nil {
+		panic(w.panicked) // as if the reconcile had made the write itself
 	}
-	return err
+	return w.err
 }
 
 // podWrite changes a pod in the API, and leaves the result in p.

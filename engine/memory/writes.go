@@ -84,6 +84,18 @@ func (w *Writes) NotePermit(key evidence.WriteKey, refusal error, now evidence.I
 	return false
 }
 
+// Deleting returns the deletions of pods that are under way.
+func (w *Writes) Deleting() (keys []evidence.WriteKey) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for key, one := range w.all {
+		if one.underway && key.Action == evidence.ActionDeletePod {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
 // Inherit notes a failure that an earlier leader has journalled.
 func (w *Writes) Inherit(failed evidence.Write, now evidence.Instant) {
 	w.mu.Lock()

@@ -35,12 +35,21 @@ func needs(seen *evidence.Snapshot, action Action) Kinds {
 	}
 }
 
-// Run calls do for each action in order, except those that need one which was not done. do reports whether its action was.
-func Run(actions []Action, do func(Action) (done bool)) {
+// sideBySide are the actions that change only their own pod or attachment, and not the journal.
+var sideBySide = kinds(ArmHold, HoldAttachment, KeepServing, StopServing, PinEndpoint, UnpinEndpoint, Detach)
+
+// Run calls do for the actions in order, except those that need one which was not done. One call gets up to MaxReleases neighbours
+// of one kind if they may run side by side, and otherwise one action. do reports whether all of them are done.
+func Run(actions []Action, do func([]Action) (done bool)) {
 	var undone Kinds
-	for _, action := range actions {
-		if action.Needs&undone != 0 || !do(action) {
-			undone |= kinds(action.Kind)
+	for len(actions) > 0 {
+		first, n := actions[0], 1
+		for sideBySide&kinds(first.Kind) != 0 && n < min(len(actions), MaxReleases) && actions[n].Kind == first.Kind {
+			n++
 		}
+		if first.Needs&undone != 0 || !do(actions[:n]) {
+			undone |= kinds(first.Kind)
+		}
+		actions = actions[n:]
 	}
 }

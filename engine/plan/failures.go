@@ -133,13 +133,16 @@ func (p *planner) deferResting() {
 		p.wants(WriteJournal)
 	}
 	p.out.Actions = nil
-	Run(all, func(action Action) bool {
-		p.wants(action.Key())
-		due := isDue(&p.seen, action)
-		if due {
-			p.add(action)
+	Run(all, func(group []Action) bool {
+		allDue := true
+		for _, action := range group {
+			if p.wants(action.Key()); isDue(&p.seen, action) {
+				p.add(action)
+			} else {
+				allDue = false
+			}
 		}
-		return due
+		return allDue
 	})
 	slices.SortFunc(p.out.Failing, func(a, b Failure) int {
 		return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Action, b.Action))
@@ -184,4 +187,9 @@ func isOneOf(key evidence.WriteKey, kinds ...Kind) bool {
 func mayBeDetached(seen *evidence.Snapshot, a evidence.Attachment) bool {
 	write, _ := seen.WriteOf(Action{Kind: Detach, Target: a.Name}.Key())
 	return a.Ending || write.Message == ""
+}
+
+// PatienceLeft returns how long a round that has waited so long waits for writes that it has sent side by side.
+func PatienceLeft(waited time.Duration, writes int) time.Duration {
+	return max(Patience-waited, time.Duration(writes)*MinPatience)
 }

@@ -28,7 +28,14 @@ func (r *round) act() {
 }
 
 func (r *round) runAll(actions []plan.Action) {
-	plan.Run(actions, func(action plan.Action) bool { return r.run(action) == nil })
+	plan.Run(actions, func(group []plan.Action) bool {
+		var failed error
+		for _, action := range group {
+			failed = errors.Join(failed, r.run(action))
+		}
+		r.awaitWrites(len(group))
+		return failed == nil
+	})
 }
 
 func (r *round) record() {
@@ -173,13 +180,26 @@ func (r *round) releaseAll(releases []plan.Action) {
 	}
 	fresh := r.gather(live, "")
 	var gone []string
+	slowCleanUps := 0
 	for i, action := range releases {
-		if !fresh.Plan.Has(action) || i > 0 && !fresh.passesRecheck(action.Target) || r.release(action) != nil {
+		if !fresh.Plan.Has(action) || i > 0 && !fresh.passesRecheck(action.Target) {
+			continue
+		}
+		deleted, err := r.release(action)
+		if deleted && r.unanswered { // no deletion waits for the clean-up after another
+			slowCleanUps++
+			r.unanswered = false
+		}
+		if r.awaitWrites(1); err != nil {
 			continue
 		}
 		if r.done = append(r.done, action); r.Pod(action.Target) == nil {
 			gone = append(gone, action.Target)
 		}
+	}
+	for range slowCleanUps {
+		r.unanswered = true
+		r.awaitWrites(1)
 	}
 	if len(gone) > 0 {
 		after := r.Seen.WithoutWriters(gone...)
@@ -197,11 +217,11 @@ func (r *round) passesRecheck(pod string) bool {
 	return p != nil && now.Policy.Of(p.App) == r.Policy.Of(p.App) && r.RecheckRelease(now.Seen) == nil
 }
 
-func (r *round) release(action plan.Action) error {
+func (r *round) release(action plan.Action) (deleted bool, err error) {
 	p := r.Pod(action.Target)
-	err := r.writeBeside(action, func() error {
+	err = r.writeBeside(action, func() error {
 		err := r.apply("delete", "Pod", p.Name, func() { r.Release(p) })
-		if err == nil && p.HoldFinalizer {
+		if deleted = err == nil; deleted && p.HoldFinalizer {
 			err = r.apply("update", "Pod", p.Name, func() { r.EndHold(p) })
 		}
 		if err == nil && p.HasForeignFinalizer() && !p.HasEnded() {
@@ -212,5 +232,5 @@ func (r *round) release(action plan.Action) error {
 	if err == nil {
 		r.journal.Released(p.UID, r.Moment())
 	}
-	return err
+	return deleted, err
 }

@@ -26,6 +26,8 @@ type round struct {
 	done          []plan.Action
 	// waited is how long it has waited in writeBeside.
 	waited time.Duration
+	// unanswered is true if a write that the round has not awaited yet gets no answer.
+	unanswered bool
 	// inBackground is a journalled command, which is sent after the round.
 	inBackground func()
 }

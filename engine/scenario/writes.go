@@ -43,7 +43,7 @@ func (r *round) write(key evidence.WriteKey, write world.Write, within time.Dura
 	return err
 }
 
-// writeBeside sends the writes of an action for one object. The round waits for them only while it has patience left.
+// writeBeside sends the writes of an action for one object. A call of awaitWrites must follow.
 func (r *round) writeBeside(action plan.Action, writes func() error) error {
 	if r.dead() {
 		return errChanged
@@ -62,12 +62,19 @@ func (r *round) writeBeside(action plan.Action, writes func() error) error {
 		_ = send() // a later round finds the result
 		return errChanged
 	}
-	began, err := r.Now, send()
-	for errors.Is(err, world.ErrTimedOut) && r.Now-began < max(plan.Patience-r.waited, plan.MinPatience) {
+	err := send()
+	r.unanswered = r.unanswered || errors.Is(err, world.ErrTimedOut)
+	return err
+}
+
+// awaitWrites waits for the last n calls of writeBeside, while the round has patience left.
+func (r *round) awaitWrites(n int) {
+	began := r.Now
+	for r.unanswered && r.Now-began < plan.PatienceLeft(r.waited, n) {
 		r.Step(world.Tick)
 	}
 	r.waited += r.Now - began
-	return err
+	r.unanswered = false
 }
 
 // apply gives a write its effect if the world admits it.

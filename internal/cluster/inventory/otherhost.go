@@ -60,7 +60,9 @@ func (o OtherHosts) roomOf(ctx context.Context, host string) (room, error) {
 	}
 	var n corev1.Node
 	var pods corev1.PodList
-	if err := errors.Join(o.Live.Get(ctx, client.ObjectKey{Name: host}, &n), o.Live.List(ctx, &pods, client.MatchingFields{IndexPodNode: host})); err != nil {
+	nodeRead := make(chan error, 1)
+	go func() { nodeRead <- o.Live.Get(ctx, client.ObjectKey{Name: host}, &n) }()
+	if err := errors.Join(o.Live.List(ctx, &pods, client.MatchingFields{IndexPodNode: host}), <-nodeRead); err != nil {
 		return room{}, err
 	}
 	for i := range pods.Items {

@@ -35,14 +35,22 @@ func versionOf(g *v1alpha1.GuardedStatefulApp) appVersion {
 type cachedApps struct {
 	client.Reader
 	cache client.Reader
-	read  map[types.NamespacedName]appVersion
+	// current returns the apps that go before those of the cache.
+	current func() (currentApps, error)
+	read    map[types.NamespacedName]appVersion
 }
 
 // Get implements client.Reader for apps. Nobody may change the result.
 func (c cachedApps) Get(ctx context.Context, key client.ObjectKey, app client.Object, _ ...client.GetOption) error {
-	err := c.cache.Get(ctx, key, app, client.UnsafeDisableDeepCopy)
-	if apierrors.IsNotFound(err) {
-		err = c.Reader.Get(ctx, key, app)
+	current, err := c.current()
+	switch known, asked := current[key]; {
+	case err != nil:
+	case asked:
+		*app.(*v1alpha1.GuardedStatefulApp) = *known
+	default:
+		if err = c.cache.Get(ctx, key, app, client.UnsafeDisableDeepCopy); apierrors.IsNotFound(err) {
+			err = c.Reader.Get(ctx, key, app)
+		}
 	}
 	c.read[key] = versionOf(app.(*v1alpha1.GuardedStatefulApp))
 	return err
@@ -98,14 +106,8 @@ func (r *Reader) confirms(ctx context.Context, s *State) bool {
 
 // appsAreCurrent reports whether the API server has these apps as the cache has shown them.
 func (r *Reader) appsAreCurrent(ctx context.Context, s *State, keys []types.NamespacedName) bool {
-	batch := r.sharedReads.Batch(r.Live)
-	for _, key := range keys {
-		batch.WillGet(ctx, key, &v1alpha1.GuardedStatefulApp{})
-	}
-	return !slices.ContainsFunc(keys, func(key types.NamespacedName) bool {
-		var now v1alpha1.GuardedStatefulApp
-		return client.IgnoreNotFound(batch.Get(ctx, key, &now)) != nil || versionOf(&now) != s.appsRead[key]
-	})
+	now, err := r.readApps(ctx, keys)
+	return err == nil && !slices.ContainsFunc(keys, func(key types.NamespacedName) bool { return versionOf(now[key]) != s.appsRead[key] })
 }
 
 // appHasChanged reports whether the cache has a later version of an app that guards a pod.

@@ -147,16 +147,6 @@ func (r *Reader) provenLost(ctx context.Context) map[string]bool {
 // readAllLeases reads the Leases of all hosts live, unless that was just done. Whether other hosts renew theirs is
 // evidence too, and only a live read shows that a renewal had not happened yet.
 func (l *look) readAllLeases(ctx context.Context) {
-	l.clusterHosts.mu.Lock()
-	now := l.Clock.Instant()
-	due := l.clusterHosts.due(l.clusterHosts.leasesReadAt, now, leasesMaxAge)
-	if due {
-		l.clusterHosts.leasesReadAt = now
-	}
-	l.clusterHosts.mu.Unlock()
-	if !due {
-		return
-	}
 	var list coordinationv1.LeaseList
 	if _, err := request(ctx, func(c context.Context) error {
 		return l.from.List(c, &list, client.InNamespace(corev1.NamespaceNodeLease), client.UnsafeDisableDeepCopy)
@@ -183,4 +173,16 @@ func (l *look) countPins(ctx context.Context) {
 			l.Seen.Cluster.PinsAfter++
 		}
 	}
+}
+
+// allLeasesAreDue reports whether the caller is the one to read all Leases now.
+func (r *Reader) allLeasesAreDue() bool {
+	r.clusterHosts.mu.Lock()
+	defer r.clusterHosts.mu.Unlock()
+	now := r.Clock.Instant()
+	due := r.clusterHosts.due(r.clusterHosts.leasesReadAt, now, leasesMaxAge)
+	if due {
+		r.clusterHosts.leasesReadAt = now
+	}
+	return due
 }

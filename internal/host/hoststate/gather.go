@@ -6,13 +6,13 @@ package hoststate
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -42,6 +42,10 @@ type look struct {
 	from, apps client.Reader
 	// startedAt is when it began. Nothing in the state was requested earlier.
 	startedAt evidence.Instant
+	// deleting has the deletions that were under way when it began.
+	deleting []evidence.WriteKey
+	// listsLeases is true if it reads the Leases of all hosts.
+	listsLeases bool
 	// configStatus is that of the GuardConfig.
 	configStatus v1alpha1.GuardConfigStatus
 }
@@ -54,30 +58,42 @@ func (r *Reader) newLook(host string, how readMode, from client.Reader) *look {
 }
 
 func (r *Reader) gather(ctx context.Context, host string, how readMode, unsent memory.Command) *State {
-	l := r.newLook(host, how, r.Cache)
-	if l.Unsent = unsent; how == fromCache {
-		return l.gatherAll(ctx)
+	if how == fromCache {
+		return r.newLook(host, how, r.Cache).gatherAll(ctx)
 	}
-	l.appsRead = map[types.NamespacedName]appVersion{}
-	l.from, l.apps = r.prefetch(ctx, host), cachedApps{Reader: r.Live, cache: r.Cache, read: l.appsRead}
-	if state := l.gatherAll(ctx); r.observeOnly || r.confirms(ctx, state) {
+	state := r.gatherLive(ctx, host, unsent, nil)
+	if r.observeOnly || r.confirms(ctx, state) {
 		return state
 	}
-	again := r.newLook(host, live, r.prefetch(ctx, host, slices.Collect(maps.Keys(l.appsRead))...))
-	again.Unsent = unsent
-	return again.gatherAll(ctx)
+	// A repeated reading begins with the same apps, so that they cannot age the readings of the devices again.
+	for apps := sets.New(state.planRestsOn()...); ; apps = apps.Union(sets.KeySet(state.appsRead)) {
+		if state = r.gatherLive(ctx, host, unsent, apps.UnsortedList()); apps.HasAll(state.planRestsOn()...) {
+			return state
+		}
+	}
+}
+
+// gatherLive takes these apps as the API server has them, and all others from the cache.
+func (r *Reader) gatherLive(ctx context.Context, host string, unsent memory.Command, apps []types.NamespacedName) *State {
+	l := r.newLook(host, live, nil)
+	l.Unsent, l.appsRead = unsent, map[types.NamespacedName]appVersion{}
+	l.deleting = l.Memory.Writes.Deleting()
+	l.prefetch(ctx)
+	l.apps = cachedApps{Reader: r.Live, cache: r.Cache, current: r.willReadApps(ctx, apps), read: l.appsRead}
+	return l.gatherAll(ctx)
 }
 
 func (l *look) gatherAll(ctx context.Context) *State {
 	host := l.Seen.Host.Node
 	l.gatherIncident(ctx)
 	l.gatherNode(ctx)
+	l.readTook = l.Seen.Node.At.Sub(l.startedAt)
 	l.gatherLease(ctx)
 	l.gatherGuarded(ctx)
 	l.gatherAddresses(ctx)
 	l.gatherPolicy(ctx)
 	l.gatherJournal()
-	l.Memory.Writes.AddTo(&l.Seen, l.Clock.Instant())
+	l.gatherWrites()
 	l.gatherExpulsions()
 	l.Memory.AddMountAges(&l.Seen, l.Clock.Instant())
 	l.Seen.Port, l.Seen.Asked.Port = l.Prober.KubeletPort(host), true
@@ -92,6 +108,17 @@ func (l *look) gatherAll(ctx context.Context) *State {
 	l.Found = l.memory.Decide(l.Seen, l.Policy)
 	l.Plan = plan.Make(l.Found, l.Seen, l.Budget)
 	return l.State
+}
+
+// gatherWrites takes a deletion that has ended during the look as still under way. The list may have its pod, which would take the
+// place of another in the next turn.
+func (l *look) gatherWrites() {
+	l.Memory.Writes.AddTo(&l.Seen, l.Clock.Instant())
+	for _, key := range l.deleting {
+		if _, known := l.Seen.WriteOf(key); !known && l.Pods[key.Target] != nil {
+			l.Seen.Writes = append(l.Seen.Writes, evidence.Write{WriteKey: key, Underway: true})
+		}
+	}
 }
 
 // gatherForIncident reads what only an open incident needs. It comes after the Node, so that statements about the host are

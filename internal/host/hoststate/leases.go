@@ -23,7 +23,7 @@ import (
 // too.
 func (l *look) gatherLease(ctx context.Context) {
 	own := l.readLease(ctx, l.Seen.Host.Node)
-	if l.how == live {
+	if l.listsLeases {
 		l.readAllLeases(ctx)
 	}
 	l.Seen.Lease = l.Leases.Lease(l.Seen.Host.Node, own.Read, own.Missing)

@@ -47,15 +47,18 @@ func (l *look) gatherErasure(ctx context.Context) {
 	l.Seen.Machine.NoLocalVolume, l.Seen.Machine.LocalVolume = err == nil && len(local) == 0, cmp.Or(local...)
 }
 
-// findPlaces stops at the first pod that would move.
+// findPlaces stops at the first pod that would move. All pods share its requests and its time limit.
 func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
+	ctx, done := context.WithTimeout(ctx, 2*liveread.Timeout)
+	defer done()
+	others := inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway, Rooms: &inventory.Rooms{}}
 	for i := range writers {
 		writer := &writers[i]
 		ended := writer.Finished && len(writer.StillMounted) == 0
 		if ended || l.Policy.Stays(writer.App) {
 			continue
 		}
-		found := l.places.Get(writer.UID, l.Clock.Instant(), placeMaxAge, func() place { return l.findPlace(ctx, writer) })
+		found := l.places.Get(writer.UID, l.Clock.Instant(), placeMaxAge, func() place { return l.findPlace(ctx, others, writer) })
 		writer.FitsElsewhere, writer.NoOtherHost = found.fits, found.whyNot
 		writer.SuccessorRefusal = inventory.SuccessorRefusal(ctx, l.Cache, l.Pods[writer.UID])
 		if writer.WouldMove() && !l.observeOnly { // the observer records for each pod whether it would move
@@ -64,10 +67,7 @@ func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 	}
 }
 
-func (l *look) findPlace(ctx context.Context, writer *evidence.Writer) place {
-	ctx, done := context.WithTimeout(ctx, liveread.Timeout)
-	defer done()
-	others := inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway}
+func (l *look) findPlace(ctx context.Context, others inventory.OtherHosts, writer *evidence.Writer) place {
 	whyNot, err := others.WhyNone(ctx, l.Pods[writer.UID], l.workloadOf(writer.App))
 	if errors.Is(err, inventory.ErrNoVolume) {
 		return place{fits: evidence.Yes} // the pod cannot start again where it is, so nothing is gained by waiting for its host

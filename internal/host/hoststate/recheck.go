@@ -35,8 +35,10 @@ func (r *Reader) Glance(ctx context.Context, host string) evidence.Snapshot {
 func (r *Reader) CountBudget(ctx context.Context, host string) plan.Budget {
 	var config v1alpha1.GuardConfig
 	var list v1alpha1.HostIncidentList
+	batch, key := r.sharedReads.Batch(r.Live), types.NamespacedName{Name: v1alpha1.GuardConfigName}
+	batch.WillGet(ctx, key, &v1alpha1.GuardConfig{})
 	if _, err := request(ctx, func(c context.Context) error {
-		return errors.Join(r.Live.Get(c, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &config), r.Live.List(c, &list))
+		return errors.Join(batch.List(c, &list), batch.Get(c, key, &config))
 	}); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot count the fence budget; no Off command is sent")
 		return plan.Budget{}

@@ -59,6 +59,8 @@ type State struct {
 	guards  inventory.GuardingApps
 	// appsRead has the apps that a live look has taken from the cache.
 	appsRead map[types.NamespacedName]appVersion
+	// readTook is how long the API server took for the first requests.
+	readTook time.Duration
 	// allPods are those of the host, guarded or not.
 	allPods []corev1.Pod
 	profile *v1alpha1.FencingProfile
@@ -83,4 +85,16 @@ func (r *Reader) NextIncident(s *State) (*v1alpha1.HostIncident, error) {
 // Opened gives the state the journal of an incident that has just been created.
 func (r *Reader) Opened(s *State, created *v1alpha1.HostIncident) {
 	s.Journal = r.Continue(created, s.Memory, r.Clock.Instant())
+}
+
+// slowRead is the time for one read from which those before a command would use up half of its usual time.
+const slowRead = 500 * time.Millisecond
+
+// Lag returns the time that each step of the manager gets on a slow API server. Unlike slow writes, slow reads say nothing about
+// when a host has last shown life, so they are not in the snapshot.
+func (s *State) Lag() time.Duration {
+	if s.readTook >= slowRead {
+		return evidence.MaxLag
+	}
+	return s.Seen.WriteLag
 }

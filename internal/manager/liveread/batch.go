@@ -7,6 +7,7 @@ package liveread
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"time"
@@ -91,7 +92,10 @@ func (b *Batch) take(ctx context.Context, what string, into any) (asked bool, er
 	select {
 	case <-q.done:
 	case <-ctx.Done():
-		return true, ctx.Err()
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return true, ctx.Err()
+		}
+		<-q.done // it has its own Timeout, which for a shared read begins only after the read before it
 	}
 	if q.err == nil {
 		reflect.ValueOf(into).Elem().Set(reflect.ValueOf(q.object).Elem())

@@ -15,12 +15,15 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 const (
 	// maxStep is how long one step of an incident can be a rush. If it takes longer, something is stuck, and people need the
 	// reports.
 	maxStep = 2 * time.Minute
+	// maxWait is the same while the loss is only suspected, and while the last successors start.
+	maxWait = time.Minute
 	// lastsFor is how long a rush outlasts the last decision that has shown it.
 	lastsFor = 15 * time.Second
 )
@@ -52,8 +55,32 @@ func (h *Hosts) Note(d *plan.Decision) {
 // isRush reports whether more pods are on their way off a host than one round releases.
 func isRush(d *plan.Decision) bool {
 	j := d.Seen.Journal
-	moving := j.Step == evidence.StepConfirmed || j.Step == evidence.StepFencing || j.Step == evidence.StepReleasing
-	return moving && j.Pods > plan.MaxReleases && j.StepFor < maxStep && d.Plan.Blocked == ""
+	switch {
+	case max(j.Pods, len(d.Seen.Writers)) <= plan.MaxReleases, d.Plan.Blocked != "":
+		return false
+	case j.Step == evidence.StepConfirmed, j.Step == evidence.StepFencing, j.Step == evidence.StepReleasing:
+		return j.StepFor < maxStep
+	case j.Step == evidence.StepRecovering:
+		return j.StepFor < maxWait
+	case manyHaveJustFailed(d.Seen.Apps):
+		return true
+	case j.Open():
+		return !j.ProofRecorded && d.Found.Class == verdict.Silent && j.StepFor < maxWait
+	default:
+		_, tried := d.Seen.WriteOf(plan.Action{Kind: plan.OpenIncident}.Key()) // only an event tells why that fails
+		return !tried && d.Plan.Has(plan.Action{Kind: plan.OpenIncident})
+	}
+}
+
+// manyHaveJustFailed is the first sign of a lost host. Its Lease is late only up to lastsFor later.
+func manyHaveJustFailed(apps []evidence.App) bool {
+	failed := 0
+	for i := range apps {
+		if since := apps[i].FailingFor; since > 0 && since < lastsFor {
+			failed++
+		}
+	}
+	return failed > plan.MaxReleases
 }
 
 // Has reports whether a host is in a rush.

@@ -6,6 +6,7 @@ package rush
 import (
 	"context"
 	"runtime/debug"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,7 +29,11 @@ func releasing(changes ...func(*plan.Decision)) *plan.Decision {
 
 func TestRushEnds(t *testing.T) {
 	for name, change := range map[string]func(*plan.Decision){
-		"the pods are released":     func(d *plan.Decision) { d.Seen.Journal.Step = evidence.StepRecovering },
+		"all apps serve again":       func(d *plan.Decision) { d.Seen.Journal.Step = evidence.StepResolved },
+		"a successor does not start": func(d *plan.Decision) { d.Seen.Journal.Step, d.Seen.Journal.StepFor = evidence.StepRecovering, maxWait },
+		"only the applications are down": func(d *plan.Decision) {
+			d.Seen.Journal.Step, d.Seen.Apps = "", slices.Repeat([]evidence.App{{FailingFor: lastsFor}}, plan.MaxReleases+1)
+		},
 		"the pods are only held":    func(d *plan.Decision) { d.Seen.Journal.Step = evidence.StepHolding },
 		"one round releases all":    func(d *plan.Decision) { d.Seen.Journal.Pods = plan.MaxReleases },
 		"a step takes too long":     func(d *plan.Decision) { d.Seen.Journal.StepFor = maxStep },

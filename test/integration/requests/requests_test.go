@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -61,26 +60,14 @@ const (
 var largeKinds = []string{"pods", "nodes", "leases", "persistentvolumes", "persistentvolumeclaims", "volumeattachments", "replicasets", "guardedstatefulapps", "hostincidents"}
 
 func TestRequests(t *testing.T) {
-	c := start(t)
-	waitUntil(t, "the admission policies to be proven", func() (bool, error) {
-		var config v1alpha1.GuardConfig
-		err := c.Admin.Get(t.Context(), client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config)
-		return meta.IsStatusConditionTrue(config.Status.Conditions, v1alpha1.ConditionPoliciesEffective), client.IgnoreNotFound(err)
-	})
-
+	c, _ := start(t, cluster.Size{Hosts: 20, Pods: 100, Apps: 20})
 	t.Run("when apps are put under guard", func(t *testing.T) {
 		count(t, c)
 		if err := c.GuardAll(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		waitUntil(t, "all apps to be protected and healthy", func() (bool, error) {
-			var apps v1alpha1.GuardedStatefulAppList
-			err := c.Admin.List(t.Context(), &apps)
-			return !slices.ContainsFunc(apps.Items, func(a v1alpha1.GuardedStatefulApp) bool {
-				return !meta.IsStatusConditionTrue(a.Status.Conditions, v1alpha1.ConditionProtected) ||
-					!meta.IsStatusConditionTrue(a.Status.Conditions, v1alpha1.ConditionApplicationHealthy)
-			}), err
-		})
+		awaitApps(t, c, v1alpha1.ConditionProtected)
+		awaitApps(t, c, v1alpha1.ConditionApplicationHealthy)
 		got := countUntilQuiet(t, c, 2*time.Second)
 		t.Logf("when %d apps were put under guard: %s", c.Apps, got)
 		if n := got.Sum() - got.DryRuns(); n > maxRequests+c.Apps*maxRequestsPerApp {
@@ -157,14 +144,14 @@ func excessAtRest(t *testing.T, c *cluster.Cluster) (excess error) {
 
 // start starts a cluster with a single manager without leader election: losing the Lease on a busy machine would change
 // the counts.
-func start(t *testing.T) *cluster.Cluster {
+func start(t *testing.T, size cluster.Size) (c *cluster.Cluster, delayReads func(time.Duration)) {
 	t.Helper()
 	dir := t.TempDir()
 	binary, err := cluster.Build(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := cluster.Start(t.Context(), dir, cluster.Size{Hosts: 20, Pods: 100, Apps: 20})
+	c, err = cluster.Start(t.Context(), dir, size)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,12 +163,20 @@ func start(t *testing.T) *cluster.Cluster {
 	if err := c.Fill(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	if delayReads, err = c.AddProxy(); err != nil {
+		t.Fatal(err)
+	}
 	manager, err := c.StartManager(binary, "--leader-elect=false")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(manager.Stop)
-	return c
+	waitUntil(t, "the admission policies to be proven", func() (bool, error) {
+		var config v1alpha1.GuardConfig
+		err := c.Admin.Get(t.Context(), client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config)
+		return meta.IsStatusConditionTrue(config.Status.Conditions, v1alpha1.ConditionPoliciesEffective), client.IgnoreNotFound(err)
+	})
+	return c, delayReads
 }
 
 func waitUntil(t *testing.T, what string, is func() (bool, error)) {
@@ -232,4 +227,17 @@ func excessLists(got cluster.Requests, most int) (excess error) {
 		}
 	}
 	return excess
+}
+
+// awaitApps waits until a condition is true for all apps.
+func awaitApps(t *testing.T, c *cluster.Cluster, condition string) {
+	t.Helper()
+	for i := range c.Apps {
+		namespace, name, _ := c.App(i)
+		waitUntil(t, name+" to be "+condition, func() (bool, error) {
+			var app v1alpha1.GuardedStatefulApp
+			err := c.Admin.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: name}, &app)
+			return meta.IsStatusConditionTrue(app.Status.Conditions, condition), err
+		})
+	}
 }

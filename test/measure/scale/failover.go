@@ -11,10 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -69,7 +66,10 @@ func (s *session) failOver(ctx context.Context, first, n int) (cost, error) {
 	if err != nil {
 		return cost{}, err
 	}
-	if err := s.moveApps(ctx, host, first, n); err != nil {
+	if err := s.MoveApps(ctx, first, n, 1); err != nil {
+		return cost{}, err
+	}
+	if err := s.awaitApps(ctx, "the successors to serve", first, n, v1alpha1.ConditionApplicationHealthy); err != nil {
 		return cost{}, err
 	}
 	if err := s.bringBack(ctx, host); err != nil {
@@ -95,66 +95,6 @@ func (s *session) requestsUntilQuiet(ctx context.Context) (cluster.Requests, err
 		return asked["create events"]+asked["patch events"] == 0, err
 	})
 	return all, err
-}
-
-// moveApps loses a host, replaces each pod that the manager releases, and waits until all successors serve.
-func (s *session) moveApps(ctx context.Context, host *cluster.Host, first, n int) error {
-	pods, err := s.Admin.Watch(ctx, &corev1.PodList{}, client.MatchingFields{"spec.nodeName": host.Name})
-	if err != nil {
-		return err
-	}
-	defer pods.Stop()
-	if err := s.Lose(host); err != nil {
-		return err
-	}
-	recreated := make(chan int, n)
-	group, playing := errgroup.WithContext(ctx)
-	group.Go(func() error {
-		defer close(recreated)
-		return s.recreateReleased(playing, pods, first, n, recreated)
-	})
-	group.Go(func() error {
-		for app := range recreated {
-			if err := s.StartSuccessor(playing, app); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	return s.awaitApps(ctx, "the successors to serve", first, n, v1alpha1.ConditionApplicationHealthy)
-}
-
-// recreateReleased creates a successor for each of the apps' pods that is deleted, and sends the app's number.
-func (s *session) recreateReleased(ctx context.Context, pods watch.Interface, first, n int, recreated chan<- int) error {
-	apps := map[string]int{}
-	for i := first; i < first+n; i++ {
-		_, name, _ := s.App(i)
-		apps[name+"-0"] = i
-	}
-	var firstAt time.Time
-	for e := range pods.ResultChan() {
-		p, ok := e.Object.(*corev1.Pod)
-		if !ok {
-			break
-		}
-		if app, ours := apps[p.Name]; ours && e.Type == watch.Deleted {
-			if len(apps) == n {
-				firstAt = time.Now()
-			}
-			if err := s.Recreate(ctx, app); err != nil {
-				return err
-			}
-			recreated <- app
-			if delete(apps, p.Name); len(apps) == 0 {
-				campaign.Logf("%d pods were released within %.1f s", n, time.Since(firstAt).Seconds())
-				return nil
-			}
-		}
-	}
-	return fmt.Errorf("the watch of pods has ended, and %d are not released", len(apps))
 }
 
 // bringBack boots a host, and waits until no incident is open.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -137,21 +138,79 @@ func TestReleasesOutlastACrash(t *testing.T) {
 	}
 }
 
-// TestStaleAppPermitsNothing pauses an app that the cache goes on showing in mode Enforce, before the fence and before the release.
+// TestStaleAppPermitsNothing pauses apps that the cache goes on showing in mode Enforce, before the fence and before the release.
+// One app is confirmed by a request of its own, and several by a list. Either may come too late.
 func TestStaleAppPermitsNothing(t *testing.T) {
-	for _, step := range []evidence.IncidentStep{evidence.StepSuspected, evidence.StepReleasing} {
+	for _, c := range []struct {
+		apps      int
+		readTakes time.Duration
+	}{{1, 0}, {4, 0}, {1, 3 * time.Second}, {4, 3 * time.Second}} {
+		for _, step := range []evidence.IncidentStep{evidence.StepSuspected, evidence.StepReleasing} {
+			synctest.Test(t, func(t *testing.T) {
+				s, api := newStory(t)
+				s.setUp(fmt.Sprintf("%d more apps; device ipmi", c.apps))
+				s.say("host hangs")
+				s.await("the step", time.Minute, func() bool { return s.Journal.Step == step })
+				powered := s.Host.Powered
+				api().staleApps = map[client.ObjectKey]client.Object{}
+				for _, app := range api().all("GuardedStatefulApp") {
+					api().staleApps[client.ObjectKeyFromObject(app)] = app
+				}
+				api().readTakes = func(kind string) time.Duration { return when(kind == "GuardedStatefulApp", c.readTakes) }
+				s.say("policy mode=Paused")
+				s.run(time.Minute)
+				s.check(len(s.Pods) == c.apps && s.Host.Powered == powered, fmt.Sprintf("%+v: Holdfast has gone on after %s", c, step))
+			})
+		}
+	}
+}
+
+// TestSlowReadsAddNoWork compares the requests of a failover, without its events.
+func TestSlowReadsAddNoWork(t *testing.T) {
+	t.Parallel()
+	count := func(takes func(kind string) time.Duration) (requests int) {
 		synctest.Test(t, func(t *testing.T) {
 			s, api := newStory(t)
-			s.setUp("app db-0; device ipmi")
-			s.say("host hangs")
-			s.await("the step", time.Minute, func() bool { return s.Journal.Step == step })
-			app, powered := api().all("GuardedStatefulApp")[0], s.Host.Powered
-			api().staleApps = map[client.ObjectKey]client.Object{client.ObjectKeyFromObject(app): app}
-			s.say("policy mode=Paused")
-			s.run(time.Minute)
-			s.check(len(s.Pods) == 1 && s.Host.Powered == powered, "Holdfast has gone on after "+string(step))
+			s.setUp("30 more apps; device ipmi")
+			clear(api().requests)
+			api().readTakes = takes
+			s.say("host loses power")
+			s.await("the successors", 3*time.Minute, func() bool { return s.Journal.Step == evidence.StepResolved })
+			for kind, n := range api().requests {
+				requests += when(kind != "create Event", n)
+			}
+			t.Log(s.Clock(), requests, api().requests)
 		})
+		return requests
 	}
+	usual := count(nil)
+	var appReads atomic.Int32
+	for name, takes := range map[string]func(string) time.Duration{
+		"every read takes 1.5 s": func(string) time.Duration { return 1500 * time.Millisecond },
+		"every second read of apps is too late": func(kind string) time.Duration {
+			return when(kind == "GuardedStatefulApp" && appReads.Add(1)%2 == 1, 3*time.Second)
+		},
+	} {
+		if got := count(takes); got > usual+usual/4 {
+			t.Errorf("%s: %d requests, and usually %d", name, got, usual)
+		}
+	}
+}
+
+// TestLateHoldEnds lets a hold land after its incident has closed.
+func TestLateHoldEnds(t *testing.T) {
+	var sent atomic.Bool
+	firstIsLate := func(w world.Write) time.Duration { return when(w.Kind == "Pod" && !sent.Swap(true), 30*time.Second) }
+	onSlowAPI(t, "kubelet", firstIsLate, func(s *slowStory) {
+		s.setUp("device ipmi")
+		s.say("kubelet dies")
+		s.await("the incident", time.Minute, func() bool { return s.Journal.Open() })
+		s.say("kubelet returns")
+		s.await("its end", 25*time.Second, func() bool { return !s.Journal.Open() })
+		s.check(!slices.Contains(s.done, plan.DisarmHold), "the hold was not late")
+		s.await("the end of the late hold", time.Minute, func() bool { return slices.Contains(s.done, plan.DisarmHold) && !s.Journal.Open() })
+		s.check(s.Pods[0].HeldBy == "" && !s.Pods[0].HoldFinalizer && s.Host.Powered, "the late hold has left something behind")
+	})
 }
 
 // TestLifeWhileAppsAreReadStopsTheRelease has a host that falsely reads Off show life during the last request before its taint.
@@ -160,8 +219,8 @@ func TestLifeWhileAppsAreReadStopsTheRelease(t *testing.T) {
 		s, api := newStory(t)
 		s.setUp("app db-0; device ipmi")
 		shown := false
-		api().appReadTakes = func() time.Duration {
-			if shown || !s.Journal.ProofRecorded {
+		api().readTakes = func(kind string) time.Duration {
+			if kind != "GuardedStatefulApp" || shown || !s.Journal.ProofRecorded {
 				return 0
 			}
 			shown = true

@@ -186,28 +186,32 @@ func TestSelectorThatTheCacheLacksFindsNewPods(t *testing.T) {
 	s.expectGuarded("db", w.pods...)
 }
 
-// TestStatusWaitsForARush has a status show a hold at once, and the next change only when its full node has failed over.
+// TestStatusWaitsForARush has a status show at once that a pod is held, that its incident is blocked, and that it runs elsewhere.
 func TestStatusWaitsForARush(t *testing.T) {
 	s := newShop(t, 3)
 	pod := s.add("db", statefulSet, 1, 1).pods[0]
 	s.start()
 	s.reconciler.Rush = rush.New(s.reconciler.Clock)
-	atStep := func(step evidence.IncidentStep) {
-		s.reconciler.Rush.Note(&plan.Decision{Seen: evidence.Snapshot{Host: evidence.Host{Node: pod.Spec.NodeName}, Journal: evidence.Journal{Step: step, Pods: 60}}})
-	}
-	heldBy := func(incident string) string {
+	releasing := plan.Decision{Seen: evidence.Snapshot{Host: evidence.Host{Node: pod.Spec.NodeName}, Journal: evidence.Journal{Step: evidence.StepReleasing, Pods: 60}}}
+	for _, step := range []struct {
+		name, blocked string
+		change        func()
+		shown         bool
+	}{
+		{"the hold", "", func() { pod.Labels[v1alpha1.LabelHold] = "incident" }, true},
+		{"a step between", "", func() { delete(pod.Labels, v1alpha1.LabelHold) }, false},
+		{"the same step in a blocked incident", "approve it", func() {}, true},
+		{"another node", "", func() { pod.Spec.NodeName = "elsewhere" }, true},
+	} {
+		releasing.Plan.Blocked = step.blocked
+		s.reconciler.Rush.Note(&releasing)
 		must(t, s.api.Get(t.Context(), client.ObjectKeyFromObject(pod), pod))
-		pod.Labels[v1alpha1.LabelHold] = incident
+		step.change()
 		must(t, s.put(pod))
 		s.reconcile()
-		return s.stored("db").Status.Members[0].Held
-	}
-	atStep(evidence.StepReleasing)
-	if first, second := heldBy("first"), heldBy("second"); first != "first" || second != "first" {
-		t.Errorf("during the rush, the status shows the holds %q and %q", first, second)
-	}
-	atStep(evidence.StepRecovering)
-	if held := heldBy("second"); held != "second" {
-		t.Errorf("after the rush, the status shows the hold %q", held)
+		m := s.stored("db").Status.Members[0]
+		if shown := m.Held == pod.Labels[v1alpha1.LabelHold] && m.Host == pod.Spec.NodeName; shown != step.shown {
+			t.Errorf("%s is shown: %t, want %t", step.name, shown, step.shown)
+		}
 	}
 }

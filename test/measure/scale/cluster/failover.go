@@ -7,13 +7,16 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -111,4 +114,59 @@ func podOf(set *appsv1.StatefulSet, host int, ip string) *corev1.Pod {
 	t := set.Spec.Template.DeepCopy()
 	mount(&t.Spec, claimOf(set.Name))
 	return pod(metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")), set.Namespace, set.Name+"-0", *t, host, ip)
+}
+
+// MoveApps loses the host of n apps, replaces each pod that the manager releases, and starts atOnce successors at a time.
+func (c *Cluster) MoveApps(ctx context.Context, first, n, atOnce int) error {
+	_, _, host := c.App(first)
+	pods, err := c.Admin.Watch(ctx, &corev1.PodList{}, client.MatchingFields{"spec.nodeName": host.Name})
+	if err != nil {
+		return err
+	}
+	defer pods.Stop()
+	if err := c.Lose(host); err != nil {
+		return err
+	}
+	recreated := make(chan int, n)
+	group, playing := errgroup.WithContext(ctx)
+	group.Go(func() error {
+		defer close(recreated)
+		return c.recreateReleased(playing, pods, first, n, recreated)
+	})
+	for range atOnce {
+		group.Go(func() error {
+			for app := range recreated {
+				if err := c.StartSuccessor(playing, app); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// recreateReleased creates a successor for each of the apps' pods that is deleted, and sends the app's number.
+func (c *Cluster) recreateReleased(ctx context.Context, pods watch.Interface, first, n int, recreated chan<- int) error {
+	apps := map[string]int{}
+	for i := first; i < first+n; i++ {
+		_, name, _ := c.App(i)
+		apps[name+"-0"] = i
+	}
+	for e := range pods.ResultChan() {
+		p, ok := e.Object.(*corev1.Pod)
+		if !ok {
+			break
+		}
+		if app, ours := apps[p.Name]; ours && e.Type == watch.Deleted {
+			if err := c.Recreate(ctx, app); err != nil {
+				return err
+			}
+			recreated <- app
+			if delete(apps, p.Name); len(apps) == 0 {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("the watch of pods has ended, and %d are not released", len(apps))
 }

@@ -77,7 +77,7 @@ func (p *Program) Signal(s os.Signal) error { return p.command.Process.Signal(s)
 // kubeconfig writes a kubeconfig for one of tokenUsers.
 func (c *Cluster) kubeconfig(name, user string) (string, error) {
 	file := clientcmdapi.NewConfig()
-	file.Clusters["c"] = &clientcmdapi.Cluster{Server: c.env.Config.Host, CertificateAuthorityData: c.env.Config.CAData}
+	file.Clusters["c"] = c.server
 	file.AuthInfos["u"] = &clientcmdapi.AuthInfo{Token: user}
 	file.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
 	file.CurrentContext = "x"

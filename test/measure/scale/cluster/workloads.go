@@ -6,6 +6,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -26,10 +27,12 @@ const (
 
 func team(i int) string { return fmt.Sprintf("team-%03d", i) }
 
-func (c *Cluster) teams() int { return max(1, c.Pods/perTeam) }
+func (c *Cluster) teams() int { return cmp.Or(c.Tenants, max(1, c.Pods/perTeam)) }
 
 func (c *Cluster) hostOf(app int) int {
 	switch {
+	case c.Tenants > 0:
+		return hostWithMany
 	case c.Size != Crowded:
 		return app * c.Size.Hosts / c.Apps
 	case app < FewApps:
