@@ -21,8 +21,9 @@ import (
 const (
 	// perSecond is how many events are sent a second, after a burst.
 	perSecond, burst = 20, 60
-	// length is how many events can wait. Further ones are dropped: the status of the objects says the same.
-	length = 5_000
+	// length is how many events can wait, which is enough for the failover of 500 apps. Further ones are dropped: the status of
+	// the objects says the same.
+	length = 20_000
 )
 
 // Queue is an events.EventRecorder that returns at once and sends later, in order.
@@ -32,7 +33,7 @@ type Queue struct {
 
 	recorder events.EventRecorder
 	scheme   *runtime.Scheme
-	waiting  chan event
+	waiting  chan *event
 }
 
 // event is one call of Eventf. Its objects may change until it is sent, so it has references to them.
@@ -43,12 +44,12 @@ type event struct {
 
 // New returns a queue before the recorder. It sends nothing until Start is called.
 func New(recorder events.EventRecorder, scheme *runtime.Scheme) *Queue {
-	return &Queue{recorder: recorder, scheme: scheme, waiting: make(chan event, length)}
+	return &Queue{recorder: recorder, scheme: scheme, waiting: make(chan *event, length)}
 }
 
 // Eventf implements events.EventRecorder.
 func (q *Queue) Eventf(regarding, related runtime.Object, kind, reason, action, format string, args ...any) {
-	e := event{kind: kind, reason: reason, action: action, message: note(format, args...)}
+	e := &event{kind: kind, reason: reason, action: action, message: note(format, args...)}
 	var err error
 	if e.regarding, err = reference.GetReference(q.scheme, regarding); err != nil {
 		logf.Log.Error(err, "Cannot send an event", "reason", reason, "message", e.message)
@@ -80,7 +81,7 @@ func (q *Queue) Start(ctx context.Context) error {
 	}
 }
 
-func (q *Queue) send(e event) {
+func (q *Queue) send(e *event) {
 	var related runtime.Object
 	if e.related != nil {
 		related = e.related

@@ -45,10 +45,11 @@ func (h *Hosts) Note(d *plan.Decision) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if isRush(d) {
-		h.until[d.Seen.Host.Node] = h.clock.Now().Add(lastsFor)
-	} else {
+	switch _, begun := h.until[d.Seen.Host.Node]; {
+	case !isRush(d):
 		delete(h.until, d.Seen.Host.Node)
+	case !begun || d.Seen.Journal.Step != "": // only the steps of an incident have a time limit
+		h.until[d.Seen.Host.Node] = h.clock.Now().Add(lastsFor)
 	}
 }
 
@@ -62,13 +63,9 @@ func isRush(d *plan.Decision) bool {
 		return j.StepFor < maxStep
 	case j.Step == evidence.StepRecovering:
 		return j.StepFor < maxWait
-	case manyHaveJustFailed(d.Seen.Apps):
-		return true
-	case j.Open():
-		return !j.ProofRecorded && d.Found.Class == verdict.Silent && j.StepFor < maxWait
 	default:
-		_, tried := d.Seen.WriteOf(plan.Action{Kind: plan.OpenIncident}.Key()) // only an event tells why that fails
-		return !tried && d.Plan.Has(plan.Action{Kind: plan.OpenIncident})
+		suspected := d.Found.Class == verdict.Silent || manyHaveJustFailed(d.Seen.Apps) || d.Plan.Has(plan.Action{Kind: plan.OpenIncident})
+		return suspected && !j.ProofRecorded && j.StepFor < maxWait
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"k8s.io/utils/clock"
+	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
@@ -82,4 +83,17 @@ func TestGarbageIsCollectedAsUsualAfterARush(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestFlappingAppsDoNotProlongARush(t *testing.T) {
+	now := clocktesting.NewFakeClock(time.Unix(0, 0))
+	h, flapping := New(now), releasing(func(d *plan.Decision) {
+		d.Seen.Journal.Step, d.Seen.Apps = "", slices.Repeat([]evidence.App{{FailingFor: time.Second}}, plan.MaxReleases+1)
+	})
+	for _, want := range []bool{true, true, false, false} {
+		if h.Note(flapping); h.Any() != want {
+			t.Errorf("at %d s there is a rush: %t", now.Now().Unix(), h.Any())
+		}
+		now.Step(lastsFor / 2)
+	}
 }

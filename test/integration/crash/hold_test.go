@@ -7,6 +7,7 @@ package crash
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -50,7 +51,9 @@ func TestHoldOfAPodThatBeginsToTerminate(t *testing.T) {
 	if holds := w.holdAfter(func() { w.must(w.admin.Delete(w.ctx(), w.originalPod())) }); holds != 2 {
 		t.Errorf("%d holds were sent, want one with the finalizer and one without", holds)
 	}
-	if len(w.events[v1alpha1.ReasonWriteRefused]) > 0 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if strings.Contains(strings.Join(w.events, "\n"), v1alpha1.ReasonWriteRefused) {
 		t.Error("the outdated hold was reported as a refusal")
 	}
 }

@@ -67,7 +67,8 @@ func writeGoals(out *strings.Builder, all []GoalResult) {
 		fmt.Fprintf(out, "| %s | %s | %s | %d | %s |\n", v.Goal, v.Wanted, v.Measured, v.N, v.Outcome)
 	}
 	out.WriteString("\nA goal holds if every case keeps it, and p50 where one is named. P1 and P2 bound the time until the application could start elsewhere, its volume mounted there; its start is told apart below. " +
-		"A kubelet mounts what was attached with its own next node status alone, every 10 s by default, which is up to the site: prompt kubelets (kinds that end in s) have `nodeStatusUpdateFrequency: 1s`.\n\n")
+		"A kubelet mounts what was attached with its own next node status alone, every 10 s by default. " +
+		"Kinds that end in s have `nodeStatusUpdateFrequency: 1s`, which is unsafe in a real cluster, because it is also the timeout of Lease renewals.\n\n")
 }
 
 // writeTraffic writes the effects on clients of a lost application.
