@@ -78,7 +78,8 @@ func (r *Reader) gatherLive(ctx context.Context, host string, unsent memory.Comm
 	l := r.newLook(host, live, nil)
 	l.Unsent, l.appsRead = unsent, map[types.NamespacedName]appVersion{}
 	l.deleting = l.Memory.Writes.Deleting()
-	l.prefetch(ctx)
+	l.listsLeases = r.allLeasesAreDue()
+	l.from = r.prefetch(ctx, host, l.listsLeases)
 	l.apps = cachedApps{Reader: r.Live, cache: r.Cache, current: r.willReadApps(ctx, apps), read: l.appsRead}
 	return l.gatherAll(ctx)
 }

@@ -17,9 +17,8 @@ import (
 )
 
 // prefetch requests all that gather reads before the devices.
-func (l *look) prefetch(ctx context.Context) {
-	host := l.Seen.Host.Node
-	batch, pods := l.sharedReads.Batch(l.Live), &corev1.PodList{}
+func (r *Reader) prefetch(ctx context.Context, host string, allLeases bool) client.Reader {
+	batch, pods := r.sharedReads.Batch(r.Live), &corev1.PodList{}
 	batch.WillGet(ctx, types.NamespacedName{Name: host}, &corev1.Node{})
 	batch.WillGet(ctx, types.NamespacedName{Namespace: corev1.NamespaceNodeLease, Name: host}, &coordinationv1.Lease{})
 	batch.WillList(ctx, pods, func() { // many hosts may fail at once
@@ -27,12 +26,12 @@ func (l *look) prefetch(ctx context.Context) {
 			inventory.TrimForCache(&pods.Items[i])
 		}
 	}, client.MatchingFields{inventory.IndexPodNode: host})
-	if l.listsLeases = l.allLeasesAreDue(); l.listsLeases {
+	if allLeases {
 		batch.WillList(ctx, &coordinationv1.LeaseList{}, func() {}, client.InNamespace(corev1.NamespaceNodeLease), client.UnsafeDisableDeepCopy)
 	}
 	batch.WillListShared(ctx, &v1alpha1.HostIncidentList{})
 	batch.WillListShared(ctx, &storagev1.VolumeAttachmentList{})
 	batch.WillListShared(ctx, &v1alpha1.FencingProfileList{})
 	batch.WillGetShared(ctx, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &v1alpha1.GuardConfig{})
-	l.from = batch
+	return batch
 }

@@ -56,13 +56,13 @@ func (r *barrierReader) List(ctx context.Context, list client.ObjectList, _ ...c
 	return r.wait(ctx)
 }
 
-const prefetchedReads = 7
+const prefetchedReads = 8
 
 // TestPrefetchReadsConcurrently checks that each prefetched result is returned once, and only to the same read.
 func TestPrefetchReadsConcurrently(t *testing.T) {
 	live := &barrierReader{all: make(chan struct{})}
 	live.remaining.Store(prefetchedReads)
-	batch := newIdleReader(hoststatetest.NewAPI(t), live).prefetch(t.Context(), "h")
+	batch := newIdleReader(hoststatetest.NewAPI(t), live).prefetch(t.Context(), "h", true)
 	var node corev1.Node
 	if err := batch.Get(t.Context(), types.NamespacedName{Name: "h"}, &node); err != nil || node.Name != "h" {
 		t.Errorf("the Node is %q: %v", node.Name, err)
@@ -98,7 +98,7 @@ func TestPrefetchReadsConcurrently(t *testing.T) {
 func TestPrefetchReturnsErrors(t *testing.T) {
 	live := &barrierReader{all: make(chan struct{}), err: errors.New("no")}
 	live.remaining.Store(prefetchedReads)
-	batch := newIdleReader(hoststatetest.NewAPI(t), live).prefetch(t.Context(), "h")
+	batch := newIdleReader(hoststatetest.NewAPI(t), live).prefetch(t.Context(), "h", true)
 	pods := corev1.PodList{}
 	if err := batch.List(t.Context(), &pods, client.MatchingFields{inventory.IndexPodNode: "h"}); !errors.Is(err, live.err) ||
 		len(pods.Items) > 0 {
@@ -107,7 +107,7 @@ func TestPrefetchReturnsErrors(t *testing.T) {
 	silent := &barrierReader{all: make(chan struct{})}
 	silent.remaining.Store(prefetchedReads + 1)
 	soon, stop := context.WithCancel(t.Context())
-	batch = newIdleReader(hoststatetest.NewAPI(t), silent).prefetch(t.Context(), "h")
+	batch = newIdleReader(hoststatetest.NewAPI(t), silent).prefetch(t.Context(), "h", true)
 	stop()
 	if err := batch.Get(soon, types.NamespacedName{Name: "h"}, &corev1.Node{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("after cancellation the error is %v", err)
