@@ -62,7 +62,7 @@ concurrent = ./agent/... ./cmd/manager ./cmd/witness ./internal/host/... ./inter
 	$(addprefix ./controllers/,drill fencingprofile guardconfig guardedstatefulapp hostincident podgate)
 raced_stories = TestStories/^(after-proof|drills|power-lost|witnesses)$$
 # The Debian packages of the tests with the tags servers and lab. The fence agents are those of the manual's examples.
-debian_servers = postgresql openipmi mariadb-server-core mariadb-client-core redis-tools python3-sushy \
+debian_servers = postgresql openipmi ipmitool python3-pyghmi mariadb-server-core mariadb-client-core redis-tools python3-sushy \
 	fence_apc_snmp fence_aws fence_ipmilan fence_pve fence_redfish fence_virsh fence_vmware_rest
 debian_lab = ipmitool iproute2
 # Tests that shape the network and start kubelets run one at a time on a machine, whatever the checkout.

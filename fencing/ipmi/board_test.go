@@ -35,15 +35,14 @@ type board struct {
 
 	controls     int // how many power commands it took
 	opened       byte
-	logins       byte // how often RAKP 1 was asked: each answer has another random number, as of OpenBMC
+	session      uint32 // each Open Session replaces it, as in pyghmi
+	logins       byte   // how often RAKP 1 was asked: each answer has another random number, as of OpenBMC
 	console      []byte
 	theirs, ours []byte // random numbers of the driver and of the board
 	role         []byte // role, length of the name, name: as codes cover them
 	keys         keys
 	sequence     uint32
 }
-
-const boardSession = 0x0BADCAFE
 
 // serve answers on a loopback port until the test is over, and returns how the driver reaches the board.
 func (b *board) serve(t *testing.T) fencing.Target {
@@ -79,6 +78,9 @@ func (b *board) answer(datagram []byte) []byte {
 }
 
 func (b *board) honestAnswer(datagram []byte) []byte {
+	if bytes.Equal(datagram, capabilitiesRequest) {
+		return []byte("any answer")
+	}
 	kind := datagram[5]
 	if kind == sealed|payloadMessage {
 		return b.command(datagram)
@@ -108,16 +110,17 @@ func (b *board) secret() []byte {
 func number(n uint32) []byte { return binary.LittleEndian.AppendUint32(nil, n) }
 
 func (b *board) open(asked []byte) []byte {
+	b.session++
 	b.opened, b.console = asked[1], bytes.Clone(asked[4:8])
 	head := append([]byte{asked[0], 0, asked[1], 0}, b.console...)
-	return setup(payloadOpenResponse, append(append(head, number(boardSession)...), asked[8:]...))
+	return setup(payloadOpenResponse, append(append(head, number(b.session)...), asked[8:]...))
 }
 
 func (b *board) rakp2(asked []byte) []byte {
 	b.logins++
 	b.theirs, b.ours = bytes.Clone(asked[8:24]), bytes.Repeat([]byte{b.logins}, 16)
 	b.role = append([]byte{asked[24]&byNameOnly | b.privilege(b.opened, asked[24]&0x0F)}, asked[27:]...)
-	code := b.suite().mac(b.secret(), b.console, number(boardSession), b.theirs, b.ours, make([]byte, 16), b.role)
+	code := b.suite().mac(b.secret(), b.console, number(b.session), b.theirs, b.ours, make([]byte, 16), b.role)
 	body := append(append([]byte{asked[0], 0, 0, 0}, b.console...), b.ours...)
 	return setup(payloadRAKP2, append(append(body, make([]byte, 16)...), code...))
 }
@@ -130,13 +133,13 @@ func (b *board) rakp4(asked []byte) []byte {
 	}
 	session := b.suite().mac(b.secret(), b.theirs, b.ours, b.role)
 	b.keys = keys{suite: b.suite(), integrity: b.suite().mac(session, bytes.Repeat([]byte{1}, 20)), encryption: b.suite().mac(session, bytes.Repeat([]byte{2}, 20))[:16]}
-	code := b.suite().mac(session, b.theirs, number(boardSession), make([]byte, 16))
+	code := b.suite().mac(session, b.theirs, number(b.session), make([]byte, 16))
 	return setup(payloadRAKP4, append(head, code[:b.suite().sealCode]...))
 }
 
 // command answers what is asked inside the session.
 func (b *board) command(datagram []byte) []byte {
-	asked, err := b.keys.open(datagram, boardSession)
+	asked, err := b.keys.open(datagram, b.session)
 	if err != nil {
 		return nil
 	}
@@ -238,6 +241,9 @@ func TestLoginAtASlowBoard(t *testing.T) {
 		"0.9 s for each answer, within a minute":  {each(900 * time.Millisecond), time.Minute, nil},
 		"1.1 s for each answer, within a minute":  {each(1100 * time.Millisecond), time.Minute, nil},
 		"5 s for each answer, within two minutes": {each(5 * time.Second), 2 * time.Minute, nil},
+		"1.2 s to open a session, and nothing for the rest": {func(kind byte) time.Duration {
+			return map[byte]time.Duration{payloadOpenRequest: 1200 * time.Millisecond}[kind]
+		}, time.Minute, nil},
 		"1.2 s to look up the account, and nothing for the rest": {func(kind byte) time.Duration {
 			return map[byte]time.Duration{payloadRAKP1: 1200 * time.Millisecond}[kind]
 		}, time.Minute, nil},

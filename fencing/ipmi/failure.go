@@ -107,6 +107,9 @@ func beforeCommand(step string, err error) error {
 		return fmt.Errorf("%w: %w", status.kind(), err)
 	case errors.As(err, &completion):
 		return fmt.Errorf("%w: %w", completion.kind(fencing.ErrUnreachable), err)
+	case errors.Is(err, context.DeadlineExceeded) && step == userStep:
+		return fmt.Errorf("%w: the device answered, but not to the user name (%s): some ignore an unknown user, so check the key username "+
+			"of the Secret, or raise timeoutSeconds if the device is slow: %w", fencing.ErrUnreachable, step, err)
 	case errors.Is(err, context.DeadlineExceeded) && step != firstStep:
 		return fmt.Errorf("%w: the device answered, but its time was over at %s: raise timeoutSeconds if it is slow: %w", fencing.ErrUnreachable, step, err)
 	default:

@@ -62,7 +62,9 @@ func (h *handshake) open(ctx context.Context) (keys, error) {
 		if h.attempt == maxHandshakes || !stalled(err) {
 			return k, err
 		}
-		h.end(statusNoResources)
+		if h.theirs != nil { // pyghmi crashes on a RAKP 3 that follows no RAKP 2
+			h.end(statusNoResources)
+		}
 	}
 }
 
@@ -80,6 +82,11 @@ func (h *handshake) try(ctx context.Context) (keys, error) {
 		return keys{}, fmt.Errorf("%w: no random numbers: %w", fencing.ErrUnreachable, err)
 	}
 	h.console, h.ours = binary.LittleEndian.Uint32(fresh)|1, fresh[4:]
+	h.theirs = nil
+	// A BMC that is built on pyghmi accepts a source port again only after this question.
+	if err := h.line.askCapabilities(ctx); err != nil {
+		return keys{}, beforeCommand(h.nameOf(firstStep), err)
+	}
 	if err := h.openSession(ctx); err != nil {
 		return keys{}, err
 	}
@@ -108,11 +115,7 @@ func (h *handshake) openSession(ctx context.Context) error {
 		2, 0, 0, 8, s.confidentiality, 0, 0, 0,
 	}
 	body := append(binary.LittleEndian.AppendUint32([]byte{h.nextTag(), privilege, 0, 0}, h.console), proposal...)
-	name := firstStep
-	if h.attempt > 1 {
-		name += " of a new handshake"
-	}
-	answer, err := h.ask(ctx, step{name, payloadOpenRequest, payloadOpenResponse, 36}, body)
+	answer, err := h.ask(ctx, step{h.nameOf("Open Session"), payloadOpenRequest, payloadOpenResponse, 36}, body)
 	if err != nil {
 		return err
 	}
@@ -128,7 +131,7 @@ func (h *handshake) rakp12(ctx context.Context) error {
 	body := binary.LittleEndian.AppendUint32([]byte{h.nextTag(), 0, 0, 0}, h.device)
 	body = append(append(body, h.ours...), role, 0, 0, byte(len(h.access.username)))
 	body = append(body, h.access.username...)
-	answer, err := h.ask(ctx, step{"RAKP 1", payloadRAKP1, payloadRAKP2, 40 + s.keyCode}, body)
+	answer, err := h.ask(ctx, step{userStep, payloadRAKP1, payloadRAKP2, 40 + s.keyCode}, body)
 	if err != nil {
 		return err
 	}
@@ -139,6 +142,13 @@ func (h *handshake) rakp12(ctx context.Context) error {
 		return fmt.Errorf("%w: the device does not know this password: correct it", fencing.ErrLoginRejected)
 	}
 	return nil
+}
+
+func (h *handshake) nameOf(step string) string {
+	if h.attempt > 1 {
+		return step + " of a new handshake"
+	}
+	return step
 }
 
 func (h *handshake) nextTag() byte {
@@ -173,8 +183,12 @@ func (h *handshake) named() []byte {
 	return append([]byte{role, byte(len(h.access.username))}, h.access.username...)
 }
 
-// firstStep is the one that shows whether anybody answers.
-const firstStep = "Open Session"
+const (
+	// firstStep is the one that shows whether anybody answers.
+	firstStep = "Get Channel Authentication Capabilities"
+	// userStep is the one that names the user.
+	userStep = "RAKP 1"
+)
 
 // step is one question of the handshake: its name, the payload types of question and answer, and the answer's least length.
 type step struct {
@@ -192,8 +206,9 @@ func (h *handshake) ask(ctx context.Context, s step, body []byte) ([]byte, error
 		if sent == sendsBeforeStall && s.question != payloadOpenRequest && h.attempt < maxHandshakes {
 			return nil, errStalled
 		}
-		if sent > 0 && s.question == payloadRAKP1 {
-			body[0] = h.nextTag() // some BMCs, as OpenBMC, answer each repetition with another random number, and go on with the last one
+		if sent > 0 && s.question != payloadRAKP3 {
+			// A BMC may answer each repetition with another session (pyghmi) or random number (OpenBMC), and go on with the last one.
+			body[0] = h.nextTag()
 		}
 		sent++
 		return setup(s.question, body), nil

@@ -98,9 +98,13 @@ func TestStalledHandshakeBeginsAgain(t *testing.T) {
 				wantKind(t, says, err, c.want)
 				<-ctx.Done()
 				synctest.Wait()
-				if b.begun != c.handshakes || b.ended != c.handshakes-1 || b.controls != commands {
+				ends := 0
+				if c.board.question == payloadRAKP3 { // only a handshake that has had a RAKP 2 is ended
+					ends = c.handshakes - 1
+				}
+				if b.begun != c.handshakes || b.ended != ends || b.controls != commands {
 					t.Errorf("the board saw %d handshakes, the end of %d, and %d power commands; want %d, %d and %d",
-						b.begun, b.ended, b.controls, c.handshakes, c.handshakes-1, commands)
+						b.begun, b.ended, b.controls, c.handshakes, ends, commands)
 				}
 			})
 		})

@@ -48,7 +48,7 @@ func dial(ctx context.Context, address string) (l *line, hangUp func(), err erro
 }
 
 // capabilitiesRequest is Get Channel Authentication Capabilities (IPMI 2.0 §22.13), which every BMC answers outside a session.
-var capabilitiesRequest = []byte{6, 0, 0xff, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9, 0x20, 0x18, 0xc8, 0x81, 0, 0x38, 0x8e, 4, 0xb5}
+var capabilitiesRequest = []byte{6, 0, 0xff, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9, 0x20, 0x18, 0xc8, 0x81, 0, 0x38, 0x8e, privilege, 0xb6}
 
 // ping waits until anything answers at an address.
 func ping(ctx context.Context, address string) error {
@@ -57,7 +57,18 @@ func ping(ctx context.Context, address string) error {
 		return err
 	}
 	defer hangUp()
-	return l.ask(ctx, func() ([]byte, error) { return capabilitiesRequest, nil }, func([]byte) error { return nil })
+	return l.askCapabilities(ctx)
+}
+
+// askCapabilities does not read the answer, which is not authenticated. It only passes over what is left of an earlier session.
+func (l *line) askCapabilities(ctx context.Context) error {
+	return l.ask(ctx, func() ([]byte, error) { return capabilitiesRequest, nil }, func(datagram []byte) error {
+		const formatAt, rmcpPlus = 4, 6
+		if len(datagram) >= payloadAt && datagram[formatAt] == rmcpPlus && datagram[formatAt+1] != payloadMessage {
+			return errNotOurs
+		}
+		return nil
+	})
 }
 
 // newLine takes over the connection. When ctx ends, a read that waits ends.

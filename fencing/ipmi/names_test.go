@@ -71,12 +71,6 @@ func TestNameThatNeverResolvedIsNotWaitedForWithinTheWholeCall(t *testing.T) {
 
 func TestDeviceIsReachedAtTheSecondAddressOfItsName(t *testing.T) {
 	b := &board{privilege: ofRAKP1, guid: bytes.Repeat([]byte{0x42}, 16)}
-	b.tamper = func(datagram []byte, honest func() []byte) []byte {
-		if bytes.Equal(datagram, capabilitiesRequest) {
-			return []byte("any answer")
-		}
-		return honest()
-	}
 	target := b.serve(t)
 	silent, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 2), Port: target.Port})
 	if err != nil {

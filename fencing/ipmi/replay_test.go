@@ -57,7 +57,8 @@ func transcript(t *testing.T, file string) (all []exchange) {
 // of bougou/go-ipmi v0.9.1, which ipmitool -C 17 talks to as well), random numbers counting: every datagram of ours must be
 // the same again, to the byte, and every answer must be believed.
 func TestCipherSuite17AsRecordedWithAnotherImplementation(t *testing.T) {
-	recorded := transcript(t, "testdata/suite17.txt")
+	// The recording begins at Open Session.
+	recorded := append([]exchange{{capabilitiesRequest, []byte("any answer")}}, transcript(t, "testdata/suite17.txt")...)
 	bmc, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)

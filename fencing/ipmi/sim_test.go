@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
 )
 
-// sim is one host behind a real BMC (ipmi_sim of OpenIPMI) whose power switch is a script over files, and behind a wire that can
+// sim is one host behind a real BMC (ipmi_sim of OpenIPMI, or pyghmi) whose power switch is a script over files, and behind a wire that can
 // be cut and tampered with. It implements conformance.Truth.
 type sim struct {
 	// dir has the files on (0 or 1), fault and commands (a line each), and the configuration.
@@ -33,12 +33,16 @@ type sim struct {
 	// machine is the UUID of the host, 32 digits.
 	machine string
 
+	program program
 	running setting
 	process *exec.Cmd
 	stdin   io.Closer
 }
 
-// setting is what ipmi_sim reads only when it starts.
+// program returns the command that starts a BMC. The BMC ends when its standard input does.
+type program func(*sim, testing.TB, setting) *exec.Cmd
+
+// setting is what a BMC reads only when it starts.
 type setting struct{ password, guid string }
 
 // newSim starts a BMC on a loopback port; the process ends with the test, and also when the test binary is killed.
@@ -47,7 +51,12 @@ func newSim(t testing.TB, machine string) *sim {
 	if _, err := exec.LookPath("ipmi_sim"); err != nil {
 		t.Fatalf("these tests need ipmi_sim of the Debian package openipmi: make test-servers installs it (%v)", err)
 	}
-	s := &sim{dir: t.TempDir(), port: freePort(t), machine: machine}
+	return newSimOf(t, (*sim).openIPMI, machine)
+}
+
+func newSimOf(t testing.TB, p program, machine string) *sim {
+	t.Helper()
+	s := &sim{dir: t.TempDir(), port: freePort(t), machine: machine, program: p}
 	s.write(t, "on", "1")
 	s.write(t, "fault", string(conformance.FaultNone))
 	s.write(t, "commands", "")
@@ -110,7 +119,7 @@ func (s *sim) restart(t testing.TB, want setting) {
 	s.start(t, want)
 }
 
-func (s *sim) start(t testing.TB, want setting) {
+func (s *sim) openIPMI(t testing.TB, want setting) *exec.Cmd {
 	t.Helper()
 	s.write(t, "lan.conf", fmt.Sprintf(`name "sim"
 set_working_mc 0x20
@@ -133,14 +142,18 @@ mc_enable 0x20
 `)
 	// What ipmi_sim keeps of an earlier run would override its configuration.
 	state := t.TempDir()
-	cmd := exec.Command("ipmi_sim", "-c", filepath.Join(s.dir, "lan.conf"), "-f", filepath.Join(s.dir, "setup"), "-s", state)
+	return exec.Command("ipmi_sim", "-c", filepath.Join(s.dir, "lan.conf"), "-f", filepath.Join(s.dir, "setup"), "-s", state)
+}
+
+func (s *sim) start(t testing.TB, want setting) {
+	t.Helper()
+	cmd := s.program(s, t, want)
 	log, err := os.Create(filepath.Join(s.dir, "log"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	// ipmi_sim ends when its standard input does.
 	stdin, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -162,7 +175,7 @@ func (s *sim) stop(t testing.TB) {
 	s.process = nil
 }
 
-// awaitPong pings the BMC (RMCP presence ping) until it answers.
+// awaitPong asks the BMC until it answers.
 func (s *sim) awaitPong(t testing.TB) {
 	t.Helper()
 	conn, err := net.DialUDP("udp", nil, s.address())
@@ -170,19 +183,18 @@ func (s *sim) awaitPong(t testing.TB) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	ping := []byte{0x06, 0x00, 0xFF, 0x06, 0x00, 0x00, 0x11, 0xBE, 0x80, 0x00, 0x00, 0x00}
 	buffer := make([]byte, 64)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); <-tick.C {
-		_, _ = conn.Write(ping) // refused while nothing listens
+		_, _ = conn.Write(capabilitiesRequest) // refused while nothing listens
 		_ = conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
-		if n, err := conn.Read(buffer); err == nil && n > 8 && buffer[8] == 0x40 {
+		if _, err := conn.Read(buffer); err == nil {
 			return
 		}
 	}
 	log, _ := os.ReadFile(filepath.Join(s.dir, "log"))
-	t.Fatalf("ipmi_sim does not answer on %s; it says:\n%s", s.address(), log)
+	t.Fatalf("the BMC does not answer on %s; it says:\n%s", s.address(), log)
 }
 
 func (s *sim) write(t testing.TB, name, text string) {
@@ -274,6 +286,8 @@ type wire struct {
 	tamper  tamper
 	delay   time.Duration
 	clients map[string]*net.UDPConn
+	// asked has all datagrams of the clients.
+	asked [][]byte
 }
 
 func newWire(t testing.TB, bmc *net.UDPAddr) *wire {
@@ -320,6 +334,7 @@ func (w *wire) forth(running *sync.WaitGroup) {
 			return
 		}
 		w.mu.Lock()
+		w.asked = append(w.asked, bytes.Clone(buffer[:n]))
 		conn := w.clients[from.String()]
 		if conn == nil {
 			if conn, err = net.DialUDP("udp", nil, w.bmc); err != nil {
