@@ -314,8 +314,8 @@ test-envtest: bin/gotestsum ### Test what needs an API server: the CRDs, the pol
 	@$(call tagged,integration ':!test/integration/handover' ':!$(full_node_test)',-p 3 -timeout 25m)
 
 .PHONY: test-full-node
-test-full-node: bin/gotestsum ### Count the manager's requests while 60 apps fail over (a quiet machine; 2 minutes).
-	@$(call tagged,integration $(full_node_test),-v)
+test-full-node: ### Count the manager's requests while 60 apps fail over (a quiet machine; 2 minutes).
+	@go test -vet=off -count 1 -v $$(hack/tagged integration $(full_node_test)) $(TESTFLAGS)
 
 .PHONY: test-handover
 test-handover: bin/gotestsum ### Test how one manager takes over from another.

@@ -102,7 +102,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if r.OnRequest != nil {
 		r.OnRequest(ctx, req.Name)
 	}
-	return ctrl.Result{RequeueAfter: r.Handle(ctx, req.Name).Next}, nil
+	if left := r.Rush.PauseLeft(req.Name); left > 0 {
+		return ctrl.Result{RequeueAfter: left}, nil
+	}
+	outcome := r.Handle(ctx, req.Name)
+	if len(outcome.Plan.Actions) == 0 {
+		r.Rush.Pause(req.Name, outcome.Next)
+	}
+	return ctrl.Result{RequeueAfter: outcome.Next}, nil
 }
 
 // Handle checks one host, and does what its plan asks for. It returns no error, because the queue would then wait longer

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 )
 
 // Records are the HostIncidents as the API server has stored them.
@@ -96,7 +97,9 @@ func (w *World) incidentElsewhere(host string, keep func(*journal.Journal)) {
 	seen := &evidence.Snapshot{Host: evidence.Host{Node: host}}
 	j := journal.Leader{}.Continue(w.Incidents.Next(seen, "", false), &memory.Host{}, 0)
 	keep(j)
-	j.Incident().Status.Step = v1alpha1.StepClosed
+	seen.Listed, seen.Journal.Name = true, j.Name()
+	grant, _ := permit.Case{Snapshot: seen}.EndIncident() // that host has no writer
+	j.End(grant, evidence.StepClosed, w.Moment())
 	w.Store(j.Incident())
 }
 

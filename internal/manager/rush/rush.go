@@ -24,6 +24,8 @@ const (
 	maxStep = 2 * time.Minute
 	// maxWait is the same while the loss is only suspected, and while the last successors start.
 	maxWait = time.Minute
+	// minPause and maxPause limit the time between a reading that has led to nothing and the next one.
+	minPause, maxPause = 500 * time.Millisecond, time.Second
 	// lastsFor is how long a rush outlasts the last decision that has shown it.
 	lastsFor = 15 * time.Second
 )
@@ -33,10 +35,14 @@ type Hosts struct {
 	clock clock.Clock
 	mu    sync.Mutex
 	until map[string]time.Time
+	// pausedUntil has the end of the last Pause of a host.
+	pausedUntil map[string]time.Time
 }
 
 // New returns Hosts without a rush.
-func New(c clock.Clock) *Hosts { return &Hosts{clock: c, until: map[string]time.Time{}} }
+func New(c clock.Clock) *Hosts {
+	return &Hosts{clock: c, until: map[string]time.Time{}, pausedUntil: map[string]time.Time{}}
+}
 
 // Note takes the latest decision about a host.
 func (h *Hosts) Note(d *plan.Decision) {
@@ -48,6 +54,7 @@ func (h *Hosts) Note(d *plan.Decision) {
 	switch _, begun := h.until[d.Seen.Host.Node]; {
 	case !isRush(d):
 		delete(h.until, d.Seen.Host.Node)
+		delete(h.pausedUntil, d.Seen.Host.Node)
 	case !begun || d.Seen.Journal.Step != "": // only the steps of an incident have a time limit
 		h.until[d.Seen.Host.Node] = h.clock.Now().Add(lastsFor)
 	}
@@ -78,6 +85,27 @@ func manyHaveJustFailed(apps []evidence.App) bool {
 		}
 	}
 	return failed > plan.MaxReleases
+}
+
+// Pause notes that a host in a rush has nothing to do until its next look is due. Each of its pods and probes
+// would otherwise cause a reading of its own.
+func (h *Hosts) Pause(host string, nextLook time.Duration) {
+	if !h.Has(host) {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.pausedUntil[host] = h.clock.Now().Add(min(max(nextLook, minPause), maxPause))
+}
+
+// PauseLeft returns how long the Pause of a host still lasts.
+func (h *Hosts) PauseLeft(host string) time.Duration {
+	if !h.Has(host) {
+		return 0
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return max(0, h.pausedUntil[host].Sub(h.clock.Now()))
 }
 
 // Has reports whether a host is in a rush.

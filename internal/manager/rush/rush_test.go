@@ -97,3 +97,13 @@ func TestFlappingAppsDoNotProlongARush(t *testing.T) {
 		now.Step(lastsFor / 2)
 	}
 }
+
+func TestOnlyARushPauses(t *testing.T) {
+	h := New(clocktesting.NewFakeClock(time.Unix(0, 0)))
+	h.Note(releasing())
+	for host, want := range map[string]time.Duration{"full": time.Second, "another": 0} {
+		if h.Pause(host, time.Minute); h.PauseLeft(host) != want {
+			t.Errorf("host %s pauses for %s, want %s", host, h.PauseLeft(host), want)
+		}
+	}
+}

@@ -43,8 +43,9 @@ func TestFullNode(t *testing.T) {
 	got := count(t, c)
 	t.Logf("%d requests in %s: %s", got.Sum(), time.Since(began).Round(time.Second), got)
 	awaitApps(t, c, v1alpha1.ConditionApplicationHealthy)
-	if n := got.Sum(); n > apps*maxRequestsEach {
-		t.Errorf("%d requests, want at most %d", n, apps*maxRequestsEach)
+	const perNamespace = 4 // for its list of held pods, and for its dry runs
+	if n, most := got.Sum(), apps*maxRequestsEach+(*namespaces-1)*perNamespace; n > most {
+		t.Errorf("%d requests, want at most %d", n, most)
 	}
 	const statuses = "update guardedstatefulapps/status"
 	if n := got[statuses] + count(t, c)[statuses]; n < apps || n > apps*maxStatusesEach {

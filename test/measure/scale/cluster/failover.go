@@ -7,7 +7,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -16,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -119,11 +117,6 @@ func podOf(set *appsv1.StatefulSet, host int, ip string) *corev1.Pod {
 // MoveApps loses the host of n apps, replaces each pod that the manager releases, and starts atOnce successors at a time.
 func (c *Cluster) MoveApps(ctx context.Context, first, n, atOnce int) error {
 	_, _, host := c.App(first)
-	pods, err := c.Admin.Watch(ctx, &corev1.PodList{}, client.MatchingFields{"spec.nodeName": host.Name})
-	if err != nil {
-		return err
-	}
-	defer pods.Stop()
 	if err := c.Lose(host); err != nil {
 		return err
 	}
@@ -131,7 +124,7 @@ func (c *Cluster) MoveApps(ctx context.Context, first, n, atOnce int) error {
 	group, playing := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		defer close(recreated)
-		return c.recreateReleased(playing, pods, first, n, recreated)
+		return c.recreateReleased(playing, host, first, n, recreated)
 	})
 	for range atOnce {
 		group.Go(func() error {
@@ -146,27 +139,26 @@ func (c *Cluster) MoveApps(ctx context.Context, first, n, atOnce int) error {
 	return group.Wait()
 }
 
-// recreateReleased creates a successor for each of the apps' pods that is deleted, and sends the app's number.
-func (c *Cluster) recreateReleased(ctx context.Context, pods watch.Interface, first, n int, recreated chan<- int) error {
-	apps := map[string]int{}
-	for i := first; i < first+n; i++ {
-		_, name, _ := c.App(i)
-		apps[name+"-0"] = i
-	}
-	for e := range pods.ResultChan() {
-		p, ok := e.Object.(*corev1.Pod)
-		if !ok {
-			break
+// recreateReleased creates a successor for each of the apps' pods that is deleted, and sends the app's number. It polls, because
+// a busy API server ends a watch that falls behind.
+func (c *Cluster) recreateReleased(ctx context.Context, host *Host, first, n int, recreated chan<- int) error {
+	done := map[int]bool{}
+	return await.Every(ctx, 250*time.Millisecond, "all pods to be released", func() (bool, error) {
+		var left corev1.PodList
+		if err := c.Admin.List(ctx, &left, client.MatchingFields{"spec.nodeName": host.Name}); err != nil {
+			return false, err
 		}
-		if app, ours := apps[p.Name]; ours && e.Type == watch.Deleted {
+		for app := first; app < first+n; app++ {
+			_, name, _ := c.App(app)
+			if done[app] || slices.ContainsFunc(left.Items, func(p corev1.Pod) bool { return p.Name == name+"-0" }) {
+				continue
+			}
 			if err := c.Recreate(ctx, app); err != nil {
-				return err
+				return false, err
 			}
+			done[app] = true
 			recreated <- app
-			if delete(apps, p.Name); len(apps) == 0 {
-				return nil
-			}
 		}
-	}
-	return fmt.Errorf("the watch of pods has ended, and %d are not released", len(apps))
+		return len(done) == n, nil
+	})
 }
