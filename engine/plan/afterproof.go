@@ -18,7 +18,7 @@ import (
 
 // hostIsDown reports whether this snapshot proves that nothing runs on the host, and an app wants Holdfast to act on it.
 func (f *facts) hostIsDown() bool {
-	return f.found.Class == verdict.Lost && f.found.Proof.Fresh && f.seen.Journal.Open() && f.seen.SameBoot() &&
+	return f.seen.Asked == evidence.AllAsked && f.found.Class == verdict.Lost && f.found.Proof.Fresh && f.seen.Journal.Open() && f.seen.SameBoot() &&
 		!f.found.Proof.OnlyVolumes && !f.seen.Journal.OnlyVolumesCut && !f.provenHostMayRun() && f.policy.Any(verdict.Settings.Enforced)
 }
 
