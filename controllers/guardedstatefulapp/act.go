@@ -198,8 +198,8 @@ func (r *Reconciler) markVolumes(ctx context.Context, s *state) error {
 	for _, name := range s.volumes() {
 		var pv corev1.PersistentVolume
 		err := r.markStorage(ctx, name, &pv)
-		if err == nil && inventory.IDOf(&pv).Driver != "" {
-			drivers[inventory.IDOf(&pv).Driver] = true
+		if driver := inventory.IDOf(&pv).Driver; err == nil && driver != "" {
+			drivers[driver] = true
 		}
 		failed = append(failed, err)
 	}

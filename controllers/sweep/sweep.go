@@ -67,8 +67,8 @@ func (s Sweeper) TakeBack(ctx context.Context, app *v1alpha1.GuardedStatefulApp,
 		for i := range attachments.Items {
 			note(s.sweepAttachment(ctx, &attachments.Items[i]))
 		}
-		if inventory.IDOf(&pv).Driver != "" {
-			drivers[inventory.IDOf(&pv).Driver] = true
+		if driver := inventory.IDOf(&pv).Driver; driver != "" {
+			drivers[driver] = true
 		}
 	}
 	for name := range drivers {
