@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 )
 
-// databases has the checks that speak to a database before any login, with TLS or without. Each returns no error if the server would serve
+// databases has the checks that speak to a database without a password, with TLS or without. Each returns no error if the server would serve
 // its clients: also if it refuses only this one, or has as many connections as it allows. Each reads to the end of what
 // the server has to say, because some servers count or log clients that hang up early.
 var databases = map[wire.Database]func(secure bool) check{
@@ -28,6 +28,9 @@ var databases = map[wire.Database]func(secure bool) check{
 	wire.Kafka:   direct(conversation(checkKafka).until),
 	wire.Etcd:    direct(checkEtcd, "h2"),
 }
+
+// user is the name under which a probe logs in, always without a secret.
+const user = "holdfast-probe"
 
 // direct is for servers whose TLS begins with the connection.
 func direct(ask check, protocols ...string) func(secure bool) check {
@@ -52,8 +55,8 @@ func (talk conversation) until(ctx context.Context, conn net.Conn) (wire.ServerA
 		return said, err
 	case err != nil && ctx.Err() != nil:
 		return said, fmt.Errorf("%w: %w", ctx.Err(), err)
-	case isClosed(err):
-		return said, fmt.Errorf("%w: the connection was closed: %w", errOtherProtocol, err)
+	case isClosed(err) && !errors.Is(err, errHungUp):
+		return said, fmt.Errorf("%w: %w", errHungUp, err)
 	default:
 		return said, err
 	}
@@ -61,6 +64,10 @@ func (talk conversation) until(ctx context.Context, conn net.Conn) (wire.ServerA
 
 // errOtherProtocol means that a process answers, and is not the expected server.
 var errOtherProtocol = errors.New("the port does not speak the protocol of the probe: correct the port, or the type or tls of the probe")
+
+// errHungUp has two causes that look the same. A full MongoDB hangs up, and so does a full Redis with TLS.
+var errHungUp = errors.New("the server hung up without an answer: if the probe has passed before, the server may have no free connection; " +
+	"otherwise correct the port, or the type or tls of the probe")
 
 // answered returns a state that the server gave with a code.
 func answered(state wire.ServerState, code string) wire.ServerAnswer {

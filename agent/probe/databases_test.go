@@ -56,6 +56,7 @@ func TestAnswersOfDatabases(t *testing.T) {
 		"PgBouncer has no server":        {wire.PostgreSQL, postgres("08P01", "pgbouncer cannot connect to server"), wire.Failed, "Answers 08P01"},
 		"MySQL is full":                  {wire.MySQL, mysql(1040, "Too many connections"), wire.Answered, "Full 1040"},
 		"MySQL has locked us out":        {wire.MySQL, mysql(1129, "blocked"), wire.Answered, "RefusesOnlyUs 1129"},
+		"MySQL is offline":               {wire.MySQL, "\x05\x00\x00\x00\x0a8.4\x00" + mysql(3032, "offline"), wire.Answered, "RefusesOnlyUs 3032"},
 		"MySQL stops":                    {wire.MySQL, mysql(1053, "shutdown"), wire.Failed, "Stopping 1053"},
 		"MySQL has another error":        {wire.MySQL, mysql(1105, "broken"), wire.Failed, "Answers 1105"},
 		"Redis loads its data":           {wire.Redis, "-LOADING Redis is loading the dataset in memory\r\n", wire.Failed, "Recovering LOADING"},

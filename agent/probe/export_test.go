@@ -4,3 +4,6 @@
 package probe
 
 var Databases = databases
+
+// ForgetRefusal lets the next probe of a Redis log in.
+func ForgetRefusal(address string) { redisRefusals.Delete(address) }

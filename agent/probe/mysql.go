@@ -5,7 +5,6 @@ package probe
 
 import (
 	"bytes"
-	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -21,6 +20,7 @@ var mysqlStates = map[uint16]wire.ServerState{
 	1053: wire.ServerStopping,
 	1129: wire.ServerRefusesOnlyUs, // too many clients of this address hung up early
 	1130: wire.ServerRefusesOnlyUs, // no user may log in from this address
+	3032: wire.ServerRefusesOnlyUs, // offline_mode, which an administrator sets on purpose: it must not lead to a fence
 }
 
 // checkMySQL reads the greeting, and completes a login. A client that hangs up after the greeting would count against its
@@ -46,30 +46,27 @@ func isGreeting(first []byte) bool { return len(first) > 4 && first[3] == 0 && f
 // or refuse the login: both show that it serves. It counts each refusal, and may log or delay it.
 func login(conn net.Conn, secure bool) (said wire.ServerAnswer, err error) {
 	// Protocol 4.1, secure connection and authentication plugin; then the largest packet and the character set.
-	flags, number := uint32(1<<9|1<<15|1<<19), byte(1)
+	flags := uint32(1<<9 | 1<<15 | 1<<19)
 	if secure {
 		flags |= mysqlTLS
 	}
 	packet := binary.LittleEndian.AppendUint32(nil, flags)
 	packet = append(binary.LittleEndian.AppendUint32(packet, maxMessage), 33)
 	packet = append(packet, make([]byte, 23)...)
-	if secure { // TLS begins after this part, which then comes again
-		if err := writeMySQL(conn, packet, number); err != nil {
-			return said, err
-		}
-		encrypted := tls.Client(conn, tlsConfig(conn))
-		defer encrypted.Close()
-		conn, number = encrypted, number+1
+	if !secure {
+		return finishLogin(conn, packet, 1)
 	}
-	packet = append(packet, "holdfast-probe\x00\x00mysql_native_password\x00"...)
-	if err := writeMySQL(conn, packet, number); err != nil {
+	if err := writeMySQL(conn, packet, 1); err != nil { // TLS begins after this part, which then comes again
 		return said, err
 	}
-	return finishLogin(conn)
+	return conversation(func(conn net.Conn) (wire.ServerAnswer, error) { return finishLogin(conn, packet, 2) }).afterTLS(conn)
 }
 
-// finishLogin reads the answer to a login, and ends the session if there is one.
-func finishLogin(conn net.Conn) (said wire.ServerAnswer, err error) {
+// finishLogin sends the settings with the user's name, reads the answer, and ends the session if there is one.
+func finishLogin(conn net.Conn, settings []byte, number byte) (said wire.ServerAnswer, err error) {
+	if err := writeMySQL(conn, append(settings, user+"\x00\x00mysql_native_password\x00"...), number); err != nil {
+		return said, err
+	}
 	answer, number, err := readMySQL(conn)
 	if err == nil && len(answer) > 0 && answer[0] == 0xFE { // another way to log in
 		if err = writeMySQL(conn, nil, number+1); err == nil {

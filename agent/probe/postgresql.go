@@ -5,7 +5,6 @@ package probe
 
 import (
 	"bytes"
-	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -28,14 +27,16 @@ func checkPostgreSQL(conn net.Conn) (said wire.ServerAnswer, err error) {
 	}
 	switch answer[0] {
 	case 'S':
-		secure := tls.Client(conn, tlsConfig(conn))
-		defer secure.Close() // PostgreSQL logs clients that do not end TLS
-		conn = secure
+		return conversation(beginPostgreSQLLogin).afterTLS(conn)
 	case 'N':
+		return beginPostgreSQLLogin(conn)
 	default:
 		_, _ = conn.Read(make([]byte, 32)) // the rest tells which server it is
 		return said, fmt.Errorf("%w: it answers %q to PostgreSQL's first request", errOtherProtocol, answer)
 	}
+}
+
+func beginPostgreSQLLogin(conn net.Conn) (said wire.ServerAnswer, err error) {
 	const login = "\x00\x03\x00\x00user\x00postgres\x00database\x00postgres\x00\x00"
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(login)+4)), login...)); err != nil { //nolint:gosec // a constant
 		return said, err

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
@@ -25,16 +27,54 @@ var redisStates = map[string]wire.ServerState{
 	"DENIED":     wire.ServerRefusesOnlyUs,
 }
 
-// checkRedis sends a PING. Any answer of a Redis or Valkey that serves others counts, such as that a password is needed.
-func checkRedis(conn net.Conn) (said wire.ServerAnswer, err error) {
-	if _, err := io.WriteString(conn, "PING\r\n"); err != nil {
-		return said, err
+// checkRedis sends a PING. A server with a password tells its state only after a login, so the probe tries its own user.
+// Without that user, the refusal counts as an answer.
+func checkRedis(conn net.Conn) (wire.ServerAnswer, error) {
+	session := redisSession{conn, bufio.NewReader(foreign.Reader(conn, maxMessage))}
+	said, err := session.ping()
+	wantsLogin := said.Code == "NOAUTH" || said.Code == "NOPERM"
+	if wantsLogin && session.logIn() {
+		return session.ping()
 	}
-	line, err := bufio.NewReader(foreign.Reader(conn, maxMessage)).ReadString('\n')
+	return said, err
+}
+
+// redisRefusals has the addresses of the servers that have lately refused the login. They count and keep each attempt.
+var redisRefusals sync.Map
+
+const redisLoginPause = 5 * time.Minute
+
+type redisSession struct {
+	conn    net.Conn
+	answers *bufio.Reader
+}
+
+func (s redisSession) ask(command string) (string, error) {
+	if _, err := io.WriteString(s.conn, command+"\r\n"); err != nil {
+		return "", err
+	}
+	line, err := s.answers.ReadString('\n')
+	return strings.TrimSpace(line), err
+}
+
+func (s redisSession) logIn() bool {
+	server := s.conn.RemoteAddr().String()
+	if _, refused := redisRefusals.Load(server); refused {
+		return false
+	}
+	if line, err := s.ask("AUTH " + user + " none"); err != nil || line != "+OK" { // a user with nopass takes any password
+		redisRefusals.Store(server, true)
+		time.AfterFunc(redisLoginPause, func() { redisRefusals.Delete(server) })
+		return false
+	}
+	return true
+}
+
+func (s redisSession) ping() (said wire.ServerAnswer, err error) {
+	line, err := s.ask("PING")
 	if err != nil {
 		return said, err
 	}
-	line = strings.TrimSpace(line)
 	failure, failed := strings.CutPrefix(line, "-")
 	switch {
 	case line == "+PONG":

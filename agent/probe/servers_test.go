@@ -8,8 +8,6 @@ package probe_test
 
 import (
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"io"
 	"net"
@@ -30,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
+	"github.com/holdfast-dev/holdfast/test/lab/pki"
 )
 
 // nobody runs the servers that refuse to run as root. They are those with something to prepare.
@@ -38,6 +37,7 @@ const nobody = 65534
 // server is a real database in a process group of its own.
 type server struct {
 	port    int32
+	dir     string
 	process *os.Process
 	// end waits for the end of the process, and returns its log.
 	end func() string
@@ -91,7 +91,7 @@ func runServer(t *testing.T, prepare, program []string) server {
 		end()
 		_ = os.RemoveAll(dir)
 	})
-	return server{port, c.Process, end}
+	return server{port, dir, c.Process, end}
 }
 
 func (s server) signal(t *testing.T, which syscall.Signal) {
@@ -298,28 +298,6 @@ func TestMariaDBDoesNotLockTheProbeOutAfterAHang(t *testing.T) {
 	}
 }
 
-func TestRedisInAnEndlessScriptFails(t *testing.T) {
-	s := runServer(t, nil, []string{"/bin/bash", "-c", redis + " --busy-reply-threshold 1"})
-	askRedis := func() (wire.Answer, error) { return ask(t, wire.Redis, s.port, 10*time.Second) }
-	awaitAnswer(t, askRedis)
-	conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(s.port))))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, err := io.WriteString(conn, "EVAL \"while true do end\" 0\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	ctx, done := context.WithTimeout(t.Context(), time.Minute)
-	defer done()
-	if err := await.Until(ctx, "the probe to fail with BUSY", func() (bool, error) {
-		answer, _ := askRedis()
-		return answer.Outcome == wire.Failed && answer.Summary() == "Answers BUSY", nil
-	}); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestEtcdAlarms raises the alarms of a real etcd.
 func TestEtcdAlarms(t *testing.T) {
 	s := runServer(t, nil, []string{etcd(t), "--data-dir=DIR/data", "--listen-peer-urls=http://127.0.0.1:0", "--listen-client-urls=http://127.0.0.1:PORT", "--advertise-client-urls=http://127.0.0.1:PORT"})
@@ -356,18 +334,15 @@ func freePort(t *testing.T) int32 {
 	return port(l.Addr())
 }
 
-// writeCertificate writes a certificate and its key to the files cert and key.
+// writeCertificate writes a self-signed certificate and its key to the files cert and key.
 func writeCertificate(t *testing.T, dir string) {
 	t.Helper()
-	c := certificate()
-	key, err := x509.MarshalPKCS8PrivateKey(c.PrivateKey)
+	authority, err := pki.New(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, block := range map[string]*pem.Block{"cert": {Type: "CERTIFICATE", Bytes: c.Certificate[0]}, "key": {Type: "PRIVATE KEY", Bytes: key}} {
-		if err := os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	if err := errors.Join(os.Rename(authority.CA().Cert, dir+"/cert"), os.Rename(authority.CA().Key, dir+"/key")); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
@@ -41,19 +42,17 @@ func checkTLS(ctx context.Context, conn net.Conn) (wire.ServerAnswer, error) {
 	})(ctx, conn)
 }
 
-// overTLS is a check on a connection that speaks TLS from its beginning. A server that refuses the client, such as for
-// want of a certificate, lives. protocols are offered by ALPN.
+// overTLS is a check on a connection that speaks TLS from its beginning. protocols are offered by ALPN.
 func overTLS(ask check, protocols ...string) check {
 	return func(ctx context.Context, conn net.Conn) (wire.ServerAnswer, error) {
-		// No secret is sent, so the cheapest key exchange is enough. In a large cluster a hundred hosts are probed per second.
-		config := tlsConfig(conn)
-		config.CurvePreferences, config.NextProtos = []tls.CurveID{tls.X25519}, protocols
-		secure := &alertRecorder{Conn: tls.Client(conn, config)}
-		defer secure.Close()
+		secure := newSecureConn(conn, protocols...)
+		defer secure.Close() // PostgreSQL logs clients that do not end TLS
 		var said wire.ServerAnswer
-		err := secure.note(secure.Conn.(*tls.Conn).HandshakeContext(ctx))
+		err := secure.note(secure.HandshakeContext(ctx))
 		if err == nil {
 			said, err = ask(ctx, secure)
+		} else if isClosed(err) {
+			err = fmt.Errorf("%w: %w", errHungUp, err)
 		}
 		if err != nil && secure.refused.Load() {
 			return answered(wire.ServerRefusesOnlyUs, wire.CodeTLS), nil
@@ -62,30 +61,56 @@ func overTLS(ask check, protocols ...string) check {
 	}
 }
 
-// alertRecorder notes whether the server sent a TLS alert. Since TLS 1.3 one about the client's certificate comes after
-// the handshake.
-type alertRecorder struct {
-	net.Conn
-	refused atomic.Bool
+// afterTLS changes to TLS in the middle of a conversation, and goes on with this one. The connection has the deadline.
+func (talk conversation) afterTLS(conn net.Conn) (wire.ServerAnswer, error) {
+	return overTLS(func(_ context.Context, secure net.Conn) (wire.ServerAnswer, error) { return talk(secure) })(context.Background(), conn)
 }
 
-func (r *alertRecorder) Read(into []byte) (int, error) {
-	n, err := r.Conn.Read(into)
-	return n, r.note(err)
+// secureConn notes whether the server has refused the client, which shows that it lives. Most servers send an alert, since
+// TLS 1.3 also after the handshake. MongoDB asks for a certificate, and hangs up without a word if it gets none.
+type secureConn struct {
+	*tls.Conn
+	// owesCertificate is set from the server's request for one until it says something nevertheless.
+	owesCertificate atomic.Bool
+	refused         atomic.Bool
 }
 
-func (r *alertRecorder) Write(from []byte) (int, error) {
-	n, err := r.Conn.Write(from)
+func newSecureConn(conn net.Conn, protocols ...string) *secureConn {
+	c := &secureConn{}
+	config := tlsConfig(conn)
+	config.NextProtos = protocols
+	// No secret is sent, so a cheap key exchange is enough. In a large cluster a hundred hosts are probed per second.
+	// PostgreSQL before 18 accepts a single curve, by default P-256.
+	config.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521}
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		c.owesCertificate.Store(true)
+		return &tls.Certificate{}, nil
+	}
+	c.Conn = tls.Client(conn, config)
+	return c
+}
+
+func (c *secureConn) Read(into []byte) (int, error) {
+	n, err := c.Conn.Read(into)
+	if n > 0 {
+		c.owesCertificate.Store(false)
+	}
+	return n, c.note(err)
+}
+
+func (c *secureConn) Write(from []byte) (int, error) {
+	n, err := c.Conn.Write(from)
 	if err != nil {
-		_, _ = r.Read(make([]byte, 1)) // the server closed the connection, and may have said why
+		_, _ = c.Read(make([]byte, 1)) // the server closed the connection, and may have said why
 	}
 	return n, err
 }
 
-func (r *alertRecorder) note(err error) error {
+func (c *secureConn) note(err error) error {
 	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "remote error" { // a TLS alert; crypto/tls exports its type only for QUIC
-		r.refused.Store(true)
+	isAlert := errors.As(err, &op) && op.Op == "remote error" // crypto/tls exports the type of alerts only for QUIC
+	if isAlert || isClosed(err) && c.owesCertificate.Load() {
+		c.refused.Store(true)
 	}
 	return err
 }

@@ -106,10 +106,17 @@ const (
 	// the message says.
 	ReasonProbeIntercepted = "ProbeIntercepted"
 
-	// As a finding: The server logs or counts each probe as a refused client.
+	// As a finding: The probe passes although the database may serve nobody. A Redis or Valkey refuses the probe before it
+	// tells its state, MySQL is in `offline_mode`, or only PgBouncer is probed.
+	//
+	// Remedy: Give the probe its user, or probe the database itself, as the message says. See
+	// docs/workloads/probes.md#let-the-probe-in.
+	ReasonProbeBlind = "ProbeBlind"
+
+	// As a finding: The server logs or counts each probe as a refused client. Such a probe detects little more than a hang.
 	//
 	// Remedy: Change the setting of the server, or the probe, that the message names. See
-	// docs/workloads/probes.md#probes-in-the-servers-log.
+	// docs/workloads/probes.md#let-the-probe-in.
 	ReasonProbeLogged = "ProbeLogged"
 
 	// As a finding: All probes only open a connection, so they pass for a frozen application. This is also reported for

@@ -13,7 +13,7 @@ import (
 var (
 	buildLine = regexp.MustCompile(`(?m)^//go:build (.*)$`)
 	// knownTags are the constraints that make test, hack/tagged or a suite's own target selects.
-	knownTags = regexp.MustCompile(`^(!?linux|(linux && )?(servers|integration|lab|extended))$`)
+	knownTags = regexp.MustCompile(`^(!?linux|(linux && )?(servers|integration|lab|extended)|servers && extended)$`)
 )
 
 // TestEveryTestHasATarget: a test with another constraint would silently run nowhere. It also checks that no test which

@@ -5,6 +5,7 @@ package advice
 
 import (
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -15,7 +16,7 @@ import (
 
 // probeFindings returns advice on probes that show little or nothing about the application.
 func (s *subject) probeFindings(p *corev1.Pod) []v1alpha1.Finding {
-	var out []v1alpha1.Finding
+	out := poolerFindings(p, s.Facts[p.UID].Probes)
 	own := s.App.Spec.Health.Probes
 	for i, probe := range own {
 		if proxy := probes.InterceptingProxy(p, probe); proxy != "" {
@@ -35,34 +36,16 @@ func (s *subject) probeFindings(p *corev1.Pod) []v1alpha1.Finding {
 	return out
 }
 
-// mysqlRefuses is one message for refusals and their delay, which take turns.
-const mysqlRefuses = `MySQL refuses the probe's login, and counts, logs or delays that each time: ` +
-	`run "CREATE USER 'holdfast-probe'@'POD_NETWORK'". The user needs no password and no rights`
-
-// refusals has the messages for servers that log or count each refusal of a probe, by their codes.
-var refusals = map[string]string{
-	"28000": `PostgreSQL refuses the probe's login, and logs that each time: ` +
-		`add "host postgres postgres POD_NETWORK scram-sha-256" to pg_hba.conf, and reload. The probe sends no password`,
-	"08P01": `PgBouncer refuses the probe's login, and logs that each time: ` +
-		`give it the database postgres, and let it ask the user postgres for a password. The probe sends none`,
-	"1045":                mysqlRefuses,
-	"1130":                mysqlRefuses,
-	"1698":                mysqlRefuses,
-	wire.CodeLoginDelayed: mysqlRefuses,
-	"1129":                `MySQL has blocked the manager's address, because too many of its clients hung up: run "mysqladmin flush-hosts"`,
-	"3159": "MySQL refuses the probe because it has no TLS, and counts that each time: " +
-		"give it a mysql probe with tls: true in spec.health.probes",
-	"TLS": "the server refuses the probe's TLS, as for want of a client certificate, and logs that each time: " +
-		"name a port that needs none in spec.health.probes, such as that of its metrics",
-}
-
-// refusalFindings names a server on which the probes leave traces.
-func refusalFindings(answer wire.ServerAnswer) []v1alpha1.Finding {
-	message, known := refusals[answer.Code]
-	if !known || answer.State != wire.ServerRefusesOnlyUs {
+// poolerFindings says that all probes of a pod go to PgBouncer, whose answers look like those of PostgreSQL.
+func poolerFindings(p *corev1.Pod, all []v1alpha1.Probe) []v1alpha1.Finding {
+	goesElsewhere := func(probe v1alpha1.Probe) bool {
+		return probe.PostgreSQL == nil || !probes.IsPgBouncer(p.Spec, probe.TargetPort())
+	}
+	if len(all) == 0 || slices.ContainsFunc(all, goesElsewhere) {
 		return nil
 	}
-	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeLogged, "", "%s", message)}
+	return []v1alpha1.Finding{finding(v1alpha1.ReasonProbeBlind, "",
+		"the probe seems to go to PgBouncer, which also answers while its PostgreSQL is down: probe PostgreSQL's own port in spec.health.probes")}
 }
 
 // proxyFindings says that the answer to the probes cannot be told from that of a mesh's proxy.

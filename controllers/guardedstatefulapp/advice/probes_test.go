@@ -98,3 +98,41 @@ func TestProbeThatMySQLDelays(t *testing.T) {
 		t.Error("an open connection counts as an answer of the application")
 	}
 }
+
+func TestRefusedProbesPassWithAFinding(t *testing.T) {
+	const greeting = "\x03\x00\x00\x00\x0a9\x00"
+	at := func(port int32) *v1alpha1.DatabaseProbe { return &v1alpha1.DatabaseProbe{Port: intstr.FromInt32(port)} }
+	for remedy, c := range map[string]struct {
+		mysql, redis *v1alpha1.DatabaseProbe
+		says, reason string
+	}{
+		"CREATE USER":         {mysql: at(1), says: greeting + "\x03\x00\x00\x02\xff\xf4\x05", reason: v1alpha1.ReasonProbeLogged}, // 1524
+		"offline_mode":        {mysql: at(2), says: greeting + "\x03\x00\x00\x02\xff\xd8\x0b", reason: v1alpha1.ReasonProbeBlind},  // 3032
+		"user holdfast-probe": {redis: at(3), says: "-NOAUTH x\r\n-WRONGPASS x\r\n", reason: v1alpha1.ReasonProbeBlind},
+	} {
+		probe := apptest.TCPProbe
+		probe.TCPSocket, probe.MySQL, probe.Redis = nil, c.mysql, c.redis
+		s := apptest.NewCluster()
+		s.App.Spec.Health.Probes = []v1alpha1.Probe{probe}
+		s.StartPod()
+		saw := s.Reconcile(t)
+		saw.ProbeUntil(t, func(context.Context, string, string) (net.Conn, error) {
+			here, there := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, there) }()
+			go func() { _, _ = io.WriteString(there, c.says) }()
+			return here, nil
+		}, func() bool { return saw.App.Status.Healthy == "1/1" })
+		saw.Reconcile()
+		if !strings.Contains(finding(saw, c.reason).Message, remedy) {
+			t.Errorf("no finding %s names %q: %+v", c.reason, remedy, saw.App.Status.Findings)
+		}
+	}
+}
+
+func TestProbeOfPgBouncerIsBlind(t *testing.T) {
+	for port, want := range map[int32]bool{5432: false, 6432: true} {
+		if got := finding(probePostgreSQL(t, port), v1alpha1.ReasonProbeBlind).Message != ""; got != want {
+			t.Errorf("port %d has the finding: %t, want %t", port, got, want)
+		}
+	}
+}

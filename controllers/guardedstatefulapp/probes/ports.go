@@ -5,6 +5,7 @@ package probes
 
 import (
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -44,6 +45,15 @@ func DatabaseAt(pod corev1.PodSpec, port intstr.IntOrString) string {
 	}
 	database, _ := byDatabasePort([]knownPort{known}).Database()
 	return database
+}
+
+// IsPgBouncer reports whether a port is PgBouncer's usual one, or belongs to a container with PgBouncer's image.
+func IsPgBouncer(pod corev1.PodSpec, port intstr.IntOrString) bool {
+	const usualPort = 6432
+	number := PortNumber(pod, port)
+	return number == usualPort || slices.ContainsFunc(slices.Concat(inventory.Sidecars(pod), pod.Containers), func(c corev1.Container) bool {
+		return strings.Contains(c.Image, "pgbouncer") && slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == number })
+	})
 }
 
 func unknownPort(p v1alpha1.Probe, pod corev1.PodSpec) string {
