@@ -29,8 +29,8 @@ var installation = []string{
 	`printf '%s\n' virtio_pci virtio_blk ext4 crc32c_generic >>/etc/initramfs-tools/modules`,
 	`apt-get install --yes --no-install-recommends linux-image-amd64`,
 	`cp -L /vmlinuz /boot/kernel && cp -L /initrd.img /boot/initrd`, // before the next packages add themselves to the initrd
-	`apt-get install --yes --no-install-recommends open-iscsi multipath-tools`,
-	`systemctl mask multipathd.service multipathd.socket getty.target timers.target e2scrub_reap.service`,
+	`apt-get install --yes --no-install-recommends open-iscsi multipath-tools ceph-common`,
+	`systemctl mask multipathd.service multipathd.socket getty.target timers.target e2scrub_reap.service rbdmap.service`,
 	`apt-get clean && cd /usr/lib/modules/*/kernel && rm -r sound drivers/gpu drivers/media drivers/net/wireless drivers/net/ethernet`,
 }
 

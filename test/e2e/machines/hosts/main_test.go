@@ -4,7 +4,7 @@
 //go:build linux && extended
 
 // Package hosts runs PostgreSQL on ext4, on hosts of the lab that are virtual machines with a kernel and systemd of their own.
-// make test-machines runs the tests on iSCSI, and make test-real-storage the one on RBD.
+// make test-machines runs the tests on iSCSI, and make test-real-storage those on RBD.
 package hosts
 
 import (

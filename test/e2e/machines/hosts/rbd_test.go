@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,10 +21,43 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/fault"
 )
 
-// TestDatabaseOnRBDLeavesADarkHost loses each guest once together with its BMC. Only Ceph's blocklist stands between two writers.
-func TestDatabaseOnRBDLeavesADarkHost(t *testing.T) {
+func newStageOnRBD(t *testing.T) *stage {
+	t.Helper()
 	s := newStageOn(t, &onCeph, cluster.Options{Storage: []string{lab.CephClass, lab.RBDClass}, Agents: true})
 	s.WaitLimit = 8 * time.Minute
+	return s
+}
+
+// TestBanEndsTheWaitOnRBD delays the ban that follows a power-off. Ceph's timeout for a dead watcher is longer than the test,
+// so only the ban can let the successor map its image.
+func TestBanEndsTheWaitOnRBD(t *testing.T) {
+	s := newStageOnRBD(t)
+	_, err := s.Lab.Ceph(s.Ctx, "config", "set", "osd", "osd_client_watch_timeout", "3600")
+	s.Must(err)
+	db := s.startDatabaseOnRBD("watched")
+	db.guard("{}")
+	_, host := db.awaitRows()
+	s.Must(s.AwaitBannable(s.Wait(), host))
+	s.Run("-n", "csi-addons-system", "scale", "deployment", "--all", "--replicas=0")
+	s.Run("-n", "csi-addons-system", "delete", "pods", "--all")
+	s.Must(host.PowerOff(s.Wait()))
+	s.Poll("the driver to refuse the watched image", func(ctx context.Context) (bool, error) {
+		events, err := s.Kubectl(ctx, "-n", cluster.Namespace, "get", "events", "--field-selector=reason=FailedMount")
+		return strings.Contains(events, db.Volume()+" is still being used"), err
+	})
+	s.WantBanned()
+	s.Run("-n", "csi-addons-system", "scale", "deployment", "--all", "--replicas=1")
+	db.awaitRowsBeside(host)
+	s.WantBanned(host)
+	s.Must(s.BringBack(s.Wait(), host))
+	if state := db.examine(); state.damaged() {
+		t.Error(state)
+	}
+}
+
+// TestDatabaseOnRBDLeavesADarkHost loses each guest once together with its BMC. Only Ceph's blocklist stands between two writers.
+func TestDatabaseOnRBDLeavesADarkHost(t *testing.T) {
+	s := newStageOnRBD(t)
 	s.Must(s.SetBlocklistLevel(s.Wait(), true))
 	db := s.startDatabaseOnRBD("dark")
 	db.guard("{minimumProof: Detached}")

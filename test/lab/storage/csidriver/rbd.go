@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -55,7 +56,7 @@ func (n *RBDNode) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.No
 }
 
 // NodeStageVolume maps the image, and mounts its ext4 below the staging path.
-func (n *RBDNode) NodeStageVolume(_ context.Context, q *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
+func (n *RBDNode) NodeStageVolume(ctx context.Context, q *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
 	if err := errors.Join(checkPaths(q.GetVolumeId(), q.GetStagingTargetPath()), checkCapability(RBD, q.GetVolumeCapability())); err != nil {
 		return nil, err
 	}
@@ -64,6 +65,9 @@ func (n *RBDNode) NodeStageVolume(_ context.Context, q *csi.NodeStageVolumeReque
 	id, mapped := deviceOf(q.GetVolumeId())
 	if !mapped {
 		where, user := q.GetVolumeContext(), q.GetSecrets()
+		if err := awaitNoWatcher(ctx, q); err != nil {
+			return nil, err
+		}
 		line := fmt.Sprintf("%s name=%s,secret=%s,ms_mode=prefer-crc %s %s -", where["monitor"], user["userID"], user["userKey"], where["pool"], q.GetVolumeId())
 		if err := os.WriteFile(rbdBus+"/add_single_major", []byte(line), 0); err != nil {
 			return nil, fmt.Errorf("map %s: %w; the kernel's log has the reason", q.GetVolumeId(), err)
@@ -71,6 +75,32 @@ func (n *RBDNode) NodeStageVolume(_ context.Context, q *csi.NodeStageVolumeReque
 		id, _ = deviceOf(q.GetVolumeId())
 	}
 	return &csi.NodeStageVolumeResponse{}, mountOnce(filepath.Join(q.GetStagingTargetPath(), q.GetVolumeId()), "-t", "ext4", "/dev/rbd"+id)
+}
+
+// awaitNoWatcher waits as ceph-csi does before it maps an image: it looks ten times, over about 50 s. A client that has died
+// watches its image until Ceph's timeout, or until it is on the blocklist.
+func awaitNoWatcher(ctx context.Context, q *csi.NodeStageVolumeRequest) error {
+	where, user := q.GetVolumeContext(), q.GetSecrets()
+	image := where["pool"] + "/" + q.GetVolumeId()
+	pause := time.Second
+	for looks := 1; ; looks++ {
+		said, err := exec.CommandContext(ctx, "rbd", "status", image, "--conf=/dev/null", "--mon-host=v2:"+where["monitor"],
+			"--id="+user["userID"], "--key="+user["userKey"]).CombinedOutput()
+		switch {
+		case err != nil:
+			return fmt.Errorf("rbd status %s: %w: %s", image, err, said)
+		case !strings.Contains(string(said), "watcher="):
+			return nil
+		case looks == 10:
+			return status.Errorf(codes.Internal, "rbd image %s is still being used", image)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pause):
+			pause = pause * 14 / 10
+		}
+	}
 }
 
 // NodeUnstageVolume unmounts and unmaps the image.
