@@ -3,7 +3,7 @@
 
 //go:build linux && extended
 
-// Package advice follows the manual's pages for Kyverno, Velero and Node Health Check with the real programs. make test-advice
+// Package advice follows the manual's pages for Flux, Kyverno, Velero and Node Health Check with the real programs. make test-advice
 // runs it. The environment variable HOLDFAST_E2E_LAB names a lab to use, which stays up afterwards.
 package advice
 
@@ -57,15 +57,20 @@ type stage struct {
 	source   string
 }
 
-// newStage builds a neighbour and further programs. It does so first, because a cold build takes longer than a test may.
 func newStage(t *testing.T, n components.Neighbour, further ...pinned.Spec) *stage {
+	t.Helper()
+	return newStageOn(t, &shared, setUp, n, further...)
+}
+
+// newStageOn builds a neighbour and further programs. It does so first, because a cold build takes longer than a test may.
+func newStageOn(t *testing.T, on *cluster.Shared, setUp func(context.Context) error, n components.Neighbour, further ...pinned.Spec) *stage {
 	t.Helper()
 	const root = "../../.."
 	programs, err := pinned.Ensure(t.Context(), root, append(n.Specs(), further...), os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &stage{Stage: shared.Stage(t, 30*time.Minute, setUp), programs: programs}
+	s := &stage{Stage: on.Stage(t, 30*time.Minute, setUp), programs: programs}
 	s.WaitLimit = 5 * time.Minute
 	s.source, err = n.Source(s.Ctx, root)
 	s.Must(err)

@@ -17,6 +17,7 @@ type Neighbour struct {
 }
 
 const (
+	fluxModule         = "github.com/fluxcd/kustomize-controller"
 	kyvernoModule      = "github.com/kyverno/kyverno"
 	veleroModule       = "github.com/vmware-tanzu/velero"
 	veleroPluginModule = "github.com/vmware-tanzu/velero-plugin-for-aws"
@@ -25,6 +26,7 @@ const (
 
 // The neighbours.
 var (
+	Flux    = Neighbour{"flux", fluxModule, map[string]string{"kustomize-controller": fluxModule}}
 	Kyverno = Neighbour{"kyverno", kyvernoModule, map[string]string{
 		"kyverno": kyvernoModule + "/cmd/kyverno", "kyverno-init": kyvernoModule + "/cmd/kyverno-init",
 	}}
