@@ -39,6 +39,8 @@ E2EFLAGS ?=
 MUTANTS ?=
 # The program moto_server. make test-ec2 installs it here if it is missing.
 MOTO ?= $(CURDIR)/out/moto/bin/moto_server
+# A directory with the folders mysql, mongodb and valkey, each with a bin. make test-neighbours installs them here if they are missing.
+DATABASES ?= $(CURDIR)/out/databases
 # A directory with the programs of the oldest Kubernetes that Holdfast supports. make test-versions installs them here if they are missing.
 OLDEST_KUBERNETES ?= $(CURDIR)/out/kubernetes-1.30/bin
 
@@ -62,7 +64,7 @@ concurrent = ./agent/... ./cmd/manager ./cmd/witness ./internal/host/... ./inter
 	$(addprefix ./controllers/,drill fencingprofile guardconfig guardedstatefulapp hostincident podgate)
 raced_stories = TestStories/^(after-proof|drills|power-lost|witnesses)$$
 # The Debian packages of the tests with the tags servers and lab. The fence agents are those of the manual's examples.
-debian_servers = postgresql openipmi ipmitool python3-pyghmi mariadb-server-core mariadb-client-core redis-tools python3-sushy \
+debian_servers = postgresql pgbouncer openipmi ipmitool python3-pyghmi mariadb-server-core mariadb-client-core redis-tools python3-sushy \
 	fence_apc_snmp fence_aws fence_ipmilan fence_pve fence_redfish fence_virsh fence_vmware_rest
 debian_lab = ipmitool iproute2
 # Tests that shape the network and start kubelets run one at a time on a machine, whatever the checkout.
@@ -70,6 +72,8 @@ alone = flock /var/tmp/holdfast-lab-tests.lock
 demo_packages = ./cmd/manager ./test/e2e/demo
 # A suite that takes too long for make test-cluster.
 extended = go test -tags lab,extended -count 1 -v
+# $(call from_conda,DIR,PACKAGES) installs programs that Debian lacks.
+from_conda = test -d "$(1)/bin" || micromamba create -y -q -p "$(1)" -c conda-forge $(2)
 
 # su leaves out the directories that have nft and the other programs for root.
 ifeq ($(findstring :/usr/sbin:,:$(PATH):),)
@@ -375,11 +379,15 @@ test-ec2: check-root deps components ### Test the EC2 driver against moto, and m
 	@$(alone) $(extended) -timeout 30m -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
 
 .PHONY: test-neighbours
-test-neighbours: check-root deps components ### Break the hosts of Patroni and CloudNativePG, and compare what clients see with and without Holdfast (root; 17 minutes).
+test-neighbours: check-root deps components ### Probe MySQL, MongoDB and Valkey, and break the hosts of Patroni and CloudNativePG with and without Holdfast (root; needs micromamba, or DATABASES=DIR; 20 minutes).
+	@$(call from_conda,$(DATABASES)/mysql,mysql-server=8.4.2 mysql-client=8.4.2)
+	@$(call from_conda,$(DATABASES)/mongodb,mongodb=8.3.7)
+	@$(call from_conda,$(DATABASES)/valkey,valkey-server=9.1.0)
+	@go test -tags servers,extended -count 1 -run 'TestReal(MySQL|MongoDB|Valkey)' $(TESTFLAGS) ./agent/probe -args -databases "$(abspath $(DATABASES))"
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/neighbours
 
 .PHONY: test-advice
-test-advice: check-root deps components ### Follow the manual's pages for Kyverno, Velero and Node Health Check with the real programs (root; 10 minutes after their builds).
+test-advice: check-root deps components ### Follow the manual's pages for Flux, Kyverno, Velero and Node Health Check with the real programs (root; 10 minutes after their builds).
 	@$(alone) $(extended) -timeout 3h $(TESTFLAGS) ./test/e2e/advice
 
 .PHONY: test-kubernetes
@@ -391,8 +399,8 @@ test-refusals: check-root deps components ### Lose hosts while the API server re
 	@$(alone) $(extended) -timeout 1h ./test/e2e/refusals $(TESTFLAGS)
 
 .PHONY: test-compact
-test-compact: check-root deps components ### Lose the hosts of a cluster whose three nodes also run the control plane (root; installs HAProxy; 15 minutes).
-	@$(alone) $(extended) -timeout 1h -skip TestSpeed ./test/e2e/compact $(TESTFLAGS)
+test-compact: check-root deps components ### Lose the hosts of a cluster whose three nodes also run the control plane, as services and as kubeadm's static pods (root; installs HAProxy; 20 minutes).
+	@$(alone) $(extended) -p 1 -timeout 1h -skip TestSpeed ./test/e2e/compact ./test/e2e/compact/kubeadm $(TESTFLAGS)
 
 .PHONY: bench-compact
 bench-compact: check-root deps components ### Measure failover on such a cluster, with and without its leaders (root; a quiet machine; 25 minutes).

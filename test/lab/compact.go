@@ -35,7 +35,9 @@ const (
 	Scheduler         = "kube-scheduler"
 )
 
-func (l *Lab) compact() bool { return l.Site() == CompactSite }
+func (s Site) compact() bool { return s == CompactSite || s == KubeadmSite }
+
+func (l *Lab) compact() bool { return l.Site().compact() }
 
 // Members returns the hosts that run the control plane.
 func (l *Lab) Members() []*Host {
@@ -48,7 +50,7 @@ func (l *Lab) Members() []*Host {
 // controlPlaneServices start at every boot of a member. As with kubeadm, each program uses the others of its own host.
 func (h *Host) controlPlaneServices() []hostinit.Service {
 	l := h.lab
-	if !l.compact() || h.entry.Number > members {
+	if l.Site() != CompactSite || h.entry.Number > members {
 		return nil
 	}
 	peers := map[string]string{}
@@ -104,6 +106,9 @@ func (l *Lab) startBalancer(ctx context.Context) error {
 
 // labelMembers gives their Nodes the label that a kubelet may not set itself.
 func (l *Lab) labelMembers(ctx context.Context) error {
+	if l.Site() == KubeadmSite {
+		return l.finishKubeadm(ctx)
+	}
 	client, err := l.Client()
 	for _, h := range l.Members() {
 		if err == nil {
@@ -130,7 +135,7 @@ func (l *Lab) LeaseHolder(ctx context.Context, program string) (string, error) {
 	return host, nil
 }
 
-// Lead makes a member the leader of these programs. All members have to run.
+// Lead makes a member the leader of these programs. All members have to run, and the site has to be CompactSite.
 func (h *Host) Lead(ctx context.Context, programs ...string) error {
 	for _, program := range programs {
 		lead := h.leadByLease

@@ -136,7 +136,12 @@ func (h *Host) services() []hostinit.Service {
 	return services
 }
 
-func (h *Host) kubeconfig() string { return h.lab.path("pki", "kubelet-"+h.entry.Name+".kubeconfig") }
+func (h *Host) kubeconfig() string {
+	if h.hasStaticPods() {
+		return h.kubeadmPath("kubelet.conf")
+	}
+	return h.lab.path("pki", "kubelet-"+h.entry.Name+".kubeconfig")
+}
 
 func (h *Host) kubeletConfig() map[string]any {
 	config := map[string]any{
@@ -174,6 +179,9 @@ func (h *Host) kubeletConfig() map[string]any {
 	}
 	if h.entry.Guest {
 		maps.Copy(config, guestKubeletSettings())
+	}
+	if h.hasStaticPods() {
+		config["staticPodPath"] = h.kubeadmPath("manifests")
 	}
 	if h.lab.AddOns() {
 		config["clusterDNS"], config["clusterDomain"] = []string{clientAddress}, clusterdns.Domain

@@ -42,6 +42,8 @@ const (
 	CloudSite Site = "cloud"
 	// CompactSite has three hosts that also run the control plane, behind a balancer.
 	CompactSite Site = "compact"
+	// KubeadmSite is a compact site whose control plane is the static pods that kubeadm writes.
+	KubeadmSite Site = "kubeadm"
 	// KubeRouterSite has the pod network of kube-router, which enforces NetworkPolicies.
 	KubeRouterSite Site = "kube-router"
 )
@@ -71,7 +73,7 @@ type Options struct {
 	// EmulatedVersion is an older version, such as "1.35", that API servers, controller manager and scheduler emulate.
 	EmulatedVersion string
 	Timings         Timings
-	// Site is plain, hardened, cloud, compact or kube-router. Default plain.
+	// Site is plain, hardened, cloud, compact, kubeadm or kube-router. Default plain.
 	Site Site
 	// Snapshots adds VolumeSnapshots, with their real controllers. The first time, these are built.
 	Snapshots bool
@@ -123,14 +125,16 @@ func (o Options) complete() (Options, error) {
 		return o, fmt.Errorf("apiservers %d: use 1 or 2", o.APIServers)
 	case o.Timings != DefaultTimings && o.Timings != FastTimings:
 		return o, fmt.Errorf("timings %q: use default or fast", o.Timings)
-	case !slices.Contains([]Site{PlainSite, HardenedSite, CloudSite, CompactSite, KubeRouterSite}, o.Site):
-		return o, fmt.Errorf("site %q: use plain, hardened, cloud, compact or kube-router", o.Site)
+	case !slices.Contains([]Site{PlainSite, HardenedSite, CloudSite, CompactSite, KubeadmSite, KubeRouterSite}, o.Site):
+		return o, fmt.Errorf("site %q: use plain, hardened, cloud, compact, kubeadm or kube-router", o.Site)
 	case o.Guests < 0 || o.Guests > o.Hosts || o.Guests > 0 && o.Site != PlainSite:
 		return o, fmt.Errorf("guests %d: use 0 to %d, and the site plain", o.Guests, o.Hosts)
-	case o.Site == CompactSite && o.EmulatedVersion != "":
-		return o, errors.New("site compact emulates no other version: leave out emulated-version")
-	case o.Site == CompactSite && (o.Hosts < members || o.APIServers != 1):
-		return o, fmt.Errorf("site compact has its API servers on the first %d hosts: use at least as many hosts, and leave out apiservers", members)
+	case o.Site == KubeadmSite && (o.Timings != DefaultTimings || o.Kubernetes != ""):
+		return o, errors.New("site kubeadm has the newest Kubernetes with its defaults: leave out timings and kubernetes")
+	case o.Site.compact() && o.EmulatedVersion != "":
+		return o, fmt.Errorf("site %s emulates no other version: leave out emulated-version", o.Site)
+	case o.Site.compact() && (o.Hosts < members || o.APIServers != 1):
+		return o, fmt.Errorf("site %s has its API servers on the first %d hosts: use at least as many hosts, and leave out apiservers", o.Site, members)
 	}
 	err := checkEmulatedVersion(o.EmulatedVersion)
 	if err != nil {

@@ -44,6 +44,9 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if l.compact() {
 		specs = append(specs, components.EtcdctlSpec())
 	}
+	if l.Site() == KubeadmSite {
+		specs = append(specs, components.KubeadmSpec())
+	}
 	if l.cloud() {
 		specs = append(specs, components.CloudSpec())
 	}

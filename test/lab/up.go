@@ -163,6 +163,11 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	if l.Site() == KubeadmSite {
+		if err := l.step("static pods", func() error { return l.writeStaticPods(ctx) }); err != nil {
+			return err
+		}
+	}
 	// Hosts boot while the control plane starts, because kubelets retry.
 	parts, ctxParts := errgroup.WithContext(ctx)
 	parts.Go(func() error { return l.step("storage array", func() error { return l.startArray(ctxParts) }) })

@@ -53,7 +53,7 @@ func (s *Cluster) installHoldfast(ctx context.Context) error {
 	if len(s.options.Storage) > 0 && !s.options.OnlyInstalled {
 		yaml = append(yaml, "---"+storageRights...)
 	}
-	if s.Lab.Site() == lab.CompactSite && !s.options.OnlyInstalled {
+	if len(s.Lab.Members()) > 0 && !s.options.OnlyInstalled {
 		yaml = append(yaml, "---"+ControlPlaneRights...)
 	}
 	if _, err := s.kubectl(ctx, yaml, "apply", "--server-side", "-f", "-"); err != nil {

@@ -61,6 +61,9 @@ func EtcdctlSpec() pinned.Spec {
 	return pinned.Spec{Name: "etcdctl", Dir: DefaultRelease().dir(), Package: "go.etcd.io/etcd/etcdctl/v3"}
 }
 
+// KubeadmSpec returns kubeadm, which only one site needs.
+func KubeadmSpec() pinned.Spec { return DefaultRelease().command("kubeadm") }
+
 func containerd(name string) pinned.Spec {
 	const module = "github.com/containerd/containerd/v2"
 	return pinned.Spec{

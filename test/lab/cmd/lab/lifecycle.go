@@ -56,7 +56,7 @@ after 20 s instead of 300 s.`,
 	cmd.Flags().StringVar(&o.Kubernetes, "kubernetes", "", "version of Kubernetes, such as 1.35, or the path of a directory with its programs (default the newest; other versions are built when first used)")
 	cmd.Flags().StringVar(&o.EmulatedVersion, "emulated-version", "", "an older version that the control plane emulates, such as 1.35")
 	cmd.Flags().StringVar((*string)(&o.Timings), "timings", string(lab.DefaultTimings), "how soon Kubernetes notices a lost host: default or fast")
-	cmd.Flags().StringVar((*string)(&o.Site), "site", string(lab.PlainSite), "how the cluster is set up: plain, hardened, cloud, compact or kube-router (docs/contributing/lab.md)")
+	cmd.Flags().StringVar((*string)(&o.Site), "site", string(lab.PlainSite), "how the cluster is set up: plain, hardened, cloud, compact, kubeadm or kube-router (docs/contributing/lab.md)")
 	cmd.Flags().StringSliceVar(&o.Storage, "storage", nil, "further classes of volumes: ceph (installs Debian's Ceph), hosted (its attacher runs on hosts), migrated (in-tree EBS)")
 	cmd.Flags().BoolVar(&o.Snapshots, "snapshots", false, "add VolumeSnapshots and their controllers, which the first time takes minutes")
 	cmd.Flags().BoolVar(&o.AddOns, "add-ons", false, "add cluster DNS, volumes on demand, and Services for the client's namespace")
