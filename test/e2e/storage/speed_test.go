@@ -40,11 +40,12 @@ func (s *stage) phases(since int64) map[string]int64 {
 		has := func(resource, text string) bool {
 			return r.Resource == resource && bytes.Contains(r.Returned, []byte(text))
 		}
+		bansHost := has("networkfences", `"`+s.host.Address()+"/") // Holdfast also sets bans to test its class
 		for phase, is := range map[string]bool{
 			"opened":        has("hostincidents", s.host.Name()) && r.Verb == "create",
 			"attempt":       has("hostincidents", `"attempts":[`),
-			"ban requested": has("networkfences", `"fenceState":"Fenced"`),
-			"ban confirmed": has("networkfences", `"fencing operation successful"`),
+			"ban requested": bansHost && has("networkfences", `"fenceState":"Fenced"`),
+			"ban confirmed": bansHost && has("networkfences", `"fencing operation successful"`),
 			"proven":        has("hostincidents", `"proof":{`),
 		} {
 			if _, before := reached[phase]; is && !before {

@@ -6,7 +6,7 @@
 // Command bench measures how long an application is down after the loss of its host: with Holdfast, with stock
 // Kubernetes, and with a person who reacts at once. It also checks that the application is not down when only the
 // kubelet dies, and measures the resources that Holdfast uses. Everything runs in one lab and one run. Rows are
-// appended as they are measured, and a repeated run only measures the missing ones. docs/results/README.md describes
+// appended as they are measured, and a repeated run of the same commit only measures the missing ones. docs/results/README.md describes
 // the rows. "bench peers" compares Holdfast with medik8s' operators instead, and "bench storage" measures failovers on
 // storage that waits for a lost host. "bench full" loses a node with many apps. It needs root.
 package main
@@ -61,7 +61,7 @@ func main() {
 	flags.IntVar(&o.hungPrompt, "hung-prompt", 10, "cases of P2ws: P2w with prompt kubelets")
 	flags.IntVar(&o.witnessed, "witnessed", 10, "cases of P1w: P1 with an agent on every host")
 	flags.IntVar(&o.hung, "hung", 4, "cases of P2w: the host hangs with its power on, and an agent on every host")
-	flags.DurationVar(&o.outage, "outage", time.Hour, "how long the kubelet of P7 is dead, while the other cases run; 0 leaves out P7")
+	flags.DurationVar(&o.outage, "outage", time.Hour, "how long one kubelet is dead while the other cases run; 0 leaves that out")
 	flags.DurationVar(&o.quiet, "quiet", time.Minute, "how long programs are measured at rest")
 	flags.IntVar(&o.prompt, "prompt", 5, "cases of P1s: P1 with prompt kubelets")
 	flags.IntVar(&o.unattached, "unattached", 3, "cases of P1n: the same with a volume that needs no attaching")
@@ -76,7 +76,7 @@ func main() {
 // missingCases are the measurements that have no row yet.
 type missingCases struct {
 	cases map[figures.Kind][]figures.Case
-	// outage is P7. usage is the measurement of the programs.
+	// outage is the dead kubelet. usage is the measurement of the programs.
 	outage, usage bool
 }
 
@@ -123,7 +123,7 @@ func (o options) outages() string { return filepath.Join(o.Out, "outages.csv") }
 func (o options) usages() string  { return filepath.Join(o.Out, "usage.csv") }
 
 // hosts returns the number of hosts that a new lab needs. The hosts that are silent at the same time (the lost one,
-// that of a stock pair, that of P7) must be less than half. Two hosts have managers, and one the ledger.
+// that of a stock pair, that of the dead kubelet) must be less than half. Two hosts have managers, and one the ledger.
 func (o options) hosts() int { return max(5, 2*o.maxSilent()+1) }
 
 func (o options) maxSilent() int {
@@ -144,7 +144,30 @@ func (o options) fenceBudget() int32 {
 	return int32(2 + hung + (hung+1)/2) //nolint:gosec // a small number
 }
 
+// tables returns the files that this run writes to.
+func (o options) tables() []string {
+	if o.outage == 0 {
+		return []string{o.rows(), o.usages()}
+	}
+	return []string{o.rows(), o.usages(), o.outages()}
+}
+
+// resume returns the commit to measure, and leaves only its rows of the seed in the tables.
+func resume(seed uint64, tables ...string) (commit string, err error) {
+	commit, err = results.Commit(".")
+	for _, table := range tables {
+		if err == nil {
+			err = results.DropOutdated(table, commit, seed)
+		}
+	}
+	return commit, err
+}
+
 func run(ctx context.Context, o options) (err error) {
+	commit, err := resume(o.seed, o.tables()...)
+	if err != nil {
+		return err
+	}
 	w, err := o.missing()
 	if err != nil {
 		return err
@@ -152,10 +175,6 @@ func run(ctx context.Context, o options) (err error) {
 	if w.nothing() {
 		campaign.Logf("every row of seed %d exists; use another --seed for another run", o.seed)
 		return o.summarise("")
-	}
-	commit, err := results.Commit(".")
-	if err != nil {
-		return err
 	}
 	if err := os.MkdirAll(o.Out, 0o755); err != nil {
 		return err

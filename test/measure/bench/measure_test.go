@@ -111,7 +111,7 @@ func TestLogReaderFollowsFile(t *testing.T) {
 }
 
 func TestHostsOutnumberSilent(t *testing.T) {
-	for name, o := range map[string]options{"all": {stock: 2, outage: time.Hour}, "without P7": {stock: 1}, "with agents alone": {witnessed: 30}} {
+	for name, o := range map[string]options{"all": {stock: 2, outage: time.Hour}, "without the outage": {stock: 1}, "with agents alone": {witnessed: 30}} {
 		if 2*o.maxSilent() >= o.hosts() {
 			t.Errorf("%s: %d of %d hosts may be silent at a time: that is not less than half", name, o.maxSilent(), o.hosts())
 		}
@@ -124,7 +124,7 @@ func TestMissingCases(t *testing.T) {
 		t.Helper()
 		w, err := o.missing()
 		if err != nil || len(w.cases[figures.WithAgents]) != cases || w.outage != outage || w.usage != usage {
-			t.Errorf("%s: wanted %+v, %v; want %d cases, P7 %v, usage %v", when, w, err, cases, outage, usage)
+			t.Errorf("%s: wanted %+v, %v; want %d cases, the outage %v, usage %v", when, w, err, cases, outage, usage)
 		}
 	}
 	want("at first", 2, true, true)

@@ -24,14 +24,14 @@ import (
 )
 
 const (
-	// writeInterval is the time between two writes of P7's application.
+	// writeInterval is the time between two writes of the outage's application.
 	writeInterval = 50 * time.Millisecond
 	// observedAfter is how long the application is observed after the recovery, because a returning kubelet checks its
 	// containers.
 	observedAfter = time.Minute
 )
 
-// kubeletOutage is a running case P7: the host of a guarded application has no kubelet.
+// kubeletOutage is a running case in which the host of a guarded application has no kubelet.
 type kubeletOutage struct {
 	app  *cluster.App
 	pod  *corev1.Pod
@@ -75,7 +75,7 @@ func (b *bench) beginOutage(ctx context.Context) error {
 	if o.t0, err = b.faultBegan("kill-kubelet", host.Name(), since); err != nil {
 		return err
 	}
-	campaign.Logf("P7: %s has no kubelet for %s", host.Name(), b.o.outage)
+	campaign.Logf("outage: %s has no kubelet for %s", host.Name(), b.o.outage)
 	return nil
 }
 
@@ -103,7 +103,7 @@ func (b *bench) endOutage(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(returned, err)
 	}
-	campaign.Logf("P7: kubelet dead for %s; longest pause %s, down for %s, %d restarts, %d acknowledged lines lost, no endpoint for at most %s", row.Length, row.Pause, row.Down, row.Restarts, row.Lost, row.Gap)
+	campaign.Logf("outage: kubelet dead for %s; longest pause %s, down for %s, %d restarts, %d acknowledged lines lost, no endpoint for at most %s", row.Length, row.Pause, row.Down, row.Restarts, row.Lost, row.Gap)
 	return errors.Join(returned, figures.AppendOutage(b.o.outages(), row), o.app.Remove(ctx))
 }
 
@@ -141,7 +141,7 @@ func (b *bench) outageRow(ctx context.Context, o *kubeletOutage, back int64) (fi
 	}
 	for i, turn := range turns[:max(0, len(turns)-1)] {
 		if !turn.Ready && turn.Mono >= o.t0.Mono {
-			campaign.Logf("P7: no endpoint for %s, from %s after the kubelet's death on", time.Duration(turns[i+1].Mono-turn.Mono), time.Duration(turn.Mono-o.t0.Mono))
+			campaign.Logf("outage: no endpoint for %s, from %s after the kubelet's death on", time.Duration(turns[i+1].Mono-turn.Mono), time.Duration(turn.Mono-o.t0.Mono))
 		}
 	}
 	row.Gap, row.Gaps = figures.Gaps(turns, o.t0.Mono, until)
@@ -169,7 +169,7 @@ func (b *bench) writesTo(volume string, since, until int64) ([]int64, error) {
 			return nil
 		}
 		if n := len(at); n > 0 && time.Duration(w.Mono-at[n-1]) >= figures.MaxPause/2 {
-			campaign.Logf("P7: no write for %s, from %s after the kubelet's death on; others wrote %d times meanwhile", time.Duration(w.Mono-at[n-1]), time.Duration(at[n-1]-since), others)
+			campaign.Logf("outage: no write for %s, from %s after the kubelet's death on; others wrote %d times meanwhile", time.Duration(w.Mono-at[n-1]), time.Duration(at[n-1]-since), others)
 		}
 		at, others = append(at, w.Mono), 0
 		return nil

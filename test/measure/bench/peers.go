@@ -22,7 +22,6 @@ import (
 	"github.com/holdfast-dev/holdfast/test/measure/bench/figures"
 	"github.com/holdfast-dev/holdfast/test/measure/bench/medik8s"
 	"github.com/holdfast-dev/holdfast/test/measure/campaign"
-	"github.com/holdfast-dev/holdfast/test/measure/results"
 )
 
 // peerHosts are two with a manager of Holdfast, one with the guarded ledger, and one to lose.
@@ -63,6 +62,10 @@ func (o peerOptions) missing() ([]figures.PeerCase, error) {
 }
 
 func runPeers(ctx context.Context, o peerOptions) (err error) {
+	commit, err := resume(o.seed, o.rows())
+	if err != nil {
+		return err
+	}
 	cases, err := o.missing()
 	if err != nil {
 		return err
@@ -72,10 +75,6 @@ func runPeers(ctx context.Context, o peerOptions) (err error) {
 		return o.summarise("")
 	}
 	if err := o.checkouts.Check(); err != nil {
-		return err
-	}
-	commit, err := results.Commit(".")
-	if err != nil {
 		return err
 	}
 	load := loadAverage()

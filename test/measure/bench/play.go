@@ -32,7 +32,7 @@ type bench struct {
 	commit  string
 	// runID distinguishes this run's workloads from those of an earlier run in the same lab.
 	runID int64
-	// poweredOff are the hosts that stock cases left without power. outage is P7 while it runs.
+	// poweredOff are the hosts that stock cases left without power. outage is set while a kubelet is dead.
 	poweredOff []string
 	outage     *kubeletOutage
 	// pairs are the stock cases still to run. pair is the one that is waiting.
@@ -50,7 +50,7 @@ type bench struct {
 }
 
 // run starts the long cases first and runs the others while those wait. A stock case waits thirteen minutes with its
-// host off, and P7 takes an hour. A failed case is reported and skipped, and the next run repeats it.
+// host off, and the outage takes an hour. A failed case is reported and skipped, and the next run repeats it.
 func (b *bench) run(ctx context.Context, w missingCases) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer func() { stop(); b.stockCases.Wait() }()
@@ -77,8 +77,8 @@ func (b *bench) runAll(ctx context.Context, w missingCases) error {
 	if b.outage == nil {
 		return nil
 	}
-	campaign.Logf("waiting for the end of P7's outage")
-	return b.attempt(ctx, "P7", b.endOutage)
+	campaign.Logf("waiting for the end of the outage")
+	return b.attempt(ctx, "the outage", b.endOutage)
 }
 
 // withAgents runs the measurements that need agents on all hosts: the programs at rest first, and then all host losses
@@ -94,7 +94,7 @@ func (b *bench) withAgents(ctx context.Context, w missingCases) error {
 		}
 	}
 	if w.outage {
-		if err := b.attempt(ctx, "P7", b.beginOutage); err != nil {
+		if err := b.attempt(ctx, "the outage", b.beginOutage); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/measure/bench/figures"
 	"github.com/holdfast-dev/holdfast/test/measure/campaign"
-	"github.com/holdfast-dev/holdfast/test/measure/results"
 )
 
 // storageHosts are two with a manager, which are never lost, and three to lose: one with a BMC, one without, and one
@@ -91,6 +90,10 @@ func withoutRows(cases []storageCase, rows []figures.StorageRow) (missing []stor
 }
 
 func runStorage(ctx context.Context, o storageOptions) (err error) {
+	commit, err := resume(o.seed, o.rows())
+	if err != nil {
+		return err
+	}
 	rows, err := figures.LoadStorage(o.rows(), o.seed)
 	if err != nil {
 		return err
@@ -99,10 +102,6 @@ func runStorage(ctx context.Context, o storageOptions) (err error) {
 	if len(holdfast)+len(baselines) == 0 {
 		campaign.Logf("every row of seed %d exists; use another --seed for another run", o.seed)
 		return o.summarise(environmentIn(o.Out))
-	}
-	commit, err := results.Commit(".")
-	if err != nil {
-		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.limit)
 	defer cancel()

@@ -4,6 +4,8 @@
 package results
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -63,13 +65,28 @@ func TestCommitIgnoresResults(t *testing.T) {
 	if got, err := Commit(dir); err != nil || got != code {
 		t.Errorf("with more results it is %s (%v), want %s", got, err, code)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "code.go"), []byte("other"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := Commit(dir); err != nil || got != code+"-dirty" {
-		t.Errorf("with other code it is %s (%v), want %s-dirty", got, err, code)
+	seen := map[string]bool{}
+	for edit, file := range []string{"code.go", "code.go", "new.go", "new.go"} {
+		if err := os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, edit), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := Commit(dir)
+		if err != nil || !strings.HasPrefix(got, code+"-dirty-") || seen[got] {
+			t.Errorf("after edit %d it is %s (%v), want a new name that begins with %s-dirty", edit, got, err, code)
+		}
+		seen[got] = true
 	}
 	if got := commit("code2.go"); got == code || strings.Contains(got, "dirty") {
 		t.Errorf("after another commit it is %s", got)
+	}
+}
+
+func TestDropOutdated(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "rows.csv")
+	if err := errors.Join(os.WriteFile(path, []byte("commit,seed\nold,1\nold,2\nnew,1\n"), 0o600), DropOutdated(path, "new", 1)); err != nil {
+		t.Fatal(err)
+	}
+	if rows, err := Read(path); fmt.Sprint(rows) != "[[commit seed] [old 2] [new 1]]" {
+		t.Errorf("the table has %v (%v)", rows, err)
 	}
 }

@@ -232,41 +232,14 @@ func TestMarkdown(t *testing.T) {
 		"| P1 Holdfast, API-only | 10 | 10 | 9.40 s | 9.80 s | 9.90 s | 1.0 | 0 of 10 (at 95 %: below 30 %) |",
 		"| B1 stock Deployment, Recreate | 1 | 1 | 705 s | 705 s | 705 s | 75.0 | 0 of 1 (at 95 %: below 100 %) |",
 		"| B0 stock StatefulSet | 1 | 0 | > 720 s | > 720 s | > 720 s | > 77 |",
-		"**P1**: goal P3, at most 15.00 s with the application's start told apart, holds in every case: slower were 0 of 10 (at 95 %: below 30 %).",
-		"could start elsewhere after p50 7.60 s, max 7.60 s; its start there took p50 1.80 s, max 2.30 s more.",
-		"After p50 7.50 s, max 7.50 s only the new host's kubelet was waited for",
-		"With the start, slower than 15.00 s were 0 of 10 (at 95 %: below 30 %).",
 		"seed 7", "`abc`", "- Environment: a machine\n", "What dominates: until proof",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in:\n%s", want, text)
 		}
 	}
-	rows[3].Marks[FirstWrite] = GoalOf(WithoutAgents, 0).Max + time.Millisecond
 	rows[4].Interleavings = 1
-	text = Markdown("", Run{Seed: 7, Rows: rows})
-	for _, want := range []string{"holds in every case: slower were 0 of 10", "With the start, slower than 15.00 s were 1 of 10.", "| 1 of 10 |"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in:\n%s", want, text)
-		}
-	}
-	rows[3].Marks[Bound] = GoalOf(WithoutAgents, 0).Max + time.Millisecond
-	rows[5].Outcome = Censored
-	if text = Markdown("", Run{Seed: 7, Rows: rows}); !strings.Contains(text, "does not hold: slower were 2 of 10.") {
-		t.Errorf("one that was bound late and one that never wrote do not break the goal:\n%s", text)
-	}
-}
-
-// TestMarkdownChecksMedian: with agents, half of the cases must be within a stricter limit.
-func TestMarkdownChecksMedian(t *testing.T) {
-	for bound, want := range map[int]string{5900: "holds in every case", 6100: "does not hold"} {
-		var rows []Row
-		for i := range 30 {
-			rows = append(rows, recovered(WithAgents, i+1, 2000, 4000, 5000, bound, bound+1000))
-		}
-		text := Markdown("a machine", Run{Seed: 7, Rows: rows})
-		if want := "**P1w**: goal P1, p50 at most 6.00 s, at most 12.00 s with the application's start told apart, " + want; !strings.Contains(text, want) {
-			t.Errorf("%q is not in:\n%s", want, text)
-		}
+	if text = Markdown("", Run{Seed: 7, Rows: rows}); !strings.Contains(text, "| 1 of 10 |") {
+		t.Errorf("the second writer is not in:\n%s", text)
 	}
 }

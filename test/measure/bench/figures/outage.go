@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/measure/results"
 )
 
-// Outage is a case of P7: the kubelet of an application's host was dead for a while.
+// Outage is a case in which the kubelet of an application's host was dead for a while.
 type Outage struct {
 	Commit  string
 	Seed    uint64

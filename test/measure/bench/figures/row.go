@@ -20,14 +20,14 @@ import (
 type Kind string
 
 const (
-	// WithoutAgents is Holdfast in API-only mode: goal P3.
+	// WithoutAgents is Holdfast in API-only mode.
 	WithoutAgents Kind = "P1"
 	// WithoutAttach is WithoutAgents with a volume that needs no attaching. Holdfast is the only gate, and no kubelet
 	// waits for its next status update.
 	WithoutAttach Kind = "P1n"
-	// WithAgents is P1 with an agent on every host: goal P1.
+	// WithAgents is P1 with an agent on every host.
 	WithAgents Kind = "P1w"
-	// Hung is a host that hangs silently with its power on, with an agent on every host: goal P2.
+	// Hung is a host that hangs silently with its power on, with an agent on every host.
 	Hung Kind = "P2w"
 	// PromptKubelets, WithAgentsPrompt and HungPrompt are P1, P1w and P2w with kubelets that update their status every
 	// second instead of every 10 s, and therefore mount earlier.
@@ -55,11 +55,6 @@ func (k Kind) HasAgents() bool { return k == WithAgents || k == WithAgentsPrompt
 
 // Hangs reports whether the host hangs with its power on.
 func (k Kind) Hangs() bool { return k == Hung || k == HungPrompt }
-
-// WaitsForKubelet reports whether the kubelet mounts a volume only after its next status update, every 10 s.
-func (k Kind) WaitsForKubelet() bool {
-	return k != PromptKubelets && k != WithAgentsPrompt && k != HungPrompt && k != WithoutAttach
-}
 
 // Outcome is the result of a case.
 type Outcome string
@@ -145,28 +140,6 @@ func (r Row) ResetTime() (d time.Duration, ok bool) {
 		}
 	}
 	return d, ok && ended == r.Clients
-}
-
-// StartableAfter returns the time from the fault until the application could start on another host: its pod is bound
-// there and its volume mounted. The rest of RecoveryTime is its start. ok is false if that was not observed.
-func (r Row) StartableAfter() (d time.Duration, ok bool) {
-	if _, ok := r.RecoveryTime(); !ok {
-		return 0, false
-	}
-	bound, ok1 := r.Marks[Bound]
-	mounted, ok2 := r.Marks[Mounted]
-	return max(bound, mounted), ok1 && ok2
-}
-
-// UnblockedAfter returns the time from the fault until only the new host's kubelet is waited for: the pod is bound
-// there, and the volume detached from the lost host.
-func (r Row) UnblockedAfter() (d time.Duration, ok bool) {
-	if _, ok := r.RecoveryTime(); !ok {
-		return 0, false
-	}
-	bound, ok1 := r.Marks[Bound]
-	detached, ok2 := r.Marks[Detached]
-	return max(bound, detached), ok1 && (ok2 || r.Kind == WithoutAttach)
 }
 
 func header() []string {

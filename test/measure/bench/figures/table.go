@@ -40,6 +40,14 @@ var markNames = map[Mark]string{
 	FirstWrite: "first write (application start)",
 }
 
+// Run has all measurements of one seed.
+type Run struct {
+	Seed    uint64
+	Rows    []Row
+	Outages []Outage
+	Usages  []Usage
+}
+
 // Markdown returns the report of a run. description is the line that describes the lab and the machine.
 func Markdown(description string, r Run) string {
 	var out strings.Builder
@@ -47,11 +55,7 @@ func Markdown(description string, r Run) string {
 	fmt.Fprintf(&out, "Written by `make bench-failover` from what has seed %d in [rows.csv](rows.csv), [outages.csv](outages.csv) and [usage.csv](usage.csv); [what rows mean](../README.md).\n\n", r.Seed)
 	fmt.Fprintf(&out, "- Commit: %s\n%s%s\n", strings.Join(commits(r), ", "), EnvironmentPrefix, description)
 	fmt.Fprintf(&out, "- T0: %s\n\n", leaseAges(r.Rows))
-	writeGoals(&out, GoalResults(r))
 	writeRecovery(&out, r.Rows)
-	for _, k := range holdfastKinds {
-		writeGoal(&out, k, Of(r.Rows, k))
-	}
 	writeTraffic(&out, r.Rows)
 	writeOutages(&out, r)
 	writeUsage(&out, r.Usages)
@@ -59,16 +63,6 @@ func Markdown(description string, r Run) string {
 		writePhases(&out, k, Of(r.Rows, k))
 	}
 	return out.String()
-}
-
-func writeGoals(out *strings.Builder, all []GoalResult) {
-	fmt.Fprintf(out, "## The goals\n\n| goal | wanted | measured | N | |\n|---|---|---|---|---|\n")
-	for _, v := range all {
-		fmt.Fprintf(out, "| %s | %s | %s | %d | %s |\n", v.Goal, v.Wanted, v.Measured, v.N, v.Outcome)
-	}
-	out.WriteString("\nA goal holds if every case keeps it, and p50 where one is named. P1 and P2 bound the time until the application could start elsewhere, its volume mounted there; its start is told apart below. " +
-		"A kubelet mounts what was attached with its own next node status alone, every 10 s by default. " +
-		"Kinds that end in s have `nodeStatusUpdateFrequency: 1s`, which is unsafe in a real cluster, because it is also the timeout of Lease renewals.\n\n")
 }
 
 // writeTraffic writes the effects on clients of a lost application.
@@ -87,6 +81,29 @@ func writeTraffic(out *strings.Builder, rows []Row) {
 	out.WriteString("\nConnections: four clients on a surviving host, in a pod and on the host's network, one of each that only reads and one that goes on writing; the last of them counts. One that ended before the proof counts as zero.\n\n")
 }
 
+// summarizeSpans summarizes a span over rows. bad counts the rows in which it did not end.
+func summarizeSpans(rows []Row, of func(Row) (time.Duration, bool)) (s Summary, bad int) {
+	var spans, never []time.Duration
+	for _, r := range rows {
+		if d, ok := of(r); ok {
+			spans = append(spans, d)
+		} else {
+			never = append(never, r.CensoredAt)
+		}
+	}
+	return Summarize(spans, never), len(never)
+}
+
+func (r Row) endpointOut() (time.Duration, bool) {
+	d, ok := r.Marks[EndpointOut]
+	return d, ok
+}
+
+// withClients returns the rows in which clients had connections.
+func withClients(rows []Row) []Row {
+	return slices.DeleteFunc(slices.Clone(rows), func(r Row) bool { return r.Clients == 0 })
+}
+
 func (s Summary) orNever(d time.Duration, seen bool) string {
 	switch {
 	case s.N == 0:
@@ -103,7 +120,7 @@ func writeOutages(out *strings.Builder, r Run) {
 	if len(all) == 0 {
 		return
 	}
-	fmt.Fprintf(out, "## P7: the kubelet is dead, the application is not\n\n| kubelet dead for | looked on after its return | writes | longest pause | down (pauses of more than %s) | restarts | lost writes | two writers | longest endpoint gap (all) | longest time without an acknowledgement |\n|---|---|---|---|---|---|---|---|---|---|\n", seconds(MaxPause))
+	fmt.Fprintf(out, "## The kubelet is dead, the application is not\n\n| kubelet dead for | looked on after its return | writes | longest pause | down (pauses of more than %s) | restarts | lost writes | two writers | longest endpoint gap (all) | longest time without an acknowledgement |\n|---|---|---|---|---|---|---|---|---|---|\n", seconds(MaxPause))
 	for _, o := range all {
 		fmt.Fprintf(out, "| %s | %s | %d | %s, after the return %s | %s, after the return %s | %d | %d of %d | %d | %s (%s), after the return %s | %s |\n", o.Length.Round(time.Second), o.After.Round(time.Second), o.Writes, seconds(o.Pause), seconds(o.PauseAfter),
 			seconds(o.Down), seconds(o.DownAfter), o.Restarts, o.Lost, o.Acked, o.Interleavings, seconds(o.Gap), seconds(o.Gaps), seconds(o.GapAfter), seconds(o.LongestUnserved))
@@ -132,7 +149,7 @@ func writeUsage(out *strings.Builder, all []Usage) {
 		}
 		fmt.Fprintf(out, "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n", u.Program, u.Host, mib(u.RSS), mib(u.Anon), mib(u.File), rest, u.Idle.Round(time.Second), overall, u.Span.Round(time.Second))
 	}
-	out.WriteString("\nShares of one core. At rest: before the first fault. With all faults: of the process that was there at their end; one whose host was lost began anew. Goals: an agent 30 MiB and 1 %, a manager 200 MiB.\n\n")
+	out.WriteString("\nShares of one core. At rest: before the first fault. With all faults: of the process that was there at their end; one whose host was lost began anew.\n\n")
 }
 
 func commits(r Run) []string {
@@ -216,38 +233,6 @@ func share(k, n int) string {
 	return fmt.Sprintf("0 of %d (at 95 %%: below %.0f %%)", n, 100*RuleOfThree(n))
 }
 
-// writeGoal checks a kind twice: without the application's start, as the goal is defined, and with it.
-func writeGoal(out *strings.Builder, k Kind, rows []Row) {
-	if len(rows) == 0 {
-		return
-	}
-	slowWhole, late, goal := 0, countSlow(rows), goalForRows(k, rows)
-	var theres, starts []time.Duration
-	for _, r := range rows {
-		whole, ok := r.RecoveryTime()
-		if !ok || whole > GoalOf(k, r.ConfirmAfter).Max {
-			slowWhole++
-		}
-		if there, known := r.StartableAfter(); known {
-			theres, starts = append(theres, there), append(starts, whole-there)
-		}
-	}
-	verdict := "holds in every case"
-	if late > 0 || goal.P50 > 0 && (len(theres) == 0 || Summarize(theres, nil).P50 > goal.P50) {
-		verdict = "does not hold"
-	}
-	fmt.Fprintf(out, "**%s**: goal %s with the application's start told apart, %s: slower were %s.\n", k, goal, verdict, share(late, len(rows)))
-	if len(theres) > 0 {
-		f, s := Summarize(theres, nil), Summarize(starts, nil)
-		fmt.Fprintf(out, "The application could start elsewhere after p50 %s, max %s; its start there took p50 %s, max %s more.", seconds(f.P50), seconds(f.Max), seconds(s.P50), seconds(s.Max))
-		if free, _ := summarizeSpans(rows, Row.UnblockedAfter); k.WaitsForKubelet() {
-			fmt.Fprintf(out, " After %s only the new host's kubelet was waited for: the baselines pay that as well, P1n does not.", free.words())
-		}
-		out.WriteString("\n")
-	}
-	fmt.Fprintf(out, "With the start, slower than %s were %s.\n\n", seconds(goal.Max), share(slowWhole, len(rows)))
-}
-
 func writePhases(out *strings.Builder, k Kind, rows []Row) {
 	all := Phases(rows)
 	if len(all) == 0 {
@@ -259,11 +244,6 @@ func writePhases(out *strings.Builder, k Kind, rows []Row) {
 	}
 	most := LongestPhase(all)
 	fmt.Fprintf(out, "\nWhat dominates: until %s, %.0f %% of the time.\n\n", markNames[most.To], 100*most.Share)
-}
-
-// words returns the median and the maximum as text.
-func (s Summary) words() string {
-	return fmt.Sprintf("p50 %s, max %s", s.text(s.P50, s.p50), s.text(s.Max, s.maxEnd))
 }
 
 func (s Summary) text(d time.Duration, seen bool) string {
@@ -279,3 +259,7 @@ func seconds(d time.Duration) string {
 	}
 	return fmt.Sprintf("%.2f s", d.Seconds())
 }
+
+func mib(kib int) string { return fmt.Sprintf("%.1f MiB", float64(kib)/1024) }
+
+func percent(share float64) string { return fmt.Sprintf("%.2f %%", 100*share) }

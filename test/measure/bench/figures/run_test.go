@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// goodRun returns a run that meets every goal.
+// goodRun returns a run that has every kind of measurement.
 func goodRun() Run {
 	r := Run{Seed: 7, Rows: lostRows(WithAgentsPrompt, HungPrompt)}
 	r.Rows = append(r.Rows, recovered(ManualTaint, 1, 50000, 50100, 60000, 60000, 68000), censored(StatefulSet, 1, 780*time.Second))
@@ -42,114 +42,6 @@ func lostRows(power, hang Kind) (rows []Row) {
 	}
 	seen(recovered(hang, 1, 2000, 20000, 20500, 20600, 22000), 20000)
 	return rows
-}
-
-// outcomeOf returns the result of a goal. If two goals have the same name, their limits tell them apart.
-func outcomeOf(t *testing.T, r Run, goal, wanted string) string {
-	t.Helper()
-	all := GoalResults(r)
-	i := slices.IndexFunc(all, func(v GoalResult) bool { return v.Goal == goal && strings.Contains(v.Wanted, wanted) })
-	if i < 0 {
-		t.Fatalf("no verdict on %s (%s): %+v", goal, wanted, all)
-	}
-	return all[i].Outcome
-}
-
-func TestGoalResultsAllHold(t *testing.T) {
-	for _, v := range GoalResults(goodRun()) {
-		if v.Outcome != holds || v.N == 0 {
-			t.Errorf("%+v, want the outcome holds", v)
-		}
-	}
-}
-
-func TestGoalResultsMissed(t *testing.T) {
-	for name, c := range map[string]struct {
-		goal, wanted string
-		spoil        func(*Run)
-	}{
-		"the median of P1ws": {"P1", "", func(r *Run) {
-			for i := range 16 {
-				r.Rows[i].Marks[Mounted] = 6001 * time.Millisecond
-			}
-		}},
-		"one of P1ws":                      {"P1", "", func(r *Run) { r.Rows[3].Marks[Bound] = 12001 * time.Millisecond }},
-		"one of P1ws that never came":      {"P1", "", func(r *Run) { r.Rows[3] = censored(WithAgentsPrompt, 4, 3*time.Minute) }},
-		"one of P2ws":                      {"P2", "", func(r *Run) { r.Rows[30].Marks[Bound] = 21001 * time.Millisecond }},
-		"P2ws by a guard in more hurry":    {"P2", "", func(r *Run) { r.Rows[30].ConfirmAfter = 14 * time.Second }},
-		"an endpoint that stayed":          {"P5", "", func(r *Run) { delete(r.Rows[3].Marks, EndpointOut) }},
-		"an endpoint that went late":       {"P5", "", func(r *Run) { r.Rows[3].Marks[EndpointOut] = 3001 * time.Millisecond }},
-		"a connection that stayed":         {"P6", "", func(r *Run) { delete(r.Rows[3].Marks, ConnectionMarks[2]) }},
-		"a connection that ended late":     {"P6", "", func(r *Run) { r.Rows[3].Marks[ConnectionMarks[1]] = 6001 * time.Millisecond }},
-		"connections without a proof":      {"P6", "", func(r *Run) { delete(r.Rows[3].Marks, Proven) }},
-		"an endpoint of P2ws that stayed":  {"P5", "", func(r *Run) { delete(r.Rows[30].Marks, EndpointOut) }},
-		"a connection of P2ws that stayed": {"P6", "", func(r *Run) { delete(r.Rows[30].Marks, ConnectionMarks[0]) }},
-		"downtime":                         {"P7", "", func(r *Run) { r.Outages[0].Down = 1100 * time.Millisecond }},
-		"a restart":                        {"P7", "", func(r *Run) { r.Outages[0].Restarts = 1 }},
-		"a lost write":                     {"P7", "", func(r *Run) { r.Outages[0].Lost = 1 }},
-		"two writers":                      {"P7", "", func(r *Run) { r.Outages[0].Interleavings = 1 }},
-		"an endpoint gap":                  {"P7", "", func(r *Run) { r.Outages[0].Gap = 1001 * time.Millisecond }},
-		"a miss in a short outage":         {"P7", "", func(r *Run) { r.Outages[0].Length, r.Outages[0].Restarts = time.Minute, 1 }},
-		"no B2":                            {"beside", "", func(r *Run) { r.Rows = slices.Delete(r.Rows, 31, 32) }},
-		"an agent's memory":                {"memory", "agent", func(r *Run) { r.Usages[0].RSS = 20<<10 + 1 }},
-		"an agent's processor":             {"CPU", "", func(r *Run) { r.Usages[0].IdleCPU = 601 * time.Millisecond }},
-		"the memory of the one standby":    {"memory", "manager", func(r *Run) { r.Usages[2].RSS = 200<<10 + 1 }},
-	} {
-		r := goodRun()
-		c.spoil(&r)
-		if got := outcomeOf(t, r, c.goal, c.wanted); got != missed {
-			t.Errorf("%s: %s is %q, want %s", name, c.goal, got, missed)
-		}
-		if !strings.Contains(Markdown("", r), missed) {
-			t.Errorf("%s: the summary does not tell", name)
-		}
-	}
-}
-
-// TestGoalResultsNameKubeletWait: a goal that is only missed because of the kubelet's waiting time is still missed.
-func TestGoalResultsNameKubeletWait(t *testing.T) {
-	r := goodRun()
-	for i := range r.Rows {
-		r.Rows[i].Marks[Mounted] += 8 * time.Second
-	}
-	if got, want := outcomeOf(t, r, "P1", "P1w:"), missed+": after p50 5.00 s, max 5.00 s only the new host's kubelet was waited for"; got != want {
-		t.Errorf("P1w says %q, want %q", got, want)
-	}
-	if got := outcomeOf(t, r, "P1", "P1ws:"); got != missed {
-		t.Errorf("P1ws, whose kubelets cause no waiting time, says %q, want %q", got, missed)
-	}
-}
-
-func TestGoalResultsUndecided(t *testing.T) {
-	for _, v := range GoalResults(Run{}) {
-		if !strings.HasPrefix(v.Outcome, undecided) {
-			t.Errorf("of nothing, %s %s", v.Goal, v.Outcome)
-		}
-	}
-	for name, c := range map[string]struct {
-		goal, want string
-		spoil      func(*Run)
-	}{
-		"too few cases":        {"P1", "N is below 30", func(r *Run) { r.Rows = r.Rows[1:] }},
-		"no connections":       {"P6", "not measured", func(r *Run) { removeClients(r.Rows) }},
-		"a short outage":       {"P7", "the kubelet was dead for 3m0s only", func(r *Run) { r.Outages[0].Length = 3 * time.Minute }},
-		"nobody wrote":         {"P7", "nothing was written", func(r *Run) { r.Outages[0].Writes = 0 }},
-		"not seen at rest":     {"CPU", "1 of them", func(r *Run) { r.Usages[0].Idle = 0 }},
-		"no programs measured": {"memory", "not measured", func(r *Run) { r.Usages = nil }},
-	} {
-		r := goodRun()
-		c.spoil(&r)
-		if got := outcomeOf(t, r, c.goal, ""); !strings.HasPrefix(got, undecided) || !strings.Contains(got, c.want) {
-			t.Errorf("%s: %s is %q, want %s: … %s", name, c.goal, got, undecided, c.want)
-		}
-	}
-}
-
-// removeClients removes the clients from the row.
-func removeClients(rows []Row) {
-	for i := range rows {
-		rows[i].Clients = 0
-	}
 }
 
 func TestResetTime(t *testing.T) {
@@ -256,11 +148,7 @@ func TestMarkdownIsComplete(t *testing.T) {
 	run.Usages = append(run.Usages, young)
 	text := Markdown("a machine", run)
 	for _, want := range []string{
-		"| P1 | P1ws: p50 at most 6.00 s, at most 12.00 s | p50 5.10 s, max 5.10 s | 30 | holds |",
-		"| P2 | P2ws: at most 21.00 s (confirmAfter + 6 s) | p50 20.60 s, max 20.60 s | 1 | holds |",
-		"| P7 | kubelet dead for 1h0m0s: no downtime, no restart, no lost write, endpoint gaps of at most 1.00 s | 1h0m0s dead: 0.00 s down, 0 restarts, 0 lost writes, gap 0.30 s | 1 | holds |",
 		"| P1w | 30 | 2.50 s | 2.50 s | 30 | 0.50 s | 0.50 s | 0 |",
-		"at most 0.83 % at rest, 1.25 % over all faults",
 		"| agent | host-1 | 19.0 MiB | 8.0 MiB | 11.0 MiB | 0.83 % | 1m0s | 1.25 % | 20m0s |",
 		"| standby | host-3 | 70.0 MiB | 30.0 MiB | 40.0 MiB | – | 0s | 0.25 % | 20m0s |",
 		"p50 ÷ P1w's", "## Where the time goes: P2w",
