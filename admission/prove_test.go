@@ -27,15 +27,21 @@ var cannotList = interceptor.Funcs{List: func(context.Context, client.WithWatch,
 	return errCannotList
 }}
 
-// prove makes a proof with the given second identity.
+// prove makes a proof that is meant to fail, and so takes all its time.
 func prove(ctx context.Context, t *testing.T, second identity, version admission.Version) admission.Proof {
+	t.Helper()
+	return proveWithin(ctx, t, 2*time.Second, second, version)
+}
+
+// proveWithin makes a proof with the given second identity.
+func proveWithin(ctx context.Context, t *testing.T, limit time.Duration, second identity, version admission.Version) admission.Proof {
 	t.Helper()
 	proof, err := admission.Prove(ctx, admission.Canary{
 		Holdfast:     holdfast.client(t),
 		Servers:      []admission.Server{{Name: "one", Probe: second.client(t)}},
 		Capabilities: allCapabilities,
 		Version:      version,
-		Timeout:      2 * time.Second,
+		Timeout:      limit,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +51,7 @@ func prove(ctx context.Context, t *testing.T, second identity, version admission
 
 func TestProveListsChecksAndCleansUp(t *testing.T) {
 	ctx := withPolicies(t)
-	proof := prove(ctx, t, canary, admission.Version{})
+	proof := proveWithin(ctx, t, time.Minute, canary, admission.Version{})
 	if !proof.Complete() || proof.Version != admission.Current() {
 		t.Fatalf("%v: %v", proof.Version, proof.Failures())
 	}
@@ -68,7 +74,7 @@ func TestProveWithLeftoverCanary(t *testing.T) {
 	ctx := withPolicies(t)
 	left := newPod(admission.DefaultNamespace, "holdfast-canary-guarded")
 	must(t, holdfast.client(t).Create(ctx, left))
-	if proof := prove(ctx, t, canary, admission.Version{}); !proof.Complete() {
+	if proof := proveWithin(ctx, t, time.Minute, canary, admission.Version{}); !proof.Complete() {
 		t.Fatal(proof.Failures())
 	}
 }

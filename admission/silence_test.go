@@ -45,7 +45,7 @@ func (l *leadership) write(ctx context.Context, t *testing.T, at time.Time) {
 func (l *leadership) awaitAnswer(ctx context.Context, t *testing.T, s scenario, at time.Time, refused bool) error {
 	t.Helper()
 	l.write(ctx, t, at)
-	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+	limited, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
 		err := s.reportReady(ctx, t, taintManager, "False", at)

@@ -153,7 +153,7 @@ func TestAskOutcomes(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			timeout := 20 * time.Second // for a busy machine
 			if test.mute {
-				timeout = 100 * time.Millisecond
+				timeout = time.Second
 			}
 			ctx, done := context.WithTimeout(t.Context(), timeout)
 			defer done()

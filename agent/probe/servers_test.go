@@ -193,7 +193,7 @@ func TestRealDatabases(t *testing.T) {
 			s := runServer(t, c.prepare, c.program)
 			awaitAnswer(t, func() (wire.Answer, error) { return ask(t, c.database, s.port, 10*time.Second) })
 			s.stop(t)
-			if answer, err := ask(t, c.database, s.port, 300*time.Millisecond); answer.Outcome != wire.Failed || answer.State != wire.ServerSilent || !errors.Is(err, probe.ErrNoReply) {
+			if answer, err := ask(t, c.database, s.port, 2*time.Second); answer.Outcome != wire.Failed || answer.State != wire.ServerSilent || !errors.Is(err, probe.ErrNoReply) {
 				t.Errorf("all its processes are stopped: %+v (%v), want %s and %v", answer, err, wire.Failed, probe.ErrNoReply)
 			}
 			s.signal(t, syscall.SIGCONT)

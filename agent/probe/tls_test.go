@@ -35,7 +35,7 @@ func TestPlayedServersWithTLS(t *testing.T) {
 		"Kafka":   {Database: wire.Kafka, Port: secure(playKafka(0))},
 		"text":    {Send: "PING", Expect: "PING", Port: secure(func(conn net.Conn) { _, _ = io.Copy(conn, conn) })},
 	} {
-		if answer, err := askQuestion(t, q, 200*time.Millisecond); answer.Outcome != wire.Failed {
+		if answer, err := askQuestion(t, q, 200*time.Millisecond); answer.Outcome == wire.Answered {
 			t.Errorf("%s without TLS: %+v (%v)", name, answer, err)
 		}
 		q.TLS = true

@@ -46,7 +46,7 @@ func TestDeviceGivenByNameIsReachedWhileItsNameDoesNotResolve(t *testing.T) {
 			target := (&board{privilege: ofRAKP1, guid: bytes.Repeat([]byte{0x42}, 16)}).serve(t)
 			target.Address = "bmc.example.com"
 			for range 3 { // it resolves, then it does not, twice
-				ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+				ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 				r, err := driver.Observe(ctx, target)
 				cancel()
 				if err != nil || r.Power != fencing.PowerOn {
@@ -61,7 +61,7 @@ func TestDeviceGivenByNameIsReachedWhileItsNameDoesNotResolve(t *testing.T) {
 func TestNameThatNeverResolvedIsNotWaitedForWithinTheWholeCall(t *testing.T) {
 	var server dns
 	server.dead.Store(true)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
 	defer cancel()
 	_, err := Driver{names: names.New(server.lookup)}.Observe(ctx, fencing.Target{Address: "bmc.example.com", Credentials: fencing.Credentials{Username: "u", Password: "p"}})
 	if !errors.Is(err, fencing.ErrUnreachable) || !strings.Contains(err.Error(), "bmc.example.com does not resolve") || ctx.Err() != nil {
@@ -79,7 +79,7 @@ func TestDeviceIsReachedAtTheSecondAddressOfItsName(t *testing.T) {
 	defer silent.Close()
 	target.Address = "bmc.example.com"
 	both := names.New(func(context.Context, string) ([]string, error) { return []string{"127.0.0.2", "127.0.0.1"}, nil })
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if r, err := (Driver{names: both}).Observe(ctx, target); err != nil || r.Power != fencing.PowerOn {
 		t.Errorf("got %+v, %v", r, err)

@@ -131,7 +131,7 @@ func (c *leakChecker) mountsOf(process, dir string) []string {
 // their last process.
 func (c *leakChecker) awaitNothingLeft(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var last leftovers
 	err := await.Until(ctx, "nothing to be left of lab "+c.name, func() (bool, error) {

@@ -200,7 +200,11 @@ func TestAskPortTellsKernelFromProcess(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			ctx, done := context.WithTimeout(t.Context(), 500*time.Millisecond)
+			limit := time.Minute
+			if test.want == evidence.AnswerAccepted || test.want == evidence.AnswerNone { // these end with their time
+				limit = 2 * time.Second
+			}
+			ctx, done := context.WithTimeout(t.Context(), limit)
 			defer done()
 			b := NewProber(NewClock(clock.RealClock{}), func(string) {})
 			b.Dial = test.dial

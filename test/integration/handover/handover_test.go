@@ -27,8 +27,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
@@ -173,14 +175,13 @@ func startPair(t *testing.T, server string) (leader, standby *replica) {
 	return leader, standby
 }
 
-// awaitTakeover waits until the standby leads, and returns how long that took. The promised time is in
+// awaitTakeover waits until the standby leads, and logs how long that took. The promised time is in
 // docs/adr/0014-one-leader-and-the-next-within-seven-seconds.md.
-func (r *replica) awaitTakeover(t *testing.T) (lease time.Duration) {
+func (r *replica) awaitTakeover(t *testing.T) {
 	t.Helper()
 	took := await(t, "the second to have the lease", time.Minute, r.hasLease)
 	warmed := await(t, "the second to lead", time.Minute, r.leads)
 	t.Logf("the second had the lease after %s, and its controllers worked %s later", took.Round(time.Millisecond), warmed.Round(time.Millisecond))
-	return took
 }
 
 func TestHandoverAfterKill(t *testing.T) {
@@ -191,14 +192,25 @@ func TestHandoverAfterKill(t *testing.T) {
 	second.awaitTakeover(t)
 }
 
+// TestHandoverOnStop: a leader that stops gives up its Lease, which would otherwise go straight from one holder to the next.
 func TestHandoverOnStop(t *testing.T) {
 	first, second := startPair(t, "")
+	changes, err := kubernetes.NewForConfigOrDie(cluster.Config).CoordinationV1().Leases(metav1.NamespaceAll).Watch(t.Context(),
+		metav1.ListOptions{FieldSelector: "metadata.name=" + admission.ManagersLease, TimeoutSeconds: new(int64(120))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer changes.Stop()
 	if err := first.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if took := second.awaitTakeover(t); took >= leaseDuration {
-		t.Errorf("the leader did not release the lease: it expired after %s", took)
+	second.awaitTakeover(t)
+	for change := range changes.ResultChan() {
+		if lease, ok := change.Object.(*coordinationv1.Lease); ok && ptr.Deref(lease.Spec.HolderIdentity, "") == "" {
+			return
+		}
 	}
+	t.Error("the leader did not release the Lease")
 }
 
 func TestLeaderSurvivesSlowAPI(t *testing.T) {

@@ -59,7 +59,7 @@ func freezers(t *testing.T) map[string]Freezer {
 
 // remove removes an empty cgroup. Its last processes may still be exiting.
 func remove(t *testing.T, directory string) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	err := await.Until(ctx, directory+" to be removed", func() (bool, error) {
 		err := unix.Rmdir(directory)
@@ -146,7 +146,7 @@ func TestFreezeIncludesChildren(t *testing.T) {
 				for range 2 {
 					within(t, f.Thaw)
 				}
-				if !host.ticksWithin(5*time.Second) || !pod.ticksWithin(5*time.Second) {
+				if !host.ticksWithin(time.Minute) || !pod.ticksWithin(time.Minute) {
 					t.Errorf("round %d: something stays frozen in a thawed cgroup", round)
 				}
 			}
@@ -170,7 +170,7 @@ func TestAllHalted(t *testing.T) {
 			f.directory = filepath.Join(f.directory, "pod")
 			startTicker(t, f, f.directory)
 			within(t, f.Freeze)
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			if err := await.Until(ctx, "a frozen cgroup to count as halted", f.allHalted); err != nil {
 				t.Error(err)

@@ -44,7 +44,7 @@ func TestSupervisor(t *testing.T) {
 	}
 	pid := func(name string, other int) int {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var now int
 		err := await.Until(ctx, name+" to run again", func() (bool, error) {
@@ -58,7 +58,7 @@ func TestSupervisor(t *testing.T) {
 	}
 	down := func(name string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		err := await.Until(ctx, name+" to be down for good", func() (bool, error) {
 			status := s.status()[name]

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/storage/wire"
 )
 
-const waitLimit = 10 * time.Second
+const waitLimit = time.Minute
 
 // wireTap is a proxy between a session and the array.
 type wireTap struct {

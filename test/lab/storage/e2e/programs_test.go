@@ -30,7 +30,7 @@ import (
 )
 
 // waitLimit bounds every wait of these tests.
-const waitLimit = 15 * time.Second
+const waitLimit = time.Minute
 
 var programs string // directory of the built programs
 

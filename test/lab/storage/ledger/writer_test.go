@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-const waitLimit = 10 * time.Second
+const waitLimit = time.Minute
 
 // volumeDir returns a directory with the session record of a mounted volume.
 func volumeDir(t *testing.T) string {

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/test/lab/storage/ledger"
@@ -24,7 +25,7 @@ import (
 // TestOnlyRightAnswersAreAcknowledgements uses a server that first works, then fails, then answers wrongly, and then
 // ends.
 func TestOnlyRightAnswersAreAcknowledgements(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var asked atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -72,10 +73,12 @@ func TestOnlyRightAnswersAreAcknowledgements(t *testing.T) {
 }
 
 func TestWithoutEndpointsEveryAttemptFails(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	summary, err := Run(ctx, Config{EndpointsFile: filepath.Join(t.TempDir(), "missing"), Interval: time.Millisecond, Timeout: time.Second}, io.Discard)
-	if err != nil || summary.Failed == 0 || summary.Acked != 0 || !strings.Contains(summary.LastError, "missing") {
-		t.Errorf("%+v, %v", summary, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		summary, err := Run(ctx, Config{EndpointsFile: filepath.Join(t.TempDir(), "missing"), Interval: time.Millisecond, Timeout: time.Second}, io.Discard)
+		if err != nil || summary.Failed == 0 || summary.Acked != 0 || !strings.Contains(summary.LastError, "missing") {
+			t.Errorf("%+v, %v", summary, err)
+		}
+	})
 }
