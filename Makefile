@@ -35,6 +35,8 @@ SCALEFLAGS ?=
 RECORDFLAGS ?=
 # Which numbered cases and from which seed, such as E2EFLAGS='-cases 1,3/killed -seed 2'.
 E2EFLAGS ?=
+# Which entries of test/suites.txt make qualify runs, such as SUITES='compact failover-2'.
+SUITES ?=
 # Which mutants, by the names of their patches; none named means all.
 MUTANTS ?=
 # The program moto_server. make test-ec2 installs it here if it is missing.
@@ -129,7 +131,7 @@ build: ## Build bin/manager, bin/kubectl-guard and bin/lab.
 	go build -trimpath -o bin/lab ./test/lab/cmd/lab
 
 .PHONY: demo
-demo: check-root deps demo-programs ## Watch both promises on a lab of three hosts (root; up to half an hour the first time, then two minutes).
+demo: check-root deps demo-programs ## Watch a hold and a failover on a lab of three hosts (root; two minutes after the first build).
 	@go run ./test/e2e/demo $(DEMOFLAGS)
 
 # Holdfast's own modules are downloaded while the components compile. Most of its libraries are among theirs.
@@ -247,7 +249,7 @@ deps: ### Check that Go can build the lab, and install the Debian packages that 
 tools: $(filter-out bin/cosign bin/govulncheck,$(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod))) ### Build the tools of make verify into bin (15 minutes the first time).
 
 .PHONY: components
-components: ### Build Kubernetes and what else the lab consists of (20 minutes the first time).
+components: ### Build Kubernetes and what else the lab consists of.
 	@go run ./hack/pinned/cmd/pinned >/dev/null
 
 # Each tool has a module of its own, because their requirements conflict. bin gets a copy and no link, because Go trims
@@ -300,6 +302,13 @@ test-cluster: check-root deps ## Test on real API servers, databases and labs, v
 	@# The two lists run side by side and take about equally long. The last one gets only the CPU that the other leaves.
 	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers -- test-bundle test-envtest test-storage test-race
 
+.PHONY: qualify
+qualify: check-root ## Run every suite that has not passed for VERSION, or those in SUITES, and record the results (root; over ten hours).
+	@MAKE=$(MAKE) hack/qualify run $(VERSION) $(SUITES)
+
+qualify-%:
+	@hack/qualify entry $(VERSION) $*
+
 .PHONY: test-long
 test-long: bin/gotestsum ### Run the tests of make test with all their random cases, and without the linter.
 	@$(untagged) $(TESTFLAGS) $(all_packages)
@@ -332,7 +341,7 @@ test-bundle: bin/gotestsum bin/kustomize lint-packaging ### Validate the images,
 	@cd hack/images && ../../$(gotestsum) $(TESTFLAGS) ./...
 
 .PHONY: test-lab
-test-lab: check-root deps bin/gotestsum ### Test the lab, and both promises on it (root).
+test-lab: check-root deps bin/gotestsum ### Test the lab, and holds and failovers on it (root).
 	@hack/debian-packages $(debian_lab)
 	@$(call tagged,lab ':!test/lab/storage',-p 1 -timeout 40m -exec '$(alone)')
 
@@ -354,7 +363,7 @@ test-fence-agents: check-root deps components ### Build the image of the fence a
 	@$(alone) $(extended) -run TestLab ./test/e2e/fenceagents
 
 .PHONY: test-hypervisors
-test-hypervisors: check-root deps components ### Move the ledger off a hung host, once through vcsim and once through a played Proxmox VE (root; 5 minutes).
+test-hypervisors: check-root deps components ### Move an application off a hung host, once through vcsim and once through a played Proxmox VE (root; 5 minutes).
 	@$(alone) $(extended) -timeout 40m -run TestHypervisors $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-mounts
@@ -373,7 +382,7 @@ test-successors: check-root deps components ### Reboot and then lose the host of
 	@$(alone) $(extended) -timeout 1h -run TestRefusedSuccessor $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-ec2
-test-ec2: check-root deps components ### Test the EC2 driver against moto, and migrate the ledger by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
+test-ec2: check-root deps components ### Test the EC2 driver against moto, and fence a host by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
 	@test -x "$(MOTO)" || micromamba create -y -q -p $(CURDIR)/out/moto -c conda-forge moto=5.1.22
 	@$(extended) -run TestConformance ./test/e2e/ec2 -args -moto "$(MOTO)"
 	@$(alone) $(extended) -timeout 30m -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
@@ -415,11 +424,11 @@ test-release: check-root deps components release ### Install Holdfast from the f
 	@$(alone) $(extended) -timeout 1h -run TestRelease ./test/e2e/setup $(TESTFLAGS)
 
 .PHONY: test-cni
-test-cni: check-root deps components ### Play both promises on the network of kube-router, with a policy that denies by default (root; 4 minutes).
+test-cni: check-root deps components ### Play a hold and a failover on the network of kube-router, with a policy that denies by default (root; 4 minutes).
 	@$(alone) $(extended) -timeout 1h ./test/e2e/cni $(TESTFLAGS)
 
 .PHONY: test-versions
-test-versions: check-root deps components ### Play both promises on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
+test-versions: check-root deps components ### Play a hold and a failover on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
 	@test -x "$(OLDEST_KUBERNETES)/kube-apiserver" || micromamba create -y -q -p $(CURDIR)/out/kubernetes-1.30 -c conda-forge kubernetes-server=1.30.3
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
 
@@ -443,11 +452,11 @@ bench-dark: check-root deps components ### Measure how much later the proof come
 	@$(alone) $(extended) -timeout 1h -run TestSpeed ./test/e2e/storage -timings default $(TESTFLAGS)
 
 .PHONY: e2e
-e2e: check-root deps components ### Play every numbered case at length, with the timings of Kubernetes, and record rows (root; hours).
-	@$(alone) $(extended) -timeout 12h -run TestCase ./test/e2e/failover -args -full $(E2EFLAGS)
+e2e: check-root deps components ### Play every numbered case at length, with the timings of Kubernetes, and check the promised times (root; hours).
+	@$(alone) $(extended) -timeout 12h -run TestCase ./test/e2e/failover -args -full -timed $(E2EFLAGS)
 
 .PHONY: mutate
-mutate: deps components ## Break every invariant, promise and law, one at a time, and show which test notices (20 minutes).
+mutate: deps components ## Break every invariant, promise and law, one at a time, and show which test notices (an hour or more).
 	@hack/debian-packages $(debian_lab)
 	go run ./hack/mutate $(MUTANTS)
 

@@ -7,8 +7,10 @@ permissions:
 jobs:
   verify:
     uses: ./.github/workflows/verify.yaml
+  qualify:
+    uses: ./.github/workflows/qualify.yaml
   publish:
-    needs: verify
+    needs: [verify, qualify]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:

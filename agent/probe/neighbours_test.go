@@ -38,9 +38,9 @@ func TestRealMySQL(t *testing.T) {
 	q := wire.Question{Database: wire.MySQL}
 	s.awaitTold(t, q, refused+"1130")
 	run("CREATE USER app IDENTIFIED BY 'x'; INSTALL"+validation, "")
-	run(recipe(t, createUser), "1819")
+	run(block(t, probesPage, "sql", "CREATE USER"), "1819")
 	s.awaitTold(t, q, refused+"1045", refused+"1524")
-	run("UNINSTALL"+validation+recipe(t, createUser)+"SET GLOBAL offline_mode = ON", "")
+	run("UNINSTALL"+validation+block(t, probesPage, "sql", "CREATE USER")+"SET GLOBAL offline_mode = ON", "")
 	s.awaitTold(t, q, refused+"3032")
 	run("SET GLOBAL offline_mode = OFF", "")
 	s.awaitTold(t, wire.Question{Database: wire.MySQL, TLS: true}, passes)
@@ -58,7 +58,7 @@ func TestRealMongoDB(t *testing.T) {
 	q, secure := wire.Question{Database: wire.MongoDB}, wire.Question{Database: wire.MongoDB, TLS: true}
 	t.Run("the recipe quiets it", func(t *testing.T) {
 		before := start(t, "", "").logsProbes(t, q, passes)
-		after := start(t, recipe(t, "systemLog"), "").logsProbes(t, q, passes)
+		after := start(t, block(t, probesPage, "yaml", "systemLog"), "").logsProbes(t, q, passes)
 		if !before || after {
 			t.Errorf("it logs the probes without the recipe: %t, and with it: %t", before, after)
 		}

@@ -25,18 +25,20 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
-// recipe returns a block of the manual. The pods of these tests are on the loopback network.
-func recipe(t *testing.T, words string) string {
+const probesPage = "docs/workloads/probes.md"
+
+// block returns a recipe of the manual. The pods of these tests are on the loopback network.
+func block(t *testing.T, file, language, words string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/workloads/probes.md")
+	page, err := os.ReadFile("../../" + file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	block, err := pages.Block(string(page), pages.AnyLanguage, words)
+	recipe, err := pages.Block(string(page), language, words)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return strings.ReplaceAll(block, "10.244.", "127.0.")
+	return strings.ReplaceAll(recipe, "10.244.", "127.0.")
 }
 
 func shell(commands ...string) []string {
@@ -90,11 +92,10 @@ func (s server) client(t *testing.T, text string) net.Conn {
 }
 
 const (
-	passes     = "Answered: Answers"
-	refused    = "Answered: RefusesOnlyUs "
-	hangsUp    = "Failed: Closed"
-	probeUser  = "user holdfast-probe"
-	createUser = "CREATE USER"
+	passes    = "Answered: Answers"
+	refused   = "Answered: RefusesOnlyUs "
+	hangsUp   = "Failed: Closed"
+	probeUser = "user holdfast-probe"
 )
 
 func TestStatesOfRedis(t *testing.T) {
@@ -115,7 +116,7 @@ func testStatesOfRedis(t *testing.T, program string) {
 		"Recovering LOADING":    {"key-load-delay 2000\nloading-process-events-interval-bytes 1024", "DEBUG POPULATE 100000\r\nDEBUG RELOAD"},
 	} {
 		t.Run(want, func(t *testing.T) {
-			s := start(t, recipe(t, probeUser)+c.settings)
+			s := start(t, block(t, probesPage, "text", probeUser)+c.settings)
 			s.awaitTold(t, q, passes)
 			s.client(t, "AUTH x\r\n"+c.commands+"\r\n")
 			s.awaitTold(t, q, "Failed: "+want)
@@ -124,7 +125,7 @@ func testStatesOfRedis(t *testing.T, program string) {
 	t.Run("without the user", func(t *testing.T) { start(t, "").awaitTold(t, q, refused+"NOAUTH") })
 	t.Run("the user may not ping", func(t *testing.T) { start(t, probeUser+" on nopass").awaitTold(t, q, refused+"NOPERM") })
 	t.Run("full, with TLS", func(t *testing.T) {
-		s := start(t, recipe(t, probeUser)+"port 0\ntls-port PORT\ntls-cert-file DIR/cert\ntls-key-file DIR/key\ntls-auth-clients no\nmaxclients 5")
+		s := start(t, block(t, probesPage, "text", probeUser)+"port 0\ntls-port PORT\ntls-cert-file DIR/cert\ntls-key-file DIR/key\ntls-auth-clients no\nmaxclients 5")
 		s.fillUntilItHangsUp(t, wire.Question{Database: wire.Redis, TLS: true})
 	})
 }
@@ -144,7 +145,7 @@ func (s server) fillUntilItHangsUp(t *testing.T, q wire.Question) {
 }
 
 func TestRecipeForMariaDB(t *testing.T) {
-	s := runServer(t, shell("mariadb-install-db --no-defaults --datadir=DIR/data --skip-test-db", write("init.sql", recipe(t, createUser))),
+	s := runServer(t, shell("mariadb-install-db --no-defaults --datadir=DIR/data --skip-test-db", write("init.sql", block(t, probesPage, "sql", "CREATE USER"))),
 		shell("exec /usr/sbin/mariadbd --no-defaults --datadir=DIR/data --socket=DIR/socket --port=PORT --bind-address=127.0.0.1 --init-file=DIR/init.sql"))
 	if s.logsProbes(t, wire.Question{Database: wire.MySQL}, passes) {
 		t.Error("MariaDB logs the probes")
@@ -153,7 +154,7 @@ func TestRecipeForMariaDB(t *testing.T) {
 
 func TestRecipeForPostgreSQL(t *testing.T) {
 	const bin = "/usr/lib/postgresql/*/bin/"
-	s := runServer(t, shell("$(ls "+bin+"initdb | tail -1) -D DIR/data -U postgres --no-sync", write("data/pg_hba.conf", recipe(t, "host postgres"))),
+	s := runServer(t, shell("$(ls "+bin+"initdb | tail -1) -D DIR/data -U postgres --no-sync", write("data/pg_hba.conf", block(t, probesPage, "text", "host postgres"))),
 		[]string{bin + "postgres", "-D", "DIR/data", "-k", "DIR", "-p", "PORT", "-F"})
 	s.awaitTold(t, wire.Question{Database: wire.PostgreSQL}, passes)
 	s.expectNoComplaint(t)
@@ -169,7 +170,7 @@ func TestPgBouncer(t *testing.T) {
 		logs           bool
 	}{
 		"by default":               {"", passes, true},
-		"with the recipe":          {recipe(t, "log_connections"), passes, false},
+		"with the recipe":          {block(t, probesPage, "ini", "log_connections"), passes, false},
 		"it demands a certificate": {certificates + "client_tls_sslmode = verify-full", refused + "TLS", false}, // its complaint names no address
 	} {
 		t.Run(name, func(t *testing.T) {

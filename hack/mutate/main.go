@@ -34,14 +34,18 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/hack/part"
 )
 
 func main() {
 	verbose := flag.Bool("v", false, "print the output of the tests")
 	checks := flag.Bool("check", false, "only check that every patch applies")
 	refreshes := flag.Bool("refresh", false, "merge the patches that no longer apply onto the working tree")
+	var chosen part.Part
+	flag.Var(&chosen, "part", "run only a part of the mutants, such as 2/5")
 	flag.Parse()
-	do := func(root string, mutants []mutant) error { return run(root, mutants, *verbose) }
+	do := func(root string, mutants []mutant) error { return run(root, inPart(mutants, chosen), *verbose) }
 	if *checks {
 		do = check
 	} else if *refreshes {
@@ -71,6 +75,15 @@ func withMutants(only []string, do func(root string, mutants []mutant) error) er
 		return err
 	}
 	return do(root, mutants)
+}
+
+func inPart(all []mutant, p part.Part) (chosen []mutant) {
+	for i, m := range all {
+		if p.Has(i) {
+			chosen = append(chosen, m)
+		}
+	}
+	return chosen
 }
 
 func run(root string, mutants []mutant, verbose bool) error {

@@ -4,7 +4,6 @@
 package verify
 
 import (
-	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,7 +18,6 @@ var (
 // TestEveryTestHasATarget: a test with another constraint would silently run nowhere. It also checks that no test which
 // starts an API server or a lab runs in go test ./... .
 func TestEveryTestHasATarget(t *testing.T) {
-	makefile := read(t, "Makefile")
 	for _, file := range trackedFiles(t, "*_test.go") {
 		source, constraint := read(t, file), "linux"
 		if match := buildLine.FindStringSubmatch(source); match != nil {
@@ -29,8 +27,6 @@ func TestEveryTestHasATarget(t *testing.T) {
 		switch {
 		case !knownTags.MatchString(constraint):
 			t.Errorf("%s: no target selects %q: use one of the tags in test/README.md", file, constraint)
-		case strings.HasSuffix(constraint, "extended") && !strings.Contains(makefile, "./"+path.Dir(file)):
-			t.Errorf("%s has the tag extended, and no target of the Makefile names its package", file)
 		case strings.HasSuffix(constraint, "linux") && needsCluster:
 			t.Errorf("%s starts a cluster: give it one of the tags in test/README.md", file)
 		}

@@ -39,7 +39,8 @@ var binary string
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	home, err := os.MkdirTemp("/var/tmp", "holdfast-lab-test-")
+	_ = os.MkdirAll(Home(), 0o755) // if this fails, so does the next
+	home, err := os.MkdirTemp(Home(), "test-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

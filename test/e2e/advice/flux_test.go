@@ -55,7 +55,7 @@ func TestFlux(t *testing.T) {
 // addKustomization applies a copy of the guide's Kustomization, in which ending replaces the field wait.
 func (s *stage) addKustomization(name, path, ending string) {
 	changes := strings.NewReplacer("name: holdfast,", "name: "+name+",", "holdfast/install", path, "wait: true", ending)
-	s.Must(s.Apply(s.Ctx, []byte(changes.Replace(s.block(gitOpsPage, "yaml", "sourceRef")))))
+	s.Must(s.Apply(s.Ctx, []byte(changes.Replace(s.Block(gitOpsPage, "yaml", "sourceRef")))))
 }
 
 var remoteBase = regexp.MustCompile(`https://\S+//(config/\w+)\S+`)
@@ -69,7 +69,7 @@ func (r *repository) install(s *stage) {
 		}
 	}
 	s.shell("mkdir -p git/holdfast/install git/holdfast/settings git/shop\ncp -rL " + s.Lab.Root() + "/config git")
-	s.write("git/holdfast/install/kustomization.yaml", remoteBase.ReplaceAllString(s.block(gitOpsPage, "yaml", "?ref=COMMIT"), "../../$1"))
+	s.write("git/holdfast/install/kustomization.yaml", remoteBase.ReplaceAllString(s.Block(gitOpsPage, "yaml", "?ref=COMMIT"), "../../$1"))
 	s.addKustomization(syncInstall, "holdfast/install", "wait: true")
 	r.push(s, syncInstall)
 	s.shell("kubectl -n holdfast-system wait deployment holdfast-manager --for=condition=Available --timeout=0")
@@ -82,8 +82,8 @@ func (r *repository) addSettings(s *stage) {
 		list += fmt.Sprintf("%s,%s,admin,lab-%[1]s\n", h.Name(), h.BMCAddress())
 	}
 	s.write("servers.csv", list)
-	s.shell("cd git\n" + strings.Replace(s.block(gitOpsPage, "sh", "on-call.yaml"), "setup >", "setup --bmcs ../servers.csv >", 1))
-	s.write("git/holdfast/settings/kustomization.yaml", s.block(gitOpsPage, "yaml", "on-call.yaml"))
+	s.shell("cd git\n" + strings.Replace(s.Block(gitOpsPage, "sh", "on-call.yaml"), "setup >", "setup --bmcs ../servers.csv >", 1))
+	s.write("git/holdfast/settings/kustomization.yaml", s.Block(gitOpsPage, "yaml", "on-call.yaml"))
 	s.shell(`kubectl guard setup --bmcs servers.csv --secrets | kubectl apply --server-side -f -
 		kubectl apply --server-side --force-conflicts -f git/holdfast/settings/holdfast.yaml`)
 	const ready = "kubectl wait fencingprofile bmcs --for=condition=Ready --timeout=10s"

@@ -29,7 +29,7 @@ const (
 func TestNodeHealthCheck(t *testing.T) {
 	s := newStage(t, components.NodeHealthCheck)
 	s.startHealthCheck()
-	s.write("check.yaml", s.block(healthCheckPage, "yaml", "NodeHealthCheck"))
+	s.write("check.yaml", s.Block(healthCheckPage, "yaml", "NodeHealthCheck"))
 	s.undo("kubectl delete -f check.yaml --ignore-not-found")
 	s.eventually("kubectl apply -f check.yaml")
 	s.eventually(`kubectl get nodehealthcheck workers -o jsonpath='{.status.phase}' | grep -x Enabled`)

@@ -50,7 +50,7 @@ func TestKyverno(t *testing.T) {
 		s.exemptFrom("validatingpolicy/deletions-in-cel", "/spec/matchConditions")
 		s.expectRefusal("kubectl -n shop delete pod ledger-0 --dry-run=server --as "+admission.Identity{}.Username(), "resulted in error")
 		s.shell("kubectl guard setup 2>/dev/null | grep deletions-in-cel")
-		s.shell(strings.Replace(s.block(policyPage, "sh", "resourceRules"), "NAME", "deletions-in-cel", 1))
+		s.shell(strings.Replace(s.Block(policyPage, "sh", "resourceRules"), "NAME", "deletions-in-cel", 1))
 		s.eventually("kubectl guard setup > plan 2>/dev/null\n! grep -i kyverno plan")
 		s.eventually(explain + "grep 'serves on another node' explained\n! grep -E 'WriteRefused|WebhookOnOneHost' explained")
 		s.expectPoliciesInForce()
@@ -102,7 +102,7 @@ func (s *stage) exemptFrom(policy, path string) {
 	var values struct {
 		Config struct{ MatchConditions []any }
 	}
-	s.Must(yaml.Unmarshal([]byte(s.block(policyPage, "yaml", "config:")), &values))
+	s.Must(yaml.Unmarshal([]byte(s.Block(policyPage, "yaml", "config:")), &values))
 	var has []any
 	s.Must(yaml.Unmarshal([]byte(s.shell("kubectl get "+policy+" -o jsonpath='{"+strings.ReplaceAll(path, "/", ".")+"}' 2>/dev/null")), &has))
 	patch, err := yaml.Marshal([]map[string]any{{"op": "add", "path": path, "value": append(has, values.Config.MatchConditions...)}})

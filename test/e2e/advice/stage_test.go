@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/hack/pages"
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
@@ -133,16 +132,6 @@ func (s *stage) undo(commands string) {
 		s.DiagnoseFailure()
 		s.shell(commands)
 	})
-}
-
-// block returns an example of the manual.
-func (s *stage) block(page, language, words string) string {
-	s.T.Helper()
-	text, err := os.ReadFile(filepath.Join(s.Lab.Root(), page))
-	s.Must(err)
-	block, err := pages.Block(string(text), language, words)
-	s.Must(err)
-	return strings.TrimSpace(block)
 }
 
 func (s *stage) testdata(name string) string {

@@ -31,20 +31,21 @@ func TestVelero(t *testing.T) {
 	s := newStage(t, components.Velero)
 	s.startVelero()
 	own := "saved-" + rand.String(5)
-	manual := func(words string) string { return strings.ReplaceAll(s.block(restorePage, "sh", words), "shop", own) }
-	restore := func(s *stage, words, backup string) {
-		s.shell(strings.Replace(manual(words), "BACKUP", backup, 1))
+	manual := func(page, words string) string { return strings.ReplaceAll(s.Block(page, "sh", words), "shop", own) }
+	restore := func(s *stage, command, backup string) {
+		s.shell(strings.Replace(command, "BACKUP", backup, 1))
 		s.expectCompleted("restore", s.shell("kubectl -n velero get restores --sort-by .metadata.creationTimestamp -o jsonpath='{.items[-1].metadata.name}'"))
 	}
-	const usual, withModifier = "--from-backup BACKUP --wait", "--resource-modifier-configmap"
+	usual := manual(restorePage, "--from-backup BACKUP --wait")
+	withModifier := manual(restorePage, "--resource-modifier-configmap")
 	s.undo(fmt.Sprintf("kubectl delete namespace %[1]s %[1]s-test --ignore-not-found", own))
 	s.shell("kubectl create namespace " + own)
 	s.Must(s.DeployLedgerIn(s.Wait(), own))
 	saved := s.ledgerLines(s.awaitGuardedLedger(own))
 
 	s.step("a copy under another name", func(s *stage) {
-		s.shell(manual("schedule create shop") + " --default-volumes-to-fs-backup")
-		s.T.Log(s.shell(manual("--namespace-mappings")))
+		s.shell(manual(restorePage, "schedule create shop") + " --default-volumes-to-fs-backup")
+		s.T.Log(s.shell(manual(restorePage, "--namespace-mappings")))
 		s.expectCompleted("backup", own+"-test")
 		s.expectCompleted("restore", own+"-test")
 		s.expectToContinue(own+"-test", saved)
@@ -61,15 +62,15 @@ func TestVelero(t *testing.T) {
 		s.shell(fmt.Sprintf("velero backup create %s --include-namespaces %s --wait", held, own))
 		s.expectCompleted("backup", held)
 		restart()
-		s.write("holdfast-modifier.yaml", s.block(restorePage, "yaml", "resourceModifierRules"))
-		for _, words := range []string{usual, withModifier} {
+		s.write("holdfast-modifier.yaml", s.Block(restorePage, "yaml", "resourceModifierRules"))
+		for _, command := range []string{usual, withModifier} {
 			s.shell("kubectl delete namespace " + own)
-			restore(s, words, held)
+			restore(s, command, held)
 			s.expectNoHold(s.awaitGuardedLedger(own))
 		}
 	})
 	s.step("Holdfast's settings", func(s *stage) {
-		s.shell(manual("schedule create holdfast") + "\n" + manual("schedule create cluster"))
+		s.shell(manual(restorePage, "schedule create holdfast") + "\n" + manual(restorePage, "schedule create cluster"))
 		s.shell("velero backup create settings-" + own + " --from-schedule holdfast --wait")
 		s.expectCompleted("backup", "settings-"+own)
 		s.shell("kubectl delete fencingprofile lab && kubectl -n holdfast-system delete secret bmc-host-1")

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
@@ -124,9 +125,7 @@ func TestEtcdKeepsItsQuorum(t *testing.T) {
 	s.Must(err)
 	ledger, err := s.ProcessOf(pod, "ledger")
 	s.Must(errors.Join(err, s.host.KillKubelet(s.Ctx), ledger.Signal(unix.SIGSTOP)))
-	s.OpenIncident(s.host, "the refusal", func(i *v1alpha1.HostIncident) bool {
-		return strings.Contains(i.Status.Next, "etcd would lose its quorum")
-	})
+	s.OpenIncident(s.host, "the refusal", cluster.BlockedBy(plan.BlockEtcdQuorum))
 	s.wantNoPowerLoss(s.host, began)
 	s.Must(s.PatchGuard(s.Ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Hold"}}}`))
 	s.Must(errors.Join(ledger.Signal(unix.SIGCONT), s.host.StartKubelet(s.Ctx)))

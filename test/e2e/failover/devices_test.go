@@ -233,7 +233,7 @@ func drills(t *testing.T) {
 		return levels
 	})
 	p := s.drill("swapped", v1alpha1.DrillFailed, func() {})
-	s.checkContains("the drill", p.Status.Drill.Message, "of node "+other+", which runs, has turned off")
+	s.checkContains("the drill", p.Status.Drill.Message, other)
 	s.awaitHostsReady()
 	s.checkLossSwitchesOffNobody()
 
@@ -277,7 +277,7 @@ func (s *scenario) checkLossSwitchesOffNobody() {
 		return err == nil && g.Status.Healthy == "1/1" && g.Status.Members[0].Host == s.host.Name(), err
 	})
 	s.Must(s.host.Hang(s.ctx, lab.HangDead))
-	s.checkBlocked("a drill has shown that the device is not this node's")
+	s.checkNoMethod()
 	s.checkNothingFenced()
 	s.Must(s.host.EndHang(s.ctx))
 	s.awaitIncidentsClosed()

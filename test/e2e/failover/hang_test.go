@@ -138,7 +138,7 @@ func deviceIgnoresOff(t *testing.T) {
 	s.Must(s.host.SetBMCMode(s.ctx, bmc.Ignore))
 	s.markFault()
 	s.Must(s.host.Hang(s.ctx, lab.HangDead))
-	s.checkBlocked("they had no effect")
+	s.checkNoMethod()
 	if !s.host.Powered() {
 		t.Fatal("the BMC ignores Off, and the host has no power")
 	}

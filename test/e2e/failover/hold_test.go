@@ -45,10 +45,10 @@ const (
 	taintManager = "system:serviceaccount:kube-system:node-controller"
 )
 
-// allowedPause returns the promised pause in a full run, which measures on a quiet machine. Any other run shares the
+// allowedPause returns the promised pause in a timed run, which measures on a quiet machine. Any other run shares the
 // machine, and checks only that nothing is interrupted.
 func allowedPause(promised time.Duration) time.Duration {
-	if *full {
+	if *timed {
 		return promised
 	}
 	return interruption
@@ -226,7 +226,7 @@ func (s *scenario) awaitTaintManagerAttempts() {
 			if r.Code/100 != 4 {
 				s.Errorf("the taint manager was not refused: %s", r)
 			}
-			s.checkContains("refusal of the taint manager", r.Message, "is refused", "may still be writing")
+			s.checkContains("refusal of the taint manager", r.Message, "ValidatingAdmissionPolicy", "holdfast-")
 		}
 	}
 	s.checkPodsUnchanged("the taint manager's attempt")

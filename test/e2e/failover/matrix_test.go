@@ -11,25 +11,29 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/hack/part"
 	"github.com/holdfast-dev/holdfast/test/lab"
-	"github.com/holdfast-dev/holdfast/test/measure/results"
 )
 
-// The numbered cases run in two ways. Every test run has a fast selection of them, on a lab with fast timings. `make
-// e2e` runs all of them with the timings of Kubernetes, and adds a row for every variant to docs/results/e2e/rows.csv.
+// The numbered cases run in three ways. make test-cluster has a selection of them, and make qualify all, on a lab with fast
+// timings. make e2e runs all with the timings of Kubernetes, and checks the promised times.
 var (
-	full        = flag.Bool("full", false, "run every variant of the numbered cases, and record a row for each")
+	full        = flag.Bool("full", false, "run every variant of the numbered cases")
+	timed       = flag.Bool("timed", false, "check the promised times, which needs a quiet machine")
 	timingsFlag = flag.String("timings", "", "of the lab: default, which are those of Kubernetes, or fast; empty means default in a full run")
 	site        = flag.String("site", string(lab.PlainSite), "of the lab: plain or hardened")
 	kubernetes  = flag.String("kubernetes", "", "version of the lab's Kubernetes, such as 1.35; empty means the newest, or that of the lab that is up")
 	cases       = flag.String("cases", "", "numbered cases to run, separated by commas; a case can be limited to variants that begin with a text, as in 3/killed; empty means all")
 	withAgents  = flag.Bool("agents", false, "load the image of the witness agents, as a full run does")
 	seed        = flag.Uint64("seed", 1, "seed for the moments of faults in a full run")
+	chosenPart  part.Part
 )
+
+// dealt counts the variants that -full and -cases have selected so far.
+var dealt int
 
 // variant is one variant of a numbered case.
 type variant struct {
@@ -39,31 +43,21 @@ type variant struct {
 	run  func(*testing.T)
 }
 
-// runCase runs the selected variants of a numbered case. A full run skips a variant that already has a passed row of
-// this commit and seed.
+// runCase runs the selected variants of a numbered case.
 func runCase(t *testing.T, number int, variants ...variant) {
 	t.Helper()
+	played := 0
 	for _, v := range variants {
 		if !*full && !v.fast || !selected(number, v.name) {
 			continue
 		}
-		if !*full {
+		if chosenPart.Has(dealt) {
 			t.Run(v.name, v.run)
-			continue
+			played++
 		}
-		r := resultRow{number: number, variant: v.name}
-		if done, err := r.passed(); err != nil {
-			t.Fatal(err)
-		} else if done {
-			t.Logf("case %d, %s: %s has a row of this commit that passed", number, v.name, r.path())
-			continue
-		}
-		begin := time.Now()
-		ok := t.Run(v.name, v.run)
-		if err := r.append(ok, time.Since(begin)); err != nil {
-			t.Error(err)
-		}
+		dealt++
 	}
+	t.Logf("%d of %d variants were selected", played, len(variants))
 }
 
 func selected(number int, variant string) bool {
@@ -110,63 +104,3 @@ func (s *scenario) waitRandomPhase() {
 	case <-s.ctx.Done():
 	}
 }
-
-// resultRow is the row of a variant in the table of results.
-type resultRow struct {
-	number  int
-	variant string
-}
-
-var header = slices.Concat([]string{"commit", "seed", "case", "variant", "timings", "outcome", "took"}, timeColumns, []string{"site"})
-
-func (resultRow) path() string {
-	return "../../../docs/results/e2e/rows.csv"
-}
-
-// commit is the checkout's commit at the start of this process.
-var commit = sync.OnceValues(func() (string, error) { return results.Commit("../../..") })
-
-// passed reports whether the table has a passed row for this commit, seed, variant and site.
-func (r resultRow) passed() (bool, error) {
-	key, err := r.key()
-	if err != nil {
-		return false, err
-	}
-	lines, err := results.Read(r.path())
-	want := append(key, "passed")
-	return slices.ContainsFunc(lines, func(line []string) bool {
-		return slices.Equal(line[:len(want)], want) && line[len(line)-1] == *site
-	}), err
-}
-
-func (r resultRow) key() ([]string, error) {
-	hash, err := commit()
-	return []string{hash, strconv.FormatUint(*seed, 10), strconv.Itoa(r.number), r.variant, string(timings())}, err
-}
-
-// append adds the row, with the times that the last scenario measured.
-func (r resultRow) append(passed bool, took time.Duration) error {
-	line, err := r.key()
-	if err != nil {
-		return err
-	}
-	line = append(line, map[bool]string{true: "passed", false: "failed"}[passed], seconds(took))
-	for _, c := range timeColumns {
-		d, measured := lastTimes()[c]
-		if !measured {
-			line = append(line, "")
-			continue
-		}
-		line = append(line, seconds(d))
-	}
-	return results.Append(r.path(), header, append(line, *site))
-}
-
-func lastTimes() map[string]time.Duration {
-	if len(rows) == 0 {
-		return nil
-	}
-	return rows[len(rows)-1].times
-}
-
-func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', 3, 64) }

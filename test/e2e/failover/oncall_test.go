@@ -22,7 +22,7 @@ func onCallAttests(t *testing.T) {
 	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
 	s.markFault()
 	s.Must(s.host.PowerOff(s.ctx))
-	s.checkBlocked("ipmi cannot be read")
+	s.checkNoMethod()
 
 	explained, err := s.Shell(s.ctx, "kubectl guard explain --as=on-call "+s.host.Name())
 	s.Must(err)

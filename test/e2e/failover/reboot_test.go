@@ -141,7 +141,7 @@ func shutDown(t *testing.T) {
 		s.Must(p.AwaitServed(s.waitContext()))
 		s.markTime("recovered")
 		t.Logf("%s serves elsewhere after %s", p.Name, s.times["recovered"])
-		if s.times["recovered"] > maxShutDown {
+		if *timed && s.times["recovered"] > maxShutDown {
 			t.Errorf("%s was down for %v, want at most %v", p.Name, s.times["recovered"], maxShutDown)
 		}
 	}

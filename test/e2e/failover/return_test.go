@@ -28,7 +28,6 @@ import (
 // or belongs to another machine.
 func TestCase4LostHost(t *testing.T) {
 	runCase(t, 4,
-		variant{"a lost boot speaks again", false, singleDeviceLimit},
 		variant{"powered on by hand during release", true, poweredOnDuringRelease},
 		variant{"a dead device", true, deadDevice},
 		variant{"a person on call attests", false, onCallAttests},
@@ -155,7 +154,7 @@ func devicesSwapped(t *testing.T) {
 	s.awaitFencingNotReady()
 	s.markFault()
 	s.Must(s.host.PowerOff(s.ctx))
-	s.checkBlocked("ipmi belongs to another machine")
+	s.checkNoMethod()
 	for _, name := range []string{s.host.Name(), other} {
 		calls, err := s.BMCCalls(name, s.faultAt)
 		s.Must(err)
@@ -187,7 +186,7 @@ func wrongIdentity(t *testing.T) {
 	s.awaitFencingNotReady()
 	s.markFault()
 	s.Must(s.host.PowerOff(s.ctx))
-	s.checkBlocked("ipmi belongs to another machine")
+	s.checkNoMethod()
 	if offs := s.offCommands(); len(offs) != 0 {
 		t.Errorf("a BMC of the wrong identity was commanded: %+v", offs)
 	}

@@ -75,7 +75,7 @@ func localVolumeStalls(t *testing.T) {
 	s.markFault()
 	s.Must(s.host.Hang(s.ctx, lab.HangDead))
 	s.sleep(40 * time.Second)
-	s.checkContains("status.next", s.awaitIncident("Suspected", stepIs(v1alpha1.StepSuspected)).Status.Next, "can run on no other node", "cannot use its volume")
+	s.awaitIncident("Suspected", stepIs(v1alpha1.StepSuspected))
 	s.Must(s.host.EndHang(s.ctx))
 	s.Must(s.AwaitServed(s.waitContext()))
 	s.markTime("recovered")

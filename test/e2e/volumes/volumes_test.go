@@ -8,7 +8,6 @@ package volumes
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/hack/pages"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 )
@@ -80,10 +78,7 @@ spec:
 
 // survivesBesideHeldWriter takes the manual's way out for a pod that waits for a held writer of its share.
 func (s stage) survivesBesideHeldWriter(app *cluster.App) {
-	page, err := os.ReadFile("../../../docs/workloads/shared-volumes.md")
-	s.Must(err)
-	wayOut, err := pages.Block(string(page), "sh", "schedulingGates")
-	s.Must(err)
+	wayOut := s.Block("docs/workloads/shared-volumes.md", "sh", "schedulingGates")
 	s.KillKubeletAndHold(s.home)
 	s.survives(app, func(old *corev1.Pod) {
 		s.deletePod(old)
