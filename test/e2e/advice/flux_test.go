@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
+	"github.com/holdfast-dev/holdfast/test/lab/mkimage"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
@@ -61,12 +62,9 @@ func (s *stage) addKustomization(name, path, ending string) {
 var remoteBase = regexp.MustCompile(`https://\S+//(config/\w+)\S+`)
 
 func (r *repository) install(s *stage) {
-	for _, h := range s.Lab.Hosts() { // in place of make push
-		for _, image := range []string{"manager", "witness"} {
-			tag, err := h.Command(s.Ctx, s.path("bin", "ctr"), "-n", "k8s.io", "images", "tag", "holdfast.dev/"+image+":dev", "registry.example.com/holdfast/"+image+":COMMIT")
-			s.Must(err)
-			s.Must(tag.Run())
-		}
+	for _, name := range []string{"manager", "witness"} { // in place of make push
+		s.load(mkimage.Image{Reference: "registry.example.com/holdfast/" + name + ":COMMIT", Entrypoint: []string{"/" + name}, User: "65532:65532",
+			Files: []mkimage.File{{Source: s.path("build", name), Target: "/" + name, Mode: 0o755}}})
 	}
 	s.shell("mkdir -p git/holdfast/install git/holdfast/settings git/shop\ncp -rL " + s.Lab.Root() + "/config git")
 	s.write("git/holdfast/install/kustomization.yaml", remoteBase.ReplaceAllString(s.Block(gitOpsPage, "yaml", "?ref=COMMIT"), "../../$1"))

@@ -23,7 +23,7 @@ import (
 
 func newStageOnRBD(t *testing.T) *stage {
 	t.Helper()
-	s := newStageOn(t, &onCeph, cluster.Options{Storage: []string{lab.CephClass, lab.RBDClass}, Agents: true})
+	s := newStageOn(t, &onCeph, cluster.Options{Storage: []string{lab.CephClass, lab.RBDClass}})
 	s.WaitLimit = 8 * time.Minute
 	return s
 }
@@ -58,6 +58,7 @@ func TestBanEndsTheWaitOnRBD(t *testing.T) {
 // TestDatabaseOnRBDLeavesADarkHost loses each guest once together with its BMC. Only Ceph's blocklist stands between two writers.
 func TestDatabaseOnRBDLeavesADarkHost(t *testing.T) {
 	s := newStageOnRBD(t)
+	s.Must(s.SetAgents(s.Wait(), true))
 	s.Must(s.SetBlocklistLevel(s.Wait(), true))
 	db := s.startDatabaseOnRBD("dark")
 	db.guard("{minimumProof: Detached}")
