@@ -41,8 +41,6 @@ import (
 
 const (
 	namespace = "holdfast-system"
-	// leaseDuration is the duration of the managers' Lease, set in cmd/manager.
-	leaseDuration = 5 * time.Second
 	// stallTime makes the leader send copies of its request, and leaves a busy machine more than a second for the next
 	// request. TestElection in cmd/manager checks the promised 2 s.
 	stallTime = 1500 * time.Millisecond
