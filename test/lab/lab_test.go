@@ -576,7 +576,7 @@ func checkErrorMessages(t *testing.T, l *Lab, _ *corev1.Pod) {
 		{[]string{"up", "--lab", "Bad_Name"}, "lower-case letters"},
 		{[]string{"up", "--lab", testName("x"), "--hosts", "51"}, "use 1 to 50"},
 		{[]string{"up", "--lab", testName("x"), "--timings", "slow"}, "use default or fast"},
-		{[]string{"up", "--lab", testName("x"), "--site", "open"}, "use plain, hardened, cloud, compact or kube-router"},
+		{[]string{"up", "--lab", testName("x"), "--site", "open"}, "use plain, hardened, cloud, compact, kubeadm or kube-router"},
 		{[]string{"cloud", "terminate", "host-1", "--lab", l.Name()}, "`bin/lab up --site cloud --lab " + l.Name()},
 		{[]string{"volume", "create", "v", "--class", "nfs", "--lab", l.Name()}, "use enforcing or permissive"},
 		{[]string{"up", "--lab", testName("x"), "--storage", "nfs"}, "use ceph, hosted, migrated or several of them"},
