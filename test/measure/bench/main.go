@@ -112,7 +112,8 @@ func (o options) missing() (missingCases, error) {
 		return w, err
 	}
 	usages, err := figures.LoadUsages(o.usages(), o.seed)
-	w.outage, w.usage = o.outage > 0 && len(outages) == 0, o.witnessed+o.hung+o.witnessedPrompt+o.hungPrompt > 0 && len(usages) == 0
+	w.outage = o.outage > 0 && len(outages) == 0
+	w.usage = o.measuresUsage() && len(usages) == 0
 	return w, err
 }
 
@@ -146,11 +147,18 @@ func (o options) fenceBudget() int32 {
 
 // tables returns the files that this run writes to.
 func (o options) tables() []string {
-	if o.outage == 0 {
-		return []string{o.rows(), o.usages()}
+	tables := []string{o.rows()}
+	if o.measuresUsage() {
+		tables = append(tables, o.usages())
 	}
-	return []string{o.rows(), o.usages(), o.outages()}
+	if o.outage > 0 {
+		tables = append(tables, o.outages())
+	}
+	return tables
 }
+
+// measuresUsage reports whether a case has agents, without which the programs are not measured.
+func (o options) measuresUsage() bool { return o.witnessed+o.hung+o.witnessedPrompt+o.hungPrompt > 0 }
 
 // resume returns the commit to measure, and leaves only its rows of the seed in the tables.
 func resume(seed uint64, tables ...string) (commit string, err error) {

@@ -62,6 +62,9 @@ func (o peerOptions) missing() ([]figures.PeerCase, error) {
 }
 
 func runPeers(ctx context.Context, o peerOptions) (err error) {
+	if err := o.checkouts.Check(); err != nil {
+		return err
+	}
 	commit, err := resume(o.seed, o.rows())
 	if err != nil {
 		return err
@@ -73,9 +76,6 @@ func runPeers(ctx context.Context, o peerOptions) (err error) {
 	if len(cases) == 0 {
 		campaign.Logf("every row of seed %d exists; use another --seed for another run", o.seed)
 		return o.summarise("")
-	}
-	if err := o.checkouts.Check(); err != nil {
-		return err
 	}
 	load := loadAverage()
 	campaign.Logf("%d cases, load average %s", len(cases), load)
