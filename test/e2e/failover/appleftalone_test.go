@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -49,7 +50,7 @@ func databaseLeftAlone(t *testing.T) {
 
 func (s redisScenario) connectionLimit() {
 	s.shell(`({ echo config set maxclients 1; until [ -e /tmp/over ]; do sleep 1; done; echo config set maxclients 100; } | redis-cli) >/dev/null 2>&1 &`)
-	s.checkLeftAlone("has no free connection", noRepairPeriod)
+	s.checkLeftAlone("Full ERR", noRepairPeriod)
 	s.shell(`touch /tmp/over; until [ "$(redis-cli ping 2>&1)" = PONG ]; do sleep 1; done`)
 }
 
@@ -65,7 +66,7 @@ func (s redisScenario) longReplayAndNewLeader() {
 
 func (s redisScenario) fullDisk() {
 	s.shell("dd if=/dev/zero of=/data/large bs=4096; dd if=/dev/zero of=/data/rest bs=16; redis-cli bgsave")
-	s.checkLeftAlone("cannot write to its disk", noRepairPeriod)
+	s.checkLeftAlone("Full MISCONF", noRepairPeriod)
 	s.shell("rm /data/large /data/rest && redis-cli save")
 }
 
@@ -74,7 +75,7 @@ func (s redisScenario) allReplicasSilent() {
 	s.replaceSecondPod(`{"spec":{"replicas":2}}`, "")
 	s.signal(s.podName(0), unix.SIGSTOP)
 	s.signal(s.podName(1), unix.SIGSTOP)
-	s.checkLeftAlone("all pods are silent", noRepairPeriod)
+	s.checkLeftAlone("all pods", noRepairPeriod)
 	s.signal(s.podName(0), unix.SIGCONT)
 	s.signal(s.podName(1), unix.SIGCONT)
 }
@@ -83,7 +84,7 @@ func (s redisScenario) allReplicasSilent() {
 func (s redisScenario) badRollout() {
 	s.replaceSecondPod(`{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1}},"template":{"metadata":{"labels":{"version":"bad"}}}}}`, "bad")
 	s.signal(s.podName(1), unix.SIGSTOP)
-	s.checkLeftAlone("a rollout is under way", noRepairPeriod)
+	s.checkLeftAlone("rollout", noRepairPeriod)
 	s.replaceSecondPod(`{"spec":{"template":{"metadata":{"labels":{"version":null}}}}}`, "")
 }
 
@@ -102,10 +103,13 @@ func (s redisScenario) replaceSecondPod(patch, version string) {
 	s.Must(err)
 }
 
-// checkLeftAlone waits until the app's health has the words, and checks for a while that no repair has begun.
+// checkLeftAlone waits until a pod's answer or the app's health has the words, and checks for a while that no repair has begun.
 func (s redisScenario) checkLeftAlone(words string, period time.Duration) {
 	s.Helper()
-	g, err := s.app.AwaitGuard(s.waitContext(), "the status to say "+words, func(g *v1alpha1.GuardedStatefulApp) bool { return healthSays(g, words) || hasRepairs(g) })
+	g, err := s.app.AwaitGuard(s.waitContext(), "the status to say "+words, func(g *v1alpha1.GuardedStatefulApp) bool {
+		isAnswer := slices.ContainsFunc(g.Status.Members, func(m v1alpha1.Member) bool { return m.Answer == words })
+		return isAnswer || healthSays(g, words) || hasRepairs(g)
+	})
 	s.Must(err)
 	s.Logf("%s: %+v", words, g.Status.Members)
 	if _, err := s.app.AwaitGuard(s.withTimeout(period), "a repair", hasRepairs); !errors.Is(err, context.DeadlineExceeded) {

@@ -45,7 +45,9 @@ func drainedPair(t *testing.T) {
 	working, err := s.AwaitAnyPod(s.waitContext(), "the worker to write again", works)
 	s.Must(err)
 	s.markTime("recovered")
-	s.checkContains(working.Name, letIn(working).Message, "beside the pods that use its volumes")
+	if condition := letIn(working); condition.Status != corev1.ConditionTrue {
+		s.Errorf("%s has not passed the gate: %+v", working.Name, condition)
+	}
 
 	s.remove(worker)
 	s.Must(s.AwaitGone(s.waitContext(), working))

@@ -81,7 +81,11 @@ func observeRefusesNothing(t *testing.T) {
 	})
 	s.markTime("detected")
 	pod := cluster.Namespace + "/" + placed[0].Name
-	s.checkContains("status.next", h.Status.Next, "mode Observe", "would have held "+pod, "kept "+pod+" in traffic")
+	for _, action := range []string{v1alpha1.WouldHold, v1alpha1.WouldKeepTraffic} {
+		if !slices.ContainsFunc(h.Status.InEnforce, func(a v1alpha1.EnforceAction) bool { return a.Action == action && a.Target == pod }) {
+			s.Errorf("status.inEnforce lacks %s of %s: %+v", action, pod, h.Status.InEnforce)
+		}
+	}
 	for _, command := range [][]string{
 		{"drain", host, "--ignore-daemonsets", "--delete-emptydir-data", "--skip-wait-for-delete-timeout=1", "--timeout=80s"},
 		{"delete", "pod", "-n", cluster.Namespace, placed[0].Name, "--force", "--grace-period=0"},

@@ -7,7 +7,6 @@ package failover
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -157,7 +156,7 @@ func shutDownAndAttested(t *testing.T) {
 	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
 	s.Must(s.host.ShutDownUntold(s.ctx))
 	s.awaitIncident("the wait for the reboot", func(h *v1alpha1.HostIncident) bool {
-		return h.Status.Verdict == "Silent" && strings.Contains(h.Status.Next, "announced a shutdown")
+		return h.Status.Verdict == "Silent" && h.Status.ShutdownAnnouncedAt != nil
 	})
 	_, err := s.Shell(s.ctx, "kubectl guard attest "+s.host.Name()+" --override --reason 'both power cords are pulled' --yes")
 	s.Must(err)

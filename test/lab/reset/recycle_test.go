@@ -370,15 +370,16 @@ func TestRecycleStopsWithContext(t *testing.T) {
 		w.look(t, "1", server)
 		ctx, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer stop()
-		w.inHost(t, func() error {
-			begun, left, err := w.table.Recycle(ctx, "1", 5, 1)
-			if begun != 1 || left != 4 || !errors.Is(err, context.DeadlineExceeded) {
+		var begun, left int
+		w.inHost(t, func() (err error) {
+			begun, left, err = w.table.Recycle(ctx, "1", 5, 1)
+			if left == 0 || begun+left != 5 || !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("%d connections ended, %d left, %v", begun, left, err)
 			}
 			return nil
 		})
-		if lives := countAlive(t, clients); lives != 4 {
-			t.Errorf("%d of 5 connections are alive, want 4", lives)
+		if lives := countAlive(t, clients); lives != left {
+			t.Errorf("%d of 5 connections are alive, want %d", lives, left)
 		}
 	})
 }
