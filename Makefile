@@ -383,7 +383,7 @@ test-successors: check-root deps components ### Reboot and then lose the host of
 
 .PHONY: test-ec2
 test-ec2: check-root deps components ### Test the EC2 driver against moto, and fence a host by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
-	@test -x "$(MOTO)" || micromamba create -y -q -p $(CURDIR)/out/moto -c conda-forge moto=5.1.22
+	@test -x "$(MOTO)" || $(call from_conda,$(CURDIR)/out/moto,moto=5.1.22)
 	@$(extended) -run TestConformance ./test/e2e/ec2 -args -moto "$(MOTO)"
 	@$(alone) $(extended) -timeout 30m -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
 
@@ -429,7 +429,7 @@ test-cni: check-root deps components ### Play a hold and a failover on the netwo
 
 .PHONY: test-versions
 test-versions: check-root deps components ### Play a hold and a failover on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
-	@test -x "$(OLDEST_KUBERNETES)/kube-apiserver" || micromamba create -y -q -p $(CURDIR)/out/kubernetes-1.30 -c conda-forge kubernetes-server=1.30.3
+	@test -x "$(OLDEST_KUBERNETES)/kube-apiserver" || $(call from_conda,$(CURDIR)/out/kubernetes-1.30,kubernetes-server=1.30.3)
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
 
 .PHONY: test-machines

@@ -104,8 +104,8 @@ func (l *Lab) startBalancer(ctx context.Context) error {
 	return l.awaitAPI(ctx, 1, "balancer", id)
 }
 
-// labelMembers gives their Nodes the label that a kubelet may not set itself.
-func (l *Lab) labelMembers(ctx context.Context) error {
+// finishMembers does what needs their Nodes. Those get the label that a kubelet may not set itself.
+func (l *Lab) finishMembers(ctx context.Context) error {
 	if l.Site() == KubeadmSite {
 		return l.finishKubeadm(ctx)
 	}

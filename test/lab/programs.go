@@ -41,11 +41,10 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if l.has(CephClass) {
 		specs = append(specs, components.CSIAddonsSpecs()...)
 	}
-	if l.compact() {
-		specs = append(specs, components.EtcdctlSpec())
-	}
 	if l.Site() == KubeadmSite {
 		specs = append(specs, components.KubeadmSpec())
+	} else if l.compact() {
+		specs = append(specs, components.EtcdctlSpec())
 	}
 	if l.cloud() {
 		specs = append(specs, components.CloudSpec())

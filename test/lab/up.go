@@ -202,7 +202,7 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 			return err
 		}
 	}
-	if err := l.labelMembers(ctx); err != nil {
+	if err := l.finishMembers(ctx); err != nil {
 		return err
 	}
 	if err := l.startClasses(ctx); err != nil {

@@ -7,9 +7,6 @@ package cluster
 
 import (
 	"context"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -17,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/hack/pages"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
@@ -99,16 +95,6 @@ func (s *Stage) Run(args ...string) string {
 	out, err := s.Kubectl(s.Wait(), args...)
 	s.Must(err)
 	return out
-}
-
-// Block returns the only example on a page of the manual that has the words.
-func (s *Stage) Block(page, language, words string) string {
-	s.T.Helper()
-	text, err := os.ReadFile(filepath.Join(s.Lab.Root(), page))
-	s.Must(err)
-	block, err := pages.Block(string(text), language, words)
-	s.Must(err)
-	return strings.TrimSpace(block)
 }
 
 // WantOneWriter ends the test if the app's volume has had two writers, or has lost an acknowledged line.
