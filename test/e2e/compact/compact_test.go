@@ -125,7 +125,9 @@ func TestEtcdKeepsItsQuorum(t *testing.T) {
 	s.Must(err)
 	ledger, err := s.ProcessOf(pod, "ledger")
 	s.Must(errors.Join(err, s.host.KillKubelet(s.Ctx), ledger.Signal(unix.SIGSTOP)))
-	s.OpenIncident(s.host, "the refusal", cluster.BlockedBy(plan.BlockEtcdQuorum))
+	s.OpenIncident(s.host, "the refusal", func(i *v1alpha1.HostIncident) bool { // it is Blocked only after ten minutes
+		return strings.Contains(i.Status.Next, string(plan.CheckEtcdQuorum))
+	})
 	s.wantNoPowerLoss(s.host, began)
 	s.Must(s.PatchGuard(s.Ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Hold"}}}`))
 	s.Must(errors.Join(ledger.Signal(unix.SIGCONT), s.host.StartKubelet(s.Ctx)))
