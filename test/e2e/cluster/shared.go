@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"testing"
 	"time"
 )
 
@@ -21,19 +22,22 @@ type Shared struct {
 	// LabName is the name of its lab. Run sets it.
 	LabName string
 
-	used bool
-	err  error
+	stays bool
+	used  bool
+	err   error
+	// users counts the tests that have begun and not ended. spoiled is true once one has failed, perhaps in the middle of a fault.
+	users   int
+	spoiled bool
 }
 
 // Run runs the tests, removes the lab if a test has used it, and returns the exit code. The lab's name begins with the
 // prefix. If the environment variable HOLDFAST_E2E_LAB names a lab, that one is used instead, and stays.
 func (s *Shared) Run(prefix string, tests func() int) int {
-	var stays bool
-	if s.LabName, stays = os.LookupEnv("HOLDFAST_E2E_LAB"); !stays {
+	if s.LabName, s.stays = os.LookupEnv("HOLDFAST_E2E_LAB"); !s.stays {
 		s.LabName = fmt.Sprintf("%s-%d", prefix, os.Getpid())
 	}
 	code := tests()
-	if stays || !s.used {
+	if s.stays || !s.used {
 		s.Detach()
 	} else if err := TearDown(context.Background(), s.Cluster, s.LabName); err != nil {
 		fmt.Fprintln(os.Stderr, "removing the lab:", err)
@@ -42,14 +46,31 @@ func (s *Shared) Run(prefix string, tests func() int) int {
 	return code
 }
 
-// Use calls setUp for the first test, and returns that call's error to every test. A failed setup is not tried again,
+// use calls setUp for the first test, and for the one after a failed test. A failed setup is not tried again,
 // because it would fail for the same reason.
-func (s *Shared) Use(setUp func(context.Context) error) error {
+func (s *Shared) use(t testing.TB, setUp func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), SetUpTimeout)
+	defer cancel()
+	if s.needsNewLab() {
+		t.Log("an earlier test has failed, so this one gets a new lab")
+		if err := TearDown(ctx, s.Cluster, s.LabName); err != nil {
+			t.Log("removing the old lab:", err)
+		}
+		*s = Shared{LabName: s.LabName}
+	}
+	s.users++
+	t.Cleanup(func() {
+		s.users--
+		s.spoiled = s.spoiled || t.Failed()
+	})
 	if !s.used {
 		s.used = true
-		ctx, cancel := context.WithTimeout(context.Background(), SetUpTimeout)
-		defer cancel()
 		s.err = setUp(ctx)
 	}
 	return s.err
+}
+
+func (s *Shared) needsNewLab() bool {
+	mayGo := s.users == 0 && !s.stays
+	return s.spoiled && s.err == nil && mayGo
 }

@@ -45,10 +45,10 @@ func NewStage(t *testing.T, c *Cluster, limit time.Duration) *Stage {
 	return s
 }
 
-// Stage calls Use, and returns the shared cluster for a test that may take this long.
+// Stage returns the shared cluster for a test that may take this long.
 func (s *Shared) Stage(t *testing.T, limit time.Duration, setUp func(context.Context) error) *Stage {
 	t.Helper()
-	err := s.Use(setUp)
+	err := s.use(t, setUp)
 	stage := NewStage(t, s.Cluster, limit)
 	if err != nil {
 		t.Fatal("cannot set up the cluster: ", err)

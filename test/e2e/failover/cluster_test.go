@@ -43,6 +43,7 @@ func TestMain(m *testing.M) {
 }
 
 func setUp(ctx context.Context) (err error) {
+	shared.otherApps = nil
 	agents := *full || *withAgents
 	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site),
 		APIServers: 2, FenceBudget: 50, Agents: agents, FenceAgents: *full, Databases: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
