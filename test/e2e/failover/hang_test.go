@@ -267,10 +267,10 @@ var unattachedApp = cluster.AppSpec{Name: "limit", Kind: "StatefulSet", Class: "
 // that is served to every host has two writers until the host is heard again. Then it is fenced at once.
 func singleDeviceLimit(t *testing.T) {
 	s := startScenario(t, freeHost, unattachedApp)
-	s.Must(s.host.SetBMCMode(s.ctx, bmc.LieOff))
 	s.markFault()
 	s.Must(s.host.Cut(s.ctx, fault.Peers, fault.Both))
 	s.Must(s.host.Cut(s.ctx, fault.API, fault.Both))
+	s.Must(s.host.SetBMCMode(s.ctx, bmc.LieOff)) // while the host is still heard, a reading would expose the device
 	s.awaitIncident("a false proof", conditionIsTrue(v1alpha1.ConditionProofEstablished))
 	s.markTime("proven")
 	if !s.host.Powered() {
