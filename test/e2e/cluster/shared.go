@@ -54,7 +54,7 @@ func (s *Shared) use(t testing.TB, setUp func(context.Context) error) error {
 	if s.needsNewLab() {
 		t.Log("an earlier test has failed, so this one gets a new lab")
 		if err := TearDown(ctx, s.Cluster, s.LabName); err != nil {
-			t.Log("removing the old lab:", err)
+			t.Error("removing the old lab:", err)
 		}
 		*s = Shared{LabName: s.LabName}
 	}

@@ -45,8 +45,8 @@ func drainedPair(t *testing.T) {
 	working, err := s.AwaitAnyPod(s.waitContext(), "the worker to write again", works)
 	s.Must(err)
 	s.markTime("recovered")
-	if condition := letIn(working); condition.Status != corev1.ConditionTrue {
-		s.Errorf("%s has not passed the gate: %+v", working.Name, condition)
+	if condition := letIn(working); condition.Status != corev1.ConditionTrue || working.Spec.NodeSelector[corev1.LabelHostname] == "" {
+		s.Errorf("the gate has not tied %s to a node: %+v, nodeSelector %v", working.Name, condition, working.Spec.NodeSelector)
 	}
 
 	s.remove(worker)

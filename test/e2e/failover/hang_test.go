@@ -298,13 +298,10 @@ func singleDeviceLimit(t *testing.T) {
 		})
 		return ended && len(h.Status.Attempts) > 2 && cluster.ConditionTrue(h.Status.Conditions, v1alpha1.ConditionBlocked)
 	})
-	_, err = s.AwaitNode(s.waitContext(), s.host.Name(), "only the taint that needs no proof", func(n *corev1.Node) bool {
+	s.apps = s.apps[:1] // the other app had two writers
+	s.powerOnAfter("only the taint that needs no proof", func(n *corev1.Node) bool {
 		return hasTaint(n, v1alpha1.TaintFenced) && !hasTaint(n, v1alpha1.TaintOutOfService)
 	})
-	s.Must(err)
-	s.apps = s.apps[:1] // the other app had two writers
-	s.Must(s.host.PowerOn(s.ctx))
-	s.awaitReturn()
 }
 
 // awaitPowerLoss waits until the host has lost its power.

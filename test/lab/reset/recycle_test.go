@@ -362,24 +362,28 @@ func TestRecycleUnknownRound(t *testing.T) {
 
 func TestRecycleStopsWithContext(t *testing.T) {
 	forEachFamily(t, func(t *testing.T, w *testNetwork) {
-		server := netip.AddrPortFrom(w.lost, port)
+		server := netip.AddrPortFrom(w.lost, recordedPort)
+		servers := w.serveRecorded(t, server)
 		var clients []net.Conn
 		for range 5 {
 			clients = append(clients, dial(t, w.pod, server))
 		}
 		w.look(t, "1", server)
-		ctx, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		var begun, left int
-		w.inHost(t, func() (err error) {
-			begun, left, err = w.table.Recycle(ctx, "1", 5, 1)
-			if left == 0 || begun+left != 5 || !errors.Is(err, context.DeadlineExceeded) {
+		go func() {
+			<-servers.changed
+			stop()
+		}()
+		w.inHost(t, func() error {
+			begun, left, err := w.table.Recycle(ctx, "1", 5, 1)
+			if begun != 1 || left != 4 || !errors.Is(err, context.Canceled) {
 				t.Errorf("%d connections ended, %d left, %v", begun, left, err)
 			}
 			return nil
 		})
-		if lives := countAlive(t, clients); lives != left {
-			t.Errorf("%d of 5 connections are alive, want %d", lives, left)
+		if lives := countAlive(t, clients); lives != 4 {
+			t.Errorf("%d of 5 connections are alive, want 4", lives)
 		}
 	})
 }
