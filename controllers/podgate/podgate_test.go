@@ -301,6 +301,10 @@ func TestGateBindsReadingReplicaToFirstHost(t *testing.T) {
 	}
 	s.reconcile(r)
 	s.expectAdmitted("db-5c-y", "node-2")
+	const why = "admitted on node node-2, beside the pods that use its volumes"
+	if got := s.pod("db-5c-y").Status.Conditions; !slices.ContainsFunc(got, func(c corev1.PodCondition) bool { return c.Message == why }) {
+		t.Errorf("no condition says %q: %v", why, got)
+	}
 }
 
 // concurrentWrites changes a pod just before its condition is patched, the given number of times.
