@@ -24,7 +24,8 @@ import (
 
 // AppSpec describes a ledger workload.
 type AppSpec struct {
-	// Name of the workload, of its GuardedStatefulApp, and value of the label app of its pods.
+	// Name of the workload, of its GuardedStatefulApp, and value of the label app of its pods. Its volume outlives a test,
+	// so the apps of one lab share a name only if they share Kind and Class too.
 	Name string
 	// Kind of the workload: StatefulSet or Deployment.
 	Kind string

@@ -132,7 +132,7 @@ func coldStart(t *testing.T) {
 
 // storagePathCut: a host that is well loses its path to the storage. The two apps that ask for it are moved.
 func storagePathCut(t *testing.T) {
-	s := startScenario(t, freeHost, hangingApp("stock"), hangingApp("bills"))
+	s := startScenario(t, freeHost, hangingApp("parcels"), hangingApp("bills"))
 	for _, p := range s.apps[1:] {
 		s.Must(p.PatchGuard(s.ctx, `{"spec":{"onApplicationFailure":{"action":"Migrate","afterSeconds":10}}}`))
 	}
