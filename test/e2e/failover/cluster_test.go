@@ -31,9 +31,11 @@ func TestMain(m *testing.M) {
 	flag.Var(&chosenPart, "part", "run only a part of the selected variants, such as 2/5")
 	flag.Parse()
 	code := shared.Run("e2e", m.Run)
-	if *cases != "" && dealt == 0 {
-		fmt.Fprintf(os.Stderr, "-cases %q selects no variant: correct it, or add -full\n", *cases)
-		code = 1
+	for _, selector := range selectors() {
+		if !matched[selector] {
+			fmt.Fprintf(os.Stderr, "-cases: %q selects no variant: give the beginning of its name, or add -full\n", selector)
+			code = 1
+		}
 	}
 	if err := reportTimes(); err != nil {
 		fmt.Fprintln(os.Stderr, "writing the table of times:", err)

@@ -8,7 +8,6 @@ package failover
 import (
 	"flag"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -60,14 +59,20 @@ func runCase(t *testing.T, number int, variants ...variant) {
 	t.Logf("%d of %d variants were selected", played, len(variants))
 }
 
+// matched has the selectors that have selected a variant.
+var matched = map[string]bool{}
+
+func selectors() []string { return strings.FieldsFunc(*cases, func(r rune) bool { return r == ',' }) }
+
 func selected(number int, variant string) bool {
-	if *cases == "" {
-		return true
+	found := len(selectors()) == 0
+	for _, selector := range selectors() {
+		n, beginning, _ := strings.Cut(strings.TrimSpace(selector), "/")
+		if n == strconv.Itoa(number) && strings.HasPrefix(variant, beginning) {
+			matched[selector], found = true, true
+		}
 	}
-	return slices.ContainsFunc(strings.Split(*cases, ","), func(c string) bool {
-		n, beginning, _ := strings.Cut(c, "/")
-		return n == strconv.Itoa(number) && strings.HasPrefix(variant, beginning)
-	})
+	return found
 }
 
 // timings returns the timings of the lab to create.
