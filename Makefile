@@ -299,7 +299,7 @@ test-unit: bin/gotestsum ## Run the same tests without the linter.
 .PHONY: test-cluster
 test-cluster: check-root deps ## Test on real API servers, databases and labs, validate the packaging, and run the race detector (root; 30 minutes).
 	@hack/debian-packages $(debian_servers) $(debian_lab)
-	@# The two lists run side by side and take about equally long. The last one gets only the CPU that the other leaves.
+	@# The two lists run side by side and take about equally long. The last one yields the CPU to the other.
 	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers -- test-bundle test-envtest test-storage test-race
 
 .PHONY: qualify
