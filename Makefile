@@ -299,8 +299,8 @@ test-unit: bin/gotestsum ## Run the same tests without the linter.
 .PHONY: test-cluster
 test-cluster: check-root deps ## Test on real API servers, databases and labs, validate the packaging, and run the race detector (root; 30 minutes).
 	@hack/debian-packages $(debian_servers) $(debian_lab)
-	@# The two lists run side by side, and the last yields the CPU. test-envtest cannot yield: an API server ends a write after 34 s.
-	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers test-envtest -- test-bundle test-storage test-race
+	@# The two lists run side by side, and the last yields the CPU. Tests that need much of it would miss their deadlines there.
+	@MAKE=$(MAKE) hack/stages components -- test-lab test-handover test-servers test-envtest test-race -- test-bundle test-storage
 
 .PHONY: qualify
 qualify: check-root ## Run every suite that has not passed for VERSION, or those in SUITES, and record the results (root; over ten hours).
