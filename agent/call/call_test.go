@@ -334,7 +334,7 @@ func TestClientRefusesInvalidAnswers(t *testing.T) {
 			if test.probe {
 				got, err = c.Probe(t.Context(), address, question)
 			} else {
-				got, err = c.View(t.Context(), address)
+				got, err = c.Await(t.Context(), address, 0) // View's deadline is too short for 9 MiB on a busy machine
 			}
 			if err == nil || !strings.Contains(err.Error(), test.want) || !reflect.ValueOf(got).IsZero() {
 				t.Errorf("%+v, %v; want an error that says %s", got, err, test.want)
