@@ -32,7 +32,7 @@ func TestNodeHealthCheck(t *testing.T) {
 	s.write("check.yaml", s.Block(healthCheckPage, "yaml", "NodeHealthCheck"))
 	s.undo("kubectl delete -f check.yaml --ignore-not-found")
 	s.eventually("kubectl apply -f check.yaml")
-	s.eventually(`kubectl get nodehealthcheck workers -o jsonpath='{.status.phase}' | grep -x Enabled`)
+	s.awaitIdleCheck()
 	s.shell(fmt.Sprintf(`kubectl patch nodehealthcheck workers --type json -p '[{"op":"replace","path":"/spec/escalatingRemediations/0/timeout","value":"%s"},
 		{"op":"replace","path":"/spec/unhealthyConditions","value":[{"type":"Ready","status":"Unknown","duration":"5s"},{"type":"Ready","status":"False","duration":"5s"}]}]'`,
 		holdfastTimeout))
@@ -121,4 +121,11 @@ func (s *stage) awaitEndOfRemediation() {
 	s.T.Helper()
 	s.eventually(`left=$(kubectl get hostremediations,fenceagentsremediations -A -o name && kubectl get nodes -o name -l ` + excludeLabel + `)
 		test -z "$left"`)
+	s.awaitIdleCheck()
+}
+
+// awaitIdleCheck waits until the check's status lists no remediation. Until then, the operator's webhook forbids its deletion.
+func (s *stage) awaitIdleCheck() {
+	s.T.Helper()
+	s.eventually(`kubectl get nodehealthcheck workers -o jsonpath='{.status.phase}' | grep -x Enabled`)
 }
