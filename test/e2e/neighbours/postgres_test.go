@@ -8,6 +8,7 @@ package neighbours
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -68,19 +69,23 @@ func message(kind, body string) []byte {
 }
 
 // exchange sends a message, and reads the answers until the server is ready for the next one.
+//
+// It also reads on after an error. Closing a socket with unread data sends a reset, which conntrack sometimes ignores. A later
+// connection from that port would then reach the same server, although it has left the Service.
 func exchange(conn io.Writer, answers io.Reader, request []byte) ([]string, error) {
 	if _, err := conn.Write(request); err != nil {
 		return nil, err
 	}
 	var rows []string
+	var refusal error
 	for {
 		var head [5]byte
 		if _, err := io.ReadFull(answers, head[:]); err != nil {
-			return nil, err
+			return nil, cmp.Or(refusal, err)
 		}
 		body := make([]byte, binary.BigEndian.Uint32(head[1:])-4)
 		if _, err := io.ReadFull(answers, body); err != nil {
-			return nil, err
+			return nil, cmp.Or(refusal, err)
 		}
 		switch head[0] {
 		case 'R':
@@ -90,9 +95,9 @@ func exchange(conn io.Writer, answers io.Reader, request []byte) ([]string, erro
 		case 'D': // the number of columns, then the length and the text of each
 			rows = append(rows, string(body[6:6+max(0, int32(binary.BigEndian.Uint32(body[2:])))]))
 		case 'E':
-			return nil, parseError(body)
+			refusal = parseError(body)
 		case 'Z':
-			return rows, nil
+			return rows, refusal
 		}
 	}
 }
