@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
@@ -185,8 +187,8 @@ var attachmentOverrideKey = clusterOverrideKey
 // Implementation: The policies for evictions and labelling depend on these keys.
 var namespaceKeys = keysRule("NamespaceKeys").tolerating(copiedLists)
 
-// namespaceFinalize: The finalizers in the `spec` of a namespace with guarded claims or held pods cannot be removed.
-// The other rules read that namespace's annotations.
+// namespaceFinalize: A finalizer in the `spec` of a namespace with guarded claims or held pods can be removed only if
+// the finalizer `kubernetes` stays. The other rules read that namespace's annotations.
 //
 // Remedy: Kubernetes' namespace controller is exempt. Leave the finalizers. A namespace that is being deleted disappears
 // once its pods have stopped, or once Holdfast has released them.
@@ -194,7 +196,8 @@ var namespaceFinalize = rule{
 	name:       "NamespaceFinalize",
 	operations: on(update),
 	allow: "variables.holdfast || " + requestedBy(namespaceController) + " || !variables.listed || (has(oldObject.spec) && has(oldObject.spec.finalizers)" +
-		" ? oldObject.spec.finalizers.all(f, has(object.spec) && has(object.spec.finalizers) && f in object.spec.finalizers) : true)",
+		" ? oldObject.spec.finalizers.all(f, has(object.spec) && has(object.spec.finalizers) && f in object.spec.finalizers) : true)" +
+		" || (has(object.spec) && has(object.spec.finalizers) && " + quote(string(corev1.FinalizerKubernetes)) + " in object.spec.finalizers)",
 	message: "'taking finalizers off the spec of ' + variables.subject + ' is refused: it has guarded pods, and their protection needs the namespace. " +
 		"Leave them: a namespace that is being deleted ends by itself once its pods have stopped or Holdfast has released them: kubectl get hi'",
 }

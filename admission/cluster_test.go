@@ -124,9 +124,11 @@ func volumeAttachment(labels, annotations map[string]string) func(string) client
 	}
 }
 
-func namespace(annotations map[string]string) func(string) client.Object {
+const theirFinalizer corev1.FinalizerName = "example.com/cleanup"
+
+func namespace(annotations map[string]string, finalizers ...corev1.FinalizerName) func(string) client.Object {
 	return func(name string) client.Object {
-		return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations}}
+		return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations}, Spec: corev1.NamespaceSpec{Finalizers: finalizers}}
 	}
 }
 
@@ -262,9 +264,11 @@ var heldVolume = map[string]string{v1alpha1.LabelGuardedVolume: "true", v1alpha1
 var namespaceAttempts = map[string]clusterAttempt{
 	"the held names cannot be changed":                    {namespace(holdfastAnnotations), alice, change(otherHeld), namespacePolicy + "NamespaceKeys", nil},
 	"the held names cannot be removed through the status": {namespace(holdfastAnnotations), namespaceController, changeStatus(withoutHeld), namespacePolicy + "NamespaceKeys", nil},
-	"a namespace with guarded pods cannot be finalized":   {namespace(holdfastAnnotations), alice, finalize, namespacePolicy + "NamespaceFinalize", []string{"namespace x-", "has guarded pods"}},
-	"the namespace controller may finalize it":            {namespace(holdfastAnnotations), namespaceController, finalize, "", nil},
-	"a namespace without guarded pods may be finalized":   {namespace(nil), alice, finalize, "", nil},
+	"a namespace with guarded pods cannot be finalized":   {namespace(holdfastAnnotations), alice, finalize(), namespacePolicy + "NamespaceFinalize", []string{"namespace x-", "has guarded pods"}},
+	"others may remove their own finalizer":               {namespace(holdfastAnnotations, theirFinalizer), alice, finalize(corev1.FinalizerKubernetes), "", nil},
+	"their finalizer cannot replace that of Kubernetes":   {namespace(holdfastAnnotations, theirFinalizer), alice, finalize(theirFinalizer), namespacePolicy + "NamespaceFinalize", nil},
+	"the namespace controller may finalize it":            {namespace(holdfastAnnotations), namespaceController, finalize(), "", nil},
+	"a namespace without guarded pods may be finalized":   {namespace(nil), alice, finalize(), "", nil},
 	"Holdfast may change its annotations":                 {namespace(holdfastAnnotations), holdfast, change(withoutHeld), "", nil},
 	"others may change their own keys on a namespace":     {namespace(holdfastAnnotations), alice, change(theirLabel), "", nil},
 }
@@ -324,11 +328,13 @@ func afterDelete(who identity, do func(context.Context, client.Client, client.Ob
 	}
 }
 
-// finalize removes the finalizers from a namespace's spec.
-func finalize(ctx context.Context, c client.Client, o client.Object) error {
-	ns := o.(*corev1.Namespace)
-	ns.Spec.Finalizers = nil
-	return c.SubResource("finalize").Update(ctx, ns)
+// finalize removes all finalizers from a namespace's spec but those to be left.
+func finalize(left ...corev1.FinalizerName) func(context.Context, client.Client, client.Object) error {
+	return func(ctx context.Context, c client.Client, o client.Object) error {
+		ns := o.(*corev1.Namespace)
+		ns.Spec.Finalizers = left
+		return c.SubResource("finalize").Update(ctx, ns)
+	}
 }
 
 // guardedApp, claim and persistentVolume return objects for the other policies. Claims in the namespace claims are
