@@ -67,6 +67,8 @@ func (s stage) loadImages(p programs) {
 type result struct {
 	passed  bool
 	failure string
+	// namespace is known only after a failure.
+	namespace string
 	// output is the log of the case. After a failure it has the Events of the namespace, as "{source} reason: message".
 	output string
 }
@@ -125,6 +127,7 @@ func readReport(file string) (results, error) {
 			LeafNodeType, LeafNodeText, State string
 			CapturedGinkgoWriterOutput        string
 			Failure                           struct{ Message string }
+			SpecEvents                        []step
 		}
 	}
 	if err := json.Unmarshal(text, &suites); err != nil {
@@ -140,8 +143,21 @@ func readReport(file string) (results, error) {
 				continue
 			}
 			texts := slices.DeleteFunc(append(c.ContainerHierarchyTexts, c.LeafNodeText), func(s string) bool { return s == "" })
-			all[strings.Join(texts, " ")] = result{passed: c.State == "passed", failure: c.Failure.Message, output: c.CapturedGinkgoWriterOutput}
+			all[strings.Join(texts, " ")] = result{passed: c.State == "passed", failure: c.Failure.Message,
+				namespace: dumpedNamespace(c.SpecEvents), output: c.CapturedGinkgoWriterOutput}
 		}
 	}
 	return all, nil
+}
+
+type step struct{ Message string }
+
+// dumpedNamespace returns the first namespace whose Events a case has printed after its failure.
+func dumpedNamespace(steps []step) string {
+	for _, s := range steps {
+		if quoted, ok := strings.CutPrefix(s.Message, "Collecting events from namespace "); ok {
+			return strings.Trim(quoted, `".`)
+		}
+	}
+	return ""
 }

@@ -57,23 +57,22 @@ func TestKubernetes(t *testing.T) {
 	}
 }
 
-// timedOut finds the namespace, resource and name of a request that a case gave up on.
-var timedOut = regexp.MustCompile(`/namespaces/([^/"]+)/([^/"]+)/([^/"]+)": context deadline exceeded`)
-
-// addHiddenRefusals adds to a failure the refusal that the audit log has. A case that repeats a refused request until its time is
-// over may report only that its last try was cut short.
+// addHiddenRefusals adds to a failure the refusals in its namespace that the audit log has. A case that repeats a refused
+// request until its time is over may report only that its last try was cut short, or was never sent.
 func (s stage) addHiddenRefusals(all results) {
 	for name, r := range all {
-		object := timedOut.FindStringSubmatch(r.failure)
-		if object == nil {
+		if r.namespace == "" || !strings.Contains(r.failure, "context deadline") {
 			continue
 		}
-		refused, err := s.Lab.Requests(events.Query{Namespace: object[1], Resource: object[2], Name: object[3],
+		refused, err := s.Lab.Requests(events.Query{Namespace: r.namespace,
 			Match: func(r events.Request) bool { return r.Mutating() && strings.Contains(r.Message, "denied request") }})
-		if s.Must(err); len(refused) > 0 {
-			r.failure += "\nan earlier try: " + refused[0].Message
-			all[name] = r
+		s.Must(err)
+		for _, request := range refused {
+			if !strings.Contains(r.failure, request.Message) {
+				r.failure += "\nrefused earlier: " + request.Message
+			}
 		}
+		all[name] = r
 	}
 }
 
