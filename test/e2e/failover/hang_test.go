@@ -50,7 +50,7 @@ func TestCase2HostHung(t *testing.T) {
 		variant{"the host of a database hangs", false, databaseHostHangs},
 		variant{"everything hangs", false, func(t *testing.T) { hungFenced(t, lab.HangDead) }},
 		variant{"the device ignores Off", false, deviceIgnoresOff},
-		variant{"limit of one device: it lies and every plane is silent", false, singleDeviceLimit}, // in a boot in which the device has not reported a false state yet
+		variant{"limit of one device: it lies and every plane is silent", false, singleDeviceLimit},
 		variant{"the device lies, the application answers", false, deviceLiesAppAnswers},
 		variant{"the device lies, the kernel answers", false, deviceLiesKernelAnswers},
 		variant{"the device lies, the lease moves", false, deviceLiesLeaseRenewed},
@@ -165,6 +165,7 @@ func deviceLiesAppAnswers(t *testing.T) {
 	s.checkWroteThroughout(until)
 	s.checkEndpointGaps(until)
 	s.checkLedgers()
+	s.forgetFalseReadings()
 }
 
 // deviceLiesKernelAnswers: userspace hangs and the kernel completes connects. That proves that the host has power,
@@ -183,6 +184,7 @@ func deviceLiesKernelAnswers(t *testing.T) {
 	s.checkSameContainers()
 	s.checkOnlyWriter()
 	s.checkLedgers()
+	s.forgetFalseReadings()
 }
 
 // deviceLiesLeaseRenewed: the leader cannot reach the host, but the host reaches the API. Its renewed lease contradicts
@@ -203,6 +205,7 @@ func deviceLiesLeaseRenewed(t *testing.T) {
 	s.checkLedgers()
 	if stepIs(v1alpha1.StepClosed)(end) {
 		s.checkSameContainers()
+		s.forgetFalseReadings()
 		return
 	}
 	// The device reported Off for longer than the time between two renewals, so Off was commanded and appeared to work.
@@ -223,6 +226,14 @@ func blockedFor(reason string) func(*v1alpha1.HostIncident) bool {
 		c := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
 		return c != nil && c.Status == metav1.ConditionTrue && c.Reason == reason
 	}
+}
+
+// forgetFalseReadings restarts the managers. Unless the host boots again, they hold a false reading of Off against its
+// device for five minutes, and would not fence with it in the next case.
+func (s *scenario) forgetFalseReadings() {
+	s.Helper()
+	s.Must(s.Scale(s.waitContext(), 0))
+	s.awaitHealthy()
 }
 
 // checkDeviceDistrusted checks that the device is no longer trusted, that nothing is released for longer than proof and
