@@ -29,6 +29,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
 // host is a collector with real listeners and a clock that the test advances.
@@ -64,7 +65,7 @@ func newHost(t *testing.T, change func(*Config)) *host {
 		Node:           "node-1",
 		BootIDPath:     write(t, filepath.Join(dir, "boot_id"), "2f8a4c1e-6a39-4ad8-9a3e-0a7f5e0b7c11\n"),
 		SystemUUIDPath: write(t, filepath.Join(dir, "product_uuid"), "4C4C4544-0051-3610-8052-B4C04F4D3232\n"),
-		KubeletURL:     "http://" + closedAddress(t) + "/healthz",
+		KubeletURL:     "http://" + ports.Reserve(t).String() + "/healthz",
 		RuntimeSocket:  filepath.Join(dir, "cri.sock"),
 		MountsPath:     filepath.Join(dir, "mounts"),
 		PressurePath:   filepath.Join(dir, "pressure"),
@@ -92,17 +93,6 @@ func newHost(t *testing.T, change func(*Config)) *host {
 	running.Go(func() { local.Run(ctx) })
 	t.Cleanup(func() { cancel(); running.Wait() })
 	return h
-}
-
-// closedAddress returns an address without a listener.
-func closedAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // silentListener accepts connections and never answers.

@@ -23,6 +23,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/probe"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
 func port(a net.Addr) int32 { return int32(a.(*net.TCPAddr).Port) }
@@ -37,15 +38,8 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-// closedPort returns a port without a listener. It is the local end of a connection, so that no later server gets it.
-func closedPort(t *testing.T) int32 {
-	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", listen(t).Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	return port(conn.LocalAddr())
-}
+// closedPort returns a port without a listener.
+func closedPort(t *testing.T) int32 { return port(ports.Reserve(t)) }
 
 // closingServer accepts connections, writes a few words and closes them at once.
 func closingServer(t *testing.T, words string) int32 {

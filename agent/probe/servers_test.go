@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
 	"github.com/holdfast-dev/holdfast/test/lab/pki"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
 // nobody runs the servers that refuse to run as root. They are those with something to prepare.
@@ -52,7 +53,7 @@ func runServer(t *testing.T, prepare, program []string) server {
 		t.Fatal(err)
 	}
 	writeCertificate(t, dir)
-	port := freePort(t)
+	port := port(ports.Reserve(t))
 	command := func(args []string) *exec.Cmd {
 		for i := range args {
 			args[i] = strings.NewReplacer("DIR", dir, "PORT", strconv.Itoa(int(port))).Replace(args[i])
@@ -167,7 +168,7 @@ func etcd(t *testing.T) string {
 
 // redis starts a Redis. Package redis-tools has the server under another name. Package redis-server would also start one
 // for the machine.
-const redis = "exec -a redis-server /usr/bin/redis-check-rdb --port PORT --dir DIR --save ''"
+const redis = "exec -a redis-server /usr/bin/redis-check-rdb --bind 127.0.0.1 --port PORT --dir DIR --save ''"
 
 // TestRealDatabases has each server started, hung and continued. A hung server's kernel goes on accepting connections.
 func TestRealDatabases(t *testing.T) {
@@ -325,15 +326,6 @@ func TestEtcdAlarms(t *testing.T) {
 	}
 }
 
-// freePort returns a port on which a server can listen.
-func freePort(t *testing.T) int32 {
-	l := listen(t)
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return port(l.Addr())
-}
-
 // writeCertificate writes a self-signed certificate and its key to the files cert and key.
 func writeCertificate(t *testing.T, dir string) {
 	t.Helper()
@@ -350,7 +342,7 @@ func writeCertificate(t *testing.T, dir string) {
 func TestRealDatabasesWithTLS(t *testing.T) {
 	const (
 		maria = "/usr/bin/mariadb-install-db --no-defaults --datadir=DIR/data --skip-test-db && echo \"CREATE USER 'holdfast-probe'@'%' REQUIRE SSL;\" >DIR/init.sql"
-		redis = "exec -a redis-server /usr/bin/redis-check-rdb --port 0 --tls-port PORT --tls-cert-file DIR/cert --tls-key-file DIR/key --tls-ca-cert-file DIR/cert --dir DIR --save '' --tls-auth-clients "
+		redis = "exec -a redis-server /usr/bin/redis-check-rdb --bind 127.0.0.1 --port 0 --tls-port PORT --tls-cert-file DIR/cert --tls-key-file DIR/key --tls-ca-cert-file DIR/cert --dir DIR --save '' --tls-auth-clients "
 	)
 	etcdWith := []string{etcd(t), "--data-dir=DIR/data", "--listen-peer-urls=http://127.0.0.1:0", "--listen-client-urls=https://127.0.0.1:PORT",
 		"--advertise-client-urls=https://127.0.0.1:PORT", "--cert-file=DIR/cert", "--key-file=DIR/key"}

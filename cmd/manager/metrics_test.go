@@ -29,6 +29,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/manager/metrics"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
 // newReviewServer returns an API server that knows two tokens. Only the user prometheus may get /metrics.
@@ -111,7 +112,7 @@ func scrape(t *testing.T, url, token string) (code int, body string) {
 }
 
 func TestMetricsAuthorization(t *testing.T) {
-	address := freeAddress(t)
+	address := ports.Reserve(t).String()
 	serveMetrics(t, options{metrics: address, metricsSecure: true})
 	for token, want := range map[string]int{
 		"":           http.StatusUnauthorized,
@@ -127,7 +128,7 @@ func TestMetricsAuthorization(t *testing.T) {
 
 // TestMetricsWithoutAuthorization covers the options of the first release, which served metrics without authorization.
 func TestMetricsWithoutAuthorization(t *testing.T) {
-	address := freeAddress(t)
+	address := ports.Reserve(t).String()
 	serveMetrics(t, options{metrics: address})
 	if got, _ := scrape(t, "http://"+address+"/metrics", ""); got != http.StatusOK {
 		t.Errorf("status %d, want 200", got)
@@ -175,7 +176,7 @@ func TestManagerServesMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := freeAddress(t)
+	address := ports.Reserve(t).String()
 	collector := metrics.New(mgr.GetCache(), clock.RealClock{}, func([]string) ([]string, int) { return nil, 0 })
 	if err := setupMetrics(mgr, options{metrics: address}, collector); err != nil {
 		t.Fatal(err)

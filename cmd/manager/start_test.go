@@ -14,18 +14,9 @@ import (
 	"testing"
 
 	"k8s.io/client-go/rest"
-)
 
-// freeAddress returns a local address that is not in use.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
+)
 
 func getStatus(ctx context.Context, url string) (int, error) {
 	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -43,7 +34,7 @@ func getStatus(ctx context.Context, url string) (int, error) {
 // even a refusal.
 func TestAwaitAPI(t *testing.T) {
 	for _, answer := range []int{http.StatusOK, http.StatusForbidden} {
-		health := freeAddress(t)
+		health := ports.Reserve(t).String()
 		var asked, healthy, ready atomic.Int32
 		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")

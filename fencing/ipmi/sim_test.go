@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -379,13 +380,20 @@ func (w *wire) answers(conn *net.UDPConn, to *net.UDPAddr) {
 	}
 }
 
-// freePort is a UDP port of the loopback that nobody has just now.
+var portsTried atomic.Int32
+
+// freePort returns a free UDP port of the loopback. It lies below the ports that the kernel hands out, so that no client
+// gets it while a BMC starts or restarts. Each process begins at another place.
 func freePort(t testing.TB) int {
 	t.Helper()
-	conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
+	const first, count, perProcess = 10000, 20000, 499
+	for range count {
+		port := first + (os.Getpid()*perProcess+int(portsTried.Add(1)))%count
+		if conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}); err == nil {
+			_ = conn.Close()
+			return port
+		}
 	}
-	defer conn.Close()
-	return conn.LocalAddr().(*net.UDPAddr).Port
+	t.Fatal("no UDP port is free")
+	return 0
 }

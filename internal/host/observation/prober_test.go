@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -56,17 +57,6 @@ func wrongProtocol(context.Context, string, string) (net.Conn, error) {
 		_ = there.Close()
 	}()
 	return here, nil
-}
-
-// closedPort returns a port of this machine on which nothing listens.
-func closedPort(t *testing.T) int {
-	t.Helper()
-	l := listen(t)
-	port := portNumber(l)
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return port
 }
 
 func listen(t *testing.T) net.Listener {
@@ -106,19 +96,19 @@ func TestProbes(t *testing.T) {
 		want  error // nil: the application answers; errUnhealthy: the host lives, whatever the application says; errRefused: the connection is refused
 	}{
 		{"TCP accepts", tcp(portNumber(listen(t))), dial, nil},
-		{"TCP refuses", tcp(closedPort(t)), dial, errRefused},
+		{"TCP refuses", tcp(ports.Reserve(t).Port), dial, errRefused},
 		{"TCP silent", tcp(1), noAnswer, syscall.ETIMEDOUT},
 		{"HTTP 200", web(status(200), ""), dial, nil},
 		{"HTTP 302 is not followed", web(status(302), ""), dial, nil},
 		{"HTTP 503", web(status(503), ""), dial, errUnhealthy},
-		{"HTTP refuses", web(closedPort(t), ""), dial, errRefused},
+		{"HTTP refuses", web(ports.Reserve(t).Port, ""), dial, errRefused},
 		{"HTTP, connection accepted by the kernel only", web(1, ""), acceptOnly, errUnhealthy},
 		{"HTTP, answer in another protocol", web(1, ""), wrongProtocol, errUnhealthy},
 		{"HTTPS, certificate not verified", web(portNumber(secure.Listener), "HTTPS"), dial, nil},
 		{"gRPC SERVING", rpc(serving, "well"), dial, nil},
 		{"gRPC NOT_SERVING", rpc(serving, "ill"), dial, errUnhealthy},
 		{"gRPC unknown service", rpc(serving, "none"), dial, errUnhealthy},
-		{"gRPC refuses", rpc(closedPort(t), ""), dial, errRefused},
+		{"gRPC refuses", rpc(ports.Reserve(t).Port, ""), dial, errRefused},
 		{"gRPC, connection closed", rpc(1, ""), wrongProtocol, errUnhealthy},
 		{"gRPC silent", rpc(1, ""), noAnswer, syscall.ETIMEDOUT},
 	}
@@ -190,7 +180,7 @@ func TestAskPortTellsKernelFromProcess(t *testing.T) {
 		port int
 		want evidence.Answer
 	}{
-		{"closed", dial, closedPort(t), evidence.AnswerReset},
+		{"closed", dial, ports.Reserve(t).Port, evidence.AnswerReset},
 		{"accepted, but no data", dial, portNumber(silent), evidence.AnswerAccepted},
 		{"TLS that requires a client certificate", dial, portNumber(answering), evidence.AnswerSpoke},
 		{"no packet comes back", noAnswer, 1, evidence.AnswerNone},

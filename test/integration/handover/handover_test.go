@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
 const (
@@ -336,7 +337,7 @@ type proxy struct {
 
 func newProxy(t *testing.T, to string) *proxy {
 	t.Helper()
-	return newProxyAt(t, "127.0.0.1:0", to)
+	return newProxyAt(t, ports.Reserve(t).String(), to)
 }
 
 func newProxyAt(t *testing.T, address, to string) *proxy {

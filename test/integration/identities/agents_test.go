@@ -20,6 +20,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -45,6 +46,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
 const agentNamespace = "holdfast-witness"
@@ -220,9 +222,10 @@ func checkAgentProcess(t *testing.T, cluster *envtest.Cluster, program string, s
 	if api.Host == "" { // the address may have no scheme
 		api.Host = cluster.Config.Host
 	}
-	port, gossip := freePort(t), freePort(t)
+	node := net.IPv4(127, 0, 0, 2)
+	address, gossip, health := ports.ReserveOn(t, node), ports.ReserveOn(t, node), ports.Reserve(t).String()
 	output := &bytes.Buffer{}
-	command := exec.Command(program, "--node=node-1", "--address=127.0.0.2", "--port="+port, "--gossip-port="+gossip, "--health=127.0.0.1:"+port,
+	command := exec.Command(program, "--node=node-1", "--address="+node.String(), "--port="+strconv.Itoa(address.Port), "--gossip-port="+strconv.Itoa(gossip.Port), "--health="+health,
 		"--seeds="+write("seeds", []byte(settings["seeds"])), "--authority="+write("ca.crt", []byte(settings["ca.crt"])), "--keys="+filepath.Join(dir, "keys"), "--identity="+dir,
 		"--lease-namespace="+agentNamespace,
 		"--token="+write("token", []byte(tokenOf(t, cluster, "node-1"))), "--api-ca="+write("api.crt", cluster.Config.CAData))
@@ -241,7 +244,7 @@ func checkAgentProcess(t *testing.T, cluster *envtest.Cluster, program string, s
 		}
 	}()
 	err = wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1:"+port+"/readyz", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+health+"/readyz", nil)
 		if err != nil {
 			return false, err
 		}
@@ -259,7 +262,7 @@ func checkAgentProcess(t *testing.T, cluster *envtest.Cluster, program string, s
 	defer manager.Close()
 	var view wire.View
 	wrong := wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) { // the agent may not have asked the API yet
-		view, err = manager.View(ctx, net.JoinHostPort("127.0.0.2", port))
+		view, err = manager.View(ctx, address.String())
 		return err == nil && view.Node == "node-1" && len(view.Hosts) == 1 && view.Hosts[0].API == wire.Alive, nil
 	})
 	if wrong != nil {
@@ -288,21 +291,6 @@ func managerIdentity(t *testing.T, cluster *envtest.Cluster) *identity.Identity 
 		t.Fatal(err)
 	}
 	return own
-}
-
-// freePort returns a port that no program listens on.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.2:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return port
 }
 
 // enableAgents enables or disables the agents.

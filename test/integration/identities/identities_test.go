@@ -14,7 +14,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -41,6 +40,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
 const namespace = "holdfast-system"
@@ -245,26 +245,12 @@ func kubeconfig(t *testing.T, cluster *envtest.Cluster, dir string) string {
 	return path
 }
 
-// freeAddress returns an address of this machine that no program listens on.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	if err := listener.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return address
-}
-
 // startManager starts the manager and stops it at the end of the test. It returns the address of /metrics.
 func startManager(t *testing.T, binary, kubeconfig string) (metrics string) {
 	t.Helper()
-	metrics = freeAddress(t)
+	metrics = ports.Reserve(t).String()
 	output := &bytes.Buffer{}
-	command := exec.Command(binary, "--leader-elect", "--health-probe-bind-address", freeAddress(t), "--metrics-bind-address", metrics, "--metrics-secure")
+	command := exec.Command(binary, "--leader-elect", "--health-probe-bind-address", ports.Reserve(t).String(), "--metrics-bind-address", metrics, "--metrics-secure")
 	command.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "POD_NAMESPACE="+namespace, "POD_NAME=manager-0", "NODE_NAME=node-9")
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	command.Stdout, command.Stderr = output, output

@@ -6,7 +6,6 @@
 package runbooks
 
 import (
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -24,14 +23,12 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
+	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
 
-// deadServer returns a client for a port of this machine on which nothing listens any more.
+// deadServer returns a client for a port of this machine on which nothing listens.
 func deadServer(t *testing.T) client.Client {
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	must(t, err)
-	must(t, listener.Close())
-	c, err := client.New(&rest.Config{Host: "https://" + listener.Addr().String(), QPS: -1}, client.Options{Scheme: envtest.Scheme(), Mapper: cluster.Client.RESTMapper()})
+	c, err := client.New(&rest.Config{Host: "https://" + ports.Reserve(t).String(), QPS: -1}, client.Options{Scheme: envtest.Scheme(), Mapper: cluster.Client.RESTMapper()})
 	must(t, err)
 	return c
 }
