@@ -222,10 +222,10 @@ func checkAgentProcess(t *testing.T, cluster *envtest.Cluster, program string, s
 	if api.Host == "" { // the address may have no scheme
 		api.Host = cluster.Config.Host
 	}
-	node := net.IPv4(127, 0, 0, 2)
-	address, gossip, health := ports.ReserveOn(t, node), ports.ReserveOn(t, node), ports.Reserve(t).String()
+	// As in the DaemonSet, the API and the health endpoint have the same port on different addresses.
+	port, gossip := strconv.Itoa(ports.Reserve(t).Port), strconv.Itoa(ports.Reserve(t).Port)
 	output := &bytes.Buffer{}
-	command := exec.Command(program, "--node=node-1", "--address="+node.String(), "--port="+strconv.Itoa(address.Port), "--gossip-port="+strconv.Itoa(gossip.Port), "--health="+health,
+	command := exec.Command(program, "--node=node-1", "--address=127.0.0.2", "--port="+port, "--gossip-port="+gossip, "--health=127.0.0.1:"+port,
 		"--seeds="+write("seeds", []byte(settings["seeds"])), "--authority="+write("ca.crt", []byte(settings["ca.crt"])), "--keys="+filepath.Join(dir, "keys"), "--identity="+dir,
 		"--lease-namespace="+agentNamespace,
 		"--token="+write("token", []byte(tokenOf(t, cluster, "node-1"))), "--api-ca="+write("api.crt", cluster.Config.CAData))
@@ -244,7 +244,7 @@ func checkAgentProcess(t *testing.T, cluster *envtest.Cluster, program string, s
 		}
 	}()
 	err = wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+health+"/readyz", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1:"+port+"/readyz", nil)
 		if err != nil {
 			return false, err
 		}
@@ -262,7 +262,7 @@ func checkAgentProcess(t *testing.T, cluster *envtest.Cluster, program string, s
 	defer manager.Close()
 	var view wire.View
 	wrong := wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) { // the agent may not have asked the API yet
-		view, err = manager.View(ctx, address.String())
+		view, err = manager.View(ctx, net.JoinHostPort("127.0.0.2", port))
 		return err == nil && view.Node == "node-1" && len(view.Hosts) == 1 && view.Hosts[0].API == wire.Alive, nil
 	})
 	if wrong != nil {

@@ -13,23 +13,17 @@ import (
 )
 
 // Reserve returns a port of 127.0.0.1 that the kernel gives to nobody else until the test ends. The port refuses
-// connections until a server listens on it. That server must set SO_REUSEADDR, as those in Go do, and must listen on this
-// address alone, because the port may be in use on another.
+// connections until a server listens on it. That server must set SO_REUSEADDR, as those in Go do. On the other IPv4
+// addresses the port is free too, but is not held.
 func Reserve(t testing.TB) *net.TCPAddr {
 	t.Helper()
-	return ReserveOn(t, net.IPv4(127, 0, 0, 1))
-}
-
-// ReserveOn is Reserve for another loopback address.
-func ReserveOn(t testing.TB, ip net.IP) *net.TCPAddr {
-	t.Helper()
-	peer, err := net.ListenTCP("tcp", &net.TCPAddr{IP: ip})
+	peer, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = peer.Close() })
 	// The local end of a connection holds the port.
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: ip}, Control: shareWithServer}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4zero}, Control: shareWithServer}
 	conn, err := dialer.DialContext(t.Context(), "tcp", peer.Addr().String())
 	if err != nil {
 		t.Fatal(err)
