@@ -414,25 +414,38 @@ func TestBeginContactCountsOnlyAnswers(t *testing.T) {
 	}
 }
 
+// idleCollector returns a collector whose checks do not run, so that only the test raises its revision.
+func idleCollector(t *testing.T) *Collector {
+	t.Helper()
+	collector, err := New(Config{Node: "node-1", BootIDPath: write(t, filepath.Join(t.TempDir(), "boot_id"), "b1")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return collector
+}
+
 func TestSetSelfFenceRoundsUp(t *testing.T) {
-	h := newHost(t, func(*Config) {})
-	for bound, want := range map[time.Duration]int64{36*time.Second + 1: 37, 36 * time.Second: 36, 0: 0} {
-		before := h.local.Facts().Revision
-		h.local.SetSelfFence(bound)
-		h.local.SetSelfFence(bound)
-		if f := h.local.Facts(); f.SelfFenceSeconds != want || f.Revision > before+1 {
-			t.Errorf("with a bound of %s it is %d, revision %d after %d", bound, f.SelfFenceSeconds, f.Revision, before)
+	collector := idleCollector(t)
+	for _, c := range []struct {
+		bound time.Duration
+		want  int64
+	}{{36*time.Second + 1, 37}, {36 * time.Second, 36}, {0, 0}} {
+		before := collector.Facts().Revision
+		collector.SetSelfFence(c.bound)
+		collector.SetSelfFence(c.bound)
+		if f := collector.Facts(); f.SelfFenceSeconds != c.want || f.Revision != before+1 {
+			t.Errorf("with a bound of %s it is %d, revision %d after %d", c.bound, f.SelfFenceSeconds, f.Revision, before)
 		}
 	}
 }
 
 func TestSetShutdowns(t *testing.T) {
-	h := newHost(t, func(*Config) {})
+	collector := idleCollector(t)
 	for _, want := range []wire.Health{wire.Alive, wire.Dead, wire.Unread} {
-		before := h.local.Facts().Revision
-		h.local.SetShutdowns(want)
-		h.local.SetShutdowns(want)
-		if f := h.local.Facts(); f.Shutdowns != want || f.Revision > before+1 {
+		before := collector.Facts().Revision
+		collector.SetShutdowns(want)
+		collector.SetShutdowns(want)
+		if f := collector.Facts(); f.Shutdowns != want || f.Revision != before+1 {
 			t.Errorf("it is %q, revision %d after %d; want %q", f.Shutdowns, f.Revision, before, want)
 		}
 	}
