@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -221,40 +222,21 @@ func TestActLeavesRecentEndpointToTraffic(t *testing.T) {
 
 // TestEnqueueAfterDelay checks the delay that lets the EndpointSlice controller see its own last write first.
 func TestEnqueueAfterDelay(t *testing.T) {
-	now := clocktesting.NewFakeClock(time.Now())
-	q := workqueue.NewTypedRateLimitingQueueWithConfig(workqueue.DefaultTypedControllerRateLimiter[reconcile.Request](),
-		workqueue.TypedRateLimitingQueueConfig[reconcile.Request]{Clock: now})
-	defer q.ShutDown()
-	for _, host := range []string{"h", ""} { // an unscheduled pod has no host
-		p := &corev1.Pod{Spec: corev1.PodSpec{NodeName: host}}
-		enqueueAfterDelay().Update(t.Context(), event.UpdateEvent{ObjectOld: p, ObjectNew: p}, q)
-	}
-	got := make(chan reconcile.Request)
-	go func() {
-		for {
-			host, over := q.Get()
-			if over {
-				close(got)
-				return
-			}
-			got <- host
+	synctest.Test(t, func(t *testing.T) {
+		q := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[reconcile.Request]())
+		time.AfterFunc(2*endpointDelay, q.ShutDown)
+		begin := time.Now()
+		for _, host := range []string{"h", ""} { // an unscheduled pod has no host
+			p := &corev1.Pod{Spec: corev1.PodSpec{NodeName: host}}
+			enqueueAfterDelay().Update(t.Context(), event.UpdateEvent{ObjectOld: p, ObjectNew: p}, q)
 		}
-	}()
-	waited := time.Duration(0)
-	for tick := time.NewTicker(time.Millisecond); ; { // the queue adds delayed items in the background
-		select {
-		case host := <-got:
-			if host.Name != "h" || waited < endpointDelay {
-				t.Errorf("%q is enqueued after %v, want %q after %v", host.Name, waited, "h", endpointDelay)
-			}
-			return
-		case <-tick.C:
-			if waited < endpointDelay && now.HasWaiters() {
-				now.Step(endpointDelay / 4)
-				waited += endpointDelay / 4
-			}
+		if host, _ := q.Get(); host.Name != "h" || time.Since(begin) != endpointDelay {
+			t.Errorf("%q is enqueued after %v, want %q after %v", host.Name, time.Since(begin), "h", endpointDelay)
 		}
-	}
+		if host, over := q.Get(); !over {
+			t.Errorf("%q is enqueued too", host.Name)
+		}
+	})
 }
 
 func TestOnlyThisLeadersPinsOnOtherHostsCount(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -204,7 +205,7 @@ func (a fakeAgent) Reset(_ context.Context, _ string, request wire.ResetRequest)
 
 func (fakeAgent) Close() {}
 
-// agentsFixture is an Agents that polls the agents of a fakeCluster.
+// agentsFixture is an Agents that polls the agents of a fakeCluster. It needs a synctest bubble.
 type agentsFixture struct {
 	*Agents
 	*testing.T
@@ -299,11 +300,13 @@ func logTo(say func(string)) logr.Logger {
 	return funcr.New(func(_, args string) { say(args) }, funcr.Options{})
 }
 
-// step moves the clock by one stride.
+// step moves the clock by one stride. It waits for all goroutines before and after, so that the clock cannot outrun them.
 func (c *agentsFixture) step() {
+	synctest.Wait()
 	c.source.Step(c.stride)
 	c.cluster.gossipOnce(c.names)
 	c.each()
+	synctest.Wait()
 }
 
 // until moves the clock until the condition is true.
@@ -371,36 +374,40 @@ func (c *agentsFixture) changeReported(host string) bool {
 }
 
 func TestAgentsReportDeadHost(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.changeReported("h")
-	c.cluster.set(func() { c.cluster.powered = false })
-	c.until("gossip to suspect the host", func() bool { return c.SuspectedByGossip("h") })
-	waitUntil(t, "the change to be reported", func() bool { return c.changeReported("h") }) // without moving the clock
-	c.suspect()
-	c.until("all agents to report the host dead and probe it in vain", func() bool { s := c.snapshot(); return s.PeersReportDead() && s.PeerProbesUnanswered() == 3 })
-	for range 20 { // the result stays the same while the host is suspect
-		c.pass(500 * time.Millisecond)
-		if s := c.snapshot(); !s.PeersReportDead() || !s.PeerQuorum() || s.AgentReports.Expected != 3 || !s.AppFailsForPeers(podUID) {
-			t.Fatalf("the result changed while the host was suspect: %+v", s.AgentReports)
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.changeReported("h")
+		c.cluster.set(func() { c.cluster.powered = false })
+		c.until("gossip to suspect the host", func() bool { return c.SuspectedByGossip("h") })
+		waitUntil(t, "the change to be reported", func() bool { return c.changeReported("h") }) // without moving the clock
+		c.suspect()
+		c.until("all agents to report the host dead and probe it in vain", func() bool { s := c.snapshot(); return s.PeersReportDead() && s.PeerProbesUnanswered() == 3 })
+		for range 20 { // the result stays the same while the host is suspect
+			c.pass(500 * time.Millisecond)
+			if s := c.snapshot(); !s.PeersReportDead() || !s.PeerQuorum() || s.AgentReports.Expected != 3 || !s.AppFailsForPeers(podUID) {
+				t.Fatalf("the result changed while the host was suspect: %+v", s.AgentReports)
+			}
 		}
-	}
-	c.Unsuspect("h")
-	c.pass(evidence.PeerAnswerMaxAge + time.Second)
-	if s := c.snapshot(); s.PeerQuorum() || s.PeersReportDead() {
-		t.Errorf("old answers still count: %+v", s.AgentReports)
-	}
+		c.Unsuspect("h")
+		c.pass(evidence.PeerAnswerMaxAge + time.Second)
+		if s := c.snapshot(); s.PeerQuorum() || s.PeersReportDead() {
+			t.Errorf("old answers still count: %+v", s.AgentReports)
+		}
+	})
 }
 
 // TestAgentsProbeHostWhoseNodeWasMadeByHand: that Node has no address, so the agents use the one from before.
 func TestAgentsProbeHostWhoseNodeWasMadeByHand(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.cluster.set(func() { c.cluster.powered = false })
-	c.suspect()
-	c.cluster.set(func() { c.hostList.Hosts[0] = Host{Node: "h"} })
-	c.pass(2 * listHostsEvery)
-	c.suspect()
-	c.pass(2 * evidence.PeerAnswerMaxAge)
-	c.until("all agents to probe the host in vain", func() bool { return new(c.snapshot()).PeerProbesUnanswered() == 3 })
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.cluster.set(func() { c.cluster.powered = false })
+		c.suspect()
+		c.cluster.set(func() { c.hostList.Hosts[0] = Host{Node: "h"} })
+		c.pass(2 * listHostsEvery)
+		c.suspect()
+		c.pass(2 * evidence.PeerAnswerMaxAge)
+		c.until("all agents to probe the host in vain", func() bool { return new(c.snapshot()).PeerProbesUnanswered() == 3 })
+	})
 }
 
 // TestProbeQueuePrefersHosts: with 5 requests about hosts and 50 about pods, an agent that answers 4 requests in a
@@ -439,281 +446,307 @@ func TestProbeQueuePrefersHosts(t *testing.T) {
 }
 
 func TestAgentsOnlyAwaitViewsWithoutSuspects(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.pass(20 * time.Second)
-	c.cluster.mu.Lock()
-	defer c.cluster.mu.Unlock()
-	if len(c.cluster.asked) > 0 {
-		t.Errorf("agents %v were asked to probe without a suspect host", slices.Collect(maps.Keys(c.cluster.asked)))
-	}
-	for name, n := range c.cluster.views {
-		if n > 1 {
-			t.Errorf("agent %s was asked for %d views instead of awaiting them", name, n)
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.pass(20 * time.Second)
+		c.cluster.mu.Lock()
+		defer c.cluster.mu.Unlock()
+		if len(c.cluster.asked) > 0 {
+			t.Errorf("agents %v were asked to probe without a suspect host", slices.Collect(maps.Keys(c.cluster.asked)))
 		}
-	}
+		for name, n := range c.cluster.views {
+			if n > 1 {
+				t.Errorf("agent %s was asked for %d views instead of awaiting them", name, n)
+			}
+		}
+	})
 }
 
 func TestAgentsKeepSignsOfSilentHost(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.suspect()
-	c.until("signs of life from port, agent and application", func() bool {
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.suspect()
+		c.until("signs of life from port, agent and application", func() bool {
+			v := peerViewOf(c.snapshot(), "a")
+			return v.PortHeard.Heard && v.Agent.Heard && len(v.Apps) == 1 && v.Apps[0].Answered.Heard && v.Apps[0].Replied.Heard
+		})
+		c.cluster.set(func() { c.cluster.powered = false })
+		died := c.clock.Instant()
+		c.until("silence", func() bool {
+			v := peerViewOf(c.snapshot(), "a")
+			return v.Port.Silent() && v.Apps[0].Answer == evidence.RemoteSilent
+		})
+		heard := peerViewOf(c.snapshot(), "a")
+		c.cluster.set(func() { c.cluster.mute["a"] = true })
+		c.until("a to stop answering", func() bool { return !peerViewOf(c.snapshot(), "a").Answered })
 		v := peerViewOf(c.snapshot(), "a")
-		return v.PortHeard.Heard && v.Agent.Heard && len(v.Apps) == 1 && v.Apps[0].Answered.Heard && v.Apps[0].Replied.Heard
-	})
-	c.cluster.set(func() { c.cluster.powered = false })
-	died := c.clock.Instant()
-	c.until("silence", func() bool {
-		v := peerViewOf(c.snapshot(), "a")
-		return v.Port.Silent() && v.Apps[0].Answer == evidence.RemoteSilent
-	})
-	heard := peerViewOf(c.snapshot(), "a")
-	c.cluster.set(func() { c.cluster.mute["a"] = true })
-	c.until("a to stop answering", func() bool { return !peerViewOf(c.snapshot(), "a").Answered })
-	v := peerViewOf(c.snapshot(), "a")
-	for what, sign := range map[string]evidence.LifeSign{"port": v.PortHeard, "agent": v.Agent, "application": v.Apps[0].Answered, "kernel": v.Apps[0].Replied} {
-		if !sign.Heard || sign.NotBefore > died || sign.NotAfter > died+evidence.Instant(2*time.Second) {
-			t.Errorf("last sign of the %s is %+v; the host died at %v", what, sign, died)
+		for what, sign := range map[string]evidence.LifeSign{"port": v.PortHeard, "agent": v.Agent, "application": v.Apps[0].Answered, "kernel": v.Apps[0].Replied} {
+			if !sign.Heard || sign.NotBefore > died || sign.NotAfter > died+evidence.Instant(2*time.Second) {
+				t.Errorf("last sign of the %s is %+v; the host died at %v", what, sign, died)
+			}
 		}
-	}
-	if v.AgentBoot != "b1" || v.PortHeard != heard.PortHeard {
-		t.Errorf("%+v", v)
-	}
-	s := c.snapshot()
-	if rank, _ := s.LifeSince(died - evidence.Instant(5*time.Second)); rank != evidence.RankWriter {
-		t.Errorf("the signs before the host died have rank %s, want RankWriter", rank)
-	}
-	if to, spoke := s.AgentHeardSince(died - evidence.Instant(5*time.Second)); !spoke || to == "" {
-		t.Error("the answers of the host's agent were lost")
-	}
+		if v.AgentBoot != "b1" || v.PortHeard != heard.PortHeard {
+			t.Errorf("%+v", v)
+		}
+		s := c.snapshot()
+		if rank, _ := s.LifeSince(died - evidence.Instant(5*time.Second)); rank != evidence.RankWriter {
+			t.Errorf("the signs before the host died have rank %s, want RankWriter", rank)
+		}
+		if to, spoke := s.AgentHeardSince(died - evidence.Instant(5*time.Second)); !spoke || to == "" {
+			t.Error("the answers of the host's agent were lost")
+		}
+	})
 }
 
 func TestAgentsExpectSilentPeerForAWhile(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.suspect()
-	c.cluster.set(func() { c.cluster.powered, c.cluster.mute["a"], c.cluster.mute["b"] = false, true, true })
-	c.until("two agents to stop answering", func() bool { s := c.snapshot(); return s.PeersAnswering() == 1 && s.PeerProbesUnanswered() == 1 })
-	s := c.snapshot()
-	if s.AgentReports.Expected != 3 || len(s.AgentReports.Peers) != 3 || s.PeerQuorum() {
-		t.Errorf("agents that stopped answering are not expected any more, or count as answering: %+v", s.AgentReports)
-	}
-	c.until("the silent agents not to be expected any more", func() bool { return c.Reports("h").Expected == 1 })
-	if late := c.clock.Instant() - s.At; late < evidence.Instant(expectAnswerFor-10*time.Second) {
-		t.Errorf("they were expected for %s only", time.Duration(late))
-	}
-	if n := len(c.Reports("h").Peers); n != 3 {
-		t.Errorf("%d peers in the report, want 3", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.suspect()
+		c.cluster.set(func() { c.cluster.powered, c.cluster.mute["a"], c.cluster.mute["b"] = false, true, true })
+		c.until("two agents to stop answering", func() bool { s := c.snapshot(); return s.PeersAnswering() == 1 && s.PeerProbesUnanswered() == 1 })
+		s := c.snapshot()
+		if s.AgentReports.Expected != 3 || len(s.AgentReports.Peers) != 3 || s.PeerQuorum() {
+			t.Errorf("agents that stopped answering are not expected any more, or count as answering: %+v", s.AgentReports)
+		}
+		c.until("the silent agents not to be expected any more", func() bool { return c.Reports("h").Expected == 1 })
+		if late := c.clock.Instant() - s.At; late < evidence.Instant(expectAnswerFor-10*time.Second) {
+			t.Errorf("they were expected for %s only", time.Duration(late))
+		}
+		if n := len(c.Reports("h").Peers); n != 3 {
+			t.Errorf("%d peers in the report, want 3", n)
+		}
+	})
 }
 
 func TestAgentsDoNotExpectPeerOnUnreadyHost(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.suspect()
-	c.cluster.set(func() {
-		for i := range c.hostList.Hosts {
-			c.hostList.Hosts[i].Ready = c.hostList.Hosts[i].Node != "a"
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.suspect()
+		c.cluster.set(func() {
+			for i := range c.hostList.Hosts {
+				c.hostList.Hosts[i].Ready = c.hostList.Hosts[i].Node != "a"
+			}
+		})
+		c.pass(2 * listHostsEvery)
+		if n := c.Reports("h").Expected; n != 3 {
+			t.Errorf("%d peers expected, want 3: one that answers counts, although its host is not ready", n)
 		}
+		c.cluster.set(func() { c.cluster.mute["a"] = true })
+		c.until("the silent agent not to be expected any more", func() bool { return c.Reports("h").Expected == 2 })
 	})
-	c.pass(2 * listHostsEvery)
-	if n := c.Reports("h").Expected; n != 3 {
-		t.Errorf("%d peers expected, want 3: one that answers counts, although its host is not ready", n)
-	}
-	c.cluster.set(func() { c.cluster.mute["a"] = true })
-	c.until("the silent agent not to be expected any more", func() bool { return c.Reports("h").Expected == 2 })
 }
 
 func TestAgentsExcludeHostAsItsOwnPeer(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b")
-	c.suspect()
-	c.until("the host's own agent to report", func() bool { r := c.Reports("h").OwnReport; return r.Heard && r.BootID == "b1" })
-	if w := c.Reports("h"); len(w.Peers) != 2 || w.Expected != 2 || peerViewOf(c.snapshot(), "h").Node != "" {
-		t.Errorf("%+v", w)
-	}
-	if w := c.Reports("a"); len(w.Peers) != 2 || peerViewOf(evidence.Snapshot{AgentReports: w}, "a").Node != "" {
-		t.Errorf("reports on a: %+v", w)
-	}
-	c.cluster.mu.Lock()
-	defer c.cluster.mu.Unlock()
-	if n := len(c.cluster.asked["h"]); n > 0 {
-		t.Errorf("the host's own agent was asked %d questions about the host", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b")
+		c.suspect()
+		c.until("the host's own agent to report", func() bool { r := c.Reports("h").OwnReport; return r.Heard && r.BootID == "b1" })
+		if w := c.Reports("h"); len(w.Peers) != 2 || w.Expected != 2 || peerViewOf(c.snapshot(), "h").Node != "" {
+			t.Errorf("%+v", w)
+		}
+		if w := c.Reports("a"); len(w.Peers) != 2 || peerViewOf(evidence.Snapshot{AgentReports: w}, "a").Node != "" {
+			t.Errorf("reports on a: %+v", w)
+		}
+		c.cluster.mu.Lock()
+		defer c.cluster.mu.Unlock()
+		if n := len(c.cluster.asked["h"]); n > 0 {
+			t.Errorf("the host's own agent was asked %d questions about the host", n)
+		}
+	})
 }
 
 func TestAgentsChoosePeersAcrossZones(t *testing.T) {
-	var names []string
-	for i := range 30 {
-		names = append(names, fmt.Sprintf("n%02d", i))
-	}
-	c := startAgentsFixture(t, names...)
-	c.cluster.set(func() {
-		for i := range 20 {
-			c.cluster.mute[names[i]] = true // most hosts have no agent
+	synctest.Test(t, func(t *testing.T) {
+		var names []string
+		for i := range 30 {
+			names = append(names, fmt.Sprintf("n%02d", i))
+		}
+		c := startAgentsFixture(t, names...)
+		c.cluster.set(func() {
+			for i := range 20 {
+				c.cluster.mute[names[i]] = true // most hosts have no agent
+			}
+		})
+		c.until("five agents to answer, one of them on the host", func() bool { return c.Reports("h").Expected == maxPeers-1 })
+		zones := map[string]int{}
+		for _, v := range c.Reports("h").Peers {
+			zones[v.Zone]++
+		}
+		if len(zones) != 3 {
+			t.Errorf("peers by zone: %v, want 3 zones", zones)
 		}
 	})
-	c.until("five agents to answer, one of them on the host", func() bool { return c.Reports("h").Expected == maxPeers-1 })
-	zones := map[string]int{}
-	for _, v := range c.Reports("h").Peers {
-		zones[v.Zone]++
-	}
-	if len(zones) != 3 {
-		t.Errorf("peers by zone: %v, want 3 zones", zones)
-	}
 }
 
 func TestAgentsSkipHostWithoutAgent(t *testing.T) {
-	c := prepareAgentsFixture(t, "a", "b", "c")
-	for i := range c.hostList.Hosts {
-		c.hostList.Hosts[i].NoAgent = c.hostList.Hosts[i].Node == "a"
-	}
-	reach := c.NewClient
-	c.NewClient = func(node string) Agent {
-		if node == "a" {
-			t.Error("the host without an agent was asked")
+	synctest.Test(t, func(t *testing.T) {
+		c := prepareAgentsFixture(t, "a", "b", "c")
+		for i := range c.hostList.Hosts {
+			c.hostList.Hosts[i].NoAgent = c.hostList.Hosts[i].Node == "a"
 		}
-		return reach(node)
-	}
-	c.begin()
-	c.until("the other agents to answer", func() bool { return c.Reports("h").Expected == 2 })
-	c.pass(2 * listHostsEvery)
+		reach := c.NewClient
+		c.NewClient = func(node string) Agent {
+			if node == "a" {
+				t.Error("the host without an agent was asked")
+			}
+			return reach(node)
+		}
+		c.begin()
+		c.until("the other agents to answer", func() bool { return c.Reports("h").Expected == 2 })
+		c.pass(2 * listHostsEvery)
+	})
 }
 
 // TestAgentsReuseConnectionForReset: a new handshake with every agent would delay the clients of a lost pod.
 func TestAgentsReuseConnectionForReset(t *testing.T) {
-	c := prepareAgentsFixture(t, "a", "b")
-	var mu sync.Mutex
-	reached := map[string]int{}
-	reach := c.NewClient
-	c.NewClient = func(node string) Agent {
+	synctest.Test(t, func(t *testing.T) {
+		c := prepareAgentsFixture(t, "a", "b")
+		var mu sync.Mutex
+		reached := map[string]int{}
+		reach := c.NewClient
+		c.NewClient = func(node string) Agent {
+			mu.Lock()
+			defer mu.Unlock()
+			reached[node]++
+			return reach(node)
+		}
+		c.begin()
+		c.until("both to answer", func() bool { return c.Reports("h").Expected == 2 })
+		for range 2 {
+			if _, err := c.Reset(t.Context(), "a", wire.ResetRequest{Lost: []string{lostAddress}, ForMillis: 1000}); err != nil {
+				t.Error(err)
+			}
+		}
 		mu.Lock()
 		defer mu.Unlock()
-		reached[node]++
-		return reach(node)
-	}
-	c.begin()
-	c.until("both to answer", func() bool { return c.Reports("h").Expected == 2 })
-	for range 2 {
-		if _, err := c.Reset(t.Context(), "a", wire.ResetRequest{Lost: []string{lostAddress}, ForMillis: 1000}); err != nil {
-			t.Error(err)
+		if reached["a"] != 1 {
+			t.Errorf("%d more clients were made for the agent, want 0", reached["a"]-1)
 		}
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	if reached["a"] != 1 {
-		t.Errorf("%d more clients were made for the agent, want 0", reached["a"]-1)
-	}
+	})
 }
 
 func TestAgentsSkipOwnHost(t *testing.T) {
-	for _, test := range []struct {
-		agents []string // besides the one on "h"
-		asked  bool
-	}{{[]string{"own", "b"}, true}, {[]string{"own", "b", "c"}, false}} {
-		c := prepareAgentsFixture(t, test.agents...)
-		c.OwnHost = "own"
-		c.begin()
-		want := 2
-		c.until("the chosen agents to answer", func() bool { return c.Reports("h").Expected == want })
-		c.pass(2 * listHostsEvery)
-		if asked := peerViewOf(c.snapshot(), "own").Node != ""; asked != test.asked || c.Reports("h").Expected != want {
-			t.Errorf("agents %v: the one on the manager's host is asked: %v", test.agents, asked)
+	synctest.Test(t, func(t *testing.T) {
+		for _, test := range []struct {
+			agents []string // besides the one on "h"
+			asked  bool
+		}{{[]string{"own", "b"}, true}, {[]string{"own", "b", "c"}, false}} {
+			c := prepareAgentsFixture(t, test.agents...)
+			c.OwnHost = "own"
+			c.begin()
+			want := 2
+			c.until("the chosen agents to answer", func() bool { return c.Reports("h").Expected == want })
+			c.pass(2 * listHostsEvery)
+			if asked := peerViewOf(c.snapshot(), "own").Node != ""; asked != test.asked || c.Reports("h").Expected != want {
+				t.Errorf("agents %v: the one on the manager's host is asked: %v", test.agents, asked)
+			}
 		}
-	}
+	})
 }
 
 func TestOwnHostReport(t *testing.T) {
-	c := prepareAgentsFixture(t, "a", "b", "c")
-	c.OwnHost = "h"
-	if out := c.OwnHostReport(); out != (OwnHostReport{}) {
-		t.Errorf("before Start: %+v", out)
-	}
-	c.begin()
-	c.until("all to answer", func() bool {
-		return c.OwnHostReport() == OwnHostReport{On: true, AnsweredLately: 3, Expected: 3, Answering: 3}
+	synctest.Test(t, func(t *testing.T) {
+		c := prepareAgentsFixture(t, "a", "b", "c")
+		c.OwnHost = "h"
+		if out := c.OwnHostReport(); out != (OwnHostReport{}) {
+			t.Errorf("before Start: %+v", out)
+		}
+		c.begin()
+		c.until("all to answer", func() bool {
+			return c.OwnHostReport() == OwnHostReport{On: true, AnsweredLately: 3, Expected: 3, Answering: 3}
+		})
+		c.suspect()
+		c.cluster.set(func() { c.cluster.powered = false })
+		c.until("all agents to suspect the host", func() bool {
+			return c.OwnHostReport() == OwnHostReport{On: true, AnsweredLately: 3, Expected: 3, Answering: 3, Suspecting: 3}
+		})
+		c.cluster.set(func() { c.cluster.mute["a"], c.cluster.mute["b"] = true, true })
+		c.until("one agent to be left", func() bool {
+			return c.OwnHostReport() == OwnHostReport{On: true, AnsweredLately: 3, Expected: 3, Answering: 1, Suspecting: 1}
+		})
+		c.cluster.set(func() { c.cluster.mute["c"] = true })
+		c.until("no agent to be left", func() bool { return c.OwnHostReport() == OwnHostReport{On: true, AnsweredLately: 3, Expected: 3} })
+		c.until("the agents not to be expected any more", func() bool { return c.OwnHostReport() == OwnHostReport{On: true} })
 	})
-	c.suspect()
-	c.cluster.set(func() { c.cluster.powered = false })
-	c.until("all agents to suspect the host", func() bool {
-		return c.OwnHostReport() == OwnHostReport{On: true, AnsweredLately: 3, Expected: 3, Answering: 3, Suspecting: 3}
-	})
-	c.cluster.set(func() { c.cluster.mute["a"], c.cluster.mute["b"] = true, true })
-	c.until("one agent to be left", func() bool {
-		return c.OwnHostReport() == OwnHostReport{On: true, AnsweredLately: 3, Expected: 3, Answering: 1, Suspecting: 1}
-	})
-	c.cluster.set(func() { c.cluster.mute["c"] = true })
-	c.until("no agent to be left", func() bool { return c.OwnHostReport() == OwnHostReport{On: true, AnsweredLately: 3, Expected: 3} })
-	c.until("the agents not to be expected any more", func() bool { return c.OwnHostReport() == OwnHostReport{On: true} })
 }
 
 func TestAgentsDisabled(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.cluster.set(func() { c.hostList.On = false })
-	c.until("the agents to be disabled", func() bool { return !c.Reports("h").Enabled })
-	c.suspect()
-	c.pass(10 * time.Second)
-	if w := c.Reports("h"); w.Enabled || w.Expected != 0 || len(w.Peers) != 0 || c.SuspectedByGossip("h") {
-		t.Errorf("%+v", w)
-	}
-	c.cluster.mu.Lock()
-	defer c.cluster.mu.Unlock()
-	if len(c.cluster.asked) > 0 {
-		t.Error("an agent was asked to probe although agents are disabled")
-	}
-	var none *Agents
-	none.Suspect(t.Context(), "h")
-	none.Unsuspect("h")
-	if w := none.Reports("h"); w.Enabled || none.SuspectedByGossip("h") {
-		t.Errorf("%+v", w)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.cluster.set(func() { c.hostList.On = false })
+		c.until("the agents to be disabled", func() bool { return !c.Reports("h").Enabled })
+		c.suspect()
+		c.pass(10 * time.Second)
+		if w := c.Reports("h"); w.Enabled || w.Expected != 0 || len(w.Peers) != 0 || c.SuspectedByGossip("h") {
+			t.Errorf("%+v", w)
+		}
+		c.cluster.mu.Lock()
+		defer c.cluster.mu.Unlock()
+		if len(c.cluster.asked) > 0 {
+			t.Error("an agent was asked to probe although agents are disabled")
+		}
+		var none *Agents
+		none.Suspect(t.Context(), "h")
+		none.Unsuspect("h")
+		if w := none.Reports("h"); w.Enabled || none.SuspectedByGossip("h") {
+			t.Errorf("%+v", w)
+		}
+	})
 }
 
 // TestSuspectWaitsForAnswer: an agent's silence counts only after it was asked.
 func TestSuspectWaitsForAnswer(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.pass(20 * time.Second)
-	if n := new(c.snapshot()).PeersAnswering(); n != 0 {
-		t.Fatalf("%d agents have answered lately, want 0", n)
-	}
-	hold, over := make(chan struct{}), make(chan struct{})
-	var before int
-	c.cluster.set(func() { c.cluster.hold, before = hold, c.cluster.views["a"] })
-	go func() {
-		defer close(over)
-		c.Suspect(context.Background(), "h")
-	}()
-	waitUntil(t, "a to be asked", func() bool { c.cluster.mu.Lock(); defer c.cluster.mu.Unlock(); return c.cluster.views["a"] > before })
-	select {
-	case <-over:
-		t.Error("Suspect returned before any answer")
-	default:
-	}
-	c.cluster.set(func() { c.cluster.hold = nil })
-	close(hold)
-	<-over
-	if n := new(c.snapshot()).PeersAnswering(); n == 0 {
-		t.Error("Suspect returned without an answer")
-	}
-	c.Unsuspect("h")
-	c.pass(20 * time.Second)
-	c.cluster.set(func() { c.cluster.mute = map[string]bool{"a": true, "b": true, "c": true, "h": true} })
-	c.suspect() // returns after suspectTimeout
-	if s := c.snapshot(); s.PeersAnswering() != 0 || s.AgentReports.Expected != 3 {
-		t.Errorf("%+v", s.AgentReports)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.pass(20 * time.Second)
+		if n := new(c.snapshot()).PeersAnswering(); n != 0 {
+			t.Fatalf("%d agents have answered lately, want 0", n)
+		}
+		hold, over := make(chan struct{}), make(chan struct{})
+		var before int
+		c.cluster.set(func() { c.cluster.hold, before = hold, c.cluster.views["a"] })
+		go func() {
+			defer close(over)
+			c.Suspect(context.Background(), "h")
+		}()
+		waitUntil(t, "a to be asked", func() bool { c.cluster.mu.Lock(); defer c.cluster.mu.Unlock(); return c.cluster.views["a"] > before })
+		select {
+		case <-over:
+			t.Error("Suspect returned before any answer")
+		default:
+		}
+		c.cluster.set(func() { c.cluster.hold = nil })
+		close(hold)
+		<-over
+		if n := new(c.snapshot()).PeersAnswering(); n == 0 {
+			t.Error("Suspect returned without an answer")
+		}
+		c.Unsuspect("h")
+		c.pass(20 * time.Second)
+		c.cluster.set(func() { c.cluster.mute = map[string]bool{"a": true, "b": true, "c": true, "h": true} })
+		c.suspect() // returns after suspectTimeout
+		if s := c.snapshot(); s.PeersAnswering() != 0 || s.AgentReports.Expected != 3 {
+			t.Errorf("%+v", s.AgentReports)
+		}
+	})
 }
 
 func TestRestartAsksAgentOfSameHost(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b")
-	request := wire.RestartRequest{BootID: "b1", Reason: "a test"}
-	answer, err := c.Restart(t.Context(), "h", request)
-	if want := "h at 192.0.2.1:7947 in b1"; err != nil || answer.Node != "h" || !slices.Equal(c.cluster.restarts, []string{want}) {
-		t.Errorf("%+v, %v; restart requests: %q", answer, err, c.cluster.restarts)
-	}
-	var none *Agents
-	for name, w := range map[string]*Agents{"unlisted host": c.Agents, "nil Agents": none, "agents not configured": NewAgents(c.clock, func(string) {})} {
-		if answer, err := w.Restart(t.Context(), "x", request); !errors.Is(err, wire.ErrNothingDone) {
-			t.Errorf("%s: %+v, %v", name, answer, err)
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b")
+		request := wire.RestartRequest{BootID: "b1", Reason: "a test"}
+		answer, err := c.Restart(t.Context(), "h", request)
+		if want := "h at 192.0.2.1:7947 in b1"; err != nil || answer.Node != "h" || !slices.Equal(c.cluster.restarts, []string{want}) {
+			t.Errorf("%+v, %v; restart requests: %q", answer, err, c.cluster.restarts)
 		}
-	}
-	if len(c.cluster.restarts) != 1 {
-		t.Errorf("restart requests: %q, want one", c.cluster.restarts)
-	}
+		var none *Agents
+		for name, w := range map[string]*Agents{"unlisted host": c.Agents, "nil Agents": none, "agents not configured": NewAgents(c.clock, func(string) {})} {
+			if answer, err := w.Restart(t.Context(), "x", request); !errors.Is(err, wire.ErrNothingDone) {
+				t.Errorf("%s: %+v, %v", name, answer, err)
+			}
+		}
+		if len(c.cluster.restarts) != 1 {
+			t.Errorf("restart requests: %q, want one", c.cluster.restarts)
+		}
+	})
 }

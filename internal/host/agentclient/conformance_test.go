@@ -6,6 +6,7 @@ package agentclient
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -109,30 +110,32 @@ func TestAgentsMatchSimulation(t *testing.T) {
 			func(s *fakeCluster) { s.toAPI = false; cut(s, "w1", "w2") }, verdict.Isolated},
 	} {
 		t.Run(what, func(t *testing.T) {
-			th := newSimulation(t)
-			th.apply(c.sentences, c.change)
-			failed := th.clock.Instant()
-			th.suspect() // as the manager does at the first sign of trouble
-			th.pass(25 * time.Second)
-			var want, got string
-			var asked evidence.Snapshot
-			for range 20 { // a round may be in progress
-				var simulated evidence.Snapshot
-				simulated, asked = th.snapshots()
-				since := failed + evidence.Instant(time.Second)
-				want, got = summarize(simulated, th.world.Policy, since), summarize(asked, th.world.Policy, since)
-				if want == got {
-					break
+			synctest.Test(t, func(t *testing.T) {
+				th := newSimulation(t)
+				th.apply(c.sentences, c.change)
+				failed := th.clock.Instant()
+				th.suspect() // as the manager does at the first sign of trouble
+				th.pass(25 * time.Second)
+				var want, got string
+				var asked evidence.Snapshot
+				for range 20 { // a round may be in progress
+					var simulated evidence.Snapshot
+					simulated, asked = th.snapshots()
+					since := failed + evidence.Instant(time.Second)
+					want, got = summarize(simulated, th.world.Policy, since), summarize(asked, th.world.Policy, since)
+					if want == got {
+						break
+					}
+					th.pass(th.stride)
 				}
-				th.pass(th.stride)
-			}
-			if want != got {
-				t.Errorf("simulated: %s\n   polled: %s", want, got)
-			}
-			if class := verdict.Decide(asked, th.world.Policy).Class; class != c.want {
-				t.Errorf("verdict %s, want %s", class, c.want)
-			}
-			checkNoRelease(t, asked, th.world.Policy)
+				if want != got {
+					t.Errorf("simulated: %s\n   polled: %s", want, got)
+				}
+				if class := verdict.Decide(asked, th.world.Policy).Class; class != c.want {
+					t.Errorf("verdict %s, want %s", class, c.want)
+				}
+				checkNoRelease(t, asked, th.world.Policy)
+			})
 		})
 	}
 }

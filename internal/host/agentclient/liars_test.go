@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"k8s.io/utils/ptr"
@@ -77,54 +78,61 @@ func TestFalseAnswersOfOneAgentReleaseNothing(t *testing.T) {
 }
 
 // planAfter returns the plan 25 s after an event, while one agent lies.
-func planAfter(t *testing.T, sentences []string, change func(*fakeCluster), lie func(*wire.View)) plan.Plan {
+func planAfter(t *testing.T, sentences []string, change func(*fakeCluster), lie func(*wire.View)) (made plan.Plan) {
 	t.Helper()
-	th := newSimulation(t)
-	th.apply(sentences, change)
-	th.cluster.set(func() {
-		if lie != nil {
-			th.cluster.lies["w1"] = lie
-			th.cluster.publishView()
-		}
+	synctest.Test(t, func(t *testing.T) {
+		th := newSimulation(t)
+		th.apply(sentences, change)
+		th.cluster.set(func() {
+			if lie != nil {
+				th.cluster.lies["w1"] = lie
+				th.cluster.publishView()
+			}
+		})
+		th.suspect()
+		th.pass(25 * time.Second)
+		_, s := th.snapshots()
+		checkNoRelease(t, s, th.world.Policy)
+		made = plan.Make(verdict.Decide(s, th.world.Policy), s, plan.Budget{Max: 2})
 	})
-	th.suspect()
-	th.pass(25 * time.Second)
-	_, s := th.snapshots()
-	checkNoRelease(t, s, th.world.Policy)
-	return plan.Make(verdict.Decide(s, th.world.Policy), s, plan.Budget{Max: 2})
+	return made
 }
 
 // TestAgentsLogInvalidAnswerOnce: an invalid view is ignored, and logged once in a minute.
 func TestAgentsLogInvalidAnswerOnce(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	var said atomic.Int32
-	c.set(func() { c.Log = logTo(func(string) { said.Add(1) }) })
-	c.suspect()
-	c.cluster.set(func() { c.cluster.lies["a"] = lies["host both alive and dead"]; c.cluster.publishView() })
-	c.until("several views to be rejected", func() bool { return c.ErrorCounts()[InvalidAnswer] > 5 })
-	if v := peerViewOf(c.snapshot(), "a"); v.Answered || v.State != evidence.GossipAlive {
-		t.Errorf("the invalid view was used: %+v", v)
-	}
-	waitUntil(t, "the invalid view to be logged", func() bool { return said.Load() > 0 })
-	if n := said.Load(); n != 1 {
-		t.Errorf("logged %d times in a minute, want once", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		var said atomic.Int32
+		c.set(func() { c.Log = logTo(func(string) { said.Add(1) }) })
+		c.suspect()
+		c.cluster.set(func() { c.cluster.lies["a"] = lies["host both alive and dead"]; c.cluster.publishView() })
+		c.until("several views to be rejected", func() bool { return c.ErrorCounts()[InvalidAnswer] > 5 })
+		if v := peerViewOf(c.snapshot(), "a"); v.Answered || v.State != evidence.GossipAlive {
+			t.Errorf("the invalid view was used: %+v", v)
+		}
+		waitUntil(t, "the invalid view to be logged", func() bool { return said.Load() > 0 })
+		if n := said.Load(); n != 1 {
+			t.Errorf("logged %d times in a minute, want once", n)
+		}
+	})
 }
 
 func TestAgentsIgnoreUnknownHosts(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	c.suspect()
-	c.cluster.set(func() { c.cluster.lies["a"] = lies["10000 unknown hosts"]; c.cluster.publishView() })
-	for range 20 { // the hosts are listed every 5 s, and unlisted ones are dropped then
-		c.pass(250 * time.Millisecond)
-		c.set(func() {
-			for name, v := range c.peers {
-				if len(v.views) > len(c.hosts) {
-					t.Fatalf("views of %d hosts are kept for agent %s, more than are listed", len(v.views), name)
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		c.suspect()
+		c.cluster.set(func() { c.cluster.lies["a"] = lies["10000 unknown hosts"]; c.cluster.publishView() })
+		for range 20 { // the hosts are listed every 5 s, and unlisted ones are dropped then
+			c.pass(250 * time.Millisecond)
+			c.set(func() {
+				for name, v := range c.peers {
+					if len(v.views) > len(c.hosts) {
+						t.Fatalf("views of %d hosts are kept for agent %s, more than are listed", len(v.views), name)
+					}
 				}
-			}
-		})
-	}
+			})
+		}
+	})
 }
 
 // TestSignOfAge: an age counts back from the request at the earliest, and from the arrival of the view at the latest.
@@ -207,22 +215,24 @@ func TestRemoteAnswer(t *testing.T) {
 // TestAgentsSkipUnsupportedProbe: an agent refuses a whole request because of one unsupported question, so that
 // question is not sent.
 func TestAgentsSkipUnsupportedProbe(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	odd := c.Targets("h")[0]
-	odd.IP = "127.0.0.1"
-	c.set(func() { c.Targets = func(string) []observation.Target { return []observation.Target{odd} } })
-	c.suspect()
-	c.until("the kubelet port to be probed", func() bool { return peerViewOf(c.snapshot(), "a").Port == evidence.AnswerSpoke })
-	if n := c.ErrorCounts()[UnsupportedProbe]; n == 0 {
-		t.Error("the unsupported probe was not counted as an error")
-	}
-	c.cluster.mu.Lock()
-	defer c.cluster.mu.Unlock()
-	for _, q := range c.cluster.asked["a"] {
-		if q.Address == odd.IP {
-			t.Errorf("unsupported question %+v was sent", q)
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		odd := c.Targets("h")[0]
+		odd.IP = "127.0.0.1"
+		c.set(func() { c.Targets = func(string) []observation.Target { return []observation.Target{odd} } })
+		c.suspect()
+		c.until("the kubelet port to be probed", func() bool { return peerViewOf(c.snapshot(), "a").Port == evidence.AnswerSpoke })
+		if n := c.ErrorCounts()[UnsupportedProbe]; n == 0 {
+			t.Error("the unsupported probe was not counted as an error")
 		}
-	}
+		c.cluster.mu.Lock()
+		defer c.cluster.mu.Unlock()
+		for _, q := range c.cluster.asked["a"] {
+			if q.Address == odd.IP {
+				t.Errorf("unsupported question %+v was sent", q)
+			}
+		}
+	})
 }
 
 func TestPackRequestsRespectsLimit(t *testing.T) {
@@ -244,21 +254,23 @@ func TestPackRequestsRespectsLimit(t *testing.T) {
 
 // TestAgentsIgnoreOlderView: of two requests in flight at a time, the awaited view contains the change.
 func TestAgentsIgnoreOlderView(t *testing.T) {
-	c := newAgentsFixture(t, "a", "b", "c")
-	host := func(state wire.State) wire.View {
-		return wire.View{Node: "a", BootID: "x", Hosts: []wire.Host{{Facts: wire.Facts{Node: "h", BootID: "b1"}, State: state}}}
-	}
-	one := &agentPoller{Agents: c.Agents, peer: c.peers["a"], node: "a"}
-	asked := c.clock.Instant()
-	c.source.Step(10 * time.Millisecond)
-	one.handleView(host(wire.StateDead), nil, asked-at(5), true)
-	one.handleView(host(wire.StateAlive), nil, asked, false)
-	if v := peerViewOf(c.snapshot(), "a"); v.State != evidence.GossipDead || !v.Answered {
-		t.Errorf("the older view replaced the awaited one: %+v", v)
-	}
-	c.source.Step(10 * time.Millisecond)
-	one.handleView(host(wire.StateAlive), nil, c.clock.Instant(), false)
-	if v := peerViewOf(c.snapshot(), "a"); v.State != evidence.GossipAlive {
-		t.Errorf("a newer view was ignored: %+v", v)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newAgentsFixture(t, "a", "b", "c")
+		host := func(state wire.State) wire.View {
+			return wire.View{Node: "a", BootID: "x", Hosts: []wire.Host{{Facts: wire.Facts{Node: "h", BootID: "b1"}, State: state}}}
+		}
+		one := &agentPoller{Agents: c.Agents, peer: c.peers["a"], node: "a"}
+		asked := c.clock.Instant()
+		c.source.Step(10 * time.Millisecond)
+		one.handleView(host(wire.StateDead), nil, asked-at(5), true)
+		one.handleView(host(wire.StateAlive), nil, asked, false)
+		if v := peerViewOf(c.snapshot(), "a"); v.State != evidence.GossipDead || !v.Answered {
+			t.Errorf("the older view replaced the awaited one: %+v", v)
+		}
+		c.source.Step(10 * time.Millisecond)
+		one.handleView(host(wire.StateAlive), nil, c.clock.Instant(), false)
+		if v := peerViewOf(c.snapshot(), "a"); v.State != evidence.GossipAlive {
+			t.Errorf("a newer view was ignored: %+v", v)
+		}
+	})
 }

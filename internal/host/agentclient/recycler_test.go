@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -142,106 +143,120 @@ func checkPace(asked []recycleCall, perSecond int) error {
 }
 
 func TestRecyclerPacesAllAgentsTogether(t *testing.T) {
-	r := newRecyclerFixture(t, map[string]int{"a": 100, "b": 20, "c": 3})
-	r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 4, Percent: 50})
-	r.until("the round to end", r.over)
-	now, known := r.Recycler.Progress(shop, "1")
-	if !known || now.Found != 123 || now.Limit != 61 || now.Begun != 61 || now.Hosts != 4 {
-		t.Errorf("%+v", now)
-	}
-	r.cluster.set(func() {
-		if want := map[string]int{"a": 50, "b": 10, "c": 1}; !maps.Equal(r.cluster.connections.begun, want) {
-			t.Errorf("ended %v, want %v", r.cluster.connections.begun, want)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRecyclerFixture(t, map[string]int{"a": 100, "b": 20, "c": 3})
+		r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 4, Percent: 50})
+		r.until("the round to end", r.over)
+		now, known := r.Recycler.Progress(shop, "1")
+		if !known || now.Found != 123 || now.Limit != 61 || now.Begun != 61 || now.Hosts != 4 {
+			t.Errorf("%+v", now)
+		}
+		r.cluster.set(func() {
+			if want := map[string]int{"a": 50, "b": 10, "c": 1}; !maps.Equal(r.cluster.connections.begun, want) {
+				t.Errorf("ended %v, want %v", r.cluster.connections.begun, want)
+			}
+		})
+		if err := checkPace(r.asked(), 4); err != nil {
+			t.Error(err)
+		}
+		if asked := r.asked(); asked[len(asked)-1].at.Sub(asked[0].at) < 10*time.Second {
+			t.Error("61 connections at 4 per second took less than three turns")
 		}
 	})
-	if err := checkPace(r.asked(), 4); err != nil {
-		t.Error(err)
-	}
-	if asked := r.asked(); asked[len(asked)-1].at.Sub(asked[0].at) < 10*time.Second {
-		t.Error("61 connections at 4 per second took less than three turns")
-	}
 }
 
 func TestRecyclerWithRateBelowNumberOfAgents(t *testing.T) {
-	r := newRecyclerFixture(t, map[string]int{"a": 8, "b": 8, "c": 8})
-	r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 1, Percent: 100})
-	r.until("the round to end", r.over)
-	if now, _ := r.Recycler.Progress(shop, "1"); now.Begun != 24 {
-		t.Errorf("%+v", now)
-	}
-	if err := checkPace(r.asked(), 1); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRecyclerFixture(t, map[string]int{"a": 8, "b": 8, "c": 8})
+		r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 1, Percent: 100})
+		r.until("the round to end", r.over)
+		if now, _ := r.Recycler.Progress(shop, "1"); now.Begun != 24 {
+			t.Errorf("%+v", now)
+		}
+		if err := checkPace(r.asked(), 1); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestRecyclerLeavesOutFailedAgents(t *testing.T) {
-	r := newRecyclerFixture(t, map[string]int{"a": 40, "b": 40, "c": 40})
-	r.cluster.set(func() { r.cluster.mute["c"], r.cluster.connections.lost, r.cluster.connections.mute = true, "a", "b" })
-	r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 6, Percent: 50})
-	r.until("the round to end", r.over)
-	// Agent b ended what it was first asked for without answering. That counts as ended, and b is not asked again.
-	if now, _ := r.Recycler.Progress(shop, "1"); now.Found != 80 || now.Limit != 40 || now.Begun != 15 {
-		t.Errorf("%+v", now)
-	}
-	if asked := r.asked(); len(asked) != 1 {
-		t.Errorf("requests %+v, want one", asked)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRecyclerFixture(t, map[string]int{"a": 40, "b": 40, "c": 40})
+		r.cluster.set(func() { r.cluster.mute["c"], r.cluster.connections.lost, r.cluster.connections.mute = true, "a", "b" })
+		r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 6, Percent: 50})
+		r.until("the round to end", r.over)
+		// Agent b ended what it was first asked for without answering. That counts as ended, and b is not asked again.
+		if now, _ := r.Recycler.Progress(shop, "1"); now.Found != 80 || now.Limit != 40 || now.Begun != 15 {
+			t.Errorf("%+v", now)
+		}
+		if asked := r.asked(); len(asked) != 1 {
+			t.Errorf("requests %+v, want one", asked)
+		}
+	})
 }
 
 func TestRecyclerStop(t *testing.T) {
-	r := newRecyclerFixture(t, map[string]int{"a": 1000})
-	r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 4, Percent: 100})
-	r.until("two turns", func() bool { return len(r.asked()) == 2 })
-	r.Recycler.Stop(shop, "incident h-1 is open")
-	before := len(r.asked())
-	r.pass(time.Minute)
-	if now, _ := r.Recycler.Progress(shop, "1"); now.EndReason != "incident h-1 is open" || len(r.asked()) > before {
-		t.Errorf("%+v, and %d requests after the stop", now, len(r.asked())-before)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRecyclerFixture(t, map[string]int{"a": 1000})
+		r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 4, Percent: 100})
+		r.until("two turns", func() bool { return len(r.asked()) == 2 })
+		r.Recycler.Stop(shop, "incident h-1 is open")
+		before := len(r.asked())
+		r.pass(time.Minute)
+		if now, _ := r.Recycler.Progress(shop, "1"); now.EndReason != "incident h-1 is open" || len(r.asked()) > before {
+			t.Errorf("%+v, and %d requests after the stop", now, len(r.asked())-before)
+		}
+	})
 }
 
 func TestRecyclerRunsOneRoundAtATime(t *testing.T) {
-	r := newRecyclerFixture(t, map[string]int{"a": 40, "b": 40})
-	for _, id := range []string{"1", "2", "3"} {
-		r.Recycler.Begin("shop/db-"+id, RecycleRound{ID: id, Servers: []string{"198.51.100.1:5432"}, PerSecond: 2, Percent: 25})
-	}
-	r.Recycler.Stop("shop/db-2", "the app is being deleted")
-	over := func(id string) RecycleProgress {
-		now, _ := r.Recycler.Progress("shop/db-"+id, id)
-		return now
-	}
-	r.until("the first round to search for connections", func() bool { return over("1").Hosts > 0 })
-	if now := over("3"); now.Hosts > 0 {
-		t.Errorf("two rounds run at the same time: %+v", now)
-	}
-	r.until("the last round to end", func() bool { return over("3").EndReason != "" })
-	if first, second, third := over("1"), over("2"), over("3"); first.EndReason == "" || first.Begun != 20 || second.Hosts > 0 || third.Begun != 15 { // a quarter of 80, and a quarter of the remaining 60
-		t.Errorf("%+v, %+v, %+v", first, second, third)
-	}
-	if err := checkPace(r.asked(), 2); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRecyclerFixture(t, map[string]int{"a": 40, "b": 40})
+		for _, id := range []string{"1", "2", "3"} {
+			r.Recycler.Begin("shop/db-"+id, RecycleRound{ID: id, Servers: []string{"198.51.100.1:5432"}, PerSecond: 2, Percent: 25})
+		}
+		r.Recycler.Stop("shop/db-2", "the app is being deleted")
+		over := func(id string) RecycleProgress {
+			now, _ := r.Recycler.Progress("shop/db-"+id, id)
+			return now
+		}
+		r.until("the first round to search for connections", func() bool { return over("1").Hosts > 0 })
+		if now := over("3"); now.Hosts > 0 {
+			t.Errorf("two rounds run at the same time: %+v", now)
+		}
+		r.until("the last round to end", func() bool { return over("3").EndReason != "" })
+		if first, second, third := over("1"), over("2"), over("3"); first.EndReason == "" || first.Begun != 20 || second.Hosts > 0 || third.Begun != 15 { // a quarter of 80, and a quarter of the remaining 60
+			t.Errorf("%+v, %+v, %+v", first, second, third)
+		}
+		if err := checkPace(r.asked(), 2); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestRecyclerRoundTimeout(t *testing.T) {
-	r := newRecyclerFixture(t, map[string]int{"a": 100000})
-	r.stride = time.Second
-	begin := r.agentsFixture.clock.Instant()
-	r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 1, Percent: 100})
-	r.until("the round to end", r.over)
-	if now, _ := r.Recycler.Progress(shop, "1"); !strings.Contains(now.EndReason, "time") || r.agentsFixture.clock.Instant().Sub(begin) > roundTimeout+20*time.Second {
-		t.Errorf("%+v after %s", now, r.agentsFixture.clock.Instant().Sub(begin))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRecyclerFixture(t, map[string]int{"a": 100000})
+		r.stride = time.Second
+		begin := r.agentsFixture.clock.Instant()
+		r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 1, Percent: 100})
+		r.until("the round to end", r.over)
+		if now, _ := r.Recycler.Progress(shop, "1"); !strings.Contains(now.EndReason, "time") || r.agentsFixture.clock.Instant().Sub(begin) > roundTimeout+20*time.Second {
+			t.Errorf("%+v after %s", now, r.agentsFixture.clock.Instant().Sub(begin))
+		}
+	})
 }
 
 func TestRecyclerWithoutConnections(t *testing.T) {
-	r := newRecyclerFixture(t, nil)
-	r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 1, Percent: 100})
-	r.until("the round to end", r.over)
-	if now, _ := r.Recycler.Progress(shop, "1"); now.Begun+now.Found != 0 {
-		t.Errorf("%+v", now)
-	}
-	if _, known := r.Recycler.Progress(shop, "0"); known {
-		t.Error("a round that was never started is known")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRecyclerFixture(t, nil)
+		r.Recycler.Begin(shop, RecycleRound{ID: "1", Servers: []string{"198.51.100.1:5432"}, PerSecond: 1, Percent: 100})
+		r.until("the round to end", r.over)
+		if now, _ := r.Recycler.Progress(shop, "1"); now.Begun+now.Found != 0 {
+			t.Errorf("%+v", now)
+		}
+		if _, known := r.Recycler.Progress(shop, "0"); known {
+			t.Error("a round that was never started is known")
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -100,85 +101,95 @@ func (r *resetterFixture) lostAt(want ...string) func() bool {
 }
 
 func TestResetterResetsOnAllOtherHosts(t *testing.T) {
-	r := newResetterFixture(t)
-	r.Begin("h", lostAddress, 2*time.Minute)
-	begin := r.agentsFixture.clock.Instant()
-	r.until("all agents but that of the lost host to reset connections", r.lostAt("a", "b", "c"))
-	for r.agentsFixture.clock.Instant().Sub(begin) < 110*time.Second {
-		r.pass(5 * time.Second)
-		if !r.lostAt("a", "b", "c")() {
-			t.Fatalf("after %s only %v reset connections", r.agentsFixture.clock.Instant().Sub(begin), r.cluster.nodesResetting(lostAddress))
+	synctest.Test(t, func(t *testing.T) {
+		r := newResetterFixture(t)
+		r.Begin("h", lostAddress, 2*time.Minute)
+		begin := r.agentsFixture.clock.Instant()
+		r.until("all agents but that of the lost host to reset connections", r.lostAt("a", "b", "c"))
+		for r.agentsFixture.clock.Instant().Sub(begin) < 110*time.Second {
+			r.pass(5 * time.Second)
+			if !r.lostAt("a", "b", "c")() {
+				t.Fatalf("after %s only %v reset connections", r.agentsFixture.clock.Instant().Sub(begin), r.cluster.nodesResetting(lostAddress))
+			}
 		}
-	}
-	r.until("all agents to stop", r.lostAt())
-	if took := r.agentsFixture.clock.Instant().Sub(begin); took > 2*time.Minute+5*time.Second {
-		t.Errorf("the agents stopped after %s, want about 2m", took)
-	}
-	r.until("the Resetter to stop", func() bool { now, _ := r.Resetter.Progress(lostAddress); return now.EndReason != "" })
-	now, known := r.Resetter.Progress(lostAddress)
-	if !known || now.Hosts != 3 || now.Done != 3 || now.Connections < 6 {
-		t.Errorf("%+v, %v", now, known)
-	}
-	r.cluster.set(func() {
-		if longest := slices.Max(r.cluster.lost.spans); longest > resetRequestSpan.Milliseconds() {
-			t.Errorf("an agent was asked to reset connections for %d ms, more than resetRequestSpan", longest)
+		r.until("all agents to stop", r.lostAt())
+		if took := r.agentsFixture.clock.Instant().Sub(begin); took > 2*time.Minute+5*time.Second {
+			t.Errorf("the agents stopped after %s, want about 2m", took)
 		}
+		r.until("the Resetter to stop", func() bool { now, _ := r.Resetter.Progress(lostAddress); return now.EndReason != "" })
+		now, known := r.Resetter.Progress(lostAddress)
+		if !known || now.Hosts != 3 || now.Done != 3 || now.Connections < 6 {
+			t.Errorf("%+v, %v", now, known)
+		}
+		r.cluster.set(func() {
+			if longest := slices.Max(r.cluster.lost.spans); longest > resetRequestSpan.Milliseconds() {
+				t.Errorf("an agent was asked to reset connections for %d ms, more than resetRequestSpan", longest)
+			}
+		})
 	})
 }
 
 func TestResetterRetriesSilentAgent(t *testing.T) {
-	r := newResetterFixture(t)
-	r.cluster.set(func() { r.cluster.mute["b"] = true })
-	r.Begin("h", lostAddress, 2*time.Minute)
-	r.until("the other agents to reset connections", r.lostAt("a", "c"))
-	waitUntil(t, "their answers to be counted", func() bool { now, _ := r.Resetter.Progress(lostAddress); return now.Done >= 2 })
-	r.pass(5 * time.Second)
-	if now, _ := r.Resetter.Progress(lostAddress); now.Done != 2 || now.Hosts != 3 {
-		t.Errorf("%+v", now)
-	}
-	r.cluster.set(func() { delete(r.cluster.mute, "b") })
-	r.until("all agents to reset connections", r.lostAt("a", "b", "c"))
+	synctest.Test(t, func(t *testing.T) {
+		r := newResetterFixture(t)
+		r.cluster.set(func() { r.cluster.mute["b"] = true })
+		r.Begin("h", lostAddress, 2*time.Minute)
+		r.until("the other agents to reset connections", r.lostAt("a", "c"))
+		waitUntil(t, "their answers to be counted", func() bool { now, _ := r.Resetter.Progress(lostAddress); return now.Done >= 2 })
+		r.pass(5 * time.Second)
+		if now, _ := r.Resetter.Progress(lostAddress); now.Done != 2 || now.Hosts != 3 {
+			t.Errorf("%+v", now)
+		}
+		r.cluster.set(func() { delete(r.cluster.mute, "b") })
+		r.until("all agents to reset connections", r.lostAt("a", "b", "c"))
+	})
 }
 
 func TestResetterStopsForAddressInUse(t *testing.T) {
-	r := newResetterFixture(t)
-	r.Begin("h", lostAddress, 2*time.Minute)
-	r.until("all agents to reset connections", r.lostAt("a", "b", "c"))
-	r.cluster.set(func() { r.cluster.mute["c"] = true })
-	r.mu.Lock()
-	r.users[lostAddress] = "pod shop/web-7"
-	r.mu.Unlock()
-	r.until("the agents that answer to stop", r.lostAt("c"))
-	r.cluster.set(func() { delete(r.cluster.mute, "c") })
-	r.until("the last agent to stop", r.lostAt())
-	if now, _ := r.Resetter.Progress(lostAddress); !strings.Contains(now.EndReason, "web-7") || <-r.ended != "h" {
-		t.Errorf("%+v", now)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newResetterFixture(t)
+		r.Begin("h", lostAddress, 2*time.Minute)
+		r.until("all agents to reset connections", r.lostAt("a", "b", "c"))
+		r.cluster.set(func() { r.cluster.mute["c"] = true })
+		r.mu.Lock()
+		r.users[lostAddress] = "pod shop/web-7"
+		r.mu.Unlock()
+		r.until("the agents that answer to stop", r.lostAt("c"))
+		r.cluster.set(func() { delete(r.cluster.mute, "c") })
+		r.until("the last agent to stop", r.lostAt())
+		if now, _ := r.Resetter.Progress(lostAddress); !strings.Contains(now.EndReason, "web-7") || <-r.ended != "h" {
+			t.Errorf("%+v", now)
+		}
+	})
 }
 
 func TestResetterStopsForAddressOfLiveHost(t *testing.T) {
-	r := newResetterFixture(t)
-	r.cluster.set(func() { r.cluster.mute["b"], r.cluster.lost.lives = true, "b" })
-	r.Begin("h", lostAddress, 2*time.Minute)
-	r.until("the other agents to reset connections", r.lostAt("a", "c"))
-	r.cluster.set(func() { delete(r.cluster.mute, "b") })
-	r.until("all agents to stop", r.lostAt())
-	r.pass(20 * time.Second)
-	if now, _ := r.Resetter.Progress(lostAddress); !r.lostAt()() || !strings.Contains(now.EndReason, "in use on b") {
-		t.Errorf("%+v, still reset by %v", now, r.cluster.nodesResetting(lostAddress))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newResetterFixture(t)
+		r.cluster.set(func() { r.cluster.mute["b"], r.cluster.lost.lives = true, "b" })
+		r.Begin("h", lostAddress, 2*time.Minute)
+		r.until("the other agents to reset connections", r.lostAt("a", "c"))
+		r.cluster.set(func() { delete(r.cluster.mute, "b") })
+		r.until("all agents to stop", r.lostAt())
+		r.pass(20 * time.Second)
+		if now, _ := r.Resetter.Progress(lostAddress); !r.lostAt()() || !strings.Contains(now.EndReason, "in use on b") {
+			t.Errorf("%+v, still reset by %v", now, r.cluster.nodesResetting(lostAddress))
+		}
+	})
 }
 
 func TestResetterStopsResetOfFormerLeader(t *testing.T) {
-	next := newResetterFixture(t)
-	next.cluster.set(func() {
-		next.cluster.lost.until = map[string]map[string]evidence.Instant{"b": {lostAddress: next.agentsFixture.clock.Instant() + evidence.Instant(time.Hour)}}
+	synctest.Test(t, func(t *testing.T) {
+		next := newResetterFixture(t)
+		next.cluster.set(func() {
+			next.cluster.lost.until = map[string]map[string]evidence.Instant{"b": {lostAddress: next.agentsFixture.clock.Instant() + evidence.Instant(time.Hour)}}
+		})
+		next.Stop("h", lostAddress, "the host is back")
+		next.until("the agent to stop", next.lostAt())
+		if now, known := next.Resetter.Progress(lostAddress); !known || now.EndReason != "the host is back" {
+			t.Errorf("%+v", now)
+		}
 	})
-	next.Stop("h", lostAddress, "the host is back")
-	next.until("the agent to stop", next.lostAt())
-	if now, known := next.Resetter.Progress(lostAddress); !known || now.EndReason != "the host is back" {
-		t.Errorf("%+v", now)
-	}
 }
 
 func TestResetterRevertsRequestInFlight(t *testing.T) {
