@@ -374,16 +374,17 @@ func waitForFreeSlots(slots chan struct{}) {
 func TestViewWaitEndsWhenCallerLeaves(t *testing.T) {
 	r := newTestServer(t, nil)
 	ctx, leave := context.WithCancel(t.Context())
-	gone := make(chan error)
-	go func() {
-		_, err := r.do(ctx, r.manager(), http.MethodGet, wire.PathView+"?index=7", "")
-		gone <- err
-	}()
+	var caller sync.WaitGroup
+	defer caller.Wait()
+	caller.Go(func() {
+		// TLS announces the end before the socket closes, so the server's refusal may still arrive.
+		got, err := r.do(ctx, r.manager(), http.MethodGet, wire.PathView+"?index=7", "")
+		if err == nil && got.status != http.StatusServiceUnavailable {
+			t.Errorf("a caller that had left got the answer %d %s", got.status, got.body)
+		}
+	})
 	<-r.view.entered
 	leave()
-	if err := <-gone; err == nil {
-		t.Error("a caller that had left got an answer")
-	}
 	if err := <-r.view.ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the wait ended with %v", err)
 	}

@@ -421,6 +421,7 @@ func TestAwaitEndsWithContext(t *testing.T) {
 	address, _ := fakeAgent(t, newIdentity(t, ca, ca, wire.AgentName("a"), time.Now()), func(_ http.ResponseWriter, r *http.Request) {
 		close(entered)
 		<-r.Context().Done()
+		panic(http.ErrAbortHandler) // a return would send an empty 200, which the leaving client may still read
 	})
 	ctx, leave := context.WithCancel(t.Context())
 	c := client(t, newIdentity(t, ca, ca, wire.ManagerName, time.Now()))

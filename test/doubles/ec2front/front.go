@@ -73,6 +73,7 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case i.fault == conformance.FaultDead, i.fault == conformance.FaultSlow:
 		<-r.Context().Done()
+		panic(http.ErrAbortHandler) // a return would send an empty 200, which the leaving client may still read
 	case i.fault == conformance.FaultWrongPassword, !signed(r, body):
 		Refuse(w, http.StatusUnauthorized, "AuthFailure", "the signature of "+AccessKeyID+" is not valid")
 	case form.Get("Action") == "DescribeInstances":
@@ -82,6 +83,7 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case i.fault == conformance.FaultUnanswered:
 		f.command(httptest.NewRecorder(), form, i)
 		<-r.Context().Done()
+		panic(http.ErrAbortHandler)
 	default:
 		f.command(w, form, i)
 	}

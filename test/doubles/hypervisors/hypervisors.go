@@ -54,9 +54,11 @@ func Serve(t testing.TB, listener net.Listener, api http.HandlerFunc, isCommand 
 		case fault == conformance.FaultDead, fault == conformance.FaultSlow:
 			_, _ = io.Copy(io.Discard, r.Body) // only then does the server notice that the client leaves
 			<-r.Context().Done()
+			panic(http.ErrAbortHandler) // a return would send an empty 200, which the leaving client may still read
 		case fault == conformance.FaultUnanswered && isCommand(r):
 			api(httptest.NewRecorder(), r)
 			<-r.Context().Done()
+			panic(http.ErrAbortHandler)
 		default:
 			api(w, r)
 		}

@@ -85,12 +85,12 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case Dead:
 		_, _ = io.Copy(io.Discard, r.Body) // or the server does not notice that the client has left
 		<-r.Context().Done()
-		return
+		panic(http.ErrAbortHandler) // a return would send an empty 200, which the leaving client may still read
 	case Slow:
 		select {
 		case <-time.After(s.Delay):
 		case <-r.Context().Done():
-			return
+			panic(http.ErrAbortHandler)
 		}
 	}
 	path := strings.TrimSuffix(r.URL.Path, "/")
@@ -191,7 +191,7 @@ func (s *Service) reset(w http.ResponseWriter, r *http.Request, fault Fault) {
 	}
 	if fault == Unanswered {
 		<-r.Context().Done()
-		return
+		panic(http.ErrAbortHandler)
 	}
 	w.WriteHeader(http.StatusNoContent)
 }

@@ -76,6 +76,7 @@ func New(t testing.TB, listener net.Listener) *Cluster {
 		c.routes.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if a := c.answer(r, handle); a.status == 0 {
 				<-r.Context().Done()
+				panic(http.ErrAbortHandler) // a return would send an empty 200, which the leaving client may still read
 			} else {
 				a.write(w)
 			}
