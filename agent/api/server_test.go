@@ -372,19 +372,19 @@ func waitForFreeSlots(slots chan struct{}) {
 }
 
 func TestViewWaitEndsWhenCallerLeaves(t *testing.T) {
-	r := newTestServer(t, nil)
+	// Without a buffer, the handler waits until the caller is gone. A TLS client that is still closing could read its reply.
+	r := newTestServer(t, func(s *Server) { s.view.(*fakeView).ended = make(chan error) })
 	ctx, leave := context.WithCancel(t.Context())
-	var caller sync.WaitGroup
-	defer caller.Wait()
-	caller.Go(func() {
-		// TLS announces the end before the socket closes, so the server's refusal may still arrive.
-		got, err := r.do(ctx, r.manager(), http.MethodGet, wire.PathView+"?index=7", "")
-		if err == nil && got.status != http.StatusServiceUnavailable {
-			t.Errorf("a caller that had left got the answer %d %s", got.status, got.body)
-		}
-	})
+	gone := make(chan error)
+	go func() {
+		_, err := r.do(ctx, r.manager(), http.MethodGet, wire.PathView+"?index=7", "")
+		gone <- err
+	}()
 	<-r.view.entered
 	leave()
+	if err := <-gone; err == nil {
+		t.Error("a caller that had left got an answer")
+	}
 	if err := <-r.view.ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the wait ended with %v", err)
 	}
