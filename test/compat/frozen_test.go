@@ -4,8 +4,8 @@
 //go:build linux
 
 // Package compat checks two promises for every released commit: users' files and programs keep working, and stored
-// objects can still be read. Each release has a directory in testdata with its interface, its sample manifests and
-// objects that it stored. That data never changes.
+// objects can still be read. Each release has a directory in testdata with what it added to the interface and to the sample
+// manifests, and with objects that it stored. That data never changes.
 package compat
 
 import (
@@ -35,7 +35,7 @@ var freeze = flag.String("freeze", "", "commit whose interface is written to tes
 type inventory map[string]string
 
 // inventories has the parts of the interface by their file name in testdata. Each is read from the root of a checkout.
-// A release that was frozen without a part has no file for it.
+// A release that added nothing to a part has no file for it.
 var inventories = map[string]func(*testing.T, string) inventory{
 	"kinds.txt":     kinds,
 	"fields.txt":    fields,
@@ -55,9 +55,9 @@ func TestInterfaceIsKept(t *testing.T) {
 	}
 	for _, file := range slices.Sorted(maps.Keys(inventories)) {
 		t.Run(file, func(t *testing.T) {
-			frozen, err := filepath.Glob(filepath.Join("testdata", "*", file))
-			if err != nil || len(frozen) == 0 {
-				t.Fatalf("no release in testdata has this file (%v)", err)
+			frozen := frozenFiles(t, "testdata/*/"+file)
+			if len(frozen) == 0 {
+				t.Fatal("no release in testdata has this file")
 			}
 			today := inventories[file](t, root)
 			for _, path := range frozen {
@@ -90,8 +90,7 @@ func compare(t *testing.T, release string, then, now inventory) {
 func freezeCommit(t *testing.T, commit string) {
 	t.Helper()
 	checkout, release := t.TempDir(), filepath.Join("testdata", commit)
-	program := filepath.Join("program", "api_"+commit+".go")
-	if exists(program) {
+	if exists(release) {
 		t.Fatalf("%s is frozen already, and its data never changes", commit)
 	}
 	archive := exec.CommandContext(t.Context(), "git", "-C", root, "archive", commit)
@@ -102,11 +101,41 @@ func freezeCommit(t *testing.T, commit string) {
 		t.Fatal(err)
 	}
 	for file, read := range inventories {
-		if entries := read(t, checkout); len(entries) > 0 {
+		if entries := added(t, file, read(t, checkout)); len(entries) > 0 {
 			save(t, filepath.Join(release, file), entries)
 		}
 	}
-	writeGoAPI(t, checkout, commit, program)
+	writeGoAPI(t, checkout, commit, filepath.Join("program", "api_"+commit+".go"))
+}
+
+// added returns the entries that no release has frozen yet. A field keeps its parent, which says whether it is required.
+func added(t *testing.T, file string, all inventory) inventory {
+	t.Helper()
+	news := maps.Clone(all)
+	for _, path := range frozenFiles(t, "testdata/*/"+file) {
+		for name, was := range load(t, path) {
+			if news[name] == was {
+				delete(news, name)
+			}
+		}
+	}
+	for name := range maps.Clone(news) {
+		if parent := parentOf(name); strings.HasPrefix(all[parent], "{") {
+			news[parent] = all[parent]
+		}
+	}
+	return news
+}
+
+func parentOf(field string) string { return field[:max(0, strings.LastIndex(field, "."))] }
+
+func frozenFiles(t *testing.T, pattern string) []string {
+	t.Helper()
+	files, err := filepath.Glob(pattern)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
 }
 
 func exists(path string) bool {

@@ -22,7 +22,7 @@ func narrowed(t *testing.T, path string, before, now inventory) []string {
 	t.Helper()
 	then, today := schema(t, before[path]), schema(t, now[path])
 	dot := strings.LastIndex(path, ".")
-	parent, has := before[path[:max(0, dot)]]
+	parent, has := before[parentOf(path)]
 	wasRequired := has && slices.Contains(schema(t, parent).Required, path[dot+1:])
 	if strings.HasSuffix(path, ".status") && then.Default == nil {
 		today.Default = nil // no user writes a status

@@ -11,7 +11,7 @@ import (
 )
 
 // version is the Makefile's VERSION. It stands here so that go install gets it too, and hack/release overrides it.
-var version = "0.7.0"
+var version = "0.8.0"
 
 // fullVersion adds the commit, if the build has recorded one.
 func fullVersion() string {

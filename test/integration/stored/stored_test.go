@@ -39,21 +39,21 @@ func strict(t *testing.T) client.Client {
 	return client.WithFieldValidation(cluster.Client, metav1.FieldValidationStrict)
 }
 
-// eachRelease runs a subtest for the directory of each release.
-func eachRelease(t *testing.T, test func(t *testing.T, dir string)) {
+// eachRelease runs a subtest for each release that has this file or folder.
+func eachRelease(t *testing.T, name string, test func(t *testing.T, path string)) {
 	t.Helper()
-	dirs, err := filepath.Glob("../../compat/testdata/*")
-	if err != nil || len(dirs) == 0 {
+	paths, err := filepath.Glob("../../compat/testdata/*/" + name)
+	if err != nil || len(paths) == 0 {
 		t.Fatalf("no releases in testdata (%v)", err)
 	}
-	for _, dir := range dirs {
-		t.Run(filepath.Base(dir), func(t *testing.T) { test(t, dir) })
+	for _, path := range paths {
+		t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) { test(t, path) })
 	}
 }
 
 func TestStoredObjectsComeBackWhole(t *testing.T) {
-	eachRelease(t, func(t *testing.T, dir string) {
-		text, err := os.ReadFile(filepath.Join(dir, "stored.json"))
+	eachRelease(t, "stored.json", func(t *testing.T, file string) {
+		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,8 +139,8 @@ func lost(path string, had, has any) []string {
 }
 
 func TestSampleManifestsApply(t *testing.T) {
-	eachRelease(t, func(t *testing.T, dir string) {
-		samples, err := envtest.Objects(filepath.Join(dir, "samples"))
+	eachRelease(t, "samples", func(t *testing.T, dir string) {
+		samples, err := envtest.Objects(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
