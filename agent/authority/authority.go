@@ -29,8 +29,9 @@ const (
 	// CertificateLifetime is the lifetime of an issued certificate. It outlasts an API outage of days, since agents
 	// renew it after two thirds.
 	CertificateLifetime = 7 * 24 * time.Hour
-	// skew is how far a host's clock may be behind that of the manager.
-	skew = 5 * time.Minute
+	// skew is how far a host's clock may be behind that of the manager. It covers a manager whose node has booted with local time
+	// for UTC. It must stay well below the lifetime, because agents renew after two thirds of a certificate's validity.
+	skew = 24 * time.Hour
 )
 
 // Types of PEM blocks.

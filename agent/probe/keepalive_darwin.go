@@ -14,3 +14,7 @@ import (
 func limitSilence(fd int, limit time.Duration) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, int(limit.Seconds()))
 }
+
+// acknowledgedWithin is always true, because macOS does not tell the age of an acknowledgement. A dead host therefore seems to
+// live until the connection breaks.
+func acknowledgedWithin(int, time.Duration) bool { return true }

@@ -13,3 +13,9 @@ import (
 func limitSilence(fd int, limit time.Duration) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
 }
+
+// acknowledgedWithin reports whether the socket has got an acknowledgement in that time. In doubt, the host lives.
+func acknowledgedWithin(fd int, span time.Duration) bool {
+	state, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err != nil || time.Duration(state.Last_ack_recv)*time.Millisecond <= span
+}

@@ -5,9 +5,11 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
@@ -55,6 +57,17 @@ type pendingLogin struct {
 	err    error
 }
 
+// gotReply reports whether the login has ended with a reply of the server, and not because its connection broke.
+func (p *pendingLogin) gotReply() bool {
+	select {
+	case <-p.ended:
+		var broken syscall.Errno
+		return p.err == nil || (p.answer.Code != "" && !errors.As(p.err, &broken))
+	default:
+		return false
+	}
+}
+
 const (
 	// leastWaitLimit is MySQL's default connect_timeout.
 	leastWaitLimit = 10 * time.Second
@@ -66,9 +79,16 @@ const (
 func (l *logins) ask(ctx context.Context, dial Dial, q wire.Question, ask check) (wire.Answer, error) {
 	target := loginTarget{q.Address, q.Port, q.TLS}
 	if history, earlier := l.waiting(target); earlier != nil {
-		// A connection that broke may have done so long ago, and tells nothing about the server now.
-		if answer, err := l.await(ctx, q, history, earlier); answer.Code != "" || err == nil || ctx.Err() != nil {
+		// The caller dates the answer to this probe, so the old connection counts only with news from the host.
+		switch answer, err := l.await(ctx, q, history, earlier); {
+		case earlier.gotReply():
 			return answer, err
+		case ctx.Err() == nil: // the connection has broken, and there is time for another
+		case hostAcknowledges(earlier.conn.Conn):
+			return answer, err
+		default:
+			return wire.Answer{Name: q.Name, Outcome: wire.Silent, ServerAnswer: unconnected[wire.Silent]},
+				fmt.Errorf("the host no longer answers on the connection of the last login: %w", ctx.Err())
 		}
 	}
 	conn, answer, err := connect(ctx, dial, q)

@@ -140,6 +140,7 @@ func (b *clientCertificate) renewIfDue(ctx context.Context) error {
 	now := b.clock.Now()
 	b.mu.Lock()
 	good := b.own != nil && bytes.Equal(ca, b.authorityPEM) && now.Before(b.renewAt)
+	good = good && !now.Before(b.own.Certificate().Leaf.NotBefore) // the clock may have been set back
 	b.mu.Unlock()
 	if good {
 		return nil

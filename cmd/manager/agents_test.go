@@ -122,3 +122,24 @@ func TestListHosts(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
+
+// A leader starts with its clock ahead, and the clock is then corrected.
+func TestClientCertificateIsValidAfterClockStep(t *testing.T) {
+	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	kept := newAuthority(t, now.AddDate(0, -1, 0))
+	for _, ahead := range []time.Duration{8 * time.Hour, 400 * 24 * time.Hour} {
+		source := clocktesting.NewFakeClock(now.Add(ahead))
+		b := &clientCertificate{clock: source, needed: func(context.Context) (bool, error) { return true, nil },
+			readAuthority: func(context.Context) (*authority.Authority, error) { return kept, nil }}
+		b.refresh(t.Context())
+		source.SetTime(now)
+		b.refresh(t.Context())
+		own, err := b.Identity()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if from := own.Certificate().Leaf.NotBefore; from.After(now) {
+			t.Errorf("the clock was %s ahead, and the agents refuse the manager until %s", ahead, from)
+		}
+	}
+}

@@ -55,10 +55,10 @@ type leaseStore struct {
 	name types.NamespacedName
 }
 
-func (s leaseStore) load(ctx context.Context) (string, error) {
+func (s leaseStore) load(ctx context.Context) (observation.StoredRecords, error) {
 	var lease coordinationv1.Lease
 	err := s.Get(ctx, s.name, &lease)
-	return lease.Annotations[annotationHeard], client.IgnoreNotFound(err)
+	return observation.StoredRecords{Text: lease.Annotations[annotationHeard], Since: lease.CreationTimestamp.Time}, client.IgnoreNotFound(err)
 }
 
 func (s leaseStore) save(ctx context.Context, text string) error {

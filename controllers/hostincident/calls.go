@@ -49,6 +49,7 @@ func (r *round) reportAnswers() {
 	case !answer.Called:
 	case answer.State == evidence.AttemptAccepted:
 		r.event("Normal", "SwitchOn", "node %s is switched on again: its device accepted the command", host)
+		r.warnOfEarlierFence()
 	default:
 		r.event("Warning", "SwitchOn", "node %s: the command to switch it on is %s, and is repeated unless the node has power",
 			host, answer.State)

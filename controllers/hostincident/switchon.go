@@ -6,6 +6,7 @@ package hostincident
 import (
 	"context"
 
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/engine/plan"
@@ -32,6 +33,14 @@ func (r *round) switchOn(ctx context.Context, action plan.Action) error {
 		}
 		return fresh.command(action.Target, func(d power.Device) power.Result { return r.Devices.SwitchOn(ctx, d, grant) })
 	})
+}
+
+// warnOfEarlierFence tells people of a node that may have a lasting fault. It gets pods again, as it would with Kubernetes alone.
+func (r *round) warnOfEarlierFence() {
+	if earlier := r.Journal.EarlierFence(r.Incidents); earlier != "" {
+		r.tellerTo(nil)("Warning", "FencedAgain", "node %s was fenced less than %.0f hours before this, in incident %s. Find out why, and cordon it if its fault may last",
+			r.Seen.Host.Node, evidence.RepeatedFenceWindow.Hours(), earlier)
+	}
 }
 
 // cleanUp has a method's driver remove what keeps the host off. A failure is noted in the journal, and does not stop the plan.

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -140,6 +141,24 @@ func TestSwitchOnIsJournalledFirst(t *testing.T) {
 	}
 }
 
+func TestSecondFenceWithinADayOnlyWarns(t *testing.T) {
+	for ago, wantWarning := range map[time.Duration]bool{23 * time.Hour: true, 25 * time.Hour: false} {
+		r := newReleasedHost(t, func(r *releasedHost) { r.earlier.Status.Attempts = offAttempts(ago, v1alpha1.AttemptSettled) })
+		sent := events.NewFakeRecorder(100)
+		r.Events = sent
+		r.reconcile()
+		r.reconcile()
+		warned := false
+		for range len(sent.Events) {
+			event := <-sent.Events
+			warned = warned || (strings.HasPrefix(event, "Warning FencedAgain") && strings.Contains(event, "in incident h-1"))
+		}
+		if r.countOn() != 1 || warned != wantWarning {
+			t.Errorf("%s after another fence, On was sent %d times; warned: %t", ago, r.countOn(), warned)
+		}
+	}
+}
+
 // TestSwitchOnIsRefusedWithReason checks that the incident's status has the reason.
 func TestSwitchOnIsRefusedWithReason(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -159,9 +178,6 @@ func TestSwitchOnIsRefusedWithReason(t *testing.T) {
 		}, "it is repeated after 30s"},
 		"the profile forbids it": {func(r *releasedHost) { r.profile.Spec.AfterRelease = v1alpha1.AfterReleaseStayOff },
 			"afterRelease of its FencingProfile is StayOff"},
-		"the host was fenced yesterday too": {func(r *releasedHost) {
-			r.earlier.Status.Attempts = offAttempts(23*time.Hour, v1alpha1.AttemptSuperseded)
-		}, "in incident h-1"},
 		"the host was off before the command": {func(r *releasedHost) { r.incident.Status.Attempts[0].PowerBefore = "Off" },
 			"it was off before Holdfast commanded its device"},
 	} {

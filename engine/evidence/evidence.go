@@ -284,6 +284,7 @@ type App struct {
 	// Passed decides whether failing probes count: they must have passed with their present settings. Replied decides
 	// whether silence counts: any answer but a refusal is enough for that.
 	Passed, Replied ProbeHistory
+	Signs           FailureSigns
 	// FailingFor is how long no probe has been answered. It is zero while one is.
 	FailingFor time.Duration
 	// EndpointReady is the pod's Ready condition in the API.

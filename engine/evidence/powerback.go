@@ -6,7 +6,6 @@ package evidence
 import "time"
 
 // RepeatedFenceWindow is how long after an Off command another incident of the same host counts as a repeated fence.
-// The host then stays off, if its applications can do without it.
 const RepeatedFenceWindow = 24 * time.Hour
 
 // PowerBackState says how far switching a fenced host on again has come, as in the API.
@@ -35,9 +34,6 @@ type PowerBack struct {
 	// SeenOn is true once the host's devices have read On again. If the host is off after that, somebody else has
 	// switched it off.
 	SeenOn bool
-	// EarlierFence names another incident in which this host was commanded Off less than RepeatedFenceWindow before
-	// this one. It is empty if there is none.
-	EarlierFence string
 }
 
 // RebootCommand is a command to reboot the host. The zero value means that there is none.

@@ -115,13 +115,13 @@ func (s *Snapshot) discountRefusal(r Rank) Rank {
 }
 
 // AppFails reports whether an application fails its probes after it passed them with their present settings. If the
-// lease is late, it must also have passed them while the kubelet still reported.
+// lease is late, that failure must also count.
 func (s *Snapshot) AppFails(a App, late bool) bool {
 	if !a.Exclusive || a.Serving != ServingNo {
 		return false
 	}
 	if late {
-		return s.WasReachable(a.Passed)
+		return s.FailureCounts(a.Passed, a.Signs)
 	}
 	return a.Passed.HasAnswer || a.Passed.Recorded
 }
@@ -222,14 +222,4 @@ func (s *Snapshot) AppNotServingFor(a App, late bool) time.Duration {
 	default:
 		return 0
 	}
-}
-
-// NeverPassed names a pod whose probes have never passed since they were set. It is empty if there is none.
-func (s *Snapshot) NeverPassed() string {
-	for _, a := range s.Apps {
-		if a.Asked > 0 && !a.Passed.HasAnswer && !a.Passed.Recorded {
-			return a.Pod
-		}
-	}
-	return ""
 }

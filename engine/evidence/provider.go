@@ -4,6 +4,7 @@
 package evidence
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -51,4 +52,11 @@ func (h Host) Provider() string {
 		return strings.ToLower(name)
 	}
 	return ""
+}
+
+// AllProbesUnanswered reports whether the host's port was probed in vain, and nothing has refused a probe either. For an observer
+// that has never heard the host, a refusal is no sign of life otherwise.
+func (s *Snapshot) AllProbesUnanswered() bool {
+	refused := slices.ContainsFunc(s.Apps, func(a App) bool { return a.Exclusive && a.Refused && !s.refusedByHeir(a) })
+	return s.Port.Silent() && !refused
 }

@@ -85,3 +85,9 @@ func (s *Snapshot) AttachmentNamed(name string) (Attachment, bool) {
 	}
 	return Attachment{}, false
 }
+
+// OnlyVolumesLeft reports whether the host's guarded pods have all ended, and a volume of theirs is not released.
+func (s *Snapshot) OnlyVolumesLeft() bool {
+	writers := s.Unreleased()
+	return len(writers) > 0 && !slices.ContainsFunc(writers, Writer.IsPod)
+}

@@ -54,8 +54,7 @@ func (j *Journal) powerBack(around Surroundings, now evidence.Instant) evidence.
 	if back == nil {
 		return evidence.PowerBack{}
 	}
-	out := evidence.PowerBack{State: powerBackStates.seen(back.State), SeenOn: back.SeenOnAt != nil,
-		EarlierFence: j.earlierFence(around.Incidents)}
+	out := evidence.PowerBack{State: powerBackStates.seen(back.State), SeenOn: back.SeenOnAt != nil}
 	switch {
 	case around.Unsent == OnCommand && back.State == v1alpha1.PowerBackIntended:
 		out.State = evidence.PowerBackOwed
@@ -67,9 +66,9 @@ func (j *Journal) powerBack(around Surroundings, now evidence.Instant) evidence.
 	return out
 }
 
-// earlierFence returns the name of another incident in which the host was or may have been switched off within a day of
+// EarlierFence returns the name of another incident in which the host was or may have been switched off within a day of
 // this one, before or after it.
-func (j *Journal) earlierFence(all Incidents) string {
+func (j *Journal) EarlierFence(all Incidents) string {
 	ours := j.status.Attempts
 	for i := range all {
 		h := &all[i]

@@ -88,6 +88,9 @@ func (r *run) goOn(at evidence.Instant) {
 
 // Observe judges a round, and adds it to Seen.
 func (p *Ports) Observe(round Round) {
+	p.listeners = slices.DeleteFunc(p.listeners, func(l listener) bool { // its last answer would be dated to this round
+		return !slices.ContainsFunc(round.Replies, l.gets)
+	})
 	tried := false
 	for _, reply := range round.Replies {
 		p.listenerOf(reply, round.Asked).observe(reply, &round)
@@ -123,9 +126,11 @@ func (p *Ports) observeSilence() {
 	}
 }
 
+func (l *listener) gets(reply Reply) bool { return l.address == reply.Address && l.port == reply.Port }
+
 func (p *Ports) listenerOf(reply Reply, asked evidence.Instant) *listener {
 	for i := range p.listeners {
-		if l := &p.listeners[i]; l.address == reply.Address && l.port == reply.Port {
+		if l := &p.listeners[i]; l.gets(reply) {
 			return l
 		}
 	}

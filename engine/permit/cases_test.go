@@ -91,6 +91,13 @@ func providerReports(c *permit.Case) {
 	c.Machine.Gone = evidence.ProviderReport{By: "Karpenter", NodeUID: "n1", NodeAge: time.Hour, FirstSeen: at(950)}
 }
 
+func cameLate(c *permit.Case) {
+	c.Port.ProbeHistory = evidence.ProbeHistory{}
+	c.Lease.Moved = false
+	c.Cluster.ObserverCameLate, c.Cluster.ReachesOtherKubelet = true, true
+	c.Machine.Gone.FirstSeen = at(580)
+}
+
 func attested(c *permit.Case) {
 	c.Attestations = []evidence.Attestation{{BootID: "b1", FirstSeen: at(950), Valid: true}}
 }

@@ -99,6 +99,13 @@ var releases = []allowed{
 	{"a pod in mode Shadow leaves a machine that is gone", deletePod,
 		[]change{tainted, attested, providerReports, withApp(func(a *permit.App) { a.Moves, a.MovesIfGone = false, true })},
 		map[string]change{"the app does not allow its pods to be moved": func(c *permit.Case) { c.Machine.Gone.By = "" }}},
+	{"a manager that came late deletes a pod after the provider's report", deletePod, []change{tainted, providerReports, cameLate}, map[string]change{
+		"a manager ran on the leader's node while the node reported": func(c *permit.Case) { c.Cluster.ObserverCameLate = false },
+		"the leader reaches no other node's kubelet":                 func(c *permit.Case) { c.Cluster.ReachesOtherKubelet = false },
+		"a probe of the node is refused, or was not sent":            func(c *permit.Case) { c.Port.Answer = evidence.AnswerReset },
+		"Kubernetes alone would still wait":                          func(c *permit.Case) { c.Machine.Gone.FirstSeen = at(581) },
+		"the node has shown life since the statement":                portAnswersAt(600),
+	}},
 	{"a pod is deleted after an attestation", deletePod, []change{tainted, attested}, map[string]change{
 		"nobody has attested the loss":                        func(c *permit.Case) { c.Attestations = nil },
 		"the attestation is of another boot":                  func(c *permit.Case) { c.Attestations[0].BootID = "b0" },

@@ -17,6 +17,9 @@ import (
 // azureDeletionTakes is how long a machine may run after Azure has reported it as gone.
 const azureDeletionTakes = 5 * time.Minute
 
+// kubernetesWaits is how long after a provider's report Kubernetes alone gives a volume to another node.
+const kubernetesWaits = 7 * time.Minute
+
 // statedLost requires a statement that satisfies the demand.
 func (c Case) statedLost(d demand) error {
 	attested := c.anyAttestation(func(a evidence.Attestation) error { return c.attestedLost(a, d) })
@@ -60,10 +63,20 @@ func (c Case) reportedGone(d demand) error {
 		need(report.NodeUID == c.Host.NodeUID, "the provider's report is about another Node"),
 		need(report.NodeAge >= c.Settings.MinNodeAge, "the Node was too new for the provider's report"),
 		need(!c.Journal.Distrusts(evidence.MethodProvider), "the provider's report was refuted in this incident"),
-		need(len(c.SilentSources()) > 0, "no source that answered before is silent"),
+		oneOf(need(len(c.SilentSources()) > 0, "no source that answered before is silent"), c.cameLateAndWaited()),
 		need(!c.mayWriteWhileDeleted(d.writer), "Azure may still be deleting the machine"),
 		c.devicesAreKnown(),
 		c.uncontradictedSince(report.FirstSeen, d.silence),
+	)
+}
+
+// cameLateAndWaited requires a manager that cannot have heard the node, and has waited for as long as Kubernetes alone does.
+func (c Case) cameLateAndWaited() error {
+	return all(
+		need(c.Cluster.ObserverCameLate, "a manager ran on the leader's node while the node reported"),
+		need(c.Cluster.ReachesOtherKubelet, "the leader reaches no other node's kubelet"),
+		need(c.AllProbesUnanswered(), "a probe of the node is refused, or was not sent"),
+		need(c.At.Sub(c.Machine.Gone.FirstSeen) >= kubernetesWaits, "Kubernetes alone would still wait"),
 	)
 }
 

@@ -25,7 +25,8 @@ type advice struct {
 // with a remedy. So no state that needs a human is left without one, whichever check has led to it.
 func advise(f *facts, plan Plan) advice {
 	a := advice{stalled: stalled(f, plan), block: plan.block()}
-	awaitsWatchdog := a.block.reason == BlockNoMethod && f.found.WatchdogProofAt != 0 && !f.found.ProofRefuted
+	lacksProof := a.block.reason == BlockNoMethod || a.block.reason == BlockNotObservable
+	awaitsWatchdog := lacksProof && f.found.WatchdogProofAt != 0 && !f.found.ProofRefuted
 	// Each new leader measures the wait anew, so changes of the leader could put the proof off for ever.
 	putOff := f.seen.Journal.StepFor > 2*f.seen.AgentLease.ResetCertainAfter()
 	if awaitsWatchdog && !putOff {
@@ -170,7 +171,7 @@ func remedyForBlind(f *facts) string {
 		return because + ". No kubelet reports: repair their connection to the API server"
 	default:
 		return because + ". If the nodes run, repair their connection to the API server. If they have failed, raise blindness.staleHostsPercent of the GuardConfig, " +
-			"so that Holdfast fences them, or make sure that this node is off and attest its loss" + removalHint(f)
+			"so that Holdfast fences them, or make sure that this node is off and attest its loss" + removalHint(f) + reportHint(f)
 	}
 }
 
@@ -178,7 +179,19 @@ func remedyForDoubt(f *facts, r Refusal) string {
 	return "Holdfast cannot tell whether the node is lost (" + r.Because + "). Look at it: if it runs, repair its network or reboot it; if it does not, " + switchOffAdvice(f)
 }
 
+// VolumesAwaitKubelet begins the advice for a living host on which only volumes are left. No setting has it fenced, because it has
+// no application that could fail.
+const VolumesAwaitKubelet = "the node's guarded pods have ended, and only its kubelet can report their volumes as unmounted: restart the kubelet, or "
+
+func (f *facts) volumesAwaitKubelet() bool {
+	noKubelet := f.found.Class == verdict.Hung || f.found.Class == verdict.KubeletDown
+	return noKubelet && f.seen.OnlyVolumesLeft()
+}
+
 func remedyForLivingHost(f *facts) string {
+	if f.volumesAwaitKubelet() {
+		return VolumesAwaitKubelet + switchOffAdvice(f)
+	}
 	switch f.found.Class {
 	case verdict.KubeletDown:
 		return "the node runs and its kubelet does not report: restart the kubelet, or repair its connection to the API server"
@@ -187,8 +200,8 @@ func remedyForLivingHost(f *facts) string {
 	case verdict.Isolated:
 		return "the node runs and is cut off: repair its network, or " + switchOffAdvice(f)
 	case verdict.Hung:
-		if f.seen.NeverPassed() != "" {
-			return "only the node's kernel is known to answer: restart the kubelet. The probes of " + f.seen.NeverPassed() + " have never passed, so it may be serving"
+		if doubt := f.seen.DoubtOfFailure(); doubt != "" {
+			return "only the node's kernel is known to answer: restart the kubelet. " + doubt + ". If it is not, reboot the node"
 		}
 		return "the node hangs, and only its kernel answers: reboot it, or " + switchOffAdvice(f)
 	default:

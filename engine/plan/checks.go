@@ -47,8 +47,8 @@ var beforeFence = checks[*facts]{
 	// What ends it: The source of evidence that could not be read answers again, or a person applies the remedy in the
 	// condition `Blocked`.
 	{name: CheckUnknown, when: func(f *facts) (string, bool) {
-		removed := f.found.MachineRemoved && f.found.Rule() == verdict.RuleNotObservable // a human has seen the machine
-		return f.because(), f.found.Class == verdict.Unknown && !f.found.ProofRefuted && !removed
+		stated := f.found.LossStated() && f.found.Rule() == verdict.RuleNotObservable
+		return f.because(), f.found.Class == verdict.Unknown && !f.found.ProofRefuted && !stated
 	}, next: nextSuspect, help: helpWithUnknown},
 	// The manager gets no answer from the node, but a witness agent on another node does. The message names the node of
 	// that witness agent.
@@ -307,11 +307,13 @@ var beforeReturn = checks[*facts]{
 	}},
 	// The manager has not yet seen the kubelet report.
 	//
-	// What ends it: The kubelet renews its Lease, and the Node has `Ready=True`. If the node was not fenced,
-	// `Ready=False` is enough once a pod's toleration has run out. See
+	// What ends it: The kubelet renews its Lease, and the Node has `Ready=True`. `Ready=False` is enough after a
+	// reboot, or if the node was not fenced and a pod's toleration has run out. See
 	// docs/concepts/hold.md#noexecute-taints-of-others.
 	{name: CheckNotHeard, when: func(f *facts) (string, bool) {
-		return "the manager has not yet seen the kubelet renew its lease and report Ready", !f.kubeletHealthy() && !f.staysNotReady()
+		// Holdfast's taints may be what keeps the network plugin from a reinstalled node.
+		worksInNewBoot := !f.seen.SameBoot() && f.kubeletEndsPods()
+		return "the manager has not yet seen the kubelet renew its lease and report Ready", !f.kubeletHealthy() && !f.staysNotReady() && !worksInNewBoot
 	}},
 	// The node has not rebooted since Holdfast fenced it, so its old processes may still be there.
 	//

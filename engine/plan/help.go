@@ -23,12 +23,7 @@ func helpWithUnknown(f *facts) block {
 	case verdict.RuleNodeMissing:
 		return block{BlockNodeMissing, "the Node object is gone while the incident is open: let the machine register again, or create a Node of that name by hand" + removalHint(f)}
 	case verdict.RuleNotObservable:
-		nextTime := "open port 10250 or a probe's port to the manager, or enable agents (spec.witness.enabled of the GuardConfig)"
-		if f.seen.Heir() != "" {
-			nextTime = "give the node an InternalIP that never moves, or let the manager probe a pod that has an address of its own"
-		}
-		return block{BlockNotObservable, "the node does not report, and nobody can tell whether it lives: if it runs, restart its kubelet or reboot it; if it is dead, " + switchOffAdvice(f) +
-			". For the next time, " + nextTime + removalHint(f)}
+		return helpWithUnobservable(f)
 	case verdict.RuleOtherMachine:
 		return block{BlockOtherMachine, "another machine has taken the Node's name, and the first one may still write: power it off by hand" + removalHint(f)}
 	case verdict.RuleDeviceContradicted:
@@ -36,6 +31,22 @@ func helpWithUnknown(f *facts) block {
 	default:
 		return block{}
 	}
+}
+
+func helpWithUnobservable(f *facts) block {
+	cause := "For the next time, open port 10250 or a probe's port to the manager, or enable agents (spec.witness.enabled of the GuardConfig)"
+	switch {
+	case f.seen.Cluster.ObserverCameLate:
+		cause = "The manager has started on its node only after this one stopped reporting"
+	case f.seen.Heir() != "":
+		cause = "For the next time, give the node an InternalIP that never moves, or let the manager probe a pod that has an address of its own"
+	}
+	ifDead := switchOffAdvice(f)
+	if f.devices.readingOn() == "" && removalWouldCount(f) {
+		ifDead += ", or make sure that this node is off and attest its loss"
+	}
+	return block{BlockNotObservable, "the node does not report, and nobody can tell whether it lives: if it runs, restart its kubelet or reboot it; if it is dead, " +
+		ifDead + ". " + cause + removalHint(f) + reportHint(f)}
 }
 
 // helpWithFinalizer asks for help once the owner of a finalizer has had time to remove it, as the Job controller does.
@@ -190,11 +201,16 @@ func providerHint(f *facts) string {
 	switch {
 	case f.found.ProofRefuted:
 		return ""
-	case strings.Contains(f.found.MissingForProof, verdict.ReportsGone):
-		return ". Also, " + f.found.MissingForProof
+	case reportHint(f) != "":
+		return reportHint(f)
 	case f.policy.Trusts(f.seen.Host) && !f.seen.Journal.Distrusts(evidence.MethodProvider):
 		return ". Or terminate the instance: the pods move once " + f.seen.Host.Provider() + verdict.ReportsGone
 	default:
 		return ""
 	}
+}
+
+// reportHint says why the provider's report does not count, as a sentence that follows another. It is empty without such a report.
+func reportHint(f *facts) string {
+	return reasonIf(strings.Contains(f.found.MissingForProof, verdict.ReportsGone), ". Also, "+f.found.MissingForProof)
 }

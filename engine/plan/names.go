@@ -52,7 +52,6 @@ const (
 	CheckEarlierReleases       CheckName = "EarlierReleases"
 	CheckEtcdQuorum            CheckName = "EtcdQuorum"
 	CheckFenceUnderway         CheckName = "FenceUnderway"
-	CheckFencedAgain           CheckName = "FencedAgain"
 	CheckForeignFinalizer      CheckName = "ForeignFinalizer"
 	CheckLeaseNotExpired       CheckName = "LeaseNotExpired"
 	CheckLeaseNotLate          CheckName = "LeaseNotLate"

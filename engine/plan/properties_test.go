@@ -489,9 +489,6 @@ func anyJournal(t *rapid.T) evidence.Journal {
 	j.PowerBack.SeenOn, j.PowerBack.Underway = oneIn(t, 4, "seen on"), oneIn(t, 8, "on underway")
 	j.PowerBack.State = rapid.SampledFrom([]evidence.PowerBackState{evidence.PowerBackNone, evidence.PowerBackOwed, evidence.PowerBackOwed, evidence.PowerBackIntended, evidence.PowerBackAccepted,
 		evidence.PowerBackFailed, evidence.PowerBackUnclear}).Draw(t, "power back")
-	if oneIn(t, 3, "fenced before") {
-		j.PowerBack.EarlierFence = "j"
-	}
 	if oneIn(t, 5, "distrust") {
 		j.Distrusted = []string{rapid.SampledFrom([]string{"m0", "m0", evidence.MethodSelfFence, evidence.MethodAttestation, evidence.MethodMachineRemoved}).Draw(t, "distrusted")}
 	}

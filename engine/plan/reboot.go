@@ -124,8 +124,7 @@ func sinceSilentWithoutSuccessor(f *facts) (string, time.Duration) {
 
 // sinceSilentAfterDrain applies to a cordoned host on which only volumes are left. A drain does not wait until they are detached.
 func sinceSilentAfterDrain(f *facts) (string, time.Duration) {
-	writers := f.seen.Unreleased()
-	drained := f.seen.Node.Cordoned && len(writers) > 0 && !writers[0].IsPod()
+	drained := f.seen.Node.Cordoned && f.seen.OnlyVolumesLeft()
 	return reasonIf(drained && f.found.Class == verdict.Silent && !f.found.LossStated(), "the node was drained, so it probably reboots"),
 		f.seen.SilentFor()
 }

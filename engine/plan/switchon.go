@@ -60,16 +60,6 @@ var beforeSwitchOn = checks[methodFacts]{
 		owner := f.seen.Machine.Owner
 		return "the node stays off: " + owner.Name + " is taking its machine out of the cluster. If it is to stay, switch it on by hand", owner.Removes
 	}},
-	// The node was fenced in another incident less than 24 hours before, so it probably has a lasting fault.
-	//
-	// What ends it: A person finds the cause and powers the node on. Holdfast powers the node on itself if an
-	// application cannot start elsewhere and has waited for a minute.
-	{name: CheckFencedAgain, when: func(f methodFacts) (string, bool) {
-		before := f.seen.Journal.PowerBack.EarlierFence
-		awaited := appsNeedHost(&f.seen) && f.seen.Journal.StepFor >= powerBackWithin
-		return fmt.Sprintf("the node stays off: it was fenced less than %.0f hours before this, in incident %s. Find out why, then switch it on by hand", evidence.RepeatedFenceWindow.Hours(), before),
-			before != "" && !abandoned(&f.seen) && !awaited
-	}},
 	// The node is in maintenance.
 	//
 	// What ends it: The maintenance is over.

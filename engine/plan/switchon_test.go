@@ -38,10 +38,9 @@ func TestSwitchOnConditions(t *testing.T) {
 		device := slices.IndexFunc(s.seen.Power, func(d evidence.Power) bool { return d.Method == p.LastAction().Target })
 		d := s.seen.Power[max(device, 0)]
 		for what, so := range map[string]bool{
-			"the journal says to do it":         back.State == evidence.PowerBackOwed || back.State != evidence.PowerBackNone && back.Commands > 0,
-			"the host has not had power since":  !back.SeenOn,
-			"the last command has had its time": !back.Underway && (back.Commands == 0 || back.Ago >= 30*time.Second),
-			"the host was not fenced twice within a day, or an application has waited for it": back.EarlierFence == "" || j.Step != evidence.StepResolved && j.StepFor >= time.Minute,
+			"the journal says to do it":             back.State == evidence.PowerBackOwed || back.State != evidence.PowerBackNone && back.Commands > 0,
+			"the host has not had power since":      !back.SeenOn,
+			"the last command has had its time":     !back.Underway && (back.Commands == 0 || back.Ago >= 30*time.Second),
 			"the profile allows it":                 !s.policy.StayOff,
 			"no app is paused or in mode Shadow":    !s.policy.Paused && !s.policy.Shadow,
 			"the host is not in maintenance":        !s.seen.Maintenance.Set || s.seen.Maintenance.Left <= 0,

@@ -24,7 +24,8 @@ func StepTimeouts() []StepTimeout {
 		// With the default settings, the step takes up to 22.5 s. The bound is longer by the app's
 		// `onHostLoss.confirmAfterSeconds`.
 		{evidence.StepSuspected, time.Minute},
-		// The step lasts until the node is repaired, usually by a restart of its kubelet.
+		// The step lasts until the node is repaired, usually by a restart of its kubelet. The bound is two minutes if the
+		// guarded pods have ended and only their volumes are held, because their applications are down meanwhile.
 		{evidence.StepHolding, 10 * time.Minute},
 		// The step takes about a second.
 		{evidence.StepConfirmed, time.Minute},
@@ -41,6 +42,9 @@ func StepTimeouts() []StepTimeout {
 		{evidence.StepResolved, 24 * time.Hour},
 	}
 }
+
+// kubeletFollowsKernel is how long a host's kernel may answer without its kubelet in an ordinary boot or shutdown.
+const kubeletFollowsKernel = 2 * time.Minute
 
 // stalled says that a step takes too long. It is empty otherwise.
 func stalled(f *facts, plan Plan) string {
@@ -63,11 +67,15 @@ func stalled(f *facts, plan Plan) string {
 	if j.Step == evidence.StepReleasing && j.Proof == evidence.ProofProviderGone {
 		bound += verdict.DeletionTakes(f.seen.Host)
 	}
+	appsAreDown := j.Step == evidence.StepHolding && f.volumesAwaitKubelet()
+	if appsAreDown {
+		bound = kubeletFollowsKernel
+	}
 	running := j.StepFor
 	if work := f.seen.Maintenance; work.Set && !f.fenceUnderway() {
 		running = min(running, -work.Left) // no progress is expected before its end
 	}
-	if running >= bound && !f.fenceUnderway() {
+	if running >= bound && !f.fenceUnderway() && !appsAreDown {
 		if ago, waited := sinceRebootWait(f); waited {
 			running = min(running, ago)
 		}

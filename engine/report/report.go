@@ -80,18 +80,20 @@ const WatchdogDue = "no fence device can be used, and the proof by the node's wa
 // AwaitsWatchdog reports whether the proof is to come from the host's watchdog, at found.WatchdogProofAt.
 func AwaitsWatchdog(seen evidence.Snapshot, found verdict.Result, todo plan.Plan) bool {
 	usesDevice := todo.LastAction().Kind.Irreversible() || slices.ContainsFunc(seen.Power, func(p evidence.Power) bool { return p.BeingRead })
-	return found.WatchdogProofAt != 0 && !usesDevice && Next(found, todo) == EndsWhen(verdict.Silent)
+	neverHeard := found.Rule() == verdict.RuleNotObservable && todo.Blocked == ""
+	onlyWaits := neverHeard || Next(found, todo) == EndsWhen(verdict.Silent)
+	return found.WatchdogProofAt != 0 && !usesDevice && onlyWaits
 }
-
-// MayServe is part of status.next if a host seems to hang only because a probe may be wrong.
-const MayServe = "it may be serving"
 
 // describeHung says what becomes of a host that hangs.
 func describeHung(seen evidence.Snapshot, policy verdict.Policy) string {
-	pod := seen.NeverPassed()
-	switch {
-	case pod != "":
-		return "restart the kubelet. The probes of " + pod + " have never passed, so " + MayServe + ": correct them before you switch the node off"
+	switch doubt := seen.DoubtOfFailure(); {
+	case seen.OnlyVolumesLeft():
+		return plan.VolumesAwaitKubelet + "switch the node off"
+	case doubt != "":
+		return "restart the kubelet. " + doubt + ". Holdfast leaves the node on: check the application before you switch the node off"
+	case len(seen.Apps) == 0:
+		return "the node hangs and Holdfast leaves it on, because no pod on it is probed: repair it or switch it off"
 	case policy.OnNotServing == verdict.Act:
 		return fmt.Sprintf("the node hangs; it is switched off when nothing on it has served for %s", policy.ConfirmAfter)
 	default:

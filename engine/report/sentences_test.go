@@ -28,14 +28,15 @@ func TestEveryActionAndRefusalHasWords(t *testing.T) {
 }
 
 func TestNextOfHungHost(t *testing.T) {
-	answered := evidence.App{Pod: "shop/db-0", Asked: 1, Passed: evidence.ProbeHistory{HasAnswer: true}}
+	answered := evidence.App{Pod: "shop/db-0", Exclusive: true, Asked: 1, Passed: evidence.ProbeHistory{HasAnswer: true}}
 	for want, c := range map[string]struct {
 		app    evidence.App
 		policy verdict.Policy
 	}{
 		"because whenNotServing is Hold": {answered, verdict.Policy{Settings: verdict.Settings{OnNotServing: verdict.Hold}}},
 		"has served for 15s":             {answered, verdict.Policy{Settings: verdict.Settings{OnNotServing: verdict.Act, ConfirmAfter: 15 * time.Second}}},
-		"probes of shop/db-0 have never": {evidence.App{Pod: "shop/db-0", Asked: 1}, verdict.Policy{Settings: verdict.Settings{OnNotServing: verdict.Hold}}},
+		"No probe shows the state":       {evidence.App{Exclusive: true}, verdict.Policy{Settings: verdict.Settings{OnNotServing: verdict.Act}}},
+		"probes of shop/db-0 have never": {evidence.App{Pod: "shop/db-0", Exclusive: true, Asked: 1}, verdict.Policy{Settings: verdict.Settings{OnNotServing: verdict.Hold}}},
 	} {
 		status := v1alpha1.HostIncidentStatus{}
 		UpdateStatus(&status, evidence.Snapshot{Apps: []evidence.App{c.app}}, verdict.Result{Class: verdict.Hung, Policy: c.policy}, plan.Plan{}, func(evidence.Instant) time.Time { return time.Time{} })

@@ -119,6 +119,8 @@ func (r *round) gatherCluster() {
 	c.OwnHostNotBefore = r.leases.LeaseAt(world.OwnHost, r.now()).NotBefore
 	if r.Policy.LeaseLate(s.Lease) {
 		c.ObserverRebooted, c.Reboots = r.World.Leader.Rebooted, slices.DeleteFunc(slices.Clone(r.leases.Reboots()), r.Incidents.CausedReboot)
+		c.ObserverCameLate = r.LeaderCameLate()
+		c.ReachesOtherKubelet = c.ObserverCameLate && r.LeaderReachesOtherKubelet()
 	}
 	if r.hasNode() {
 		c.ControlPlane = r.controlPlane(func(o world.Other) bool { return !r.Policy.LeaseLate(r.leases.LeaseAt(o.Name, r.now())) })

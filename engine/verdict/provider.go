@@ -4,6 +4,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -73,9 +74,31 @@ func (in *input) missingForProviderReport(report evidence.ProviderReport) string
 	case report.NodeAge < in.policy.MinNodeAge:
 		return "that counts only if it is repeated when the Node is " + formatDuration(in.policy.MinNodeAge) + " old"
 	case len(in.silentSources) == 0:
-		return "no source that answered before is silent now"
+		return cmp.Or(in.missingWithoutSilentSource(report), in.whyDevicesUnknown())
 	default:
 		return in.whyDevicesUnknown()
+	}
+}
+
+// kubernetesWaits is how long after a provider's report Kubernetes alone gives a volume to another node. The pod garbage
+// collector takes up to a minute, and the forced detach follows six minutes later.
+const kubernetesWaits = 7 * time.Minute
+
+// missingWithoutSilentSource says why a report does not count although the observer may only have come too late to hear the host. A
+// firewall could hide a running machine from it, so it takes that risk no sooner than Kubernetes alone does.
+func (in *input) missingWithoutSilentSource(report evidence.ProviderReport) string {
+	const late = "this manager has never heard the node, "
+	switch {
+	case !in.Cluster.ObserverCameLate:
+		return "no source that answered before is silent now"
+	case !in.Cluster.ReachesOtherKubelet:
+		return late + "and reaches port 10250 of no other node either"
+	case !in.AllProbesUnanswered():
+		return late + "and its probes are refused or cannot be sent"
+	case in.At.Sub(report.FirstSeen) < kubernetesWaits:
+		return late + "so the pods move only when the report has stood for " + formatDuration(kubernetesWaits)
+	default:
+		return ""
 	}
 }
 

@@ -32,7 +32,7 @@ func replaced() (evidence.Snapshot, verdict.Policy) {
 func TestDecideMachineRemoved(t *testing.T) {
 	s, p := removed()
 	found := verdict.Decide(s, p)
-	if found.Rule() != "AttestedDead" || found.Proof.Strength != evidence.StrengthGone || !found.Proof.IsStrongAttestation() || !found.MachineRemoved {
+	if found.Rule() != "AttestedDead" || found.Proof.Strength != evidence.StrengthGone || !found.Proof.IsStrongAttestation() || found.Statement != evidence.ProofMachineRemoved {
 		t.Fatalf("got %s by %s, %+v: %s", found.Class, found.Rule(), found.Proof, found.MissingForProof)
 	}
 	for missing, take := range map[string]func(*evidence.Snapshot){

@@ -102,8 +102,6 @@ type Result struct {
 	LossStatedBy string
 	// Attested is true if that is an attestation.
 	Attested bool
-	// MachineRemoved is true if that attestation says that the machine is out of service for good.
-	MachineRemoved bool
 	// MachineGone is true if a provider or a trusted device says that the machine does not exist any more. Policy then has no
 	// app in mode Shadow.
 	MachineGone bool
@@ -285,7 +283,7 @@ func (p Policy) HasContrast(s evidence.Snapshot) bool {
 func Decide(s evidence.Snapshot, p Policy) Result {
 	in := inputFor(&s, p)
 	found := Result{Policy: in.policy, Statement: in.statement, LossStatedBy: in.statedBy, Attested: in.statement.ByHuman(),
-		MachineRemoved: in.statement == evidence.ProofMachineRemoved, MachineGone: in.machineGone(),
+		MachineGone:     in.machineGone(),
 		MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
 	if !in.proof.Fresh {
 		found.MissingForProof, found.WatchdogProofAt = in.missingForProof, in.watchdogProofAt

@@ -78,6 +78,13 @@ func (w *World) AddPeers(n int) {
 	}
 }
 
+// restartPeers replaces the other agents by new ones, which have not heard the host.
+func (w *World) restartPeers() {
+	for _, x := range w.Peers {
+		*x = Peer{Name: x.Name, Cut: x.Cut}
+	}
+}
+
 // gossip lets the agents hear each other.
 func (w *World) gossip() {
 	h := &w.Host
@@ -89,7 +96,7 @@ func (w *World) gossip() {
 			continue
 		}
 		x.Heard, w.LastGossip = w.Now, w.Now
-		x.Report = evidence.Report{BootID: h.Boot, Kubelet: healthOf(h.Kubelet), API: healthOf(h.reachesAPI && !w.Cluster.APISilent), RestartsRuntime: h.unitStartsRuntime}
+		x.Report = evidence.Report{BootID: h.Boot, Kubelet: healthOf(h.Kubelet && !h.kubeletFrozen), API: healthOf(h.reachesAPI && !w.Cluster.APISilent), RestartsRuntime: h.unitStartsRuntime}
 		if !h.runtimeUnread {
 			x.Report.Runtime = healthOf(!h.RuntimeDown)
 		}
@@ -250,11 +257,14 @@ func (w *World) probeAppFromPeer(v *peerMemory, x *Peer, p *Pod) {
 	if w.heirRefuses(p) {
 		a.Answer = evidence.RemoteRefused
 	}
-	if h := &w.Host; !x.Cut && h.Powered && h.Kernel && h.Userspace && w.letsProbeIn(p) {
+	switch reply := w.replyOf(p); {
+	case x.Cut:
+	case reply == replyRefused:
 		a.Answer = evidence.RemoteRefused
-		if p.Serves {
-			a.Answer, a.Answered = evidence.RemoteAnswered, signAt(w.Now)
-		}
+	case reply == replyMute:
+		a.Answer, a.Replied = evidence.RemoteFailed, signAt(w.Now)
+	case reply == replyPasses:
+		a.Answer, a.Answered = evidence.RemoteAnswered, signAt(w.Now)
 	}
 	w.Changed = w.Changed || before != a.Answer
 }

@@ -107,7 +107,7 @@ func (w *World) restoreRoomPower() {
 		c.down, c.APISilent, c.othersSilent = false, false, false
 		w.returnOthers(false)
 		w.changeLeader()
-		w.Leader.Rebooted = true
+		w.Leader.Rebooted = !w.Leader.onNewNode
 	})
 }
 

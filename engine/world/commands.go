@@ -84,8 +84,6 @@ func (w *World) CommandOn(d *Device) evidence.AttemptState {
 	w.never(w.Host.Node.BootID != w.IncidentHost.BootID, "switched on although another boot has begun")
 	staysOff := w.Cloud.Owner != Karpenter // which would never replace it
 	w.never(staysOff && w.Policy.StayOff, "switched on although afterRelease is StayOff")
-	w.never(staysOff && back.EarlierFence != "" && len(w.Replacements)+len(w.Pods) == 0,
-		"switched on although it was fenced a day ago, and no pod waits for it")
 	if w.leaderDiesBeforeCall() {
 		return evidence.AttemptUnclear
 	}

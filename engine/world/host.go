@@ -24,6 +24,7 @@ type Host struct {
 	reachesAPI, Reachable                bool
 	RuntimeDown, ShuttingDown            bool
 	unitStartsRuntime                    bool // as on the agent nodes of k3s and RKE2
+	kubeletFrozen                        bool
 	unmountsFail                         bool
 	hangsInShutdown                      bool
 	kubeletSilentOnShutdown              bool // the kubelet does not say that the host shuts down
@@ -44,6 +45,8 @@ type Host struct {
 	Cordoned       bool
 	// renamedIn is the boot in which it has another name.
 	renamedIn string
+	// bootWithoutKubelet is the boot in which its kubelet does not start by itself, and so neither does its agent.
+	bootWithoutKubelet string
 	// replaces is the destroyed machine that had the name before.
 	replaces string
 	// TaintedAt is when an administrator gave the Node ForeignTaint. NoNetworkPlugin: the kubelet reports that, and is not Ready.
@@ -73,7 +76,7 @@ func (w *World) startHost() {
 // KubeletReports reports whether the kubelet runs and reaches the API.
 func (w *World) KubeletReports() bool {
 	h := w.Host
-	return h.Powered && h.Kernel && h.Userspace && h.Kubelet && h.reachesAPI && !h.apiConnectionHangs && !h.isRenamed()
+	return h.Powered && h.Kernel && h.Userspace && h.Kubelet && !h.kubeletFrozen && h.reachesAPI && !h.apiConnectionHangs && !h.isRenamed()
 }
 
 // postStatus posts the Node's status as the kubelet does, if the kubelet can.
@@ -95,8 +98,10 @@ func (w *World) losePower() {
 	h := &w.Host
 	h.Powered, h.Kernel, h.Userspace, h.Kubelet, h.Agent = false, false, false, false, false
 	for _, p := range w.AllPods() {
-		p.Serves, p.startsAt = false, 0
+		p.stopListening()
+		p.startsAt = 0
 	}
+	h.kubeletFrozen = false
 }
 
 // shutDown shuts the host down in order. Kubelet and agent announce it, the pods end, and ten seconds later nothing
@@ -140,11 +145,14 @@ func (w *World) bootAs(boot string) {
 	}
 	inThisBoot(-2*time.Second, func() { h.Kernel, h.Userspace = true, true })
 	inThisBoot(0, func() {
+		if h.bootWithoutKubelet == boot {
+			return
+		}
 		h.Kubelet, h.apiConnectionHangs = true, false
 		h.LastRenewal = w.Now - RenewEvery
 		w.postStatus()
 	})
-	inThisBoot(2*time.Second, func() { h.Agent = !h.isRenamed() })
+	inThisBoot(2*time.Second, func() { h.Agent = !h.isRenamed() && h.bootWithoutKubelet != boot })
 }
 
 // Reboot boots the host without a human, so that its network stays as it is.

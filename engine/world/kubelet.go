@@ -80,7 +80,10 @@ func (w *World) endPodsForShutdown() {
 }
 
 // kill ends the pod's processes. A kubelet that works starts them again.
-func (p *Pod) kill() { p.Serves, p.Boot, p.startsAt = false, "", 0 }
+func (p *Pod) kill() {
+	p.stopListening()
+	p.Boot, p.startsAt = "", 0
+}
 
 // startKubelet lets the kubelet work again. One that starts anew looks at its running pods as after a boot.
 func (w *World) startKubelet() {
@@ -91,7 +94,7 @@ func (w *World) startKubelet() {
 			p.kill()
 		}
 	}
-	h.Kubelet, h.apiConnectionHangs = h.Powered, false
+	h.Kubelet, h.apiConnectionHangs, h.kubeletFrozen = h.Powered, false, false
 	w.postStatus()
 }
 

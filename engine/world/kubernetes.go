@@ -87,7 +87,7 @@ func (w *World) markNode(reason string) {
 // its next round.
 func (w *World) markPods() {
 	w.Cluster.marksPodsAt = 0
-	leaderIsNew := w.Leader.since > 0 && w.Now-w.Leader.since < newLeaderGrace
+	leaderIsNew := w.Leader.Since > 0 && w.Now-w.Leader.Since < newLeaderGrace
 	for _, p := range w.AllPods() {
 		switch {
 		case !p.Ready:

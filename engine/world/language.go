@@ -147,7 +147,7 @@ var phrases = append([]Phrase{
 	{"job <name> uses the volume of <pod>", func(w *World, a []string) error {
 		return onPod(func(w *World, p *Pod) { w.addJob(a[0], p) })(w, a[1:])
 	}},
-	{"app <pod> stops serving", onPod(func(_ *World, p *Pod) { p.Serves = false })},
+	{"app <pod> stops serving", onPod(func(_ *World, p *Pod) { p.stopListening() })},
 	{"app <pod> serves", onPod(func(w *World, p *Pod) { p.Serves = !p.Finished && p.Boot == w.Host.Boot })},
 	{"app <pod> can run on no other host", onPod(func(_ *World, p *Pod) { p.NoOtherHost = "its volume is local" })},
 	{"app <pod> is run by an operator", onPod(func(_ *World, p *Pod) { p.OfOperator = true })}, // it fails over once the pod terminates
@@ -173,6 +173,7 @@ var phrases = append([]Phrase{
 	{"app <pod> lets no probe in", onPod(func(_ *World, p *Pod) { p.ProbesBlocked = true })},
 	{"app <pod> lets probes in", onPod(func(_ *World, p *Pod) { p.ProbesBlocked = false })},
 	{"app <pod> is only asked for a connection", onPod(func(_ *World, p *Pod) { p.TCPOnly = true })},
+	{"app <pod> is asked for a reply", onPod(func(_ *World, p *Pod) { p.TCPOnly = false })},
 	{"app <pod> is on the host's network", onPod(func(_ *World, p *Pod) { p.Addresses = nil })},
 	{"address of <pod> is given to <other>", func(w *World, a []string) error { return w.reuseAddress(a[0], a[1]) }},
 	{"app <pod> is kept by a finalizer", onPod(func(_ *World, p *Pod) { p.Finalizer = true })},
@@ -266,6 +267,7 @@ var phrases = append([]Phrase{
 	{"witnesses fall silent", allPeers(func(x *Peer) { x.Silent = true })},
 	{"witnesses answer", allPeers(func(x *Peer) { x.Silent = false })},
 	{"witnesses know nothing of the host", allPeers(func(x *Peer) { x.Unaware = true })},
+	{"witnesses start anew", noArgs((*World).restartPeers)},
 	{"witnesses die", allPeers(func(x *Peer) { x.Dead = true })},
 	{"witnesses return", allPeers(func(x *Peer) { x.Dead = false })},
 
@@ -292,6 +294,7 @@ var phrases = append([]Phrase{
 	{"firewall opens port 10250", noArgs(func(w *World) { w.firewall = "" })},
 	{"port is not asked", noArgs(func(w *World) { w.Host.PortUnasked = true })},
 	{"leader changes", noArgs(func(w *World) { w.changeLeader() })},
+	{"managers start on other nodes", noArgs((*World).moveManagers)},
 	{"standby takes over", noArgs(func(w *World) { w.changeLeader(); w.Leader.WasStandby = true })},
 	{"leader dies before its next call", noArgs(func(w *World) { w.Leader.diesBeforeCall = true })},
 	{"taint is taken off", noArgs(func(w *World) { w.SetTaints("", w.Host.Node.OutOfService) })},
@@ -328,7 +331,7 @@ var phrases = append([]Phrase{
 		w.SpendBudget(used, size)
 		return err
 	}},
-}, slices.Concat(networkPhrases, copyPhrases, successorPhrases, twinPhrases, mountPhrases, erasePhrases, cloudPhrases, detachPhrases, afterProofPhrases, blocklistPhrases, writePhrases)...)
+}, slices.Concat(gradualPhrases, networkPhrases, copyPhrases, successorPhrases, twinPhrases, mountPhrases, erasePhrases, cloudPhrases, detachPhrases, afterProofPhrases, blocklistPhrases, writePhrases)...)
 
 // phraseWords has the words of each phrase.
 var phraseWords = func() (all [][]string) {

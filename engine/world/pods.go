@@ -48,6 +48,12 @@ type Pod struct {
 	// ProbesBlocked: a NetworkPolicy blocks the probes of the manager and the peers. TCPOnly: its probe only opens a
 	// connection.
 	ProbesBlocked, TCPOnly bool
+	// hangs: its port stays open while it does not serve. InMesh: a proxy accepts the probes that it blocks.
+	hangs, InMesh bool
+	// NoReadinessProbe: the kubelet takes its container for ready as long as that runs.
+	NoReadinessProbe bool
+	// reportedUnready is the kubelet's last report on its container, which nobody else changes.
+	reportedUnready bool
 	// ContainersReady is the kubelet's report on the pod, or that of Holdfast in its place. Ready is the Ready
 	// condition, which the node controller can take back too.
 	ContainersReady, Ready bool

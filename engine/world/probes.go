@@ -20,6 +20,7 @@ type appMemory struct {
 	onlyAccepted            bool // by the kernel of a frozen host
 	lastOnlyAccepted        time.Duration
 	passed, replied         evidence.ProbeHistory
+	signs                   evidence.FailureSigns
 	serving                 evidence.Serving
 }
 
@@ -28,6 +29,8 @@ type probes struct {
 	port  memory.Ports
 	apps  map[string]*appMemory
 	peers map[string]*peerMemory
+	// recordedAt is the last renewal in the record of answers, which is kept up only while the host has a probed pod.
+	recordedAt time.Duration
 }
 
 // Probe lets the leader probe the host's port and the applications that are due, and ask the agents.
@@ -38,6 +41,7 @@ func (w *World) Probe() {
 			delete(w.probes.apps, p.UID)
 		} else {
 			w.probeApp(p)
+			w.probes.recordedAt = w.Host.Renewed
 		}
 	}
 	for _, x := range w.Peers {
@@ -83,7 +87,7 @@ func (h Host) port(reached bool) evidence.Answer {
 	switch {
 	case !reached || !h.Powered || !h.Kernel:
 		return evidence.AnswerNone
-	case h.Userspace && h.Kubelet:
+	case h.Userspace && h.Kubelet && !h.kubeletFrozen:
 		return evidence.AnswerSpoke
 	case h.Kubelet:
 		return evidence.AnswerAccepted
@@ -107,6 +111,7 @@ func (w *World) probeApp(p *Pod) {
 		m = &appMemory{since: w.Now, next: w.Now}
 		w.probes.apps[p.UID] = m
 	}
+	m.signs.AddReport(!p.reportedUnready, evidence.Instant(w.Now))
 	if !p.Probed {
 		m.serving, m.good, m.bad = evidence.ServingUnread, 0, 0
 		return
@@ -117,17 +122,23 @@ func (w *World) probeApp(p *Pod) {
 	m.next = w.Now + ProbeEvery
 	before := m.serving
 	defer func() { w.Changed = w.Changed || m.serving != before }()
-	h := w.Host
-	reached := h.Reachable && h.Powered && h.Kernel && w.letsProbeIn(p) && !w.network.leaderLostRoutes
-	m.answered = reached && (h.Userspace && p.Serves || p.TCPOnly && !h.Userspace)
-	m.refused = reached && h.Userspace && !p.Serves || p.ProbesBlocked && w.firewall == "rejects" || w.heirRefuses(p)
-	if m.onlyAccepted = reached && !h.Userspace && !m.answered; m.onlyAccepted {
+	reply := replyNone
+	if w.Host.Reachable && !w.network.leaderLostRoutes {
+		reply = w.replyOf(p)
+	}
+	m.answered, m.onlyAccepted = reply == replyPasses, reply == replyMute
+	m.refused = reply == replyRefused || p.ProbesBlocked && w.firewall == "rejects" || w.heirRefuses(p)
+	if m.onlyAccepted {
 		m.lastOnlyAccepted = w.Now
+	}
+	if m.onlyAccepted && !p.InMesh {
+		m.signs.AddMute(evidence.Instant(w.Now))
 	}
 	m.passed.AddProbe(m.answered, evidence.Instant(w.Now))
 	m.replied.AddProbe(m.answered || m.onlyAccepted, evidence.Instant(w.Now))
 	switch {
 	case m.answered:
+		m.signs.AddPass()
 		m.hasAnswer, m.lastAnswer = true, w.Now
 		m.good, m.bad, m.serving = m.good+1, 0, evidence.ServingYes
 	default:
@@ -148,7 +159,7 @@ func (w *World) Probed(p *Pod) (evidence.App, bool) {
 		return evidence.App{}, false
 	}
 	a := evidence.App{
-		App: p.App, Pod: p.Name, PodUID: p.UID, TCPOnly: p.TCPOnly, Serving: m.serving, Asked: 1, Passed: m.passed, Replied: m.replied,
+		App: p.App, Pod: p.Name, PodUID: p.UID, TCPOnly: p.TCPOnly, Serving: m.serving, Asked: 1, Passed: m.passed, Replied: m.replied, Signs: m.signs,
 		HasAnswer: m.hasAnswer, LastAnswer: evidence.Instant(m.lastAnswer),
 		Refused: m.refused, HasRefusal: m.hasRefusal, LastRefusal: evidence.Instant(m.lastRefusal),
 		UnexpectedAnswer: m.onlyAccepted, HasUnexpectedAnswer: m.lastOnlyAccepted > 0, LastUnexpectedAnswer: evidence.Instant(m.lastOnlyAccepted),

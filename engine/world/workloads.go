@@ -151,6 +151,7 @@ func (w *World) startHere(p *Pod) {
 	next.UID, next.Boot, next.HeldBy, next.PinnedBy, next.endingSince, next.startsAt = p.UID+"+", "", "", "", 0, 0
 	next.Serves, next.Terminating, next.Forced, next.Removed, next.Evictable, next.detached = false, false, false, false, false, false
 	next.Finished, next.Failed, next.rejected, next.ranWhenRejected, next.replaced, next.Running = false, false, false, false, false, true
+	next.stopListening()
 	next.setReady(false)
 	w.placePod(&next)
 }

@@ -206,7 +206,8 @@ func (w *World) Pass(d time.Duration) {
 		for _, p := range w.AllPods() {
 			// A kubelet that returns reports its pods with its next renewal. One without a runtime reports nothing about them.
 			if !returns && !w.knowsRuntimeDown() {
-				p.setReady(p.Serves && !h.NoStorage && !p.isFollower && !p.Terminating)
+				p.reportedUnready = !w.seemsReady(p)
+				p.setReady(!p.reportedUnready && !p.Terminating)
 			}
 		}
 	}

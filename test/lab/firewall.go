@@ -30,7 +30,14 @@ func (h *Host) CloseFirewall() error {
 	return h.lab.faults().Apply(h.record(faultFirewall), h.installFirewall)
 }
 
-// OpenFirewall undoes CloseFirewall. A hardened site keeps its rules.
+// ClosePods is CloseFirewall for the pods alone, as a NetworkPolicy that admits only their clients.
+func (h *Host) ClosePods() error {
+	return h.lab.faults().Apply(h.record(faultFirewall), func() error {
+		return h.lab.nft(h.Name(), h.firewall()+"flush chain inet holdfast_site kubelet\n")
+	})
+}
+
+// OpenFirewall undoes CloseFirewall and ClosePods. A hardened site keeps its rules.
 func (h *Host) OpenFirewall() error {
 	if h.lab.hardened() {
 		return nil

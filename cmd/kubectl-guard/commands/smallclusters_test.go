@@ -60,3 +60,13 @@ func TestSetupOffersTheProofOfASmallCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestSetupWarnsOfAProviderThatIsNotTrusted(t *testing.T) {
+	for provider, want := range map[string]bool{"linode": true, "digitalocean": true, "hcloud": false, "k3s": false} {
+		s := newSite(t, "kubernetes.io/arch: amd64", "spec: {providerID: '"+provider+"://1'}")
+		s.setUp("")
+		if strings.Contains(s.errOut, "providers.trusted") != want {
+			t.Errorf("%s:\n%s", provider, s.errOut)
+		}
+	}
+}

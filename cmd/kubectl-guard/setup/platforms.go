@@ -114,7 +114,22 @@ func (p *planner) askForFencing(on platform, names []string) {
 		p.step("Holdfast has no driver for the provider of " + nodes + ". Write a FencingProfile with one of Pacemaker's fence agents: " +
 			manual("guides/fence-agents.md") + ". If they are servers with BMCs, give their list to --bmcs instead.")
 	}
-	p.obstacle("%s", problem)
+	p.obstacle("%s", problem+p.untrustedProvider(on, names))
+}
+
+// untrustedProvider warns that not even the deletion of an instance moves its pods. It is empty if it does.
+func (p *planner) untrustedProvider(on platform, names []string) string {
+	if on != onOther && on != onDigitalOcean {
+		return ""
+	}
+	policy := inventory.PolicyFor(nil, nil, p.config.Spec)
+	for i := range p.nodes {
+		if n := &p.nodes[i]; slices.Contains(names, n.Name) && !slices.Contains(policy.TrustedProviders, provider(n)) {
+			return " They also stay held when an instance is deleted, where Kubernetes alone would move them, unless you add " + provider(n) +
+				" to providers.trusted of the GuardConfig: " + manual("guides/clouds.md#which-providers-are-trusted") + "."
+		}
+	}
+	return ""
 }
 
 func (p *planner) offerWatchdog(names []string) {

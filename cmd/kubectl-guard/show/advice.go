@@ -12,6 +12,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
@@ -35,8 +37,12 @@ const (
 	fenceHung = "or have Holdfast do that: set spec.onKubeletFailure.whenNotServing: Fence in all apps on HOST"
 )
 
-// ifMayServe takes the place of the advice for a host that hangs, if a wrong probe may be the reason for that verdict.
-var ifMayServe = []string{"correct the probes named above, and leave HOST on until then: the application may be serving", "restart the kubelet on HOST"}
+// ifMayServe takes the place of the advice for a host that hangs, if a wrong or blocked probe may be the reason for that verdict.
+var ifMayServe = []string{"leave HOST on until you have checked the pod named above: the application may be serving", "restart the kubelet on HOST",
+	"if the application is down and HOST cannot be repaired, " + switchOff}
+
+// ifOnlyVolumes takes the place of the advice for a living host whose guarded pods have ended.
+var ifOnlyVolumes = []string{"restart the kubelet on HOST, and read its log if it does not start", "if it cannot be repaired, " + switchOff}
 
 // ifCutOff takes the place of the advice for a kubelet that is down, if it answers on its port.
 var ifCutOff = []string{"repair the network from HOST to the API server, and look at the kubelet's log for an expired certificate", "if both are well, restart the kubelet on HOST"}
@@ -70,7 +76,7 @@ var byReason = map[string][]string{
 	v1alpha1.ReasonUnsettledAttempt:   {"repair the fence device, so that it can be read", "or look at HOST. If it is off, confirm that, with the value that stands above after confirmsOff: kubectl guard attest HOST --confirms-off VALUE --reason TEXT"},
 	v1alpha1.ReasonDeviceContradicted: {"switch HOST off by hand, and repair its fence device, which reads Off while the node lives"},
 	v1alpha1.ReasonActionHold:         {"bring HOST back, or set onHostLoss.action of its apps to FenceAndMigrate"},
-	v1alpha1.ReasonNotObservable:      {"look at HOST: its power is on, and nothing shows whether it lives", "if it is dead, " + switchOff},
+	v1alpha1.ReasonNotObservable:      {"look at HOST: nothing shows whether it lives", "if it is dead, " + switchOff, "if no fence device reads it, make sure that HOST is off, and say so: ATTEST"},
 	v1alpha1.ReasonNodeMissing:        {"reboot HOST, so that it registers again", "if the machine is gone for good, say so: kubectl guard attest HOST --machine-removed --reason TEXT"},
 	v1alpha1.ReasonOtherMachine:       {"reboot the machine that had the name HOST before, so that it registers again", "if it is gone for good, say so: kubectl guard attest HOST --machine-removed --reason TEXT"},
 	v1alpha1.ReasonNodeRenamed: {"look at the machine of HOST. If it has rebooted under the name above, leave it on, and say so: ATTEST --returned-as NAME",
@@ -109,8 +115,11 @@ func Advice(s *cluster.State, h *v1alpha1.HostIncident) []string {
 	}
 	words := wordingOf(s, h)
 	advice := lookUp(h.Status.Verdict, words.byVerdict, byVerdict)
-	if strings.Contains(h.Status.Next, report.MayServe) {
+	if strings.Contains(h.Status.Next, evidence.MayServe) {
 		advice = ifMayServe
+	}
+	if strings.Contains(h.Status.Next, plan.VolumesAwaitKubelet) {
+		advice = ifOnlyVolumes
 	}
 	if strings.Contains(h.Status.Next, report.KubeletCutOff) {
 		advice = ifCutOff

@@ -52,6 +52,11 @@ func proxyAt(p *corev1.Pod, at intstr.IntOrString) string {
 	return ""
 }
 
+// inMesh reports whether a proxy accepts the connections of one of the probes.
+func inMesh(p *corev1.Pod, probes []v1alpha1.Probe) bool {
+	return slices.ContainsFunc(probes, func(probe v1alpha1.Probe) bool { return proxyAt(p, probe.TargetPort()) != "" })
+}
+
 // proxied returns the probes that a proxy can pass by itself, although they do more than connect. They stay in use: they show
 // that the host lives, and without them a healthy pod would lose its traffic.
 func proxied(p *corev1.Pod, probes []v1alpha1.Probe) map[string]observation.Proxied {

@@ -5,11 +5,13 @@ package probes
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
@@ -43,10 +45,32 @@ func Targets(ctx context.Context, from client.Reader, app *inventory.App, clock 
 		health.Probes, derived = Of(ctx, from, app, p)
 		out = append(out, observation.Target{Derived: derived != "", App: app.Key(), Pod: p.Namespace + "/" + p.Name, UID: string(p.UID),
 			Host: p.Spec.NodeName, IP: p.Status.PodIP, IPs: inventory.PodIPs(p), Ports: NamedPorts(p.Spec), Health: WithoutIntercepted(p, health),
-			Proxied: proxied(p, health.Probes),
-			Uptime:  uptime(p, clock), Drivers: inventory.DriversOf(ctx, from, p)})
+			Proxied: proxied(p, health.Probes), InMesh: inMesh(p, health.Probes), Unready: reportedUnready(p, health.Probes),
+			Uptime: uptime(p, clock), Drivers: inventory.DriversOf(ctx, from, p)})
 	}
 	return out
+}
+
+// reportedUnready reports whether the kubelet reports every container as not ready that may answer one of the probes.
+func reportedUnready(p *corev1.Pod, probes []v1alpha1.Probe) bool {
+	statuses := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+	mayBeReady := func(c corev1.Container) bool {
+		return !slices.ContainsFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == c.Name && !s.Ready })
+	}
+	return !slices.ContainsFunc(probes, func(probe v1alpha1.Probe) bool {
+		return slices.ContainsFunc(containersAt(p, PortNumber(p.Spec, probe.TargetPort())), mayBeReady)
+	})
+}
+
+// containersAt returns the container that declares a port, or all if none does. A mesh's proxy only passes probes on.
+func containersAt(p *corev1.Pod, port int32) []corev1.Container {
+	all := slices.DeleteFunc(slices.Concat(inventory.Sidecars(p.Spec), p.Spec.Containers), func(c corev1.Container) bool { return meshProxies[c.Name] != "" })
+	for _, c := range all {
+		if slices.ContainsFunc(c.Ports, func(declared corev1.ContainerPort) bool { return declared.ContainerPort == port }) {
+			return []corev1.Container{c}
+		}
+	}
+	return all
 }
 
 // uptime returns how long the youngest container has been running, by the wall clock. It only shortens the grace period

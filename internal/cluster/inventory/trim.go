@@ -78,7 +78,7 @@ func trimUnguardedPod(p *corev1.Pod) {
 	}
 	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses} {
 		for i, c := range list {
-			list[i] = corev1.ContainerStatus{Name: c.Name, State: c.State}
+			list[i] = corev1.ContainerStatus{Name: c.Name, State: c.State, Ready: c.Ready}
 		}
 	}
 }

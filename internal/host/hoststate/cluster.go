@@ -62,6 +62,8 @@ func (l *look) gatherCluster(ctx context.Context) {
 	}
 	if l.Policy.LeaseLate(l.Seen.Lease) {
 		c.ObserverRebooted = l.Prober.RebootedSinceHeard(host)
+		c.ObserverCameLate = l.Prober.CameLate(host)
+		c.ReachesOtherKubelet = c.ObserverCameLate && l.Prober.ReachesKubeletBeside(host)
 		c.Reboots = slices.DeleteFunc(slices.Clone(l.Leases.Reboots()), l.Incidents.CausedReboot)
 	}
 	if l.Node != nil && inventory.MayRunEtcd(l.Node) {

@@ -39,6 +39,8 @@ func TestGatherMatchesSimulation(t *testing.T) {
 	for fault, failed := range map[string]hostBehaviour{
 		"app db-0 serves":             healthy,
 		"app db-0 stops serving":      {renews: true, reportsUnready: true, kubelet: answersTLS, app: refuses},
+		"app db-0 hangs":              {renews: true, reportsUnready: true, kubelet: answersTLS, app: onlyAccepts},
+		"kubelet freezes":             {kubelet: onlyAccepts, app: answersPing},
 		"app db-0 lets no probe in":   {renews: true, kubelet: answersTLS, app: drops},
 		"firewall rejects port 10250": {renews: true, kubelet: refuses, app: answersPing},
 		"host cannot be reached":      {renews: true, kubelet: drops, app: drops},
@@ -112,7 +114,9 @@ func accepts(answer func(net.Conn)) func() (net.Conn, error) {
 // observedHost is host "h" of a cluster of three, and a manager that observes it.
 type observedHost struct {
 	*Reader
-	client    client.Client
+	client client.Client
+	// probe tells the prober of the pod, as the app's controller does.
+	probe     func(unready bool)
 	behaviour atomic.Pointer[hostBehaviour]
 }
 
@@ -131,8 +135,11 @@ func observeHost(t *testing.T, first hostBehaviour) *observedHost {
 		return h.behaviour.Load().app()
 	}
 	ping := v1alpha1.Probe{Name: "ping", Redis: &v1alpha1.DatabaseProbe{Port: intstr.FromInt32(6379)}, PeriodSeconds: 2, FailureThreshold: 3}
-	prober.SetTargets("shop/db-0", []observation.Target{{App: "shop/db-0", Pod: "db-0", UID: "uid-db-0", Host: "h", IP: "10.1.0.1",
-		Health: v1alpha1.Health{Probes: []v1alpha1.Probe{ping}}}})
+	h.probe = func(unready bool) {
+		prober.SetTargets("shop/db-0", []observation.Target{{App: "shop/db-0", Pod: "db-0", UID: "uid-db-0", Host: "h", IP: "10.1.0.1",
+			Health: v1alpha1.Health{Probes: []v1alpha1.Probe{ping}}, Unready: unready}})
+	}
+	h.probe(false)
 	go func() { _ = prober.Start(t.Context()) }() // it never fails
 	synctest.Wait()
 	prober.WatchPort(observation.KubeletOf(hoststatetest.ReadyNode("h")))
@@ -161,6 +168,7 @@ func (h *observedHost) advance(t *testing.T, d time.Duration) (last evidence.Sna
 		synctest.Wait()
 		for name, renews := range map[string]bool{"h": h.behaviour.Load().renews, "x": true, "y": true} {
 			if renews && h.Clock.Instant().Sub(0)%(10*time.Second) == 0 {
+				h.probe(h.behaviour.Load().reportsUnready)
 				if err := h.client.Patch(t.Context(), hoststatetest.FreshLease(name), client.Merge); err != nil {
 					t.Fatal(err)
 				}

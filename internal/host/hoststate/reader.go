@@ -39,6 +39,8 @@ type Probes interface {
 	WatchPort(observation.Kubelet)
 	UnwatchPort(host string)
 	RebootedSinceHeard(host string) bool
+	CameLate(host string) bool
+	ReachesKubeletBeside(host string) bool
 }
 
 // Witnesses are the agents as a source of reports. An [agentclient.Agents] implements it.

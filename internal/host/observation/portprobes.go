@@ -78,6 +78,19 @@ func (b *Prober) othersAnswer(ctx context.Context, host, address string) bool {
 	})
 }
 
+// ReachesKubeletBeside reports whether the kubelet of another node than this host answers. The manager's own node does not count,
+// because no firewall is between them.
+func (b *Prober) ReachesKubeletBeside(host string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for name, p := range b.ports {
+		if name != host && name != b.OwnHost && p.heard.Seen.Answer == evidence.AnswerSpoke {
+			return true
+		}
+	}
+	return false
+}
+
 // maxControls is how many other nodes are asked for that.
 const maxControls = 3
 

@@ -36,10 +36,14 @@ type Target struct {
 	Derived bool
 	// Proxied has the probes, by name, that the proxy of a service mesh can pass by itself.
 	Proxied map[string]Proxied
+	// InMesh is true if a proxy accepts the connections of a probe.
+	InMesh bool
 	// Uptime is how long the pod's containers had been running when the target was made.
 	Uptime time.Duration
 	// Drivers are the CSI drivers of the pod's volumes. Like Uptime, they may change without a new start of the probes.
 	Drivers []string
+	// Unready is true while the kubelet reports every probed container as not ready. It may change in the same way.
+	Unready bool
 }
 
 // Proxied says which answers to a probe a proxy can give without the application.
@@ -110,6 +114,7 @@ type podProbes struct {
 	// passed and replied cover all probes of the pod: passed needs one probe that passes, and replied one with any
 	// answer.
 	passed, replied evidence.ProbeHistory
+	signs           evidence.FailureSigns
 }
 
 // lastReplies is the latest reply of each kind from the pod's addresses.
@@ -213,6 +218,7 @@ func (b *Prober) SetTargets(app string, targets []Target) {
 		if ok && sameTarget(old.target, t) {
 			old.noteRestart(t.Uptime, b.clock.Instant())
 			old.drivers = t.Drivers
+			old.signs.AddReport(!t.Unready, b.clock.Instant())
 			continue
 		}
 		if ok && old.stop != nil {
@@ -222,6 +228,7 @@ func (b *Prober) SetTargets(app string, targets []Target) {
 		if ok && old.target.IP == t.IP {
 			p.lastReplies, p.replied = old.lastReplies, old.replied
 		}
+		p.signs.AddReport(!t.Unready, p.since)
 		b.pods[t.UID] = p
 		b.startProbes(p)
 		if port, known := b.ports[t.Host]; known && port.listed {
@@ -252,7 +259,7 @@ func (b *Prober) Targets(host string) []Target {
 }
 
 func sameTarget(a, b Target) bool {
-	a.Uptime, b.Uptime, a.Drivers, b.Drivers = 0, 0, nil, nil
+	a.Uptime, a.Drivers, a.Unready = b.Uptime, b.Drivers, b.Unready
 	return reflect.DeepEqual(a, b)
 }
 
@@ -360,12 +367,16 @@ func (p *podProbes) observe(probe v1alpha1.Probe, got result, sent evidence.Inst
 	p.observeFailure(sent)
 	switch {
 	case err == nil:
+		p.signs.AddPass()
 		t.onlyConnected = got.said.OnlyConnected()
 		p.hasAnswer, p.started, p.lastAnswer = true, true, max(p.lastAnswer, sent)
 	case errors.Is(err, errRefused):
 		p.hasRefusal, p.lastRefusal = true, max(p.lastRefusal, sent)
 	case errors.Is(err, errUnhealthy):
 		p.hasKernel, p.lastKernel = true, max(p.lastKernel, sent)
+		if got.said.State == wire.ServerSilent && t.everPassed && !p.target.InMesh {
+			p.signs.AddMute(sent)
+		}
 	}
 	tell := func(c *evidence.ProbeHistory, before, now bool) {
 		if now || before || !c.HasAnswer {
@@ -459,7 +470,7 @@ func (b *Prober) App(uid string) (a evidence.App, ok bool) {
 	}
 	a = evidence.App{App: p.target.App, Pod: p.target.Pod, PodUID: uid, TCPOnly: p.onlyTCP(), Serving: servingOfPassed(p, now), Asked: len(p.target.Health.Probes),
 		HasAnswer: p.hasAnswer, LastAnswer: p.lastAnswer, HasUnexpectedAnswer: p.hasKernel, LastUnexpectedAnswer: p.lastKernel, HasRefusal: p.hasRefusal, LastRefusal: p.lastRefusal,
-		Passed: p.passed, Replied: p.replied}
+		Passed: p.passed, Replied: p.replied, Signs: p.signs}
 	a.Passed.Recorded, a.Replied.Recorded = b.Records.pod(p.target.Host, uid)
 	if b.mayLackOwnRoute(p) {
 		a.Replied.Failing = false

@@ -27,8 +27,7 @@ import (
 // process on the same host, which sees the same network, then knows whose silence counts. That holds even if it started
 // after the kubelet of a host had stopped reporting.
 type Records struct {
-	// Load and Save read and write the stored text; it is empty if there is none.
-	Load func(context.Context) (string, error)
+	Load func(context.Context) (StoredRecords, error)
 	Save func(context.Context, string) error
 	Log  logr.Logger
 
@@ -38,6 +37,16 @@ type Records struct {
 
 	mu    sync.Mutex
 	hosts map[string]hostRecord
+	// loaded is true if the stored records could be read, and firstStored is their Since.
+	loaded      bool
+	firstStored time.Time
+}
+
+// StoredRecords is what the earlier processes on a host have stored. The zero value means that there were none.
+type StoredRecords struct {
+	Text string
+	// Since is when the first of them stored anything, by the clock of the API server.
+	Since time.Time
 }
 
 // RecordsLeasePrefix, followed by the name of a Node, names the Lease that has the records of the managers on that node.
@@ -54,7 +63,7 @@ type hostRecord struct {
 	Port bool `json:"port,omitempty"`
 	// Certificates are the digests of those that the kubelet has shown.
 	Certificates []string `json:"certificates,omitempty"`
-	// Pods holds bits by pod UID: podPassed if the pod's probes passed, podReplied if anything answered at its address.
+	// Pods holds bits by pod UID: podPassed if a failure of the pod's probes counts, podReplied if anything answered at its address.
 	Pods map[string]int `json:"pods,omitempty"`
 }
 
@@ -87,7 +96,7 @@ func (r *Records) Start(ctx context.Context) error {
 	r.load(ctx)
 	tick := r.clock.NewTicker(compareEvery)
 	defer tick.Stop()
-	var saved evidence.Instant
+	saved := -evidence.Instant(saveEvery) // even an empty record shows that a manager has run here
 	for {
 		select {
 		case <-ctx.Done():
@@ -107,10 +116,10 @@ func (r *Records) Start(ctx context.Context) error {
 }
 
 func (r *Records) load(ctx context.Context) {
-	text, err := r.Load(ctx)
+	stored, err := r.Load(ctx)
 	hosts := map[string]hostRecord{}
-	if err == nil && text != "" {
-		hosts, err = unpack(text)
+	if err == nil && stored.Text != "" {
+		hosts, err = unpack(stored.Text)
 	}
 	if err != nil {
 		r.Log.Error(err, "Cannot read the record of reachable hosts; the silence of a host counts only after it has answered this process")
@@ -119,6 +128,7 @@ func (r *Records) load(ctx context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.hosts = hosts
+	r.loaded, r.firstStored = true, stored.Since
 }
 
 func (r *Records) save(ctx context.Context) error {
@@ -186,12 +196,12 @@ func (r *Records) update() (news bool) {
 		if renewed.IsZero() || len(c.pods) == 0 {
 			continue // nothing is decided about a host without a guarded pod; its pods may not be listed yet
 		}
-		seen := evidence.Snapshot{Lease: r.leases.Lease(host, true, false)}
+		seen := evidence.Snapshot{Lease: r.leases.Lease(host, true, false), Port: c.port}
 		reachable := func(c evidence.ProbeHistory, was bool) bool {
 			c.Recorded = was && stillValid(before, renewed)
 			return seen.WasReachable(c)
 		}
-		one := hostRecord{Renewed: renewed, Boot: boot, Port: reachable(c.port, before.Port), Pods: map[string]int{}}
+		one := hostRecord{Renewed: renewed, Boot: boot, Port: reachable(c.port.ProbeHistory, before.Port), Pods: map[string]int{}}
 		one.Certificates = c.certificates
 		if len(c.certificates) == 0 && stillValid(before, renewed) {
 			one.Certificates = before.Certificates
@@ -202,7 +212,7 @@ func (r *Records) update() (news bool) {
 		}
 		for uid, p := range c.pods {
 			bits := 0
-			if reachable(p.passed, before.Pods[uid]&podPassed != 0) {
+			if reachable(p.passed, before.Pods[uid]&podPassed != 0) || seen.FailureCounts(p.passed, p.signs) {
 				bits |= podPassed
 			}
 			if reachable(p.replied, before.Pods[uid]&podReplied != 0) {
@@ -274,12 +284,15 @@ func (r *Records) pod(host, uid string) (passed, replied bool) {
 
 // contacts is the probe history of one host.
 type contacts struct {
-	port         evidence.ProbeHistory
+	port         evidence.Port
 	certificates []string
 	pods         map[string]podContacts
 }
 
-type podContacts struct{ passed, replied evidence.ProbeHistory }
+type podContacts struct {
+	passed, replied evidence.ProbeHistory
+	signs           evidence.FailureSigns
+}
 
 // contacts returns the probe histories of all hosts whose ports are probed.
 func (b *Prober) contacts() map[string]contacts {
@@ -287,11 +300,11 @@ func (b *Prober) contacts() map[string]contacts {
 	defer b.mu.Unlock()
 	out := map[string]contacts{}
 	for host, p := range b.ports {
-		out[host] = contacts{port: p.heard.Seen.ProbeHistory, certificates: p.certificates.own, pods: map[string]podContacts{}}
+		out[host] = contacts{port: p.heard.Seen, certificates: p.certificates.own, pods: map[string]podContacts{}}
 	}
 	for uid, p := range b.pods {
 		if c, known := out[p.target.Host]; known {
-			c.pods[uid] = podContacts{p.passed, p.replied}
+			c.pods[uid] = podContacts{p.passed, p.replied, p.signs}
 		}
 	}
 	return out
@@ -299,3 +312,16 @@ func (b *Prober) contacts() map[string]contacts {
 
 // RebootedSinceHeard is [Records.RebootedSinceHeard] of the prober's records.
 func (b *Prober) RebootedSinceHeard(host string) bool { return b.Records.RebootedSinceHeard(host) }
+
+// CameLate reports whether no manager ran on this one's node while the host renewed its lease. It is false in doubt.
+func (b *Prober) CameLate(host string) bool {
+	r := b.Records
+	if r == nil || b.LeaseOf(host).Moved {
+		return false
+	}
+	renewed := r.leases.RenewedAt(host)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	beganLater := !renewed.IsZero() && r.firstStored.After(renewed)
+	return r.loaded && (r.firstStored.IsZero() || beganLater)
+}

@@ -34,7 +34,7 @@ func newReplica(t *testing.T, source clock.WithTicker, stored string) *replica {
 	own := NewClock(source)
 	r.leases, r.prober = NewLeases(own), NewProber(own, func(string) {})
 	r.prober.Leases, r.prober.Records = r.leases, NewRecords(own, r.leases, r.prober)
-	r.prober.Records.Load = func(context.Context) (string, error) { return stored, nil }
+	r.prober.Records.Load = func(context.Context) (StoredRecords, error) { return StoredRecords{Text: stored}, nil }
 	r.prober.Records.load(t.Context())
 	r.prober.ports["a"] = &portState{kubelet: hostA}
 	r.prober.pods["u"] = &podProbes{target: Target{Host: "a"}}

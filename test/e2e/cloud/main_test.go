@@ -19,8 +19,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab"
 )
 
-// shared is the cluster that all cases use, one after the other. Its first three hosts have the managers and never
-// fail. Each case launches the instance that it breaks.
+// shared is the cluster that all cases use, one after the other. Three hosts have the managers, and fail only
+// in the first case. Each case launches the instance that it breaks.
 var shared cluster.Shared
 
 func TestMain(m *testing.M) {

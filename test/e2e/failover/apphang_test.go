@@ -210,12 +210,18 @@ func (s *scenario) startDatabase(d cluster.Database) *cluster.App {
 	return app
 }
 
-// databaseHostHangs: the host of a PostgreSQL hangs, and its kernel goes on accepting connections. Only the probe of the
+func databaseHostsHang(t *testing.T) {
+	for _, d := range cluster.Databases {
+		t.Run(d.Name, func(t *testing.T) { databaseHostHangs(t, d) })
+	}
+}
+
+// databaseHostHangs: the host of a database hangs, and its kernel goes on accepting connections. Only the probe of the
 // database shows that it does not serve, so the host is fenced and the database moves.
-func databaseHostHangs(t *testing.T) {
+func databaseHostHangs(t *testing.T, d cluster.Database) {
 	s := startScenario(t, freeHost)
 	s.setWhenNotServing(v1alpha1.NotServingFence)
-	app := s.startDatabase(cluster.Databases[0])
+	app := s.startDatabase(d)
 	s.Must(app.PatchGuard(s.ctx, `{"spec":{"onKubeletFailure":{"whenNotServing":"Fence"}}}`))
 	pod, err := app.AwaitPod(s.waitContext(), "the pod to be ready", cluster.PodReady)
 	s.Must(err)

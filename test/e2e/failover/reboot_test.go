@@ -104,7 +104,6 @@ func (s *scenario) awaitRebooted() {
 // without help.
 func rebootUnannounced(t *testing.T) {
 	s := startRebootScenario(t)
-	s.deleteClosedIncidents()
 	s.markFault()
 	s.Must(s.host.Reset(s.ctx))
 	s.checkFailoverWith(func(offs int) bool { return offs >= 1 })
@@ -113,18 +112,6 @@ func rebootUnannounced(t *testing.T) {
 	s.Must(err)
 	if !slices.ContainsFunc(calls, func(c bmc.Call) bool { return c.Op == "set" && c.Value == "on" }) {
 		t.Errorf("the host was not switched on by its device: %+v", calls)
-	}
-}
-
-// deleteClosedIncidents deletes the host's closed incidents, because a host that was fenced twice in a day stays off.
-func (s *scenario) deleteClosedIncidents() {
-	s.Helper()
-	var incidents v1alpha1.HostIncidentList
-	s.Must(s.Client.List(s.ctx, &incidents))
-	for i := range incidents.Items {
-		if h := &incidents.Items[i]; h.Spec.NodeName == s.host.Name() && h.Status.Step.Over() {
-			s.Must(s.Client.Delete(s.ctx, h))
-		}
 	}
 }
 

@@ -26,6 +26,8 @@ func TestCase11NeverWorseOff(t *testing.T) {
 	runCase(t, 11,
 		variant{"a volume of one host, and a stall", false, localVolumeStalls},
 		variant{"a volume of one host, and a hang", false, localVolumeHangs},
+		variant{"a second fence in a day", false, fencedTwice},
+		variant{"a blocked probe, and then a frozen and a dead kubelet", false, probeBlockedFirst},
 		variant{"a cold start with a slow host", false, coldStart},
 		variant{"the storage path is cut", false, storagePathCut},
 		variant{"a neighbour that nobody guards", false, unguardedNeighbour},
@@ -35,7 +37,6 @@ func TestCase11NeverWorseOff(t *testing.T) {
 // allowPowerOn gives the FencingProfile the default for afterRelease, and the given awaitRebootSeconds, until the scenario ends.
 func (s *scenario) allowPowerOn(awaitRebootSeconds int32) {
 	s.Helper()
-	s.deleteClosedIncidents()
 	var before v1alpha1.FencingProfileSpec
 	s.Must(s.changeProfile(func(p *v1alpha1.FencingProfileSpec) {
 		before = *p

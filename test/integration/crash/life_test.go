@@ -6,6 +6,7 @@
 package crash
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -83,10 +84,18 @@ func (w *testCluster) startManager() *managerProcess {
 	l.appReconciler = &guardedstatefulapp.Reconciler{Client: l.cache, Live: api, Clock: clock, Prober: board, Self: l.self}
 	l.listReconciler = &heldlist.Reconciler{Client: l.cache, Live: api}
 	board.Leases, board.Records = hosts.Leases, observation.NewRecords(clock, hosts.Leases, board)
-	board.Records.Load = func(context.Context) (string, error) { w.mu.Lock(); defer w.mu.Unlock(); return w.records, nil }
-	board.Records.Save = func(_ context.Context, text string) error { w.set(func() { w.records = text }); return nil }
+	board.Records.Load = func(context.Context) (observation.StoredRecords, error) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return w.records, nil
+	}
+	board.Records.Save = func(_ context.Context, text string) error {
+		w.set(func() { w.records = observation.StoredRecords{Text: text, Since: cmp.Or(w.records.Since, clock.Now())} })
+		return nil
+	}
 	board.ListKubelets = func(context.Context) ([]observation.Kubelet, error) {
-		return []observation.Kubelet{{Node: w.nodeName("a"), Addresses: []string{lostIP}, Port: 10250}}, nil
+		return []observation.Kubelet{{Node: w.nodeName("a"), Addresses: []string{lostIP}, Port: 10250},
+			{Node: w.nodeName("b"), Addresses: []string{neighbourIP}, Port: 10250}}, nil
 	}
 	ctx, cancel := context.WithCancel(w.ctx())
 	var over sync.WaitGroup
@@ -397,5 +406,5 @@ func (l *managerProcess) observeHealthy() {
 func (w *testCluster) hasRecord() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return strings.Contains(w.records, `"port":true`) && strings.Contains(w.records, `":3`)
+	return strings.Contains(w.records.Text, `"port":true`) && strings.Contains(w.records.Text, `":3`)
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 const instance = "aws:///zone-a/i-0a"
@@ -73,6 +74,29 @@ func TestCloudControllerReportIsProof(t *testing.T) {
 	l.expectFor(2*time.Second, "the Node stays protected while Kubernetes may need its taint", protected)
 	w.advanceClock(time.Minute)
 	l.waitFor("the Node can be deleted", func() bool { return !protected() })
+}
+
+// TestReportCountsForManagerThatCameLate terminates an instance together with the manager's. The next manager on the new node
+// finds a record of answers, but one that has begun after the loss.
+func TestReportCountsForManagerThatCameLate(t *testing.T) {
+	t.Parallel()
+	w := newCloudCluster(t, "")
+	l := w.startManager()
+	l.observeHealthy()
+	l.stop()
+	w.cutPower()
+	w.set(func() { w.records = observation.StoredRecords{} })
+	w.advanceClock(10 * time.Minute)
+	w.reportGone("now", w.node("a").UID, w.clock.Now())
+	for range 2 {
+		l.stop()
+		l = w.startManager()
+		l.reconcileApps()
+		l.waitFor("the wait is named", w.blockedBecause("when the report has stood for"))
+		l.expectFor(8*time.Second, "nothing is proven", w.unproven)
+	}
+	w.advanceClock(7 * time.Minute)
+	l.waitFor("the pod is released and detached", stepIs(w, v1alpha1.StepRecovering))
 }
 
 // TestKarpenterReplacesHungHost follows Karpenter: it deletes the Node, evicts the pod, and removes its finalizer.

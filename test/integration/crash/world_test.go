@@ -7,6 +7,7 @@ package crash
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -39,11 +40,13 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/agents"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
 const (
 	lostIP, podIP, nextIP = "10.0.0.1", "10.1.0.1", "10.1.0.2"
+	neighbourIP           = "10.0.0.2"
 	machine               = "4c4c4544-0042-3510-8052-b4c04f4a4e32"
 	leaseSeconds          = 8
 	appPort               = 5432
@@ -80,7 +83,7 @@ type testCluster struct {
 	wasHeld        bool
 	offsWhileOn    int // Off commands taken while the host was on
 	guardedApps    []guardedApp
-	records        string                    // times at which earlier processes heard the hosts
+	records        observation.StoredRecords // times at which earlier processes heard the hosts
 	config         *v1alpha1.GuardConfigSpec // spec of the GuardConfig except the budget; nil once it is deleted
 	detachBlocked  bool                      // volumes are not detached
 	deletionLocked map[string]bool           // which of the GuardConfig and the CustomResourceDefinitions are locked against deletion
@@ -330,6 +333,10 @@ func (w *testCluster) dial(_ context.Context, _, addr string) (net.Conn, error) 
 	switch {
 	case lost && !alive:
 		return nil, &net.OpError{Op: "dial", Err: syscall.ETIMEDOUT}
+	case ip == neighbourIP:
+		ours, theirs := net.Pipe()
+		go func() { _ = tls.Server(theirs, &tls.Config{}).Handshake() }() // its alert shows a process
+		return ours, nil
 	case ip == lostIP && kubelet: // the port accepts the connection and speaks no TLS
 	case port != fmt.Sprint(appPort) || lost && !serves:
 		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}

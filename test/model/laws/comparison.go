@@ -30,6 +30,21 @@ const (
 	maxInterruptions = 2
 )
 
+// harm is one way of being worse off.
+type harm struct {
+	kind harmKind
+	// app is empty for a host that is off.
+	app string
+}
+
+type harmKind uint8
+
+const (
+	appDown harmKind = iota
+	hostOff
+	deadEndpoint
+)
+
 // comparison plays one sequence twice, side by side: with Holdfast, and with Kubernetes alone.
 type comparison struct {
 	with, alone *run
@@ -44,7 +59,7 @@ type comparison struct {
 
 	nextLook            time.Duration
 	lastEvent, lastNews time.Duration
-	worseSince          map[string]time.Duration
+	worseSince          map[harm]time.Duration
 	quietStall          time.Duration
 	blockedSince        time.Duration
 	// interruptedBefore is how often Holdfast had interrupted the host at the last fault or remedy.
@@ -54,12 +69,12 @@ type comparison struct {
 	// reasons for which a person had to help.
 	broken           string
 	excused, blocked map[string]bool
-	excusedSince     map[string]time.Duration
+	excusedSince     map[harm]time.Duration
 }
 
 func newComparison(s sequence, start scenario.Start) *comparison {
 	c := &comparison{with: newRun(start, s.boot), alone: newRun(scenario.Direct, s.boot), todo: s.sentences,
-		worseSince: map[string]time.Duration{}, excusedSince: map[string]time.Duration{}, excused: map[string]bool{}, blocked: map[string]bool{}}
+		worseSince: map[harm]time.Duration{}, excusedSince: map[harm]time.Duration{}, excused: map[string]bool{}, blocked: map[string]bool{}}
 	c.alone.Alone, c.trace = true, c.with.Trace()
 	return c
 }
@@ -72,10 +87,7 @@ func compare(s sequence, choice int, start scenario.Start) *comparison {
 		c.executeDue()
 		if c.with.Now >= world.WarmUp {
 			c.look()
-			c.checkApps()
-			c.checkPower()
-			c.checkEndpoints()
-			c.checkCommands()
+			c.checkClauses()
 			if c.isOver() && !c.help() {
 				break
 			}
@@ -193,6 +205,9 @@ func (c *comparison) otherFencedHosts() (n int) {
 func (c *comparison) skip(d time.Duration) {
 	c.with.Step(d)
 	c.lastEvent, c.quietStall = c.lastEvent+d, c.quietStall+d
+	for what := range c.excusedSince {
+		c.excusedSince[what] += d
+	}
 }
 
 // SecondLaw plays one random sequence with a manager. It returns the sequence as a story, what the manager has done, and
@@ -203,10 +218,28 @@ func SecondLaw(start scenario.Start, seed, number uint64) (told string, trace *s
 	return s.String(), c.trace, c.broken
 }
 
-// lastsTooLong reports whether a bad state has lasted for longer than the limit without an exception that explains it.
-func (c *comparison) lastsTooLong(what string, bad bool, limit time.Duration, exceptions []exception) bool {
-	now := c.with.Now
-	if !bad {
+// suffers reports whether the cluster has the harm now.
+func (w *run) suffers(what harm) bool {
+	switch what.kind {
+	case appDown:
+		return !w.Serves(what.app)
+	case hostOff:
+		return w.Host.SwitchedOff
+	default:
+		_, dead := w.Endpoint(what.app)
+		return dead
+	}
+}
+
+// allows returns for how long the law accepts a harm without an exception.
+func (w *run) allows(what harm) time.Duration {
+	return [...]time.Duration{appDown: w.Host.BootTime + allowance, hostOff: allowance, deadEndpoint: probesTake}[what.kind]
+}
+
+// lastsTooLong reports whether a harm that Kubernetes alone avoids has lasted for too long without an exception that explains it.
+func (c *comparison) lastsTooLong(what harm, avoided bool, exceptions []exception) bool {
+	now, limit := c.with.Now, c.with.allows(what)
+	if !avoided || !c.with.suffers(what) {
 		delete(c.worseSince, what)
 		delete(c.excusedSince, what)
 		return false
@@ -215,7 +248,7 @@ func (c *comparison) lastsTooLong(what string, bad bool, limit time.Duration, ex
 		c.worseSince[what], c.excusedSince[what] = now, now
 	}
 	for _, e := range exceptions {
-		if e.applies(c.with, c.alone) {
+		if e.applies(c.with, c.alone, what) {
 			c.excusedSince[what] = now
 			c.excused[e.name] = c.excused[e.name] || now-c.worseSince[what] > limit
 			break
@@ -224,13 +257,17 @@ func (c *comparison) lastsTooLong(what string, bad bool, limit time.Duration, ex
 	return now-c.excusedSince[what] > limit
 }
 
-// checkApps is the law's first clause: what Kubernetes alone gets back without two writers also comes back with Holdfast.
-// A drill is a drain that somebody has asked for, so it ends the comparison.
+func (c *comparison) checkClauses() {
+	c.checkApps()
+	c.checkPower()
+	c.checkEndpoints()
+	c.checkCommands()
+}
+
+// checkApps is the law's first clause: what Kubernetes alone gets back also comes back with Holdfast.
 func (c *comparison) checkApps() {
-	comparable := len(c.helped) == 0 && len(c.alone.Violations) == 0 && c.with.Drill.Requests == 0
 	for _, app := range c.apps {
-		if c.lastsTooLong(app, comparable && c.with.hasDefaultSettings(app) && c.alone.Serves(app) && !c.with.Serves(app),
-			c.with.Host.BootTime+allowance, exceptions) {
+		if c.lastsTooLong(harm{appDown, app}, len(c.helped) == 0 && c.alone.Serves(app), exceptions) {
 			c.breaks("%s serves with Kubernetes alone, and not with Holdfast", app)
 		}
 	}
@@ -238,10 +275,7 @@ func (c *comparison) checkApps() {
 
 // checkPower is the second clause: no host stays off that Holdfast switched off.
 func (c *comparison) checkPower() {
-	w := c.with
-	asked := w.Policy.StayOff || w.Policy.Paused || w.Policy.Shadow || w.Policy.OnLoss != world.DefaultPolicy.OnLoss ||
-		w.MaintenanceEnd > w.Now || w.Cloud.Removes || w.Cloud.MissingSince > 0
-	if c.lastsTooLong("power", w.Host.SwitchedOff && !asked && w.Journal.PowerBack.EarlierFence == "", allowance, exceptions) {
+	if c.lastsTooLong(harm{kind: hostOff}, true, exceptions) {
 		c.breaks("the host stays off")
 	}
 }
@@ -249,11 +283,8 @@ func (c *comparison) checkPower() {
 // checkEndpoints is the fourth clause: a dead endpoint goes no later than with Kubernetes alone.
 func (c *comparison) checkEndpoints() {
 	for _, app := range c.apps {
-		_, dead := c.with.Endpoint(app)
 		keptAlone, _ := c.alone.Endpoint(app)
-		comparable := len(c.helped) == 0 && c.with.Host.Boot == c.alone.Host.Boot // otherwise a fence has changed what fails
-		worse := comparable && !c.with.SettingsOf(app).Paused && dead && !keptAlone
-		if c.lastsTooLong("endpoint of "+app, worse, probesTake, endpointExceptions) {
+		if c.lastsTooLong(harm{deadEndpoint, app}, len(c.helped) == 0 && !keptAlone, endpointExceptions) {
 			c.breaks("%s has a dead endpoint with Holdfast, and not with Kubernetes alone", app)
 		}
 	}
@@ -264,17 +295,6 @@ func (c *comparison) checkCommands() {
 	if n := c.with.Host.Interruptions - c.interruptedBefore; n > maxInterruptions {
 		c.breaks("the host was switched off or reset %d times since the last fault", n)
 	}
-}
-
-// hasDefaultSettings reports whether no setting makes Holdfast more careful than by default.
-func (w *run) hasDefaultSettings(app string) bool {
-	p, d := w.Policy, world.DefaultPolicy
-	if w.losesMachine() { // no other app has a say then
-		p.Settings = w.SettingsOf(app)
-	}
-	return !p.Paused && (!p.Shadow || w.losesMachine()) && !p.StayOff && !p.ManualApproval && p.OnLoss == d.OnLoss &&
-		p.ConfirmAfter <= d.ConfirmAfter && w.MaintenanceEnd <= w.Now &&
-		!slices.ContainsFunc(w.Pods, func(p *world.Pod) bool { return p.RestorePointWithin > 0 })
 }
 
 // isOver reports whether nothing more happens without a person. That is the third clause: by then an incident must have

@@ -34,6 +34,7 @@ var (
 		"host shuts down in order", "containers die", "runtime hangs", "Node is drained",
 		"unmounts fail", "unmounts work", "app db-1 finishes and its volume stays mounted",
 		"Node gets a NoExecute taint", "app db-0 belongs to a Deployment", "job backup uses the volume of db-1",
+		"app db-0 hangs", "kubelet freezes", managersMove,
 	}
 	writeFaults = []string{
 		"API refuses to update Pod db-0", "API refuses to delete Pod db-0",

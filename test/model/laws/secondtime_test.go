@@ -67,9 +67,8 @@ func TestSecondTimeIsLikeTheFirst(t *testing.T) {
 	}
 }
 
-// compared leaves out the return of the node. One that is fenced again so soon stays off on purpose, by the check FencedAgain.
 var compared = []plan.Kind{plan.ArmHold, plan.DisarmHold, plan.PinEndpoint, plan.KeepServing, plan.StopServing, plan.Distrust,
-	plan.SwitchOff, plan.RecordProof, plan.TaintOutOfService, plan.DeletePod, plan.ResetConnections}
+	plan.SwitchOff, plan.RecordProof, plan.TaintOutOfService, plan.DeletePod, plan.ResetConnections, plan.SwitchOn, plan.Untaint}
 
 type twice struct {
 	t *testing.T

@@ -94,6 +94,7 @@ var generators = []struct {
 	{"copies", 5, copySequence},
 	{"mounts", 10, mountSequence},
 	{"networks", 10, networkSequence},
+	{"gradual", 3, gradualSequence}, {"repeated", 1, repeatedSequence}, {"moved", 4, movedSequence},
 }
 
 func seeded(seed, number uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, number)) } //nolint:gosec // it has to repeat
@@ -262,9 +263,8 @@ func blocklistSequence(seed, number uint64) sequence {
 // of the releases.
 func fullSequence(seed, number uint64) sequence {
 	r, s := seeded(^seed, number), randomSequence(seed, number)
-	first := s.sentences[slices.IndexFunc(s.sentences, func(x world.TimedSentence) bool { return x.At > 0 })].At
 	s.add(0, 0, "11 more apps")
-	s.add(first+world.Tick*time.Duration(20+r.IntN(70)), 0, chooseOne(r, "leader changes", "host thaws", "host reboots", "volumes stay attached")...)
+	s.add(s.firstFault()+world.Tick*time.Duration(20+r.IntN(70)), 0, chooseOne(r, "leader changes", "host thaws", "host reboots", "volumes stay attached")...)
 	return s
 }
 
@@ -291,6 +291,10 @@ func refusedSequence(seed, number uint64) sequence {
 
 // failures are the beginnings of the sentences by which a write fails.
 var failures = []string{"API refuses to ", "API times out when asked to "}
+
+func (s sequence) firstFault() time.Duration {
+	return s.sentences[slices.IndexFunc(s.sentences, func(x world.TimedSentence) bool { return x.At > 0 })].At
+}
 
 // anyMoment returns the beginning of the sequence, or a time within half a minute after one of its sentences.
 func (s sequence) anyMoment(r *rand.Rand) time.Duration {

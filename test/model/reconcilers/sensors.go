@@ -42,6 +42,8 @@ func (s sensors) Compare(string, []string, time.Duration) observation.Comparison
 
 func (s sensors) KubeletPort(string) evidence.Port       { return s.Port() }
 func (s sensors) RebootedSinceHeard(string) bool         { return s.Leader.Rebooted }
+func (s sensors) CameLate(string) bool                   { return s.LeaderCameLate() }
+func (s sensors) ReachesKubeletBeside(string) bool       { return s.LeaderReachesOtherKubelet() }
 func (s sensors) On() bool                               { return len(s.Peers) > 0 }
 func (s sensors) Reports(string) evidence.AgentReports   { return s.AgentReports() }
 func (s sensors) Knows(string) bool                      { return !s.Drill.NoAgent }
