@@ -188,8 +188,8 @@ func TestRunRenewsAtTwoThirdsOfLifetime(t *testing.T) {
 	r.keep()
 	r.wantLog("Renewed the certificate")
 	first := r.expiry()
-	begun := first.Add(-authority.CertificateLifetime)
-	due := begun.Add(authority.CertificateLifetime / 3 * 2)
+	const validity = 24*time.Hour + authority.CertificateLifetime // it is dated back by a day
+	due := first.Add(-validity / 3)
 	for r.clock.Now().Add(2 * checkPeriod).Before(due) {
 		r.advance(checkPeriod)
 	}

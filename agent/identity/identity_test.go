@@ -81,7 +81,7 @@ func TestIdentityName(t *testing.T) {
 		{"nothing", nil, now, x509.ExtKeyUsageServerAuth, "no certificate", false},
 		{"of another authority", chain(foreign), now, x509.ExtKeyUsageServerAuth, "unknown authority", false},
 		{"expired", chain(other.parse(t)), now.Add(authority.CertificateLifetime + time.Second), x509.ExtKeyUsageServerAuth, "expired", false},
-		{"not yet good", chain(other.parse(t)), now.Add(-time.Hour), x509.ExtKeyUsageServerAuth, "not yet valid", false},
+		{"not yet good", chain(other.parse(t)), now.Add(-25 * time.Hour), x509.ExtKeyUsageServerAuth, "not yet valid", false},
 		{"for another use", chain(other.parse(t)), now, x509.ExtKeyUsageCodeSigning, "key usage", false},
 		{"without a name", chain(nameless), now, x509.ExtKeyUsageServerAuth, "", true}, // an empty URI is valid, and matches no known name
 	} {

@@ -104,7 +104,7 @@ var releases = []allowed{
 		"the leader reaches no other node's kubelet":                 func(c *permit.Case) { c.Cluster.ReachesOtherKubelet = false },
 		"a probe of the node is refused, or was not sent":            func(c *permit.Case) { c.Port.Answer = evidence.AnswerReset },
 		"Kubernetes alone would still wait":                          func(c *permit.Case) { c.Machine.Gone.FirstSeen = at(581) },
-		"the node has shown life since the statement":                portAnswersAt(600),
+		"the node has shown life since the statement":                statusAt(600),
 	}},
 	{"a pod is deleted after an attestation", deletePod, []change{tainted, attested}, map[string]change{
 		"nobody has attested the loss":                        func(c *permit.Case) { c.Attestations = nil },

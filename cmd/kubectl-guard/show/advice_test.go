@@ -47,10 +47,10 @@ func TestAdviceNamesModeThatForbidsMoving(t *testing.T) {
 }
 
 func TestAdviceLeavesHostOnIfProbeMayBeWrong(t *testing.T) {
-	h := &v1alpha1.HostIncident{}
+	h := &v1alpha1.HostIncident{Spec: v1alpha1.HostIncidentSpec{NodeName: "node-3"}}
 	wrongProbe := evidence.Snapshot{Apps: []evidence.App{{Pod: "shop/db-0", Asked: 1}}}
 	report.UpdateStatus(&h.Status, wrongProbe, verdict.Result{Class: verdict.Hung}, plan.Plan{}, func(evidence.Instant) time.Time { return time.Time{} })
-	if advice := strings.Join(Advice(&cluster.State{}, h), "\n"); !strings.HasPrefix(advice, "correct the probes") || strings.Contains(advice, "switch") {
+	if advice := strings.Join(Advice(&cluster.State{}, h), "\n"); !strings.HasPrefix(advice, "leave node-3 on until you have checked") || strings.Contains(advice, "Fence") {
 		t.Errorf("the advice is:\n%s", advice)
 	}
 }
