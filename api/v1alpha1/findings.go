@@ -74,7 +74,20 @@ const (
 	// docs/workloads/guard.md#deployments-and-rollingupdate.
 	ReasonRolloutWaits = "RolloutWaits"
 
-	// As a finding: Other workloads write to a guarded `ReadWriteMany` claim.
+	// As a finding: All claims of a Deployment with one replica are `ReadWriteMany`, so its old and its new pod both run
+	// during a rollout. That damages the files of a database.
+	//
+	// Remedy: For a database, set `spec.strategy.type` of the Deployment to `Recreate`. See
+	// docs/workloads/guard.md#deployments-and-rollingupdate.
+	ReasonRolloutOverlaps = "RolloutOverlaps"
+
+	// As a finding: A pod on a node has the annotation `guard.holdfast.dev/override`, so Holdfast would not hold it.
+	//
+	// Remedy: Remove the annotation. That needs the same right as setting it.
+	ReasonPodOverridden = "PodOverridden"
+
+	// As a finding: Other workloads write to a guarded `ReadWriteMany` claim, or several pods of the app do and are kept on
+	// one node for it.
 	//
 	// Remedy: If that is intended, exclude the claim with `excludeClaims` in every app that the message names. Delete an app
 	// that guards no other claim. See docs/workloads/shared-volumes.md#a-common-share.
@@ -102,8 +115,7 @@ const (
 	// As a finding: The proxy of a service mesh can answer a probe instead of the application. Holdfast does not use a
 	// probe that only opens a connection to such a proxy. Any other such probe shows only that the node lives.
 	//
-	// Remedy: Use a probe that gets a reply in the application's protocol, or take the port or the pod out of the mesh, as
-	// the message says.
+	// Remedy: Use a probe that gets a reply in the application's protocol.
 	ReasonProbeIntercepted = "ProbeIntercepted"
 
 	// As a finding: The probe passes although the database may serve nobody. A Redis or Valkey refuses the probe before it

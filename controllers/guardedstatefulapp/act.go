@@ -198,7 +198,7 @@ func (r *Reconciler) markVolumes(ctx context.Context, s *state) error {
 	for _, name := range s.volumes() {
 		var pv corev1.PersistentVolume
 		err := r.markStorage(ctx, name, &pv)
-		if driver := inventory.IDOf(&pv).Driver; err == nil && driver != "" {
+		if driver := inventory.IDOf(&pv).Driver; err == nil && driver != "" && pv.Labels[v1alpha1.LabelGuardedVolume] != "" {
 			drivers[driver] = true
 		}
 		failed = append(failed, err)
@@ -213,6 +213,11 @@ func (r *Reconciler) markVolumes(ctx context.Context, s *state) error {
 func (r *Reconciler) markStorage(ctx context.Context, name string, o client.Object) error {
 	if err := r.Client.Get(ctx, types.NamespacedName{Name: name}, o); err != nil || o.GetLabels()[v1alpha1.LabelGuardedVolume] != "" {
 		return client.IgnoreNotFound(err)
+	}
+	if pv, is := o.(*corev1.PersistentVolume); is {
+		if abandoned, err := inventory.IsAbandoned(ctx, r.Client, pv); abandoned || err != nil {
+			return err
+		}
 	}
 	base := o.DeepCopyObject().(client.Object)
 	o.SetLabels(labels.Merge(o.GetLabels(), labels.Set{v1alpha1.LabelGuardedVolume: "guarded"}))

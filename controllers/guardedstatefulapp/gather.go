@@ -101,7 +101,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	if s.OtherPods, err = r.findOtherPods(ctx, s); err != nil {
 		return nil, err
 	}
-	if len(s.OtherPods) > 0 || len(s.App.Spec.ExcludeClaims) > 0 {
+	if len(s.OtherPods) > 0 || len(s.App.Spec.ExcludeClaims) > 0 || slices.ContainsFunc(s.Guarded.ClaimKeys(), s.Claims.ManyHosts) {
 		if s.Sharing, err = s.Guarded.ReadSharing(ctx, r.Client); err != nil {
 			return nil, err
 		}

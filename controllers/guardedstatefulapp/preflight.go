@@ -117,7 +117,7 @@ func templateProblem(w *inventory.Workload) string {
 
 // rolloutProblem returns a message if the new pod of a rollout would be refused, because the cluster cannot make it wait.
 func (s *state) rolloutProblem() string {
-	claim, name := s.RolloutClaim(), s.Guarded.Workload.Name
+	claim, name := s.RolloutClaim(s.Guarded.Workload), s.Guarded.Workload.Name
 	if claim == "" || s.Capable.MutatingPolicies {
 		return ""
 	}

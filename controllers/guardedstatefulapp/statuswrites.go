@@ -62,7 +62,11 @@ func (r *Reconciler) statusMayWait(s *state) bool {
 	}
 	// Other controllers learn from the status whether such an app guards, and which pods are its own.
 	readByOthers := !hasFinalizer(&s.App) || inventory.LacksSelector(&s.App) || !slices.Equal(s.App.Status.Owners, s.owners)
-	return rushes && !readByOthers && s.App.Status.ObservedGeneration == s.App.Generation && s.showsAllHolds()
+	// The hold can come before the probes have failed often enough.
+	seemsHealthy := slices.ContainsFunc(s.App.Status.Members, func(m v1alpha1.Member) bool {
+		return m.Held != "" && m.Healthy == evidence.ServingYes.String()
+	})
+	return rushes && !readByOthers && !seemsHealthy && s.App.Status.ObservedGeneration == s.App.Generation && s.showsAllHolds()
 }
 
 func (s *state) showsAllHolds() bool {

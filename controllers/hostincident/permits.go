@@ -25,6 +25,12 @@ func (r *round) runWithPermit(ctx context.Context, action plan.Action) error {
 	case plan.RecordProof:
 		grant, refusal := c.RecordProof(r.Found.Proof.Kind)
 		return unless(refusal, func() error { return r.recordProof(grant) })
+	case plan.CloseAttempt:
+		grant, refusal := c.Settle(action.Target)
+		return unless(refusal, func() error { return r.enter(grant, action) })
+	case plan.Distrust:
+		grant, refusal := c.Distrust(action.Target)
+		return unless(refusal, func() error { return r.enter(grant, action) })
 	case plan.Detach:
 		grant, refusal := c.Detach(action.Target)
 		return unless(refusal, func() error { return r.deleteAttachment(ctx, grant) })

@@ -48,6 +48,7 @@ func TestWrongPlanEndsAtThePermit(t *testing.T) {
 		{Kind: plan.RecordProof}, {Kind: plan.DeletePod, Target: "p1"}, {Kind: plan.Detach, Target: "a1"}, {Kind: plan.TaintOutOfService},
 		{Kind: plan.DisarmHold, Target: "p1"}, {Kind: plan.FreeAttachment, Target: "a1"}, {Kind: plan.LetAttachmentEnd, Target: "a1"},
 		{Kind: plan.Untaint}, {Kind: plan.Close}, {Kind: plan.Advance, Target: string(evidence.StepRetired)},
+		{Kind: plan.Distrust, Target: "ipmi"}, {Kind: plan.CloseAttempt, Target: "off-1", NewState: evidence.AttemptSettled},
 		{Kind: plan.RequestBan, Target: "ceph"}, {Kind: plan.LiftBan, Target: "ceph"},
 		{Kind: plan.SwitchOff, Target: "ipmi"}, {Kind: plan.Reboot, Target: "ipmi"}, {Kind: plan.SwitchOn, Target: "ipmi"}, {Kind: plan.CleanUp, Target: "ipmi"},
 	}
@@ -81,6 +82,7 @@ func TestExitsNeedTheirOwnPermit(t *testing.T) {
 		"evictPod":          r.evictPod(ctx, permit.Eviction{}, ""),
 		"allowEviction":     r.allowEviction(ctx, permit.Eviction{}, ""),
 		"declareDown":       r.declareDown(ctx, permit.Declaration{}, plan.Action{Kind: plan.MarkNotReady}),
+		"enter":             r.enter(permit.Entry{}, plan.Action{Kind: plan.Distrust, Target: "ipmi"}),
 		"untaint":           r.untaint(ctx, permit.Return{}),
 		"endIncident":       r.endIncident(ctx, permit.IncidentEnd{}, plan.Action{Kind: plan.Close}),
 		"endPodHold":        r.endPodHold(ctx, permit.PodHoldEnd{}),

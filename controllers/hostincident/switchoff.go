@@ -64,7 +64,10 @@ func (r *round) recordOffIntent(ctx context.Context, action plan.Action) (offCal
 	defer r.offMu.Unlock()
 	host, begun := r.Seen.Host.Node, r.Hosts.Now()
 	intent := journal.OffIntent{Action: action, Address: r.Methods.Named(action.Target).Address, Before: r.Seen.PowerOf(action.Target),
-		WriteLag: r.Lag(), Attachments: len(r.Attached), Bans: r.Seen.BansToOrder()}
+		WriteLag: r.Lag(), Bans: r.Seen.BansToOrder()}
+	if r.Seen.WriteLag > 0 { // slow reads do not grow with the attachments, and a next leader waits for the whole allowance
+		intent.Attachments = len(r.Attached)
+	}
 	if d, usable := r.Device(action.Target); usable {
 		intent.Timeout, intent.Slow = d.Timeout, r.Devices.Slow(d, r.Hosts.CallDeadline/2)
 	}

@@ -35,7 +35,9 @@ type state struct {
 	affinities   *inventory.Affinities
 	// misses has [placement.WaitingPod.Misses] for the pods without a host.
 	misses map[types.UID]string
-	notes  notes
+	// members has those of the apps whose pods wait on a share.
+	members map[*inventory.App]placement.Members
+	notes   notes
 	// complete is true if the state has every pod that existed when the claims in reserved were reserved and the Namespace was
 	// read. Only then can a pod be admitted, and only to these claims.
 	complete bool
@@ -52,6 +54,7 @@ type gatedPod struct {
 	note *note
 	// claims has the pod's guarded claims, without those that it shares with pods on other hosts.
 	claims     []string
+	shares     []placement.Share
 	ofWorkload bool
 	app        *inventory.App // nil if no app guards its volumes any more
 	ruledOut   string         // the host that its predecessor is moved from
@@ -169,9 +172,27 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 	if s.volumeUsers, err = inventory.PodsUsing(ctx, r.Client, s.claimsOnVolumes(slices.Concat(s.waiting, s.constrained)...)); err != nil {
 		return nil, err
 	}
+	if err := r.gatherMembers(ctx, s); err != nil {
+		return nil, err
+	}
 	s.gatherMisses(ctx)
 	s.hosts, err = r.gatherHosts(ctx, append(placed, s.volumeUsers...))
 	return s, err
+}
+
+func (r *Reconciler) gatherMembers(ctx context.Context, s *state) error {
+	s.members = map[*inventory.App]placement.Members{}
+	for _, w := range slices.Concat(s.waiting, s.constrained) {
+		if !w.ofWorkload || len(w.shares) == 0 || s.members[w.app] != nil {
+			continue
+		}
+		claims, err := inventory.ReadClaimIndex(ctx, r.Client, append(w.app.ClaimKeys(), s.claimsOnVolumes(w)...))
+		if err != nil {
+			return err
+		}
+		s.members[w.app] = w.app.Members(claims)
+	}
+	return nil
 }
 
 // gatherMisses finds the pods that cannot be scheduled before another one.
@@ -279,6 +300,7 @@ func (r *Reconciler) nodeNamesOf(ctx context.Context, pods []*corev1.Pod) (map[s
 func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 	w := &gatedPod{pod: p, note: s.notes.of(p), ruledOut: s.movedFrom(p),
 		claims: s.guardingApps.GatedClaims(p, s.namespace.Annotations[v1alpha1.AnnotationClaims])}
+	w.shares = s.guardingApps.SharesAmong(p.Namespace, w.claims)
 	for _, app := range s.guardingApps.OfPod(p) {
 		if !w.ofWorkload {
 			w.app = app
@@ -291,7 +313,7 @@ func (s *state) newGatedPod(p *corev1.Pod) *gatedPod {
 // waitingPod returns the input for the decision on a waiting pod.
 func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
 	out := placement.WaitingPod{Pod: w.pod, OfWorkload: w.ofWorkload, RuledOut: w.ruledOut, Misses: s.misses[w.pod.UID],
-		HasTurn: w.note.hasTurn, Held: w.held, Volumes: s.volumesOf(w), Shares: s.guardingApps.SharesAmong(w.pod.Namespace, w.claims)}
+		HasTurn: w.note.hasTurn, Held: w.held, Volumes: s.volumesOf(w), Shares: w.shares, Members: s.members[w.app]}
 	admitted := placement.ParseAdmissions(s.namespace.Annotations[v1alpha1.AnnotationAdmitted])
 	for _, p := range s.volumeUsers {
 		user, shares := s.claims.UserOf(w.pod.Namespace, w.claims, p)
@@ -309,8 +331,9 @@ func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
 	return out
 }
 
-// shares reports whether another pod may still write to a volume of the waiting pod.
+// shares reports whether another pod may still write to a volume of the waiting pod, and has a say in its host.
 func (s *state) shares(w *gatedPod, other *corev1.Pod) bool {
-	_, found := s.claims.UserOf(w.pod.Namespace, w.claims, other)
-	return found && other.UID != w.pod.UID && !placement.HasLeft(other)
+	user, found := s.claims.UserOf(w.pod.Namespace, w.claims, other)
+	isFellow := placement.WaitingPod{Pod: w.pod, Shares: w.shares, Members: s.members[w.app]}.IsFellow(user)
+	return found && !isFellow && other.UID != w.pod.UID && !placement.HasLeft(other)
 }

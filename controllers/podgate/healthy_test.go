@@ -4,7 +4,6 @@
 package podgate_test
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -12,29 +11,38 @@ import (
 	"testing"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // TestHealthyCluster checks both laws for any shape of application, while all nodes are healthy and every unmount succeeds:
-// nothing is held, no copy starts, and every other pod does, but for the documented waits.
+// nothing is held, no copy starts, and every other pod does, but for the documented waits. What the findings say is what happens.
 func TestHealthyCluster(t *testing.T) {
 	media := &disk{name: "media", source: nfs, mode: corev1.ReadWriteMany}
 	onMedia := func(name string) *shape { return newShape(name, sources[0]).mounts(media, false) }
 	attracted := newShape("web", sources[0])
 	attracted.requires(termFor("app", onEveryNode, corev1.LabelHostname))
+	rolling := bareShape("wiki").mounts(&disk{name: "files", source: nfs, mode: corev1.ReadWriteMany}, false)
+	rolling.rolls = true
+	members := func(by nomination) *shape {
+		s := newStatefulShape("search", sources[0]).mounts(media, false)
+		s.replicas, s.nomination = 3, by
+		s.staysApart()
+		return s
+	}
 	for name, shapes := range map[string][]*shape{
-		"a migrated volume":  {newShape("web", sources[1])},
-		"a common share":     {onMedia("films"), onMedia("series"), onMedia("player")},
-		"a loose attraction": {attracted},
+		"a migrated volume":      {newShape("web", sources[1])},
+		"a common share":         {onMedia("films"), onMedia("series"), onMedia("player")},
+		"a loose attraction":     {attracted},
+		"a rollout on a share":   {rolling},
+		"members of an operator": {members(byOperator)},
+		"members by a selector":  {members(bySelector)},
 	} {
 		t.Run(name, func(t *testing.T) { newHealthyCluster(t, rand.New(rand.NewPCG(*seed, 0)), shapes).liveThroughADay() })
 	}
@@ -53,50 +61,9 @@ func (c *healthyCluster) liveThroughADay() {
 	for c.clock.Since(apptest.Now) < 2*verdict.StuckAfter {
 		c.round()
 	}
-	for _, work := range []func(*shape){c.restart, c.scaleUpAndDown, c.rollOut, c.drain} {
+	for _, work := range []func(*shape){c.restart, c.scaleUpAndDown, c.rollOut, c.reinstall, c.drain} {
 		work(oneOf(c.random, c.shapes...))
 		c.settle()
-	}
-}
-
-func (c *healthyCluster) restart(s *shape) {
-	for _, p := range c.podsOf(s) {
-		c.removePod(p.Name)
-	}
-}
-
-func (c *healthyCluster) scale(s *shape, replicas int32) {
-	s.replicas = int(replicas)
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: s.template.Name}}
-	c.change(d, func() { d.Spec.Replicas = &replicas })
-}
-
-func (c *healthyCluster) scaleUpAndDown(s *shape) {
-	c.scale(s, 2)
-	c.settle()
-	c.scale(s, 1)
-	c.removePod(c.podsOf(s)[1].Name)
-}
-
-func (c *healthyCluster) rollOut(s *shape) {
-	set := &appsv1.ReplicaSet{}
-	c.must(c.api.Get(c.t.Context(), client.ObjectKey{Namespace: "shop", Name: s.template.OwnerReferences[0].Name}, set))
-	set.Name = s.template.Name + "-7f"
-	set.UID = types.UID(set.Name)
-	set.ResourceVersion = ""
-	c.create(set)
-	s.template.OwnerReferences = podOnClaim("", "", set).OwnerReferences
-	s.template.Labels["pod-template-hash"] = "7f"
-	s.template.Spec.Containers[0].Image += ":2"
-	c.restart(s)
-}
-
-func (c *healthyCluster) drain(s *shape) {
-	c.cordoned = cmp.Or(c.podsOf(s)[0].Spec.NodeName, localHost)
-	for _, p := range c.pods() {
-		if p.Spec.NodeName == c.cordoned {
-			c.removePod(p.Name)
-		}
 	}
 }
 
@@ -104,62 +71,96 @@ func (c *healthyCluster) drain(s *shape) {
 func (c *healthyCluster) settle() {
 	c.t.Helper()
 	begin := c.clock.Now()
+	c.round() // a StatefulSet creates a pod only when its predecessor is gone
 	for c.round(); slices.ContainsFunc(c.pods(), c.waitsInVain); c.round() {
 		if c.clock.Since(begin) > 15*time.Minute {
-			c.t.Fatalf("a pod does not start:\n%s", c)
+			c.t.Fatalf("%s does not start:\n%s", c.pods()[slices.IndexFunc(c.pods(), c.waitsInVain)].Name, c)
 		}
 	}
 }
 
-// waitsInVain has the list of the documented waits. See docs/workloads/shared-volumes.md#find-out-why-a-pod-waits.
+// waitsInVain has the list of the documented waits. See docs/workloads/shared-volumes.md#find-out-why-a-pod-waits. A wait that
+// Kubernetes alone would not have counts only if a finding has announced it.
 func (c *healthyCluster) waitsInVain(p shapedPod) bool {
 	if p.Status.Phase == corev1.PodRunning {
 		return false
 	}
 	nodes := c.uncordoned(c.fitting(p.of.template, p.of))
-	for _, d := range p.of.disks {
-		taken := c.nodesUsing(d, p)
+	told := p.of.told
+	for _, d := range p.disks() {
+		others := c.othersOn(d, p)
+		taken := nodesOf(others)
+		followsRevision := slices.ContainsFunc(others, shapedPod.isOutdated)
+		mustJoin := d.forOneNode() || told[v1alpha1.ReasonClaimShared] || followsRevision && told[v1alpha1.ReasonRolloutOverlaps]
+		isSpread := len(taken) > 1 && !d.block // only a share may be written on several nodes
 		switch {
+		case !mustJoin || isSpread:
+		case !d.forOneNode() && slices.ContainsFunc(others, c.fitsNowhere):
+			return false
 		case len(taken) == 0:
-		case d.mode == corev1.ReadWriteOncePod, c.isCopyOn(d, p.of, taken[0]):
+		case len(taken) > 1, d.mode == corev1.ReadWriteOncePod:
 			return false
-		case len(taken) > 1 && d.block: // only a share may be written on several nodes
-			return false
-		case len(taken) == 1: // the pod has to join the others
+		case d.forOneNode() && followsRevision:
+			return !told[v1alpha1.ReasonRolloutWaits]
+		case c.isCopyOn(d, p, taken[0]): // nothing can tell of it before somebody scales the workload
+			return !told[v1alpha1.ReasonPodWaits]
+		default:
 			nodes = slices.DeleteFunc(nodes, func(n string) bool { return n != taken[0] })
 		}
 	}
 	return len(nodes) > 0
 }
 
-// nodesUsing returns the nodes of the other pods on a disk. On a disk for many nodes, only two writers concern each other.
-func (c *healthyCluster) nodesUsing(d *disk, p shapedPod) (nodes []string) {
-	uses := func(s *shape) bool {
-		return slices.Contains(s.written, d) || (d.forOneNode() && slices.Contains(s.disks, d))
+func (c *healthyCluster) fitsNowhere(p shapedPod) bool {
+	return p.Spec.NodeName == "" && !placement.Gated(p.Pod) && len(c.uncordoned(c.fitting(p.Pod, p.of))) == 0
+}
+
+// othersOn returns the other pods that concern one on a disk. On a disk for many nodes, only two writers do. Members of a StatefulSet
+// do not if they have a share to themselves.
+func (c *healthyCluster) othersOn(d *disk, p shapedPod) []shapedPod {
+	uses := func(p shapedPod) bool { return p.writes(d) || (d.forOneNode() && slices.Contains(p.disks(), d)) }
+	others := slices.DeleteFunc(c.pods(), func(other shapedPod) bool { return other.UID == p.UID || !uses(p) || !uses(other) })
+	onlyMembers := p.of.byName && !slices.ContainsFunc(others, func(other shapedPod) bool { return other.of != p.of })
+	if onlyMembers && !d.forOneNode() && !d.block {
+		return nil
 	}
-	for _, other := range c.pods() {
-		if other.UID != p.UID && other.Spec.NodeName != "" && uses(p.of) && uses(other.of) {
-			nodes = append(nodes, other.Spec.NodeName)
+	return others
+}
+
+func nodesOf(pods []shapedPod) (nodes []string) {
+	for _, p := range pods {
+		if node := p.Spec.NodeName; node != "" && !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
 		}
 	}
-	slices.Sort(nodes)
-	return slices.Compact(nodes)
+	return nodes
 }
 
 // isCopyOn reports whether a further pod of the workload must not join the one that uses a disk on that node.
-func (c *healthyCluster) isCopyOn(d *disk, s *shape, node string) bool {
-	forced := slices.Equal(c.fitting(s.template, s), []string{node})
-	return d.forOneNode() && slices.Contains(s.written, d) && !s.allowsCopies && !forced
+func (c *healthyCluster) isCopyOn(d *disk, p shapedPod, node string) bool {
+	forced := !slices.ContainsFunc(c.fitting(p.of.template, p.of), func(other string) bool { return other != node })
+	return d.forOneNode() && p.writes(d) && !p.of.allowsCopies && !forced
 }
 
 func (c *healthyCluster) expectNoCopy(p shapedPod, node string) {
-	for _, d := range p.of.disks {
-		for _, taken := range c.nodesUsing(d, p) {
+	for _, d := range p.disks() {
+		for _, taken := range nodesOf(c.othersOn(d, p)) {
 			onTwoNodes := d.forOneNode() && taken != node
-			if onTwoNodes || c.isCopyOn(d, p.of, taken) {
+			if onTwoNodes || c.isCopyOn(d, p, taken) {
 				c.t.Fatalf("%s gets %s as a second writer of %s:\n%s", p.Name, node, d.name, c)
 			}
 		}
+	}
+}
+
+// expectRolloutAsTold compares the findings with a pod that gets a node.
+func (c *healthyCluster) expectRolloutAsTold(p shapedPod) {
+	switch besideOld := slices.ContainsFunc(c.podsOf(p.of), func(o shapedPod) bool { return o.isOutdated() && o.runs() }); {
+	case p.isOutdated() || !besideOld:
+	case p.of.told[v1alpha1.ReasonRolloutWaits]:
+		c.t.Fatalf("%s starts beside its predecessor, although a finding says that it waits:\n%s", p.Name, c)
+	case p.of.replicas == 1 && !p.of.told[v1alpha1.ReasonRolloutOverlaps]:
+		c.t.Fatalf("%s starts beside its predecessor, and no finding has said so:\n%s", p.Name, c)
 	}
 }
 

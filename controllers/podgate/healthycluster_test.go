@@ -11,23 +11,19 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
@@ -82,15 +78,7 @@ func newHealthyCluster(t *testing.T, random *rand.Rand, shapes []*shape) *health
 		c.create(hoststatetest.FreshLease(n.Name))
 	}
 	for _, s := range shapes {
-		objects := s.objects()
-		objects[0].(*appsv1.Deployment).Spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
-		app := objects[2].(*v1alpha1.GuardedStatefulApp)
-		app.UID = types.UID("app-" + app.Name)
-		app.Annotations = map[string]string{v1alpha1.AnnotationAllowCopies: strconv.FormatBool(s.allowsCopies)}
-		for _, d := range s.disks {
-			objects = append(objects, d.objects(t)...)
-		}
-		for _, o := range objects {
+		for _, o := range s.allObjects(t) {
 			c.must(client.IgnoreAlreadyExists(c.api.Create(t.Context(), o)))
 		}
 	}
@@ -135,6 +123,22 @@ type shapedPod struct {
 	of *shape
 }
 
+func (p shapedPod) disks() []*disk {
+	return slices.DeleteFunc(slices.Concat(p.of.own, p.of.disks), func(d *disk) bool { return !slices.Contains(inventory.ClaimsOf(p.Pod), d.name) })
+}
+
+func (p shapedPod) writes(d *disk) bool {
+	return slices.Contains(p.disks(), d) && slices.Contains(slices.Concat(p.of.own, p.of.written), d)
+}
+
+func (p shapedPod) isOutdated() bool {
+	return p.Labels["pod-template-hash"] != p.of.template.Labels["pod-template-hash"]
+}
+
+func (p shapedPod) runs() bool {
+	return p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
+}
+
 // pods returns those of the workloads, the older of a workload first.
 func (c *healthyCluster) pods() (pods []shapedPod) {
 	var list corev1.PodList
@@ -161,6 +165,7 @@ func (c *healthyCluster) round() {
 		c.runHoldfast()
 	}
 	c.unmount()
+	c.giveVolumesBack()
 	for _, p := range c.pods() {
 		switch {
 		case p.DeletionTimestamp != nil:
@@ -177,38 +182,17 @@ func (c *healthyCluster) round() {
 func (c *healthyCluster) runHoldfast() {
 	for _, s := range c.shapes {
 		_, err := c.apps.Reconcile(c.t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(s.template)})
-		c.must(err)
+		var app v1alpha1.GuardedStatefulApp
+		c.must(errors.Join(err, c.api.Get(c.t.Context(), client.ObjectKeyFromObject(s.template), &app)))
+		for _, f := range app.Status.Findings {
+			s.told[f.Reason] = true
+		}
 	}
 	for _, n := range c.bystanders.nodes {
 		c.incidents.Handle(c.t.Context(), n.Name)
 	}
 	c.reconcile(c.gate)
 	c.expectNothingHeld()
-}
-
-// createPods plays the ReplicaSets and the mutating policies.
-func (c *healthyCluster) createPods() {
-	listed := c.annotation(v1alpha1.AnnotationClaims)
-	for _, s := range c.shapes {
-		live := slices.DeleteFunc(c.podsOf(s), func(p shapedPod) bool { return p.DeletionTimestamp != nil })
-		if len(live) >= s.replicas {
-			continue
-		}
-		s.created++
-		p := s.template.DeepCopy()
-		p.Name = fmt.Sprintf("%s-%03d", p.Name, s.created)
-		p.UID = types.UID(p.Name)
-		p.CreationTimestamp = metav1.NewTime(c.clock.Now())
-		p.Finalizers = []string{"example.com/kubelet"}
-		p.Status.Phase = corev1.PodPending
-		if app := admission.AppOf(listed, inventory.ClaimsOf(p)); app != "" {
-			p.Labels[v1alpha1.LabelApp] = app
-			p.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
-		} else if c.guarded {
-			c.t.Fatalf("the claims of %s are not in the list %q", p.Name, listed)
-		}
-		c.create(p)
-	}
 }
 
 // reportNodes plays the kubelets' reports. Every node also uses another disk of each driver.
@@ -245,7 +229,7 @@ func (c *healthyCluster) fitting(p *corev1.Pod, of *shape) (nodes []string) {
 		}
 	}
 	for _, n := range now.feasible(p) {
-		if n.Name == localHost || !slices.ContainsFunc(of.disks, (*disk).isLocal) {
+		if n.Name == localHost || !slices.ContainsFunc(slices.Concat(of.own, of.disks), (*disk).isLocal) {
 			nodes = append(nodes, n.Name)
 		}
 	}
@@ -259,7 +243,7 @@ func (c *healthyCluster) uncordoned(nodes []string) []string {
 // bind plays the scheduler, which spreads the first pods.
 func (c *healthyCluster) bind(p shapedPod) bool {
 	nodes := c.uncordoned(c.fitting(p.Pod, p.of))
-	if len(nodes) == 0 {
+	if len(nodes) == 0 || slices.ContainsFunc(p.disks(), func(d *disk) bool { return d.released }) {
 		if !placement.Unschedulable(p.Pod) {
 			c.failScheduling(p.Name)
 		}
@@ -270,6 +254,7 @@ func (c *healthyCluster) bind(p shapedPod) bool {
 		node = oneOf(c.random, nodes...)
 	}
 	c.expectNoCopy(p, node)
+	c.expectRolloutAsTold(p)
 	c.change(p.Pod, func() { p.Spec.NodeName = node })
 	return true
 }
@@ -277,11 +262,11 @@ func (c *healthyCluster) bind(p shapedPod) bool {
 // start attaches the pod's volumes and runs it, unless another node has a volume that is for one.
 func (c *healthyCluster) start(p shapedPod) {
 	for m := range c.mounted {
-		if m.node != p.Spec.NodeName && m.forOneNode() && slices.Contains(p.of.disks, m.disk) {
+		if m.node != p.Spec.NodeName && m.forOneNode() && slices.Contains(p.disks(), m.disk) {
 			return
 		}
 	}
-	for _, d := range p.of.disks {
+	for _, d := range p.disks() {
 		if m := (mount{d, p.Spec.NodeName}); d.source.driver != "" && !c.mounted[m] {
 			c.mounted[m] = true
 			c.create(d.attachmentTo(m.node))
@@ -293,7 +278,7 @@ func (c *healthyCluster) start(p shapedPod) {
 func (c *healthyCluster) unmount() {
 	pods := c.pods()
 	for m := range c.mounted {
-		if !slices.ContainsFunc(pods, func(p shapedPod) bool { return p.Spec.NodeName == m.node && slices.Contains(p.of.disks, m.disk) }) {
+		if !slices.ContainsFunc(pods, func(p shapedPod) bool { return p.Spec.NodeName == m.node && slices.Contains(p.disks(), m.disk) }) {
 			delete(c.mounted, m)
 			c.must(c.api.Delete(c.t.Context(), m.attachmentTo(m.node)))
 		}
@@ -304,9 +289,10 @@ func (c *healthyCluster) String() string {
 	lines := []string{"cordoned: " + c.cordoned}
 	for _, p := range c.pods() {
 		rules, _ := json.Marshal([]any{p.Spec.NodeSelector, p.Spec.Affinity})
-		lines = append(lines, fmt.Sprintf("%s is %s on %q, rules %s", p.Name, p.Status.Phase, p.Spec.NodeName, rules))
-		for _, d := range p.of.disks {
-			lines = append(lines, fmt.Sprintf("\t%s: %s, %s, block %t, written %t", d.name, d.source.name, d.mode, d.block, slices.Contains(p.of.written, d)))
+		lines = append(lines, fmt.Sprintf("%s is %s on %q, rules %s", p.Name, p.Status.Phase, p.Spec.NodeName, rules),
+			fmt.Sprintf("\tnomination %d, outdated %t, findings %v", p.of.nomination, p.isOutdated(), p.of.told))
+		for _, d := range p.disks() {
+			lines = append(lines, fmt.Sprintf("\t%s: %s, %s, block %t, written %t", d.name, d.source.name, d.mode, d.block, p.writes(d)))
 		}
 		for _, condition := range p.Status.Conditions {
 			lines = append(lines, "\t"+condition.Reason+" "+condition.Message)

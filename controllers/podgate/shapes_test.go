@@ -7,15 +7,20 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 )
 
@@ -51,6 +56,8 @@ type disk struct {
 	source source
 	mode   corev1.PersistentVolumeAccessMode
 	block  bool
+	// released is true while its volume names a claim that was deleted.
+	released bool
 }
 
 // localHost has all local volumes.
@@ -91,19 +98,84 @@ func (d *disk) attachmentTo(node string) *storagev1.VolumeAttachment {
 		Spec: storagev1.VolumeAttachmentSpec{Attacher: d.source.driver, NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &d.name}}}
 }
 
-// shape is a Deployment with the strategy Recreate, and its volumes.
+// nomination is how an app finds its workload.
+type nomination uint8
+
+const (
+	byReference nomination = iota
+	byOperator
+	bySelector
+)
+
+// maxReplicas is the most pods that a workload ever wants.
+const maxReplicas = 4
+
+// shape is a workload and its volumes. Unless it says otherwise, it is a Deployment with the strategy Recreate.
 type shape struct {
 	*workload
-	disks, written []*disk
-	allowsCopies   bool
-	replicas       int
+	// disks are common to its pods. own has one for each ordinal of a StatefulSet.
+	disks, written, own []*disk
+	allowsCopies, rolls bool
+	nomination          nomination
+	replicas            int
+	// told has the reasons of all findings that its app has had.
+	told map[string]bool
+}
+
+func bareShape(name string) *shape {
+	s := &shape{workload: newWorkload(name), replicas: 1, told: map[string]bool{}}
+	s.guarded = true
+	s.template.Labels["pod-template-hash"] = "5c"
+	return s
 }
 
 func newShape(name string, own source) *shape {
-	s := &shape{workload: newWorkload(name), replicas: 1}
-	s.guarded = true
-	s.template.Labels["pod-template-hash"] = "5c"
-	return s.mounts(&disk{name: name, source: own, mode: corev1.ReadWriteOnce}, false)
+	return bareShape(name).mounts(&disk{name: name, source: own, mode: corev1.ReadWriteOnce}, false)
+}
+
+func newStatefulShape(name string, own source) *shape {
+	s := bareShape(name)
+	s.byName = true
+	c := &s.template.Spec.Containers[0]
+	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "own"})
+	for i := range maxReplicas {
+		s.own = append(s.own, &disk{name: fmt.Sprintf("own-%s-%d", name, i), source: own, mode: corev1.ReadWriteOnce})
+	}
+	return s
+}
+
+func (s *shape) staysApart() { s.avoids(termFor("app", s.template.Name, corev1.LabelHostname)) }
+
+// allObjects returns the workload, its app and its storage.
+func (s *shape) allObjects(t *testing.T) []client.Object {
+	t.Helper()
+	objects, name := s.objects(), s.template.Name
+	switch w := objects[0].(type) {
+	case *appsv1.StatefulSet:
+		w.Spec.Replicas = new(int32(s.replicas))
+		w.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "own"}}}
+	case *appsv1.Deployment:
+		w.Spec.Replicas = new(int32(s.replicas))
+		if !s.rolls {
+			w.Spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
+		}
+	}
+	app := objects[len(objects)-1].(*v1alpha1.GuardedStatefulApp)
+	app.UID = types.UID("app-" + name)
+	app.Annotations = map[string]string{v1alpha1.AnnotationAllowCopies: strconv.FormatBool(s.allowsCopies)}
+	switch s.nomination {
+	case byReference:
+	case byOperator:
+		app.Spec.WorkloadRef = &v1alpha1.WorkloadReference{APIVersion: "example.com/v1", Kind: "Cluster", Name: name}
+		objects[0].SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "example.com/v1", Kind: "Cluster", Name: name, UID: "of-" + app.UID, Controller: new(true)}})
+	case bySelector:
+		app.Spec.WorkloadRef = nil
+		app.Spec.PodSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": name}}
+	}
+	for _, d := range slices.Concat(s.disks, s.own) {
+		objects = append(objects, d.objects(t)...)
+	}
+	return objects
 }
 
 func (s *shape) mounts(d *disk, readOnly bool) *shape {
@@ -130,9 +202,14 @@ func randomShapes(random *rand.Rand, kind source) (shapes []*shape) {
 	for _, name := range []string{"films", "series", "player"}[:oneOf(random, 1, 2, 3, 3)] {
 		s := newShape(name, kind)
 		s.disks[0].mode = oneOf(random, corev1.ReadWriteOnce, corev1.ReadWriteOnce, corev1.ReadWriteOncePod, corev1.ReadWriteMany)
+		s.rolls = oneIn(2)
+		if oneIn(3) {
+			s = newStatefulShape(name, kind)
+		}
 		s.allowsCopies = oneIn(5)
+		s.nomination = oneOf(random, byReference, byOperator, bySelector)
 		kind = oneOf(random, sources...)
-		if oneIn(2) {
+		if !s.byName && oneIn(2) {
 			s.mounts(&disk{name: name + "-log", source: kind, mode: corev1.ReadWriteOnce, block: kind.driver != "" && oneIn(2)}, oneIn(3))
 		}
 		if !oneIn(4) {
@@ -140,6 +217,12 @@ func randomShapes(random *rand.Rand, kind source) (shapes []*shape) {
 		}
 		if oneIn(2) {
 			s.requires(termFor("app", oneOf(random, onEveryNode, onOneNode, name), oneOf(random, corev1.LabelHostname, corev1.LabelHostname, corev1.LabelTopologyZone)))
+		}
+		if !slices.ContainsFunc(s.disks, (*disk).forOneNode) {
+			s.replicas = oneOf(random, 1, 2, 3)
+		}
+		if oneIn(3) {
+			s.staysApart()
 		}
 		s.addNodeRules(random, oneOf(random, newScheduler().nodes[:3]...))
 		shapes = append(shapes, s)

@@ -40,7 +40,7 @@ func TestReadersKeepNobodyWaiting(t *testing.T) {
 		"the volume is read-only":     {corev1.ReadWriteMany, func(p *corev1.Pod) { p.Spec.Volumes[0].PersistentVolumeClaim.ReadOnly = true }, false},
 		"the claim is for one host":   {corev1.ReadWriteOnce, readOnly, true},
 		"nothing is known of a mount": {corev1.ReadWriteMany, func(*corev1.Pod) {}, true},
-		"the cache may lack a mount":  {corev1.ReadWriteMany, func(p *corev1.Pod) { mounting(p, true).Labels = nil }, true},
+		"the reader has no label":     {corev1.ReadWriteMany, func(p *corev1.Pod) { mounting(p, true).Labels = nil }, false},
 		"an init container writes": {corev1.ReadWriteMany, func(p *corev1.Pod) {
 			p.Spec.InitContainers = mounting(&corev1.Pod{}, false).Spec.Containers
 			readOnly(p)

@@ -33,7 +33,8 @@ func volumeLabelled(ctx context.Context, from client.Reader, name string) (bool,
 	return hasVolumeLabel(&pv), client.IgnoreNotFound(err)
 }
 
-// sweepVolume removes the label of a PersistentVolume, unless an app guards a claim on the same storage.
+// sweepVolume removes the label of a PersistentVolume, unless an app guards a claim on the same storage. A released one
+// keeps it for as long as it is used.
 func (s Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) (outcome, error) {
 	if !hasVolumeLabel(pv) {
 		return settled, nil
@@ -41,6 +42,17 @@ func (s Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) (
 	index, err := inventory.ReadClaimIndex(ctx, s.Client, nil, pv.Name)
 	if err != nil {
 		return settled, err
+	}
+	if ref := pv.Spec.ClaimRef; ref != nil && pv.Status.Phase == corev1.VolumeReleased {
+		switch abandoned, err := inventory.IsAbandoned(ctx, s.Client, pv); {
+		case err != nil:
+			return settled, err
+		case abandoned:
+			return settled, s.removeVolumeLabel(ctx, pv)
+		}
+		if apps, err := s.listedApps(ctx, s.Client, []string{ref.Namespace + "/" + ref.Name}); len(apps) > 0 || err != nil {
+			return pending, err
+		}
 	}
 	claims, err := existing(ctx, s.Client, index.ClaimsOn(pv.Name))
 	if err != nil {

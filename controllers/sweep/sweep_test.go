@@ -193,3 +193,36 @@ func TestListOfTaintsGoesWithTheLastTaint(t *testing.T) {
 		}
 	}
 }
+
+// A new claim has the name of the volume's old one, and its pod waits for the scheduler.
+func TestReleasedVolumeKeepsItsLabelWhileItIsUsed(t *testing.T) {
+	for name, c := range map[string]struct {
+		change          func(*testCluster)
+		attached, stays bool
+	}{
+		"nobody uses it":                   {change: func(*testCluster) {}},
+		"it is attached":                   {change: func(*testCluster) {}, attached: true, stays: true},
+		"it is attached, and has no claim": {change: func(c *testCluster) { c.claim, c.pod.Spec.Volumes = claim("shop", "other", ""), nil }, attached: true, stays: true},
+		"a pod has a node":                 {change: func(c *testCluster) { c.pod.Spec.NodeName = "node" }, stays: true},
+		"the claim has the same storage by another volume": {stays: true, change: func(c *testCluster) {
+			c.claim.Spec.VolumeName = "alias"
+			c.more = append(c.more, volume("alias", "shop", "data"))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cluster, ctx := newTestCluster(), t.Context()
+			cluster.addApp("db")
+			cluster.list("db=data")
+			c.change(cluster)
+			api, pv := cluster.build(t), volume("pv", "shop", "data")
+			err := api.Status().Patch(ctx, pv, client.RawPatch("application/merge-patch+json", []byte(`{"status":{"phase":"Released"}}`)))
+			if !c.attached {
+				err = errors.Join(err, api.DeleteAllOf(ctx, &storagev1.VolumeAttachment{}))
+			}
+			result, swept := Sweeper{Client: api, Live: api}.sweepVolume(ctx, pv)
+			if err := errors.Join(err, swept); err != nil || hasVolumeLabel(pv) != c.stays || (result == pending) != c.stays {
+				t.Errorf("the labels are %v, and the outcome is %d: %v", pv.Labels, result, err)
+			}
+		})
+	}
+}

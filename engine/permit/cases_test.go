@@ -210,3 +210,13 @@ func neverObservable(c *permit.Case) { c.Port.HasAnswer = false }
 func record(kind evidence.ProofKind) act {
 	return func(c permit.Case) error { return refusal(c.RecordProof(kind)) }
 }
+
+func settle(c permit.Case) error { return refusal(c.Settle("off-1")) }
+
+func distrust(method string) act {
+	return func(c permit.Case) error { return refusal(c.Distrust(method)) }
+}
+
+func attemptIs(state evidence.AttemptState) change {
+	return func(c *permit.Case) { c.Journal.Attempts[0].State = state }
+}

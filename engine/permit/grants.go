@@ -18,6 +18,12 @@ func (r Recording) Covers(bootID string, kind evidence.ProofKind) bool {
 	return r.proven.Node != "" && r.proven.BootID == bootID && r.kind == kind
 }
 
+// Entry allows the journal to change what it says about one method or one attempt.
+type Entry struct{ subject string }
+
+// Subject returns the method's name or the attempt's ID.
+func (e Entry) Subject() string { return e.subject }
+
 // Deletion allows one pod to be deleted by force.
 type Deletion struct{ deleted string }
 

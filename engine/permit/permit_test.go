@@ -371,6 +371,19 @@ var fences = []allowed{
 	}},
 }
 
+var entries = []allowed{
+	{"a device that has read Off is distrusted", distrust("ipmi"), []change{deviceOn, func(c *permit.Case) { c.Power[0].HasOff = true }},
+		map[string]change{"the method has never read Off": func(c *permit.Case) { c.Power[0].HasOff = false }}},
+	{"a new leader distrusts a device whose command was settled", distrust("ipmi"), []change{commanded}, map[string]change{
+		"the method has never read Off": func(c *permit.Case) { c.Journal.Attempts[0].Method = "pdu" }}},
+	{"a statement is distrusted without a condition", distrust(evidence.MethodProvider), nil, nil},
+	{"an accepted command is settled", settle, []change{verifiedOff, attemptIs(evidence.AttemptAccepted)}, map[string]change{
+		"the attempt is neither an accepted command nor a confirmed ban": attemptIs(evidence.AttemptUnclear)}},
+	{"a confirmed ban is settled without an answer", settle,
+		[]change{detached, attemptIs(evidence.AttemptUnclear), func(c *permit.Case) { c.Journal.Attempts[0].Blocklist = true }}, map[string]change{
+			"the attempt is neither an accepted command nor a confirmed ban": func(c *permit.Case) { c.Power[0].State = evidence.PowerOn }}},
+}
+
 func wantRefusal(t *testing.T, refusal error, reason string) {
 	t.Helper()
 	if refusal == nil || !strings.HasPrefix(refusal.Error(), evidence.PermitRefuses) || !strings.Contains(refusal.Error(), reason) {
@@ -379,7 +392,7 @@ func wantRefusal(t *testing.T, refusal error, reason string) {
 }
 
 func TestConditions(t *testing.T) {
-	for _, c := range slices.Concat(releases, endings, replacements, fences) {
+	for _, c := range slices.Concat(releases, endings, replacements, fences, entries) {
 		t.Run(c.name, func(t *testing.T) {
 			if refusal := c.act(situation(c.given...)); refusal != nil {
 				t.Fatal(refusal)
@@ -478,7 +491,7 @@ func TestDrills(t *testing.T) {
 // without that condition.
 func TestEveryConditionIsTested(t *testing.T) {
 	tested := map[string]bool{}
-	for _, c := range slices.Concat(releases, endings, replacements, fences) {
+	for _, c := range slices.Concat(releases, endings, replacements, fences, entries) {
 		for reason := range c.unless {
 			tested[reason] = true
 		}

@@ -144,7 +144,7 @@ func (s sharing) wouldJoin(p *corev1.Pod, users []VolumeUser) *corev1.Pod {
 		switch {
 		case !o.mayRun() && !hasLowerOrdinal(o.Pod, p):
 		case o.Pod.DeletionTimestamp != nil, isHeld(o.Pod):
-		case o.OfWorkload && otherRevision(o.Pod, p):
+		case o.OfWorkload && OtherRevision(o.Pod, p):
 		case s.areCopies(p, o.Pod):
 			return o.Pod
 		}

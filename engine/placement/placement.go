@@ -27,6 +27,8 @@ type WaitingPod struct {
 	Volumes []Volume
 	// Shares are the guarded shares that it writes to.
 	Shares []Share
+	// Members are those of its app.
+	Members Members
 	// RuledOut is the Node that the pod may not run on, because its predecessor is moved from there. It may be empty.
 	RuledOut string
 	// Misses is the selector of a required pod affinity that no pod on a host matches, so that the pod cannot be scheduled. It
@@ -89,7 +91,7 @@ type Decision struct {
 // way unless it has finished or waits at the gate itself. If all others run on one healthy host, the waiting pod may
 // start on that host, unless it is ruled out. The pods of two revisions of a guarded Deployment never share a claim for
 // one host: the application expects to have it alone. For the same reason, a copy never joins its original.
-// A share that is written on several healthy hosts already does not decide the host.
+// A share that is written on several healthy hosts already does not decide the host, and neither does one between [Members].
 func (n WaitingPod) Decide(hosts Hosts) Decision {
 	decision := n.decide(hosts)
 	if !decision.Admitted && decision.Copy == nil {
@@ -146,16 +148,17 @@ func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts, spread []Share) (host,
 		return "", "it is terminating and its object is still there"
 	case o.OnePod:
 		return "", "the claim is for one pod at a time (ReadWriteOncePod)"
-	case (n.OfWorkload || o.OfWorkload) && !o.ManyHosts && otherRevision(o.Pod, n.Pod):
+	case (n.OfWorkload || o.OfWorkload) && !o.ManyHosts && OtherRevision(o.Pod, n.Pod):
 		return "", "it belongs to another revision of the same Deployment, and a rollout must not run both. If it is the older one, delete it. " +
 			"With the strategy Recreate, rollouts do that themselves"
 	}
 	host = hosts.NodeOf(o.Pod)
-	if host == "" {
+	switch mayRunApart := o.hasOnly(spread) || n.IsFellow(o); {
+	case mayRunApart && o.Pod.Spec.NodeName == "":
+		return "", ""
+	case host == "":
 		return "", "it is on no node yet and may start on any"
-	}
-	mayRunApart := migrates(o.Pod, n.Pod) || o.hasOnly(spread)
-	if mayRunApart && hosts.isHealthy(host) {
+	case (mayRunApart || migrates(o.Pod, n.Pod)) && hosts.isHealthy(host):
 		return "", ""
 	}
 	if trouble := hosts[host].Problem; trouble != "" {
@@ -178,9 +181,9 @@ func (n WaitingPod) letsGoFirst(o VolumeUser) bool {
 	return o.OfWorkload && !n.OfWorkload
 }
 
-// otherRevision reports whether two pods belong to different ReplicaSets of one Deployment, whose names differ only in the
+// OtherRevision reports whether two pods belong to different ReplicaSets of one Deployment, whose names differ only in the
 // hash after the last dash.
-func otherRevision(a, b *corev1.Pod) bool {
+func OtherRevision(a, b *corev1.Pod) bool {
 	x, y := metav1.GetControllerOfNoCopy(a), metav1.GetControllerOfNoCopy(b)
 	deployment := func(set string) string { return set[:strings.LastIndex(set, "-")+1] }
 	return x != nil && y != nil && x.Kind == "ReplicaSet" && y.Kind == "ReplicaSet" && x.UID != y.UID &&

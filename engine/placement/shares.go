@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // Share is a guarded file system for many hosts. Nothing says that it tolerates several writers, because databases live on NFS too.
@@ -19,6 +20,18 @@ type Share struct {
 	Claims []string
 	// Apps guard it, as "namespace/name".
 	Apps []string
+}
+
+// Members are the pods of one app that each keep their data on a claim of their own, such as the servers of a search cluster.
+// They are meant to run at the same time, so a share that they have in common is not a database's.
+type Members map[types.UID]bool
+
+// Include reports whether both pods are members. A Deployment's next revision is none, even if it names another claim.
+func (m Members) Include(a, b *corev1.Pod) bool { return m[a.UID] && m[b.UID] && !OtherRevision(a, b) }
+
+// IsFellow reports whether two pods are members, and have nothing but shares in common.
+func (n WaitingPod) IsFellow(o VolumeUser) bool {
+	return n.Members.Include(n.Pod, o.Pod) && o.hasOnly(n.Shares)
 }
 
 // spreadShares returns the shares to which running pods on several healthy hosts write. No choice of a host protects those.

@@ -34,7 +34,7 @@ const (
 var (
 	onlyProtects = PermitRow{WhyNone: "It only adds protection, and doubt has to hold."}
 	onlyTraffic  = PermitRow{WhyNone: "It changes only which pods get traffic, and can be taken back."}
-	onlyJournal  = PermitRow{WhyNone: "It writes only to the journal. An act that follows from it needs its own permit."}
+	onlyJournal  = PermitRow{WhyNone: "It writes only to the journal, and nothing that counts towards a proof."}
 	onlyResets   = PermitRow{WhyNone: "It concerns only the TCP connections of clients, which connect again."}
 )
 
@@ -44,6 +44,8 @@ var permitTable = map[Kind]PermitRow{
 	RequestBan:        forNode(permit.Case.Ban, releaseByHand),
 	Taint:             forNode(permit.Case.Taint, releaseByHand),
 	RecordProof:       {Permit: permit.Case.RecordProof, ask: askToRecordProof, byHand: releaseByHand},
+	CloseAttempt:      forTarget(permit.Case.Settle, releaseByHand),
+	Distrust:          forTarget(permit.Case.Distrust, releaseByHand),
 	TaintOutOfService: forNode(permit.Case.TaintOutOfService, releaseByHand),
 	EndLease:          forNode(permit.Case.DeclareDown, releaseByHand),
 	MarkNotReady:      forNode(permit.Case.DeclareDown, releaseByHand),
@@ -69,8 +71,6 @@ var permitTable = map[Kind]PermitRow{
 	StopServing:             onlyTraffic,
 	PinEndpoint:             onlyTraffic,
 	UnpinEndpoint:           onlyTraffic,
-	CloseAttempt:            onlyJournal,
-	Distrust:                onlyJournal,
 	IntendBan:               onlyJournal,
 	RecordPowerOn:           onlyJournal,
 	KeepRestorePoint:        onlyJournal,
@@ -105,6 +105,9 @@ func askToRecordProof(d *Decision, _ string) error {
 func (a Action) PermitRow() PermitRow {
 	if a.Step() == evidence.StepRetired || a.Step() == evidence.StepClosed {
 		return permitTable[Close]
+	}
+	if a.Kind == CloseAttempt && a.NewState == evidence.AttemptSuperseded {
+		return onlyJournal
 	}
 	return permitTable[a.Kind]
 }

@@ -128,7 +128,8 @@ var beforeSwitchOn = checks[methodFacts]{
 // for the successors, because they may need this host. The command is repeated until the host is seen to have power.
 func (p *planner) switchOn() {
 	commanded := p.devices.thatSwitchedOff()
-	if !p.seen.SameBoot() || !p.seen.Journal.ProofRecorded || p.attempts.offMayStillCome() || p.found.MachineGone {
+	isGone := p.found.MachineGone && (p.deviceReadsGone() || !p.seen.Journal.Distrusts(evidence.MethodProvider))
+	if !p.seen.SameBoot() || !p.seen.Journal.ProofRecorded || p.attempts.offMayStillCome() || isGone {
 		return
 	}
 	if slices.ContainsFunc(commanded, func(device evidence.Power) bool { return p.devices.stopping(device.Method) }) {

@@ -37,6 +37,7 @@ func TestSwitchOnConditions(t *testing.T) {
 		n, j, back := s.seen.Node, s.seen.Journal, s.seen.Journal.PowerBack
 		device := slices.IndexFunc(s.seen.Power, func(d evidence.Power) bool { return d.Method == p.LastAction().Target })
 		d := s.seen.Power[max(device, 0)]
+		releasable := func(w evidence.Writer) bool { return !s.seen.Undeletable(w) }
 		for what, so := range map[string]bool{
 			"the journal says to do it":             back.State == evidence.PowerBackOwed || back.State != evidence.PowerBackNone && back.Commands > 0,
 			"the host has not had power since":      !back.SeenOn,
@@ -45,7 +46,7 @@ func TestSwitchOnConditions(t *testing.T) {
 			"no app is paused or in mode Shadow":    !s.policy.Paused && !s.policy.Shadow,
 			"the host is not in maintenance":        !s.seen.Maintenance.Set || s.seen.Maintenance.Left <= 0,
 			"the loss is proven":                    j.ProofRecorded,
-			"nothing is left to release":            s.seen.Listed && len(s.seen.Unreleased()) == 0,
+			"nothing is left that can be released":  s.seen.Listed && !slices.ContainsFunc(s.seen.Unreleased(), releasable),
 			"the volumes have had their time":       len(s.seen.Attachments) == 0 || j.StepFor >= 30*time.Second,
 			"the Node has Holdfast's taint":         n.FencedTaint,
 			"the Node names that machine and boot":  n.Read && !n.Missing && n.UID == "u1" && n.SystemUUID == "m1" && n.BootID == "b1",

@@ -82,8 +82,10 @@ func (f writerFacts) wantsPin() bool {
 	if own := f.own(); f.writer.HeldBy == "" || own.Shadow || own.Paused || f.keepsReportingNotReady() {
 		return false
 	}
+	// A kubelet that returns may renew its Lease some seconds before it posts its status.
+	statusIsDue := f.writer.Pin == evidence.PinOwn && !f.leaseLate() && !f.found.ProofRefuted
 	return f.anyProbe(func(a appFacts) bool {
-		if f.found.Class == verdict.Healthy {
+		if f.found.Class == verdict.Healthy || statusIsDue {
 			return f.writer.Pin == evidence.PinOwn && a.mayKeepEndpoint() && a.serves()
 		}
 		return a.keepsEndpoint() && a.serves()

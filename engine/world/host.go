@@ -54,6 +54,9 @@ type Host struct {
 	NoNetworkPlugin bool
 	// runtimeNoticedAt is when the kubelet notices that its runtime hangs. nodeSeenAt is when its Node last existed.
 	runtimeNoticedAt, nodeSeenAt time.Duration
+	// statusLoopAt is when the kubelet last compared its status. statusOwed is true while it has one that it could not post.
+	statusLoopAt time.Duration
+	statusOwed   bool
 	// commandedUntil is when the session of the last Off command ends.
 	commandedUntil time.Duration
 	// Interruptions counts the commands of Holdfast that have cut the host's power or reset it.
@@ -79,10 +82,26 @@ func (w *World) KubeletReports() bool {
 	return h.Powered && h.Kernel && h.Userspace && h.Kubelet && !h.kubeletFrozen && h.reachesAPI && !h.apiConnectionHangs && !h.isRenamed()
 }
 
+// statusEvery is the kubelet's nodeStatusUpdateFrequency.
+const statusEvery = 10 * time.Second
+
+// runStatusLoop posts the status if the Node shows another. The loop keeps its own time beside that of the Lease.
+func (w *World) runStatusLoop() {
+	h := &w.Host
+	if w.Now-h.statusLoopAt < statusEvery {
+		return
+	}
+	h.statusLoopAt = w.Now
+	if h.statusOwed || h.Node.Ready == evidence.ReadyUnknown || h.Node.RuntimeDown != w.knowsRuntimeDown() {
+		w.postStatus()
+	}
+}
+
 // postStatus posts the Node's status as the kubelet does, if the kubelet can.
 func (w *World) postStatus() {
 	h := &w.Host
-	if !w.KubeletReports() {
+	h.statusOwed = !w.KubeletReports()
+	if h.statusOwed {
 		return
 	}
 	h.Statuses++

@@ -82,7 +82,7 @@ var phrases = append([]Phrase{
 	{"kubelet dies", noArgs(func(w *World) { w.Host.Kubelet = false })},
 	{"kubelet returns", noArgs((*World).startKubelet)},
 	{"kubelet's connection hangs", noArgs(func(w *World) { w.Host.apiConnectionHangs = true })},
-	{"kubelet's connection goes on", noArgs(func(w *World) { w.Host.apiConnectionHangs = false; w.postStatus() })},
+	{"kubelet's connection goes on", noArgs(func(w *World) { w.Host.apiConnectionHangs = false })},
 	{"kubelet comes back by no restart", noArgs(func(w *World) { w.Host.beyondRepair = true })},
 	{"kubelet's unit starts the runtime", noArgs(func(w *World) { w.Host.unitStartsRuntime = true })},
 	{"another host's kubelet is restarted", noArgs(func(w *World) {
@@ -103,7 +103,7 @@ var phrases = append([]Phrase{
 	{"all hosts lose their storage", noArgs(func(w *World) { w.Host.NoStorage, w.Storage.FailsElsewhere = true, "shop/another" })},
 	{"host reaches its storage", noArgs(func(w *World) { w.Host.NoStorage = false })},
 	{"host loses the API", noArgs(func(w *World) { w.Host.reachesAPI = false })},
-	{"host reaches the API", noArgs(func(w *World) { w.Host.reachesAPI = true; w.postStatus() })},
+	{"host reaches the API", noArgs(func(w *World) { w.Host.reachesAPI = true })},
 	{"host cannot be reached", noArgs(func(w *World) { w.Host.Reachable = false })},
 	{"host can be reached", noArgs(func(w *World) { w.Host.Reachable = true })},
 	{"host is cut from the witnesses", allPeers(func(x *Peer) { x.Cut = true })},

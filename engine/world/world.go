@@ -200,9 +200,6 @@ func (w *World) Pass(d time.Duration) {
 		h.LastRenewal = w.Now
 		h.renewals++
 		h.Renewed = w.Now
-		if h.Node.Ready == evidence.ReadyUnknown || h.Node.RuntimeDown != w.knowsRuntimeDown() {
-			w.postStatus()
-		}
 		for _, p := range w.AllPods() {
 			// A kubelet that returns reports its pods with its next renewal. One without a runtime reports nothing about them.
 			if !returns && !w.knowsRuntimeDown() {
@@ -211,6 +208,7 @@ func (w *World) Pass(d time.Duration) {
 			}
 		}
 	}
+	w.runStatusLoop()
 	w.gossip()
 	w.renewAgentLease()
 	w.renewPeerLeases()

@@ -131,8 +131,10 @@ func deleteHeld(ctx context.Context, c client.Client, pod *corev1.Pod) error {
 	return client.IgnoreNotFound(err) // a pod that was being deleted goes with its finalizer
 }
 
+// openGate also ends the override, because a pod that has one is never held. Admission reads it from the stored pod.
 func openGate(ctx context.Context, c client.Client, pod *corev1.Pod) error {
 	before := pod.DeepCopy()
 	placement.RemoveGate(pod)
+	delete(pod.Annotations, v1alpha1.AnnotationOverride)
 	return c.Patch(ctx, pod, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 }

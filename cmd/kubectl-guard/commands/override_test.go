@@ -54,8 +54,8 @@ func TestOverrideWaitingPod(t *testing.T) {
 		p.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: "example.com/mine"}, {Name: v1alpha1.GateNewcomer}}
 	})
 	b.expect(0, "override shop/orders-db-0 --reason unplugged --yes", "waits, as another pod may still write", "it may start now")
-	if got := b.annotation(pod, v1alpha1.AnnotationOverride); got != "unplugged" {
-		t.Errorf("the reason is %q", got)
+	if got := b.annotation(pod, v1alpha1.AnnotationOverride); got != "" {
+		t.Errorf("the pod keeps the override %q, and would never be held", got)
 	}
 	if gates := pod.Spec.SchedulingGates; len(gates) != 1 || gates[0].Name != "example.com/mine" {
 		t.Errorf("gates %v", gates)

@@ -70,3 +70,17 @@ func TestSetupWarnsOfAProviderThatIsNotTrusted(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkloadAtZeroMakesNoShareCommon(t *testing.T) {
+	const onShare = "containers: [{volumeMounts: [{name: a}]}], volumes: [{name: a, persistentVolumeClaim: {claimName: files}}"
+	for replicas, excluded := range map[string]bool{"0": false, "1": true} {
+		b := newWorkloadBench(t)
+		b.put("PersistentVolumeClaim", "files", "", "spec: {accessModes: [ReadWriteMany]}")
+		b.put("StatefulSet", "db", "", "spec: {template: {spec: {"+onShare+", {name: b, persistentVolumeClaim: {claimName: log}}]}}}")
+		b.put("Deployment", "tools", "", "spec: {replicas: "+replicas+", template: {spec: {"+onShare+"]}}}")
+		b.expect(0, "add -n shop db")
+		if strings.Contains(b.out, "excludeClaims") != excluded {
+			t.Errorf("beside %s other writers, the app is:\n%s", replicas, b.out)
+		}
+	}
+}

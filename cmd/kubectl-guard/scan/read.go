@@ -148,19 +148,20 @@ func (r *reader) addParts(ctx context.Context) error {
 		template       corev1.PodTemplateSpec
 		claimTemplates []corev1.PersistentVolumeClaim
 		pod            *corev1.Pod
+		replicas       *int32
 	}
 	var sources []source
 	for i := range r.sets.Items {
 		s := &r.sets.Items[i]
-		sources = append(sources, source{r.note(s, "apps/v1", "StatefulSet"), s.Spec.Template, s.Spec.VolumeClaimTemplates, nil})
+		sources = append(sources, source{r.note(s, "apps/v1", "StatefulSet"), s.Spec.Template, s.Spec.VolumeClaimTemplates, nil, s.Spec.Replicas})
 	}
 	for i := range r.deployments.Items {
 		d := &r.deployments.Items[i]
-		sources = append(sources, source{r.note(d, "apps/v1", "Deployment"), d.Spec.Template, nil, nil})
+		sources = append(sources, source{r.note(d, "apps/v1", "Deployment"), d.Spec.Template, nil, nil, d.Spec.Replicas})
 	}
 	for i := range r.pods.Items {
 		if p := &r.pods.Items[i]; !placement.Finished(p) {
-			sources = append(sources, source{r.note(p, "v1", "Pod"), corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec}, nil, p})
+			sources = append(sources, source{r.note(p, "v1", "Pod"), corev1.PodTemplateSpec{ObjectMeta: p.ObjectMeta, Spec: p.Spec}, nil, p, nil})
 		}
 	}
 	for _, s := range sources {
@@ -178,7 +179,7 @@ func (r *reader) addParts(ctx context.Context) error {
 		}
 		w := r.workloads[top]
 		w.parts = append(w.parts, part{chain, s.template.Labels, s.pod, r.claimsForOneHost(s.namespace, names, s.claimTemplates),
-			r.sharesOf(s.namespace, s.template)})
+			r.sharesOf(s.namespace, s.template, s.replicas)})
 	}
 	return nil
 }

@@ -28,11 +28,12 @@ type shareID string
 type share struct {
 	claim string
 	id    shareID
-	// written is true if the part writes to it, and does not end by itself.
+	// written is true if the part writes to it, is not scaled to zero, and does not end by itself.
 	written bool
 }
 
-func (r *reader) sharesOf(namespace string, template corev1.PodTemplateSpec) (shares []share) {
+func (r *reader) sharesOf(namespace string, template corev1.PodTemplateSpec, replicas *int32) (shares []share) {
+	stopped := replicas != nil && *replicas == 0
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: template.Spec}
 	for _, name := range inventory.ClaimsOf(p) {
 		key := client.ObjectKey{Namespace: namespace, Name: name}
@@ -41,7 +42,7 @@ func (r *reader) sharesOf(namespace string, template corev1.PodTemplateSpec) (sh
 			continue
 		}
 		written := placement.Volume{Claims: []string{key.String()}}.IsWrittenBy(p)
-		found := share{claim: name, id: shareID(key.String()), written: written && !placement.EndsByItself(p)}
+		found := share{claim: name, id: shareID(key.String()), written: written && !stopped && !placement.EndsByItself(p)}
 		if pv := r.volumes[pvc.Spec.VolumeName]; pv != nil {
 			found.id = shareID(inventory.VolumeKey(pv))
 		}

@@ -71,6 +71,8 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		a.successorFindings(ctx, s),
 		s.claimFindings(),
 		s.gateFindings(),
+		s.overrideFindings(),
+		a.rolloutFindings(ctx, s),
 		s.selectorFindings(),
 		a.sharingFindings(ctx, s),
 		s.allowCopiesFindings(),

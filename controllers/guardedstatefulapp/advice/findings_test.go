@@ -122,8 +122,10 @@ var findingCases = map[string]struct {
 	"a mesh proxy accepts the connections": {func(s *apptest.Cluster) {
 		s.App.Spec.Health.Probes = []v1alpha1.Probe{apptest.TCPProbe}
 		s.Pod.Spec.Containers = append(s.Pod.Spec.Containers, corev1.Container{Name: "linkerd-proxy"})
-	}, []string{"probe tcp is not used: container linkerd-proxy accepts every connection instead of the application; add send or expect, " +
-		"or exclude the port from the mesh with the annotation config.linkerd.io/skip-inbound-ports"}},
+	}, []string{"probe tcp is not used: container linkerd-proxy accepts every connection instead of the application; add send or expect"}},
+	"a pod with an override": {func(s *apptest.Cluster) {
+		s.Pod.Annotations = map[string]string{v1alpha1.AnnotationOverride: "long ago"}
+	}, []string{"pod db-0 has the annotation guard.holdfast.dev/override, so it would not be held if its node failed"}},
 	"a container without readinessProbe": {func(s *apptest.Cluster) {
 		s.Template().Spec.Containers[0].ReadinessProbe = nil
 	}, []string{"container db has no readinessProbe; " +

@@ -21,8 +21,8 @@ func (s *subject) probeFindings(p *corev1.Pod) []v1alpha1.Finding {
 	for i, probe := range own {
 		if proxy := probes.InterceptingProxy(p, probe); proxy != "" {
 			out = append(out, s.useDatabaseProbe(p, i).finding(v1alpha1.ReasonProbeIntercepted,
-				"probe %s is not used: container %s accepts every connection instead of the application; add send or expect, or %s",
-				probe.Name, proxy, probes.WayAround(proxy)))
+				"probe %s is not used: container %s accepts every connection instead of the application; add send or expect",
+				probe.Name, proxy))
 		} else if probe.TCPSocket != nil && probes.DatabaseAt(p.Spec, probe.TCPSocket.Port) == "mysql" {
 			out = append(out, s.useDatabaseProbe(p, i).finding(v1alpha1.ReasonProbeOnlyConnects,
 				"probe %s hangs up on MySQL, which then blocks the address, or keeps the connections until it is full: use a probe of the type mysql",

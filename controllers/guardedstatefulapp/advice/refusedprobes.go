@@ -12,15 +12,17 @@ import (
 
 // mysqlRefuses is one finding for all refusals and their delay, which take turns.
 var mysqlRefuses = logged(`MySQL refuses the probe's login, and counts, logs or delays that each time: ` +
-	`run "CREATE USER 'holdfast-probe'@'POD_NETWORK'", with a netmask as in 10.244.0.0/255.255.0.0. The user needs no password and no rights`)
+	`run "CREATE USER 'holdfast-probe'@'POD_NETWORK'", with a netmask as in 10.244.0.0/255.255.0.0, or for IPv6 a pattern as in fd00:10:%. ` +
+	`The user needs no password and no rights`)
 
 var redisRefuses = blind(`Redis or Valkey refuses the probe, which therefore also passes while the server loads its data or serves nobody: ` +
-	`add "user holdfast-probe on nopass +ping" to its configuration or its ACL file`)
+	`add "user holdfast-probe on nopass +ping" to its configuration or its ACL file, if only trusted clients reach the port: ` +
+	`anybody can log in as that user, and fill the server's memory`)
 
 // refusals has the findings for servers that refuse a probe, by their codes.
 var refusals = map[string]v1alpha1.Finding{
 	"28000": logged(`PostgreSQL refuses the probe's login, and logs that each time: ` +
-		`add "host postgres postgres POD_NETWORK scram-sha-256" to pg_hba.conf, and reload. The probe sends no password`),
+		`add "host postgres postgres POD_NETWORK scram-sha-256" to pg_hba.conf for each address family, and reload. The probe sends no password`),
 	"08P01": logged("PgBouncer refuses the probe's login, and logs that each time: probe PostgreSQL's own port in spec.health.probes"),
 	"1129":  logged(`MySQL has blocked the manager's address, because too many of its clients hung up: run "mysqladmin flush-hosts"`),
 	"3032":  blind(`MySQL serves only administrators, and passes the probe because that is deliberate: to end it, run "SET GLOBAL offline_mode = OFF"`),

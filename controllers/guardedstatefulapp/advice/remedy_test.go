@@ -107,6 +107,11 @@ var fixable = map[string]struct {
 	"a rollout that waits for itself": {v1alpha1.ReasonRolloutWaits, func(s *apptest.Cluster) {
 		s.UseDeployment(1, appsv1.RollingUpdateDeploymentStrategyType)
 	}},
+	"a rollout on a share": {v1alpha1.ReasonRolloutOverlaps, func(s *apptest.Cluster) {
+		pod := &s.UseDeployment(1, appsv1.RollingUpdateDeploymentStrategyType).Spec.Template.Spec
+		pod.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: pod.Volumes[0].Name}}
+		s.Claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
+	}},
 	"an objective that is too short":                       {v1alpha1.ReasonRecoveryTooSlow, func(s *apptest.Cluster) { s.AimFor(99) }},
 	"a pod that was killed at the end of its grace period": {v1alpha1.ReasonGracePeriodUsedUp, func(s *apptest.Cluster) { killPod(s, 0) }},
 	"a pod without delay behind a Service": {v1alpha1.ReasonPreStopMissing, func(s *apptest.Cluster) {

@@ -20,31 +20,23 @@ import (
 
 // specFindings returns what follows from guarding the workload as the app's spec says, and may not be wanted.
 func (s *subject) specFindings() []v1alpha1.Finding {
-	return slices.Concat(s.rolloutFindings(), s.sharedClaimFindings(), s.exclusionFindings(), s.derivedProbeFindings())
+	return slices.Concat(s.sharedClaimFindings(), s.exclusionFindings(), s.derivedProbeFindings())
 }
 
-func (s *subject) rolloutFindings() []v1alpha1.Finding {
-	claim, w := s.RolloutClaim(), s.Guarded.Workload
-	if claim == "" || !w.KeepsOldPods || !s.Capable.MutatingPolicies {
-		return nil
-	}
-	stopFirst := s.patchWorkload("set spec.strategy.rollingUpdate.maxUnavailable to 100%",
-		map[string]any{"strategy": map[string]any{"rollingUpdate": map[string]any{"maxUnavailable": "100%"}}})
-	return []v1alpha1.Finding{stopFirst.finding(v1alpha1.ReasonRolloutWaits,
-		"a rollout of Deployment %s does not end by itself under guard: its new pod waits until the old one has left claim %s, "+
-			"and its maxUnavailable lets the old one stop only when the new one is ready, or when you delete its ReplicaSet", w.Name, claim)}
-}
-
-// sharedClaimFindings returns the guarded claims for many hosts that other workloads write to. Their pods and the app's wait for
-// each other, also if only another app guards the claim.
+// sharedClaimFindings returns the guarded claims for many hosts whose writers wait for each other, also if only another app guards
+// the claim.
 func (s *subject) sharedClaimFindings() (out []v1alpha1.Finding) {
-	if len(s.Sharing.Others) == 0 {
+	if s.Sharing.Guards.Claims() == nil {
 		return nil
 	}
 	guards := s.Sharing.Guards
 	claims := slices.Collect(maps.Keys(s.Guarded.Claims))
+	ownWriters := map[string][]*corev1.Pod{}
 	for _, p := range s.LivePods() {
-		claims = append(claims, guards.GatedClaims(p, "")...)
+		for _, claim := range guards.GatedClaims(p, "") {
+			claims = append(claims, claim)
+			ownWriters[claim] = append(ownWriters[claim], p)
+		}
 	}
 	slices.Sort(claims)
 	for _, claim := range slices.Compact(claims) {
@@ -53,14 +45,34 @@ func (s *subject) sharedClaimFindings() (out []v1alpha1.Finding) {
 			return found && user.ManyHosts && !placement.Finished(p)
 		}
 		if slices.ContainsFunc(s.Sharing.Others, writes) {
-			out = append(out, s.sharedClaimFinding(claim))
+			out = append(out, s.sharedClaimFinding(claim, "other workloads write to claim %s too"))
+		} else if s.keepsTogether(claim, ownWriters[claim]) {
+			out = append(out, s.sharedClaimFinding(claim, "several pods of this app write to claim %s"))
 		}
 	}
 	return out
 }
 
-func (s *subject) sharedClaimFinding(claim string) v1alpha1.Finding {
-	const shared = "other workloads write to claim %s too, and under guard its writers wait for each other and are kept on one node. %s"
+// keepsTogether reports whether a claim for many hosts ties some of these pods of the app to each other. A rollout has its own finding.
+func (s *subject) keepsTogether(claim string, writers []*corev1.Pod) bool {
+	guards := s.Sharing.Guards
+	if len(writers) < 2 || !s.Capable.MutatingPolicies || !guards.Claims().ManyHosts(s.App.Namespace+"/"+claim) {
+		return false
+	}
+	var members placement.Members
+	if len(guards.SharesAmong(s.App.Namespace, []string{claim})) > 0 {
+		members = s.Guarded.Members(guards.Claims())
+	}
+	for i, a := range writers {
+		if slices.ContainsFunc(writers[:i], func(b *corev1.Pod) bool { return !members.Include(a, b) && !placement.OtherRevision(a, b) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *subject) sharedClaimFinding(claim, whoWrites string) v1alpha1.Finding {
+	shared := whoWrites + ", and under guard its writers wait for each other and are kept on one node. %s"
 	advice := placement.ExclusionAdvice([]string{claim}, s.Sharing.Guards.KeysOfClaim(s.App.Namespace+"/"+claim))
 	switch {
 	case !s.Guarded.Claims[claim]:
@@ -120,6 +132,17 @@ func (s *subject) gateFindings() (out []v1alpha1.Finding) {
 		}
 		if why != "" && placement.Gated(p) {
 			out = append(out, finding(v1alpha1.ReasonPodWaits, "", "pod %s waits at the gate %s", p.Name, why))
+		}
+	}
+	return out
+}
+
+func (s *subject) overrideFindings() (out []v1alpha1.Finding) {
+	for _, p := range s.AllPods() {
+		if p.Annotations[v1alpha1.AnnotationOverride] != "" && p.Spec.NodeName != "" && !placement.Finished(p) {
+			remove := "kubectl -n " + p.Namespace + " annotate pod " + p.Name + " " + v1alpha1.AnnotationOverride + "-"
+			out = append(out, finding(v1alpha1.ReasonPodOverridden, remove,
+				"pod %s has the annotation %s, so it would not be held if its node failed", p.Name, v1alpha1.AnnotationOverride))
 		}
 	}
 	return out

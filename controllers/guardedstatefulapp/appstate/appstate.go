@@ -123,12 +123,10 @@ func (s *State) CurrentIncident() *v1alpha1.HostIncident {
 }
 
 // RolloutClaim returns a claim for which the new pods of a Deployment's rollout wait while the old ones run, or "".
-func (s *State) RolloutClaim() string {
-	if s.Guarded.Workload.RollingUpdate {
-		for _, c := range s.Guarded.ClaimEntries() {
-			if s.Guarded.Workload.Replicas < 2 && s.Capable.MutatingPolicies || !s.Claims.ManyHosts(s.App.Namespace+"/"+c.Name) {
-				return c.Name
-			}
+func (s *State) RolloutClaim(w *inventory.Workload) string {
+	for _, claim := range inventory.ClaimsOf(&corev1.Pod{Spec: w.Template.Spec}) {
+		if w.RollingUpdate && !inventory.Excludes(&s.App, claim) && !s.Claims.ManyHosts(s.App.Namespace+"/"+claim) {
+			return claim
 		}
 	}
 	return ""

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // mountMedia gives the app's pod a share on NFS beside its own volume.
@@ -148,5 +149,20 @@ func TestNothingMovesFromTheOnlyServer(t *testing.T) {
 			n.Labels["node-role.kubernetes.io/control-plane"] = "true"
 		}
 		expectForecast(t, s, reason)
+	}
+}
+
+func TestObserveSeesWhoMountsAShareWritable(t *testing.T) {
+	for _, initWrites := range []bool{false, true} {
+		s := apptest.NewCluster()
+		detachOnly(s)
+		s.App.Spec.Mode = v1alpha1.ModeObserve
+		share := mountMedia(s, false).Name
+		s.Pod.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: share, ReadOnly: true}}
+		s.Pod.Spec.InitContainers = []corev1.Container{{Name: "init", VolumeMounts: []corev1.VolumeMount{{Name: share, ReadOnly: !initWrites}}}}
+		inventory.TrimForCache(s.Pod)
+		if got := s.Reconcile(t).App.Status.IfHostDies; (got.Reason == forecast.ReasonDetached) == initWrites {
+			t.Errorf("with an init container that writes (%t), the forecast is %+v", initWrites, got)
+		}
 	}
 }

@@ -118,11 +118,3 @@ func WithoutIntercepted(p *corev1.Pod, h v1alpha1.Health) v1alpha1.Health {
 	h.Probes = slices.DeleteFunc(slices.Clone(h.Probes), func(probe v1alpha1.Probe) bool { return InterceptingProxy(p, probe) != "" })
 	return h
 }
-
-// WayAround says how a port is reached without a proxy.
-func WayAround(proxy string) string {
-	if proxy == ambientProxy {
-		return "take the pod out of the mesh with the label istio.io/dataplane-mode=none"
-	}
-	return "exclude the port from the mesh with the annotation " + meshProxies[proxy]
-}

@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
 
 // WrittenBy returns the names of the claims to which a pod counts as writing. These are all, except claims for many hosts
@@ -25,8 +23,7 @@ func (c *ClaimIndex) WrittenBy(p *corev1.Pod) (claims []string) {
 	return claims
 }
 
-// mountedReadOnly reports whether the containers mount a volume, and all of them read-only. It is false for a block device,
-// and for a pod that has no app's label yet, because the cache drops some of its mounts.
+// mountedReadOnly reports whether the containers mount a volume, and all of them read-only. It is false for a block device.
 func mountedReadOnly(p *corev1.Pod, volume string) bool {
 	var mounts []corev1.VolumeMount
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
@@ -36,5 +33,5 @@ func mountedReadOnly(p *corev1.Pod, volume string) bool {
 		mounts = append(mounts, c.VolumeMounts...)
 	}
 	mounts = slices.DeleteFunc(mounts, func(m corev1.VolumeMount) bool { return m.Name != volume })
-	return p.Labels[v1alpha1.LabelApp] != "" && len(mounts) > 0 && !slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return !m.ReadOnly })
+	return len(mounts) > 0 && !slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return !m.ReadOnly })
 }

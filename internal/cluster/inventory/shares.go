@@ -79,3 +79,32 @@ func (g GuardingApps) KeysOfClaim(claim string) (keys []string) {
 	slices.Sort(keys)
 	return keys
 }
+
+// Members returns those of the app's pods on shares that write to a guarded claim for one host which no other of them names.
+// The index must have the app's claims.
+func (a App) Members(claims *ClaimIndex) placement.Members {
+	var candidates []*corev1.Pod
+	namedBy := map[string][]*corev1.Pod{}
+	for i := range a.Pods {
+		p := &a.Pods[i]
+		onShare := slices.ContainsFunc(ClaimKeysOf(p), func(claim string) bool { return claims.modes[claim].share })
+		if !onShare || placement.HasLeft(p) || placement.CopyOf(p) != "" || placement.WaitsAsCopy(p) {
+			continue
+		}
+		candidates = append(candidates, p)
+		for _, claim := range ClaimKeysOf(p) {
+			for _, same := range claims.SameVolume(claim) {
+				namedBy[same] = append(namedBy[same], p)
+			}
+		}
+	}
+	members := placement.Members{}
+	for _, p := range candidates {
+		members[p.UID] = slices.ContainsFunc(ClaimsOf(p), func(name string) bool {
+			claim := p.Namespace + "/" + name
+			alone := !slices.ContainsFunc(namedBy[claim], func(other *corev1.Pod) bool { return other != p })
+			return alone && a.Claims[name] && !claims.ManyHosts(claim) && placement.Volume{Claims: []string{claim}}.IsWrittenBy(p)
+		})
+	}
+	return members
+}

@@ -61,20 +61,27 @@ func TrimForCache(o client.Object) {
 // trimUnguardedPod keeps, of a pod that uses a claim but is not marked as guarded, what shows whether it is guarded and
 // whether other pods must wait for it, and what a probe is derived from in mode Observe.
 func trimUnguardedPod(p *corev1.Pod) {
-	whole := p.Spec.Containers
+	whole := p.Spec
 	trimPodSpec(&p.Spec)
 	kept := map[string]bool{}
 	for _, v := range p.Spec.Volumes {
 		kept[v.Name] = true
 	}
-	for i, c := range whole {
-		left := &p.Spec.Containers[i]
-		left.LivenessProbe, left.StartupProbe, left.VolumeDevices = c.LivenessProbe, c.StartupProbe, c.VolumeDevices
+	keptMounts := func(c *corev1.Container) (mounts []corev1.VolumeMount) {
 		for _, m := range c.VolumeMounts {
 			if kept[m.Name] {
-				left.VolumeMounts = append(left.VolumeMounts, m)
+				mounts = append(mounts, m)
 			}
 		}
+		return mounts
+	}
+	for i := range whole.InitContainers {
+		p.Spec.InitContainers[i].VolumeMounts = keptMounts(&whole.InitContainers[i])
+	}
+	for i, c := range whole.Containers {
+		left := &p.Spec.Containers[i]
+		left.LivenessProbe, left.StartupProbe, left.VolumeDevices = c.LivenessProbe, c.StartupProbe, c.VolumeDevices
+		left.VolumeMounts = keptMounts(&c)
 	}
 	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses} {
 		for i, c := range list {

@@ -48,6 +48,8 @@ type Workload struct {
 	RollingUpdate bool
 	// KeepsOldPods is true if such a Deployment keeps an old pod until a new one is ready: its maxUnavailable is below its replicas.
 	KeepsOldPods bool
+	// Surges is true unless its maxSurge is 0, with which a new pod comes only when an old one is terminating.
+	Surges bool
 	// Terminating is true while it is being deleted.
 	Terminating bool
 	// Controlled is true if another object controls it, such as that of an operator, which would undo changes.
@@ -150,7 +152,8 @@ func deployment(ctx context.Context, c client.Reader, name types.NamespacedName)
 	if update := d.Spec.Strategy.RollingUpdate; w.RollingUpdate {
 		unavailable := intstr.ValueOrDefault(ptr.Deref(update, appsv1.RollingUpdateDeployment{}).MaxUnavailable, intstr.FromString("25%"))
 		n, _ := intstr.GetScaledValueFromIntOrPercent(unavailable, w.Replicas, false) // the API server has validated it
-		if update != nil && slices.Contains([]string{"0", "0%"}, update.MaxSurge.String()) {
+		w.Surges = update == nil || !slices.Contains([]string{"0", "0%"}, update.MaxSurge.String())
+		if !w.Surges {
 			n = max(n, 1) // as Kubernetes does
 		}
 		w.KeepsOldPods = n < max(w.Replicas, 1)
@@ -163,6 +166,23 @@ func deployment(ctx context.Context, c client.Reader, name types.NamespacedName)
 		w.replicaSets[sets.Items[i].UID] = true
 	}
 	return w, nil
+}
+
+// Deployments returns the Deployment that the app names, or else those of its pods that can be read.
+func (a App) Deployments(ctx context.Context, c client.Reader) (out []*Workload) {
+	if a.Workload.Kind == KindDeployment {
+		return []*Workload{a.Workload}
+	}
+	for i := range a.Pods {
+		owner := placement.OwnerOf(&a.Pods[i])
+		if owner.Kind != KindDeployment || slices.ContainsFunc(out, func(w *Workload) bool { return w.Name == owner.Name }) {
+			continue
+		}
+		if w, err := deployment(ctx, c, types.NamespacedName{Namespace: a.Namespace, Name: owner.Name}); err == nil {
+			out = append(out, w)
+		}
+	}
+	return out
 }
 
 func replicaSetList() *metav1.PartialObjectMetadataList {

@@ -77,7 +77,7 @@ func (r *Reader) confirmByList(ctx context.Context, keys []types.NamespacedName)
 	var list metav1.PartialObjectMetadataList
 	list.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("GuardedStatefulAppList"))
 	if _, err := request(ctx, func(c context.Context) error { return r.Live.List(c, &list, scope) }); err != nil {
-		return nil, err
+		return apps, nil //nolint:nilerr // the list covers the apps of other nodes too, so the single requests may still succeed
 	}
 	listed := map[types.NamespacedName]appVersion{}
 	for i := range list.Items {

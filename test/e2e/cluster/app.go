@@ -42,7 +42,7 @@ type AppSpec struct {
 	Interval string
 	// Placement is one line of its pod's spec, such as "nodeSelector: {pool: a}".
 	Placement string
-	// Share is a further claim that a Deployment mounts writable.
+	// Share is a further claim that its pods mount writable.
 	Share string
 }
 

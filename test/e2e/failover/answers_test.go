@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/fault"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 	"github.com/holdfast-dev/holdfast/test/lab/netns"
 )
@@ -133,21 +134,33 @@ func connect(ctx context.Context, from, address string) error {
 	return conn.Close()
 }
 
-// TestHeldPodLosesNoRequest kills a kubelet five times, while a client on another host opens a connection to the Service every
+// TestHeldPodLosesNoRequest lets a kubelet fail five times, while a client on another host opens a connection to the Service every
 // 20 ms. The node controller tries to withdraw the endpoint each time, and never succeeds.
 func TestHeldPodLosesNoRequest(t *testing.T) {
-	s := startScenario(t, freeHost)
+	t.Run("killed", func(t *testing.T) {
+		s := startScenario(t, freeHost)
+		s.checkNoRequestLost(s.host.KillKubelet, s.host.StartKubelet)
+	})
+	t.Run("without the API server", func(t *testing.T) { // its Lease may return before its status
+		s := startScenario(t, freeHost)
+		s.checkNoRequestLost(
+			func(ctx context.Context) error { return s.host.Cut(ctx, fault.HostAPI, fault.Both) },
+			func(ctx context.Context) error { return s.host.Heal(ctx, fault.HostAPI, fault.Both) })
+	})
+}
+
+func (s *scenario) checkNoRequestLost(fail, mend func(context.Context) error) {
 	var service corev1.Service
 	s.Must(s.Client.Get(s.ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: s.App.Name + "-front"}, &service))
 	from, began := s.heir().NetNS(), mono.Nanoseconds()
 	s.poll("the proxy to know the Service", func() (bool, error) { return connect(s.ctx, from, service.Spec.ClusterIP) == nil, nil })
 	stop := s.connectSteadily(from, service.Spec.ClusterIP)
-	for range 5 {
+	for round := range time.Duration(5) {
 		s.markFault()
-		s.Must(s.host.KillKubelet(s.ctx))
+		s.Must(fail(s.ctx))
 		s.firstRequest("the refusal of the node controller", refusedUnready(s.pod.Name))
-		s.sleep(7 * time.Second) // it tries again every five seconds
-		s.Must(s.host.StartKubelet(s.ctx))
+		s.sleep((7 + 2*round) * time.Second) // it tries again every five seconds, and the kubelet's loops take ten
+		s.Must(mend(s.ctx))
 		s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 		s.awaitHostsReady()
 	}

@@ -7,6 +7,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
@@ -50,10 +52,10 @@ func newStage(t *testing.T) stage {
 	return s
 }
 
-// start runs a Deployment until the end of the test.
+// start runs a workload, by default a Deployment, until the end of the test.
 func (s stage) start(spec cluster.AppSpec) *cluster.App {
 	s.T.Helper()
-	spec.Kind = "Deployment"
+	spec.Kind = cmp.Or(spec.Kind, "Deployment")
 	spec.Interval = "100ms"
 	app, err := s.StartApp(s.Wait(), spec)
 	s.Must(err)
@@ -108,4 +110,22 @@ func (s stage) survivesLoss(app *cluster.App, reason string) {
 	s.Must(err)
 	s.survives(app, func(*corev1.Pod) { s.Must(s.home.PowerOff(s.Ctx)) })
 	s.Must(s.BringBack(s.Wait(), s.home))
+}
+
+// holdsWithoutKubelet kills the kubelet of the app's pod for a while, and expects that even an administrator cannot delete the pod.
+func (s stage) holdsWithoutKubelet(app *cluster.App) {
+	s.T.Helper()
+	pod, err := app.CurrentPod(s.Ctx)
+	s.Must(err)
+	host, err := s.Lab.Host(pod.Spec.NodeName)
+	s.Must(err)
+	s.KillKubeletAndHold(host)
+	_, err = app.AwaitPod(s.Wait(), "the hold", func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" })
+	s.Must(err)
+	if err := s.Client.Delete(s.Ctx, pod, client.GracePeriodSeconds(0)); err == nil {
+		s.T.Fatal("the held pod was deleted")
+	}
+	s.Must(app.AwaitServed(s.Wait()))
+	s.Must(host.StartKubelet(s.Ctx))
+	s.Must(s.AwaitNoOpenIncident(s.Wait()))
 }

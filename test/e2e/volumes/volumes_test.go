@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
@@ -39,15 +38,7 @@ func TestMigratedVolume(t *testing.T) {
 	s.survivesDrain(app)
 
 	s.Must(app.AwaitReady(s.Wait()))
-	s.KillKubeletAndHold(s.home)
-	pod, err := app.AwaitPod(s.Wait(), "the hold", func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" })
-	s.Must(err)
-	if err := s.Client.Delete(s.Ctx, pod, client.GracePeriodSeconds(0)); err == nil {
-		t.Fatal("the held pod was deleted")
-	}
-	s.Must(app.AwaitServed(s.Wait()))
-	s.Must(s.home.StartKubelet(s.Ctx))
-	s.Must(s.AwaitNoOpenIncident(s.Wait()))
+	s.holdsWithoutKubelet(app)
 
 	s.survivesLoss(app, forecast.ReasonFenced)
 }
@@ -68,6 +59,53 @@ func TestReplicaWithAnAffinityWaits(t *testing.T) {
 	s.WantOneWriter(app)
 }
 
+const guardBySelector = `
+apiVersion: guard.holdfast.dev/v1alpha1
+kind: GuardedStatefulApp
+metadata: {name: search, namespace: shop}
+spec:
+  podSelector: {matchLabels: {app: search}}
+`
+
+func TestMembersComeBack(t *testing.T) {
+	s := newStage(t)
+	s.Must(s.Lab.CreateVolume(s.Ctx, lab.Volume{Name: "backups", Namespace: cluster.Namespace, Class: "permissive", Share: true}))
+	app := s.start(cluster.AppSpec{Name: "search", Kind: "StatefulSet", Class: "enforcing", Unguarded: true, Share: "backups",
+		Placement: "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: " +
+			"[{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: search}}}]}}"})
+	s.Must(app.SetReplicas(s.Wait(), 3))
+	s.Must(s.Apply(s.Ctx, []byte(guardBySelector)))
+	s.shell("kubectl -n shop wait gsa search --for=condition=Protected --timeout=2m")
+	s.shell("kubectl -n shop delete pods -l app=search")
+	s.Must(app.SetReplicas(s.Wait(), 3))
+}
+
+// The claim names no volume, so that the binder has to find the retained one.
+const nextClaim = `
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: kept-data, namespace: shop}
+spec: {accessModes: [ReadWriteOnce], storageClassName: enforcing, resources: {requests: {storage: 1Mi}}}
+`
+
+func TestRetainedVolumeReturnsToItsNewClaim(t *testing.T) {
+	s := newStage(t)
+	app := s.start(cluster.AppSpec{Name: "kept", Class: "enforcing"})
+	const unbind = `kubectl patch pv kept-0 -p '{"spec":{"claimRef":null}}'`
+	s.survives(app, func(old *corev1.Pod) {
+		s.shell("kubectl -n shop delete pvc/kept-data pod/" + old.Name + " --wait=false")
+		s.shell("kubectl -n shop wait pvc/kept-data --for=delete --timeout=2m")
+		s.Must(s.Apply(s.Ctx, []byte(nextClaim)))
+		s.Poll("the claimRef to be cleared", func(ctx context.Context) (bool, error) {
+			_, refusal := s.Shell(ctx, unbind)
+			return refusal == nil, nil
+		})
+	})
+	if out, err := s.Shell(s.Wait(), unbind); !strings.Contains(fmt.Sprint(out, err), "a guarded claim is bound to it") {
+		t.Errorf("the volume is not guarded again: %s, %v", out, err)
+	}
+}
+
 const plainGuard = `
 apiVersion: guard.holdfast.dev/v1alpha1
 kind: GuardedStatefulApp
@@ -78,7 +116,7 @@ spec:
 
 // survivesBesideHeldWriter takes the manual's way out for a pod that waits for a held writer of its share.
 func (s stage) survivesBesideHeldWriter(app *cluster.App) {
-	wayOut := s.Block("docs/workloads/shared-volumes.md", "sh", "schedulingGates")
+	wayOut := s.Block("docs/workloads/shared-volumes.md", "sh", "guard override")
 	s.KillKubeletAndHold(s.home)
 	s.survives(app, func(old *corev1.Pod) {
 		s.deletePod(old)
@@ -86,7 +124,7 @@ func (s stage) survivesBesideHeldWriter(app *cluster.App) {
 			return strings.Contains(fmt.Sprint(p.Status.Conditions), "shop/films, shop/player, shop/series")
 		})
 		s.Must(err)
-		s.shell(strings.ReplaceAll(wayOut, "POD", waiting.Name))
+		s.shell(strings.ReplaceAll(wayOut, "POD", waiting.Name+" --yes"))
 	})
 	s.Must(s.home.StartKubelet(s.Ctx))
 	s.Must(s.AwaitNoOpenIncident(s.Wait()))
@@ -109,6 +147,7 @@ func TestCommonShare(t *testing.T) {
 	s.shell(protected)
 	s.survives(films, s.deletePod)
 	s.survivesBesideHeldWriter(apps[1])
+	s.holdsWithoutKubelet(apps[1]) // the override has ended with the gate
 
 	t.Log(s.shell("kubectl -n shop delete gsa --all; kubectl guard add --all -n shop --mode Enforce --apply -y; " + protected))
 	s.survives(films, s.deletePod)

@@ -206,6 +206,16 @@ var exceptions = []exception{
 		{story: "late-managers: A manager that reaches no kubelet", by: "firewall opens port 10250"},
 		{story: "late-managers: A person ends", by: "human overrides minimumProof for boot b1 in this"},
 	}},
+	// Azure reports a machine as gone, and a pod on a file share waits for five minutes. Kubernetes alone replaces it sooner.
+	//
+	// Why: Azure makes that report when the deletion begins, and the machine can write until it ends.
+	//
+	// What ends it: The five minutes pass.
+	{"AzureStillDeletes", func(w, _ *run, _ harm) bool {
+		return slices.ContainsFunc(w.Last.Plan.Refusals, func(r plan.Refusal) bool { return r.By == plan.CheckMachineBeingDeleted })
+	}, []cure{
+		{story: "providers: Azure reports a machine as gone"},
+	}},
 	// A controller such as Karpenter drains a machine in order to replace it. Holdfast refuses to evict a held pod that may
 	// still serve, or whose last status shows no running container, so the replacement waits.
 	//
@@ -275,7 +285,7 @@ var exceptions = []exception{
 		return !w.Journal.ProofRecorded && w.commandedDevice(func(d *world.Device) bool { return d.Duration >= 30*time.Second })
 	}, []cure{
 		{story: "slow: The leader dies while the device takes"},
-		{story: "remedies: A slow device is replaced by a faster one", by: "device ipmi needs 2s"},
+		{story: "remedies: A slow device is replaced by a faster one", by: "device ipmi needs 1s"},
 	}},
 	// Somebody powers a machine on while Holdfast's power-off command is under way, and the command turns it off again. If
 	// the fence device never showed that the machine had power, the machine stays off.

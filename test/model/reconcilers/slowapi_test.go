@@ -194,3 +194,46 @@ func TestKubeletsOnSlowAPI(t *testing.T) {
 		})
 	}
 }
+
+// The next leader waits for as long as its predecessor's call may last.
+func TestSlowReadsDoNotStretchADetach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, api := newStory(t)
+		s.setUp("20 more apps; profile detaches volumes of driver csi.example.org; policy minimumProof=Detached")
+		first := s.Leader.Number
+		api().readTakes = func(kind string) time.Duration {
+			return when(kind == "Node" && s.Leader.Number == first, time.Second/2)
+		}
+		s.say("host hangs; leader dies before its next call")
+		s.awaitRelease(90 * time.Second)
+		s.check(s.Leader.Number != first, "the leader has not died")
+	})
+}
+
+func TestFailoverNeedsNoListOfApps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, api := newStory(t)
+		s.setUp("3 more apps; device ipmi")
+		api().appListFails = true
+		s.say("host loses power")
+		s.awaitRelease(time.Minute)
+	})
+}
+
+// The kubelet renews its Lease at once, and posts its status up to 10 s later.
+func TestEndpointOutlastsTheReturnOfItsKubelet(t *testing.T) {
+	for phase := time.Duration(0); phase < 10*time.Second; phase += 2 * time.Second {
+		onSlowAPI(t, phase.String(), func(world.Write) time.Duration { return 0 }, func(s *slowStory) {
+			s.setUp("device ipmi")
+			s.say("host loses the API")
+			s.run(time.Minute + phase)
+			s.say("host reaches the API")
+			for range 20 * time.Second / world.Tick {
+				s.Step(world.Tick)
+				s.check(s.Pods[0].Ready, "the pod is out of its Service")
+				s.Act()
+			}
+			s.check(!s.Journal.Open(), "the incident is still open")
+		})
+	}
+}

@@ -1,0 +1,53 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package advice
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+)
+
+// rolloutFindings says what happens when a Deployment of the app starts a new pod beside an old one.
+func (a *Adviser) rolloutFindings(ctx context.Context, s *subject) (out []v1alpha1.Finding) {
+	for _, w := range s.Guarded.Deployments(ctx, a.Cache) {
+		switch claim, share := s.RolloutClaim(w), s.writtenClaim(w); {
+		case claim != "" && w.KeepsOldPods && s.Capable.MutatingPolicies:
+			stopFirst := s.setStrategy(w, "set spec.strategy.rollingUpdate.maxUnavailable to 100%",
+				map[string]any{"rollingUpdate": map[string]any{"maxUnavailable": "100%"}})
+			out = append(out, stopFirst.finding(v1alpha1.ReasonRolloutWaits,
+				"a rollout of Deployment %s does not end by itself under guard: its new pod waits until the old one has left claim %s, "+
+					"and its maxUnavailable lets the old one stop only when the new one is ready, or when you delete its ReplicaSet", w.Name, claim))
+		case claim == "" && share != "" && w.Surges && w.Replicas < 2:
+			recreate := s.setStrategy(w, "set spec.strategy.type to Recreate", map[string]any{"type": "Recreate", "rollingUpdate": nil})
+			out = append(out, recreate.finding(v1alpha1.ReasonRolloutOverlaps,
+				"in a rollout of Deployment %s both revisions run, and write to claim %s, which no database survives. "+
+					"The new pod may have to fit on the node of the old one. Use the strategy Recreate for a database, or if it does not fit", w.Name, share))
+		}
+	}
+	return out
+}
+
+// writtenClaim returns a guarded claim to which the pods of a Deployment write, or "".
+func (s *subject) writtenClaim(w *inventory.Workload) string {
+	p := &corev1.Pod{ObjectMeta: w.Template.ObjectMeta, Spec: w.Template.Spec}
+	p.Namespace = s.App.Namespace
+	for _, claim := range inventory.ClaimsOf(p) {
+		if s.Guarded.Claims[claim] && (placement.Volume{Claims: []string{p.Namespace + "/" + claim}}).IsWrittenBy(p) {
+			return claim
+		}
+	}
+	return ""
+}
+
+func (s *subject) setStrategy(w *inventory.Workload, change string, strategy map[string]any) remedy {
+	if !s.hasTemplate() {
+		return remedy{object: w.Kind + " " + w.Name, source: s.source, change: change}
+	}
+	return s.patchWorkload(change, map[string]any{"strategy": strategy})
+}
