@@ -6,9 +6,12 @@ package podgate_test
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
@@ -59,7 +62,12 @@ func TestOnlyMembersRunApartOnTheirShare(t *testing.T) {
 					cluster.removePod(p.Name)
 				}
 			}
-			cluster.reconcile(cluster.gate)
+			for range 3 { // the app has to list the claims as taken
+				_, err := cluster.apps.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(s.template)})
+				cluster.must(err)
+				cluster.reconcile(cluster.gate)
+				cluster.clock.Step(5 * time.Second)
+			}
 			got := free
 			if next = cluster.pod(next.Name); placement.Gated(next) {
 				got = waits
