@@ -59,7 +59,7 @@ all_packages = ./test/model/... ./...
 # $(call tagged,TAG PATHSPECS,FLAGS) runs the tests that have a build tag. Go's cache does not know the programs that they start.
 tagged = selection=$$(hack/tagged $(1)) && $(gotestsum) -count 1 $(2) $$selection $(TESTFLAGS)
 # The manager polls, so the counts of this test hold only if no other test slows it down.
-full_node_test = test/integration/requests/fullnode_test.go
+quiet_tests = test/integration/requests/fullnode_test.go test/integration/requests/history_test.go
 # The packages in which goroutines share memory, and the stories that the real reconcilers play under the race detector.
 concurrent = ./agent/... ./cmd/manager ./cmd/witness ./internal/host/... ./internal/manager/... ./internal/cluster/dryrun \
 	./fencing $(addprefix ./fencing/,agents/runner conformance ec2 fake internal/hypervisor names proxmox redfish) \
@@ -324,11 +324,11 @@ test-storage: check-root deps bin/gotestsum ### Test the lab's storage array and
 
 .PHONY: test-envtest
 test-envtest: bin/gotestsum ### Test what needs an API server: the CRDs, the policies, the wiring.
-	@$(call tagged,integration ':!test/integration/handover' ':!$(full_node_test)',-p 3 -timeout 25m)
+	@$(call tagged,integration ':!test/integration/handover' $(quiet_tests:%=':!%'),-p 3 -timeout 25m)
 
 .PHONY: test-full-node
-test-full-node: ### Count the manager's requests while 60 apps fail over (a quiet machine; 2 minutes).
-	@go test -vet=off -count 1 -v $$(hack/tagged integration $(full_node_test)) $(TESTFLAGS)
+test-full-node: ### Count the manager's requests while 60 apps fail over, and fail over beside thousands of old incidents (a quiet machine; 8 minutes).
+	@go test -vet=off -count 1 -v -timeout 30m $$(hack/tagged integration $(quiet_tests)) $(TESTFLAGS)
 
 .PHONY: test-handover
 test-handover: bin/gotestsum ### Test how one manager takes over from another.

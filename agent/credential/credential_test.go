@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -337,4 +338,29 @@ func TestRunLogsUnwritableDirectory(t *testing.T) {
 	r.credential.File = filepath.Join(filepath.Dir(r.file), "none", "witness.pem")
 	r.keep()
 	r.wantLog("no such file")
+}
+
+func TestRunRenewsACertificateThatExpiredDuringAnOutage(t *testing.T) {
+	r := newTestCredential(t)
+	signs := r.answer
+	var away atomic.Bool
+	r.answer = func(request []byte) (RequestStatus, error) {
+		if away.Load() {
+			return RequestStatus{}, ErrRequestGone
+		}
+		return signs(request)
+	}
+	r.keep()
+	r.wantLog("Renewed the certificate")
+	away.Store(true)
+	for range 20 {
+		r.advance(24 * time.Hour)
+	}
+	r.awaitIdle()
+	expired := r.expiry().Before(r.clock.Now())
+	away.Store(false)
+	r.advance(maxRetryDelay)
+	if r.awaitIdle(); !expired || r.expiry().Before(r.clock.Now()) {
+		t.Errorf("it had expired: %t, and is good until %s", expired, r.expiry())
+	}
 }

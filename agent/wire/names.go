@@ -47,3 +47,7 @@ const UnableWatchdog = "its watchdog gives no proof: "
 // MaxSelfFenceSeconds bounds the time in which a host may announce to reset itself. It is more than the longest contact
 // timeout and six times the longest watchdog timeout of agent/watchdog.
 const MaxSelfFenceSeconds = 7200
+
+// LastingToken is the file in which an agent with a watchdog finds a token that outlasts its kubelet. No flag names it, so that
+// the image of an earlier version still starts.
+const LastingToken = "/var/run/secrets/holdfast.dev/token" //nolint:gosec // a path

@@ -110,9 +110,12 @@ const (
 	// then can Holdfast make every new pod wait for a guarded volume. The condition does not affect `Ready`.
 	ConditionMutatingPolicies = "MutatingPolicies"
 
-	// On the GuardConfig: True if a witness agent runs on every node, as the GuardConfig asks. The condition does not
+	// On the GuardConfig: True if a witness agent runs and answers on every node. The condition does not
 	// affect `Ready`.
 	ConditionWitnessesReady = "WitnessesReady"
+
+	// On the GuardConfig: True unless too many closed incidents are kept. The condition does not affect `Ready`.
+	ConditionHistoryFits = "HistoryFits"
 
 	// On a pod: True if Holdfast has admitted the pod through the scheduling gate. While the condition is False, its
 	// message says what the pod waits for.

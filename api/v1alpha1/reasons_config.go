@@ -51,6 +51,26 @@ const (
 	// Remedy: Find them with `kubectl get pods -n holdfast-witness -o wide`.
 	ReasonWitnessesUnready = "AgentsUnready"
 
+	// On the GuardConfig, with WitnessesReady=False: The witness agents of some Ready nodes have not answered for two minutes.
+	//
+	// Remedy: Open their ports, and read their logs. See docs/runbooks/alerts.md#holdfastwitnessagentsfail.
+	ReasonWitnessesSilent = "AgentsSilent"
+
+	// On the GuardConfig, with WitnessesReady=False: No witness agent has answered for two minutes, so Holdfast works as if it had
+	// none.
+	//
+	// Remedy: Open their ports, and read their logs. See docs/runbooks/alerts.md#holdfastwitnessagentsfail.
+	ReasonAllWitnessesSilent = "AllAgentsSilent"
+
+	// On the GuardConfig, with HistoryFits=True: The closed incidents are few enough to be listed quickly.
+	ReasonHistoryShort = "HistoryShort"
+
+	// On the GuardConfig, with HistoryFits=False: So many closed incidents are kept that listing them may soon take too long.
+	// No node would be fenced then, and no hold would end.
+	//
+	// Remedy: Lower `spec.incidentRetention`. See docs/guides/settings.md#the-history-of-incidents.
+	ReasonHistoryLong = "HistoryLong"
+
 	// On the GuardConfig, with WitnessesReady=False: The manager could not read or write an object that the witness
 	// agents need. The message has the error.
 	//

@@ -32,7 +32,6 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
@@ -258,16 +257,13 @@ type leadership struct {
 }
 
 func managerOptions(o options, scheme *runtime.Scheme, leader *leaderLease, others *podcache.UncachedPods) ctrl.Options {
-	lease, renew, retry, warm := longLease, renewDeadline, retryPeriod, true // leaderLease chooses the duration that is written
+	lease, renew, retry := longLease, renewDeadline, retryPeriod // leaderLease chooses the duration that is written
 	return ctrl.Options{
 		Scheme: scheme, HealthProbeBindAddress: o.health, Metrics: metricsserver.Options{BindAddress: "0"}, // setupMetrics serves them
 		LeaderElection: o.leaderElect, LeaderElectionResourceLockInterface: leader,
 		LeaseDuration: &lease, RenewDeadline: &renew, RetryPeriod: &retry,
 		// leaderLease refuses the release while actions may still be running.
 		LeaderElectionReleaseOnCancel: true,
-		// Standbys fill the same caches as the leader, so that they can take over at once. Observations only count as
-		// evidence on the leader.
-		Controller: ctrlconfig.Controller{EnableWarmup: &warm},
 		Cache: cache.Options{DefaultTransform: trim, NewInformer: informers(others), ByObject: map[client.Object]cache.ByObject{
 			&coordinationv1.Lease{}: {Namespaces: map[string]cache.Config{corev1.NamespaceNodeLease: {}, manifest.Namespace: {}}},
 			// Only certificate requests for the agents' signer.
@@ -348,7 +344,6 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	deletionGuard := &guardconfig.DeletionGuard{Direct: direct, Clock: steady}
 	queue := eventqueue.New(mgr.GetEventRecorder("holdfast"), mgr.GetScheme())
 	rushing := rush.New(steady)
-	queue.Rush = rushing
 	resetter := agentclient.NewResetter(agents, changed)
 	states := hoststate.NewReader(hoststate.Sources{Cache: mgr.GetClient(), Live: mgr.GetAPIReader(), OtherPods: others, Clock: steady, Leases: leases,
 		Prober: prober, Agents: agents, Resets: resetter, Devices: devices, Leader: journal.Leader{Self: self, CallDeadline: callDeadline},
@@ -416,16 +411,17 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 		Identity: admission.Identity{Namespace: o.namespace}, Servers: servers, Survey: survey}).SetupWithManager(mgr); err != nil {
 		return err
 	}
-	return errors.Join(setupAgentControllers(mgr, o, direct, authority), setupMetrics(mgr, o, collector))
+	return errors.Join(setupAgentControllers(mgr, o, direct, authority, agents), setupMetrics(mgr, o, collector))
 }
 
 // setupAgentControllers creates the controllers that deploy the agents and issue their certificates. They do nothing
 // while agents are disabled.
-func setupAgentControllers(mgr ctrl.Manager, o options, direct client.Client, authority *certificate.Authority) error {
+func setupAgentControllers(mgr ctrl.Manager, o options, direct client.Client, authority *certificate.Authority, agents *agentclient.Agents) error {
 	requests := &certificate.Reconciler{Client: mgr.GetClient(), Signer: authority.Client, Clock: authority.Clock, Authority: authority,
 		Agent: types.NamespacedName{Namespace: manifest.Namespace, Name: manifest.Name}}
 	if err := requests.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	return (&witness.Reconciler{Client: mgr.GetClient(), Direct: direct, Secrets: authority.Client, Clock: authority.Clock, Authority: authority, Image: o.witnessImage}).SetupWithManager(mgr)
+	return (&witness.Reconciler{Client: mgr.GetClient(), Direct: direct, Secrets: authority.Client, Clock: authority.Clock, Authority: authority, Image: o.witnessImage,
+		Silent: agents.Silent}).SetupWithManager(mgr)
 }

@@ -6,7 +6,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -116,7 +115,7 @@ func (l *leaseClient) Write(ctx context.Context, w lease.Renewal) error {
 		return err
 	}
 	path := fmt.Sprintf("/apis/coordination.k8s.io/v1/namespaces/%s/leases/%s?fieldManager=holdfast-witness&force=true", url.PathEscape(l.namespace), url.PathEscape(l.node))
-	code, text, err := l.send(ctx, http.MethodPatch, path, "application/apply-patch+yaml", bytes.NewReader(body))
+	code, text, err := l.send(ctx, http.MethodPatch, path, "application/apply-patch+yaml", body)
 	if err != nil {
 		return err
 	}

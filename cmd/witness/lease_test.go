@@ -76,7 +76,7 @@ func newFakeLeaseAPI(t *testing.T) (*fakeLeaseAPI, *leaseClient) {
 	t.Cleanup(server.Close)
 	token := filepath.Join(t.TempDir(), "token")
 	must(t, os.WriteFile(token, []byte("x"), 0o600))
-	return s, &leaseClient{namespace: "place", node: "host-1", apiServer: apiServer{url: server.URL, client: server.Client(), token: token}}
+	return s, &leaseClient{namespace: "place", node: "host-1", apiServer: apiServer{url: server.URL, client: server.Client(), tokens: []string{token}}}
 }
 
 func TestLeaseAnnouncesSelfFence(t *testing.T) {

@@ -8,8 +8,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
@@ -53,6 +51,7 @@ type options struct {
 	identity         string
 	authority        string
 	token            string
+	lastingToken     string
 	leases           string
 	health           string
 	bootID           string
@@ -83,6 +82,7 @@ func main() {
 	flag.StringVar(&o.identity, "identity", "/var/run/holdfast", "directory with tls.crt, tls.key and ca.crt; with --authority, directory for the issued certificate")
 	flag.StringVar(&o.authority, "authority", "", "file with the agents' certificate authority; with it the agent requests its certificate from the API server of its cluster")
 	flag.StringVar(&o.token, "token", "/var/run/secrets/kubernetes.io/serviceaccount/token", "file with the token of the agent's pod, for --authority")
+	flag.StringVar(&o.lastingToken, "lasting-token", wire.LastingToken, "file with a second token of the pod, which is used if it expires later; it may be missing")
 	flag.StringVar(&o.leases, "lease-namespace", "", "namespace of this agent's Lease, which it renews while it is cut off from the other agents; empty: no Lease. It requires --authority")
 	flag.StringVar(&o.health, "health", "", "address of /healthz and /readyz for the kubelet, such as 127.0.0.1:7947; empty: none")
 	flag.StringVar(&o.bootID, "boot-id-file", facts.BootIDPath, "file with the boot ID of this host")
@@ -120,22 +120,6 @@ func (o options) check() error {
 	}
 }
 
-// apiTLS returns the configuration with which the API server is verified.
-func (o options) apiTLS() (*tls.Config, error) {
-	if o.api == "" {
-		return nil, nil
-	}
-	text, err := os.ReadFile(o.apiCA)
-	if err != nil {
-		return nil, fmt.Errorf("--api-ca: %w", err)
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("--api-ca: there is no certificate in %s", o.apiCA)
-	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: pool}, nil
-}
-
 func run(o options) error {
 	if err := o.check(); err != nil {
 		return err
@@ -147,7 +131,7 @@ func run(o options) error {
 	if err != nil {
 		return err
 	}
-	server, err := o.apiTLS()
+	server, err := o.apiTLS(o.api)
 	if err != nil {
 		return err
 	}

@@ -87,8 +87,8 @@ func TestCertificateRequest(t *testing.T) {
 	server := httptest.NewServer(api)
 	defer server.Close()
 	dir := t.TempDir()
-	requests := requests{apiServer{url: server.URL, client: server.Client(), token: filepath.Join(dir, "token")}}
-	must(t, os.WriteFile(requests.token, []byte("token-of-the-pod\n"), 0o600))
+	requests := requests{apiServer{url: server.URL, client: server.Client(), tokens: []string{filepath.Join(dir, "token")}}}
+	must(t, os.WriteFile(requests.tokens[0], []byte("token-of-the-pod\n"), 0o600))
 	file, ca := filepath.Join(dir, "agent.pem"), filepath.Join(dir, "ca.crt")
 	text, _, err := a.PEM()
 	must(t, err)
@@ -140,7 +140,7 @@ func TestCertificateRequestStatus(t *testing.T) {
 			defer server.Close()
 			token := filepath.Join(t.TempDir(), "token")
 			must(t, os.WriteFile(token, []byte("x"), 0o600))
-			got, err := (requests{apiServer{url: server.URL, client: server.Client(), token: token}}).Get(t.Context(), "a")
+			got, err := (requests{apiServer{url: server.URL, client: server.Client(), tokens: []string{token}}}).Get(t.Context(), "a")
 			if got.Refused != c.refused || (err == nil) != (c.failed == "") || err != nil && !strings.Contains(err.Error(), c.failed) || errors.Is(err, credential.ErrRequestGone) != c.lost {
 				t.Errorf("%+v, %v", got, err)
 			}

@@ -13,8 +13,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/credential"
@@ -33,21 +31,28 @@ const (
 type apiServer struct {
 	url    string
 	client *http.Client
-	// token is the path of the token. The kubelet replaces the file from time to time.
-	token string
+	// tokens are the paths of the pod's tokens.
+	tokens []string
 }
 
-// send makes one request and reads its answer, whatever the status is.
-func (s apiServer) send(ctx context.Context, method, path, kind string, body io.Reader) (code int, text []byte, err error) {
-	token, err := os.ReadFile(s.token)
-	if err != nil {
-		return 0, nil, fmt.Errorf("read the token of this pod: %w", err)
+// send makes one request and reads its answer, whatever the status is. If the token is refused, it tries the other: after a change of
+// the cluster's signing key, the kubelet needs up to a day to replace a lasting one.
+func (s apiServer) send(ctx context.Context, method, path, kind string, body []byte) (code int, text []byte, err error) {
+	tokens, err := readTokens(s.tokens)
+	for _, token := range tokens {
+		if code, text, err = s.sendWith(ctx, token, method, path, kind, bytes.NewReader(body)); code != http.StatusUnauthorized {
+			break
+		}
 	}
+	return code, text, err
+}
+
+func (s apiServer) sendWith(ctx context.Context, token, method, path, kind string, body io.Reader) (code int, text []byte, err error) {
 	request, err := http.NewRequestWithContext(ctx, method, s.url+path, body)
 	if err != nil {
 		return 0, nil, err
 	}
-	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	request.Header.Set("Authorization", "Bearer "+token)
 	request.Header.Set("Content-Type", kind)
 	request.Header.Set("Accept", "application/json")
 	response, err := s.client.Do(request)
@@ -100,7 +105,7 @@ func (r requests) Create(ctx context.Context, name string, request []byte) error
 	if err != nil {
 		return err
 	}
-	_, err = r.ask(ctx, http.MethodPost, "", bytes.NewReader(body))
+	_, err = r.ask(ctx, http.MethodPost, "", body)
 	return err
 }
 
@@ -118,7 +123,7 @@ func (r requests) Get(ctx context.Context, name string) (credential.RequestStatu
 	return credential.RequestStatus{Certificate: seen.Status.Certificate}, nil
 }
 
-func (r requests) ask(ctx context.Context, method, name string, body io.Reader) (seen signingRequest, err error) {
+func (r requests) ask(ctx context.Context, method, name string, body []byte) (seen signingRequest, err error) {
 	path := requestsPath
 	if name != "" {
 		path += "/" + name

@@ -51,13 +51,13 @@ func (o *options) newCertificateSource(log logr.Logger) (certificateSource, erro
 	if o.api == "" {
 		o.api = url + "/readyz"
 	}
-	server, err := o.apiTLS()
+	server, err := o.apiTLS(url)
 	if err != nil {
 		return certificateSource{}, err
 	}
 	file := filepath.Join(o.identity, "agent.pem")
 	return certificateSource{leases: o.newLeaseClient(url, server), files: identity.Files{Certificate: file, Key: file, Authorities: o.authority}, credential: credential.New(credential.Config{
-		Node: o.node, File: file, Requests: requests{apiServer{url: url, token: o.token, client: &http.Client{Timeout: requestTimeout, Transport: &http.Transport{TLSClientConfig: server}}}},
+		Node: o.node, File: file, Requests: requests{apiServer{url: url, tokens: []string{o.token, o.lastingToken}, client: &http.Client{Timeout: requestTimeout, Transport: &http.Transport{TLSClientConfig: server}}}},
 		Clock: clock.RealClock{}, Log: log.WithName("credential")})}, nil
 }
 
@@ -104,6 +104,6 @@ func (o *options) newLeaseClient(url string, server *tls.Config) *leaseClient {
 		return nil
 	}
 	return &leaseClient{namespace: o.leases, node: o.node, outdated: make(chan struct{}, 1),
-		apiServer: apiServer{url: url, token: o.token, client: &http.Client{
+		apiServer: apiServer{url: url, tokens: []string{o.token, o.lastingToken}, client: &http.Client{
 			Transport: &http.Transport{TLSClientConfig: server, IdleConnTimeout: idleConnTimeout, DialContext: apidial.Dial}}}}
 }

@@ -178,7 +178,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: Holdfast could not tell that node {{ $labels.node }} hangs.
-        description: Port 10250 of the node does not answer a manager, and no agents run. If the node hangs, its pods may be held and not moved.
+        description: Port 10250 of the node does not answer a manager, and no witness agents answer. If the node hangs, its pods may be held and not moved.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostnotobservable
     # Is an application affected now? Only if a node fails.
     - alert: HoldfastPoliciesNotProven
@@ -190,3 +190,58 @@ spec:
         summary: Holdfast's admission policies have not been proven for 15 minutes.
         description: The API server may let a held pod be deleted.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpoliciesnotproven
+    # Is an application affected now? Only if a node fails.
+    - alert: HoldfastWitnessAgentsFail
+      # The other reasons are a choice, a rollout, or a node that is down.
+      expr: max(holdfast_config_condition{condition="WitnessesReady",reason=~"AgentsSilent|AllAgentsSilent|AgentsFailing|NamespaceMissing"})
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: Witness agents are enabled, but some do not work.
+        description: The condition WitnessesReady of the GuardConfig says which, and why.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastwitnessagentsfail
+    # Is an application affected now? Only if a node fails.
+    - alert: HoldfastFenceMethodBroken
+      expr: max by (profile, method) (holdfast_fence_method_broken_nodes) > 0
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: Method {{ $labels.method }} of FencingProfile {{ $labels.profile }} does not work for some nodes.
+        description: Another method can still fence them. The field status.otherMethods of the profile says what is wrong.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfencemethodbroken
+    # Is an application affected now? Only if a node fails together with its BMC.
+    - alert: HoldfastFallbackLost
+      # HoldfastAppWouldStayDown has the app that would survive no loss of its node.
+      expr: >-
+        max by (namespace, app) (holdfast_if_host_goes_dark{mode="Enforce",outcome="StaysHeld"})
+        and on (namespace, app) max_over_time(holdfast_if_host_goes_dark{outcome="Moves"}[7d])
+        unless on (namespace, app) holdfast_if_host_dies{outcome="StaysHeld"}
+      for: 30m
+      labels: {severity: warning}
+      annotations:
+        summary: App {{ $labels.namespace }}/{{ $labels.app }} would no longer move if its node died together with its BMC.
+        description: It would have within the last week. The field status.ifHostGoesDark of the app says what is missing.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfallbacklost
+    # Is an application affected now? Possibly.
+    - alert: HoldfastControllerFails
+      # A failing reconcile is repeated within 17 minutes. Other programs export these metrics too.
+      expr: >-
+        max by (controller) (
+        (increase(controller_runtime_reconcile_errors_total[20m]) > sum without (result) (increase(controller_runtime_reconcile_total[20m])) / 2
+        or workqueue_longest_running_processor_seconds > 300)
+        and on (job, instance) holdfast_leader == 1)
+      for: 25m
+      labels: {severity: warning}
+      annotations:
+        summary: The controller {{ $labels.controller }} of Holdfast keeps failing, or hangs.
+        description: The statuses that it writes may be outdated, and so may the metrics and alerts that rest on them.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastcontrollerfails
+    # Is an application affected now? Only if a node fails.
+    - alert: HoldfastHistoryLong
+      expr: max(holdfast_config_condition{condition="HistoryFits",status="False"})
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: Holdfast keeps too many closed incidents.
+        description: With more of them, no node might be fenced. Lower spec.incidentRetention of the GuardConfig.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthistorylong

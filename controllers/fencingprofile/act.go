@@ -32,7 +32,7 @@ func (r *Reconciler) act(ctx context.Context, s *state) (all <-chan struct{}) {
 			s.answers[i] = old
 		}
 	}
-	done := make(chan struct{})
+	done, pass := make(chan struct{}), r.Devices.NewPass()
 	go func() {
 		defer close(done)
 		slots := make(chan struct{}, maxConcurrentReads)
@@ -42,7 +42,7 @@ func (r *Reconciler) act(ctx context.Context, s *state) (all <-chan struct{}) {
 			read := make(chan struct{})
 			reading.Go(func() {
 				defer close(read)
-				h := r.checkHost(ctx, s, &s.nodes[i])
+				h := r.checkHost(ctx, s, pass, &s.nodes[i])
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				s.answers[i] = h
@@ -71,7 +71,7 @@ func (r *Reconciler) awaitDone(over <-chan struct{}) bool {
 
 // checkHost reads the devices of all the host's methods, so that a broken fallback is found before it is needed. The
 // first method that is ready comes first in the result.
-func (r *Reconciler) checkHost(ctx context.Context, s *state, n *corev1.Node) []v1alpha1.HostReadiness {
+func (r *Reconciler) checkHost(ctx context.Context, s *state, pass *power.Pass, n *corev1.Node) []v1alpha1.HostReadiness {
 	if rival := s.otherProfiles[n.Name]; rival != "" {
 		return []v1alpha1.HostReadiness{{NodeName: n.Name, Ready: "False", Reason: v1alpha1.ReasonOverlap, Message: overlapMessage(n.Name, rival)}}
 	}
@@ -84,7 +84,7 @@ func (r *Reconciler) checkHost(ctx context.Context, s *state, n *corev1.Node) []
 		}
 	}
 	var methods []v1alpha1.HostReadiness
-	for _, d := range r.Devices.ForHost(ctx, &s.profile, n, power.HostOf(n)) {
+	for _, d := range pass.ForHost(ctx, &s.profile, n, power.HostOf(n)) {
 		h, again := r.Devices.Readiness(ctx, d, check)
 		if again {
 			s.again.Store(true)

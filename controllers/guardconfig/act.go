@@ -178,8 +178,15 @@ type DeletionGuard struct {
 	// lockedAt is the evidence.Instant at which this process last set the protection. It is zero if that failed, or if
 	// the protection may be removed now.
 	lockedAt atomic.Int64
+	// synced is what the last Sync has made of the objects, and when. It is nil after any other change. mu guards it.
+	synced *syncedGuard
 	// locking lets all holds share one attempt to set the protection.
 	locking singleflight.Group
+}
+
+type syncedGuard struct {
+	locked bool
+	at     evidence.Instant
 }
 
 const (
@@ -224,7 +231,7 @@ func (b *DeletionGuard) recentlyLocked() bool {
 
 // Sync protects the objects while an incident is open, and removes the protection otherwise. The mutex prevents removal
 // between the opening of an incident in this process and its first hold. If two processes both believe that they lead,
-// the next Sync corrects the state.
+// a Sync corrects the state within proveEvery, because only then does it read objects that should not have changed.
 func (b *DeletionGuard) Sync(ctx context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -235,7 +242,15 @@ func (b *DeletionGuard) Sync(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list incidents: %w", err)
 	}
-	return b.setLocked(ctx, open)
+	now := b.Clock.Instant()
+	if last := b.synced; last != nil && last.locked == open && now.Sub(last.at) < proveEvery {
+		return nil
+	}
+	if err := b.setLocked(ctx, open); err != nil {
+		return err
+	}
+	b.synced = &syncedGuard{locked: open, at: now}
+	return nil
 }
 
 func (b *DeletionGuard) incidentOpen(ctx context.Context) (bool, error) {
@@ -249,6 +264,7 @@ func (b *DeletionGuard) incidentOpen(ctx context.Context) (bool, error) {
 // The definition of incidents loses its protection last. If it were deleted first, nothing could show any more that no
 // incident is open, and the others would stay protected for good.
 func (b *DeletionGuard) setLocked(ctx context.Context, lock bool) error {
+	b.synced = nil
 	call, done := context.WithTimeout(ctx, changeTimeout)
 	defer done()
 	failed := make([]error, len(admission.OwnResources)+1)

@@ -477,3 +477,21 @@ func TestDeletionGuardCoversEveryCRD(t *testing.T) {
 		t.Errorf("protected definitions %v, want %v", got, want)
 	}
 }
+
+func TestLongHistoryIsReportedAndKept(t *testing.T) {
+	config := &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}, Spec: v1alpha1.GuardConfigSpec{
+		FenceBudget: v1alpha1.FenceBudget{Count: 2, WindowSeconds: 3600}, IncidentRetention: v1alpha1.IncidentRetention{PerNode: 10, MaxAgeSeconds: 86400}}}
+	s := newTestCluster(t, config)
+	for i := range int32(10) {
+		s.createIncident("full", i+1, 2*time.Hour, func(h *v1alpha1.HostIncident) { h.Status.Pods = make([]v1alpha1.IncidentPod, 500) })
+	}
+	for _, kept := range []int{10, 9} {
+		s.reconcile()
+		s.must(s.Get(t.Context(), client.ObjectKeyFromObject(config), config))
+		if fits := meta.IsStatusConditionTrue(config.Status.Conditions, v1alpha1.ConditionHistoryFits); fits != (kept == 9) || len(s.incidentNames()) != kept {
+			t.Errorf("with perNode %d, %d incidents are left, and they fit: %t", kept, len(s.incidentNames()), fits)
+		}
+		config.Spec.IncidentRetention.PerNode--
+		s.must(s.Update(t.Context(), config))
+	}
+}

@@ -28,7 +28,7 @@ import (
 func (r *Reconciler) record(ctx context.Context, s *state) error {
 	before := s.config.Status.DeepCopy()
 	r.setStatus(s)
-	s.config.Status.BudgetUsed = r.budgetUsed(ctx, s.config.Spec.FenceBudget)
+	r.countIncidents(ctx, &s.config)
 	if equality.Semantic.DeepEqual(*before, s.config.Status) && r.sinceStatusWritten() < writeStatusEvery {
 		return nil
 	}
@@ -40,15 +40,24 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	return nil
 }
 
-// budgetUsed returns the used part of the fence budget, as in "1/2", or "" if the incidents cannot be read.
-func (r *Reconciler) budgetUsed(ctx context.Context, budget v1alpha1.FenceBudget) string {
+// countIncidents sets the used part of the fence budget, as in "1/2", and the condition HistoryFits.
+func (r *Reconciler) countIncidents(ctx context.Context, config *v1alpha1.GuardConfig) {
 	var incidents v1alpha1.HostIncidentList
-	if err := r.Client.List(ctx, &incidents); err != nil {
+	if err := r.Client.List(ctx, &incidents, client.UnsafeDisableDeepCopy); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot count the fence budget, retrying")
-		return ""
+		config.Status.BudgetUsed = ""
+		return
 	}
-	used, allowed := journal.Budget(budget, incidents.Items, r.Clock.Now())
-	return fmt.Sprintf("%d/%d", used, allowed)
+	used, allowed := journal.Budget(config.Spec.FenceBudget, incidents.Items, r.Clock.Now())
+	config.Status.BudgetUsed = fmt.Sprintf("%d/%d", used, allowed)
+	c := metav1.Condition{Type: v1alpha1.ConditionHistoryFits, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonHistoryShort,
+		Message: "few closed incidents are kept", ObservedGeneration: config.Generation, LastTransitionTime: metav1.NewTime(r.Clock.Now())}
+	if size := journal.HistorySize(incidents.Items); size > journal.LongHistory {
+		c.Status, c.Reason = metav1.ConditionFalse, v1alpha1.ReasonHistoryLong
+		c.Message = fmt.Sprintf("the closed incidents are as large as %d small ones. Above %d, listing them may take so long that no node is fenced "+
+			"and no hold ends: lower perNode or maxAgeSeconds in spec.incidentRetention of the GuardConfig", size, journal.SafeHistory)
+	}
+	report.SetCondition(&config.Status.Conditions, c)
 }
 
 // sinceStatusWritten returns the time since this process last wrote the status.

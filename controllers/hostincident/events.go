@@ -14,25 +14,45 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
 // teller sends an event. It may outlive its round.
 type teller func(kind, reason, format string, args ...any)
 
 // event sends an event about the whole node: to its incident, the Node, the apps, their pods on it, and the pods' workloads.
+// On a full node, it goes only to the first two.
 func (r *round) event(kind, reason, format string, args ...any) {
 	r.tellerAbout("")(kind, reason, format, args...)
+}
+
+// isFull reports whether the node has so many apps that events about each would slow their failover down.
+func (r *round) isFull() bool { return len(r.Apps) > plan.MaxReleases }
+
+// news is an event about the node that even the apps of a full node get.
+func (r *round) news(kind, reason, format string, args ...any) {
+	tell := r.tellerAbout("")
+	if r.isFull() {
+		tell = r.tellerTo(r.allApps())
+	}
+	tell(kind, reason, format, args...)
+}
+
+func (r *round) allApps() (all []runtime.Object) {
+	for i := range r.Apps {
+		all = append(all, &r.Apps[i].GuardedStatefulApp)
+	}
+	return all
 }
 
 // tellerAbout returns the teller for the target of an action. An event about one pod or volume does not go to the
 // other apps, which may be a hundred, and other tenants'.
 func (r *round) tellerAbout(target string) teller {
-	if target == "" {
-		all := withWorkloads(slices.Collect(maps.Values(r.Pods)))
-		for i := range r.Apps {
-			all = append(all, &r.Apps[i].GuardedStatefulApp)
-		}
-		return r.tellerTo(all)
+	switch {
+	case target == "" && r.isFull():
+		return r.tellerTo(nil)
+	case target == "":
+		return r.tellerTo(append(withWorkloads(slices.Collect(maps.Values(r.Pods))), r.allApps()...))
 	}
 	app := ""
 	if i := slices.IndexFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.UID == target }); i >= 0 {
@@ -41,6 +61,9 @@ func (r *round) tellerAbout(target string) teller {
 		app = a.App
 	}
 	concerned := r.appNamed(app)
+	if r.isFull() && len(concerned) > 0 {
+		return r.tellerOnlyTo(concerned)
+	}
 	if pod := r.Pods[target]; pod != nil {
 		concerned = append(withWorkloads([]*corev1.Pod{pod}), concerned...)
 	}
@@ -59,24 +82,37 @@ func (r *round) appNamed(key string) []runtime.Object {
 
 // tellerTo returns a teller to the incident, the Node and further objects.
 func (r *round) tellerTo(concerned []runtime.Object) teller {
+	var first []runtime.Object
+	if r.Journal != nil {
+		first = append(first, r.incidentReference())
+	}
+	if r.Node != nil {
+		first = append(first, r.Node)
+	}
+	return r.tellerOnlyTo(append(first, concerned...))
+}
+
+func (r *round) tellerOnlyTo(concerned []runtime.Object) teller {
 	if r.Events == nil {
 		return func(string, string, string, ...any) {}
 	}
-	var incident runtime.Object
-	if r.Journal != nil {
-		incident = &v1alpha1.HostIncident{ObjectMeta: r.Journal.Incident().ObjectMeta}
-	}
-	if r.Node != nil {
-		concerned = append([]runtime.Object{r.Node}, concerned...)
-	}
+	incident := r.incidentReference()
 	return func(kind, reason, format string, args ...any) {
-		if incident != nil {
-			r.Events.Eventf(incident, nil, kind, reason, reason, format, args...)
-		}
 		for _, about := range concerned {
-			r.Events.Eventf(about, incident, kind, reason, reason, format, args...)
+			related := incident
+			if _, itself := about.(*v1alpha1.HostIncident); itself {
+				related = nil
+			}
+			r.Events.Eventf(about, related, kind, reason, reason, format, args...)
 		}
 	}
+}
+
+func (r *round) incidentReference() runtime.Object {
+	if r.Journal == nil {
+		return nil
+	}
+	return &v1alpha1.HostIncident{ObjectMeta: r.Journal.Incident().ObjectMeta}
 }
 
 func withWorkloads(pods []*corev1.Pod) (all []runtime.Object) {

@@ -42,7 +42,11 @@ func (r *round) tellStep(to evidence.IncidentStep) {
 		kind = "Warning"
 	}
 	meaning := report.StepMeaning(r.Journal.Incident().Status.Step)
-	r.event(kind, string(to), "node %s: incident %s is %s: %s", r.Seen.Host.Node, r.Journal.Name(), to, meaning)
+	tell := r.event
+	if to == evidence.StepResolved || to == evidence.StepClosed { // the apps serve again, elsewhere or where they were
+		tell = r.news
+	}
+	tell(kind, string(to), "node %s: incident %s is %s: %s", r.Seen.Host.Node, r.Journal.Name(), to, meaning)
 }
 
 // writeJournal stores the incident's status under its optimistic lock, unless the stored one is alike, and reports whether it
@@ -77,7 +81,7 @@ func (r *round) writeJournal(ctx context.Context, alike journal.Comparison) (wri
 func (r *round) reportConditions(before []metav1.Condition) {
 	for _, kind := range []string{v1alpha1.ConditionBlocked, v1alpha1.ConditionStalled} {
 		if c := eventqueue.Turned(kind, metav1.ConditionTrue, before, r.Journal.Incident().Status.Conditions); c != nil {
-			r.event("Warning", kind, "node %s: %s: %s", r.Seen.Host.Node, c.Reason, c.Message)
+			r.news("Warning", kind, "node %s: %s: %s", r.Seen.Host.Node, c.Reason, c.Message)
 		}
 	}
 }

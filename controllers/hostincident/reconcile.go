@@ -63,6 +63,8 @@ type Reconciler struct {
 
 	firstHolds    callsUnderway
 	watchedLeases watchedLeases
+	// rests has a rest by the name of its host.
+	rests sync.Map
 	// warnedTooNew has the UIDs of the incidents whose journal is known to be of a newer version.
 	warnedTooNew sync.Map
 	// offMu guards journalling an Off command and counting it against the budget (invariant I5). restartMu does the same for
@@ -105,7 +107,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if left := r.Rush.PauseLeft(req.Name); left > 0 {
 		return ctrl.Result{RequeueAfter: left}, nil
 	}
+	if r.restsOn(ctx, req.Name) {
+		return ctrl.Result{RequeueAfter: restPoll}, nil
+	}
 	outcome := r.Handle(ctx, req.Name)
+	if outcome.AwaitsRepair() {
+		r.beginRest(ctx, req.Name)
+		return ctrl.Result{RequeueAfter: restPoll}, nil
+	}
 	if len(outcome.Plan.Actions) == 0 {
 		r.Rush.Pause(req.Name, outcome.Next)
 	}
@@ -117,7 +126,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 func (r *Reconciler) Handle(ctx context.Context, host string) Outcome {
 	cached := r.roundFor(r.Hosts.Cached(ctx, host))
 	if cached.Journal == nil {
-		r.Rush.Note(&cached.Decision) // failing probes and the first holds already cause hundreds of reports
+		r.Rush.Note(&cached.Decision) // the first holds already cause hundreds of reports
 	}
 	unmarked := cached.markNode(ctx)
 	r.watchedLeases.stop(host)

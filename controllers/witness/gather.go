@@ -32,6 +32,9 @@ type state struct {
 	nodeCritical     bool
 	managerNamespace string
 	nodes            []corev1.Node
+	// readyNodes counts those that are Ready, and silent has those of them whose agents do not answer.
+	readyNodes int
+	silent     []string
 
 	// agents is the DaemonSet, nil if there is none.
 	agents *appsv1.DaemonSet
@@ -61,6 +64,14 @@ func (r *Reconciler) gather(ctx context.Context) (*state, error) {
 		return nil, err
 	}
 	s.nodes = slices.DeleteFunc(nodes.Items, func(n corev1.Node) bool { return !manifest.HasAgent(&n) })
+	for _, h := range s.hosts() {
+		if h.Ready {
+			s.readyNodes++
+		}
+	}
+	if r.Silent != nil {
+		s.silent = r.Silent()
+	}
 	return s, nil
 }
 

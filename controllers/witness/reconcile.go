@@ -29,6 +29,8 @@ type Reconciler struct {
 	Authority *certificate.Authority
 	// Image is the container image of the agents.
 	Image string
+	// Silent returns the Ready Nodes whose agents have long been unheard. It may be nil.
+	Silent func() []string
 }
 
 const (

@@ -29,7 +29,8 @@ func (r *Reconciler) record(ctx context.Context, s *state) (settled bool, err er
 	if c.Reason == v1alpha1.ReasonWitnessesReady {
 		c.Status = metav1.ConditionTrue
 	}
-	settled = c.Reason == v1alpha1.ReasonWitnessesReady || c.Reason == v1alpha1.ReasonWitnessesDisabled
+	awaitsNodes := c.Reason == v1alpha1.ReasonWitnessesUnready && s.readyNodes < len(s.nodes) && int(s.agents.Status.NumberReady) >= s.readyNodes
+	settled = awaitsNodes || c.Reason == v1alpha1.ReasonWitnessesReady || c.Reason == v1alpha1.ReasonWitnessesDisabled
 	c.Message = foreign.Cut(c.Message, 4000)
 	old := meta.FindStatusCondition(s.config.Status.Conditions, c.Type)
 	if old != nil && old.Reason == c.Reason && old.Message == c.Message && old.ObservedGeneration == c.ObservedGeneration {
@@ -69,6 +70,8 @@ func (s *state) readyReason() (reason, message string) {
 	switch {
 	case st.ObservedGeneration < s.agents.Generation || all == 0:
 		return v1alpha1.ReasonRollingOut, "the agents are being started"
+	case len(s.silent) > 0 && (st.UpdatedNumberScheduled >= all || manifest.MayHoldWatchdog(s.agents)): // a replacement by hand may take months
+		return s.silentReason()
 	case st.UpdatedNumberScheduled < all && manifest.MayHoldWatchdog(s.agents):
 		return v1alpha1.ReasonRollingOut, replaceByHandMessage(s.agents)
 	case st.UpdatedNumberScheduled < all:
@@ -79,6 +82,15 @@ func (s *state) readyReason() (reason, message string) {
 	default:
 		return v1alpha1.ReasonWitnessesReady, fmt.Sprintf("%d agents are ready", all)
 	}
+}
+
+func (s *state) silentReason() (reason, message string) {
+	reason, w := v1alpha1.ReasonWitnessesSilent, s.config.Spec.Witness
+	if len(s.silent) >= s.readyNodes {
+		reason = v1alpha1.ReasonAllWitnessesSilent
+	}
+	return reason, fmt.Sprintf("the witness agents on %s have not answered for two minutes: open port %d to the managers and port %d between the nodes, "+
+		"and read the logs of their pods in namespace %s", hostList(s.silent), w.Port, w.GossipPort, manifest.Namespace)
 }
 
 // priorityWarning says how to protect agents that a kubelet may evict. It returns "" if there are none.

@@ -213,6 +213,14 @@ func TestAgentsEnabledAndDisabled(t *testing.T) {
 		s.must(s.Status().Update(s.Context(), agents))
 		s.reconcile()
 		s.expectCondition(c.status, c.reason, c.words)
+
+		s.reconciler.Silent = func() []string { return []string{"a", "b"} }
+		s.reconcile()
+		if c.reason != v1alpha1.ReasonRollingOut {
+			c.reason, c.words = v1alpha1.ReasonAllWitnessesSilent, "on a, b have not answered"
+		}
+		s.expectCondition(metav1.ConditionFalse, c.reason, c.words)
+		s.reconciler.Silent = nil
 	}
 
 	c = s.config()

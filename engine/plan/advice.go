@@ -116,7 +116,8 @@ func remedy(f *facts, plan Plan) block {
 	case r.What != IntentReturn && slices.Contains(endingRefusals, r.By), r.By == CheckStillBanned, r.By == CheckBannedByDriver:
 		return block{}
 	case !f.seen.Node.Read || !f.seen.Lease.Read || !f.seen.Listed:
-		return block{BlockBlind, "the Node, its Lease or its pods cannot be read. Repair the manager's access to the API server: its log has the errors"}
+		return block{BlockBlind, "the Node, its Lease or its pods cannot be read. Repair the manager's access to the API server: its log has the errors. " +
+			"If the list of incidents is late, lower spec.incidentRetention of the GuardConfig"}
 	case r.By == CheckModePaused || r.By == CheckModeShadow:
 		return block{BlockModeNotEnforce, "an app on the node is Paused or in mode Shadow, so the incident cannot go on: set its spec.mode to Enforce. status.settings names the app"}
 	case r.By == CheckNotCleanedUp:

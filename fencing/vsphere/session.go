@@ -141,7 +141,7 @@ func (s *session) failure(err error) error {
 		}
 		return fmt.Errorf("%w: %w", fencing.ErrUnreachable, https.Explain(err, s.target.Credentials.Password, s.target.Credentials.Username))
 	case *types.InvalidLogin, *types.PasswordExpired:
-		return fmt.Errorf("%w: correct username, with its domain as in NAME@vsphere.local, and password; or unlock the account", fencing.ErrLoginRejected)
+		return fmt.Errorf("%w: correct username, with its domain as in NAME@vsphere.local, and password; or unlock the account; or renew the password, which by default expires after 90 days", fencing.ErrLoginRejected)
 	case *types.NoPermission:
 		return fmt.Errorf("%w: the account lacks the privilege %s: give it a role with that privilege on the VM or its folder", fencing.ErrDenied, s.quote(fault.PrivilegeId))
 	default:

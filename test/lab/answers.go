@@ -32,6 +32,11 @@ func (h *Host) RejectAgentPort() error {
 		fmt.Sprintf("fib saddr type local ip daddr %s tcp dport %d reject with tcp reset", h.Address(), wire.Port))
 }
 
+// BlockAgentPort drops what the other hosts and their pods send to the port of this one's witness agent.
+func (h *Host) BlockAgentPort() error {
+	return h.answerFor("agent port blocked", "filter", fmt.Sprintf("ip daddr %s tcp dport %d drop", h.Address(), wire.Port))
+}
+
 // EndAnswers undoes these faults.
 func (h *Host) EndAnswers() error {
 	return h.lab.faults().Undo(h.record(faultAnswer), func() error { return h.onOtherHosts(h.removeAnswers()) })

@@ -37,7 +37,8 @@ func planPins(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, name strin
 	case profile.Status.ObservedGeneration != profile.Generation:
 		return nil, cluster.Problemf(cluster.CodeOther, "the manager has not yet tried the devices of FencingProfile %s: run this again in a few seconds", name)
 	case len(certificates) == 0:
-		return nil, cluster.Problemf(cluster.CodeNotNeeded, "no device that FencingProfile %s lists has shown a certificate that is not trusted", name)
+		return nil, cluster.Problemf(cluster.CodeNotNeeded, "no device that FencingProfile %s lists has shown a certificate that is not trusted. "+
+			"If a device has renewed a certificate that was pinned, remove its option certificateSHA256, and run this again", name)
 	}
 	ch := &change{answer: "yes", action: cluster.ActionPin, do: func(ctx context.Context) error { return c.Update(ctx, profile) },
 		done: "pinned; if the profile comes from git, copy it there, as kubectl guard setup --bmcs now prints it"}

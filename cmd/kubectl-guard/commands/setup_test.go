@@ -417,3 +417,24 @@ func TestSetupNamesThePortsThatItLeavesAside(t *testing.T) {
 	s.setUp(s.file("node,bmc,Port,Power Port,Support\nnode-1,192.0.2.1,12,3,gold\n"))
 	s.says(`column "Port" is not read`, `column "Power Port" is not read`, "address: 192.0.2.1\n", "no: Support")
 }
+
+func TestSetupShortensOnlyTheHistoryOfANewLargeCluster(t *testing.T) {
+	for _, c := range []struct {
+		nodes           int
+		key, body, says string
+	}{
+		{50, "GuardConfig /cluster", "spec: {}", "no: lowers incidentRetention"},
+		{100, "GuardConfig /cluster", "spec: {}", "perNode: 5"},
+		{501, "GuardConfig /cluster", "spec: {}", "maxAgeSeconds: 86400"},
+		{100, "GuardConfig /cluster", "spec: {incidentRetention: {perNode: 20}}", "perNode: 20"},
+		{100, "HostIncident /past", "", "no: lowers incidentRetention"},
+	} {
+		s := newSite(t, "", "")
+		for n := range c.nodes {
+			s.addNode(n+1, "", "")
+		}
+		s.add(c.key, c.body)
+		s.setUp("")
+		s.says(c.says)
+	}
+}

@@ -11,10 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 )
 
 func (p *planner) readConfig() {
@@ -92,6 +94,25 @@ func (p *planner) planAgents() {
 	}
 }
 
+// fitRetention shortens the history of a new, large cluster, where each outage of the control plane leaves an incident for every node.
+func (p *planner) fitRetention(config *unstructured.Unstructured) {
+	const day = 24 * 60 * 60
+	keep := v1alpha1.IncidentRetention{PerNode: 10, MaxAgeSeconds: 30 * day}
+	chosen := !slices.Contains([]v1alpha1.IncidentRetention{{}, keep}, p.config.Spec.IncidentRetention)
+	if len(p.nodes)*int(keep.PerNode) <= journal.LongHistory || chosen || p.agentsDecided() {
+		return
+	}
+	if history, _ := p.list(v1alpha1.GroupVersion.String(), "HostIncident", client.Limit(1)); len(history) > 0 {
+		return
+	}
+	days, perNode := 30, journal.LongHistory/len(p.nodes)
+	if perNode == 0 {
+		days, perNode = 1, 1
+	}
+	set(config, fields{"perNode": perNode, "maxAgeSeconds": days * day}, "spec", "incidentRetention")
+	p.found("This file lowers incidentRetention, because the closed incidents of %d nodes could slow down a failover.", len(p.nodes))
+}
+
 // writeConfig adds the GuardConfig as the first object. It has all stored settings, because applying a file removes those that only an
 // earlier file had.
 func (p *planner) writeConfig() {
@@ -109,6 +130,7 @@ func (p *planner) writeConfig() {
 	if _, has, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "witness", "watchdog"); !has && w.Watchdog != nil {
 		set(o, w.Watchdog, "spec", "witness", "watchdog")
 	}
+	p.fitRetention(o)
 	set(o, p.namespaces(), "metadata", "annotations", annotationNamespaces)
 	others := p.Objects
 	p.Objects = nil

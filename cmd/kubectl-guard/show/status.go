@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // Status is what `kubectl guard status` shows.
@@ -237,13 +238,16 @@ func summarizeByApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp, m v1alph
 	return summary
 }
 
+// harmless are the reasons of false conditions that somebody has chosen, that pass, or that only follow from a node which is down.
+var harmless = []string{v1alpha1.ReasonModeObserve, v1alpha1.ReasonWitnessesDisabled, v1alpha1.ReasonRollingOut, v1alpha1.ReasonWitnessesUnready}
+
 // problems returns the conditions that say that something cannot be guarded, observed or fenced.
 func problems(s *cluster.State) []Problem {
 	out := []Problem{}
 	add := func(object string, conditions []metav1.Condition, kinds ...string) {
 		for _, kind := range kinds {
 			if c := meta.FindStatusCondition(conditions, kind); c != nil && c.Status == metav1.ConditionFalse &&
-				c.Reason != v1alpha1.ReasonModeObserve {
+				!slices.Contains(harmless, c.Reason) {
 				out = append(out, Problem{object, c.Reason, c.Message})
 				if kind == v1alpha1.ConditionAccepted {
 					return // the others follow from it
@@ -252,10 +256,13 @@ func problems(s *cluster.State) []Problem {
 		}
 	}
 	if s.Config != nil {
-		add("the cluster", s.Config.Status.Conditions, v1alpha1.ConditionPoliciesEffective)
+		add("the cluster", s.Config.Status.Conditions, v1alpha1.ConditionPoliciesEffective, v1alpha1.ConditionWitnessesReady, v1alpha1.ConditionHistoryFits)
 	}
 	for i := range s.Profiles {
 		add("FencingProfile "+s.Profiles[i].Name, s.Profiles[i].Status.Conditions, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable)
+		if broken := inventory.BrokenMethods(&s.Profiles[i].Status); len(broken) > 0 {
+			out = append(out, Problem{"FencingProfile " + s.Profiles[i].Name, broken[0].Reason, describeBroken(broken)})
+		}
 		if st := &s.Profiles[i].Status; st.DrillFailedAt != nil {
 			out = append(out, Problem{"FencingProfile " + s.Profiles[i].Name, "DrillFailed", describeFailedDrill(st)})
 		}
@@ -265,6 +272,15 @@ func problems(s *cluster.State) []Problem {
 			v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable)
 	}
 	return out
+}
+
+func describeBroken(broken []v1alpha1.HostReadiness) string {
+	first := broken[0]
+	text := fmt.Sprintf("node %s can still be fenced, but not by method %s: %s", first.NodeName, first.Method, first.Message)
+	if len(broken) > 1 {
+		text += fmt.Sprintf(". status.otherMethods has %d more such entries", len(broken)-1)
+	}
+	return text
 }
 
 func describeFailedDrill(st *v1alpha1.FencingProfileStatus) string {

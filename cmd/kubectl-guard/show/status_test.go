@@ -19,3 +19,18 @@ func TestStatusQuotesPodThatDoesNotStart(t *testing.T) {
 		t.Errorf("without an incident, the status says %q", got)
 	}
 }
+
+func TestStatusShowsDefencesThatHaveDecayed(t *testing.T) {
+	for reasons, want := range map[[2]string]int{
+		{v1alpha1.ReasonWitnessesSilent, v1alpha1.ReasonDeviceDenied}:   2,
+		{v1alpha1.ReasonWitnessesDisabled, v1alpha1.ReasonHostUnlisted}: 0,
+	} {
+		s := &cluster.State{Config: &v1alpha1.GuardConfig{}, Profiles: make([]v1alpha1.FencingProfile, 1)}
+		s.Config.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionWitnessesReady, Status: metav1.ConditionFalse, Reason: reasons[0]}}
+		s.Profiles[0].Status.Readiness = []v1alpha1.HostReadiness{{NodeName: "a", Ready: "True"}}
+		s.Profiles[0].Status.OtherMethods = []v1alpha1.HostReadiness{{NodeName: "a", Ready: "False", Reason: reasons[1]}}
+		if got := problems(s); len(got) != want {
+			t.Errorf("with %v, the problems are %v", reasons, got)
+		}
+	}
+}

@@ -92,7 +92,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 			if byUID[p.Name].Status.Phase == corev1.PodPending && host.AwaitsArming(p) {
 				continue // as for a pod that has no host yet
 			}
-			f := Pod{Result: host.WithTypical(host.Worst(p), p, s.Config.Spec.Witness.Enabled), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
+			f := Pod{Result: host.WithTypical(host.Worst(p), p, inventory.AgentsAnswer(&s.Config)), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
 				Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
 			if host.OnlyDetaches() {
 				f.Detaching = ptr.To(host.WhyNotDetach(p))
@@ -164,10 +164,13 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 	host.Maintenance.Left, _, err = v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now())
 	host.Maintenance.Set = err == nil
 	host.WantsWatchdog = s.Config.Spec.Witness.Enabled && s.Config.Spec.Witness.Watchdog != nil
-	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !s.Config.Spec.Witness.Enabled || r.Prober.Leases == nil {
+	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !inventory.AgentsAnswer(&s.Config) || r.Prober.Leases == nil {
 		host.Unobservable = len(unreachable) > 0 && !answers
-	} else if l := r.Prober.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == observation.BootID(&node) {
-		host.ResetWithin = l.ResetWithin
+	}
+	if s.Config.Spec.Witness.Enabled && r.Prober.Leases != nil { // a watchdog needs only the API server
+		if l := r.Prober.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == observation.BootID(&node) {
+			host.ResetWithin = l.ResetWithin
+		}
 	}
 	host.Unobservable = host.Unobservable || r.Prober.SharedAddress(name) != ""
 	return host, true

@@ -161,11 +161,23 @@ func (w Options) pod() corev1.PodSpec {
 		c.Args = append(c.Args, "--init-name-file="+pathInitName)
 		pod.Volumes = append(pod.Volumes, hostPathVolume("init-name", hostInitName, corev1.HostPathFile))
 		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "init-name", MountPath: pathInitName, ReadOnly: true})
+		addLastingToken(&pod)
 		// Only a privileged container can use a device of the host. Mounting the device instead would prevent the agent
 		// from starting on hosts without it.
 		c.SecurityContext.Privileged, c.SecurityContext.AllowPrivilegeEscalation, c.SecurityContext.Capabilities = ptr.To(true), nil, nil
 	}
 	return pod
+}
+
+// addLastingToken lets the agent write its Lease while no kubelet replaces its token, which on some clusters lasts only an hour.
+// The token ends with its pod.
+func addLastingToken(pod *corev1.PodSpec) {
+	const name, year = "lasting-token", 365 * 24 * 60 * 60
+	token := &corev1.ServiceAccountTokenProjection{Path: path.Base(wire.LastingToken), ExpirationSeconds: ptr.To[int64](year)}
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{
+		Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{{ServiceAccountToken: token}}}}})
+	c := &pod.Containers[0]
+	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: path.Dir(wire.LastingToken), ReadOnly: true})
 }
 
 // addBus mounts the system's D-Bus if the agent needs it.

@@ -5,7 +5,6 @@ package podcache
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,23 +26,34 @@ func (o *UncachedPods) NewInformer(from toolscache.ListerWatcher, example runtim
 	return toolscache.NewSharedIndexInformer(from, example, resync, indexers)
 }
 
+// podsPerPage is how many pods are in memory before they are filtered, if the API server cannot stream the first list.
+const podsPerPage = 500
+
+// listInPages names no version, because for the informer's "0" the API server ignores the limit.
+func (o *UncachedPods) listInPages(ctx context.Context, from toolscache.ListerWithContext) (runtime.Object, error) {
+	kept, listed := &corev1.PodList{}, newPodIndex()
+	for {
+		list, err := from.ListWithContext(ctx, metav1.ListOptions{Limit: podsPerPage, Continue: kept.Continue})
+		page, ok := list.(*corev1.PodList)
+		if err != nil || !ok {
+			return list, err
+		}
+		for i := range page.Items {
+			if keeps, _ := listed.update(&page.Items[i]); keeps {
+				kept.Items = append(kept.Items, page.Items[i])
+			}
+		}
+		if kept.ListMeta = page.ListMeta; kept.Continue == "" {
+			o.replace(listed)
+			return kept, nil
+		}
+	}
+}
+
 func (o *UncachedPods) filter(from toolscache.ListerWatcherWithContext) *toolscache.ListWatch {
-	var listed *podIndex // the pods of the pages so far
 	return &toolscache.ListWatch{
-		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
-			list, err := from.ListWithContext(ctx, options)
-			pods, ok := list.(*corev1.PodList)
-			if err != nil || !ok {
-				return list, err
-			}
-			if options.Continue == "" || listed == nil {
-				listed = newPodIndex()
-			}
-			pods.Items = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { keeps, _ := listed.update(&p); return !keeps })
-			if pods.Continue == "" {
-				o.replace(listed)
-			}
-			return pods, nil
+		ListWithContextFunc: func(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+			return o.listInPages(ctx, from)
 		},
 		WatchFuncWithContext: func(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
 			events, err := from.WatchWithContext(ctx, options)

@@ -238,3 +238,21 @@ func TestNewInformer(t *testing.T) {
 		t.Errorf("the address of the uncached pod belongs to %v", got)
 	}
 }
+
+// An API server that cannot stream the first list sends all pods at once for the version "0".
+func TestFirstListComesInPages(t *testing.T) {
+	pages := map[string]*corev1.PodList{
+		"":     {ListMeta: metav1.ListMeta{Continue: "next"}, Items: []corev1.Pod{*pod("a", "10.0.0.1"), *pod("db-0", "10.0.0.2", withClaim)}},
+		"next": {ListMeta: metav1.ListMeta{ResourceVersion: "9"}, Items: []corev1.Pod{*pod("db-1", "10.0.0.3", withClaim)}},
+	}
+	o := &UncachedPods{}
+	list, err := o.filter(&toolscache.ListWatch{ListWithContextFunc: func(_ context.Context, asked metav1.ListOptions) (runtime.Object, error) {
+		if asked.ResourceVersion != "" || asked.Limit == 0 {
+			t.Errorf("the request has no effective limit: %+v", asked)
+		}
+		return pages[asked.Continue], nil
+	}}).ListWithContext(t.Context(), metav1.ListOptions{ResourceVersion: "0", Limit: 500})
+	if all, _ := list.(*corev1.PodList); err != nil || len(all.Items) != 2 || all.ResourceVersion != "9" || len(o.ByAddress("10.0.0.1")) != 1 {
+		t.Errorf("the cache gets %v, %v", list, err)
+	}
+}

@@ -92,6 +92,8 @@ type Agents struct {
 	// hosts are the listed hosts, and suspects those that the peers probe.
 	hosts, suspects map[string]Host
 	peers           map[string]*peer
+	// silentSince has the Ready hosts whose agents are not heard.
+	silentSince map[string]evidence.Instant
 	// updated is closed and replaced whenever a request for a view has ended.
 	updated    chan struct{}
 	counts     map[ErrorKind]uint64
@@ -156,6 +158,7 @@ func (w *Agents) updatePeers(ctx context.Context, list HostList, asking *sync.Wa
 		w.hosts[h.Node] = h
 	}
 	w.forget()
+	w.noteSilence()
 	var chosen []Host
 	if w.on {
 		chosen = w.choosePeers()

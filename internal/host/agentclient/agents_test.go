@@ -750,3 +750,23 @@ func TestRestartAsksAgentOfSameHost(t *testing.T) {
 		}
 	})
 }
+
+func TestSilentAgents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := prepareAgentsFixture(t, "a", "b", "c")
+		c.OwnHost = "h" // its agent is not asked
+		c.begin()
+		after := func(d time.Duration, change func(), want ...string) {
+			t.Helper()
+			c.cluster.set(change)
+			if c.pass(d); !slices.Equal(c.Silent(), want) {
+				t.Errorf("%v are silent, want %v", c.Silent(), want)
+			}
+		}
+		after(110*time.Second, func() { c.cluster.mute["a"] = true })
+		after(time.Minute, func() {}, "a")
+		after(10*time.Second, func() { c.hostList.Hosts[1].Ready = false })
+		after(3*time.Minute, func() { c.cluster.mute["b"], c.cluster.mute["c"] = true, true }, "b", "c", "h")
+		after(time.Minute, func() { clear(c.cluster.mute) })
+	})
+}

@@ -156,7 +156,7 @@ func (l *look) gatherForIncident(ctx context.Context) {
 func (l *look) gatherIncident(ctx context.Context) {
 	var list v1alpha1.HostIncidentList
 	if _, err := request(ctx, func(c context.Context) error { return l.from.List(c, &list, client.UnsafeDisableDeepCopy) }); err != nil {
-		logf.FromContext(ctx).Error(err, "Cannot list incidents; using the cache")
+		logf.FromContext(ctx).Error(err, "Cannot list incidents; using the cache. If they are too many, lower spec.incidentRetention of the GuardConfig")
 		l.Seen.Listed = false
 		if err := l.Cache.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
 			return

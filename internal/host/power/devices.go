@@ -16,8 +16,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -145,13 +143,13 @@ func (d Device) Address() string {
 // ForHost returns the devices of a host in order of level, with credentials. The host gives the boot and the machine that
 // they are for. A method that cannot be used is returned with its error.
 func (d *Devices) ForHost(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host) []Device {
-	return d.lookUp(ctx, profile, node, host, false)
+	return d.NewPass().ForHost(ctx, profile, node, host)
 }
 
 // ForDrill is ForHost without the results of earlier drills: a device that reports no identity can be commanded. The
 // drill's plan commands only one that has turned off together with its host.
 func (d *Devices) ForDrill(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host) []Device {
-	return d.lookUp(ctx, profile, node, host, true)
+	return d.NewPass().lookUp(ctx, profile, node, host, true)
 }
 
 // HostOf returns the boot and the machine that a Node shows.
@@ -159,7 +157,7 @@ func HostOf(n *corev1.Node) evidence.Host {
 	return evidence.Host{Node: n.Name, BootID: observation.BootID(n), SystemUUID: observation.SystemUUID(n), ProviderID: n.Spec.ProviderID}
 }
 
-func (d *Devices) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host, drill bool) []Device {
+func (d *Pass) lookUp(ctx context.Context, profile *v1alpha1.FencingProfile, node *corev1.Node, host evidence.Host, drill bool) []Device {
 	var out []Device
 	status, node := &profile.Status, NodeOf(node, host)
 	for level, l := range profile.Spec.Levels {
@@ -240,7 +238,7 @@ func (d *Devices) joinDevices(node *corev1.Node, systemUUID string, parts []Devi
 }
 
 // checkedDevice returns one device of a host. Its error says why it cannot be used.
-func (d *Devices) checkedDevice(ctx context.Context, with v1alpha1.DeviceMethod, node *corev1.Node, host evidence.Host, verified bool) Device {
+func (d *Pass) checkedDevice(ctx context.Context, with v1alpha1.DeviceMethod, node *corev1.Node, host evidence.Host, verified bool) Device {
 	dev, err := d.device(ctx, with, node)
 	dev.verified = verified
 	if !dev.pinned {
@@ -259,7 +257,7 @@ func (d *Devices) checkedDevice(ctx context.Context, with v1alpha1.DeviceMethod,
 	return dev
 }
 
-func (d *Devices) device(ctx context.Context, with v1alpha1.DeviceMethod, node *corev1.Node) (Device, error) {
+func (d *Pass) device(ctx context.Context, with v1alpha1.DeviceMethod, node *corev1.Node) (Device, error) {
 	dev := Device{target: fencing.Target{Node: node.Name}}
 	if with.Driver == "" {
 		return dev, fmt.Errorf("%w: it names no driver", fencing.ErrInvalidTarget)
@@ -292,19 +290,4 @@ func (d *Devices) device(ctx context.Context, with v1alpha1.DeviceMethod, node *
 	}
 	dev.target.Credentials, err = d.credentials(ctx, secret)
 	return dev, err
-}
-
-func (d *Devices) credentials(ctx context.Context, ref *v1alpha1.SecretReference) (fencing.Credentials, error) {
-	if ref == nil {
-		return fencing.Credentials{}, fmt.Errorf("%w: neither the node nor the method has a credentialsSecretRef", fencing.ErrSecretMissing)
-	}
-	var s corev1.Secret
-	err := d.Secrets.Get(ctx, types.NamespacedName{Namespace: d.Namespace, Name: ref.Name}, &s)
-	switch {
-	case apierrors.IsNotFound(err):
-		return fencing.Credentials{}, fmt.Errorf("%w: create Secret %s/%s with the keys username and password", fencing.ErrSecretMissing, d.Namespace, ref.Name)
-	case err != nil:
-		return fencing.Credentials{}, fmt.Errorf("read Secret %s/%s: %w", d.Namespace, ref.Name, err)
-	}
-	return fencing.ParseCredentials(d.Namespace+"/"+ref.Name, s.Data)
 }

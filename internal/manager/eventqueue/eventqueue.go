@@ -14,8 +14,6 @@ import (
 	"k8s.io/client-go/tools/reference"
 	"k8s.io/client-go/util/flowcontrol"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
-
-	"github.com/holdfast-dev/holdfast/internal/manager/rush"
 )
 
 const (
@@ -28,9 +26,6 @@ const (
 
 // Queue is an events.EventRecorder that returns at once and sends later, in order.
 type Queue struct {
-	// Rush keeps all events back while a full node fails over. It may be nil.
-	Rush *rush.Hosts
-
 	recorder events.EventRecorder
 	scheme   *runtime.Scheme
 	waiting  chan *event
@@ -71,7 +66,7 @@ func (q *Queue) Start(ctx context.Context) error {
 	for {
 		select {
 		case e := <-q.waiting:
-			if q.Rush.Await(ctx); limit.Wait(ctx) != nil {
+			if limit.Wait(ctx) != nil {
 				return nil
 			}
 			q.send(e)

@@ -13,11 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/utils/clock"
-
-	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/manager/rush"
 )
 
 type sent struct {
@@ -61,21 +56,4 @@ func TestLongMessagesAreCutToWhatAnEventTakes(t *testing.T) {
 			t.Errorf("%T sends %d bytes: %.1100s", to, len(got), got)
 		}
 	}
-}
-
-func TestEventsWaitForARush(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		out := make(channelRecorder, 1)
-		q := New(out, clientgoscheme.Scheme)
-		q.Rush = rush.New(clock.RealClock{})
-		q.Rush.Note(&plan.Decision{Seen: evidence.Snapshot{Journal: evidence.Journal{Step: evidence.StepReleasing, Pods: 60}}})
-		go func() { _ = q.Start(t.Context()) }() // ends with the test
-		q.Eventf(&corev1.Pod{}, nil, corev1.EventTypeWarning, "Held", "Held", "it is held")
-		if synctest.Wait(); len(out) > 0 {
-			t.Error("the event was sent during the rush")
-		}
-		if e := <-out; e.message != "it is held" {
-			t.Errorf("sent %+v after the rush", e)
-		}
-	})
 }

@@ -37,6 +37,7 @@ var (
 		"When a leader last reported that it is working. The leader reports every 30 s.")
 	policiesProven = describe("policies_proven_timestamp_seconds",
 		"When the leader last verified that the API server enforces Holdfast's admission policies. It tests that every five minutes.")
+	configCondition = describe("config_condition", "Always 1. There is a series for each condition of the GuardConfig.", "condition", "status", "reason")
 
 	heldPods               = describe("held_pods", "The number of the app's pods that are held.", "namespace", "app")
 	heldPodsDown           = describe("held_pods_down", "The number of held pods that fail their probes.", "namespace", "app")
@@ -66,8 +67,10 @@ var (
 
 	fenceDeviceReady = describe("fence_device_ready", "1 if Holdfast could fence the node now, otherwise 0.", "profile", "node")
 	hostObservable   = describe("host_observable",
-		"1 if this replica can reach the kubelet's port 10250 on the node, or if witness agents are enabled. Otherwise 0, and Holdfast "+
+		"1 if this replica can reach the kubelet's port 10250 on the node, or if witness agents answer. Otherwise 0, and Holdfast "+
 			"might be unable to confirm a future hang of the node. Only nodes in a FencingProfile have this metric.", "node")
+	fenceMethodBroken = describe("fence_method_broken_nodes",
+		"The number of nodes for which this method does not work, while another one can still fence them. Absent if there are none.", "profile", "method")
 	drillFailed = describe("drill_failed",
 		"1 from the failure of a drill of the FencingProfile until a drill passes. Otherwise 0.", "profile")
 	fenceBudgetAllowed = describe("fence_budget_allowed",

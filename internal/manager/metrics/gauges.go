@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // openSteps are the steps of open incidents.
@@ -26,6 +27,9 @@ func (o *objects) config(send sender, now time.Time) {
 		used, allowed := journal.Budget(config.Spec.FenceBudget, o.hostIncidents.Items, now)
 		send(fenceBudgetUsed, float64(used))
 		send(fenceBudgetAllowed, float64(allowed))
+	}
+	for _, c := range config.Status.Conditions {
+		send(configCondition, 1, c.Type, string(c.Status), c.Reason)
 	}
 	send(lastObserved, timestamp(config.Status.LastObserved))
 	send(policiesProven, timestamp(config.Status.PoliciesProvenAt))
@@ -87,11 +91,18 @@ func sendConditions(send sender, app *v1alpha1.GuardedStatefulApp) {
 
 func (o *objects) hosts(send sender, unreachable UnreachableHosts) {
 	// Agents observe hosts that the manager cannot reach.
-	agents := len(o.configs.Items) > 0 && o.configs.Items[0].Spec.Witness.Enabled
+	agents := len(o.configs.Items) > 0 && inventory.AgentsAnswer(&o.configs.Items[0])
 	sent := map[string]bool{}
 	for i := range o.profiles.Items {
 		profile := &o.profiles.Items[i]
 		send(drillFailed, boolValue(profile.Status.DrillFailedAt != nil), profile.Name)
+		broken := map[string]int{}
+		for _, h := range inventory.BrokenMethods(&profile.Status) {
+			broken[h.Method]++
+		}
+		for method, nodes := range broken {
+			send(fenceMethodBroken, float64(nodes), profile.Name, method)
+		}
 		for _, h := range profile.Status.Readiness {
 			send(fenceDeviceReady, boolValue(h.Ready == "True"), profile.Name, h.NodeName)
 			if sent[h.NodeName] { // two profiles may select a host

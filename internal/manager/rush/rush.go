@@ -1,8 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rush knows which full nodes are failing over. Reports about their apps then wait, because a hundred statuses and a
-// thousand Events would take the time of the manager and of the API server from the releases.
+// Package rush knows which full nodes are failing over. The statuses of their apps then wait, because a hundred of them
+// would take the time of the manager and of the API server from the releases.
 package rush
 
 import (
@@ -71,20 +71,9 @@ func isRush(d *plan.Decision) bool {
 	case j.Step == evidence.StepRecovering:
 		return j.StepFor < maxWait
 	default:
-		suspected := d.Found.Class == verdict.Silent || manyHaveJustFailed(d.Seen.Apps) || d.Plan.Has(plan.Action{Kind: plan.OpenIncident})
+		suspected := d.Found.Class == verdict.Silent || d.Plan.Has(plan.Action{Kind: plan.OpenIncident})
 		return suspected && !j.ProofRecorded && j.StepFor < maxWait
 	}
-}
-
-// manyHaveJustFailed is the first sign of a lost host. Its Lease is late only up to lastsFor later.
-func manyHaveJustFailed(apps []evidence.App) bool {
-	failed := 0
-	for i := range apps {
-		if since := apps[i].FailingFor; since > 0 && since < lastsFor {
-			failed++
-		}
-	}
-	return failed > plan.MaxReleases
 }
 
 // Pause notes that a host in a rush has nothing to do until its next look is due. Each of its pods and probes
@@ -130,9 +119,7 @@ func (h *Hosts) some(wanted func(host string) bool) bool {
 	return false
 }
 
-// Await returns when no host is in a rush, or the context has ended.
-func (h *Hosts) Await(ctx context.Context) { h.await(ctx, false) }
-
+// await returns when some host is in a rush, or when none is, or when the context has ended.
 func (h *Hosts) await(ctx context.Context, some bool) {
 	for h.Any() != some && ctx.Err() == nil {
 		select {
@@ -150,7 +137,7 @@ const gcPercent = 300
 func (h *Hosts) Start(ctx context.Context) error {
 	for h.await(ctx, true); ctx.Err() == nil; h.await(ctx, true) {
 		usual := debug.SetGCPercent(gcPercent)
-		h.Await(ctx)
+		h.await(ctx, false)
 		debug.SetGCPercent(usual)
 	}
 	return nil

@@ -33,7 +33,7 @@ func TestRushEnds(t *testing.T) {
 		"all apps serve again":       func(d *plan.Decision) { d.Seen.Journal.Step = evidence.StepResolved },
 		"a successor does not start": func(d *plan.Decision) { d.Seen.Journal.Step, d.Seen.Journal.StepFor = evidence.StepRecovering, maxWait },
 		"only the applications are down": func(d *plan.Decision) {
-			d.Seen.Journal.Step, d.Seen.Apps = "", slices.Repeat([]evidence.App{{FailingFor: lastsFor}}, plan.MaxReleases+1)
+			d.Seen.Journal.Step, d.Seen.Apps = "", slices.Repeat([]evidence.App{{FailingFor: time.Second}}, plan.MaxReleases+1)
 		},
 		"the pods are only held":    func(d *plan.Decision) { d.Seen.Journal.Step = evidence.StepHolding },
 		"one round releases all":    func(d *plan.Decision) { d.Seen.Journal.Pods = plan.MaxReleases },
@@ -55,7 +55,7 @@ func TestRushEndsWithoutFurtherDecisions(t *testing.T) {
 		h := New(clock.RealClock{})
 		h.Note(releasing())
 		began := time.Now()
-		if h.Await(t.Context()); time.Since(began) != lastsFor {
+		if h.await(t.Context(), false); time.Since(began) != lastsFor {
 			t.Errorf("it has lasted for %s, want %s", time.Since(began), lastsFor)
 		}
 	})
@@ -83,19 +83,6 @@ func TestGarbageIsCollectedAsUsualAfterARush(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestFlappingAppsDoNotProlongARush(t *testing.T) {
-	now := clocktesting.NewFakeClock(time.Unix(0, 0))
-	h, flapping := New(now), releasing(func(d *plan.Decision) {
-		d.Seen.Journal.Step, d.Seen.Apps = "", slices.Repeat([]evidence.App{{FailingFor: time.Second}}, plan.MaxReleases+1)
-	})
-	for _, want := range []bool{true, true, false, false} {
-		if h.Note(flapping); h.Any() != want {
-			t.Errorf("at %d s there is a rush: %t", now.Now().Unix(), h.Any())
-		}
-		now.Step(lastsFor / 2)
-	}
 }
 
 func TestOnlyARushPauses(t *testing.T) {

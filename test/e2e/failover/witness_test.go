@@ -7,6 +7,7 @@ package failover
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,7 +26,27 @@ func TestCase8Witnesses(t *testing.T) {
 		{"kubelet and agent stop, the application answers", false, kubeletAndAgentStop},
 		{"connections to a lost pod are reset", false, connectionsReset},
 		{"connections are recycled when a member comes", false, connectionsRecycled},
+		{"a firewall closes the port of the agents", false, agentsFallSilent},
 	}, networkVariants...)...)
+}
+
+func agentsFallSilent(t *testing.T) {
+	s := startScenario(t, freeHost)
+	s.enableAgents()
+	for _, h := range s.Lab.Hosts() {
+		s.Must(h.BlockAgentPort())
+	}
+	_, err := s.Kubectl(s.ctx, "wait", "guardconfig/cluster", "--for=condition=WitnessesReady=False", "--timeout=4m")
+	s.Must(err)
+	condition := s.Stage.Run("get", "guardconfig/cluster", `-o=jsonpath={.status.conditions[?(@.type=="WitnessesReady")]}`)
+	if !strings.Contains(condition, v1alpha1.ReasonWitnessesSilent) {
+		s.Errorf("the condition is %s", condition)
+	}
+	for _, h := range s.Lab.Hosts() {
+		s.Must(h.EndAnswers())
+	}
+	s.Stage.Run("wait", "guardconfig/cluster", "--for=condition=WitnessesReady", "--timeout=2m")
+	s.checkNothingFenced()
 }
 
 // enableAgents runs agents on every host for the scenario, which may restart kubelets.

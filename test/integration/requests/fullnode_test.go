@@ -22,10 +22,11 @@ var (
 	readsTake  = flag.Duration("reads-take", 0, "by how long TestFullNode delays each read of the manager")
 )
 
-// TestFullNode counts from the loss of a node until the last successor runs, and the writes of status until all apps show that.
+// TestFullNode counts from the loss of a node until the last successor runs, all apps show that, and the last Event is sent.
 func TestFullNode(t *testing.T) {
-	const apps, maxRequestsEach, maxStatusesEach = 60, 25, 3
-	c, delayReads := start(t, cluster.Size{Hosts: 10, Apps: apps, Tenants: *namespaces})
+	const apps, maxRequestsEach, maxStatusesEach = 60, 35, 3
+	site := start(t, cluster.Size{Hosts: 10, Apps: apps, Tenants: *namespaces})
+	c := site.Cluster
 	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
 	defer cancel()
 	_, _, host := c.App(0)
@@ -35,20 +36,21 @@ func TestFullNode(t *testing.T) {
 	awaitApps(t, c, v1alpha1.ConditionReady)
 	awaitApps(t, c, v1alpha1.ConditionObservable)
 	countUntilQuiet(t, c, 2*time.Second)
-	delayReads(*readsTake)
+	site.delayReads(*readsTake)
 	began := time.Now()
 	if err := c.MoveApps(ctx, 0, apps, plan.MaxReleases); err != nil {
 		t.Fatal(err)
 	}
-	got := count(t, c)
-	t.Logf("%d requests in %s: %s", got.Sum(), time.Since(began).Round(time.Second), got)
+	took := time.Since(began).Round(time.Second)
 	awaitApps(t, c, v1alpha1.ConditionApplicationHealthy)
+	got := countUntilQuiet(t, c, 3*time.Second+*readsTake)
+	t.Logf("%d requests, and %s until the last successor ran: %s", got.Sum(), took, got)
 	const perNamespace = 4 // for its list of held pods, and for its dry runs
 	if n, most := got.Sum(), apps*maxRequestsEach+(*namespaces-1)*perNamespace; n > most {
 		t.Errorf("%d requests, want at most %d", n, most)
 	}
 	const statuses = "update guardedstatefulapps/status"
-	if n := got[statuses] + count(t, c)[statuses]; n < apps || n > apps*maxStatusesEach {
+	if n := got[statuses]; n < apps || n > apps*maxStatusesEach {
 		t.Errorf("%d writes of an app's status, want %d to %d", n, apps, apps*maxStatusesEach)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -29,17 +30,18 @@ const (
 	// do not depend on when they begin. At most periodsAtRest such checks fall into it.
 	restTime      = 30 * time.Second
 	periodsAtRest = 2
-	// restAttempts is how many periods are counted until one keeps the limits. A busy machine delays the played kubelets and
-	// applications, and the manager then rightly reads a host's state. Work that it does at rest shows in every period.
-	restAttempts = 4
-	// answersRecordedWithin is how long the record of answers may stand still before it is complete. A new pod enters it with
-	// the next report of its kubelet, which comes every 10 s.
-	answersRecordedWithin = 14 * time.Second
-	// maxWrites is the limit of 0.1 writes per second, applied to restTime, and one more on its edge.
-	maxWrites = 4
-	// maxRequests limits all requests in 10 s at rest. They include a check of the API server every 1.5 s and the reads
-	// of the admission configuration. Dry runs are counted apart, because the manager sends one a second.
-	maxRequests = 30
+	// restAttempts is how many periods are counted until one keeps the limits. In the first, the lost node is still read often.
+	// A busy machine delays the played kubelets and applications, and the manager then rightly reads a host's state.
+	// Work that it does at rest shows in every period.
+	restAttempts = 5
+	// maxWrites has the record of answers of each replica twice, the statuses of the GuardConfig, the profile and the incident, and
+	// two more on the edge of the period.
+	maxWrites = 9
+	// maxRequests limits all requests in restTime. They include a check of the API server every 1.5 s, the reads of the
+	// admission configuration, and a reading of the lost node. Dry runs are counted apart, because the manager sends one a second.
+	maxRequests = 75
+	// maxMeanwhile allows for those while something else is counted.
+	maxMeanwhile = 40
 	// maxUnderway allows for one dry run each in the apps' namespace, in Holdfast's and in none, and for rounding.
 	maxUnderway = 4
 	// maxRequestsPerApp limits the requests that put an app under guard: its finalizer, the label of its pod, of that pod's
@@ -60,7 +62,9 @@ const (
 var largeKinds = []string{"pods", "nodes", "leases", "persistentvolumes", "persistentvolumeclaims", "volumeattachments", "replicasets", "guardedstatefulapps", "hostincidents"}
 
 func TestRequests(t *testing.T) {
-	c, _ := start(t, cluster.Size{Hosts: 20, Pods: 100, Apps: 20})
+	site := start(t, cluster.Size{Hosts: 20, Pods: 100, Apps: 20})
+	c, standby := site.Cluster, site.startStandby(t)
+	must(t, c.AddBMCs(t.Context(), c.Hosts...))
 	t.Run("when apps are put under guard", func(t *testing.T) {
 		count(t, c)
 		if err := c.GuardAll(t.Context()); err != nil {
@@ -70,8 +74,8 @@ func TestRequests(t *testing.T) {
 		awaitApps(t, c, v1alpha1.ConditionApplicationHealthy)
 		got := countUntilQuiet(t, c, 2*time.Second)
 		t.Logf("when %d apps were put under guard: %s", c.Apps, got)
-		if n := got.Sum() - got.DryRuns(); n > maxRequests+c.Apps*maxRequestsPerApp {
-			t.Errorf("%d requests, want at most %d", n, maxRequests+c.Apps*maxRequestsPerApp)
+		if n := got.Sum() - got.DryRuns(); n > maxMeanwhile+c.Apps*maxRequestsPerApp {
+			t.Errorf("%d requests, want at most %d", n, maxMeanwhile+c.Apps*maxRequestsPerApp)
 		}
 		if err := excessLists(got, maxStrayLists); err != nil {
 			t.Error(err)
@@ -79,6 +83,11 @@ func TestRequests(t *testing.T) {
 	})
 
 	t.Run("at rest", func(t *testing.T) {
+		awaitApps(t, c, v1alpha1.ConditionReady)
+		site.failOver(t, 5) // its node then awaits a repair
+		if count(t, c).DryRuns() == 0 {
+			t.Error("the manager sends no dry runs")
+		}
 		var excess error
 		for range restAttempts {
 			if excess = excessAtRest(t, c); excess == nil {
@@ -107,11 +116,21 @@ func TestRequests(t *testing.T) {
 		})
 		got := count(t, c)
 		t.Logf("when %d hosts were lost: %s", lostHosts, got)
-		if n := got.Sum() - got.DryRuns(); n > maxRequests+lostHosts*maxRequestsPerHost {
-			t.Errorf("%d requests, want at most %d", n, maxRequests+lostHosts*maxRequestsPerHost)
+		if n := got.Sum() - got.DryRuns(); n > maxMeanwhile+lostHosts*maxRequestsPerHost {
+			t.Errorf("%d requests, want at most %d", n, maxMeanwhile+lostHosts*maxRequestsPerHost)
 		}
 		if err := excessLists(got, maxLists); err != nil {
 			t.Error(err)
+		}
+	})
+
+	t.Run("on a standby", func(t *testing.T) {
+		if queued := queueDepths(t, standby); len(queued) > 0 {
+			t.Errorf("it has queues, which it never drains: %q", queued)
+		}
+		needed, warm := site.watchesOf(t, site.leader), site.watchesOf(t, standby)
+		if missing := needed.Difference(warm); len(missing) > 0 || !needed.Has("pods") {
+			t.Errorf("a takeover would start informers for %v, of %v", sets.List(missing), sets.List(needed))
 		}
 	})
 }
@@ -119,7 +138,6 @@ func TestRequests(t *testing.T) {
 // excessAtRest counts the requests of one period, and returns the limits that they exceed.
 func excessAtRest(t *testing.T, c *cluster.Cluster) (excess error) {
 	t.Helper()
-	countUntilQuiet(t, c, answersRecordedWithin)
 	began := time.Now()
 	count(t, c)
 	if err := c.BackdateStatus(t.Context(), time.Hour); err != nil {
@@ -128,55 +146,18 @@ func excessAtRest(t *testing.T, c *cluster.Cluster) (excess error) {
 	time.Sleep(restTime)
 	got := count(t, c)
 	got["patch guardedstatefulapps/status"] -= c.Apps // updates of Age
-	t.Logf("at rest: %s", got)
-	if n, most := got.DryRuns(), int(time.Since(began).Seconds())+maxUnderway; n == 0 || n > most {
-		excess = fmt.Errorf("%d dry runs, want 1 to %d", n, most)
+	t.Logf("%d at rest, apart from dry runs and leader election: %s", got.Sum()-got.DryRuns(), got)
+	if n, most := got.DryRuns(), int(time.Since(began).Seconds())+maxUnderway; n > most {
+		excess = fmt.Errorf("%d dry runs, want at most %d", n, most)
 	}
 	if n := got.Writes(); n > maxWrites {
 		excess = errors.Join(excess, fmt.Errorf("%d writes in %s, want at most %d", n, restTime, maxWrites))
 	}
-	if n, most := got.Sum()-got.DryRuns(), maxRequests*int(restTime/(10*time.Second)); n > most {
+	if n, most := got.Sum()-got.DryRuns(), maxRequests; n > most {
 		excess = errors.Join(excess, fmt.Errorf("%d requests in %s, want at most %d", n, restTime, most))
 	}
-	got["list all hostincidents"] -= periodsAtRest // the check also looks for incidents that have expired
-	return errors.Join(excess, excessLists(got, 0))
-}
-
-// start starts a cluster with a single manager without leader election: losing the Lease on a busy machine would change
-// the counts.
-func start(t *testing.T, size cluster.Size) (c *cluster.Cluster, delayReads func(time.Duration)) {
-	t.Helper()
-	dir := t.TempDir()
-	binary, err := cluster.Build(t.Context(), dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err = cluster.Start(t.Context(), dir, size)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	if err := c.Fill(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if delayReads, err = c.AddProxy(); err != nil {
-		t.Fatal(err)
-	}
-	manager, err := c.StartManager(binary, "--leader-elect=false")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(manager.Stop)
-	waitUntil(t, "the admission policies to be proven", func() (bool, error) {
-		var config v1alpha1.GuardConfig
-		err := c.Admin.Get(t.Context(), client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config)
-		return meta.IsStatusConditionTrue(config.Status.Conditions, v1alpha1.ConditionPoliciesEffective), client.IgnoreNotFound(err)
-	})
-	return c, delayReads
+	got["list all hostincidents"] -= periodsAtRest  // the check also looks for incidents that have expired
+	return errors.Join(excess, excessLists(got, 1)) // for the reading of the lost node
 }
 
 func waitUntil(t *testing.T, what string, is func() (bool, error)) {

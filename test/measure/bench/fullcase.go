@@ -43,6 +43,8 @@ type fullBench struct {
 	// pair are the two hosts of the apps. All run on the first.
 	pair []string
 	apps []string
+	// lastMove is when Holdfast has last moved all apps.
+	lastMove time.Time
 }
 
 // addApps starts apps until there are n.
@@ -125,6 +127,19 @@ func (b *fullBench) guard(ctx context.Context, guarded bool) error {
 	})
 }
 
+// awaitRest waits until the work of the last case has ended: Kubernetes' refused evictions, which it repeats for a minute, and
+// Holdfast's Events.
+func (b *fullBench) awaitRest(ctx context.Context) error {
+	known := -1
+	return await.Every(ctx, faultInterval, "the end of the last case's work", func() (bool, error) {
+		var events corev1.EventList
+		err := b.cluster.Client.List(ctx, &events, client.MatchingFields{"reportingComponent": "holdfast"})
+		quiet := len(events.Items) == known
+		known = len(events.Items)
+		return quiet && time.Since(b.lastMove) > time.Minute, err
+	})
+}
+
 // runCase cuts the power of the host with the apps, just after a renewal of its Lease, and restores it when all
 // apps run on the other.
 func (b *fullBench) runCase(ctx context.Context, by mover) (m moves, err error) {
@@ -134,7 +149,7 @@ func (b *fullBench) runCase(ctx context.Context, by mover) (m moves, err error) 
 	if err != nil {
 		return m, err
 	}
-	if err := errors.Join(b.guard(ctx, by == byHoldfast), wait(ctx, faultInterval)); err != nil {
+	if err := errors.Join(b.guard(ctx, by == byHoldfast), b.awaitRest(ctx)); err != nil {
 		return m, err
 	}
 	old, err := b.readyPods(ctx)
@@ -160,6 +175,9 @@ func (b *fullBench) runCase(ctx context.Context, by mover) (m moves, err error) 
 	}
 	if m, err = followMoves(pods, old.Items, fault); err != nil {
 		return m, err
+	}
+	if by == byHoldfast {
+		b.lastMove = time.Now()
 	}
 	slices.Reverse(b.pair)
 	if err := b.restoreHost(ctx, host); err != nil {

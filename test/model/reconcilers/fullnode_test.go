@@ -235,3 +235,21 @@ func TestLifeWhileAppsAreReadStopsTheRelease(t *testing.T) {
 		s.check(shown, "the false reading has given no proof")
 	})
 }
+
+func TestAppsOfAFullNodeAreToldOnlyTheirNews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, api := newStory(t)
+		s.setUp("12 more apps")
+		s.say("host loses power")
+		s.run(2 * time.Minute)
+		s.say("device ipmi")
+		s.await("the successors", 3*time.Minute, func() bool { return s.Journal.Step == evidence.StepResolved })
+		told := map[string]int{}
+		for _, reason := range api().toldApps {
+			told[reason]++
+		}
+		if want := map[string]int{"Held": 12, "Blocked": 12, "Stalled": 12, "Released": 12, "Resolved": 12}; !maps.Equal(told, want) {
+			t.Errorf("the apps were told %v, want %v", told, want)
+		}
+	})
+}

@@ -17,26 +17,38 @@ import (
 )
 
 func TestAlertsFireAndStaySilent(t *testing.T) {
+	tests := map[string]string{}
+	for _, r := range installed(t).Groups[0].Rules {
+		tests[r.Alert] = read(t, filepath.Join("testdata", r.Alert+".yaml"))
+	}
+	testRules(t, tests)
+}
+
+// testRules runs promtool's tests, given by name, on the installed rules.
+func testRules(t *testing.T, tests map[string]string) {
+	t.Helper()
 	dir, alerts := t.TempDir(), installed(t)
-	arguments := []string{"test", "rules"}
 	for _, r := range alerts.Groups[0].Rules {
 		delete(r.Annotations, "runbook_url") // checked by TestEveryAlertHasARunbook
-		text := read(t, filepath.Join("testdata", r.Alert+".yaml"))
-		file := filepath.Join(dir, r.Alert+".yaml")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		arguments = append(arguments, file)
 	}
 	text, err := yaml.Marshal(alerts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "rules.yaml"), text, 0o600); err != nil {
-		t.Fatal(err)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(dir, "rules.yaml"), text, 0o600))
+	arguments := []string{"test", "rules"}
+	for name, test := range tests {
+		file := filepath.Join(dir, name+".yaml")
+		must(t, os.WriteFile(file, []byte(test), 0o600))
+		arguments = append(arguments, file)
 	}
 	if output, err := exec.CommandContext(t.Context(), promtool(t), arguments...).CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, output)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -33,21 +33,29 @@ func (p *power) Set(_ context.Context, on bool) error {
 	return nil
 }
 
-// AddBMC gives a host a BMC that speaks Redfish, and a FencingProfile. Switching the host on does not boot it.
-func (h *Host) AddBMC(ctx context.Context) error {
+// AddBMC gives a host a BMC and a FencingProfile of its own.
+func (h *Host) AddBMC(ctx context.Context) error { return h.cluster.AddBMCs(ctx, h) }
+
+// AddBMCs gives hosts BMCs that speak Redfish, with one FencingProfile and one Secret. Switching a host on does not boot it.
+func (c *Cluster) AddBMCs(ctx context.Context, hosts ...*Host) error {
 	const user, password = "holdfast", "scale"
-	server := httptest.NewTLSServer(&redfish.Service{UUID: uuid(3, h.number), User: user, Password: password, Machine: &power{}})
-	context.AfterFunc(h.cluster.ctx, server.Close)
-	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: admission.DefaultNamespace, Name: h.Name},
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: admission.DefaultNamespace, Name: hosts[0].Name},
 		StringData: map[string]string{"username": user, "password": password}}
-	device := &v1alpha1.DeviceMethod{Driver: "redfish", Options: map[string]string{driver.OptionCertificateAuthority: string(authority)},
-		CredentialsSecretRef: &v1alpha1.SecretReference{Name: secret.Name}, Hosts: []v1alpha1.HostDevice{{NodeName: h.Name, Address: server.URL}}}
-	profile := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: h.Name}, Spec: v1alpha1.FencingProfileSpec{
-		NodeSelector: *selector(map[string]string{corev1.LabelHostname: h.Name}),
+	device := &v1alpha1.DeviceMethod{Driver: "redfish", CredentialsSecretRef: &v1alpha1.SecretReference{Name: secret.Name}}
+	selected := metav1.LabelSelectorRequirement{Key: corev1.LabelHostname, Operator: metav1.LabelSelectorOpIn}
+	for _, h := range hosts {
+		server := httptest.NewTLSServer(&redfish.Service{UUID: uuid(3, h.number), User: user, Password: password, Machine: &power{}})
+		context.AfterFunc(c.ctx, server.Close)
+		authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}) // the same for all
+		device.Options = map[string]string{driver.OptionCertificateAuthority: string(authority)}
+		device.Hosts = append(device.Hosts, v1alpha1.HostDevice{NodeName: h.Name, Address: server.URL})
+		selected.Values = append(selected.Values, h.Name)
+	}
+	profile := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: secret.Name}, Spec: v1alpha1.FencingProfileSpec{
+		NodeSelector: metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{selected}},
 		Levels:       []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "bmc", Device: device}}}},
 	}}
-	return h.cluster.create(ctx, "kubectl", secret, profile)
+	return c.create(ctx, "kubectl", secret, profile)
 }
 
 // Boot brings a lost host back with another boot ID. Its pods go first, as under the out-of-service taint.

@@ -14,7 +14,7 @@ tests:
     - exp_labels: {severity: warning, node: host-1}
       exp_annotations:
         summary: Holdfast could not tell that node host-1 hangs.
-        description: Port 10250 of the node does not answer a manager, and no agents run. If the node hangs, its pods may be held and not moved.
+        description: Port 10250 of the node does not answer a manager, and no witness agents answer. If the node hangs, its pods may be held and not moved.
 - name: is silent when the host answers again
   interval: 1m
   input_series:
