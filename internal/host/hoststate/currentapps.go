@@ -7,12 +7,14 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // currentApps has apps in the [appVersion] that the API server has. One that does not exist is empty, and so guards nothing.
@@ -23,7 +25,32 @@ const (
 	minListed = 3
 	// itemsPerGet is how many items of a list of metadata cost the API server as much as a request for one app.
 	itemsPerGet = 20
+	// listAgainAfter is how long single requests replace lists that keep failing.
+	listAgainAfter = 30 * time.Second
 )
+
+// listFailures remembers whether the lists of apps fail. They cover the apps of other nodes too, so single requests may still
+// succeed. After only one failure, another list is cheaper and likelier to succeed than all of those.
+type listFailures struct {
+	mu     sync.Mutex
+	inARow int
+	last   evidence.Instant
+}
+
+func (l *listFailures) note(err error, now evidence.Instant) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last = now
+	if l.inARow++; err == nil {
+		l.inARow = 0
+	}
+}
+
+func (l *listFailures) keepFailing(now evidence.Instant) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.inARow >= 2 && now.Sub(l.last) < listAgainAfter
+}
 
 // willReadApps starts readApps, and returns the function that awaits its result.
 func (r *Reader) willReadApps(ctx context.Context, keys []types.NamespacedName) func() (currentApps, error) {
@@ -63,7 +90,7 @@ func (r *Reader) readApps(ctx context.Context, keys []types.NamespacedName) (cur
 // whole version of an app that has Holdfast's finalizer.
 func (r *Reader) confirmByList(ctx context.Context, keys []types.NamespacedName) (currentApps, error) {
 	apps := currentApps{}
-	if len(keys) < minListed {
+	if len(keys) < minListed || r.appLists.keepFailing(r.Clock.Instant()) {
 		return apps, nil
 	}
 	scope := client.InNamespace(keys[0].Namespace)
@@ -76,8 +103,9 @@ func (r *Reader) confirmByList(ctx context.Context, keys []types.NamespacedName)
 	}
 	var list metav1.PartialObjectMetadataList
 	list.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("GuardedStatefulAppList"))
-	if _, err := request(ctx, func(c context.Context) error { return r.Live.List(c, &list, scope) }); err != nil {
-		return apps, nil //nolint:nilerr // the list covers the apps of other nodes too, so the single requests may still succeed
+	_, err := request(ctx, func(c context.Context) error { return r.Live.List(c, &list, scope) })
+	if r.appLists.note(err, r.Clock.Instant()); err != nil {
+		return nil, err
 	}
 	listed := map[types.NamespacedName]appVersion{}
 	for i := range list.Items {

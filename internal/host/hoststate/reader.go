@@ -92,6 +92,7 @@ type Reader struct {
 	observeOnly bool
 	api         *observation.APIContact
 	suspicions  *suspicions
+	appLists    listFailures
 	// createdAt is when its process started.
 	createdAt evidence.Instant
 

@@ -165,7 +165,7 @@ func TestStaleAppPermitsNothing(t *testing.T) {
 	}
 }
 
-// TestSlowReadsAddNoWork compares the requests of a failover, without its events.
+// TestSlowReadsAddNoWork compares the requests of a failover.
 func TestSlowReadsAddNoWork(t *testing.T) {
 	t.Parallel()
 	count := func(takes func(kind string) time.Duration) (requests int) {
@@ -176,8 +176,8 @@ func TestSlowReadsAddNoWork(t *testing.T) {
 			api().readTakes = takes
 			s.say("host loses power")
 			s.await("the successors", 3*time.Minute, func() bool { return s.Journal.Step == evidence.StepResolved })
-			for kind, n := range api().requests {
-				requests += when(kind != "create Event", n)
+			for _, n := range api().requests {
+				requests += n
 			}
 			t.Log(s.Clock(), requests, api().requests)
 		})

@@ -215,6 +215,7 @@ func TestFailoverNeedsNoListOfApps(t *testing.T) {
 		s, api := newStory(t)
 		s.setUp("3 more apps; device ipmi")
 		api().appListFails = true
+		api().readTakes = func(kind string) time.Duration { return when(kind == "GuardedStatefulAppList", 2*time.Second) }
 		s.say("host loses power")
 		s.awaitRelease(time.Minute)
 	})
