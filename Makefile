@@ -287,13 +287,13 @@ docs: bin/crd-ref-docs ## Generate docs/reference from the code, the manifests a
 ##@ Check
 
 .PHONY: test
-test: ## Lint, and run all tests that need only Go: the stories, a sample of both laws, the real reconcilers. SHORT= runs the full laws.
-	@MAKE=$(MAKE) hack/stages verify-mutants lint $(if $(SHORT),test-unit,test-long); result=$$?; \
-		printf '\n%s\n%s\n' "Not run: the tests that need an API server, real servers or a lab, the packaging and the race detector." \
-			"make test-cluster runs them, as root. make help-all lists the longer suites."; exit $$result
+test: ## Run all tests that need only Go: the stories, a sample of both laws, the real reconcilers. SHORT= runs the full laws.
+	@MAKE=$(MAKE) hack/stages $(if $(SHORT),test-unit,test-long); result=$$?; \
+		printf '\n%s\n%s\n' "Not run: make lint, the tests that need an API server, real servers or a lab, the packaging and the race detector." \
+			"make test-cluster runs the last three, as root. make help-all lists the longer suites."; exit $$result
 
 .PHONY: test-unit
-test-unit: bin/gotestsum ## Run the same tests without the linter.
+test-unit: bin/gotestsum ### Run the tests of make test with a sample of their random cases.
 	@$(untagged) -short $(TESTFLAGS) $(all_packages)
 
 .PHONY: test-cluster
@@ -310,7 +310,7 @@ qualify-%:
 	@hack/qualify entry $(VERSION) $*
 
 .PHONY: test-long
-test-long: bin/gotestsum ### Run the tests of make test with all their random cases, and without the linter.
+test-long: bin/gotestsum ### Run the tests of make test with all their random cases.
 	@$(untagged) $(TESTFLAGS) $(all_packages)
 
 .PHONY: test-servers

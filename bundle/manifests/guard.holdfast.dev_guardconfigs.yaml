@@ -429,6 +429,10 @@ spec:
               leader:
                 description: Leader names the replica of the manager that is the leader.
                 type: string
+              managerVersion:
+                description: ManagerVersion is the version of Holdfast that the leader
+                  runs. Versions before 0.8.0 leave it empty.
+                type: string
               observedGeneration:
                 description: ObservedGeneration is the generation of the spec that
                   this status describes.

@@ -69,6 +69,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/manager/metrics"
 	"github.com/holdfast-dev/holdfast/internal/manager/retention"
 	"github.com/holdfast-dev/holdfast/internal/manager/rush"
+	"github.com/holdfast-dev/holdfast/internal/version"
 )
 
 // apiTimeout bounds the requests of the fencer and the canary, which have no watches. A timeout on the other clients
@@ -178,6 +179,7 @@ func run(o options) error {
 	if err := setupLogs(o.verbose); err != nil {
 		return fmt.Errorf("set up logs: %w", err)
 	}
+	ctrl.Log.Info("Starting Holdfast's manager", "version", version.Number)
 	if err := setHTTP2Pings(); err != nil {
 		return err
 	}

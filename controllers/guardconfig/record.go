@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
+	"github.com/holdfast-dev/holdfast/internal/version"
 )
 
 // record writes the status if it changed, and otherwise every writeStatusEvery.
@@ -69,6 +70,7 @@ func (r *Reconciler) setStatus(s *state) {
 	st := &s.config.Status
 	now := metav1.Time{Time: r.Clock.Now()}
 	st.ObservedGeneration, st.Leader = s.config.Generation, r.Self
+	st.ManagerVersion = version.Number
 	c := metav1.Condition{Type: v1alpha1.ConditionPoliciesEffective, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoliciesEffective,
 		ObservedGeneration: s.config.Generation, LastTransitionTime: now}
 	switch {

@@ -37,16 +37,18 @@ func promiseTable(mutants []mutant) string {
 	var out strings.Builder
 	out.WriteString("| promise | tests that fail without it | mutants |\n|---|---|---|\n")
 	for _, promise := range promises {
-		var tests, names []string
+		var tests []string
 		for _, m := range byPromise[promise] {
-			names = append(names, "`"+m.name+"`")
 			tests = append(tests, m.testNames()...)
 		}
 		slices.Sort(tests)
-		fmt.Fprintf(&out, "| %s | %s | %s |\n", promise, strings.Join(slices.Compact(tests), ", "), strings.Join(names, ", "))
+		fmt.Fprintf(&out, "| %s | %s | %d |\n", promise, strings.Join(slices.Compact(tests), ", "), len(byPromise[promise]))
 	}
 	return out.String()
 }
+
+// alternative matches one test in the pattern of -run. A bar within parentheses belongs to it.
+var alternative = regexp.MustCompile(`(\([^)]*\)|[^|])+`)
 
 // testNames returns the tests that must fail with the mutant, or their packages where no test is named.
 func (m mutant) testNames() []string {
@@ -56,8 +58,8 @@ func (m mutant) testNames() []string {
 		if i := slices.Index(kill, "-run"); i >= 0 && i+1 < len(kill) {
 			names = kill[i+1]
 		}
-		for _, name := range strings.Split(strings.Trim(names, "'\""), "|") {
-			out = append(out, "`"+strings.Trim(name, "^$")+"`")
+		for _, name := range alternative.FindAllString(strings.Trim(names, "'\""), -1) {
+			out = append(out, "`"+strings.ReplaceAll(strings.Trim(name, "^$"), "|", `\|`)+"`")
 		}
 	}
 	return out

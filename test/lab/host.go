@@ -265,22 +265,6 @@ func (h *Host) StartKubelet(ctx context.Context) error {
 	return h.lab.faults().Undo(h.record(faultKubelet), func() error { return h.switchKubelet(ctx, true) })
 }
 
-// ReconfigureKubelet restarts the kubelet of a host with power, with other fields of KubeletConfiguration than the
-// lab's. Without fields it restores the lab's configuration. Containers keep running, and the configuration outlives
-// losses of power.
-func (h *Host) ReconfigureKubelet(ctx context.Context, fields map[string]any) error {
-	if !h.Powered() {
-		return h.offError()
-	}
-	if err := h.configureKubelet(fields); err != nil {
-		return err
-	}
-	if err := h.switchKubelet(ctx, false); err != nil {
-		return err
-	}
-	return h.switchKubelet(ctx, true)
-}
-
 func (h *Host) switchKubelet(ctx context.Context, running bool) error {
 	if h.entry.Guest && h.Powered() {
 		return h.switchGuestKubelet(ctx, running)

@@ -36,7 +36,7 @@ func (h *Host) configure() error {
 			return err
 		}
 	}
-	if err := h.configureKubelet(nil); err != nil {
+	if err := h.configureKubelet(); err != nil {
 		return err
 	}
 	proxy, err := json.MarshalIndent(h.lab.proxyConfig(h.entry.Name, h.Address()), "", "  ")
@@ -68,8 +68,8 @@ func (h *Host) configure() error {
 	return nil
 }
 
-// configureKubelet writes the kubelet's configuration, with settings that differ from the lab's own.
-func (h *Host) configureKubelet(settings map[string]any) error {
+// configureKubelet writes the kubelet's configuration.
+func (h *Host) configureKubelet() error {
 	config := h.kubeletConfig()
 	if h.lab.cloud() {
 		i, err := h.Instance()
@@ -78,7 +78,6 @@ func (h *Host) configureKubelet(settings map[string]any) error {
 		}
 		maps.Copy(config, i.kubeletSettings())
 	}
-	maps.Copy(config, settings)
 	text, err := json.MarshalIndent(config, "", "  ")
 	if err != nil {
 		return err

@@ -8,21 +8,20 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
-)
 
-// version is the Makefile's VERSION. It stands here so that go install gets it too, and hack/release overrides it.
-var version = "0.8.0"
+	"github.com/holdfast-dev/holdfast/internal/version"
+)
 
 // fullVersion adds the commit, if the build has recorded one.
 func fullVersion() string {
 	if info, known := debug.ReadBuildInfo(); known {
 		for _, s := range info.Settings {
 			if s.Key == "vcs.revision" {
-				return fmt.Sprintf("%s (commit %.8s)", version, s.Value)
+				return fmt.Sprintf("%s (commit %.8s)", version.Number, s.Value)
 			}
 		}
 	}
-	return version
+	return version.Number
 }
 
 func newVersion(sh *shell) *cobra.Command {

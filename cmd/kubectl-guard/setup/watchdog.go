@@ -82,7 +82,8 @@ func (p *planner) planWatchdog(agentsRun bool) {
 	w.Watchdog = &v1alpha1.WitnessWatchdog{Device: "/dev/watchdog0", Identities: []string{unknownIdentity},
 		ContactSeconds: forecast.PatientContactSeconds, TimeoutSeconds: forecast.PatientTimeoutSeconds}
 	p.Before = append(p.Before, Step{"Read the risks of the watchdog, and check that each node meets its requirements: " + manual(watchdogGuide+"#hardware-watchdog") +
-		". Run this on each kind of node, and write what it prints in place of " + unknownIdentity + " in this file. List only hardware that you have seen reset a machine.",
+		". Run this on each kind of node, and write what it prints in place of " + unknownIdentity + " in this file. " +
+		"Try the reset on every node first: " + manual(watchdogGuide+"#try-the-reset-on-each-node") + ".",
 		[]string{readIdentity}})
 	if slices.ContainsFunc(p.nodes, func(n corev1.Node) bool { return isLinux(&n) && distribution(&n) != talos }) {
 		p.Before = append(p.Before, Step{"Run this on each node with systemd. A watchdog gives no proof if systemd can take it over, or put the node to sleep.", []string{

@@ -31,6 +31,8 @@ type Status struct {
 	Problems    []Problem             `json:"weaknesses"`
 	// Observed are the failures of hosts with apps in mode Observe.
 	Observed []Observation `json:"observed"`
+	// ManagerVersion is empty if the GuardConfig tells none.
+	ManagerVersion string `json:"managerVersion,omitempty"`
 }
 
 // IncidentSummary describes an incident that is open, or still holds pods.
@@ -87,6 +89,9 @@ type Problem struct {
 func NewStatus(s *cluster.State) Status {
 	out := Status{Warnings: warnings(s), Incidents: summarizeIncidents(s), Apps: []App{}, Hosts: []Host{}, Problems: problems(s),
 		Observed: observations(s), HeldVolumes: heldVolumes(s)}
+	if s.Config != nil {
+		out.ManagerVersion = s.Config.Status.ManagerVersion
+	}
 	for i := range s.Apps {
 		out.Apps = append(out.Apps, describeApp(s, &s.Apps[i]))
 	}
@@ -308,6 +313,9 @@ func (st Status) Print(p *Page, s *cluster.State) {
 	st.printNotStarted(p)
 	st.printTables(p)
 	printObservations(p, s, st.Observed)
+	if st.ManagerVersion != "" {
+		p.Title("The manager runs Holdfast " + st.ManagerVersion + ".")
+	}
 }
 
 func (summary IncidentSummary) print(p *Page, s *cluster.State) {

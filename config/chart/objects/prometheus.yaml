@@ -218,8 +218,8 @@ spec:
         severity: warning
     - alert: HoldfastHostNotObservable
       annotations:
-        description: Port 10250 of the node does not answer a manager, and no agents
-          run. If the node hangs, its pods may be held and not moved.
+        description: Port 10250 of the node does not answer a manager, and no witness
+          agents answer. If the node hangs, its pods may be held and not moved.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostnotobservable
         summary: Holdfast could not tell that node {{ $labels.node }} hangs.
       expr: min by (node) (holdfast_host_observable) == 0
@@ -235,6 +235,64 @@ spec:
       for: 2m
       labels:
         severity: critical
+    - alert: HoldfastWitnessAgentsFail
+      annotations:
+        description: The condition WitnessesReady of the GuardConfig says which, and
+          why.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastwitnessagentsfail
+        summary: Witness agents are enabled, but some do not work.
+      expr: max(holdfast_config_condition{condition="WitnessesReady",reason=~"AgentsSilent|AllAgentsSilent|AgentsFailing|NamespaceMissing"})
+      for: 15m
+      labels:
+        severity: warning
+    - alert: HoldfastFenceMethodBroken
+      annotations:
+        description: Another method can still fence them. The field status.otherMethods
+          of the profile says what is wrong.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfencemethodbroken
+        summary: Method {{ $labels.method }} of FencingProfile {{ $labels.profile
+          }} does not work for some nodes.
+      expr: max by (profile, method) (holdfast_fence_method_broken_nodes) > 0
+      for: 15m
+      labels:
+        severity: warning
+    - alert: HoldfastFallbackLost
+      annotations:
+        description: It would have within the last week. The field status.ifHostGoesDark
+          of the app says what is missing.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfallbacklost
+        summary: App {{ $labels.namespace }}/{{ $labels.app }} would no longer move
+          if its node died together with its BMC.
+      expr: max by (namespace, app) (holdfast_if_host_goes_dark{mode="Enforce",outcome="StaysHeld"})
+        and on (namespace, app) max_over_time(holdfast_if_host_goes_dark{outcome="Moves"}[7d])
+        unless on (namespace, app) holdfast_if_host_dies{outcome="StaysHeld"}
+      for: 30m
+      labels:
+        severity: warning
+    - alert: HoldfastControllerFails
+      annotations:
+        description: The statuses that it writes may be outdated, and so may the metrics
+          and alerts that rest on them.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastcontrollerfails
+        summary: The controller {{ $labels.controller }} of Holdfast keeps failing,
+          or hangs.
+      expr: max by (controller) ( (increase(controller_runtime_reconcile_errors_total[20m])
+        > sum without (result) (increase(controller_runtime_reconcile_total[20m]))
+        / 2 or workqueue_longest_running_processor_seconds > 300) and on (job, instance)
+        holdfast_leader == 1)
+      for: 25m
+      labels:
+        severity: warning
+    - alert: HoldfastHistoryLong
+      annotations:
+        description: With more of them, no node might be fenced. Lower spec.incidentRetention
+          of the GuardConfig.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthistorylong
+        summary: Holdfast keeps too many closed incidents.
+      expr: max(holdfast_config_condition{condition="HistoryFits",status="False"})
+      for: 15m
+      labels:
+        severity: warning
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

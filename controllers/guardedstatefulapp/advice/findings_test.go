@@ -125,6 +125,7 @@ var findingCases = map[string]struct {
 	}, []string{"probe tcp is not used: container linkerd-proxy accepts every connection instead of the application; add send or expect"}},
 	"a pod with an override": {func(s *apptest.Cluster) {
 		s.Pod.Annotations = map[string]string{v1alpha1.AnnotationOverride: "long ago"}
+		s.Pod.Spec.NodeName = "node-1"
 	}, []string{"pod db-0 has the annotation guard.holdfast.dev/override, so it would not be held if its node failed"}},
 	"a container without readinessProbe": {func(s *apptest.Cluster) {
 		s.Template().Spec.Containers[0].ReadinessProbe = nil

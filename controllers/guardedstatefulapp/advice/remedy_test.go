@@ -262,6 +262,7 @@ var noise = map[string]func(*apptest.Cluster){
 		s.Workload.SetOwnerReferences(byOperator)
 		s.App.Spec.WorkloadRef = &v1alpha1.WorkloadReference{Kind: "Database", Name: "db"}
 		s.MorePods[0].Spec.Containers[0].Name = "backup"
+		s.MorePods[0].Spec.Volumes[0].PersistentVolumeClaim.ReadOnly = true
 	},
 	"a budget for the role that one pod has": func(s *apptest.Cluster) {
 		serveByTwo(s, service("web", ""))

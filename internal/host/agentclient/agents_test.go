@@ -758,7 +758,11 @@ func TestSilentAgents(t *testing.T) {
 		c.begin()
 		after := func(d time.Duration, change func(), want ...string) {
 			t.Helper()
-			c.cluster.set(change)
+			c.cluster.set(func() {
+				change()
+				close(c.cluster.moved) // as when the requests that wait for news run out
+				c.cluster.moved = make(chan struct{})
+			})
 			if c.pass(d); !slices.Equal(c.Silent(), want) {
 				t.Errorf("%v are silent, want %v", c.Silent(), want)
 			}

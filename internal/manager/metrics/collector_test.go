@@ -185,7 +185,7 @@ func TestHostObservableWithAgents(t *testing.T) {
 	objects := cluster()
 	objects[0].(*v1alpha1.GuardConfig).Spec.Witness.Enabled = true
 	want := `
-# HELP holdfast_host_observable 1 if this replica can reach the kubelet's port 10250 on the node, or if witness agents are enabled. Otherwise 0, and Holdfast might be unable to confirm a future hang of the node. Only nodes in a FencingProfile have this metric.
+# HELP holdfast_host_observable 1 if this replica can reach the kubelet's port 10250 on the node, or if witness agents answer. Otherwise 0, and Holdfast might be unable to confirm a future hang of the node. Only nodes in a FencingProfile have this metric.
 # TYPE holdfast_host_observable gauge
 holdfast_host_observable{node="host-1"} 1
 holdfast_host_observable{node="host-2"} 1

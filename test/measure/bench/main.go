@@ -35,10 +35,9 @@ import (
 // options are the flags.
 type options struct {
 	campaign.Options
-	n, witnessed, hung, prompt, unattached, human, stock int
-	witnessedPrompt, hungPrompt                          int
-	seed                                                 uint64
-	censor, outage, quiet                                time.Duration
+	n, witnessed, hung, unattached, human, stock int
+	seed                                         uint64
+	censor, outage, quiet                        time.Duration
 }
 
 func main() {
@@ -57,13 +56,10 @@ func main() {
 	var o options
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.IntVar(&o.n, "n", 10, "cases of P1: Holdfast in API-only mode")
-	flags.IntVar(&o.witnessedPrompt, "witnessed-prompt", 30, "cases of P1ws: P1w with prompt kubelets, which look at their status every second")
-	flags.IntVar(&o.hungPrompt, "hung-prompt", 10, "cases of P2ws: P2w with prompt kubelets")
 	flags.IntVar(&o.witnessed, "witnessed", 10, "cases of P1w: P1 with an agent on every host")
 	flags.IntVar(&o.hung, "hung", 4, "cases of P2w: the host hangs with its power on, and an agent on every host")
 	flags.DurationVar(&o.outage, "outage", time.Hour, "how long one kubelet is dead while the other cases run; 0 leaves that out")
 	flags.DurationVar(&o.quiet, "quiet", time.Minute, "how long programs are measured at rest")
-	flags.IntVar(&o.prompt, "prompt", 5, "cases of P1s: P1 with prompt kubelets")
 	flags.IntVar(&o.unattached, "unattached", 3, "cases of P1n: the same with a volume that needs no attaching")
 	flags.IntVar(&o.human, "human", 3, "cases of B2: the out-of-service taint as soon as the Node is Unknown")
 	flags.IntVar(&o.stock, "stock", 2, "cases of B0 and of B1 each: a stock StatefulSet, a stock Deployment")
@@ -91,7 +87,7 @@ func (w missingCases) needsAgents() bool {
 }
 
 func (w missingCases) needsNoAgents() bool {
-	return len(w.cases[figures.WithoutAgents])+len(w.cases[figures.WithoutAttach])+len(w.cases[figures.ManualTaint])+len(w.cases[figures.PromptKubelets]) > 0
+	return len(w.cases[figures.WithoutAgents])+len(w.cases[figures.WithoutAttach])+len(w.cases[figures.ManualTaint]) > 0
 }
 
 func (o options) missing() (missingCases, error) {
@@ -100,8 +96,7 @@ func (o options) missing() (missingCases, error) {
 		return missingCases{}, err
 	}
 	w := missingCases{cases: map[figures.Kind][]figures.Case{}}
-	for k, n := range map[figures.Kind]int{figures.WithoutAgents: o.n, figures.WithAgents: o.witnessed, figures.Hung: o.hung, figures.PromptKubelets: o.prompt,
-		figures.WithAgentsPrompt: o.witnessedPrompt, figures.HungPrompt: o.hungPrompt,
+	for k, n := range map[figures.Kind]int{figures.WithoutAgents: o.n, figures.WithAgents: o.witnessed, figures.Hung: o.hung,
 		figures.WithoutAttach: o.unattached, figures.ManualTaint: o.human, figures.Deployment: o.stock, figures.StatefulSet: o.stock} {
 		if missing := figures.Missing(figures.Cases(k, n, o.seed), rows); len(missing) > 0 {
 			w.cases[k] = missing
@@ -141,8 +136,7 @@ func (o options) maxSilent() int {
 // fenceBudget returns the budget of Off commands: Holdfast's default and one for each host that hangs. A host without
 // power uses none. Half as many again are for repeated commands.
 func (o options) fenceBudget() int32 {
-	hung := o.hung + o.hungPrompt
-	return int32(2 + hung + (hung+1)/2) //nolint:gosec // a small number
+	return int32(2 + o.hung + (o.hung+1)/2) //nolint:gosec // a small number
 }
 
 // tables returns the files that this run writes to.
@@ -158,7 +152,7 @@ func (o options) tables() []string {
 }
 
 // measuresUsage reports whether a case has agents, without which the programs are not measured.
-func (o options) measuresUsage() bool { return o.witnessed+o.hung+o.witnessedPrompt+o.hungPrompt > 0 }
+func (o options) measuresUsage() bool { return o.witnessed+o.hung > 0 }
 
 // resume returns the commit to measure, and leaves only its rows of the seed in the tables.
 func resume(seed uint64, tables ...string) (commit string, err error) {

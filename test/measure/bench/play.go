@@ -98,9 +98,6 @@ func (b *bench) withAgents(ctx context.Context, w missingCases) error {
 			return err
 		}
 	}
-	if err := b.runPromptCases(ctx, slices.Concat(w.cases[figures.WithAgentsPrompt], w.cases[figures.HungPrompt])); err != nil {
-		return err
-	}
 	if err := b.runCases(ctx, slices.Concat(w.cases[figures.WithAgents], w.cases[figures.Hung]), b.runLedgerCase); err != nil {
 		return err
 	}
@@ -126,10 +123,7 @@ func (b *bench) withoutAgents(ctx context.Context, w missingCases) error {
 			return err
 		}
 	}
-	if err := b.runCases(ctx, w.cases[figures.ManualTaint], b.runManualCase); err != nil {
-		return err
-	}
-	return b.runPromptCases(ctx, w.cases[figures.PromptKubelets])
+	return b.runCases(ctx, w.cases[figures.ManualTaint], b.runManualCase)
 }
 
 // runCases runs cases, and starts the next stock pair between them when none is waiting.
@@ -195,31 +189,6 @@ func (b *bench) untaint(ctx context.Context, host string) error {
 // runLedgerCase runs a case with the ledger that every cluster has.
 func (b *bench) runLedgerCase(ctx context.Context, c figures.Case) error {
 	return b.runGuardedCase(ctx, b.cluster.App, c)
-}
-
-// runPromptCases runs cases with prompt kubelets on all hosts with power, and restores their configuration.
-func (b *bench) runPromptCases(ctx context.Context, cases []figures.Case) error {
-	if len(cases) == 0 {
-		return nil
-	}
-	// If only nodeStatusUpdateFrequency is set, the kubelet also posts its status at that interval.
-	err := b.reconfigureKubelets(ctx, map[string]any{"nodeStatusUpdateFrequency": "1s", "nodeStatusReportFrequency": "5m0s"})
-	if err == nil {
-		err = b.runCases(ctx, cases, b.runLedgerCase)
-	}
-	return errors.Join(err, b.reconfigureKubelets(ctx, nil))
-}
-
-func (b *bench) reconfigureKubelets(ctx context.Context, fields map[string]any) error {
-	for _, h := range b.cluster.Lab.Hosts() {
-		if slices.Contains(b.unreachableHosts(), h.Name()) {
-			continue
-		}
-		if err := h.ReconfigureKubelet(ctx, fields); err != nil {
-			return err
-		}
-	}
-	return b.awaitHealthy(ctx)
 }
 
 // runUnattachedCases runs P1n with its own app.

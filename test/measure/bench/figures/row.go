@@ -29,11 +29,6 @@ const (
 	WithAgents Kind = "P1w"
 	// Hung is a host that hangs silently with its power on, with an agent on every host.
 	Hung Kind = "P2w"
-	// PromptKubelets, WithAgentsPrompt and HungPrompt are P1, P1w and P2w with kubelets that update their status every
-	// second instead of every 10 s, and therefore mount earlier.
-	PromptKubelets   Kind = "P1s"
-	WithAgentsPrompt Kind = "P1ws"
-	HungPrompt       Kind = "P2ws"
 	// StatefulSet and Deployment are stock Kubernetes without Holdfast.
 	StatefulSet Kind = "B0"
 	Deployment  Kind = "B1"
@@ -41,20 +36,20 @@ const (
 	ManualTaint Kind = "B2"
 )
 
-// Kinds has all kinds. Their order must not change, because the cases are drawn by it.
-var Kinds = []Kind{WithoutAgents, PromptKubelets, WithoutAttach, ManualTaint, Deployment, StatefulSet, WithAgents, Hung, WithAgentsPrompt, HungPrompt}
+// Kinds has all kinds. The cases of a seed are drawn by their order.
+var Kinds = []Kind{WithoutAgents, WithoutAttach, ManualTaint, Deployment, StatefulSet, WithAgents, Hung}
 
 // ByHoldfast reports whether Holdfast recovers the application.
 func (k Kind) ByHoldfast() bool { return slices.Contains(holdfastKinds, k) }
 
 // holdfastKinds are the kinds in which Holdfast recovers the application, in the order of the report.
-var holdfastKinds = []Kind{WithAgentsPrompt, HungPrompt, WithAgents, Hung, WithoutAgents, PromptKubelets, WithoutAttach}
+var holdfastKinds = []Kind{WithAgents, Hung, WithoutAgents, WithoutAttach}
 
 // HasAgents reports whether every host has an agent.
-func (k Kind) HasAgents() bool { return k == WithAgents || k == WithAgentsPrompt || k.Hangs() }
+func (k Kind) HasAgents() bool { return k == WithAgents || k.Hangs() }
 
 // Hangs reports whether the host hangs with its power on.
-func (k Kind) Hangs() bool { return k == Hung || k == HungPrompt }
+func (k Kind) Hangs() bool { return k == Hung }
 
 // Outcome is the result of a case.
 type Outcome string

@@ -15,9 +15,8 @@ import (
 
 // goodRun returns a run that has every kind of measurement.
 func goodRun() Run {
-	r := Run{Seed: 7, Rows: lostRows(WithAgentsPrompt, HungPrompt)}
+	r := Run{Seed: 7, Rows: lostRows(WithAgents, Hung)}
 	r.Rows = append(r.Rows, recovered(ManualTaint, 1, 50000, 50100, 60000, 60000, 68000), censored(StatefulSet, 1, 780*time.Second))
-	r.Rows = append(r.Rows, lostRows(WithAgents, Hung)...)
 	r.Outages = []Outage{{Commit: "abc", Seed: 7, Timings: "default", T0: time.Unix(0, 0).UTC(), Host: "host-5", Length: time.Hour, After: time.Minute, Interval: 50 * time.Millisecond,
 		Writes: 70000, Acked: 60000, Pause: 200 * time.Millisecond, PauseAfter: 100 * time.Millisecond, Gap: 300 * time.Millisecond, Gaps: 500 * time.Millisecond, LongestUnserved: 400 * time.Millisecond}}
 	r.Usages = []Usage{

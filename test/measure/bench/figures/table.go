@@ -14,17 +14,13 @@ import (
 const EnvironmentPrefix = "- Environment: "
 
 var kindNames = map[Kind]string{
-	WithoutAgents:  "P1 Holdfast, API-only",
-	WithAgents:     "P1w Holdfast, an agent on every host",
-	Hung:           "P2w Holdfast, an agent on every host; the host hangs with its power on",
-	PromptKubelets: "P1s Holdfast, API-only; prompt kubelets",
-	WithoutAttach:  "P1n Holdfast, API-only, volume without attach",
-	ManualTaint:    "B2 taint at Ready=Unknown",
-	Deployment:     "B1 stock Deployment, Recreate",
-	StatefulSet:    "B0 stock StatefulSet",
-
-	WithAgentsPrompt: "P1ws Holdfast, an agent on every host; prompt kubelets",
-	HungPrompt:       "P2ws Holdfast, an agent on every host; the host hangs with its power on; prompt kubelets",
+	WithoutAgents: "P1 Holdfast, API-only",
+	WithAgents:    "P1w Holdfast, an agent on every host",
+	Hung:          "P2w Holdfast, an agent on every host; the host hangs with its power on",
+	WithoutAttach: "P1n Holdfast, API-only, volume without attach",
+	ManualTaint:   "B2 taint at Ready=Unknown",
+	Deployment:    "B1 stock Deployment, Recreate",
+	StatefulSet:   "B0 stock StatefulSet",
 }
 
 var markNames = map[Mark]string{
