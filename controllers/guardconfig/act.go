@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -103,6 +104,9 @@ func (r *Reconciler) syncDeletionGuard(ctx context.Context) bool {
 	return err == nil
 }
 
+// deletionsAtOnce lets a lower retention take effect soon, even while the lists of a long history keep the API server busy.
+const deletionsAtOnce = 16
+
 // deleteOldIncidents deletes incidents that are over: for each Node all but the newest, and those that are too old. The
 // preconditions prevent deleting an incident that has changed since the cache was updated.
 func (r *Reconciler) deleteOldIncidents(ctx context.Context, spec v1alpha1.GuardConfigSpec) error {
@@ -117,7 +121,8 @@ func (r *Reconciler) deleteOldIncidents(ctx context.Context, spec v1alpha1.Guard
 	now := r.Clock.Now()
 	counting := now.Add(-time.Duration(spec.FenceBudget.WindowSeconds) * time.Second)
 	slices.SortFunc(list.Items, func(a, b v1alpha1.HostIncident) int { return endedAt(&b).Compare(endedAt(&a)) })
-	var failed []error
+	var deleting errgroup.Group
+	deleting.SetLimit(deletionsAtOnce)
 	type series struct {
 		node        string
 		observeOnly bool
@@ -135,9 +140,10 @@ func (r *Reconciler) deleteOldIncidents(ctx context.Context, spec v1alpha1.Guard
 			continue
 		}
 		exactly := client.Preconditions{UID: &h.UID, ResourceVersion: &h.ResourceVersion}
-		failed = append(failed, client.IgnoreNotFound(r.Client.Delete(ctx, h, exactly)))
+		gone := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: h.Name}}
+		deleting.Go(func() error { return client.IgnoreNotFound(r.Client.Delete(ctx, gone, exactly)) })
 	}
-	return errors.Join(failed...)
+	return deleting.Wait()
 }
 
 // endedAt returns when an incident that is over was last observed.

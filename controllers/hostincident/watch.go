@@ -78,8 +78,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 	}
 	return ctrl.NewControllerManagedBy(mgr).Named("hostincident").
 		For(&corev1.Node{}, builder.WithPredicates(nodeChanged())).
-		Watches(&v1alpha1.HostIncident{}, byNode,
-			builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})).
+		Watches(&v1alpha1.HostIncident{}, byNode, builder.WithPredicates(incidentComesOrVanishes)).
 		Watches(&v1alpha1.HostAttestation{}, byNode).
 		Watches(&v1alpha1.GuardedStatefulApp{}, byNode, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Watches(&corev1.Pod{}, byNode, builder.WithPredicates(guarded)).
@@ -88,6 +87,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		WatchesRawSource(source.Func(r.enqueueLate)).
 		WithOptions(controller.Options{MaxConcurrentReconciles: workers}).
 		Complete(r)
+}
+
+// incidentComesOrVanishes leaves out the deletion of old incidents, of which thousands may go at once.
+var incidentComesOrVanishes = predicate.Funcs{
+	UpdateFunc: func(event.UpdateEvent) bool { return false },
+	DeleteFunc: func(e event.DeleteEvent) bool { return !e.Object.(*v1alpha1.HostIncident).Status.Step.Over() },
 }
 
 // hasLabel selects objects that have a label or had it before the change.

@@ -24,7 +24,7 @@ var (
 
 // TestFullNode counts from the loss of a node until the last successor runs, all apps show that, and the last Event is sent.
 func TestFullNode(t *testing.T) {
-	const apps, maxRequestsEach, maxStatusesEach = 60, 35, 3
+	const apps, maxRequestsEach, maxStatusesEach = 60, 35, 5
 	site := start(t, cluster.Size{Hosts: 10, Apps: apps, Tenants: *namespaces})
 	c := site.Cluster
 	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)

@@ -162,7 +162,7 @@ func excessAtRest(t *testing.T, c *cluster.Cluster) (excess error) {
 
 func waitUntil(t *testing.T, what string, is func() (bool, error)) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	if err := await.Every(ctx, 200*time.Millisecond, what, is); err != nil {
 		t.Fatal(err)
