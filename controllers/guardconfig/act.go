@@ -237,19 +237,19 @@ func (b *DeletionGuard) recentlyLocked() bool {
 
 // Sync protects the objects while an incident is open, and removes the protection otherwise. The mutex prevents removal
 // between the opening of an incident in this process and its first hold. If two processes both believe that they lead,
-// a Sync corrects the state within proveEvery, because only then does it read objects that should not have changed.
+// a later Sync corrects the state. While no pod can be held, objects that should not have changed are read only every proveEvery.
 func (b *DeletionGuard) Sync(ctx context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	open, err := b.incidentOpen(ctx)
+	open, unresolved, err := b.incidentOpen(ctx)
 	if err == nil && !open && b.lockedAt.Swap(0) != 0 {
-		open, err = b.incidentOpen(ctx) // one may have been opened, and its pods held, before Lock began to wait for mu
+		open, unresolved, err = b.incidentOpen(ctx) // one may have been opened, and its pods held, before Lock began to wait for mu
 	}
 	if err != nil {
 		return fmt.Errorf("list incidents: %w", err)
 	}
 	now := b.Clock.Instant()
-	if last := b.synced; last != nil && last.locked == open && now.Sub(last.at) < proveEvery {
+	if last := b.synced; !unresolved && last != nil && last.locked == open && now.Sub(last.at) < proveEvery {
 		return nil
 	}
 	if err := b.setLocked(ctx, open); err != nil {
@@ -259,10 +259,15 @@ func (b *DeletionGuard) Sync(ctx context.Context) error {
 	return nil
 }
 
-func (b *DeletionGuard) incidentOpen(ctx context.Context) (bool, error) {
+func (b *DeletionGuard) incidentOpen(ctx context.Context) (open, unresolved bool, err error) {
 	var list v1alpha1.HostIncidentList
-	err := b.Direct.List(ctx, &list)
-	return slices.ContainsFunc(list.Items, func(h v1alpha1.HostIncident) bool { return h.InForce() }), err
+	err = b.Direct.List(ctx, &list)
+	for i := range list.Items {
+		if h := &list.Items[i]; h.InForce() {
+			open, unresolved = true, unresolved || h.Status.Step != v1alpha1.StepResolved
+		}
+	}
+	return open, unresolved, err
 }
 
 // setLocked sets label and condition on all objects, or removes them. The caller holds mu.

@@ -25,10 +25,11 @@ func TestStoredBySeventhReleaseHoldLastsUntilTheKubeletReturns(t *testing.T) {
 }
 
 func TestStoredBySeventhReleaseLostHostIsFenced(t *testing.T) {
-	withStored(t, seventhRelease, map[string]string{
-		"it was not observable": "host-1-5fde55bd-1-s1",
-		"Off is intended":       "host-3-41f2cbf6-1-s4",
-	}, checkLostHostIsFenced)
+	withStored(t, seventhRelease, map[string]string{"it was not observable": "host-1-5fde55bd-1-s1"}, checkLostHostIsFenced)
+}
+
+func TestStoredBySeventhReleaseFenceIsCompleted(t *testing.T) {
+	withStored(t, seventhRelease, map[string]string{"Off is intended": "host-3-41f2cbf6-1-s4"}, checkFenceIsCompleted)
 }
 
 func TestStoredBySeventhReleaseProofReleasesThePod(t *testing.T) {

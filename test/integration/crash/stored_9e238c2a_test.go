@@ -77,20 +77,22 @@ func TestStoredByFourthReleaseFenceIsCompleted(t *testing.T) {
 		"Off was accepted":                   "host-2-65c31712-1-14",
 		"Off is intended, and a write fails": "host-2-017138d9-1-15",
 		"Off is intended after a shutdown":   "host-1-dc391251-1-16",
-	}, func(t *testing.T, w *testCluster) {
-		accepted := w.incident().Status.Attempts[0].State == v1alpha1.AttemptAccepted
-		w.holdAllPods()
-		w.fenceHost()
-		w.startUpgraded().waitFor("the volumes are detached", stepIs(w, v1alpha1.StepRecovering))
-		status := w.incident().Status
-		if status.Proof == nil || status.Proof.Strength != v1alpha1.ProofPowerOff || len(status.FailedActions) != 0 ||
-			slices.ContainsFunc(w.guardedApps, func(a guardedApp) bool { return w.originalPodOf(a) != nil }) {
-			t.Errorf("a pod is left, a write fails, or the proof is %+v\n%s", status.Proof, w.describe())
-		}
-		if accepted {
-			w.notFencedAgain(t)
-		}
-	})
+	}, checkFenceIsCompleted)
+}
+
+func checkFenceIsCompleted(t *testing.T, w *testCluster) {
+	accepted := w.incident().Status.Attempts[0].State == v1alpha1.AttemptAccepted
+	w.holdAllPods()
+	w.fenceHost()
+	w.startUpgraded().waitFor("the volumes are detached", stepIs(w, v1alpha1.StepRecovering))
+	status := w.incident().Status
+	if status.Proof == nil || status.Proof.Strength != v1alpha1.ProofPowerOff || len(status.FailedActions) != 0 ||
+		slices.ContainsFunc(w.guardedApps, func(a guardedApp) bool { return w.originalPodOf(a) != nil }) {
+		t.Errorf("a pod is left, a write fails, or the proof is %+v\n%s", status.Proof, w.describe())
+	}
+	if accepted {
+		w.notFencedAgain(t)
+	}
 }
 
 func TestStoredByFourthReleaseReleasingDetachesTheVolumes(t *testing.T) {
