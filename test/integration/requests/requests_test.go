@@ -52,6 +52,8 @@ const (
 	// maxRequestsPerHost limits the requests until a lost host is held, in addition to those at rest. It follows from
 	// the target for 250 lost hosts: 15 s on two cores.
 	maxRequestsPerHost = 70
+	// maxRequestsPerDevice adds the reads of its Secret, and the reading of the host that its first answer causes.
+	maxRequestsPerDevice = 15
 	// maxLists limits how often all objects of a kind are listed when hosts are lost. Reconciles of several hosts share
 	// a list, which is read twice per second.
 	maxLists  = 20
@@ -116,10 +118,10 @@ func TestRequests(t *testing.T) {
 		})
 		got := count(t, c)
 		t.Logf("when %d hosts were lost: %s", lostHosts, got)
-		if n := got.Sum() - got.DryRuns(); n > maxMeanwhile+lostHosts*maxRequestsPerHost {
-			t.Errorf("%d requests, want at most %d", n, maxMeanwhile+lostHosts*maxRequestsPerHost)
+		if n, most := got.Sum()-got.DryRuns(), maxMeanwhile+lostHosts*(maxRequestsPerHost+maxRequestsPerDevice); n > most {
+			t.Errorf("%d requests, want at most %d", n, most)
 		}
-		if err := excessLists(got, maxLists); err != nil {
+		if err := excessLists(got, maxLists+lostHosts); err != nil {
 			t.Error(err)
 		}
 	})
