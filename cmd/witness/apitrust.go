@@ -13,12 +13,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // This file reads the files by which the agent and the API server trust each other. The kubelet replaces them while it runs.
@@ -32,7 +33,7 @@ func readLimited(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	return io.ReadAll(io.LimitReader(file, maxFileBytes))
+	return foreign.ReadAll(file, maxFileBytes)
 }
 
 // readTokens returns the tokens that can be read, first the one that expires last.

@@ -39,10 +39,6 @@ func (s Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) (
 	if !hasVolumeLabel(pv) {
 		return settled, nil
 	}
-	index, err := inventory.ReadClaimIndex(ctx, s.Client, nil, pv.Name)
-	if err != nil {
-		return settled, err
-	}
 	if ref := pv.Spec.ClaimRef; ref != nil && pv.Status.Phase == corev1.VolumeReleased {
 		switch abandoned, err := inventory.IsAbandoned(ctx, s.Client, pv); {
 		case err != nil:
@@ -53,6 +49,10 @@ func (s Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) (
 		if apps, err := s.listedApps(ctx, s.Client, []string{ref.Namespace + "/" + ref.Name}); len(apps) > 0 || err != nil {
 			return pending, err
 		}
+	}
+	index, err := inventory.ReadClaimIndex(ctx, s.Client, nil, pv.Name)
+	if err != nil {
+		return settled, err
 	}
 	claims, err := existing(ctx, s.Client, index.ClaimsOn(pv.Name))
 	if err != nil {

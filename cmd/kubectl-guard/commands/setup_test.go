@@ -436,5 +436,8 @@ func TestSetupShortensOnlyTheHistoryOfANewLargeCluster(t *testing.T) {
 		s.add(c.key, c.body)
 		s.setUp("")
 		s.says(c.says)
+		s.forbidden = "HostIncident"
+		s.setUp("")
+		s.says("no: lowers incidentRetention")
 	}
 }

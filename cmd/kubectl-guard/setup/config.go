@@ -102,7 +102,7 @@ func (p *planner) fitRetention(config *unstructured.Unstructured) {
 	if len(p.nodes)*int(keep.PerNode) <= journal.LongHistory || chosen || p.agentsDecided() {
 		return
 	}
-	if history, _ := p.list(v1alpha1.GroupVersion.String(), "HostIncident", client.Limit(1)); len(history) > 0 {
+	if history, _ := p.list(v1alpha1.GroupVersion.String(), "HostIncident", client.Limit(1)); len(history) > 0 || slices.Contains(p.Unread, "HostIncident") {
 		return
 	}
 	days, perNode := 30, journal.LongHistory/len(p.nodes)
