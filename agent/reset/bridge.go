@@ -35,23 +35,25 @@ const maxServiceClients = 4096
 
 // cutServiceClients puts the connections that reach newly lost addresses through a Service into the sets. That has to come
 // before the addresses are rejected, since connection tracking takes even a RST that its client ignores for the end.
-func (t *Table) cutServiceClients(addresses []netip.Addr) error {
+// It returns the number of all connections to those addresses, of which the busy ones end as soon as a rule is there.
+func (t *Table) cutServiceClients(addresses []netip.Addr) (found int, err error) {
 	var clients []flow
-	err := eachFlow(slices.DeleteFunc(slices.Clone(addresses), t.IsLost), func(f flow) {
+	err = eachFlow(slices.DeleteFunc(slices.Clone(addresses), t.IsLost), func(f flow) {
+		found++
 		if f.dialed != f.server && len(clients) < maxServiceClients {
 			clients = append(clients, f)
 		}
 	})
 	if err != nil || len(clients) == 0 {
-		return err
+		return found, err
 	}
 	if err := t.prepare(); err != nil {
-		return err
+		return found, err
 	}
 	for _, f := range clients {
 		if err := t.changeElement(f, (*nftables.Conn).SetAddElements); err != nil {
-			return err
+			return found, err
 		}
 	}
-	return nil
+	return found, nil
 }

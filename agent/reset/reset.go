@@ -137,12 +137,12 @@ func (t *Table) ResetConnections(ctx context.Context, addresses []netip.Addr, sp
 	if !fits {
 		return 0, ErrTooManyAddresses
 	}
-	cutErr := t.cutServiceClients(addresses)
+	before, cutErr := t.cutServiceClients(addresses)
 	if err := t.rejectTraffic(addresses, span); err != nil {
 		return 0, err
 	}
 	found, err = t.endInRounds(ctx, addresses)
-	return found, errors.Join(cutErr, err)
+	return max(before, found), errors.Join(cutErr, err)
 }
 
 // hasRoomFor reports whether these addresses can be lost too. The caller holds mu.
