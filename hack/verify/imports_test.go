@@ -211,11 +211,11 @@ func TestImportsKeepSimulationOutOfManager(t *testing.T) {
 // agentDependencies are all packages that an agent links, except the standard library and this repository. An addition
 // uses memory on every host: measure it, as docs/contributing/witness-agent.md describes.
 var agentDependencies = []string{
-	"github.com/armon/go-metrics", "github.com/fsnotify/fsnotify", "github.com/go-logr/logr", "github.com/godbus/dbus/v5", "github.com/google/btree", "github.com/google/nftables",
+	"github.com/fsnotify/fsnotify", "github.com/go-logr/logr", "github.com/godbus/dbus/v5", "github.com/google/btree", "github.com/google/nftables",
 	"github.com/hashicorp/errwrap", "github.com/hashicorp/go-immutable-radix", "github.com/hashicorp/go-metrics", "github.com/hashicorp/go-msgpack/v2",
 	"github.com/hashicorp/go-multierror", "github.com/hashicorp/go-sockaddr", "github.com/hashicorp/golang-lru", "github.com/hashicorp/memberlist",
 	"github.com/mdlayher/netlink", "github.com/mdlayher/socket", "github.com/miekg/dns", "github.com/sean-/seed", "github.com/vishvananda/netlink", "github.com/vishvananda/netns",
-	"golang.org/x/crypto", "golang.org/x/net", "golang.org/x/sync", "golang.org/x/sys", "golang.org/x/text",
+	"golang.org/x/net", "golang.org/x/sync", "golang.org/x/sys", "golang.org/x/text",
 	"google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf", "k8s.io/cri-api", "k8s.io/utils/clock$",
 }
 

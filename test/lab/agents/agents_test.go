@@ -7,6 +7,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -44,6 +45,8 @@ type agentTest struct {
 	authority       *authority.Authority
 	managerIdentity *identity.Source
 	agents          map[string]*exec.Cmd
+	// others has the programs of the hosts that do not run the agent of this checkout.
+	others map[string]string
 }
 
 func must(t testing.TB, err error) {
@@ -54,7 +57,7 @@ func must(t testing.TB, err error) {
 }
 
 // newAgentTest creates the lab and starts the agents.
-func newAgentTest(t testing.TB) *agentTest {
+func newAgentTest(t testing.TB, others map[string]string) *agentTest {
 	t.Helper()
 	name := fmt.Sprintf("t%d-agents", os.Getpid())
 	l, err := lab.Up(t.Context(), lab.Options{Name: name, Hosts: 3, Timings: lab.FastTimings, Progress: t.Output()})
@@ -64,7 +67,7 @@ func newAgentTest(t testing.TB) *agentTest {
 		}
 	})
 	must(t, err)
-	c := &agentTest{TB: t, lab: l, dir: t.TempDir(), agents: map[string]*exec.Cmd{}}
+	c := &agentTest{TB: t, lab: l, dir: t.TempDir(), agents: map[string]*exec.Cmd{}, others: others}
 	c.program = filepath.Join(c.dir, "witness")
 	must(t, gobuild.Program(t.Context(), l.Root(), "./cmd/witness", c.program))
 	c.authority, err = authority.New(time.Now())
@@ -122,7 +125,7 @@ func (c *agentTest) identity(dir string) (*identity.Source, error) {
 // start starts the agent of a host, on the host. It ends with the host.
 func (c *agentTest) start(h *lab.Host) {
 	c.Helper()
-	command, err := h.Command(context.Background(), c.program, "--node", h.Name(), "--address", h.Address(), "--keys", c.path("keys"), "--seeds", c.path("seeds"),
+	command, err := h.Command(context.Background(), cmp.Or(c.others[h.Name()], c.program), "--node", h.Name(), "--address", h.Address(), "--keys", c.path("keys"), "--seeds", c.path("seeds"),
 		"--identity", c.path(h.Name()), "--api", "https://10.90.0.2:6443/readyz", "--api-ca", c.lab.Authority())
 	must(c, err)
 	log, err := os.OpenFile(c.path(h.Name()+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -197,7 +200,7 @@ func (c *agentTest) awaitAllAlive() {
 }
 
 func TestAgents(t *testing.T) {
-	c := newAgentTest(t)
+	c := newAgentTest(t, nil)
 	for name, check := range map[string]func(*testing.T, *agentTest){
 		"report which host is heard, and which part of it died": checkReportedFailures,
 		"answer the manager only":                               checkAnswersManagerOnly,
@@ -306,7 +309,7 @@ func checkAnswersManagerOnly(t *testing.T, c *agentTest) {
 
 // BenchmarkLoss measures the time from cutting a host's link until the agents of both other hosts report it dead.
 func BenchmarkLoss(b *testing.B) {
-	c := newAgentTest(b)
+	c := newAgentTest(b, nil)
 	one, two, three := c.host(1), c.host(2), c.host(3)
 	var took []time.Duration
 	for b.Loop() {
@@ -329,7 +332,7 @@ func BenchmarkLoss(b *testing.B) {
 
 // BenchmarkRest measures an agent's memory and processor time while nothing happens.
 func BenchmarkRest(b *testing.B) {
-	c := newAgentTest(b)
+	c := newAgentTest(b, nil)
 	c.awaitAllAlive()
 	agents := c.processes()
 	before := make([]time.Duration, len(agents))

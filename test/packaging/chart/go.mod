@@ -71,6 +71,3 @@ require (
 	sigs.k8s.io/randfill v1.0.0 // indirect
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect
 )
-
-// The version that the root module has, so that both compile the Kubernetes client only once.
-replace go.yaml.in/yaml/v3 => go.yaml.in/yaml/v3 v3.0.4

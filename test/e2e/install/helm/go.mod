@@ -123,7 +123,4 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-// The version that the root module has, so that both compile the Kubernetes client only once.
-replace go.yaml.in/yaml/v3 => go.yaml.in/yaml/v3 v3.0.4
-
 tool helm.sh/helm/v4/cmd/helm
