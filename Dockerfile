@@ -13,8 +13,10 @@ COPY . .
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags '-s -w' -o /manager ./cmd/manager
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags '-s -w' -o /witness ./cmd/witness
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags '-s -w' -o /fence-agents ./cmd/fence-agents
+RUN for command in manager witness fence-agents; do GOOS=$TARGETOS GOARCH=$TARGETARCH hack/licenses $command /licenses/$command || exit; done
 
 FROM scratch AS witness
+COPY --from=build /licenses/witness /licenses
 COPY --from=build /witness /witness
 ENTRYPOINT ["/witness"]
 
@@ -36,11 +38,13 @@ RUN groupadd --gid 65532 holdfast && useradd --key UID_MAX=65532 --uid 65532 --g
 # All agents read this one file of certificate authorities. /fence-agents writes it, with the public and the private ones.
 RUN mv /etc/ssl/certs/ca-certificates.crt /etc/ssl/public.crt && cp /etc/ssl/public.crt /tmp/ca-certificates.crt \
  && ln -s /tmp/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+COPY --from=build /licenses/fence-agents /licenses
 COPY --from=build /fence-agents /fence-agents
 USER 65532:65532
 ENTRYPOINT ["/usr/bin/tini", "--", "/fence-agents"]
 
 FROM scratch
+COPY --from=build /licenses/manager /licenses
 COPY --from=build /manager /manager
 USER 65532:65532
 ENTRYPOINT ["/manager"]

@@ -179,7 +179,7 @@ func run(o options) error {
 	if err := setupLogs(o.verbose); err != nil {
 		return fmt.Errorf("set up logs: %w", err)
 	}
-	ctrl.Log.Info("Starting Holdfast's manager", "version", version.Number)
+	ctrl.Log.Info("Starting Holdfast's manager", "version", version.Full())
 	if err := setHTTP2Pings(); err != nil {
 		return err
 	}

@@ -35,10 +35,12 @@ var users = map[string]string{"manager": "65532:65532"}
 type builder struct {
 	checkout      string
 	architectures []string
+	// stamp has the linker flags of hack/stamp, in a release.
+	stamp string
 }
 
 func newBuilder(checkout, platforms string) (builder, error) {
-	b := builder{checkout: checkout}
+	b := builder{checkout: checkout, stamp: os.Getenv("HOLDFAST_STAMP")}
 	for _, platform := range strings.FieldsFunc(platforms, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
 		architecture := strings.TrimPrefix(platform, "linux/")
 		if architecture != "amd64" && architecture != "arm64" {
@@ -64,11 +66,20 @@ func (b builder) programFor(ctx context.Context, name, architecture string) (v1.
 	}
 	defer os.RemoveAll(dir)
 	fmt.Fprintf(os.Stderr, "building %s for linux/%s\n", name, architecture)
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", filepath.Join(dir, name), "./cmd/"+name)
-	build.Dir, build.Stderr = b.checkout, os.Stderr
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+architecture)
-	if err := build.Run(); err != nil {
-		return nil, fmt.Errorf("build %s for linux/%s: %w", name, architecture, err)
+	flags := "-ldflags=-s -w"
+	if name == "manager" { // an unchanged agent keeps its digest, also from one release to the next
+		flags += " " + b.stamp
+	}
+	for _, args := range [][]string{
+		{"go", "build", "-trimpath", "-buildvcs=false", flags, "-o", filepath.Join(dir, name), "./cmd/" + name},
+		{"sh", "hack/licenses", name, filepath.Join(dir, "licenses")},
+	} {
+		step := exec.CommandContext(ctx, args[0], args[1:]...)
+		step.Dir, step.Stderr = b.checkout, os.Stderr
+		step.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+architecture)
+		if err := step.Run(); err != nil {
+			return nil, fmt.Errorf("build %s for linux/%s: %w", name, architecture, err)
+		}
 	}
 	return image(dir, architecture, v1.Config{Entrypoint: []string{"/" + name}, User: users[name], WorkingDir: "/"})
 }

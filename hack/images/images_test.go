@@ -47,6 +47,7 @@ func smallCheckout(t *testing.T, platforms string) builder {
 	const program = "package main\n\nfunc main() {}\n"
 	for file, text := range map[string]string{
 		"go.mod": "module small\n", "cmd/manager/main.go": program, "cmd/witness/main.go": program,
+		"hack/licenses":     `mkdir "$2" && printf %s "$1 $GOARCH" >"$2/NOTICE"`,
 		"bundle.Dockerfile": "FROM scratch\nLABEL package=holdfast\n", "bundle/manifests/csv.yaml": "kind: ClusterServiceVersion\n",
 	} {
 		check(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, file)), 0o700))
@@ -99,6 +100,9 @@ func TestPinnedImagesRunOnBothArchitectures(t *testing.T) {
 			if config.Architecture != architecture || config.Config.User != want.user || !slices.Equal(config.Config.Entrypoint, []string{"/" + want.program}) {
 				t.Errorf("%s for %s has the configuration %+v", want.program, architecture, config)
 			}
+			if _, notice := find(t, mutate.Extract(got), "licenses/NOTICE"); string(notice) != want.program+" "+architecture {
+				t.Errorf("%s for %s has the notices of %s", want.program, architecture, notice)
+			}
 			header, content := find(t, mutate.Extract(got), want.program)
 			if is := must(elf.NewFile(bytes.NewReader(content))).Machine; is != machine || header.Mode != 0o755 {
 				t.Errorf("%s for %s is for %s, and has the mode %o", want.program, architecture, is, header.Mode)
@@ -132,6 +136,18 @@ func TestEqualSourcesGiveEqualLayouts(t *testing.T) {
 		}
 		if _, index := find(t, bytes.NewReader(content), "index.json"); !bytes.Contains(index, []byte("holdfast.dev/"+image+":v1")) {
 			t.Errorf("%s.tar has the index %s", image, index)
+		}
+	}
+}
+
+func TestStampChangesOnlyTheManager(t *testing.T) {
+	plain := smallCheckout(t, "amd64")
+	t.Setenv("HOLDFAST_STAMP", "-X main.commit=1234")
+	stamped := smallCheckout(t, "amd64")
+	for program, want := range map[string]bool{"manager": true, "witness": false} {
+		digest := func(b builder) v1.Hash { return must(must(b.program(t.Context(), program)).Digest()) }
+		if changed := digest(plain) != digest(stamped); changed != want {
+			t.Errorf("the digest of the %s has changed: %t, want %t", program, changed, want)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
+	"github.com/holdfast-dev/holdfast/internal/version"
 )
 
 // Connector returns the cluster that kubectl's flags name.
@@ -66,7 +67,7 @@ func newRoot(sh *shell) *cobra.Command {
 		Use:           "kubectl-guard",
 		Short:         "Show what Holdfast holds, why, and what you can do",
 		Long:          help,
-		Version:       fullVersion(),
+		Version:       version.Full(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl guard"},

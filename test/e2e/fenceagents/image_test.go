@@ -76,6 +76,7 @@ func readStage(name string) (image, error) {
 			i.user = rest
 		case instruction == "ENTRYPOINT":
 			err = errors.Join(err, json.Unmarshal([]byte(rest), &i.entrypoint))
+		case rest == "--from=build /licenses/fence-agents /licenses": // no agent reads them
 		case instruction != "" && instruction != "#" && rest != "--from=build /fence-agents /fence-agents":
 			err = errors.Join(err, fmt.Errorf("readStage cannot carry out %q of the Dockerfile: add it there", line))
 		}
