@@ -246,7 +246,7 @@ deps: ### Check that Go can build the lab, and install the Debian packages that 
 	@hack/debian-packages
 
 .PHONY: tools
-tools: $(filter-out bin/cosign bin/govulncheck,$(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod))) ### Build the tools of make verify into bin (15 minutes the first time).
+tools: $(filter-out bin/cosign bin/go-licenses bin/govulncheck,$(patsubst hack/tools/%/go.mod,bin/%,$(wildcard hack/tools/*/go.mod))) ### Build the tools of make verify into bin (15 minutes the first time).
 
 .PHONY: components
 components: ### Build Kubernetes and what else the lab consists of.
@@ -372,10 +372,11 @@ test-mounts: check-root deps components ### Hang a host on which a volume has ou
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/volumes
 
 .PHONY: test-networks
-test-networks: check-root deps components ### Lose hosts on networks that answer in their place, also with keepalived and bird2, and count the requests that a held pod loses (root; 30 minutes).
+test-networks: check-root deps components ### Lose hosts on networks that answer in their place, also with keepalived and bird2, count the requests that a held pod loses, and try dual stack (root; 45 minutes).
 	@hack/debian-packages keepalived bird2 iproute2
 	@$(alone) $(extended) -timeout 1h -run 'TestNetworkAnswersForHost|TestRealRouters' $(TESTFLAGS) ./test/e2e/failover -args -agents
 	@$(alone) $(extended) -timeout 1h -run 'TestHeldPodLosesNoRequest|TestPinLeavesNeighbourReady' $(TESTFLAGS) ./test/e2e/failover -args -timings default
+	@$(alone) $(extended) -timeout 1h -run TestDualStack $(TESTFLAGS) ./test/e2e/failover -args -dual-stack -agents
 
 .PHONY: test-successors
 test-successors: check-root deps components ### Reboot and then lose the host of a pod whose successor Pod Security refuses (root; 5 minutes).
@@ -424,13 +425,15 @@ test-release: check-root deps components release ### Install Holdfast from the f
 	@$(alone) $(extended) -timeout 1h -run TestRelease ./test/e2e/setup $(TESTFLAGS)
 
 .PHONY: test-cni
-test-cni: check-root deps components ### Play a hold and a failover on the network of kube-router, with a policy that denies by default (root; 4 minutes).
-	@$(alone) $(extended) -timeout 1h ./test/e2e/cni $(TESTFLAGS)
+test-cni: check-root deps components ### Play a hold and a failover on the networks of kube-router and Cilium, with a policy that denies by default (root; installs clang; 15 minutes after their builds).
+	@$(alone) $(extended) -timeout 1h -skip TestCilium ./test/e2e/cni $(TESTFLAGS) -site kube-router
+	@$(alone) $(extended) -timeout 1h ./test/e2e/cni $(TESTFLAGS) -site cilium
 
 .PHONY: test-versions
-test-versions: check-root deps components ### Play a hold and a failover on Kubernetes 1.30, and upgrade API servers from 1.35 to 1.36 and back (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
+test-versions: check-root deps components ### Play a hold and a failover on Kubernetes 1.30, upgrade API servers from 1.35 to 1.36 and back, and mix witness agents of two releases (root; needs micromamba, or OLDEST_KUBERNETES=DIR; 10 minutes).
 	@test -x "$(OLDEST_KUBERNETES)/kube-apiserver" || $(call from_conda,$(CURDIR)/out/kubernetes-1.30,kubernetes-server=1.30.3)
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/versions -args -oldest "$(abspath $(OLDEST_KUBERNETES))"
+	@$(alone) $(extended) -run TestGossipWithLastRelease $(TESTFLAGS) ./test/lab/agents
 
 .PHONY: test-machines
 test-machines: check-root deps components ### Test the witness agent, and PostgreSQL on iSCSI, on virtual machines with a real kernel and systemd (root; x86; installs QEMU; 25 minutes).

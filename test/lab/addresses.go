@@ -24,6 +24,28 @@ const (
 	bmcPort       = 623
 )
 
+// The further addresses of a lab with dual stack.
+const (
+	podRange6      = "fd00:91::/32"
+	serviceRange6  = "fd00:92::/112"
+	kubernetesIP6  = "fd00:92::1"
+	clientAddress6 = "fd00:90::20"
+)
+
+// families returns the IPv4 value, and with dual stack the IPv6 value before it.
+func (l *Lab) families(v6, v4 string) []string {
+	if l.DualStack() {
+		return []string{v6, v4}
+	}
+	return []string{v4}
+}
+
+// hostsHaveIPv6 reports whether the control plane and the hosts have IPv6 addresses. Pods have them only with dual stack.
+func (l *Lab) hostsHaveIPv6() bool { return l.hardened() || l.DualStack() }
+
+// apiListens returns the address at which API server n listens, which has to be of the first family of the Services.
+func (l *Lab) apiListens(n int) string { return l.families(apiAddress6(n), apiAddress(n))[0] }
+
 // The network namespaces besides those of the hosts.
 const (
 	fabricNS  = "fabric"
@@ -36,10 +58,9 @@ const (
 // apiAddress returns the address of API server n, counted from 1.
 func apiAddress(n int) string { return fmt.Sprintf("10.90.0.%d", 1+n) }
 
-// apiAddress6 and the functions below return IPv6 addresses. On a hardened site the control plane and the hosts have
-// them. Pods have none.
 func apiAddress6(n int) string  { return fmt.Sprintf("fd00:90::%d", 1+n) }
 func hostAddress6(n int) string { return fmt.Sprintf("fd00:90::%d", 100+n) }
+func podSubnet6(n int) string   { return fmt.Sprintf("fd00:91:%d::/64", n) }
 
 func hostName(n int) string    { return fmt.Sprintf("host-%d", n) }
 func hostAddress(n int) string { return fmt.Sprintf("10.90.0.%d", 100+n) }

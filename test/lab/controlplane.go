@@ -51,7 +51,7 @@ func (l *Lab) apiServerArgs(n int, address string) []string {
 		"--kubelet-certificate-authority=" + l.state.Certificates.CA.Cert,
 		"--kubelet-client-certificate=" + l.state.Certificates.KubeletClient.Cert, "--kubelet-client-key=" + l.state.Certificates.KubeletClient.Key,
 		"--kubelet-preferred-address-types=InternalIP",
-		"--service-cluster-ip-range=" + serviceRange,
+		"--service-cluster-ip-range=" + strings.Join(l.families(serviceRange6, serviceRange), ","),
 		"--service-account-issuer=https://kubernetes.default.svc",
 		"--service-account-key-file=" + l.state.Certificates.ServiceAccounts.Cert,
 		"--service-account-signing-key-file=" + l.state.Certificates.ServiceAccounts.Key,
@@ -146,8 +146,8 @@ func listenLoopback() (*net.TCPListener, int, error) {
 }
 
 // apiURL returns the URL of API server n inside the lab's namespaces.
-func apiURL(n int) string {
-	return "https://" + net.JoinHostPort(apiAddress(n), strconv.Itoa(apiPort))
+func (l *Lab) apiURL(n int) string {
+	return "https://" + net.JoinHostPort(l.apiListens(n), strconv.Itoa(apiPort))
 }
 
 // apiCertificate has all names and addresses of an API server.
@@ -155,10 +155,10 @@ func apiCertificate() pki.Subject {
 	s := pki.Subject{
 		File: "kube-apiserver", User: "kube-apiserver",
 		DNS: []string{"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"},
-		IPs: []string{"127.0.0.1", kubernetesIP},
+		IPs: []string{"127.0.0.1", kubernetesIP, kubernetesIP6},
 	}
 	for n := 1; n <= maxAPIServers; n++ {
-		s.IPs = append(s.IPs, apiAddress(n))
+		s.IPs = append(s.IPs, apiAddress(n), apiAddress6(n))
 	}
 	for n := 1; n <= members; n++ {
 		s.IPs = append(s.IPs, hostAddress(n))

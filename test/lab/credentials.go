@@ -44,7 +44,7 @@ func (l *Lab) issueCertificates() (certificates, error) {
 		if err != nil {
 			return ids, err
 		}
-		if err := l.writeKubeconfig(l.path("pki", s.File+".kubeconfig"), apiURL(1), pair); err != nil {
+		if err := l.writeKubeconfig(l.path("pki", s.File+".kubeconfig"), l.apiURL(1), pair); err != nil {
 			return ids, err
 		}
 	}
@@ -79,6 +79,9 @@ func (l *Lab) clients() []pki.Subject {
 	}
 	if l.kubeRouter() {
 		subjects = append(subjects, pki.Subject{File: "kube-router", User: kubeRouterUser})
+	}
+	if l.cilium() {
+		subjects = append(subjects, pki.Subject{File: "cilium", User: "lab:cilium", Groups: []string{"system:masters"}})
 	}
 	if l.cloud() {
 		subjects = append(subjects, owners()...)

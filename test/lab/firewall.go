@@ -84,7 +84,9 @@ func (h *Host) firewall() string {
     type filter hook forward priority filter; policy accept;
     ct state established,related accept
     ip daddr %[4]s ip saddr != { %[5]s } counter drop
+    ip6 daddr %[6]s ip6 saddr != %[7]s counter drop
   }
 }
-`, kubeletPort, strings.Join(control, ", "), strings.Join(control6, ", "), pods, strings.Join(clients, ", "))
+`, kubeletPort, strings.Join(control, ", "), strings.Join(control6, ", "), pods, strings.Join(clients, ", "),
+		podSubnet6(h.entry.Number), clientAddress6)
 }

@@ -69,7 +69,7 @@ func (h *Host) Address() string { return hostAddress(h.entry.Number) }
 
 // addresses returns the addresses in the host's Node, in this order.
 func (h *Host) addresses() []string {
-	if h.lab.hardened() {
+	if h.lab.hostsHaveIPv6() {
 		return []string{hostAddress6(h.entry.Number), h.Address()}
 	}
 	return []string{h.Address()}

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"strings"
 
@@ -39,7 +40,7 @@ func (h *Host) configure() error {
 	if err := h.configureKubelet(); err != nil {
 		return err
 	}
-	proxy, err := json.MarshalIndent(h.lab.proxyConfig(h.entry.Name, h.Address()), "", "  ")
+	proxy, err := json.MarshalIndent(h.lab.proxyConfig(h.entry.Name, h.lab.families(hostAddress6(h.entry.Number), h.Address())[0]), "", "  ")
 	if err != nil {
 		return err
 	}
@@ -96,6 +97,7 @@ func (h *Host) initConfig() hostinit.Config {
 		LogPrefix:     h.lab.path("logs", h.entry.Name+"-"),
 		Images:        h.lab.path("images"),
 		Path:          h.lab.searchPath(),
+		Cgroup2:       h.CgroupPaths()[""],
 		Services:      h.services(),
 	}
 }
@@ -103,7 +105,7 @@ func (h *Host) initConfig() hostinit.Config {
 func (h *Host) services() []hostinit.Service {
 	services := []hostinit.Service{
 		{Name: hostinit.Runtime, Args: []string{"containerd", "--config", h.path("etc/containerd.toml")}},
-		{Name: "kube-proxy", Args: []string{"kube-proxy", "--config=" + h.path("etc/kube-proxy.json")}},
+		h.proxyService(),
 		{
 			Name: hostinit.Kubelet, StaysKilled: true, NeedsImages: true,
 			Environment: []string{"DBUS_SYSTEM_BUS_ADDRESS=unix:path=" + unit.Socket}, // the host's bus, never the machine's
@@ -133,6 +135,14 @@ func (h *Host) services() []hostinit.Service {
 		}})
 	}
 	return services
+}
+
+// proxyService returns the program that serves the addresses of Services.
+func (h *Host) proxyService() hostinit.Service {
+	if h.lab.cilium() {
+		return h.ciliumService()
+	}
+	return hostinit.Service{Name: "kube-proxy", Args: []string{"kube-proxy", "--config=" + h.path("etc/kube-proxy.json")}}
 }
 
 func (h *Host) kubeconfig() string {
@@ -196,7 +206,7 @@ func (h *Host) kubeletConfig() map[string]any {
 
 // kubeletListens returns the address that the kubelet listens on. It accepts one address, or all.
 func (h *Host) kubeletListens() string {
-	if h.lab.hardened() {
+	if h.lab.hostsHaveIPv6() {
 		return "::"
 	}
 	return h.Address()
@@ -207,8 +217,8 @@ func (l *Lab) proxyConfig(node, address string) map[string]any {
 		"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
 		"mode": "nftables", "hostnameOverride": node, "bindAddress": address,
 		"clientConnection":   map[string]any{"kubeconfig": l.path("pki", "kube-proxy.kubeconfig")},
-		"clusterCIDR":        podRange,
-		"healthzBindAddress": address + ":10256",
+		"clusterCIDR":        strings.Join(l.families(podRange6, podRange), ","),
+		"healthzBindAddress": net.JoinHostPort(address, "10256"),
 		"metricsBindAddress": "127.0.0.1:10249",
 		// Zero keeps the kernel's settings.
 		"conntrack": map[string]any{
@@ -224,6 +234,9 @@ func (l *Lab) proxyConfig(node, address string) map[string]any {
 func (h *Host) networkConfig() map[string]any {
 	if h.lab.kubeRouter() {
 		return kubeRouterNetwork()
+	}
+	if h.lab.cilium() {
+		return ciliumNetwork()
 	}
 	return map[string]any{
 		"cniVersion": "1.0.0", "name": "lab",

@@ -11,11 +11,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
 	vnetns "github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+	utilnet "k8s.io/utils/net"
 
 	"github.com/holdfast-dev/holdfast/test/lab/journal"
 	"github.com/holdfast-dev/holdfast/test/lab/netns"
@@ -41,7 +43,7 @@ func (l *Lab) endpoints() []endpoint {
 	control := endpoint{name: controlNS}
 	for n, server := range l.state.APIServers {
 		control.addresses = append(control.addresses, server.Address)
-		if l.hardened() {
+		if l.hostsHaveIPv6() {
 			control.addresses = append(control.addresses, apiAddress6(n+1))
 		}
 	}
@@ -59,7 +61,7 @@ func (l *Lab) endpoints() []endpoint {
 	return append([]endpoint{
 		control, bmcs,
 		{name: arrayNS, addresses: []string{arrayAddress}},
-		{name: clientNS, addresses: []string{clientAddress}, services: l.AddOns()},
+		{name: clientNS, addresses: l.families(clientAddress6, clientAddress), services: l.AddOns()},
 	}, hosts...)
 }
 
@@ -157,12 +159,18 @@ func (l *Lab) configureAddresses(handle *netlink.Handle, p endpoint) error {
 	}
 	routes := map[string]netlink.Route{}
 	for _, h := range l.state.Hosts {
-		if h.Name != p.name {
-			routes[podSubnet(h.Number)] = netlink.Route{Gw: net.ParseIP(hostAddress(h.Number))}
+		if h.Name == p.name {
+			continue
+		}
+		routes[podSubnet(h.Number)] = netlink.Route{Gw: net.ParseIP(hostAddress(h.Number))}
+		if l.DualStack() && slices.ContainsFunc(p.addresses, utilnet.IsIPv6String) {
+			routes[podSubnet6(h.Number)] = netlink.Route{Gw: net.ParseIP(hostAddress6(h.Number))}
 		}
 	}
 	if p.services {
-		routes[serviceRange] = netlink.Route{LinkIndex: link.Attrs().Index, Scope: netlink.SCOPE_LINK}
+		for _, services := range l.families(serviceRange6, serviceRange) {
+			routes[services] = netlink.Route{LinkIndex: link.Attrs().Index, Scope: netlink.SCOPE_LINK}
+		}
 	}
 	for text, route := range routes {
 		if _, route.Dst, err = net.ParseCIDR(text); err != nil {
@@ -262,5 +270,5 @@ func (l *Lab) cleanNetwork(host string) error {
 	if err := handle.ConntrackTableFlush(netlink.ConntrackTable); err != nil {
 		return fmt.Errorf("remove tracked connections: %w", err)
 	}
-	return errors.Join(l.dropProxyTables(host), l.cleanKubeRouter(host, handle))
+	return errors.Join(l.dropProxyTables(host), l.cleanNetworkPlugin(host, handle))
 }

@@ -46,6 +46,8 @@ const (
 	KubeadmSite Site = "kubeadm"
 	// KubeRouterSite has the pod network of kube-router, which enforces NetworkPolicies.
 	KubeRouterSite Site = "kube-router"
+	// CiliumSite has the pod network of Cilium, which enforces NetworkPolicies and replaces kube-proxy.
+	CiliumSite Site = "cilium"
 )
 
 // DefaultName is the name of the lab if none is given.
@@ -73,8 +75,10 @@ type Options struct {
 	// EmulatedVersion is an older version, such as "1.35", that API servers, controller manager and scheduler emulate.
 	EmulatedVersion string
 	Timings         Timings
-	// Site is plain, hardened, cloud, compact, kubeadm or kube-router. Default plain.
+	// Site is plain, hardened, cloud, compact, kubeadm, kube-router or cilium. Default plain.
 	Site Site
+	// DualStack gives the hosts, pods and Services of a plain site an IPv6 address first, and an IPv4 address second.
+	DualStack bool
 	// Snapshots adds VolumeSnapshots, with their real controllers. The first time, these are built.
 	Snapshots bool
 	// AddOns adds what charts and operators expect of a cluster: DNS, and a volume for each claim of the array's classes.
@@ -125,8 +129,10 @@ func (o Options) complete() (Options, error) {
 		return o, fmt.Errorf("apiservers %d: use 1 or 2", o.APIServers)
 	case o.Timings != DefaultTimings && o.Timings != FastTimings:
 		return o, fmt.Errorf("timings %q: use default or fast", o.Timings)
-	case !slices.Contains([]Site{PlainSite, HardenedSite, CloudSite, CompactSite, KubeadmSite, KubeRouterSite}, o.Site):
-		return o, fmt.Errorf("site %q: use plain, hardened, cloud, compact, kubeadm or kube-router", o.Site)
+	case !slices.Contains([]Site{PlainSite, HardenedSite, CloudSite, CompactSite, KubeadmSite, KubeRouterSite, CiliumSite}, o.Site):
+		return o, fmt.Errorf("site %q: use plain, hardened, cloud, compact, kubeadm, kube-router or cilium", o.Site)
+	case o.DualStack && (o.Site != PlainSite || o.Guests > 0 || o.AddOns):
+		return o, errors.New("dual-stack: use the site plain, without guests and add-ons")
 	case o.Guests < 0 || o.Guests > o.Hosts || o.Guests > 0 && o.Site != PlainSite:
 		return o, fmt.Errorf("guests %d: use 0 to %d, and the site plain", o.Guests, o.Hosts)
 	case o.Site == KubeadmSite && (o.Timings != DefaultTimings || o.Kubernetes != ""):

@@ -29,11 +29,15 @@ func (h *Host) podAddresses() map[string]any {
 func (h *Host) hostLocal(dir string, bounds map[string]any) map[string]any {
 	part := map[string]any{"subnet": podSubnet(h.entry.Number), "gateway": podGateway(h.entry.Number)}
 	maps.Copy(part, bounds)
+	ranges, routes := [][]map[string]any{{part}}, []map[string]any{{"dst": "0.0.0.0/0"}}
+	if h.lab.DualStack() { // the kubelet puts the Node's first family first
+		ranges = append(ranges, []map[string]any{{"subnet": podSubnet6(h.entry.Number)}})
+		routes = append(routes, map[string]any{"dst": "::/0"})
+	}
 	return map[string]any{
 		// The directory is below /run, because a host that lost its power has no pods with addresses.
 		"type": "host-local", "dataDir": "/run/cni-addresses" + dir,
-		"ranges": [][]map[string]any{{part}},
-		"routes": []map[string]any{{"dst": "0.0.0.0/0"}},
+		"ranges": ranges, "routes": routes,
 	}
 }
 

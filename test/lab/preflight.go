@@ -49,8 +49,8 @@ func preflight(ctx context.Context, o Options) error {
 	if err := checkKernel(); err != nil {
 		return err
 	}
-	if _, err := os.Stat("/proc/net/if_inet6"); err != nil && o.Site == HardenedSite {
-		return errors.New("this kernel has no IPv6, which a hardened site needs; use --site plain")
+	if _, err := os.Stat("/proc/net/if_inet6"); err != nil && (o.Site == HardenedSite || o.DualStack) {
+		return errors.New("this kernel has no IPv6, which a hardened site and dual stack need; use --site plain without --dual-stack")
 	}
 	if _, err := os.Stat("/etc/machine-id"); err != nil {
 		return errors.New("/etc/machine-id does not exist, so hosts cannot replace it; `systemd-machine-id-setup` or `touch /etc/machine-id` makes it")

@@ -52,11 +52,17 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if l.kubeRouter() {
 		specs = append(specs, components.KubeRouterSpecs()...)
 	}
+	if l.cilium() {
+		specs = append(specs, components.CiliumSpecs()...)
+	}
 	paths, err := pinned.Ensure(ctx, o.Root, specs, o.Progress)
 	if err != nil {
 		return err
 	}
 	maps.Copy(paths, o.release.Programs())
+	if l.cilium() {
+		paths["clang"] = "/usr/bin/" + ciliumCompiler
+	}
 	if err := l.linkPrograms(paths); err != nil {
 		return err
 	}
@@ -85,7 +91,10 @@ func (l *Lab) debianPackages(o Options) (packages []string) {
 	if l.compact() {
 		packages = append(packages, "haproxy")
 	}
-	if l.kubeRouter() {
+	if l.cilium() {
+		packages = append(packages, ciliumCompiler)
+	}
+	if l.hasNetworkPlugin() {
 		packages = append(packages, "iptables", "ipset", "iproute2")
 	}
 	if o.Guests > 0 {

@@ -44,6 +44,7 @@ type description struct {
 	Hosts      []hostEntry `json:"hosts"`
 	Storage    bool        `json:"storage"`
 	AddOns     bool        `json:"addOns"`
+	DualStack  bool        `json:"dualStack,omitempty"`
 	// Classes are those besides the array's.
 	Classes []string `json:"classes,omitempty"`
 	// CephID is the fsid of Ceph, if the lab has one.
@@ -134,6 +135,9 @@ func (l *Lab) Site() Site {
 	}
 	return l.state.Site
 }
+
+// DualStack reports whether pods and Services have IPv6 addresses too.
+func (l *Lab) DualStack() bool { return l.state.DualStack }
 
 func (l *Lab) hardened() bool { return l.Site() == HardenedSite }
 

@@ -117,7 +117,7 @@ func (l *Lab) describe(o Options) error {
 	}
 	l.state = description{
 		Name: o.Name, Phase: phaseStarting, Kubernetes: o.Kubernetes, Timings: o.Timings, Site: o.Site, Root: o.Root, KernelBoot: boot, Storage: true,
-		AddOns: o.AddOns, Classes: o.Storage, EmulatedVersion: o.EmulatedVersion,
+		AddOns: o.AddOns, DualStack: o.DualStack, Classes: o.Storage, EmulatedVersion: o.EmulatedVersion,
 	}
 	if l.has(CephClass) {
 		l.state.CephID = newBootID()
@@ -197,8 +197,8 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 	if err := l.step("nodes are Ready", func() error { return l.awaitNodes(ctx) }); err != nil {
 		return err
 	}
-	if l.kubeRouter() {
-		if err := l.step("kube-router", func() error { return l.startKubeRouter(ctx) }); err != nil {
+	if l.hasNetworkPlugin() {
+		if err := l.step(string(l.Site()), func() error { return l.startNetworkPlugin(ctx) }); err != nil {
 			return err
 		}
 	}
@@ -289,7 +289,7 @@ func (l *Lab) setUpAccess(ctx context.Context) (certificates, error) {
 		return certificates{}, err
 	}
 	for n, listener := range listeners {
-		if err := l.startForwarder(ctx, fmt.Sprintf("forwarder-%d", n+1), listener, strings.TrimPrefix(apiURL(n+1), "https://")); err != nil {
+		if err := l.startForwarder(ctx, fmt.Sprintf("forwarder-%d", n+1), listener, strings.TrimPrefix(l.apiURL(n+1), "https://")); err != nil {
 			return certificates{}, err
 		}
 	}
@@ -392,6 +392,11 @@ func (l *Lab) bootHosts(ctx context.Context) error {
 	for _, h := range l.Hosts() {
 		if err := h.configure(); err != nil {
 			return err
+		}
+		if l.cilium() {
+			if err := h.installCilium(ctx); err != nil {
+				return fmt.Errorf("install Cilium on %s: %w", h.Name(), err)
+			}
 		}
 		if h.entry.Guest {
 			if err := h.installGuest(ctx); err != nil {

@@ -50,7 +50,7 @@ func emulating(args []string, emulated string) []string {
 // spawnAPI starts API server n, and waits until it is ready. It has a hostname of its own, from which it derives the name of
 // its Lease.
 func (l *Lab) spawnAPI(ctx context.Context, n int, emulated string) error {
-	name, args := apiProcess(n), emulating(l.apiServerArgs(n, apiAddress(n)), emulated)
+	name, args := apiProcess(n), emulating(l.apiServerArgs(n, l.apiListens(n)), emulated)
 	args[0] = l.program(args[0])
 	id, err := l.Spawn(ctx, Process{Name: name, NetNS: l.NetNS(controlNS), Cgroup: l.cgroupName("control"), Args: args, hostname: name})
 	if err != nil {

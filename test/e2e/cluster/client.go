@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -93,7 +94,7 @@ func readyEndpoints(all map[string]*discoveryv1.EndpointSlice) []string {
 				continue
 			}
 			for _, a := range e.Addresses {
-				ready[a+":"+strconv.Itoa(int(*s.Ports[0].Port))] = true
+				ready[net.JoinHostPort(a, strconv.Itoa(int(*s.Ports[0].Port)))] = true
 			}
 		}
 	}

@@ -62,6 +62,8 @@ type Options struct {
 	Timings lab.Timings
 	// Site of a new lab. A running lab must have this site. Default: plain, or the running lab's site.
 	Site lab.Site
+	// DualStack gives a new lab IPv6 first, and IPv4 second. A running lab must then have it.
+	DualStack bool
 	// WithoutHoldfast installs no operator, no policies and no GuardedStatefulApp.
 	WithoutHoldfast bool
 	// OnlyInstalled leaves out the FencingProfile and the bindings of the optional roles.
@@ -191,7 +193,7 @@ func (s *Cluster) openLab(ctx context.Context) error {
 		lines := &lineWriter{to: s.options.Progress}
 		l, err = lab.Up(ctx, lab.Options{Name: s.options.Lab, Hosts: s.options.Hosts, Guests: s.options.Guests, APIServers: s.options.APIServers,
 			Kubernetes: s.options.Kubernetes, Timings: s.options.Timings, Site: s.options.Site, Snapshots: s.options.Snapshots, Storage: s.options.Storage,
-			EmulatedVersion: s.options.EmulatedVersion, Progress: lines})
+			EmulatedVersion: s.options.EmulatedVersion, DualStack: s.options.DualStack, Progress: lines})
 	}
 	if err != nil {
 		return err

@@ -14,7 +14,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -24,8 +23,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
-	"github.com/holdfast-dev/holdfast/test/lab/netns"
 )
 
 // ClientSpec describes the client of a Connection.
@@ -36,6 +35,8 @@ type ClientSpec struct {
 	InPod bool
 	// Writes makes the client send a request every 100 ms. Otherwise it only reads.
 	Writes bool
+	// SecondFamily makes the client use the second address of a Service with dual stack.
+	SecondFamily bool
 }
 
 // String returns the client's name in the table of results.
@@ -47,18 +48,28 @@ func (s ClientSpec) String() string {
 	if s.Writes {
 		what = "writes"
 	}
+	if s.SecondFamily {
+		what += " in the second family"
+	}
 	return fmt.Sprintf("%s on %s, %s", where, s.Host, what)
 }
 
 // ClientSpecs returns all kinds of clients on a host.
 func ClientSpecs(host string) []ClientSpec {
-	return []ClientSpec{{host, true, false}, {host, true, true}, {host, false, false}, {host, false, true}}
+	return []ClientSpec{{Host: host, InPod: true}, {Host: host, InPod: true, Writes: true}, {Host: host}, {Host: host, Writes: true}}
 }
 
 // ReachableClients returns the clients on a host that can reach the ledger. On a hardened site these are only the ones
 // in pods.
 func (s *Cluster) ReachableClients(host string) []ClientSpec {
-	return slices.DeleteFunc(ClientSpecs(host), func(seat ClientSpec) bool { return !seat.InPod && !s.CanProbeApps() })
+	all := ClientSpecs(host)
+	if s.Lab.DualStack() {
+		for _, seat := range ClientSpecs(host) {
+			seat.SecondFamily = true
+			all = append(all, seat)
+		}
+	}
+	return slices.DeleteFunc(all, func(seat ClientSpec) bool { return !seat.InPod && !s.CanProbeApps() })
 }
 
 // requestInterval is the time between two requests of a client that writes.
@@ -80,24 +91,12 @@ type Connection struct {
 
 // Connect opens a connection to the app's Service and returns once the ledger has answered on it. The caller closes it.
 func (a *App) Connect(ctx context.Context, seat ClientSpec) (*Connection, error) {
-	var service corev1.Service
-	if err := a.cluster.Client.Get(ctx, types.NamespacedName{Namespace: Namespace, Name: a.Name + "-front"}, &service); err != nil {
-		return nil, err
-	}
-	address, err := netip.ParseAddr(service.Spec.ClusterIP)
-	if err != nil {
-		return nil, fmt.Errorf("the Service of %s: %w", a.Name, err)
-	}
-	place, err := a.cluster.clientNetNS(ctx, seat.Host, seat.InPod)
+	path, err := a.pathOf(ctx, seat)
 	if err != nil {
 		return nil, err
 	}
 	c := &Connection{ClientSpec: seat, ended: make(chan struct{})}
-	err = netns.Do(place, func() error {
-		c.conn, err = (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", netip.AddrPortFrom(address, 8080).String())
-		return err
-	})
-	if err != nil {
+	if c.conn, err = path.host.Dial(ctx, path.netNS, path.service); err != nil {
 		return nil, fmt.Errorf("a client in a %s: %w", seat, err)
 	}
 	if err := c.firstRequest(ctx); err != nil {
@@ -205,12 +204,29 @@ func (c *Connection) Close() error {
 	return err
 }
 
-// clientNetNS returns the network namespace of a client on a host: that of a pod, or the host's own.
-func (s *Cluster) clientNetNS(ctx context.Context, host string, inPod bool) (string, error) {
-	if inPod {
-		return s.podNetNS(ctx, host)
+// clientPath says from where a client connects, and to which address and port.
+type clientPath struct {
+	host           *lab.Host
+	netNS, service string
+}
+
+func (a *App) pathOf(ctx context.Context, seat ClientSpec) (path clientPath, err error) {
+	var service corev1.Service
+	if err := a.cluster.Client.Get(ctx, types.NamespacedName{Namespace: Namespace, Name: a.Name + "-front"}, &service); err != nil {
+		return path, err
 	}
-	return s.Lab.NetNS(host), nil
+	address := service.Spec.ClusterIP
+	if seat.SecondFamily {
+		address = service.Spec.ClusterIPs[1]
+	}
+	if path.host, err = a.cluster.Lab.Host(seat.Host); err != nil {
+		return path, err
+	}
+	path.netNS, path.service = path.host.NetNS(), net.JoinHostPort(address, "8080")
+	if seat.InPod {
+		path.netNS, err = a.cluster.podNetNS(ctx, seat.Host)
+	}
+	return path, err
 }
 
 // podNetNS returns the network namespace of an idle pod on the host, which stays until the lab is removed.
@@ -225,13 +241,14 @@ func (s *Cluster) podNetNS(ctx context.Context, host string) (string, error) {
 	if err := s.Client.Create(ctx, pod); err != nil && !apierrors.IsAlreadyExists(err) {
 		return "", err
 	}
-	found, err := awaitObject(ctx, s, &corev1.PodList{}, "a pod for clients on "+host, func(p *corev1.Pod) bool { return p.Name == pod.Name && PodReady(p) })
-	if err != nil {
-		return "", err
-	}
-	id, err := s.ProcessOf(found, "pause")
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("/proc/%d/ns/net", id.PID), nil
+	var path string
+	_, err := awaitObject(ctx, s, &corev1.PodList{}, "a pod for clients on "+host, func(p *corev1.Pod) bool {
+		if p.Name != pod.Name || p.Status.Phase != corev1.PodRunning { // it is not ready while its host lacks the API server
+			return false
+		}
+		id, err := s.ProcessOf(p, "pause")
+		path = fmt.Sprintf("/proc/%d/ns/net", id.PID)
+		return err == nil
+	})
+	return path, err
 }

@@ -12,9 +12,6 @@ import (
 	"path/filepath"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
-
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/process"
 )
@@ -26,24 +23,19 @@ type HostClient struct {
 	process process.ID
 }
 
-// StartHostClient starts a client of the app on a host, in a pod if the site only lets pods connect. It runs until
-// Stop.
-func (a *App) StartHostClient(ctx context.Context, host string) (*HostClient, error) {
-	var service corev1.Service
-	if err := a.cluster.Client.Get(ctx, types.NamespacedName{Namespace: Namespace, Name: a.Name + "-front"}, &service); err != nil {
-		return nil, err
-	}
-	dir := filepath.Join(a.cluster.Lab.StateDir(), "stage", a.Name)
-	endpoints, name := filepath.Join(dir, "inside-"+host), "client-"+a.Name+"-"+host
-	if err := os.WriteFile(endpoints, []byte(service.Spec.ClusterIP+":8080\n"), 0o644); err != nil {
-		return nil, err
-	}
-	place, err := a.cluster.clientNetNS(ctx, host, !a.cluster.CanProbeApps())
+// StartHostClient starts a client of the app on a host, which writes until Stop.
+func (a *App) StartHostClient(ctx context.Context, seat ClientSpec) (*HostClient, error) {
+	path, err := a.pathOf(ctx, seat)
 	if err != nil {
 		return nil, err
 	}
-	i := &HostClient{acks: filepath.Join(dir, "acks-"+host+".jsonl")}
-	i.process, err = a.cluster.Lab.Spawn(ctx, lab.Process{Name: name, NetNS: place,
+	dir := filepath.Join(a.cluster.Lab.StateDir(), "stage", a.Name)
+	endpoints, name := filepath.Join(dir, "inside-"+seat.Host), "client-"+a.Name+"-"+seat.Host
+	if err := os.WriteFile(endpoints, []byte(path.service+"\n"), 0o644); err != nil {
+		return nil, err
+	}
+	i := &HostClient{acks: filepath.Join(dir, "acks-"+seat.Host+".jsonl")}
+	i.process, err = a.cluster.Lab.Spawn(ctx, lab.Process{Name: name, NetNS: path.netNS, Cgroup: path.host.ClientCgroup(),
 		Args: []string{a.cluster.programs.client, "--endpoints-file", endpoints, "--out", i.acks, "--interval", "50ms"}})
 	return i, err
 }

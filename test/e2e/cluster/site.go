@@ -22,6 +22,9 @@ func (s *Cluster) checkSite() error {
 	if is := s.Lab.Site(); s.options.Site != "" && s.options.Site != is {
 		return fmt.Errorf("lab %q is a %s site, want %s: remove it, or use another name", s.Lab.Name(), is, s.options.Site)
 	}
+	if s.options.DualStack && !s.Lab.DualStack() {
+		return fmt.Errorf("lab %q has no dual stack: remove it, or use another name", s.Lab.Name())
+	}
 	return nil
 }
 

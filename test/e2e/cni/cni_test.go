@@ -3,8 +3,8 @@
 
 //go:build linux && extended
 
-// Package cni plays both promises on the pod network of kube-router, in a namespace that denies by default. make test-cni
-// runs it.
+// Package cni plays both promises on the pod network of kube-router or Cilium, in a namespace that denies by default.
+// make test-cni runs it.
 package cni
 
 import (
@@ -13,6 +13,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,7 +28,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
-var shared cluster.Shared
+var (
+	shared cluster.Shared
+	site   = flag.String("site", string(lab.KubeRouterSite), "of the lab: kube-router or cilium")
+)
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -64,7 +68,7 @@ type stage struct {
 func newStage(t *testing.T) *stage {
 	t.Helper()
 	s := &stage{Stage: shared.Stage(t, 6*time.Minute, func(ctx context.Context) (err error) {
-		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Site: lab.KubeRouterSite, Agents: true,
+		shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Site: lab.Site(*site), Agents: true,
 			Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
 		return err
 	})}
@@ -87,22 +91,28 @@ func newStage(t *testing.T) *stage {
 	s.Must(err)
 	adapt := strings.NewReplacer("app.kubernetes.io/name: orders-db", "app: "+s.Name, "# - ipBlock: {cidr: 192.0.2.0/24}", "- ipBlock: {cidr: 10.90.0.100/30}")
 	s.Must(s.Apply(s.Ctx, []byte(adapt.Replace(string(sample)))))
+	if s.onCilium() {
+		s.Must(s.Apply(s.Ctx, []byte(ciliumAdmitsNodes)))
+	}
 	s.Must(s.AwaitReady(s.Ctx))
 	t.Cleanup(func() { s.WantOneWriter(s.App) })
 	return s
 }
 
-// connect opens idle connections to the ledger's Service, from a pod and from the network of another host.
+// standby returns the host that has neither the ledger nor Holdfast's leader.
+func (s *stage) standby() *lab.Host {
+	leader, err := s.Leader(s.Ctx)
+	s.Must(err)
+	return slices.DeleteFunc(s.Lab.Hosts(), func(h *lab.Host) bool { return h.Name() == s.host.Name() || h.Name() == leader.Spec.NodeName })[0]
+}
+
+// connect opens connections to the ledger's Service, from a pod and from the network of another host.
 func (s *stage) connect() (all []*cluster.Connection) {
 	s.T.Helper()
-	other := s.Lab.Hosts()[0]
-	if other.Name() == s.host.Name() {
-		other = s.Lab.Hosts()[1]
-	}
-	for _, inPod := range []bool{true, false} {
+	for _, seat := range cluster.ClientSpecs(s.standby().Name()) {
 		var c *cluster.Connection
-		s.Must(await.Every(s.Ctx, time.Second, "kube-router to admit the client", func() (done bool, err error) {
-			if c, err = s.Connect(s.Ctx, cluster.ClientSpec{Host: other.Name(), InPod: inPod}); errors.Is(err, syscall.ECONNREFUSED) {
+		s.Must(await.Every(s.Ctx, time.Second, "the network to admit the client", func() (done bool, err error) {
+			if c, err = s.Connect(s.Ctx, seat); errors.Is(err, syscall.ECONNREFUSED) {
 				return false, nil // the policies of the ledger's host do not know a new pod yet
 			}
 			return true, err
@@ -127,9 +137,14 @@ func TestDeadKubeletMovesNothing(t *testing.T) {
 	if s.Must(err); now.UID != s.pod.UID {
 		t.Error("the pod was replaced")
 	}
+	s.wantOpen(connections)
+}
+
+func (s *stage) wantOpen(connections []*cluster.Connection) {
+	s.T.Helper()
 	for _, c := range connections {
 		if !c.IsOpen() {
-			t.Errorf("the connection of the %s has ended", c.ClientSpec)
+			s.T.Errorf("the connection of the %s has ended", c.ClientSpec)
 		}
 	}
 }
@@ -143,11 +158,18 @@ func TestLostHostIsFencedAndItsConnectionsAreReset(t *testing.T) {
 	if s.Must(err); s.host.Powered() {
 		t.Error("the ledger has moved, and its host has power")
 	}
+	var beyondReach []*cluster.Connection
 	for _, c := range connections {
+		if c.InPod && s.onCilium() { // their packets bypass netfilter, as docs/limits.md says
+			beyondReach = append(beyondReach, c)
+			continue
+		}
 		_, how, err := c.AwaitEnd(s.Ctx)
 		if s.Must(err); !errors.Is(how, syscall.ECONNRESET) && !errors.Is(how, syscall.ECONNABORTED) {
 			t.Errorf("the connection of the %s has ended with %v", c.ClientSpec, how)
 		}
 	}
+	s.connect()
+	s.wantOpen(beyondReach)
 	s.Must(s.BringBack(s.Ctx, s.host))
 }

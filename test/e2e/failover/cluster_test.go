@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 func setUp(ctx context.Context) (err error) {
 	shared.otherApps = nil
 	agents := *full || *withAgents
-	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site),
+	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Kubernetes: *kubernetes, Timings: timings(), Site: lab.Site(*site), DualStack: *dualStack,
 		APIServers: 2, FenceBudget: 50, Agents: agents, FenceAgents: *full, Databases: *full, Snapshots: *full && selected(restorePointCase, restorePointVariant),
 		Progress: func(line string) { fmt.Fprintln(os.Stderr, line) }})
 	if err == nil && agents && shared.CanProbeApps() { // this loads their image; scenarios enable them again

@@ -24,6 +24,7 @@ var (
 	timed       = flag.Bool("timed", false, "check the promised times, which needs a quiet machine")
 	timingsFlag = flag.String("timings", "", "of the lab: default, which are those of Kubernetes, or fast; empty means default in a full run")
 	site        = flag.String("site", string(lab.PlainSite), "of the lab: plain or hardened")
+	dualStack   = flag.Bool("dual-stack", false, "give the plain site IPv6 first, and IPv4 second")
 	kubernetes  = flag.String("kubernetes", "", "version of the lab's Kubernetes, such as 1.35; empty means the newest, or that of the lab that is up")
 	cases       = flag.String("cases", "", "numbered cases to run, separated by commas; a case can be limited to variants that begin with a text, as in 3/killed; empty means all")
 	withAgents  = flag.Bool("agents", false, "load the image of the witness agents, as a full run does")

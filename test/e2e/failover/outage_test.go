@@ -136,7 +136,7 @@ func (s *scenario) startHostClients() map[string]*cluster.HostClient {
 	s.Helper()
 	clients := map[string]*cluster.HostClient{}
 	for _, p := range s.guardedApps() {
-		c, err := p.StartHostClient(s.ctx, s.otherHost())
+		c, err := p.StartHostClient(s.ctx, cluster.ClientSpec{Host: s.otherHost(), InPod: !s.CanProbeApps()})
 		s.Must(err)
 		s.Cleanup(func() {
 			if err := c.Stop(context.Background()); err != nil {

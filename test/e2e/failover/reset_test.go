@@ -8,9 +8,12 @@ package failover
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
@@ -24,6 +27,7 @@ const maxReset = 2 * time.Second
 // idle. Each connection is reset once the host is proven off. Connections to the successor are not reset.
 func connectionsReset(t *testing.T) {
 	s := startScenario(t, freeHost)
+	addresses := s.pod.Status.PodIPs
 	s.enableAgents()
 	var open []*cluster.Connection
 	for _, h := range s.Lab.Hosts() {
@@ -45,7 +49,7 @@ func connectionsReset(t *testing.T) {
 		at, how, err := c.AwaitEnd(s.waitContext())
 		s.Must(err)
 		after, want := time.Duration(at.Mono-proven), syscall.ECONNABORTED
-		if c.InPod {
+		if c.InPod || c.Writes && errors.Is(how, syscall.ECONNRESET) { // a request may come before the agent ends the socket
 			want = syscall.ECONNRESET
 		}
 		if !errors.Is(how, want) || after > allowedPause(maxReset) {
@@ -54,18 +58,21 @@ func connectionsReset(t *testing.T) {
 		slowest = max(slowest, after)
 	}
 	t.Logf("the slowest of %d clients noticed the end %s after proof", len(open), slowest)
+	unanswered := func(r v1alpha1.ConnectionReset) bool { return int(r.Done) != len(s.Lab.Hosts())-1 }
 	hi := s.awaitIncident("every agent's answer", func(h *v1alpha1.HostIncident) bool {
-		r := h.Status.Resets
-		return len(r) == 1 && int(r[0].Done) == len(s.Lab.Hosts())-1
+		return len(h.Status.Resets) == len(addresses) && !slices.ContainsFunc(h.Status.Resets, unanswered)
 	})
-	if r := hi.Status.Resets[0]; r.Address != s.pod.Status.PodIP || r.Hosts != r.Done || int(r.Connections) < len(open) || r.EndedAt != nil {
-		t.Errorf("the journal says %+v, and %d connections to %s were open", r, len(open), s.pod.Status.PodIP)
+	for _, r := range hi.Status.Resets {
+		if each := len(open) / len(addresses); !slices.Contains(addresses, corev1.PodIP{IP: r.Address}) || r.Hosts != r.Done || int(r.Connections) < each || r.EndedAt != nil {
+			t.Errorf("the journal says %+v, and %d connections to each of %v were open", r, each, addresses)
+		}
 	}
 	next, err := s.Connect(s.waitContext(), open[0].ClientSpec)
 	s.Must(err)
 	t.Cleanup(func() { _ = next.Close() })
 	s.powerOnAndAwaitReturn()
-	if hi := s.awaitIncident("an end", func(h *v1alpha1.HostIncident) bool { return len(h.Status.Resets) == 1 }); hi.Status.Resets[0].EndedAt == nil {
+	lasts := func(r v1alpha1.ConnectionReset) bool { return r.EndedAt == nil }
+	if hi := s.awaitIncident("an end", func(h *v1alpha1.HostIncident) bool { return len(h.Status.Resets) == len(addresses) }); slices.ContainsFunc(hi.Status.Resets, lasts) {
 		t.Errorf("the host is back, and the journal says %+v", hi.Status.Resets)
 	}
 	select {

@@ -19,6 +19,7 @@ func TestLinkedVersionsMatchGoMod(t *testing.T) {
 func TestVersionsOfOptionalComponentsMatchGoMod(t *testing.T) {
 	checkLinkedVersions(t, append(SnapshotSpecs(), ProvisionerSpec()))
 	checkLinkedVersions(t, KubeRouterSpecs())
+	checkLinkedVersions(t, CiliumSpecs())
 	checkLinkedVersions(t, KubernetesTestSpecs())
 	checkLinkedVersions(t, CSIAddonsSpecs())
 	for _, n := range []Neighbour{Kyverno, Velero, NodeHealthCheck} {

@@ -29,14 +29,21 @@ const (
 	Storage NetworkPath = "storage"
 	// BMC is the path to the management controllers.
 	BMC NetworkPath = "bmc"
+	// IPv4 is every path of that family.
+	IPv4 NetworkPath = "ipv4"
+	// IPv6 is every path of that family.
+	IPv6 NetworkPath = "ipv6"
 	// All is every path, including those to clients outside the hosts.
 	All NetworkPath = "all"
 )
 
 // NetworkPaths has all paths.
-var NetworkPaths = []NetworkPath{API, HostAPI, Peers, Storage, BMC, All}
+var NetworkPaths = []NetworkPath{API, HostAPI, Peers, Storage, BMC, IPv4, IPv6, All}
 
-// addresses has the addresses at the other end of each path except All, see docs/contributing/lab.md. A host's own
+// protocols has the paths that are whole families.
+var protocols = map[NetworkPath]string{IPv4: "ip", IPv6: "ip6", All: "ip, ip6"}
+
+// addresses has the addresses at the other end of each other path, see docs/contributing/lab.md. A host's own
 // address and its pods' are in the range of its peers. That is harmless, because packets between them never pass its
 // uplink.
 var addresses = map[NetworkPath]string{
@@ -47,11 +54,11 @@ var addresses = map[NetworkPath]string{
 	BMC:     "10.90.0.200-10.90.0.254",
 }
 
-// addresses6 has the IPv6 addresses. On a hardened site the control plane and the hosts have some.
+// addresses6 has the IPv6 addresses.
 var addresses6 = map[NetworkPath]string{
 	API:     "fd00:90::2, fd00:90::3",
 	HostAPI: "fd00:90::2, fd00:90::3",
-	Peers:   "fd00:90::101-fd00:90::199",
+	Peers:   "fd00:90::101-fd00:90::199, fd00:91::/32",
 }
 
 // ParseNetworkPath parses a path that a user wrote.
@@ -62,8 +69,8 @@ func ParseNetworkPath(s string) (NetworkPath, error) {
 	return "", fmt.Errorf("plane %q is none of %v", s, NetworkPaths)
 }
 
-// hosts are the hosts' own addresses.
-const hosts = "10.90.0.101-10.90.0.199"
+// The hosts' own addresses.
+const hosts, hosts6 = "10.90.0.101-10.90.0.199", "fd00:90::101-fd00:90::199"
 
 // Direction is the set of packets that a cut drops, from the host's point of view. It has two bits.
 type Direction uint8
@@ -188,15 +195,16 @@ func (r rules) sortedConnections() []Connection {
 // matches returns expressions for the packets between the host and a path's addresses: for IPv4, and for IPv6 if the
 // path has it.
 func (p NetworkPath) matches(there, here string) []string {
-	if p == All {
-		return []string{"meta protocol { ip, ip6 }"}
+	if families, whole := protocols[p]; whole {
+		return []string{"meta protocol { " + families + " }"}
 	}
 	match := []string{fmt.Sprintf("ip %s { %s }", there, addresses[p])}
+	if own := addresses6[p]; own != "" {
+		match = append(match, fmt.Sprintf("ip6 %s { %s }", there, own))
+	}
 	if p == HostAPI {
 		match[0] += fmt.Sprintf(" ip %s { %s }", here, hosts)
-	}
-	if own := addresses6[p]; own != "" { // only hosts have IPv6, not their pods
-		match = append(match, fmt.Sprintf("ip6 %s { %s }", there, own))
+		match[1] += fmt.Sprintf(" ip6 %s { %s }", here, hosts6)
 	}
 	return match
 }

@@ -75,6 +75,16 @@ func TestCutIPv6(t *testing.T) {
 	}
 }
 
+func TestCutOfOneFamilySparesTheOther(t *testing.T) {
+	peer := map[NetworkPath]string{IPv4: remoteAddresses["peers"], IPv6: remoteAddresses6["peers"]}
+	for cut, other := range map[NetworkPath]NetworkPath{IPv4: IPv6, IPv6: IPv4} {
+		w := newTestNetwork(t)
+		w.cut(cut, Both)
+		w.wantSilence(w.host, peer[cut], "the host by "+string(cut))
+		w.wantReach(w.host, peer[other], "the host by "+string(other))
+	}
+}
+
 func TestCutHostAPISparesPods(t *testing.T) {
 	w := newTestNetwork(t)
 	w.cut(HostAPI, Both)

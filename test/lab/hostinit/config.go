@@ -32,6 +32,8 @@ type Config struct {
 	LogPrefix string `json:"logPrefix"`
 	// Images is a directory of image tars. All are imported before the kubelet starts.
 	Images string `json:"images"`
+	// Cgroup2 is the directory of the host's cgroup in the unified hierarchy, if the machine has that.
+	Cgroup2 string `json:"cgroup2,omitempty"`
 	// Path is the PATH of all services. It has to contain ctr.
 	Path     string    `json:"path"`
 	Services []Service `json:"services"`
@@ -46,6 +48,8 @@ type Service struct {
 	StaysKilled bool `json:"staysKilled,omitempty"`
 	// NeedsImages delays the service until all images are imported.
 	NeedsImages bool `json:"needsImages,omitempty"`
+	// LoadsBPF gives the host BPFRoot and CgroupRoot. It does not boot if they cannot be confined to it.
+	LoadsBPF bool `json:"loadsBPF,omitempty"`
 	// Environment is added to PATH and HOME.
 	Environment []string `json:"environment,omitempty"`
 }

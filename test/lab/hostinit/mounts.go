@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -22,15 +23,18 @@ var PrivateDirs = []string{"/run", "/var/lib", "/var/log"}
 // delay of shutdowns, and kube-router the name of a routing table. Hosts have their own, which are empty.
 var ownConfig = []string{"/etc/systemd", "/etc/iproute2"}
 
-// kernelSettings are settings of the shared kernel that a kubelet wants to change. The host has files with the wanted
-// values, and the machine's settings stay unchanged.
+// kernelSettings are settings of the shared kernel that a kubelet or Cilium wants to change. The host has files with
+// the wanted values, and the machine's settings stay unchanged. Cilium's further global settings, such as
+// net.core.bpf_jit_enable, do not exist in a host's network namespace.
 var kernelSettings = map[string]string{
-	"vm/overcommit_memory":      "1",
-	"vm/panic_on_oom":           "0",
-	"kernel/panic":              "10",
-	"kernel/panic_on_oops":      "1",
-	"kernel/keys/root_maxkeys":  "1000000",
-	"kernel/keys/root_maxbytes": "25000000",
+	"vm/overcommit_memory":             "1",
+	"vm/panic_on_oom":                  "0",
+	"kernel/panic":                     "10",
+	"kernel/panic_on_oops":             "1",
+	"kernel/keys/root_maxkeys":         "1000000",
+	"kernel/keys/root_maxbytes":        "25000000",
+	"kernel/timer_migration":           "0",
+	"kernel/unprivileged_bpf_disabled": "1", // only a reboot undoes this value
 }
 
 // mountAll converts the machine's mounts, which a new mount namespace starts with, into the host's.
@@ -62,6 +66,11 @@ func mountAll(c Config) error {
 	}
 	if err := mountKernelSettings(); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(c.Services, func(s Service) bool { return s.LoadsBPF }) {
+		if err := confineBPF(c); err != nil {
+			return fmt.Errorf("the host does not boot, because its BPF programs would change the whole machine: %w", err)
+		}
 	}
 	// Volumes have to propagate from the host into containers.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil {

@@ -25,6 +25,7 @@ func init() {
 	register(newSpawn)
 	register(newHostInit)
 	register(newForward)
+	register(newConnect)
 	register(newBMCControl)
 	register(newBMCRedfish)
 	register(newBMCRelay)
@@ -65,6 +66,16 @@ func newHostInit() *cobra.Command {
 			}
 			return h.Boot()
 		},
+	}
+}
+
+func newConnect() *cobra.Command {
+	return &cobra.Command{
+		Use:    "connect ADDRESS",
+		Short:  "Open a TCP connection, and hand it to the caller",
+		Hidden: true,
+		Args:   cobra.ExactArgs(1),
+		RunE:   func(cmd *cobra.Command, args []string) error { return lab.ConnectAndHandOver(cmd.Context(), args[0]) },
 	}
 }
 
