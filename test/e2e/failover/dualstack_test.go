@@ -49,9 +49,10 @@ func TestDualStack(t *testing.T) {
 	t.Run("limit: without ipv6 behind a firewall", func(t *testing.T) {
 		s := startDualStack(t)
 		s.enableAgents()
-		s.Must(s.host.CloseFirewall())
-		s.sleep(learnsHostsWithin)
 		s.markFault()
+		s.Must(s.host.CloseFirewall()) // this opens the incident
+		s.sleep(learnsHostsWithin)
+		s.checkNothingFenced()
 		s.Must(s.host.Cut(s.ctx, fault.IPv6, fault.Both))
 		s.checkFailover(1)
 		s.Must(s.host.OpenFirewall())
