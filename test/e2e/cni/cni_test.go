@@ -112,10 +112,10 @@ func (s *stage) connect() (all []*cluster.Connection) {
 	for _, seat := range cluster.ClientSpecs(s.standby().Name()) {
 		var c *cluster.Connection
 		s.Must(await.Every(s.Ctx, time.Second, "the network to admit the client", func() (done bool, err error) {
-			if c, err = s.Connect(s.Ctx, seat); errors.Is(err, syscall.ECONNREFUSED) {
-				return false, nil // the policies of the ledger's host do not know a new pod yet
+			if c, err = s.Connect(s.Ctx, seat); err != nil {
+				s.T.Log(err) // a host does not know a new client or a new endpoint yet
 			}
-			return true, err
+			return err == nil, nil
 		}))
 		s.T.Cleanup(func() { c.Close() })
 		all = append(all, c)

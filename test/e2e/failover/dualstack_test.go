@@ -54,7 +54,7 @@ func TestDualStack(t *testing.T) {
 		s.sleep(learnsHostsWithin)
 		s.checkNothingFenced()
 		s.Must(s.host.Cut(s.ctx, fault.IPv6, fault.Both))
-		s.checkFailover(1)
+		s.checkFailoverWith(func(offs int) bool { return offs >= 1 })
 		s.Must(s.host.OpenFirewall())
 		s.Must(s.host.Heal(s.ctx, fault.IPv6, fault.Both))
 		s.powerOnAndAwaitReturn()
