@@ -363,6 +363,23 @@ func TestLoseResetsSendingClients(t *testing.T) {
 	})
 }
 
+// TestBusyClientsAreCounted has clients that send all the time, so that the first rule ends their connections at once.
+func TestBusyClientsAreCounted(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, w *testNetwork) {
+		const clients = 8
+		for range clients {
+			c := dial(t, w.pod, w.service)
+			echo(t, c)
+			go func() { // the server echoes this byte, and the client echoes it again
+				_, _ = io.Copy(c, io.MultiReader(strings.NewReader("x"), c))
+			}()
+		}
+		if found := w.lose(t, time.Minute); found != clients {
+			t.Errorf("%d connections were found, want %d", found, clients)
+		}
+	})
+}
+
 func TestConnectionsToOtherAddressesGoOn(t *testing.T) {
 	forEachFamily(t, func(t *testing.T, w *testNetwork) {
 		other := netip.AddrPortFrom(w.other, port)
