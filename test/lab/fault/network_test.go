@@ -78,10 +78,12 @@ func TestCutIPv6(t *testing.T) {
 func TestCutOfOneFamilySparesTheOther(t *testing.T) {
 	peer := map[NetworkPath]string{IPv4: remoteAddresses["peers"], IPv6: remoteAddresses6["peers"]}
 	for cut, other := range map[NetworkPath]NetworkPath{IPv4: IPv6, IPv6: IPv4} {
-		w := newTestNetwork(t)
-		w.cut(cut, Both)
-		w.wantSilence(w.host, peer[cut], "the host by "+string(cut))
-		w.wantReach(w.host, peer[other], "the host by "+string(other))
+		t.Run(string(cut), func(t *testing.T) {
+			w := newTestNetwork(t)
+			w.cut(cut, Both)
+			w.wantSilence(w.host, peer[cut], "the host by "+string(cut))
+			w.wantReach(w.host, peer[other], "the host by "+string(other))
+		})
 	}
 }
 
@@ -133,7 +135,7 @@ func TestConcurrentCuts(t *testing.T) {
 		}
 	}
 	cuts.Wait()
-	w.wantCuts(map[NetworkPath]Direction{API: Both, HostAPI: Both, Peers: Both, Storage: Both, BMC: Both, All: Both})
+	w.wantCuts(map[NetworkPath]Direction{API: Both, HostAPI: Both, Peers: Both, Storage: Both, BMC: Both, IPv4: Both, IPv6: Both, All: Both})
 }
 
 func TestCutStallsEstablishedConnections(t *testing.T) {
