@@ -94,6 +94,8 @@ func TestKubeletFindsUnit(t *testing.T) {
 			if c.want != "" {
 				want = []string{c.want}
 			}
+			h.mu.Lock()
+			defer h.mu.Unlock()
 			if !slices.Equal(h.restarted, want) {
 				t.Errorf("restarted %q, want %q", h.restarted, want)
 			}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -185,12 +186,11 @@ func TestHeavyDeviceIsReadRarely(t *testing.T) {
 // readerDriver is a driver whose account may only read.
 type readerDriver struct {
 	fencing.Driver
-	asked *int
+	asked *atomic.Int32
 }
 
 func (r readerDriver) CheckRights(context.Context, fencing.Target) error {
-	*r.asked++
-	if *r.asked > 2 {
+	if r.asked.Add(1) > 2 {
 		return nil
 	}
 	return fencing.ErrDenied
@@ -198,7 +198,7 @@ func (r readerDriver) CheckRights(context.Context, fencing.Target) error {
 
 func TestAccountThatMayOnlyReadIsReported(t *testing.T) {
 	r, world, clock := newReconciler(t, [2]string{uuidA, uuidB}, [2]string{uuidA, uuidB}, func(_, _ *v1alpha1.HostDevice) {})
-	asked := 0
+	var asked atomic.Int32
 	r.Devices.Drivers = power.DriversOf(fencing.Registry{"ipmi": readerDriver{world.Driver(), &asked}})
 	if got := readiness(t, r)["a"]; got.Ready != "False" || got.Reason != v1alpha1.ReasonDeviceDenied {
 		t.Errorf("status %+v, want %s", got, v1alpha1.ReasonDeviceDenied)
@@ -209,8 +209,8 @@ func TestAccountThatMayOnlyReadIsReported(t *testing.T) {
 			t.Errorf("status %+v after the account was corrected", got)
 		}
 	}
-	if asked != 4 {
-		t.Errorf("the devices were asked %d times about their accounts, want 4", asked)
+	if asked.Load() != 4 {
+		t.Errorf("the devices were asked %d times about their accounts, want 4", asked.Load())
 	}
 }
 
