@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
@@ -31,7 +30,7 @@ func (h *Host) ClientCgroup() string {
 	if !h.lab.cilium() {
 		return ""
 	}
-	return filepath.Join(h.cgroupName(), "init")
+	return h.initCgroup()
 }
 
 // Dial opens a TCP connection without keep-alives, from the network namespace of the host or of one of its pods.

@@ -43,8 +43,7 @@ func (h *Host) OpenFirewall() error {
 		return nil
 	}
 	return h.lab.faults().Undo(h.record(faultFirewall), func() error {
-		// The table is added first, because deleting a missing table is an error.
-		return h.lab.nft(h.Name(), "add table inet holdfast_site\ndelete table inet holdfast_site\n")
+		return h.lab.dropTables(h.Name(), "inet holdfast_site")
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -135,7 +134,7 @@ func (h *Host) guestUnit(s hostinit.Service) string {
 
 func (h *Host) startGuest(ctx context.Context) error {
 	_, err := h.lab.Spawn(ctx, Process{
-		Name: h.Name(), NetNS: h.NetNS(), Cgroup: filepath.Join(h.cgroupName(), "init"),
+		Name: h.Name(), NetNS: h.NetNS(), Cgroup: h.initCgroup(),
 		Args: append(h.Guest().Command(h.MachineID()), guest.Share(h.lab.path("images"))...),
 	})
 	if err != nil {

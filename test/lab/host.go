@@ -141,6 +141,9 @@ func (h *Host) SetLink(up bool) error { return h.lab.setLink(h.entry.Name, up) }
 
 func (h *Host) cgroupName() string { return h.lab.cgroupName(h.entry.Name) }
 
+// initCgroup returns the cgroup of the host's processes outside its pods.
+func (h *Host) initCgroup() string { return filepath.Join(h.cgroupName(), "init") }
+
 func (h *Host) path(names ...string) string {
 	return h.lab.path(append([]string{"hosts", h.entry.Name}, names...)...)
 }
@@ -208,7 +211,7 @@ func (h *Host) powerOn(ctx context.Context) error {
 	if err := h.lab.cgroups.Remove(ctx, h.cgroupName()); err != nil {
 		return err
 	}
-	if err := h.lab.cgroups.Make(filepath.Join(h.cgroupName(), "init")); err != nil {
+	if err := h.lab.cgroups.Make(h.initCgroup()); err != nil {
 		return err
 	}
 	if err := h.lab.cleanNetwork(h.entry.Name); err != nil {
@@ -226,7 +229,7 @@ func (h *Host) powerOn(ctx context.Context) error {
 	// The new process sets the link up itself: the kernel answers from then on, and a real machine does not answer
 	// while its BMC reads Off.
 	if _, err := h.lab.Spawn(ctx, Process{
-		Name: h.entry.Name, NetNS: h.NetNS(), Cgroup: filepath.Join(h.cgroupName(), "init"), isInit: true,
+		Name: h.entry.Name, NetNS: h.NetNS(), Cgroup: h.initCgroup(), isInit: true,
 		Args: []string{h.lab.program("lab"), "host-init", "--lab", h.lab.state.Name, h.entry.Name},
 	}); err != nil {
 		return err
@@ -320,7 +323,7 @@ func (h *Host) ServicePID(ctx context.Context, service string) (int, error) {
 	if inner == 0 {
 		return 0, fmt.Errorf("%s: service %q does not run", h.entry.Name, service)
 	}
-	for _, pid := range h.lab.cgroups.Pids(filepath.Join(h.cgroupName(), "init")) {
+	for _, pid := range h.lab.cgroups.Pids(h.initCgroup()) {
 		if found, err := (process.ID{PID: pid}).InNamespace(); err == nil && found == inner {
 			return pid, nil
 		}
@@ -339,7 +342,7 @@ func (h *Host) Command(ctx context.Context, args ...string) (*exec.Cmd, error) {
 		return nil, errors.New("name a command to run on the host")
 	}
 	enter := []string{
-		"spawn", "--cgroup", filepath.Join(h.cgroupName(), "init"), "--",
+		"spawn", "--cgroup", h.initCgroup(), "--",
 		"nsenter", fmt.Sprintf("--target=%d", pid), "--mount", "--uts", "--net", "--pid",
 		"--", "/usr/bin/env", "PATH=" + h.lab.searchPath(), "HOME=/root",
 	}
@@ -348,12 +351,20 @@ func (h *Host) Command(ctx context.Context, args ...string) (*exec.Cmd, error) {
 
 // dropProxyTables removes kube-proxy's rules from the host's network namespace.
 func (l *Lab) dropProxyTables(host string) error {
-	// The table is added first, because deleting a missing table is an error.
-	script := "add table ip kube-proxy\ndelete table ip kube-proxy\nadd table ip6 kube-proxy\ndelete table ip6 kube-proxy\n"
-	if err := l.nft(host, script); err != nil {
+	if err := l.dropTables(host, "ip kube-proxy", "ip6 kube-proxy"); err != nil {
 		return fmt.Errorf("remove kube-proxy's rules: %w", err)
 	}
 	return nil
+}
+
+// dropTables removes nftables tables, each given by its family and name, from the host's network namespace.
+func (l *Lab) dropTables(host string, tables ...string) error {
+	var script strings.Builder
+	for _, table := range tables {
+		// Each table is added first, because deleting a missing table is an error.
+		fmt.Fprintf(&script, "add table %[1]s\ndelete table %[1]s\n", table)
+	}
+	return l.nft(host, script.String())
 }
 
 // nft runs a script in the host's network namespace, as one transaction.

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -97,10 +96,5 @@ func (l *Lab) cleanNetworkPlugin(host string, handle *netlink.Handle) error {
 			}
 		}
 	}
-	var script strings.Builder
-	for _, table := range []string{"filter", "nat", "mangle", "raw"} {
-		// Each table is added first, because deleting a missing table is an error.
-		fmt.Fprintf(&script, "add table ip %[1]s\ndelete table ip %[1]s\n", table)
-	}
-	return l.nft(host, script.String())
+	return l.dropTables(host, "ip filter", "ip nat", "ip mangle", "ip raw")
 }
