@@ -139,6 +139,7 @@ func startScenario(t *testing.T, choose func(scenario) string, specs ...cluster.
 	}
 	s.boot, err = s.host.BootID()
 	s.Must(err)
+	s.faultAt = mono.Nanoseconds() // until a fault is marked, so that no check sees what earlier scenarios did on this lab
 	return s
 }
 
