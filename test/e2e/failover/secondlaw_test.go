@@ -11,9 +11,12 @@ import (
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/fault"
@@ -113,6 +116,7 @@ func coldStart(t *testing.T) {
 			s.Error(err)
 		}
 	})
+	s.awaitPodRecorded()
 	s.markFault()
 	for _, h := range s.Lab.Hosts() {
 		s.Must(h.PowerOff(s.ctx))
@@ -129,6 +133,22 @@ func coldStart(t *testing.T) {
 	s.awaitIncidentsClosed()
 	s.checkNothingFenced()
 	s.checkLedgers()
+}
+
+// awaitPodRecorded waits until each manager has stored that the ledger's pod answers. A standby learns of a new pod only at its
+// next list. Without that record it would not find the host silent after a restart, and so would have no fence to refuse.
+func (s *scenario) awaitPodRecorded() {
+	s.Helper()
+	withManager, _, err := s.SplitHosts(s.ctx)
+	s.Must(err)
+	for _, h := range withManager {
+		key := client.ObjectKey{Namespace: cluster.HoldfastNamespace, Name: observation.RecordsLeasePrefix + h.Name()}
+		s.Poll("the pod in the Lease "+key.Name, func(ctx context.Context) (bool, error) {
+			var record coordinationv1.Lease
+			err := s.Client.Get(ctx, key, &record)
+			return strings.Contains(record.Annotations["guard.holdfast.dev/heard"], string(s.pod.UID)), client.IgnoreNotFound(err)
+		})
+	}
 }
 
 // storagePathCut: a host that is well loses its path to the storage. The two apps that ask for it are moved.
