@@ -13,6 +13,10 @@ import (
 const waitReason = "it names a claim that app ' + variables.expected + ' guards, another pod may be writing to it on another host, and its own name does " +
 	"not rule that out"
 
+// tryAgain ends the messages about a missing mutation. The API server reads the list of claims once to mutate a pod and
+// again to validate it, and the list can change in between.
+const tryAgain = ". Try again first, because this also happens if the list of guarded claims changes during the request"
+
 // waitingPodOnNode: A pod that has to wait for a guarded volume, such as a backup Job's pod, cannot be created with
 // `spec.nodeName`. Such a pod bypasses the scheduler, so no scheduling gate could stop it.
 //
@@ -32,24 +36,23 @@ var waitingPodOnNode = rule{
 // ungatedWaitingPod: A pod on a guarded claim cannot be created without the scheduling gate that the API server should
 // have added.
 //
-// Remedy: Check that the MutatingAdmissionPolicy that the message names is installed, and that no webhook removes the
-// gate.
+// Remedy: Try again, because the list of guarded claims may have changed during the request. If the refusal stays, check
+// that the MutatingAdmissionPolicy that the message names is installed, and that no webhook removes the gate.
 //
-// Implementation: The pod could start before Holdfast has checked the volumes. Label and gate are only missing if
-// another mutation removed them, or if the MutatingAdmissionPolicy was deleted.
+// Implementation: The pod could start before Holdfast has checked the volumes.
 var ungatedWaitingPod = rule{
 	name:       "UngatedNewcomer",
 	operations: on(create),
 	allow:      "!variables.mustWait || variables.gated || variables.onNode",
 	message: "'creating ' + variables.pod + ' without the scheduling gate " + v1alpha1.GateNewcomer + " is refused: " + waitReason + ". The API server " +
-		"puts the gate on by MutatingAdmissionPolicy " + labellingName + ": see that it is installed and that no webhook takes the gate off'",
+		"puts the gate on by MutatingAdmissionPolicy " + labellingName + ": see that it is installed and that no webhook takes the gate off" + tryAgain + "'",
 }
 
 // bornUnguarded: A pod on a guarded claim cannot be created without the label `guard.holdfast.dev/app`, which the API
 // server should have added.
 //
-// Remedy: Check that the MutatingAdmissionPolicy that the message names is installed, and that no webhook removes the
-// label.
+// Remedy: Try again, because the list of guarded claims may have changed during the request. If the refusal stays, check
+// that the MutatingAdmissionPolicy that the message names is installed, and that no webhook removes the label.
 //
 // Implementation: The other policies match that label.
 var bornUnguarded = rule{
@@ -58,7 +61,7 @@ var bornUnguarded = rule{
 	allow:      "variables.expected == '' || variables.app != ''",
 	message: "'creating ' + variables.pod + ' without the label " + v1alpha1.LabelApp + "=' + variables.expected + ' is refused: it names a claim that app ' + " +
 		"variables.expected + ' guards. The API server puts the label on by MutatingAdmissionPolicy " + labellingName + ": see that it is installed " +
-		"and that no webhook takes the label off'",
+		"and that no webhook takes the label off" + tryAgain + "'",
 }
 
 // gateRemoval: The scheduling gate `guard.holdfast.dev/newcomer` cannot be removed, because a pod on another node may

@@ -131,10 +131,19 @@ func (s *testNamespace) must(err error) {
 func (s *testNamespace) create(objects ...client.Object) {
 	s.t.Helper()
 	for _, o := range objects {
-		if err := cluster.Client.Create(s.t.Context(), o); err != nil {
+		if err := createOrRetry(s.t.Context(), o); err != nil {
 			s.t.Fatalf("%T %s: %v", o, o.GetName(), err)
 		}
 	}
+}
+
+// createOrRetry creates an object. Like a workload controller, it tries again if the list of claims changed during the request.
+func createOrRetry(ctx context.Context, o client.Object, opts ...client.CreateOption) error {
+	err := cluster.Client.Create(ctx, o, opts...)
+	if apierrors.IsForbidden(err) && strings.Contains(err.Error(), "Try again first") {
+		return cluster.Client.Create(ctx, o, opts...)
+	}
+	return err
 }
 
 // change updates the current version of an object.
@@ -202,10 +211,16 @@ func (s *testNamespace) createDeployment() *appsv1.ReplicaSet {
 func (s *testNamespace) awaitGuarded(list, claim string) {
 	s.t.Helper()
 	s.awaitClaimList(list)
-	s.await("new pods to be gated", func(ctx context.Context) (bool, error) {
-		p := s.pod("probe", nil, claim)
-		err := cluster.Client.Create(ctx, p, client.DryRunAll)
-		return placement.Gated(p), err
+	s.awaitGate(s.pod("probe", nil, claim), true)
+}
+
+// awaitGate waits until the API server gives a new pod the gate, or does not.
+func (s *testNamespace) awaitGate(p *corev1.Pod, gated bool) {
+	s.t.Helper()
+	s.await("the API server to read the list of claims", func(ctx context.Context) (bool, error) {
+		tried := p.DeepCopy()
+		err := createOrRetry(ctx, tried, client.DryRunAll)
+		return placement.Gated(tried) == gated, err
 	})
 }
 
@@ -376,12 +391,8 @@ func TestGateWithStatefulSetPod(t *testing.T) {
 	s.awaitClaimList("app=data-db-*@db-*,app=data-db-0")
 	s.schedule("backup", s.node("one"))
 	s.must(s.kubelet(s.node("one")).Delete(t.Context(), s.get("db-0"), client.GracePeriodSeconds(0)))
-	s.await("the API server to read the new list of claims", func(ctx context.Context) (bool, error) {
-		p := s.pod("db-0", set, "data-db-0")
-		err := cluster.Client.Create(ctx, p, client.DryRunAll)
-		return placement.Gated(p), err
-	})
 	again := s.pod("db-0", set, "data-db-0")
+	s.awaitGate(again, true)
 	s.create(again)
 	if !placement.Gated(again) {
 		t.Error("the expected pod starts without waiting, although another pod uses its claim")

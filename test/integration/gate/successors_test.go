@@ -16,7 +16,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
 // operatorsPod returns a pod of an operator's own resource.
@@ -31,16 +30,6 @@ func (s *testNamespace) remove(name string) {
 	s.t.Helper()
 	p := s.get(name)
 	s.must(s.kubelet(p.Spec.NodeName).Delete(s.t.Context(), p, client.GracePeriodSeconds(0)))
-}
-
-// awaitGate waits until the API server gives a new pod the gate, or does not.
-func (s *testNamespace) awaitGate(p *corev1.Pod, gated bool) {
-	s.t.Helper()
-	s.await("the API server to read the list of claims", func(ctx context.Context) (bool, error) {
-		tried := p.DeepCopy()
-		err := cluster.Client.Create(ctx, tried, client.DryRunAll)
-		return placement.Gated(tried) == gated, err
-	})
 }
 
 func TestOperatorsPodStartsAtOnce(t *testing.T) {
