@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -138,26 +137,8 @@ var installPolicies = sync.OnceValue(func() error {
 	if err != nil {
 		return err
 	}
-	if _, err := admission.Install(ctx, manager, admission.Identity{}, allCapabilities); err != nil {
-		return err
-	}
-	return awaitPolicies(ctx, manager)
+	return cluster.InstallPolicies(ctx, manager)
 })
-
-// awaitPolicies waits until the only API server passes all checks.
-func awaitPolicies(ctx context.Context, manager client.Client) error {
-	probe, err := client.New(canary.config(), client.Options{Scheme: envtest.Scheme()})
-	if err != nil {
-		return err
-	}
-	proof, err := admission.Prove(ctx, admission.Canary{
-		Holdfast: manager, Servers: []admission.Server{{Name: "the only one", Probe: probe}}, Capabilities: allCapabilities, Timeout: 30 * time.Second,
-	})
-	if err == nil && !proof.Complete() {
-		err = fmt.Errorf("the policies are not in force:\n%s", strings.Join(proof.Failures(), "\n"))
-	}
-	return err
-}
 
 // withPolicies makes sure that the policies are in force.
 func withPolicies(t *testing.T) context.Context {

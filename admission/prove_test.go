@@ -122,7 +122,7 @@ func TestProveFindsMissingBinding(t *testing.T) {
 		if !slices.Equal(in.Written, []string{"ValidatingAdmissionPolicyBinding/holdfast-held-pods"}) {
 			t.Errorf("written: %q", in.Written)
 		}
-		must(t, awaitPolicies(repair, us))
+		must(t, cluster.AwaitPolicies(repair, us))
 	})
 	// The API server keeps enforcing the policy until it has read the deletion.
 	for _, want := range []string{
@@ -158,7 +158,7 @@ func TestProveFindsChangedPolicyWhileHeld(t *testing.T) {
 	if !in.Held || !slices.Equal(in.Written, []string{"ValidatingAdmissionPolicy/holdfast-nodes"}) {
 		t.Errorf("install: %+v", in)
 	}
-	must(t, awaitPolicies(ctx, us))
+	must(t, cluster.AwaitPolicies(ctx, us))
 }
 
 func TestProveNeedsServer(t *testing.T) {

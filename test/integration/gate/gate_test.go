@@ -108,8 +108,7 @@ func (s *testNamespace) startHoldfast() {
 	s.must(gate.SetupWithManager(mgr))
 	direct, err := client.New(config, client.Options{Scheme: envtest.Scheme()})
 	s.must(err)
-	_, err = admission.Install(ctx, direct, admission.Identity{}, admission.Capabilities{MutatingPolicies: true})
-	s.must(err)
+	s.must(cluster.InstallPolicies(ctx, direct))
 	over := make(chan error, 1)
 	go func() { over <- mgr.Start(ctx) }()
 	s.stopHoldfast = sync.OnceFunc(func() {

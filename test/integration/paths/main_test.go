@@ -145,7 +145,7 @@ var setUp = sync.OnceValue(func() error {
 			return err
 		}
 	}
-	return install(ctx, us)
+	return cluster.InstallPolicies(ctx, us)
 })
 
 // awaitAllowed waits until the authorizer allows the user the verb on pods. It takes a moment to learn of new bindings.
@@ -161,26 +161,6 @@ func awaitAllowed(ctx context.Context, user, namespace, verb string) error {
 
 // lockedLabels are the labels that the manager sets on its own objects while a pod is held.
 var lockedLabels = map[string]string{v1alpha1.LabelHold: "armed"}
-
-// install installs the policies and waits until they are in force.
-func install(ctx context.Context, us client.Client) error {
-	all := admission.Capabilities{MutatingPolicies: true}
-	if _, err := admission.Install(ctx, us, admission.Identity{}, all); err != nil {
-		return err
-	}
-	canary := identity{user: "system:serviceaccount:" + admission.DefaultNamespace + ":holdfast-canary"}
-	probe, err := client.New(canary.config(), client.Options{Scheme: envtest.Scheme()})
-	if err != nil {
-		return err
-	}
-	proof, err := admission.Prove(ctx, admission.Canary{
-		Holdfast: us, Servers: []admission.Server{{Name: "the only one", Probe: probe}}, Capabilities: all, Timeout: time.Minute,
-	})
-	if err == nil && !proof.Complete() {
-		err = fmt.Errorf("the policies are not in force:\n%s", strings.Join(proof.Failures(), "\n"))
-	}
-	return err
-}
 
 // grant allows every identity everything but override, and the editor what an editor may do.
 func grant(ctx context.Context) error {

@@ -120,8 +120,7 @@ func fill(t *testing.T) {
 	addTenant(t, "bank", "node-2", `podSelector: {matchLabels: {runs: db}}`)
 	direct, err := client.New(asHoldfast(), client.Options{Scheme: envtest.Scheme()})
 	must(t, err)
-	_, err = admission.Install(t.Context(), direct, admission.Identity{}, admission.Capabilities{MutatingPolicies: true})
-	must(t, err)
+	must(t, cluster.InstallPolicies(t.Context(), direct))
 }
 
 const byWorkload = `workloadRef: {apiVersion: apps/v1, kind: StatefulSet, name: db}`

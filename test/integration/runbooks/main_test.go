@@ -8,12 +8,9 @@
 package runbooks
 
 import (
-	"context"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/client-go/rest"
@@ -58,17 +55,8 @@ func installPolicies(t *testing.T) client.Client {
 	t.Helper()
 	_, err := cluster.Apply(t.Context(), "manager", "rbac")
 	must(t, err)
-	holdfast, all := as(t, "holdfast-manager", "system:masters"), admission.Capabilities{MutatingPolicies: true}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	_, err = admission.Install(ctx, holdfast, admission.Identity{}, all)
-	must(t, err)
-	proof, err := admission.Prove(ctx, admission.Canary{Holdfast: holdfast, Capabilities: all, Timeout: time.Minute,
-		Servers: []admission.Server{{Name: "the only one", Probe: as(t, "holdfast-canary")}}})
-	must(t, err)
-	if !proof.Complete() {
-		t.Fatalf("the policies are not in force:\n%s", strings.Join(proof.Failures(), "\n"))
-	}
+	holdfast := as(t, "holdfast-manager", "system:masters")
+	must(t, cluster.InstallPolicies(t.Context(), holdfast))
 	return holdfast
 }
 
