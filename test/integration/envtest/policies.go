@@ -18,6 +18,8 @@ import (
 // InstallPolicies installs the admission policies with the manager's client, and waits until all are in force. The API
 // server may obey the validating policies a second before the mutating ones, and refuses guarded pods meanwhile.
 func (c *Cluster) InstallPolicies(ctx context.Context, manager client.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
 	if _, err := admission.Install(ctx, manager, admission.Identity{}, admission.Capabilities{MutatingPolicies: true}); err != nil {
 		return err
 	}
@@ -33,7 +35,7 @@ func (c *Cluster) AwaitPolicies(ctx context.Context, manager client.Client) erro
 		return err
 	}
 	proof, err := admission.Prove(ctx, admission.Canary{Holdfast: manager, Servers: []admission.Server{{Name: "the only one", Probe: probe}},
-		Capabilities: admission.Capabilities{MutatingPolicies: true}, Timeout: time.Minute})
+		Capabilities: admission.Capabilities{MutatingPolicies: true}, Timeout: 30 * time.Second})
 	if err == nil && !proof.Complete() {
 		err = fmt.Errorf("the policies are not in force:\n%s", strings.Join(proof.Failures(), "\n"))
 	}
