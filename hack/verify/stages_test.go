@@ -25,12 +25,14 @@ import (
 )
 
 // fakeMake notes each target in the file made. A target fails if its name begins with "bad". The target "endless" notes
-// its process ID instead, and does not end by itself. The target "packages" prints results of tests.
+// its process ID instead, and does not end by itself. The target "packages" prints results of tests, and the target "fatal"
+// kills the script that makes it.
 const fakeMake = `#!/bin/sh
 cd "$(dirname "$0")"
 case $2 in
 endless) echo $$ >>made; exec sleep 600 ;;
 packages) printf 'ok  \tx/holdfast/slow\t12.34s\nFAIL\tx/holdfast/bad\t2.0s\nok  \tx/holdfast/pure\t(cached)\n' ;;
+fatal) kill -KILL $PPID ;;
 bad*) echo "$2" >>made; exit 2 ;;
 *) echo "$2" >>made ;;
 esac
@@ -73,6 +75,7 @@ func TestStagesAfterFailure(t *testing.T) {
 		"the first list skips the others":   {"bad a -- b -- c", "a bad", "a ok, b skipped, bad FAILED, c skipped", true},
 		"the second list stops no target":   {"a -- bad b -- c d", "a b bad c d", "a ok, b ok, bad FAILED, c ok, d ok", true},
 		"the third list stops none, either": {"a -- b c -- bad d", "a b bad c d", "a ok, b ok, bad FAILED, c ok, d ok", true},
+		"the third list is killed":          {"a -- b -- c fatal", "a b c", "a ok, b ok, c ok, fatal did not run to its end FAILED", true},
 	} {
 		t.Run(says, func(t *testing.T) {
 			command, made := stages(t, c.arguments)
