@@ -20,12 +20,12 @@ import (
 // taint is set as soon as the Node is not ready.
 func TestModelMatchesLab(t *testing.T) {
 	const (
-		// The node lifecycle controller works in rounds of 5 s. It counts a node's silence from the round that saw the last
-		// renewal, and acts in the first round after the grace period, so it is up to two rounds late. A kubelet notices an
-		// attached volume within mountWithin. The model has neither delay, and another phase of the garbage collector.
-		nodeChecks, mountWithin = 2 * 5 * time.Second, 10 * time.Second
-		// modelRounding covers the model's clock, which moves in ticks.
-		modelRounding = 2 * world.Tick
+		// nodeChecks is the period of the node lifecycle controller, and mountWithin how late a kubelet may notice an
+		// attached volume. The model has neither, and another phase of the garbage collector.
+		nodeChecks, mountWithin = 5 * time.Second, 10 * time.Second
+		// That controller counts a node's silence from the round that saw the last renewal, and acts in the first round after
+		// the grace period. So it evicts up to two rounds later than the model, and earlier only by the model's rounding.
+		evictsLater, evictsEarlier = 2 * nodeChecks, 2 * world.Tick
 	)
 	kinds := map[string]bool{}
 	for _, row := range baselines(t) {
@@ -38,7 +38,7 @@ func TestModelMatchesLab(t *testing.T) {
 		if got := millis("first_write_ms"); (got == 0) != (served == 0) || (got-served).Abs() > nodeChecks+world.CollectEvery+mountWithin {
 			t.Errorf("%s, case %s: the application serves again after %s in the model, and after %s on the lab", row["kind"], row["case"], served, got)
 		}
-		if got := millis("pod_deleted_ms"); row["kind"] != "B2" && (got < evicted-modelRounding || got > evicted+nodeChecks) {
+		if got := millis("pod_deleted_ms"); row["kind"] != "B2" && (got < evicted-evictsEarlier || got > evicted+evictsLater) {
 			t.Errorf("%s, case %s: the pod is evicted after %s in the model, and after %s on the lab", row["kind"], row["case"], evicted, got)
 		}
 	}
