@@ -164,7 +164,7 @@ metadata:
       ]
     capabilities: Seamless Upgrades
     categories: Storage, Database
-    containerImage: holdfast.dev/manager:v0.8.0
+    containerImage: holdfast.dev/manager:v0.9.0
     createdAt: "2026-01-01T00:00:00Z"
     description: Moves stateful applications off failed hosts, only when the host
       is proven unable to write.
@@ -178,7 +178,7 @@ metadata:
     features.operators.openshift.io/token-auth-aws: "false"
     features.operators.openshift.io/token-auth-azure: "false"
     features.operators.openshift.io/token-auth-gcp: "false"
-    olm.skipRange: <0.8.0
+    olm.skipRange: <0.9.0
     operatorframework.io/suggested-namespace: holdfast-system
     operatorframework.io/suggested-namespace-template: '{"apiVersion": "v1", "kind":
       "Namespace", "metadata": {"name": "holdfast-system", "labels": {"pod-security.kubernetes.io/enforce":
@@ -193,7 +193,7 @@ metadata:
     operatorframework.io/arch.amd64: supported
     operatorframework.io/arch.arm64: supported
     operatorframework.io/os.linux: supported
-  name: holdfast.v0.8.0
+  name: holdfast.v0.9.0
   namespace: placeholder
 spec:
   apiservicedefinitions: {}
@@ -1118,12 +1118,12 @@ spec:
                     fieldRef:
                       fieldPath: spec.nodeName
                 - name: RELATED_IMAGE_WITNESS
-                  value: holdfast.dev/witness:v0.8.0
+                  value: holdfast.dev/witness:v0.9.0
                 - name: GOGC
                   value: "30"
                 - name: GOMEMLIMIT
                   value: 450MiB
-                image: holdfast.dev/manager:v0.8.0
+                image: holdfast.dev/manager:v0.9.0
                 imagePullPolicy: IfNotPresent
                 livenessProbe:
                   httpGet:
@@ -1209,8 +1209,8 @@ spec:
     name: The Holdfast Authors
     url: https://github.com/holdfast-dev/holdfast
   relatedImages:
-  - image: holdfast.dev/manager:v0.8.0
+  - image: holdfast.dev/manager:v0.9.0
     name: manager
-  - image: holdfast.dev/witness:v0.8.0
+  - image: holdfast.dev/witness:v0.9.0
     name: witness
-  version: 0.8.0
+  version: 0.9.0

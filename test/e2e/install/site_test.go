@@ -28,12 +28,12 @@ import (
 
 const (
 	firstVersion = "0.1.0"
-	lastVersion  = "0.7.0"
-	newVersion   = "0.8.0"
+	lastVersion  = "0.8.0"
+	newVersion   = "0.9.0"
 )
 
 var (
-	releasedCommits = map[string]string{firstVersion: "4637911", lastVersion: "2c907180"}
+	releasedCommits = map[string]string{firstVersion: "4637911", lastVersion: "32ff6b2c"}
 	releasedVersion = flag.String("from", lastVersion, "the release from which the tests upgrade: "+lastVersion+" or "+firstVersion)
 )
 

@@ -72,6 +72,9 @@ func (w *testCluster) releasedIncident(commit, name string, values ...string) *v
 		}
 	}
 	for i, p := range h.Status.Pods {
+		if slices.ContainsFunc(h.Status.Pods[:i], func(o v1alpha1.IncidentPod) bool { return o.Namespace == p.Namespace && o.Name == p.Name }) {
+			continue // a successor that came to the same host
+		}
 		a := w.guardedApps[0]
 		if i > 0 {
 			a = w.addApp(p.App)

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 )
 
-// lastRelease is the commit of 0.7.0, which has an older gossip library.
-const lastRelease = "2c907180"
+// lastRelease is the commit of 0.8.0.
+const lastRelease = "32ff6b2c"
 
 // TestGossipWithLastRelease gives the older agent first to a host that reports, and then to the one that fails.
 func TestGossipWithLastRelease(t *testing.T) {
