@@ -131,7 +131,8 @@ func (s Sweeper) appOfVolumes(ctx context.Context, p *corev1.Pod, claims []strin
 		if err := s.Live.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: name}, &claim); client.IgnoreNotFound(err) != nil {
 			return named, err
 		}
-		if labelled, err := volumeLabelled(ctx, s.Live, claim.Spec.VolumeName); labelled || err != nil {
+		pv, err := inventory.VolumeOfClaim(ctx, s.Client, s.Live, &claim)
+		if !inventory.HasNoVolume(err) && (err != nil || hasVolumeLabel(pv)) {
 			return named, err
 		}
 	}

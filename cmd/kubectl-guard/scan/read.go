@@ -231,11 +231,19 @@ func (r *reader) claimsForOneHost(namespace string, names []string, templates []
 		if slices.Contains(modes, corev1.ReadWriteMany) || slices.Equal(modes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}) {
 			continue
 		}
-		c := claim{name: all[i].Name, onePod: slices.Contains(modes, corev1.ReadWriteOncePod), volume: r.volumes[all[i].Spec.VolumeName]}
+		c := claim{name: all[i].Name, onePod: slices.Contains(modes, corev1.ReadWriteOncePod), volume: r.volumeOf(&all[i])}
 		if v := c.volume; v != nil {
 			c.unattached = v.Spec.NFS != nil || r.unattached[inventory.IDOf(v).Driver]
 		}
 		out = append(out, c)
 	}
 	return out
+}
+
+// volumeOf returns the volume that a claim is bound to, or nil.
+func (r *reader) volumeOf(pvc *corev1.PersistentVolumeClaim) *corev1.PersistentVolume {
+	if pv := r.volumes[pvc.Spec.VolumeName]; pv != nil && !inventory.IsAnothers(pv, pvc) {
+		return pv
+	}
+	return nil
 }

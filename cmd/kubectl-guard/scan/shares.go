@@ -43,7 +43,7 @@ func (r *reader) sharesOf(namespace string, template corev1.PodTemplateSpec, rep
 		}
 		written := placement.Volume{Claims: []string{key.String()}}.IsWrittenBy(p)
 		found := share{claim: name, id: shareID(key.String()), written: written && !stopped && !placement.EndsByItself(p)}
-		if pv := r.volumes[pvc.Spec.VolumeName]; pv != nil {
+		if pv := r.volumeOf(pvc); pv != nil {
 			found.id = shareID(inventory.VolumeKey(pv))
 		}
 		shares = append(shares, found)

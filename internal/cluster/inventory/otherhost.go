@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/component-helpers/resource"
 	scheduling "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
@@ -168,7 +167,7 @@ func VolumeAffinities(ctx context.Context, c client.Reader, pod *corev1.Pod) ([]
 	var out []*corev1.NodeSelector
 	for _, claim := range ClaimsOf(pod) {
 		pv, err := VolumeOf(ctx, c, pod.Namespace, claim)
-		if apierrors.IsNotFound(err) || errors.Is(err, errNotBound) {
+		if HasNoVolume(err) {
 			return nil, fmt.Errorf("%w: %w", ErrNoVolume, err)
 		}
 		if err != nil {

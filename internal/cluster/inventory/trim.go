@@ -85,7 +85,10 @@ func trimUnguardedPod(p *corev1.Pod) {
 	}
 	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses} {
 		for i, c := range list {
-			list[i] = corev1.ContainerStatus{Name: c.Name, State: c.State, Ready: c.Ready}
+			list[i] = corev1.ContainerStatus{Name: c.Name, State: c.State, Ready: c.Ready, RestartCount: c.RestartCount}
+			if c.LastTerminationState.Terminated != nil {
+				list[i].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{}
+			}
 		}
 	}
 }

@@ -5,7 +5,6 @@ package inventory
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,25 +80,6 @@ func valuesIn(selector *corev1.NodeSelector) (values []string) {
 	return values
 }
 
-var errNotBound = errors.New("not bound")
-
-// VolumeOf returns the PersistentVolume bound to a claim. The caller must not change it, because it may be the cache's
-// own.
-func VolumeOf(ctx context.Context, c client.Reader, namespace, claim string) (*corev1.PersistentVolume, error) {
-	var pvc corev1.PersistentVolumeClaim
-	if err := c.Get(ctx, types.NamespacedName{Namespace: namespace, Name: claim}, &pvc, client.UnsafeDisableDeepCopy); err != nil {
-		return nil, fmt.Errorf("get claim %s/%s: %w", namespace, claim, err)
-	}
-	if pvc.Spec.VolumeName == "" {
-		return nil, fmt.Errorf("claim %s/%s is %w", namespace, claim, errNotBound)
-	}
-	var pv corev1.PersistentVolume
-	if err := c.Get(ctx, types.NamespacedName{Name: pvc.Spec.VolumeName}, &pv, client.UnsafeDisableDeepCopy); err != nil {
-		return nil, fmt.Errorf("get volume %s: %w", pvc.Spec.VolumeName, err)
-	}
-	return &pv, nil
-}
-
 // ClaimIndex finds claims by their names and by their volumes. Several PersistentVolumes, bound to claims in any
 // namespace, may represent one volume of a CSI driver. Names are "namespace/claim".
 type ClaimIndex struct {
@@ -142,7 +122,7 @@ func ReadClaimIndex(ctx context.Context, c client.Reader, claims []string, persi
 	return out, nil
 }
 
-// volumeOf returns the volume of a claim: the one that the claim names. Only if that does not exist, it is one whose
+// volumeOf returns the volume of a claim: the one that it is bound to. Only if there is none, it is one whose
 // claimRef names the claim. A released volume keeps its claimRef when the claim's name has been used again.
 func (c *ClaimIndex) volumeOf(ctx context.Context, from client.Reader, claim string) (string, error) {
 	if key, known := c.volumeOfClaim[claim]; known {
@@ -157,15 +137,11 @@ func (c *ClaimIndex) volumeOf(ctx context.Context, from client.Reader, claim str
 	if err == nil {
 		c.modes[claim] = modesOf(&pvc)
 	}
-	if pvc.Spec.VolumeName != "" {
-		var pv corev1.PersistentVolume
-		err := from.Get(ctx, types.NamespacedName{Name: pvc.Spec.VolumeName}, &pv, client.UnsafeDisableDeepCopy)
-		if err == nil {
-			return c.bind(claim, VolumeKey(&pv)), nil
-		}
-		if !apierrors.IsNotFound(err) {
-			return "", err
-		}
+	switch pv, err := VolumeOfClaim(ctx, from, from, &pvc); {
+	case err == nil:
+		return c.bind(claim, VolumeKey(pv)), nil
+	case !HasNoVolume(err):
+		return "", err
 	}
 	var naming corev1.PersistentVolumeList
 	if err := from.List(ctx, &naming, client.MatchingFields{IndexVolumeClaim: claim}, client.UnsafeDisableDeepCopy); err != nil || len(naming.Items) == 0 {
