@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
@@ -40,10 +41,30 @@ func SetList(ns *corev1.Namespace, annotation, list string) {
 	metav1.SetMetaDataAnnotation(&ns.ObjectMeta, annotation, list)
 }
 
+// IsName reports whether a claim or a pod can have this name. Kubernetes takes any text where one object refers to another, and
+// text that is no name must not get into a list, a key or a request. It is called for each volume of each pod, and so uses no regexp.
+func IsName(text string) bool {
+	isOdd := func(r rune) bool { return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyz0123456789-.", r) }
+	fits := text != "" && len(text) <= validation.DNS1123SubdomainMaxLength
+	return fits && text == strings.Trim(text, "-.") && !strings.ContainsFunc(text, isOdd)
+}
+
+// hasNames reports whether an app, a claim and a pod can have the names of the entry.
+func (c Claim) hasNames() bool {
+	isPattern := func(text string) bool {
+		return IsName(text) || (strings.HasSuffix(text, "*") && IsName(text[:len(text)-1]+"0"))
+	}
+	return IsName(c.App) && len(c.App) <= validation.LabelValueMaxLength && isPattern(c.Name) && (c.ExpectedPod == "" || isPattern(c.ExpectedPod))
+}
+
 // FormatClaims formats the annotation guard.holdfast.dev/claims. If several entries match a pod, the first one counts.
+// It leaves out the entries of claims that cannot exist.
 func FormatClaims(claims []Claim) string {
 	entries := make([]string, 0, len(claims))
 	for _, c := range claims {
+		if !c.hasNames() {
+			continue
+		}
 		entry := c.App + "=" + c.Name
 		if c.ExpectedPod != "" {
 			entry += "@" + c.ExpectedPod
@@ -53,7 +74,8 @@ func FormatClaims(claims []Claim) string {
 	return strings.Join(entries, ",")
 }
 
-// ParseClaims parses the annotation guard.holdfast.dev/claims. It skips entries without "=".
+// ParseClaims parses the annotation guard.holdfast.dev/claims. It skips the entries that [FormatClaims] would not write.
+// Versions before 0.9.0 may have written such.
 func ParseClaims(annotation string) []Claim {
 	return parseClaims(annotation, func(string) bool { return true })
 }
@@ -67,7 +89,9 @@ func parseClaims(annotation string, wanted func(app string) bool) (claims []Clai
 	for e := range strings.SplitSeq(annotation, ",") {
 		if app, claim, ok := strings.Cut(strings.TrimSpace(e), "="); ok && wanted(strings.TrimSpace(app)) {
 			name, pod, _ := strings.Cut(claim, "@")
-			claims = append(claims, Claim{App: strings.TrimSpace(app), Name: name, ExpectedPod: pod})
+			if c := (Claim{App: strings.TrimSpace(app), Name: name, ExpectedPod: pod}); c.hasNames() {
+				claims = append(claims, c)
+			}
 		}
 	}
 	return claims

@@ -111,6 +111,9 @@ func (r *Reconciler) removeEntries(ctx context.Context, app types.NamespacedName
 // unlist removes the entries of an app that is gone or has no finalizer, once the API server confirms that. If the app
 // went by force, they stay until none of its pods is held: without them, its waiting pods would start.
 func (r *Reconciler) unlist(ctx context.Context, app types.NamespacedName) error {
+	if app.Name == noApp {
+		return r.removeEntries(ctx, app)
+	}
 	var ns corev1.Namespace
 	if err := r.Client.Get(ctx, types.NamespacedName{Name: app.Namespace}, &ns, client.UnsafeDisableDeepCopy); err != nil || !slices.Contains(listedApps(&ns), app.Name) {
 		return client.IgnoreNotFound(err)
@@ -169,10 +172,18 @@ func entriesOf(list, app string) []admission.Claim {
 	return slices.DeleteFunc(admission.ParseClaims(list), func(c admission.Claim) bool { return c.App != app })
 }
 
+// noApp stands for the owner of the text in a list that is no entry. Any write of the list removes that.
+const noApp = "(none)"
+
 // listedApps returns the names of the apps in both lists of a Namespace, without the canary.
 func listedApps(ns client.Object) (names []string) {
 	for _, list := range []string{v1alpha1.AnnotationClaims, v1alpha1.AnnotationShared} {
-		for _, e := range admission.ParseClaims(ns.GetAnnotations()[list]) {
+		text := ns.GetAnnotations()[list]
+		entries := admission.ParseClaims(text)
+		if admission.FormatClaims(entries) != text {
+			names = append(names, noApp)
+		}
+		for _, e := range entries {
 			if !e.IsCanary() {
 				names = append(names, e.App)
 			}

@@ -7,3 +7,6 @@ package guardedstatefulapp
 func (r *Reconciler) AssumeKubeletPorts(hosts int) {
 	r.kubeletPorts.at, r.kubeletPorts.hosts, r.kubeletPorts.known = r.Clock.Instant(), hosts, hosts
 }
+
+// ListedApps returns the apps that a manager reconciles for a Namespace when it starts.
+var ListedApps = listedApps

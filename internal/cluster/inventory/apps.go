@@ -302,13 +302,13 @@ func (a *App) AllPods() []*corev1.Pod {
 	return out
 }
 
-// ClaimsOf returns the names of the PersistentVolumeClaims that a pod uses.
+// ClaimsOf returns the names of the PersistentVolumeClaims that a pod uses. It leaves out those that no claim can have.
 func ClaimsOf(p *corev1.Pod) []string { return claimsOf(&p.Spec) }
 
 func claimsOf(spec *corev1.PodSpec) []string {
 	var out []string
 	for _, v := range spec.Volumes {
-		if v.PersistentVolumeClaim != nil {
+		if v.PersistentVolumeClaim != nil && admission.IsName(v.PersistentVolumeClaim.ClaimName) {
 			out = append(out, v.PersistentVolumeClaim.ClaimName)
 		}
 	}

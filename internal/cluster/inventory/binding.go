@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
@@ -32,7 +33,7 @@ func VolumeOf(ctx context.Context, c client.Reader, namespace, claim string) (*c
 
 // VolumeOfClaim is [VolumeOf] for a claim that has been read. It reads the volume from volumes, and all else from the cache.
 func VolumeOfClaim(ctx context.Context, cache, volumes client.Reader, pvc *corev1.PersistentVolumeClaim) (*corev1.PersistentVolume, error) {
-	if pvc.Spec.VolumeName == "" {
+	if !admission.IsName(pvc.Spec.VolumeName) {
 		return nil, fmt.Errorf("claim %s/%s is %w", pvc.Namespace, pvc.Name, errNotBound)
 	}
 	var pv corev1.PersistentVolume
