@@ -79,6 +79,8 @@ type Snapshot struct {
 	Writers []Writer
 	// Attachments are the volumes of guarded claims that the API still shows attached to the host.
 	Attachments []Attachment
+	// LeftAlone has those of both kinds that the verdict and the plan do not count. The permit does.
+	LeftAlone LeftAlone
 	// OtherVolumes are the volumes that are attached to the host or used on it, and that no app guards. Their Driver is empty
 	// unless detaching takes them from the host. They are read only if a method has no device.
 	OtherVolumes []Volume
@@ -382,6 +384,8 @@ type Writer struct {
 	// AttachedOnly is true if the storage is known to let only the attached host write to each of its volumes. It is read only
 	// if the provider reports the machine as gone.
 	AttachedOnly bool
+	// NamesHost is true if the template of the pod's workload has this host in spec.nodeName.
+	NamesHost bool
 	// KeptOutByTaint is true if the pod does not tolerate Holdfast's taint, so that no kubelet starts it on a fenced Node.
 	KeptOutByTaint bool
 	// OfOperator is true if the pod is run by an operator, which may fail over only once the pod is terminating.

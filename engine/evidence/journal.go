@@ -126,9 +126,11 @@ type Journal struct {
 	// Pods counts the pods that were ever listed in the incident's boot. UnreleasedPods has the UIDs of those not released.
 	Pods           int
 	UnreleasedPods []string
+	// Comebacks counts the released pods that never had an address, by app.
+	Comebacks map[string]int
 	// HeldMounts are the volumes of the pods that only a release or an override can remove. They may leave with their pod.
 	HeldMounts []Mount
-	// PodsKnown is true if those three were read from a journal. Without it, every pod may be of the incident's boot.
+	// PodsKnown is true if those four were read from a journal. Without it, every pod may be of the incident's boot.
 	PodsKnown bool
 	// ExpectedPods are the pods that have to serve elsewhere before the incident is resolved, as "namespace/app/pod".
 	ExpectedPods []string

@@ -33,13 +33,15 @@ func (j *Journal) Evidence(around Surroundings, now Moment) evidence.Journal {
 			out.Attempts = append(out.Attempts, j.attemptEvidence(a, around.Methods, now.Instant))
 		}
 	}
-	out.PodsKnown = true
+	out.PodsKnown, out.Comebacks = true, map[string]int{}
 	for _, p := range j.status.Pods {
 		for _, volume := range p.Volumes {
 			out.HeldMounts = append(out.HeldMounts, evidence.Mount{Pod: p.UID, Volume: volume})
 		}
 		if p.ReleasedAt == nil {
 			out.UnreleasedPods = append(out.UnreleasedPods, p.UID)
+		} else if len(p.Addresses) == 0 {
+			out.Comebacks[AppOf(p)]++
 		}
 	}
 	if at := j.status.ShutdownAnnouncedAt; at != nil {

@@ -28,11 +28,17 @@ func (o *Observer) Start(now evidence.Instant) {
 	o.observingSince, o.connectedSince = now, now
 }
 
-// Decide returns the verdict on a snapshot. If that finds the observer cut off, silence counts anew for every host. Hosts
-// answer again one by one when the network recovers, and the first that answers must not make the silence of the others
-// count.
-func (o *Observer) Decide(seen evidence.Snapshot, policy verdict.Policy) verdict.Result {
-	found := verdict.Decide(seen, policy)
+// Decide returns the verdict on a snapshot, and takes the pods out of it that the incident leaves alone. If the verdict finds
+// the observer cut off, silence counts anew for every host. Hosts answer again one by one when the network recovers, and the
+// first that answers must not make the silence of the others count.
+func (o *Observer) Decide(seen *evidence.Snapshot, policy verdict.Policy) verdict.Result {
+	counted := seen.WithoutLaterPods()
+	found := verdict.Decide(counted, policy)
+	if found.ProofRefuted && len(counted.LeftAlone.Pods) > 0 {
+		found = verdict.Decide(*seen, policy)
+	} else {
+		*seen = counted
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if found.Blind() {

@@ -126,6 +126,8 @@ func remedy(f *facts, plan Plan) block {
 		return block{BlockEtcdQuorum, r.Because + ": repair the other nodes of the control plane, or repair this node"}
 	case r.By == CheckStillAttached:
 		return block{BlockStillAttached, r.Because + storageRemedy(&f.seen, "Repair the CSI driver or its storage, so that the volumes are detached") + powerAdvice(plan)}
+	case r.By == CheckNotServingYet && r.Because == describeLaterPod(&f.seen):
+		return block{BlockNoSuccessor, r.Because + ". Otherwise bring the node back" + powerAdvice(plan)}
 	case r.By == CheckNotServingYet:
 		return block{BlockNoSuccessor, r.Because + ". Make room for the pod on another node, or correct what keeps it from serving" + powerAdvice(plan)}
 	case f.found.Class == verdict.Lost && f.seen.InMaintenance():

@@ -362,6 +362,6 @@ var beforeResolved = checks[*facts]{
 	//
 	// What ends it: Every application serves on another node, or the lost node is back.
 	{name: CheckNotServingYet, when: func(f *facts) (string, bool) {
-		return cmp.Or(describeEndedPod(&f.seen), f.seen.SuccessorObstacle, "not every application serves elsewhere yet"), !f.seen.Recovered()
+		return cmp.Or(describeEndedPod(&f.seen), describeLaterPod(&f.seen), f.seen.SuccessorObstacle, "not every application serves elsewhere yet"), !f.seen.Recovered()
 	}},
 }

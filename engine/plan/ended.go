@@ -107,3 +107,16 @@ func describeEndedPod(seen *evidence.Snapshot) string {
 	}
 	return ""
 }
+
+// describeLaterPod names a pod that the incident leaves alone.
+func describeLaterPod(seen *evidence.Snapshot) string {
+	if len(seen.LeftAlone.Pods) == 0 {
+		return ""
+	}
+	w := seen.LeftAlone.Pods[0]
+	if w.NamesHost {
+		return "pod " + w.Namespace + "/" + w.Name + " waits for this node, which its template names: to move it, remove spec.nodeName there"
+	}
+	return "pod " + w.Namespace + "/" + w.Name + " has come to this node again and again, and waits for it: " +
+		"to move it, change what binds its workload to the node, and delete the pod"
+}

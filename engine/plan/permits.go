@@ -43,7 +43,7 @@ func (d *Decision) Case() permit.Case {
 		least.MinimumProof = min(least.MinimumProof, app.MinimumProof)
 		least.ConfirmAfter = min(least.ConfirmAfter, app.ConfirmAfter)
 	}
-	return permit.Case{Snapshot: &d.Seen, Settings: settings}
+	return permit.Case{Snapshot: d.Seen.Whole(), Settings: settings}
 }
 
 func allowedBy(s verdict.Settings) permit.App {

@@ -60,7 +60,7 @@ func (m *direct) gather(isLive bool, unsent memory.Command) *round {
 		r.gatherPower(began)
 	}
 	s.AgentReports, s.At = m.AgentReports(), m.now()
-	r.Found = m.memory.Decide(*s, r.Policy)
+	r.Found = m.memory.Decide(s, r.Policy)
 	r.Plan = plan.Make(r.Found, *s, r.Budget)
 	return r
 }

@@ -40,6 +40,8 @@ type Pod struct {
 	ranWhenRejected bool
 	// creationRefused: the API server refuses its successor. imageVanished: only this host still has its image.
 	creationRefused, imageVanished bool
+	// ComesBack: its successor gets this host whatever the Node's state, by its template if NamesHost is true.
+	ComesBack bool
 	// jobDone: the Job controller has removed its finalizer.
 	jobDone bool
 	// Boot is the boot in which the pod last started. Holdfast cannot observe it.

@@ -13,6 +13,9 @@ var successorPhrases = []Phrase{
 	{"app <pod> is exempt from Pod Security", onPod(func(_ *World, p *Pod) { p.creationRefused = false })},
 	{"app <pod> exceeds a quota", onPod(func(_ *World, p *Pod) { p.creationRefused = true })},
 	{"image of <pod> is only on this host", onPod(func(_ *World, p *Pod) { p.imageVanished = true })},
+	{"app <pod> names its node", onPod(func(_ *World, p *Pod) { p.tie(true) })},
+	{"app <pod> is given its node by an operator", onPod(func(_ *World, p *Pod) { p.tie(false) })},
+	{"app <pod> may run anywhere", onPod(func(_ *World, p *Pod) { p.ComesBack, p.NamesHost, p.NoOtherHost = false, false, "" })},
 	{"successors can start", noArgs(func(w *World) {
 		for _, p := range w.Workloads {
 			p.SuccessorRefusal = ""
@@ -20,6 +23,15 @@ var successorPhrases = []Phrase{
 			p.imageVanished = false
 		}
 	})},
+}
+
+// tie binds the pod's successors to the host, without the scheduler.
+func (p *Pod) tie(byTemplate bool) {
+	p.ComesBack = true
+	p.NamesHost = byTemplate
+	if byTemplate {
+		p.NoOtherHost = "its template names this one in spec.nodeName"
+	}
 }
 
 const violatesPodSecurity = `it violates PodSecurity "baseline:latest": privileged`

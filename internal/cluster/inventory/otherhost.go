@@ -76,6 +76,10 @@ func (o OtherHosts) roomOf(ctx context.Context, host string) (room, error) {
 // WhyNone says why the successor of a pod could run on no other host than the pod's own. It returns "" if one fits. The
 // scheduler knows more rules, so a successor may still find no host. workload is nil if the pod has none.
 func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *Workload) (string, error) {
+	named := NodeOfTemplate(ctx, o.Cache, pod)
+	if named != "" && named == pod.Spec.NodeName {
+		return "its template names this one in spec.nodeName", nil
+	}
 	nodes := corev1.NodeList{Items: o.Nodes}
 	if o.Nodes == nil {
 		if err := o.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
@@ -95,6 +99,9 @@ func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *Work
 			continue
 		}
 		why := needs.WhyUnfit(n)
+		if named != "" && n.Name != named {
+			why = "is not the node that its template names"
+		}
 		if why == "" && o.HasIncident(n.Name) {
 			why = "has an open incident"
 		}

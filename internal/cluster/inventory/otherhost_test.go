@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -46,12 +47,14 @@ func TestWhyNoOtherHost(t *testing.T) {
 		pod, neighbour *corev1.Pod
 		b              *corev1.Node
 		volume         *corev1.PersistentVolume
+		set            *appsv1.StatefulSet
 		incident       bool
 	}
 	onlyA := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{
 		{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{"a"}}}}}}
 	full := func(c *cluster) { c.neighbour.Spec.Containers[0].Resources.Requests = memory("3Gi") }
 	pinned := func(c *cluster) { c.pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "a"} }
+	names := func(c *cluster, host string) { c.set.Spec.Template.Spec.NodeName = host }
 	wants := func(c *cluster, device corev1.ResourceName) {
 		c.pod.Spec.Containers[0].Resources.Requests[device] = resource.MustParse("2")
 	}
@@ -71,7 +74,10 @@ func TestWhyNoOtherHost(t *testing.T) {
 		"a soft taint": {func(c *cluster) {
 			c.b.Spec.Taints = []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectPreferNoSchedule}}
 		}, ""},
-		"a nodeSelector": {pinned, "b does not match the pod's nodeSelector or nodeAffinity"},
+		"its template names a": {func(c *cluster) { names(c, "a") }, "its template names this one in spec.nodeName"},
+		"its template names b": {func(c *cluster) { names(c, "b") }, ""},
+		"its template names c": {func(c *cluster) { names(c, "c") }, "b is not the node that its template names"},
+		"a nodeSelector":       {pinned, "b does not match the pod's nodeSelector or nodeAffinity"},
 		"a nodeSelector of the scheduling gate": {func(c *cluster) {
 			pinned(c)
 			c.pod.Status.Conditions = []corev1.PodCondition{{Type: v1alpha1.ConditionLetIn, Status: corev1.ConditionTrue}}
@@ -95,13 +101,15 @@ func TestWhyNoOtherHost(t *testing.T) {
 			c := &cluster{pod: podWithMemory("db-0", "a", "2Gi"), neighbour: podWithMemory("db-1", "b", "1Gi"), b: readyNode("b"),
 				volume: &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}}
 			c.pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
+			c.set = &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"}}
+			c.pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(c.set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
 			test.change(c)
 			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv"}}
 			kinds := runtime.NewScheme()
 			if err := errors.Join(scheme.AddToScheme(kinds), v1alpha1.AddToScheme(kinds)); err != nil {
 				t.Fatal(err)
 			}
-			api := inventorytest.WithIndexes(fake.NewClientBuilder().WithScheme(kinds)).WithObjects(readyNode("a"), c.b, c.pod, c.neighbour, c.volume, claim).Build()
+			api := inventorytest.WithIndexes(fake.NewClientBuilder().WithScheme(kinds)).WithObjects(readyNode("a"), c.b, c.pod, c.neighbour, c.volume, c.set, claim).Build()
 			got, err := inventory.OtherHosts{Cache: api, Live: api, HasIncident: func(string) bool { return c.incident }}.WhyNone(t.Context(), c.pod, nil)
 			if got != test.want || err != nil {
 				t.Errorf("%q, %v; want %q", got, err, test.want)

@@ -106,7 +106,7 @@ func (l *look) gatherAll(ctx context.Context) *State {
 	}
 	l.Seen.AgentReports, l.Seen.Asked.AgentReports = l.Agents.Reports(host), true // last, because the reports are current for seconds only
 	l.Seen.At = l.Clock.Instant()
-	l.Found = l.memory.Decide(l.Seen, l.Policy)
+	l.Found = l.memory.Decide(&l.Seen, l.Policy)
 	l.Plan = plan.Make(l.Found, l.Seen, l.Budget)
 	return l.State
 }

@@ -99,6 +99,7 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string, volumes
 		Removed: p.DeletionTimestamp != nil && p.DeletionGracePeriodSeconds != nil && *p.DeletionGracePeriodSeconds == 0 &&
 			!slices.Contains(p.Finalizers, v1alpha1.FinalizerHold) && placement.TerminalPhase(p),
 		Labelled:       p.Labels[v1alpha1.LabelApp] != "" || p.Labels[v1alpha1.LabelHold] != "",
+		NamesHost:      l.Journal != nil && inventory.NodeOfTemplate(ctx, l.Cache, p) == l.Seen.Host.Node,
 		KeptOutByTaint: !inventory.ToleratesFence(p),
 		Finished:       placement.Finished(p),
 		StillMounted:   l.stillMounted(ctx, p),

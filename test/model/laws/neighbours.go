@@ -26,7 +26,7 @@ var oddities = []string{
 	"API times out when asked to update Pod %s", "API times out when asked to delete Pod %s", "API times out when asked to update Pod/status %s",
 	"API refuses to delete VolumeAttachment att-%s", "API times out when asked to delete VolumeAttachment att-%s",
 	"app %s lacks its label", "app %s is kept by a finalizer", "app %s tolerates every taint", "app %s needs 1h of a grace period of 1h",
-	"app %s can run on no other host",
+	"app %s can run on no other host", "app %s names its node", "app %s is given its node by an operator",
 }
 
 // withNeighbour adds another tenant's pod to a sequence: once as an ordinary pod, and once with up to three oddities. Lists
@@ -51,14 +51,15 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 
 // waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/limits.md and
 // docs/reference/exceptions.md say. A proof by detaching needs every attachment, the owner of a machine drains every pod
-// before it destroys the machine, a profile may keep every local volume, and a volume without a pod is no reason to fence
-// a host that has one.
+// before it destroys the machine, a profile may keep every local volume, a volume without a pod is no reason to fence
+// a host that has one, and a host stays off for a minute for a pod that cannot be deleted.
 func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 	told, about := s.String(), func(text string) bool { return strings.Contains(oddity, text) }
 	return strings.Contains(told, "profile detaches") && about("VolumeAttachment") ||
 		strings.Contains(told, "owns the machine") && about("update Pod ") && at > 0 ||
+		strings.Contains(told, "unguarded apps have local volumes") && about("delete Pod") ||
 		strings.Contains(told, "eraseLocalVolumes=Deny") && about("no other host") ||
-		(strings.Contains(told, "unmounts fail") || strings.Contains(told, "stays mounted")) && about("no other host")
+		(strings.Contains(told, "unmounts fail") || strings.Contains(told, "stays mounted")) && (about("no other host") || about("names its node"))
 }
 
 // outcome has, for each app that serves in the end, the time since which it does.

@@ -83,6 +83,11 @@ var remedies = []remedy{
 			r.NoOtherHost = ""
 		}
 	}},
+	{"remove spec.nodeName there", func(w *run) {
+		for _, p := range w.Pods {
+			say("app " + p.Name + " may run anywhere")(w)
+		}
+	}},
 	{"does not start: ", say("successors can start")},
 	{"delete it by force", func(w *run) {
 		for _, p := range slices.Clone(w.Pods) {

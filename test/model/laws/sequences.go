@@ -95,6 +95,7 @@ var generators = []struct {
 	{"mounts", 10, mountSequence},
 	{"networks", 10, networkSequence},
 	{"gradual", 3, gradualSequence}, {"repeated", 1, repeatedSequence}, {"moved", 4, movedSequence},
+	{"named", 3, namedSequence},
 }
 
 func seeded(seed, number uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, number)) } //nolint:gosec // it has to repeat
@@ -256,6 +257,16 @@ func blocklistSequence(seed, number uint64) sequence {
 		s.add(at, time.Duration(10+r.IntN(90))*time.Second,
 			chooseOne(r, "", "host goes dark", "blocklist does not answer", "another host has the host's address", "leader changes")...)
 	}
+	return s
+}
+
+// namedSequence is another sequence with a further app, whose pods come to the host whatever its state.
+func namedSequence(seed, number uint64) sequence {
+	r := seeded(^seed, number)
+	bases := []func(seed, number uint64) sequence{randomSequence, randomSequence, everydaySequence, detachSequence}
+	s := bases[r.IntN(len(bases))](seed, number)
+	s.add(0, 0, "app tied-0", "app tied-0 names its node")
+	s.add(0, 0, chooseOne(r, "", "", "app tied-0 tolerates every taint")...)
 	return s
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -61,6 +62,9 @@ func (s *store) renderApps() {
 		if !p.Unguarded {
 			s.putApp(p)
 		}
+		if p.NamesHost {
+			put(s, &appsv1.StatefulSet{}, p.App, func(o *appsv1.StatefulSet) { o.Spec.Template.Spec.NodeName = s.Host.Name })
+		}
 	}
 	if s.Host.HasLocalVolume {
 		s.putVolume(&world.Pod{Writer: evidence.Writer{Namespace: "other", NoOtherHost: "local"}}, evidence.Volume{Claim: "data-local", Name: "vol-local", Driver: "local"})
@@ -84,7 +88,7 @@ func (s *store) putVolume(p *world.Pod, v evidence.Volume) {
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: v.Driver, VolumeHandle: pv.Name}
 		pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: p.Namespace, Name: v.Claim}
 		pv.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{cmp.Or(when(shared, corev1.ReadWriteMany), corev1.ReadWriteOnce)}
-		pv.Spec.NodeAffinity = when(p.NoOtherHost != "", &corev1.VolumeNodeAffinity{Required: local})
+		pv.Spec.NodeAffinity = when(p.NoOtherHost != "" && !p.NamesHost, &corev1.VolumeNodeAffinity{Required: local})
 	})
 }
 

@@ -1,0 +1,83 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package evidence
+
+import "slices"
+
+// This file says which pods an incident leaves alone (docs/concepts/fencing.md#pods-that-come-back-to-the-fenced-node). Their
+// workload would answer each deletion with another pod on the same host, so the host would never get its power back.
+
+// LeftAlone has pods that came to a fenced host after the proof, with their attachments.
+type LeftAlone struct {
+	Pods        []Writer
+	Attachments []Attachment
+}
+
+// MaxComebacks is how many pods of an app may come to a fenced host and be released there, before the next is left alone. It ends
+// the loops that no template shows, such as those of an operator, or of a pod that tolerates the taints.
+const MaxComebacks = 3
+
+// WithoutLaterPods returns the snapshot with those pods and attachments in [Snapshot.LeftAlone]. The caller has to know that the
+// recorded proof is not refuted.
+func (s Snapshot) WithoutLaterPods() Snapshot {
+	if !s.Journal.ProofRecorded || !s.Node.Exists() || !s.Node.FencedTaint {
+		return s
+	}
+	var others []Writer
+	for _, w := range s.Writers {
+		if s.cameBack(&w) && s.cannotRun(&w) {
+			s.LeftAlone.Pods = append(s.LeftAlone.Pods, w)
+		} else {
+			others = append(others, w)
+		}
+	}
+	if len(s.LeftAlone.Pods) == 0 {
+		return s
+	}
+	all := s.Attachments
+	s.Writers, s.Attachments = others, nil
+	for _, a := range all {
+		uses := func(w Writer) bool { return w.Uses(a) }
+		ends := a.Ending
+		if a.OwnFinalizer {
+			ends = !s.SameBoot() // beside a pod, the finalizer may go only then
+		}
+		if slices.ContainsFunc(s.LeftAlone.Pods, uses) && !slices.ContainsFunc(others, uses) && !ends && !a.Held {
+			s.LeftAlone.Attachments = append(s.LeftAlone.Attachments, a)
+		} else {
+			s.Attachments = append(s.Attachments, a)
+		}
+	}
+	return s
+}
+
+// cameBack reports whether a pod has come after the proof, and its successor would come to this host too. Without a template to go
+// by, a deletion is the sign that something has changed.
+func (s *Snapshot) cameBack(w *Writer) bool {
+	j := &s.Journal
+	later := j.PodsKnown && w.HeldBy == "" && !w.Removed && !slices.Contains(j.UnreleasedPods, w.UID)
+	inLoop := j.Comebacks[w.App] >= MaxComebacks && !w.Terminating
+	return later && (w.NamesHost || inLoop)
+}
+
+// cannotRun reports whether the host is proven to be off, or the taint keeps its next boot from starting the pod.
+func (s *Snapshot) cannotRun(w *Writer) bool {
+	j := &s.Journal
+	if !s.SameBoot() {
+		return w.KeptOutByTaint
+	}
+	return !j.Detached() && !j.OnlyVolumesCut && !j.Distrusts(j.DevicelessProof())
+}
+
+// Whole returns the snapshot with all its pods and attachments.
+func (s *Snapshot) Whole() *Snapshot {
+	if len(s.LeftAlone.Pods) == 0 {
+		return s
+	}
+	whole := *s
+	whole.Writers = slices.Concat(s.Writers, s.LeftAlone.Pods)
+	whole.Attachments = slices.Concat(s.Attachments, s.LeftAlone.Attachments)
+	whole.LeftAlone = LeftAlone{}
+	return &whole
+}
