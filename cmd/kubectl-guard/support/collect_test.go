@@ -50,6 +50,26 @@ func TestBundleHasNoNamesAndSecrets(t *testing.T) {
 	}
 }
 
+func TestBundleWithNamesHasNoCredentialsOfApplications(t *testing.T) {
+	c, named := testCluster(t, nil), metav1.ObjectMeta{Namespace: "shop", Name: "search", Labels: map[string]string{v1alpha1.LabelApp: "search"}}
+	app := &v1alpha1.GuardedStatefulApp{ObjectMeta: named}
+	app.Spec.Health.Probes = []v1alpha1.Probe{{Name: "cluster-health",
+		HTTPGet: &v1alpha1.HTTPProbe{HTTPHeaders: &[]v1alpha1.HTTPHeader{{Name: "Authorization", Value: "Bearer hunter2"}}}}}
+	crashed := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Reason: "OOMKilled", Message: "cannot reach postgres://app:hunter2@db"}}
+	pod := &corev1.Pod{ObjectMeta: named}
+	pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{State: crashed}}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{LastTerminationState: crashed}}
+	if err := errors.Join(c.Create(t.Context(), app), c.Create(t.Context(), pod)); err != nil {
+		t.Fatal(err)
+	}
+	files := collect(t, c, true)
+	for file, kept := range map[string]string{"guardedstatefulapps.yaml": "cluster-health", "pods.yaml": "OOMKilled"} {
+		if content := files["holdfast-support/"+file]; strings.Contains(content, "hunter2") || !strings.Contains(content, kept) {
+			t.Errorf("%s has the password, or lacks %s:\n%s", file, kept, content)
+		}
+	}
+}
+
 func TestBundleWithNames(t *testing.T) {
 	files := collect(t, testCluster(t, nil), true)
 	if got := files["holdfast-support/hostincidents.yaml"]; !strings.Contains(got, "nodeName: raccoon-7.umbrella.example") {

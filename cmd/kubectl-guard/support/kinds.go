@@ -107,7 +107,7 @@ func (k kind) trim(o *unstructured.Unstructured) map[string]any {
 
 // blanked are fields whose texts people write freely, or that may have a secret in them.
 var blanked = map[string]bool{"send": true, "expect": true, "path": true, "options": true, "nodeSelector": true,
-	"image": true, "imageID": true, v1alpha1.AnnotationOverride: true}
+	"httpHeaders": true, "image": true, "imageID": true, v1alpha1.AnnotationOverride: true}
 
 // blank replaces the texts in the fields that are blanked.
 func blank(v any) any {
@@ -117,6 +117,9 @@ func blank(v any) any {
 			v[i] = blank(v[i])
 		}
 	case map[string]any:
+		if ended, isContainerState := v["terminated"].(map[string]any); isContainerState {
+			delete(ended, "message") // the application's last words, or the end of its log
+		}
 		for key := range v {
 			if blanked[key] {
 				v[key] = "(left out)"
