@@ -83,7 +83,7 @@ func (s *state) scaledToZero() bool {
 // Later ones often follow from it.
 func (s *state) whyNotReady(needed []string) (causes []string) {
 	if h := s.CurrentIncident(); h != nil {
-		causes = append(causes, fmt.Sprintf("node %s has the open incident %s: %s", h.Spec.NodeName, h.Name, holdReason(h)))
+		causes = append(causes, fmt.Sprintf("node %s has the open incident %s: %s", h.Spec.NodeName, h.Name, holdReason(h, s.App.Namespace)))
 	}
 	for i := range s.Guarded.Pods {
 		if p := &s.Guarded.Pods[i]; placement.WaitsAsCopy(p) {
@@ -300,7 +300,8 @@ func (r *Reconciler) setHeld(s *state, set setter) {
 		reason, message := v1alpha1.ReasonPending, strings.Join(held, ", ")+" held"
 		if h != nil && h.Status.Verdict != "" {
 			reason = h.Status.Verdict
-			message = fmt.Sprintf("%s held on %s by incident %s: %s. Next: %s", strings.Join(held, ", "), h.Spec.NodeName, h.Name, holdReason(h), h.Status.Next)
+			message = fmt.Sprintf("%s held on %s by incident %s: %s. Next: %s", strings.Join(held, ", "), h.Spec.NodeName, h.Name,
+				holdReason(h, s.App.Namespace), report.TenantsOf(&h.Status).TextFor(s.App.Namespace, h.Status.Next))
 		}
 		if h == nil && len(s.HeldVolumes) > 0 {
 			reason = v1alpha1.ReasonStillMounted
@@ -351,10 +352,10 @@ func appsAskingFor(h *v1alpha1.HostIncident, setting, namespace string) string {
 	return ""
 }
 
-func holdReason(h *v1alpha1.HostIncident) string {
+func holdReason(h *v1alpha1.HostIncident, namespace string) string {
 	words := h.Status.Verdict
 	if len(h.Status.Findings) > 0 {
-		words = h.Status.Findings[0].Because
+		words = report.TenantsOf(&h.Status).TextFor(namespace, h.Status.Findings[0].Because)
 	}
 	for _, e := range h.Status.Evidence {
 		if e.Source == report.SourceMaintenance {

@@ -4,6 +4,7 @@
 package hostincident
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
 // teller sends an event. It may outlive its round.
@@ -96,16 +98,33 @@ func (r *round) tellerOnlyTo(concerned []runtime.Object) teller {
 	if r.Events == nil {
 		return func(string, string, string, ...any) {}
 	}
-	incident := r.incidentReference()
+	incident, tenants := r.incidentReference(), r.tenants()
 	return func(kind, reason, format string, args ...any) {
+		whole := fmt.Sprintf(format, args...)
 		for _, about := range concerned {
 			related := incident
 			if _, itself := about.(*v1alpha1.HostIncident); itself {
 				related = nil
 			}
-			r.Events.Eventf(about, related, kind, reason, reason, format, args...)
+			text := whole
+			if o, isObject := about.(metav1.Object); isObject && o.GetNamespace() != "" {
+				text = tenants.TextFor(o.GetNamespace(), whole)
+			}
+			r.Events.Eventf(about, related, kind, reason, reason, "%s", text)
 		}
 	}
+}
+
+// tenants returns the namespaces that the node's Events may name.
+func (r *round) tenants() report.Tenants {
+	all := report.Tenants{}
+	if r.Journal != nil {
+		all = report.TenantsOf(&r.Journal.Incident().Status)
+	}
+	for i := range r.Apps {
+		all[r.Apps[i].Namespace] = true
+	}
+	return all
 }
 
 func (r *round) incidentReference() runtime.Object {
