@@ -58,6 +58,9 @@ func (w *run) settingAsksFor(what harm) bool {
 		p.Settings = w.SettingsOf(what.app)
 		p.Shadow = false
 	}
+	if what.kind == hostOff { // the power is common to all apps
+		p.Paused = w.PolicyNow().Paused
+	}
 	stops := p.Paused || p.Shadow || p.OnLoss != usual.OnLoss || (p.StayOff && w.fenceHasBegun())
 	snapshots := slices.ContainsFunc(w.Pods, func(p *world.Pod) bool { return p.RestorePointWithin > 0 })
 	delays := p.ManualApproval || p.ConfirmAfter > usual.ConfirmAfter || snapshots
