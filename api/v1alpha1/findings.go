@@ -145,6 +145,12 @@ const (
 	// volume to a `local` volume, which names its node.
 	ReasonVolumeOnOneHost = "VolumeOnOneHost"
 
+	// As a finding: The PersistentVolume of a claim is marked for deletion. If its CSI driver attaches volumes, no node
+	// can attach it again, so the application stays down after its next drain or failover.
+	//
+	// Remedy: Create the PersistentVolume again. See docs/guides/storage.md#a-volume-is-marked-for-deletion.
+	ReasonVolumeMarkedForDeletion = "VolumeMarkedForDeletion"
+
 	// As a finding: A claim is `ReadWriteOnce` or `ReadWriteOncePod`, but Kubernetes cannot keep other nodes from
 	// writing to it. Either the volume has no VolumeAttachment, or the storage does not enforce the attachment. Only
 	// Holdfast prevents a second writer.

@@ -46,6 +46,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 	unlabelled := predicate.Funcs{CreateFunc: func(event.CreateEvent) bool { return false }, DeleteFunc: created.DeleteFunc, UpdateFunc: func(e event.UpdateEvent) bool {
 		return e.ObjectOld.GetLabels()[v1alpha1.LabelGuardedVolume] != "" && e.ObjectNew.GetLabels()[v1alpha1.LabelGuardedVolume] == ""
 	}}
+	markedForDeletion := predicate.Funcs{CreateFunc: unlabelled.CreateFunc, DeleteFunc: created.DeleteFunc, UpdateFunc: func(e event.UpdateEvent) bool {
+		return e.ObjectOld.GetDeletionTimestamp() == nil && e.ObjectNew.GetDeletionTimestamp() != nil
+	}}
 	held := func(o client.Object) bool { return o.GetLabels()[v1alpha1.LabelHold] != "" }
 	holdChanged := predicate.NewPredicateFuncs(held)
 	holdChanged.UpdateFunc = func(e event.UpdateEvent) bool { return held(e.ObjectOld) != held(e.ObjectNew) }
@@ -64,7 +67,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		// Not for changes of status, which follow every change of a pod.
 		Watches(&policyv1.PodDisruptionBudget{}, only, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Watches(&storagev1.VolumeAttachment{}, only, builder.WithPredicates(predicate.Or(created, unlabelled, holdChanged))).
-		Watches(&corev1.PersistentVolume{}, only, builder.WithPredicates(unlabelled)).
+		Watches(&corev1.PersistentVolume{}, only, builder.WithPredicates(predicate.Or(unlabelled, markedForDeletion))).
 		Watches(&corev1.Node{}, only, builder.WithPredicates(predicate.Funcs{CreateFunc: unlabelled.CreateFunc, UpdateFunc: maintenanceChanged})).
 		WatchesRawSource(source.Channel(hosts, only)).
 		WatchesRawSource(source.Func(r.watchDryRuns)).

@@ -136,10 +136,10 @@ const (
 	ReasonWouldErase = "FenceWouldErase"
 
 	// In a forecast, with StaysHeld: The pod would be released, but its replacement would wait for pods of other workloads that
-	// write to one of its claims.
+	// write to one of its claims, or for a volume that is marked for deletion.
 	//
 	// Remedy: If several workloads may write to that claim, exclude it in every app that the message names. See
-	// docs/workloads/shared-volumes.md#a-common-share.
+	// docs/workloads/shared-volumes.md#a-common-share. For a volume, follow the app's finding `VolumeMarkedForDeletion`.
 	ReasonSuccessorWaits = "SuccessorWaits"
 
 	// In a forecast, with StaysHeld: The pod runs on the only node of the control plane. Nothing moves without an API server.

@@ -40,6 +40,8 @@ type Pod struct {
 	ranWhenRejected bool
 	// creationRefused: the API server refuses its successor. imageVanished: only this host still has its image.
 	creationRefused, imageVanished bool
+	// VolumeDeleted: its PersistentVolume is marked for deletion, so no attacher attaches it again.
+	VolumeDeleted bool
 	// ComesBack: its successor gets this host whatever the Node's state, by its template if NamesHost is true.
 	ComesBack bool
 	// jobDone: the Job controller has removed its finalizer.

@@ -13,6 +13,11 @@ var successorPhrases = []Phrase{
 	{"app <pod> is exempt from Pod Security", onPod(func(_ *World, p *Pod) { p.creationRefused = false })},
 	{"app <pod> exceeds a quota", onPod(func(_ *World, p *Pod) { p.creationRefused = true })},
 	{"image of <pod> is only on this host", onPod(func(_ *World, p *Pod) { p.imageVanished = true })},
+	{"volume of <pod> is marked for deletion", onPod(func(_ *World, p *Pod) {
+		if !p.OnShare() {
+			p.VolumeDeleted, p.NoOtherHost = true, "its volume is marked for deletion"
+		}
+	})},
 	{"app <pod> names its node", onPod(func(_ *World, p *Pod) { p.tie(true) })},
 	{"app <pod> is given its node by an operator", onPod(func(_ *World, p *Pod) { p.tie(false) })},
 	{"app <pod> may run anywhere", onPod(func(_ *World, p *Pod) { p.ComesBack, p.NamesHost, p.NoOtherHost = false, false, "" })},
@@ -21,6 +26,9 @@ var successorPhrases = []Phrase{
 			p.SuccessorRefusal = ""
 			p.creationRefused = false
 			p.imageVanished = false
+			if p.VolumeDeleted {
+				p.VolumeDeleted, p.NoOtherHost = false, ""
+			}
 		}
 	})},
 }
@@ -41,6 +49,8 @@ func (p *Pod) StartFailure() string {
 	switch {
 	case p.creationRefused:
 		return "FailedCreate"
+	case p.VolumeDeleted:
+		return "FailedAttachVolume"
 	case p.imageVanished && p.NoOtherHost == "":
 		return "ImagePullBackOff"
 	default:

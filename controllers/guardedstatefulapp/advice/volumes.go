@@ -9,10 +9,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -28,6 +26,9 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 		if err != nil {
 			continue // not bound yet
 		}
+		if pv.DeletionTimestamp != nil {
+			out = append(out, a.deletionFinding(ctx, claim, pv))
+		}
 		driver := inventory.IDOf(pv).Driver
 		switch local := a.onOneNode(ctx, pv); {
 		case isLoose(pv):
@@ -38,7 +39,7 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "",
 				"claim %s is on a volume of one node (%s): if that node is lost, the app cannot start elsewhere", claim, pv.Name))
 		case local, s.Claims.ManyHosts(s.App.Namespace + "/" + claim):
-		case !a.needsAttach(ctx, pv):
+		case !inventory.NeedsAttach(ctx, a.Cache, pv):
 			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
 				"the volume of claim %s is used without attaching it: Kubernetes does not prevent a second node from writing, only Holdfast does%s",
 				claim, s.onlyHoldfastRemedy()))
@@ -50,6 +51,15 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 		}
 	}
 	return out
+}
+
+func (a *Adviser) deletionFinding(ctx context.Context, claim string, pv *corev1.PersistentVolume) v1alpha1.Finding {
+	harm := "it goes when the claim goes"
+	if inventory.NeverAttachedAgain(ctx, a.Cache, pv) {
+		harm = "no node can attach it again, so the app stays down after its next drain or failover"
+	}
+	return finding(v1alpha1.ReasonVolumeMarkedForDeletion, "", "volume %s of claim %s is marked for deletion, and %s: "+
+		"create it again as in docs/guides/storage.md#a-volume-is-marked-for-deletion", pv.Name, claim, harm)
 }
 
 // isLoose reports whether a volume is a directory of whichever node its pod has.
@@ -138,20 +148,4 @@ var operators = map[corev1.NodeSelectorOperator]selection.Operator{
 	corev1.NodeSelectorOpDoesNotExist: selection.DoesNotExist,
 	corev1.NodeSelectorOpGt:           selection.GreaterThan,
 	corev1.NodeSelectorOpLt:           selection.LessThan,
-}
-
-// needsAttach reports whether a volume must be attached to a host before use.
-func (a *Adviser) needsAttach(ctx context.Context, pv *corev1.PersistentVolume) bool {
-	name := inventory.IDOf(pv).Driver
-	switch s := pv.Spec.PersistentVolumeSource; {
-	case name != "":
-		var driver storagev1.CSIDriver
-		if err := a.Cache.Get(ctx, types.NamespacedName{Name: name}, &driver); err != nil {
-			return true // attaching is the default
-		}
-		return driver.Spec.AttachRequired == nil || *driver.Spec.AttachRequired
-	case s.NFS != nil, s.CephFS != nil, s.Glusterfs != nil, s.HostPath != nil, s.Local != nil:
-		return false
-	}
-	return true
 }

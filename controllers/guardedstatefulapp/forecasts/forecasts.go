@@ -73,6 +73,9 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 			pod := podOf(&s.App, string(p.UID), why)
 			pod.Orphan, pod.Volumes = metav1.GetControllerOfNoCopy(p) == nil, inventory.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
 			pod.SuccessorWaits = gate{s, cluster, others, incidents}.successorWaits(ctx, p)
+			if volume := inventory.VolumeNeverAttachedAgain(ctx, r.Cache, p); volume != "" {
+				pod.SuccessorWaits = "for volume " + volume + ", which is marked for deletion, so that no node can attach it again"
+			}
 			pod.SuccessorRefusal = inventory.SuccessorRefusal(ctx, r.Cache, p)
 			byHost[p.Spec.NodeName], byUID[pod.Name] = append(byHost[p.Spec.NodeName], pod), p
 		}

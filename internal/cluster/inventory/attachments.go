@@ -124,3 +124,32 @@ func AttachedOnly(ctx context.Context, c client.Reader, p *corev1.Pod) bool {
 	}
 	return !slices.ContainsFunc(p.Spec.Volumes, sharedInline)
 }
+
+// NeedsAttach reports whether a volume must be attached to a host before use.
+func NeedsAttach(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) bool {
+	name := IDOf(pv).Driver
+	switch s := pv.Spec.PersistentVolumeSource; {
+	case name != "":
+		var driver storagev1.CSIDriver
+		err := c.Get(ctx, client.ObjectKey{Name: name}, &driver, client.UnsafeDisableDeepCopy)
+		return err != nil || ptr.Deref(driver.Spec.AttachRequired, true) // attaching is the default
+	case s.NFS != nil, s.CephFS != nil, s.Glusterfs != nil, s.HostPath != nil, s.Local != nil:
+		return false
+	}
+	return true
+}
+
+// NeverAttachedAgain reports whether a volume needs a CSI attacher, which refuses it because it is marked for deletion.
+func NeverAttachedAgain(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) bool {
+	return pv.DeletionTimestamp != nil && IDOf(pv).Driver != "" && NeedsAttach(ctx, c, pv)
+}
+
+// VolumeNeverAttachedAgain returns the name of such a volume of a pod, or "".
+func VolumeNeverAttachedAgain(ctx context.Context, c client.Reader, p *corev1.Pod) string {
+	for _, claim := range ClaimsOf(p) {
+		if pv, err := VolumeOf(ctx, c, p.Namespace, claim); err == nil && NeverAttachedAgain(ctx, c, pv) {
+			return pv.Name
+		}
+	}
+	return ""
+}

@@ -80,6 +80,9 @@ func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *Work
 	if named != "" && named == pod.Spec.NodeName {
 		return "its template names this one in spec.nodeName", nil
 	}
+	if VolumeNeverAttachedAgain(ctx, o.Cache, pod) != "" {
+		return "its volume is marked for deletion", nil
+	}
 	nodes := corev1.NodeList{Items: o.Nodes}
 	if o.Nodes == nil {
 		if err := o.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
