@@ -233,16 +233,12 @@ func (needs Needs) WhyUnfit(n *corev1.Node) string {
 
 // unfitBeside says why the pod does not fit beside the pods that a host has. Those that it could preempt do not count.
 func (o OtherHosts) unfitBeside(ctx context.Context, host string, pod *corev1.Pod) (string, error) {
-	wants := resource.PodRequests(pod, resource.PodResourcesOptions{})
-	if len(wants) == 0 && (pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil) {
-		return "", nil
-	}
 	has, err := o.roomOf(ctx, host)
 	if err != nil {
 		return "", err
 	}
 	preempts := ptr.Deref(pod.Spec.PreemptionPolicy, corev1.PreemptLowerPriority) == corev1.PreemptLowerPriority
-	free := has.allocatable.DeepCopy()
+	free, staying := has.allocatable.DeepCopy(), int64(0)
 	for i := range has.pods {
 		p := &has.pods[i]
 		if placement.TerminalPhase(p) || preempts && scheduling.PodPriority(p) < scheduling.PodPriority(pod) {
@@ -251,13 +247,17 @@ func (o OtherHosts) unfitBeside(ctx context.Context, host string, pod *corev1.Po
 		if keepsAway(pod, p) {
 			return "has pod " + p.Name + ", which the pod's podAntiAffinity rules out", nil
 		}
+		staying++
 		for name, used := range resource.PodRequests(p, resource.PodResourcesOptions{}) {
 			left := free[name]
 			left.Sub(used)
 			free[name] = left
 		}
 	}
-	for name, wanted := range wants {
+	if most, isListed := has.allocatable[corev1.ResourcePods]; isListed && staying >= most.Value() {
+		return "has as many pods as it may have", nil
+	}
+	for name, wanted := range resource.PodRequests(pod, resource.PodResourcesOptions{}) {
 		if listed := has.allocatable[name]; listed.IsZero() && fromDeviceClass(pod, name) {
 			continue // the scheduler looks for the device in the host's ResourceSlices
 		}

@@ -54,6 +54,7 @@ func TestWhyNoOtherHost(t *testing.T) {
 		{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{"a"}}}}}}
 	full := func(c *cluster) { c.neighbour.Spec.Containers[0].Resources.Requests = memory("3Gi") }
 	pinned := func(c *cluster) { c.pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "a"} }
+	takes := func(c *cluster, pods string) { c.b.Status.Allocatable[corev1.ResourcePods] = resource.MustParse(pods) }
 	names := func(c *cluster, host string) { c.set.Spec.Template.Spec.NodeName = host }
 	wants := func(c *cluster, device corev1.ResourceName) {
 		c.pod.Spec.Containers[0].Resources.Requests[device] = resource.MustParse("2")
@@ -74,6 +75,11 @@ func TestWhyNoOtherHost(t *testing.T) {
 		"a soft taint": {func(c *cluster) {
 			c.b.Spec.Taints = []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectPreferNoSchedule}}
 		}, ""},
+		"b takes one more pod": {func(c *cluster) { takes(c, "2") }, ""},
+		"b takes no more pods, not even one without requests": {func(c *cluster) {
+			takes(c, "1")
+			c.pod.Spec.Containers[0].Resources.Requests = nil
+		}, "b has as many pods as it may have"},
 		"its template names a": {func(c *cluster) { names(c, "a") }, "its template names this one in spec.nodeName"},
 		"its template names b": {func(c *cluster) { names(c, "b") }, ""},
 		"its template names c": {func(c *cluster) { names(c, "c") }, "b is not the node that its template names"},
