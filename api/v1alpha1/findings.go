@@ -139,7 +139,8 @@ const (
 	ReasonProbeOnlyConnects = "ProbeOnlyConnects"
 
 	// As a finding: A volume exists on one node only, and the app has no replica on another node. This is also reported
-	// for a `hostPath` volume that is not tied to a node, because the pod would start elsewhere without its data.
+	// for a `hostPath` volume that is not tied to a node, because the pod would start elsewhere without its data,
+	// and for a Longhorn volume that was created with one replica. Holdfast does not see replicas that were added later.
 	//
 	// Remedy: Run a replica on another node, or use storage that other nodes can reach. Copy the data of a `hostPath`
 	// volume to a `local` volume, which names its node.

@@ -42,6 +42,13 @@ func withLonghornSetting(tolerations string) func(*apptest.Cluster) {
 	}
 }
 
+func withReplicas(count string) func(*apptest.Cluster) {
+	return func(s *apptest.Cluster) {
+		s.UseDriver("driver.longhorn.io")
+		s.Volume.Spec.CSI.VolumeAttributes = map[string]string{"numberOfReplicas": count}
+	}
+}
+
 func tolerate(key string, seconds *int64) corev1.Toleration {
 	return corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: seconds}
 }
@@ -117,6 +124,9 @@ func TestStorageFindings(t *testing.T) {
 			s.Claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
 		}, v1alpha1.ReasonRightNotBound, "holdfast-blocklist"},
 		"a cloud's disk": {func(s *apptest.Cluster) { s.UseDriver("ebs.csi.aws.com") }, "", ""},
+
+		"Longhorn with one replica":  {withReplicas("1"), v1alpha1.ReasonVolumeOnOneHost, "one replica"},
+		"Longhorn with two replicas": {withReplicas("2"), "", ""},
 
 		"Longhorn as it is installed":        {onLonghorn(tolerate(unreachable, limit), tolerate(notReady, limit)), evicted, "only the instance managers"},
 		"Longhorn tolerates one taint":       {onLonghorn(tolerate(unreachable, nil), tolerate(notReady, limit)), evicted, ""},

@@ -38,6 +38,10 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 		case local && !s.runsOnSeveralHosts():
 			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "",
 				"claim %s is on a volume of one node (%s): if that node is lost, the app cannot start elsewhere", claim, pv.Name))
+		case forecast.StorageOf(driver).Name == forecast.Longhorn && pv.Spec.CSI.VolumeAttributes["numberOfReplicas"] == "1" && !s.runsOnSeveralHosts():
+			out = append(out, finding(v1alpha1.ReasonVolumeOnOneHost, "",
+				"claim %s is on a Longhorn volume that was created with one replica (%s): if the node of that replica is lost, "+
+					"the app cannot start elsewhere; raise spec.numberOfReplicas of Longhorn's Volume, unless you have", claim, pv.Name))
 		case local, s.Claims.ManyHosts(s.App.Namespace + "/" + claim):
 		case !inventory.NeedsAttach(ctx, a.Cache, pv):
 			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
