@@ -25,9 +25,9 @@ func (r *Reconciler) whyNotStarted(ctx context.Context, s *state) string {
 		h := &s.allIncidents[i]
 		awaited := journal.AwaitedPods(h, s.Guarded.Key())
 		if len(awaited) > 0 && report.ClosedUnrecovered(&h.Status) {
-			return s.Guarded.SuccessorObstacle(awaited, failed)
+			return s.Guarded.SuccessorObstacle(ctx, r.Client, awaited, failed)
 		}
 		lost = append(lost, awaited...)
 	}
-	return s.Guarded.StartFailure(lost, failed)
+	return s.Guarded.StartFailure(ctx, r.Client, lost, failed)
 }

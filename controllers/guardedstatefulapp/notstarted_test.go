@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -32,6 +33,15 @@ func TestAppSaysWhyPodDoesNotStart(t *testing.T) {
 			c.Pod.Status = corev1.PodStatus{Phase: corev1.PodPending, InitContainerStatuses: []corev1.ContainerStatus{{Name: "init", State: state}}}
 		}
 	}
+	failsToAttach := func(node string) func(*apptest.Cluster) {
+		return func(c *apptest.Cluster) {
+			waits("ContainerCreating")(c)
+			c.Pod.Spec.NodeName = "node-1"
+			c.More = append(c.More, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "csi-1"},
+				Spec:   storagev1.VolumeAttachmentSpec{NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &c.Volume.Name}},
+				Status: storagev1.VolumeAttachmentStatus{AttachError: &storagev1.VolumeError{Message: "no replica is running"}}})
+		}
+	}
 	for name, test := range map[string]struct {
 		change func(*apptest.Cluster)
 		want   string
@@ -40,6 +50,8 @@ func TestAppSaysWhyPodDoesNotStart(t *testing.T) {
 		"an Event does not count once the pod exists":   {reported(1, "db"), ""},
 		"the Event of another workload does not count":  {reported(2, "web"), ""},
 		"an init container lacks its image":             {waits("ErrImageNeverPull"), "ErrImageNeverPull"},
+		"the driver cannot attach the volume":           {failsToAttach("node-1"), "cannot be attached to node node-1: no replica is running"},
+		"an error on another node does not count":       {failsToAttach("node-2"), ""},
 		"a usual start is no failure":                   {waits("PodInitializing"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -45,7 +45,7 @@ func TestWaitingCopyIsNotExpected(t *testing.T) {
 		if got := app.ExpectedPods(lost); len(got) != c.expected {
 			t.Errorf("%s: the expected pods are %v, want %d", name, got, c.expected)
 		}
-		if got := app.SuccessorObstacle(lost, nil); (got != "") != c.obstacle {
+		if got := app.SuccessorObstacle(t.Context(), nil, lost, nil); (got != "") != c.obstacle {
 			t.Errorf("%s: the obstacle is %q", name, got)
 		}
 	}

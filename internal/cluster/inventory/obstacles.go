@@ -5,12 +5,15 @@ package inventory
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
@@ -21,14 +24,14 @@ import (
 
 // SuccessorObstacle says why a successor of the lost pods is missing or has not started, also if that is a usual wait. It is empty
 // if all have started.
-func (a App) SuccessorObstacle(lost []string, failed FailedCreates) string {
-	return cmp.Or(a.gatedPod(), a.StartFailure(lost, failed), a.awaitedOrdinal(lost), a.waitingContainer(isUsualWait), a.missingPod())
+func (a App) SuccessorObstacle(ctx context.Context, cache client.Reader, lost []string, failed FailedCreates) string {
+	return cmp.Or(a.gatedPod(), a.StartFailure(ctx, cache, lost, failed), a.awaitedOrdinal(lost), a.waitingContainer(isUsualWait), a.missingPod())
 }
 
 // StartFailure says what Kubernetes has tried in vain to start a pod of the app. It is empty if nothing is known to have failed.
-func (a App) StartFailure(lost []string, failed FailedCreates) string {
+func (a App) StartFailure(ctx context.Context, cache client.Reader, lost []string, failed FailedCreates) string {
 	isFailure := func(reason string) bool { return !isUsualWait(reason) }
-	return cmp.Or(a.unschedulablePod(), a.waitingContainer(isFailure), a.refusedPod(lost, failed))
+	return cmp.Or(a.unschedulablePod(), a.waitingContainer(isFailure), a.unattachedVolume(ctx, cache), a.refusedPod(lost, failed))
 }
 
 // LacksPods reports whether the workload has fewer pods than it wants.
@@ -95,6 +98,26 @@ func (a App) waitingContainer(counts func(reason string) bool) string {
 			if waits := c.State.Waiting; waits != nil && counts(waits.Reason) {
 				why := quoted(strings.TrimSuffix(waits.Reason+": "+waits.Message, ": "))
 				return fmt.Sprintf("container %s of pod %s/%s has not started on node %s: %s", foreign.Text(c.Name), p.Namespace, p.Name, p.Spec.NodeName, why)
+			}
+		}
+	}
+	return ""
+}
+
+// unattachedVolume quotes the CSI driver that fails to attach a volume for a new pod. The reader must have [Indexes].
+func (a App) unattachedVolume(ctx context.Context, cache client.Reader) string {
+	for i := range a.Pods {
+		p := &a.Pods[i]
+		if p.Status.Phase != corev1.PodPending || p.DeletionTimestamp != nil || p.Spec.NodeName == "" {
+			continue
+		}
+		for _, v := range VolumesOf(ctx, cache, p) {
+			var list storagev1.VolumeAttachmentList
+			_ = cache.List(ctx, &list, client.MatchingFields{IndexAttachmentVolume: v.Name}, client.UnsafeDisableDeepCopy) // the message is a courtesy
+			for j := range list.Items {
+				if is := &list.Items[j]; is.Spec.NodeName == p.Spec.NodeName && !is.Status.Attached && is.Status.AttachError != nil {
+					return fmt.Sprintf("the volume of pod %s/%s cannot be attached to node %s: %s", p.Namespace, p.Name, p.Spec.NodeName, quoted(is.Status.AttachError.Message))
+				}
 			}
 		}
 	}

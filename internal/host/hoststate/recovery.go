@@ -42,7 +42,7 @@ func (r *Reader) RecoveryAfter(ctx context.Context, closed *v1alpha1.HostInciden
 		if app == nil || r.servesAgain(app, lost) {
 			found.Apps = append(found.Apps, key.String())
 		} else if found.Obstacle == "" {
-			found.Obstacle = app.SuccessorObstacle(lost, r.failedCreatesOf(ctx, app))
+			found.Obstacle = app.SuccessorObstacle(ctx, r.Cache, lost, r.failedCreatesOf(ctx, app))
 		}
 	}
 	return found, nil

@@ -75,7 +75,7 @@ func (l *look) addSuccessors(ctx context.Context, app *inventory.App) {
 	if l.how == live && l.Journal.Step() == evidence.StepRecovering { // no release waits for this request
 		failed = l.failedCreatesOf(ctx, app)
 	}
-	l.Seen.SuccessorObstacle = cmp.Or(app.SuccessorObstacle(lost, failed), slow)
+	l.Seen.SuccessorObstacle = cmp.Or(app.SuccessorObstacle(ctx, l.Cache, lost, failed), slow)
 }
 
 // failedCreatesOf makes no request for an app that has all its pods.
