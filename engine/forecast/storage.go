@@ -56,6 +56,7 @@ var knownStorage = []Storage{
 	{Name: "CephFS", drivers: named("cephfs.csi.ceph.com"), Wait: 70 * time.Second, WaitsFor: oldClient, EnforcesNothing: true},
 	{Name: "NFS", drivers: regexp.MustCompile(`(^|[.-])nfs\.csi\.(k8s\.io|ceph\.com)$|democratic-csi.*nfs`), Wait: 90 * time.Second, WaitsFor: "the lease of the old locks", EnforcesNothing: true},
 	{Name: "democratic-csi", drivers: regexp.MustCompile(`democratic-csi`), EnforcesNothing: true},
+	{Name: "Synology", drivers: named("csi.san.synology.com"), EnforcesNothing: true},
 	{Name: Longhorn, drivers: named("driver.longhorn.io"), Wait: 90 * time.Second, WaitsFor: "the change of owner"},
 	{Name: LINSTOR, drivers: named("linstor.csi.linbit.com"), Wait: 20 * time.Second, WaitsFor: "the quorum"},
 	{Name: Mayastor, drivers: named("io.openebs.csi-mayastor")},

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -46,6 +47,15 @@ func withReplicas(count string) func(*apptest.Cluster) {
 	return func(s *apptest.Cluster) {
 		s.UseDriver("driver.longhorn.io")
 		s.Volume.Spec.CSI.VolumeAttributes = map[string]string{"numberOfReplicas": count}
+	}
+}
+
+func attachedWith(finalizers ...string) func(*apptest.Cluster) {
+	return func(s *apptest.Cluster) {
+		s.UseDriver("truenas-iscsi")
+		s.More = append(s.More, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "csi-1", Finalizers: finalizers},
+			Spec:   storagev1.VolumeAttachmentSpec{NodeName: "node-1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &s.Volume.Name}},
+			Status: storagev1.VolumeAttachmentStatus{Attached: true}})
 	}
 }
 
@@ -124,6 +134,9 @@ func TestStorageFindings(t *testing.T) {
 			s.Claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteMany}
 		}, v1alpha1.ReasonRightNotBound, "holdfast-blocklist"},
 		"a cloud's disk": {func(s *apptest.Cluster) { s.UseDriver("ebs.csi.aws.com") }, "", ""},
+
+		"an attachment that a driver has made":  {attachedWith("external-attacher/truenas-iscsi"), "", ""},
+		"an attachment that no driver has made": {attachedWith(), v1alpha1.ReasonVolumeNotAttached, "driver truenas-iscsi enforces nothing"},
 
 		"Longhorn with one replica":  {withReplicas("1"), v1alpha1.ReasonVolumeOnOneHost, "one replica"},
 		"Longhorn with two replicas": {withReplicas("2"), "", ""},

@@ -47,7 +47,7 @@ func (a *Adviser) volumeFindings(ctx context.Context, s *subject) (out []v1alpha
 			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
 				"the volume of claim %s is used without attaching it: Kubernetes does not prevent a second node from writing, only Holdfast does%s",
 				claim, s.onlyHoldfastRemedy()))
-		case forecast.StorageOf(driver).EnforcesNothing, inventory.WhyDetachCutsNothing(pv) != "":
+		case forecast.StorageOf(driver).EnforcesNothing, inventory.WhyDetachCutsNothing(pv) != "", inventory.AttachedWithoutDriver(ctx, a.Cache, pv):
 			out = append(out, finding(v1alpha1.ReasonVolumeNotAttached, "",
 				"an attachment of driver %s enforces nothing by default: "+
 					"once a pod is deleted by force, Kubernetes does not prevent a second node from writing, only Holdfast does%s",

@@ -27,8 +27,7 @@ func DescribeAttachment(ctx context.Context, c client.Reader, a *storagev1.Volum
 	seen := evidence.Attachment{
 		Name: a.Name, Volume: ptr.Deref(a.Spec.Source.PersistentVolumeName, ""), Driver: a.Spec.Attacher,
 		Attached: a.Status.Attached, Ending: a.DeletionTimestamp != nil,
-		// Kubernetes' external-attacher runs beside the CSI driver.
-		DriverFinalizer: slices.ContainsFunc(a.Finalizers, func(f string) bool { return strings.HasPrefix(f, "external-attacher/") }),
+		DriverFinalizer: hasDriverFinalizer(a),
 		Held:            a.Labels[v1alpha1.LabelHold] != "",
 		Exclusive:       a.Labels[v1alpha1.LabelHold] != "" && a.Labels[v1alpha1.LabelExclusive] != "",
 		Overridden:      strings.TrimSpace(a.Annotations[v1alpha1.AnnotationOverride]) != "",
@@ -152,4 +151,19 @@ func VolumeNeverAttachedAgain(ctx context.Context, c client.Reader, p *corev1.Po
 		}
 	}
 	return ""
+}
+
+// AttachedWithoutDriver reports whether a volume has an attachment that no driver has made. For a driver that cannot attach, the
+// attacher only marks it as attached, and sets no finalizer. The reader must have [Indexes].
+func AttachedWithoutDriver(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) bool {
+	var list storagev1.VolumeAttachmentList
+	return c.List(ctx, &list, client.MatchingFields{IndexAttachmentVolume: pv.Name}, client.UnsafeDisableDeepCopy) == nil &&
+		slices.ContainsFunc(list.Items, func(a storagev1.VolumeAttachment) bool {
+			return a.Status.Attached && a.DeletionTimestamp == nil && !hasDriverFinalizer(&a)
+		})
+}
+
+// hasDriverFinalizer looks for that of Kubernetes' external-attacher, which runs beside the CSI driver.
+func hasDriverFinalizer(a *storagev1.VolumeAttachment) bool {
+	return slices.ContainsFunc(a.Finalizers, func(f string) bool { return strings.HasPrefix(f, "external-attacher/") })
 }
