@@ -291,12 +291,12 @@ const (
 	// the instance managers only. See docs/guides/longhorn.md#1-keep-longhorns-pods-on-a-node-whose-kubelet-has-failed.
 	ReasonStoragePodsPinned = "StoragePodsPinned"
 
-	// As a finding: The storage has a failover of its own, which Holdfast would refuse. Except with Piraeus, the finding
-	// appears only if Holdfast could not move the pods of a node that dies together with its BMC or hypervisor.
+	// As a finding: The storage has a failover of its own, which Holdfast would refuse although it could not move the pods
+	// of a node that dies together with its BMC or hypervisor. Or an annotation turns Piraeus' failover off.
 	//
 	// Remedy: Take the step that `status.ifHostGoesDark` names, or leave the failover to the storage with the mode
-	// `Observe`. Once that forecast says `Moves`, give pods on Piraeus the annotation `drbd.linbit.com/ignore-fail-over`.
-	// See docs/limits.md#a-storages-own-failover-is-refused.
+	// `Observe`. Remove the annotation `drbd.linbit.com/ignore-fail-over`. See
+	// docs/limits.md#a-storages-own-failover-is-refused.
 	ReasonStorageFailoverRefused = "StorageFailoverRefused"
 
 	// As a finding: The app asks for restore points, but a volume has no VolumeSnapshotClass, or has several default

@@ -164,16 +164,12 @@ func TestStorageFindings(t *testing.T) {
 		"HPE's monitor":             {withPodLabel("monitored-by", "hpe-csi"), refused, "HPE's Pod Monitor"},
 		"another monitor":           {withPodLabel("monitored-by", "prometheus"), "", ""},
 
-		"Piraeus with only a BMC":  {onPiraeus, refused, "with its BMC or hypervisor: leave the failover to Piraeus"},
-		"Piraeus with outlets":     {withOutlets(onPiraeus), refused, `"annotations":{"drbd.linbit.com/ignore-fail-over":""}`},
-		"Piraeus without a device": {func(s *apptest.Cluster) { onPiraeus(s); s.Profile = nil }, refused, "could not move them now"},
-		"Piraeus in mode Observe": {func(s *apptest.Cluster) {
-			withOutlets(onPiraeus)(s)
-			s.App.Spec.Mode = v1alpha1.ModeObserve
-		}, refused, "when you set spec.mode to Enforce"},
+		"Piraeus with only a BMC":           {onPiraeus, refused, "Piraeus' HA controller"},
+		"Piraeus with outlets":              {withOutlets(onPiraeus), "", ""},
+		"Piraeus without a device":          {func(s *apptest.Cluster) { onPiraeus(s); s.Profile = nil }, refused, "status.ifHostGoesDark"},
 		"Piraeus without its HA controller": {func(s *apptest.Cluster) { s.UseDriver("linstor.csi.linbit.com") }, "", ""},
-		"Piraeus leaves the pod to outlets": {withOutlets(exemptFromPiraeus), "", ""},
-		"Piraeus leaves the pod to a BMC":   {exemptFromPiraeus, refused, "or remove the annotation"},
+		"Piraeus leaves the pod to outlets": {withOutlets(exemptFromPiraeus), refused, `"annotations":{"drbd.linbit.com/ignore-fail-over":null}`},
+		"Piraeus leaves the pod to a BMC":   {exemptFromPiraeus, refused, "remove it"},
 
 		"a default class":           {wantsRestorePoint("", "a csi.example.com *", "b csi.example.com", "c other *"), "", ""},
 		"no default class":          {wantsRestorePoint("", "b csi.example.com", "c other *"), noClass, "driver csi.example.com has no default"},

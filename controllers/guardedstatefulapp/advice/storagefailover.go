@@ -28,14 +28,17 @@ func (p storageUser) uses(storage string) bool {
 	return slices.ContainsFunc(p.volumes, func(v evidence.Volume) bool { return forecast.StorageOf(v.Driver).Name == storage })
 }
 
-// storageFailovers are the tools that move the pods of a lost node by deletions that a hold refuses. Piraeus has findings of its
-// own. docs/limits.md lists them all.
+// storageFailovers are the tools that move the pods of a lost node by deletions that a hold refuses. docs/limits.md lists them all.
 var storageFailovers = []struct {
 	// does begins the finding.
 	does  string
 	moves func(*Adviser, context.Context, storageUser) bool
 }{
 	{"Longhorn's " + longhornPolicy + " moves the pods of a lost node", (*Adviser).longhornMoves},
+	{"Piraeus' HA controller moves the pods of a lost node", func(a *Adviser, ctx context.Context, p storageUser) bool {
+		_, exempt := p.Annotations[piraeusExempt]
+		return !exempt && p.uses(forecast.LINSTOR) && a.storagePodsOn(ctx, p.Spec.NodeName).piraeusFailsOver
+	}},
 	{"Stork's health monitor moves the pods of a lost Portworx node", (*Adviser).storkMoves},
 	{"Dell's podmon unmaps the volumes of a lost node and then moves its pods", func(_ *Adviser, _ context.Context, p storageUser) bool {
 		return p.Labels["podmon.dellemc.com/driver"] != ""
@@ -45,12 +48,6 @@ var storageFailovers = []struct {
 	}},
 }
 
-const (
-	refusedByHold = ", and Holdfast refuses that in every mode but Observe"
-	heldWhenDark  = "if their node died together with its BMC or hypervisor"
-	takeDarkStep  = "take the step that status.ifHostGoesDark names"
-)
-
 // failoverFindings names the failovers of a pod's storage that Holdfast refuses without having one of its own for a dark host.
 func (a *Adviser) failoverFindings(ctx context.Context, s *subject, p storageUser) (out []v1alpha1.Finding) {
 	if s.forecasts[p.UID].IfDark.Outcome != forecast.StaysHeld {
@@ -59,8 +56,8 @@ func (a *Adviser) failoverFindings(ctx context.Context, s *subject, p storageUse
 	for _, tool := range storageFailovers {
 		if tool.moves(a, ctx, p) {
 			out = append(out, finding(v1alpha1.ReasonStorageFailoverRefused, "",
-				"%s, although it could not move them %s: %s, or leave the failover to the storage with spec.mode Observe",
-				tool.does+refusedByHold, heldWhenDark, takeDarkStep))
+				"%s, and Holdfast refuses that in every mode but Observe, although it could not move them if their node died together with its BMC "+
+					"or hypervisor: take the step that status.ifHostGoesDark names, or leave the failover to the storage with spec.mode Observe", tool.does))
 		}
 	}
 	return out
@@ -69,39 +66,15 @@ func (a *Adviser) failoverFindings(ctx context.Context, s *subject, p storageUse
 // piraeusExempt is the annotation of a pod that Piraeus' HA controller leaves alone.
 const piraeusExempt = "drbd.linbit.com/ignore-fail-over"
 
-// piraeusFindings suggests to do without Piraeus' failover only if Holdfast would move every pod instead, also from a dark host.
+// piraeusFindings reports that annotation. It protects nothing, because a hold refuses the forced deletion anyway.
 func (s *subject) piraeusFindings(p *corev1.Pod) []v1alpha1.Finding {
-	const reason = v1alpha1.ReasonStorageFailoverRefused
-	const refused = "Piraeus' HA controller moves the pods of a lost node by itself" + refusedByHold
-	if _, foretold := s.forecasts[p.UID]; !foretold {
+	if _, exempt := p.Annotations[piraeusExempt]; !exempt {
 		return nil
 	}
-	var held, heldIfDark bool
-	for _, f := range s.forecasts {
-		held, heldIfDark = held || f.Outcome == forecast.StaysHeld, heldIfDark || f.IfDark.Outcome == forecast.StaysHeld
-	}
-	var found v1alpha1.Finding
-	switch _, exempt := p.Annotations[piraeusExempt]; {
-	case exempt && !heldIfDark:
-		return nil
-	case exempt:
-		found = finding(reason, "", "the annotation %s keeps Piraeus from moving the pods, and Holdfast could not move them %s: "+
-			"%s, or remove the annotation and leave the failover to Piraeus with spec.mode Observe", piraeusExempt, heldWhenDark, takeDarkStep)
-	case held:
-		found = finding(reason, "", "%s, although it could not move them now: "+
-			"remove the obstacle that status.ifHostDies names, or leave the failover to Piraeus with spec.mode Observe", refused)
-	case heldIfDark:
-		found = finding(reason, "", "%s, although it could not move them %s: leave the failover to Piraeus with spec.mode Observe, or %s",
-			refused, heldWhenDark, takeDarkStep)
-	case s.App.Spec.Mode == v1alpha1.ModeObserve:
-		found = finding(reason, "", "%s: when you set spec.mode to Enforce, give the pods the annotation %s", refused, piraeusExempt)
-	default:
-		annotate := s.patchWorkload("give the pods the annotation "+piraeusExempt,
-			map[string]any{"template": map[string]any{"metadata": map[string]any{"annotations": map[string]string{piraeusExempt: ""}}}})
-		found = annotate.finding(reason,
-			"%s: leave the failover to Holdfast with the pods' annotation %s, or to Piraeus with spec.mode Observe", refused, piraeusExempt)
-	}
-	return []v1alpha1.Finding{found}
+	remove := s.patchWorkload("remove the annotation "+piraeusExempt,
+		map[string]any{"template": map[string]any{"metadata": map[string]any{"annotations": map[string]any{piraeusExempt: nil}}}})
+	return []v1alpha1.Finding{remove.finding(v1alpha1.ReasonStorageFailoverRefused,
+		"the annotation %s keeps Piraeus from moving a pod whose volume fails on a healthy node, where Holdfast does not move it either: remove it", piraeusExempt)}
 }
 
 const longhornPolicy = "node-down-pod-deletion-policy"
