@@ -262,6 +262,18 @@ func TestSetupForgetsFinishedSteps(t *testing.T) {
 	s.says("Nothing can fence node-4", "spot", "no: What is left to do")
 }
 
+func TestSetupWarnsOfStorageThatAFenceHarms(t *testing.T) {
+	s := newSite(t, "", "")
+	s.add("LinstorSatelliteConfiguration /default", "spec: {}")
+	s.add("LinstorSatelliteConfiguration /kept", "spec: {deletionPolicy: Retain}")
+	s.setUp("")
+	s.says("no: deletionPolicy")
+
+	s.add("LinstorSatelliteConfiguration /spot", "spec: {deletionPolicy: Delete}")
+	s.setUp("")
+	s.says("spot has the deletionPolicy Delete")
+}
+
 const managerWithRole = "spec: {serviceAccountName: holdfast-manager, containers: [{env: [{name: AWS_ROLE_ARN}]}]}"
 
 func (s *site) addCeph(withSidecar ...string) {

@@ -60,6 +60,7 @@ func (p *planner) planStorage() {
 	p.planBlocklist()
 	p.planDaemons()
 	p.planLonghorn()
+	p.planPiraeus()
 }
 
 // planAttachers believes a Lease only in a namespace that has an account with the rights of an attacher.
@@ -133,6 +134,17 @@ func (p *planner) rookPatches(setIn string) (commands []string, where string) {
 		}
 	}
 	return commands, where
+}
+
+// planPiraeus looks for settings by which Piraeus' operator would answer the taints of a fence with the removal of replicas.
+func (p *planner) planPiraeus() {
+	configurations, _ := p.list("piraeus.io/v1", "LinstorSatelliteConfiguration")
+	for _, c := range configurations {
+		if policy, _, _ := unstructured.NestedString(c.Object, "spec", "deletionPolicy"); policy != "" && policy != "Retain" {
+			p.obstacle("LinstorSatelliteConfiguration %s has the deletionPolicy %s, so Piraeus would take every fenced node's replicas away. "+
+				"Set it to Retain before you use mode Enforce: %s.", c.GetName(), policy, manual("guides/storage.md#3-with-piraeus-and-linstor-choose-who-moves-an-app"))
+		}
+	}
 }
 
 func (p *planner) planLonghorn() {
