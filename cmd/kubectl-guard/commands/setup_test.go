@@ -267,11 +267,12 @@ func TestSetupWarnsOfStorageThatAFenceHarms(t *testing.T) {
 	s.add("LinstorSatelliteConfiguration /default", "spec: {}")
 	s.add("LinstorSatelliteConfiguration /kept", "spec: {deletionPolicy: Retain}")
 	s.setUp("")
-	s.says("no: deletionPolicy")
+	s.says("no: deletionPolicy", "no: detach.drivers")
 
 	s.add("LinstorSatelliteConfiguration /spot", "spec: {deletionPolicy: Delete}")
+	s.add("CSIDriver /csi.proxmox.sinextra.dev", "")
 	s.setUp("")
-	s.says("spot has the deletionPolicy Delete")
+	s.says("spot has the deletionPolicy Delete", "Do not list csi.proxmox.sinextra.dev")
 }
 
 const managerWithRole = "spec: {serviceAccountName: holdfast-manager, containers: [{env: [{name: AWS_ROLE_ARN}]}]}"
