@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // errUnhealthy means that the target answered, but not as a healthy application does. It is still a sign of life: a
@@ -44,6 +45,9 @@ func ask(ctx context.Context, dial Dial, p v1alpha1.Probe, t Target) result {
 	question, err := QuestionOf(p, t)
 	if err != nil {
 		return result{err: err}
+	}
+	if port := p.TargetPort(); question.Port == 0 { // a firewall would refuse that, also for a dead host
+		return result{err: fmt.Errorf("the pod has no port with the name %q", foreign.Text(port.String()))}
 	}
 	// A derived probe may wait longer than its period for an answer. A kernel accepts at once, however slow the application.
 	promptly := func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -133,7 +137,7 @@ func QuestionOf(p v1alpha1.Probe, t Target) (wire.Question, error) {
 	port := p.TargetPort()
 	q.Port = port.IntVal
 	if port.Type == intstr.String {
-		q.Port = t.Ports[port.StrVal] // an unknown name gives port 0, where nothing answers
+		q.Port = t.Ports[port.StrVal] // an unknown name gives port 0
 	}
 	return q, nil
 }
