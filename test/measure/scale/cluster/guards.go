@@ -55,7 +55,7 @@ func (c *Cluster) SetProbePeriod(ctx context.Context, period time.Duration) erro
 // makes a meaningless change to each pod, so that the manager reconciles it. Only the manager may write that status, so
 // these requests are counted as its own.
 func (c *Cluster) BackdateStatus(ctx context.Context, by time.Duration) error {
-	manager, err := c.clientAs(managerUser, managerGroups...)
+	manager, err := c.ClientAs(managerUser, managerGroups...)
 	if err != nil {
 		return err
 	}
@@ -96,11 +96,11 @@ func (c *Cluster) Remove(ctx context.Context, p *corev1.Pod) error {
 }
 
 func (c *Cluster) kubeletOf(host string) (client.Client, error) {
-	return c.clientAs("system:node:"+host, "system:nodes")
+	return c.ClientAs("system:node:"+host, "system:nodes")
 }
 
-// clientAs returns the client of a user.
-func (c *Cluster) clientAs(user string, groups ...string) (client.Client, error) {
+// ClientAs returns the client of a user.
+func (c *Cluster) ClientAs(user string, groups ...string) (client.Client, error) {
 	config, err := c.env.As(user, groups...)
 	if err != nil {
 		return nil, err

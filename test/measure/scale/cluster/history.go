@@ -17,7 +17,7 @@ import (
 // AddHistory stores n copies of an incident, numbered from first, and ten for each of some Nodes that no longer exist. Only the
 // manager's identity may do that, so no manager should run meanwhile.
 func (c *Cluster) AddHistory(ctx context.Context, like *v1alpha1.HostIncident, first, n int) error {
-	manager, err := c.clientAs(managerUser, managerGroups...)
+	manager, err := c.ClientAs(managerUser, managerGroups...)
 	if err != nil {
 		return err
 	}

@@ -35,10 +35,14 @@ type Host struct {
 	cluster *Cluster
 	number  int
 	lease   *coordinationv1.Lease
+	power   power
 
 	mu      sync.Mutex
 	lost    bool
 	renewed time.Time
+	boots   int
+	// podAddresses are those of the pods that RunKubelets has started in this boot.
+	podAddresses []string
 }
 
 // HostName returns the name of the i-th Node.
@@ -133,7 +137,9 @@ func (c *Cluster) Lose(lost ...*Host) error {
 }
 
 func (h *Host) addresses() []string {
-	all := []string{address(hosts, h.number)}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	all := append([]string{address(hosts, h.number)}, h.podAddresses...)
 	for i := range h.cluster.Apps {
 		if h.cluster.hostOf(i) == h.number {
 			all = append(all, address(guarded, i))

@@ -26,7 +26,8 @@ const (
 	hosts byte = 10 + iota
 	guarded
 	ordinary
-	moved // guarded pods after a failover
+	moved     // guarded pods after a failover
+	byKubelet // pods that RunKubelets has started
 )
 
 // address returns the n-th address of a block of 64,000.

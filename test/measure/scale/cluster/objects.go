@@ -36,6 +36,8 @@ const (
 	hash           = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 )
 
+const attacherFinalizer = "external-attacher/csi-example-com"
+
 // uuid returns the n-th UUID of a kind, as machines and boots have them.
 func uuid(kind, n int) string { return fmt.Sprintf("%08x-54a3-4a0e-9d55-%012x", kind, n) }
 
@@ -89,22 +91,29 @@ func (c *Cluster) template(workload string) corev1.PodTemplateSpec {
 func pod(owner *metav1.OwnerReference, namespace, name string, of corev1.PodTemplateSpec, host int, ip string) *corev1.Pod {
 	p := &corev1.Pod{ObjectMeta: *of.ObjectMeta.DeepCopy(), Spec: *of.Spec.DeepCopy()}
 	p.Namespace, p.Name, p.OwnerReferences, p.Spec.NodeName = namespace, name, []metav1.OwnerReference{*owner}, HostName(host)
+	p.Status.QOSClass = corev1.PodQOSBurstable
+	p.Status = runningStatus(p, host, ip)
+	return p
+}
+
+// runningStatus returns what the kubelet of a host reports once a pod is ready.
+func runningStatus(p *corev1.Pod, host int, ip string) corev1.PodStatus {
 	now := metav1.Now()
 	on := address(hosts, host)
-	p.Status = corev1.PodStatus{
-		Phase: corev1.PodRunning, StartTime: &now, QOSClass: corev1.PodQOSBurstable,
+	status := corev1.PodStatus{
+		Phase: corev1.PodRunning, StartTime: &now, QOSClass: p.Status.QOSClass,
 		HostIP: on, HostIPs: []corev1.HostIP{{IP: on}}, PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}},
 	}
 	for _, kind := range []corev1.PodConditionType{corev1.PodReadyToStartContainers, corev1.PodInitialized, corev1.PodReady, corev1.ContainersReady, corev1.PodScheduled} {
-		p.Status.Conditions = append(p.Status.Conditions, corev1.PodCondition{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: now})
+		status.Conditions = append(status.Conditions, corev1.PodCondition{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: now})
 	}
 	for _, c := range p.Spec.Containers {
-		p.Status.ContainerStatuses = append(p.Status.ContainerStatuses, corev1.ContainerStatus{
+		status.ContainerStatuses = append(status.ContainerStatuses, corev1.ContainerStatus{
 			Name: c.Name, Image: c.Image, Ready: true, Started: ptr.To(true), ImageID: c.Image + "@sha256:" + hash, ContainerID: "containerd://" + hash,
 			State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}, Resources: &c.Resources,
 		})
 	}
-	return p
+	return status
 }
 
 // volume returns a claim and its PersistentVolume. The claim has to be created first, because the volume refers to its
@@ -137,7 +146,7 @@ func attachment(pv *corev1.PersistentVolume, host int) *storagev1.VolumeAttachme
 	csi := pv.Spec.CSI
 	name := fmt.Sprintf("csi-%x", sha256.Sum256([]byte(csi.VolumeHandle+csi.Driver+HostName(host))))
 	return &storagev1.VolumeAttachment{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Finalizers: []string{"external-attacher/csi-example-com"}},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Finalizers: []string{attacherFinalizer}},
 		Spec:       storagev1.VolumeAttachmentSpec{Attacher: csi.Driver, NodeName: HostName(host), Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
 		Status:     storagev1.VolumeAttachmentStatus{Attached: true},
 	}

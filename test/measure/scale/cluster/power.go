@@ -24,14 +24,18 @@ import (
 )
 
 // power is the power of a host, as its BMC sees it.
-type power struct{ off atomic.Bool }
+type power struct{ off, wasOff atomic.Bool }
 
 func (p *power) On(context.Context) (bool, error) { return !p.off.Load(), nil }
 
 func (p *power) Set(_ context.Context, on bool) error {
 	p.off.Store(!on)
+	p.wasOff.CompareAndSwap(false, !on)
 	return nil
 }
+
+// PowerIsBack reports whether the host was switched off, and on again.
+func (h *Host) PowerIsBack() bool { return h.power.wasOff.Load() && !h.power.off.Load() }
 
 // AddBMC gives a host a BMC and a FencingProfile of its own.
 func (h *Host) AddBMC(ctx context.Context) error { return h.cluster.AddBMCs(ctx, h) }
@@ -44,7 +48,7 @@ func (c *Cluster) AddBMCs(ctx context.Context, hosts ...*Host) error {
 	device := &v1alpha1.DeviceMethod{Driver: "redfish", CredentialsSecretRef: &v1alpha1.SecretReference{Name: secret.Name}}
 	selected := metav1.LabelSelectorRequirement{Key: corev1.LabelHostname, Operator: metav1.LabelSelectorOpIn}
 	for _, h := range hosts {
-		server := httptest.NewTLSServer(&redfish.Service{UUID: uuid(3, h.number), User: user, Password: password, Machine: &power{}})
+		server := httptest.NewTLSServer(&redfish.Service{UUID: uuid(3, h.number), User: user, Password: password, Machine: &h.power})
 		context.AfterFunc(c.ctx, server.Close)
 		authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}) // the same for all
 		device.Options = map[string]string{driver.OptionCertificateAuthority: string(authority)}
@@ -78,6 +82,8 @@ func (h *Host) Boot(ctx context.Context) error {
 	}
 	h.mu.Lock()
 	h.lost = false
+	h.boots++
+	h.podAddresses = nil
 	h.mu.Unlock()
 	return h.renewLease(ctx, true)
 }

@@ -94,10 +94,29 @@ func Build(ctx context.Context, into string, flags ...string) (string, error) {
 // StartControllerManager starts kube-controller-manager as kubeadm does, but without the StatefulSet controller, which
 // would replace pods that it did not create.
 func (c *Cluster) StartControllerManager(binary string) (*Program, error) {
-	kubeconfig, err := c.kubeconfig(controllerManager, "system:kube-controller-manager")
+	return c.startComponent(controllerManager, binary, "--use-service-account-credentials", "--controllers=*,-statefulset-controller")
+}
+
+// StartKubernetes starts kube-controller-manager with all its controllers, and kube-scheduler. binary returns their paths by name.
+func (c *Cluster) StartKubernetes(binary func(name string) string) (stop func(), err error) {
+	const always = "--leader-elect=false"
+	controllers, err := c.startComponent(controllerManager, binary(controllerManager), always, "--use-service-account-credentials",
+		"--kube-api-qps=200", "--pvclaimbinder-sync-period=1s")
 	if err != nil {
 		return nil, err
 	}
-	args := []string{"--kubeconfig", kubeconfig, "--use-service-account-credentials", "--controllers=*,-statefulset-controller", "--secure-port=0"}
-	return run(filepath.Join(c.dir, controllerManager+".log"), binary, args, nil)
+	placer, err := c.startComponent(scheduler, binary(scheduler), always)
+	if err != nil {
+		controllers.Stop()
+		return nil, err
+	}
+	return func() { placer.Stop(); controllers.Stop() }, nil
+}
+
+func (c *Cluster) startComponent(name, binary string, flags ...string) (*Program, error) {
+	kubeconfig, err := c.kubeconfig(name, "system:"+name)
+	if err != nil {
+		return nil, err
+	}
+	return run(filepath.Join(c.dir, name+".log"), binary, append(flags, "--kubeconfig", kubeconfig, "--secure-port=0"), nil)
 }

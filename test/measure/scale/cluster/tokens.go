@@ -19,6 +19,7 @@ var tokenUsers = map[string][]string{
 	administrator:                 {"system:masters"},
 	managerUser:                   managerGroups,
 	"system:" + controllerManager: nil,
+	"system:" + scheduler:         nil,
 }
 
 // writeTokens writes the API server's file of tokens.

@@ -23,6 +23,7 @@ const (
 
 	labelName         = "app.kubernetes.io/name"
 	controllerManager = "kube-controller-manager"
+	scheduler         = "kube-scheduler"
 )
 
 func team(i int) string { return fmt.Sprintf("team-%03d", i) }
