@@ -313,6 +313,10 @@ qualify-%:
 test-long: bin/gotestsum ### Run the tests of make test with all their random cases.
 	@$(untagged) $(TESTFLAGS) $(all_packages)
 
+.PHONY: test-seeds
+test-seeds: ### Run the random tests of the model and the engine with three drawn seeds, or with those in SEEDS (30 minutes).
+	@hack/seeds $(or $(SEEDS_RECORD),out/seeds.txt) $(SEEDS)
+
 .PHONY: test-servers
 test-servers: bin/gotestsum ### Test against real databases, fence agents, an IPMI simulator and promtool (installs Debian packages, as root).
 	@hack/debian-packages $(debian_servers)

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 var budgetStart = time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
@@ -69,38 +70,38 @@ func count(attempts []v1alpha1.Attempt, method string, state v1alpha1.AttemptSta
 }
 
 func TestCompactAttemptsKeepsWhatCounts(t *testing.T) {
-	for seed := range uint64(2000) {
-		rng := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // a test
+	for number := range uint64(2000) {
+		rng := rand.New(rand.NewPCG(number, seed.Value)) //nolint:gosec // a test
 		before := randomAttempts(rng)
 		proof := &v1alpha1.Proof{AttemptID: before[rng.IntN(len(before))].ID}
 		after := compactAttempts(before, proof, budgetStart)
 		if len(before) <= maxAttempts && len(after) != len(before) {
-			t.Fatalf("seed %d: there is room for all %d attempts, but %d are left", seed, len(before), len(after))
+			t.Fatalf("case %d: there is room for all %d attempts, but %d are left", number, len(before), len(after))
 		}
 		if countSpent(before) != countSpent(after) {
-			t.Fatalf("seed %d: the budget counted %d attempts before and %d after", seed, countSpent(before), countSpent(after))
+			t.Fatalf("case %d: the budget counted %d attempts before and %d after", number, countSpent(before), countSpent(after))
 		}
 		if !slices.ContainsFunc(after, func(a v1alpha1.Attempt) bool { return a.ID == proof.AttemptID }) {
-			t.Fatalf("seed %d: the attempt of the proof was removed", seed)
+			t.Fatalf("case %d: the attempt of the proof was removed", number)
 		}
 		for _, method := range []string{"power", "other"} {
 			if !slices.Equal(latestStates(before, method, keptInRow), latestStates(after, method, keptInRow)) {
-				t.Fatalf("seed %d: the latest attempts by %s were %v and are now %v", seed, method,
+				t.Fatalf("case %d: the latest attempts by %s were %v and are now %v", number, method,
 					latestStates(before, method, keptInRow), latestStates(after, method, keptInRow))
 			}
 			for _, s := range []v1alpha1.AttemptState{v1alpha1.AttemptSettled, v1alpha1.AttemptUnclear} {
 				if count(before, method, s) != count(after, method, s) {
-					t.Fatalf("seed %d: %s attempts by %s were removed", seed, s, method)
+					t.Fatalf("case %d: %s attempts by %s were removed", number, s, method)
 				}
 			}
 			if b, a := count(before, method, v1alpha1.AttemptSuperseded),
 				count(after, method, v1alpha1.AttemptSuperseded); a < min(b, keptIneffective) {
-				t.Fatalf("seed %d: %d of %d commands without effect are left", seed, a, b)
+				t.Fatalf("case %d: %d of %d commands without effect are left", number, a, b)
 			}
 		}
 		next := nextAttemptID(after)
 		if slices.ContainsFunc(after, func(a v1alpha1.Attempt) bool { return a.ID == next }) || nextAttemptID(before) != next {
-			t.Fatalf("seed %d: the next attempt would reuse ID %s", seed, next)
+			t.Fatalf("case %d: the next attempt would reuse ID %s", number, next)
 		}
 	}
 }

@@ -7,15 +7,14 @@ import (
 	"flag"
 	"os"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
-// TestMain makes every run draw the same cases, and keeps rapid from writing fail files. With -rapid.seed=0 a run draws
-// new cases; a failure prints its seed.
+// TestMain lets the properties follow the seed of all random tests.
 func TestMain(m *testing.M) {
-	for name, value := range map[string]string{"rapid.nofailfile": "true", "rapid.seed": "1"} {
-		if err := flag.Set(name, value); err != nil {
-			panic(err)
-		}
+	if err := seed.SetRapid(seed.Value); err != nil {
+		panic(err)
 	}
 	flag.Parse()
 	os.Exit(m.Run())

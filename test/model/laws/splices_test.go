@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/world"
 	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 var splices = flag.Uint64("splices", 400, "how many splices of the stories are played; a quarter of them with -short")
@@ -39,8 +40,8 @@ func TestPermitRefusesNothingInSplices(t *testing.T) {
 		count /= 4
 	}
 	planned := map[plan.Kind]int{}
-	for seed := range count {
-		playSplice(t, seed, stories, func(r scenario.Round) {
+	for number := range count {
+		playSplice(t, number, stories, func(r scenario.Round) {
 			for _, action := range r.Plan.Actions {
 				planned[action.Kind]++
 			}
@@ -72,13 +73,13 @@ func stepsOf(text string) (steps []string) {
 	return slices.Compact(steps)
 }
 
-func playSplice(t *testing.T, seed uint64, stories [][]string, onRound func(scenario.Round)) {
+func playSplice(t *testing.T, number uint64, stories [][]string, onRound func(scenario.Round)) {
 	defer func() {
 		if refusal := recover(); refusal != nil {
-			t.Errorf("splice %d: %v", seed, refusal)
+			t.Errorf("splice %d: %v", number, refusal)
 		}
 	}()
-	random := rand.New(rand.NewPCG(seed, 1))
+	random := rand.New(rand.NewPCG(number, seed.Value))
 	steps := slices.Clone(stories[random.IntN(len(stories))])
 	setUp := slices.Index(steps, pause)
 	for range 1 + random.IntN(2) {

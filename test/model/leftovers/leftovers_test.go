@@ -17,11 +17,13 @@ import (
 
 	"github.com/go-logr/logr"
 	ctrl "sigs.k8s.io/controller-runtime"
+
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 var (
 	sequences = flag.Int("sequences", 6, "how many random sequences TestNothingIsLeft plays")
-	firstSeed = flag.Uint64("seed", 1, "the seed of the first sequence; the others count up from it")
+	firstSeed = flag.Uint64("seed", seed.Value, "the seed of the first sequence; the others count up from it")
 )
 
 // steps is the length of a sequence.

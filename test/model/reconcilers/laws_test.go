@@ -15,18 +15,15 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/laws"
 	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
-var (
-	sequences = flag.Uint64("sequences", 160, "how many random sequences of the second law are played; the first law gets a quarter as many")
-	seed      = flag.Uint64("seed", 1, "the seed of those sequences")
-)
+var sequences = flag.Uint64("sequences", 160, "how many random sequences of the second law are played; the first law gets a quarter as many")
 
 // TestFirstLaw plays random histories through the real reconcilers. They must release no pod that may write, and do what the
 // direct manager does.
 func TestFirstLaw(t *testing.T) {
-	err := errors.Join(flag.Set("rapid.checks", fmt.Sprint(*sequences/4)),
-		flag.Set("rapid.seed", fmt.Sprint(*seed)), flag.Set("rapid.nofailfile", "true"))
+	err := errors.Join(flag.Set("rapid.checks", fmt.Sprint(*sequences/4)), seed.SetRapid(seed.Value))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,8 +52,8 @@ func playBoth(t *testing.T, count uint64, play func(start scenario.Start, seed, 
 		t.Run(fmt.Sprint(number), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				told, want, _ := play(scenario.Direct, *seed, number)
-				_, got, broken := play(Start(t.Context()), *seed, number)
+				told, want, _ := play(scenario.Direct, seed.Value, number)
+				_, got, broken := play(Start(t.Context()), seed.Value, number)
 				if diff := want.Diff(got); diff != "" {
 					t.Errorf("the actions differ (- direct, + reconcilers):\n%s\n\n%s", diff, told)
 				} else if broken != "" {

@@ -32,10 +32,11 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 const (
-	seeds       = 400
+	scenarios   = 400
 	maxDuration = 6 * time.Minute
 	boot        = "b1"
 )
@@ -425,10 +426,10 @@ func (w *scenario) newLeader() (*observation.Leases, *observation.Clock) {
 // TestSelfFenceProvenOnlyAfterReset runs many random scenarios. The manager must notice most of the resets.
 func TestSelfFenceProvenOnlyAfterReset(t *testing.T) {
 	resets, proofs := 0, 0
-	for seed := range uint64(seeds) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+	for number := range uint64(scenarios) {
+		t.Run(fmt.Sprint("scenario ", number), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := &randomSource{rng: rand.New(rand.NewPCG(seed, 1))}
+				d := &randomSource{rng: rand.New(rand.NewPCG(number, seed.Value))}
 				w := &scenario{randomSource: d, api: &fakeAPI{randomSource: d}, span: 10*time.Second + d.upTo(20*time.Second),
 					hardware: &hardware{randomSource: d, timeout: (4 + d.upTo(16)) * time.Second, clockLag: float64(d.upTo(2)) * 0.045}}
 				w.apply, w.touches = w.api.apply, true
