@@ -369,6 +369,12 @@ func (s *Snapshot) ReportedDeadSince() (since Instant, known bool) {
 	return since, known
 }
 
+// NextDueIn is how much longer an isolated agent may take for its next update, by the interval that it has announced. It is zero
+// once that update is overdue.
+func (l AgentLease) NextDueIn(writeLag time.Duration) time.Duration {
+	return max(0, l.Interval+agentLeaseMargin+writeLag-l.Age+1)
+}
+
 // AgentLeaseOverdue reports whether the host's own agent would have updated its Lease by now if it lived and reached
 // the API. All of these must hold:
 //

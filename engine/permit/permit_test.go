@@ -56,7 +56,11 @@ var releases = []allowed{
 		"a witness agent hears the node":                        gossipSaysAlive,
 		"the node's witness agent may have written its Lease after the reading": func(c *permit.Case) {
 			c.AgentReports.Enabled = true
-			c.AgentLease = evidence.AgentLease{BootID: "b1", Moved: true, NotBefore: at(930), NotAfter: at(999), Age: time.Second}
+			c.AgentLease = evidence.AgentLease{BootID: "b1", Moved: true, NotBefore: at(930), NotAfter: at(999), Age: time.Second, Heartbeat: true}
+		},
+		"the next write of the node's isolated witness agent is not due yet": func(c *permit.Case) {
+			c.AgentReports.Enabled = true
+			c.AgentLease = evidence.AgentLease{BootID: "b1", Interval: 5 * time.Second, Age: 4 * time.Second}
 		},
 	}},
 	{"a pod is deleted after a device has read Off again", deletePod, []change{verifiedOff, func(c *permit.Case) { c.Power[0].OffSince = at(999) }}, map[string]change{

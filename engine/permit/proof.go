@@ -169,8 +169,16 @@ func (c Case) hadChanceToContradict(device evidence.Power) error {
 		need(c.leaseLate() || portSilentSinceOff, "the kubelet's port was not probed since the reading"),
 		need(kubeletOverdue || agentOverdue, "the node's next Lease renewal is not due yet"),
 		need(!device.Covers("") || !c.agentMayBeWriting(device), "the node's witness agent may have written its Lease after the reading"),
+		need(!device.Covers("") || !c.isolatedAgentMayPause(), "the next write of the node's isolated witness agent is not due yet"),
 		c.noWitnessHears(),
 	)
+}
+
+// isolatedAgentMayPause reports whether an agent that is cut off may be between two updates of its Lease. It gets a second for the request.
+func (c Case) isolatedAgentMayPause() bool {
+	lease := c.AgentLease
+	isolated := c.AgentReports.Enabled && c.IsThisBoot(lease.BootID) && !lease.Heartbeat
+	return isolated && lease.Age <= lease.Interval+time.Second+c.WriteLag
 }
 
 // agentMayBeWriting reports whether an update of the agent's Lease cannot be dated to before the reading of Off. Only the next
