@@ -43,6 +43,11 @@ func (f *FailureSigns) AddReport(ready bool, at Instant) {
 // AddPass takes a probe that has passed.
 func (f *FailureSigns) AddPass() { f.Mutes, f.MuteSince = 0, 0 }
 
+// AddReply takes an error with which the application has answered a probe that is derived from the kubelet's. The two then fail
+// for one reason, as on a standby member, so the kubelet's report is no further sign. The proxy of a mesh also answers for a dead
+// application, so its reply must not be added.
+func (f *FailureSigns) AddReply() { f.TurnedUnready = false }
+
 // AddMute takes a probe whose connection was accepted without a reply. The proxy of a mesh does that with a probe which it
 // blocks, so such a probe must not be added.
 func (f *FailureSigns) AddMute(sent Instant) {

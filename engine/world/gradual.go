@@ -8,6 +8,8 @@ var gradualPhrases = []Phrase{
 	{"app <pod> hangs", onPod(func(_ *World, p *Pod) { p.hangs, p.Serves = p.listens(), false })},
 	{"app <pod> has no readiness probe", onPod(func(_ *World, p *Pod) { p.NoReadinessProbe = true })},
 	{"app <pod> has a readiness probe", onPod(func(_ *World, p *Pod) { p.NoReadinessProbe = false })},
+	{"app <pod> becomes a standby that answers with an error", onPod(func(_ *World, p *Pod) { p.isFollower, p.declines = true, true })},
+	{"app <pod> has probes of its own", onPod(func(_ *World, p *Pod) { p.hasOwnProbes = true })},
 	{"app <pod> is in a mesh", onPod(func(_ *World, p *Pod) { p.InMesh = true })},
 	{"kubelet freezes", noArgs(func(w *World) { w.Host.kubeletFrozen = true })},
 	{"host boots, and its kubelet does not start", noArgs(func(w *World) {
@@ -43,6 +45,8 @@ const (
 	replyRefused
 	// replyMute: the connection is accepted, and nothing follows.
 	replyMute
+	// replyDeclines: the application answers with an error, such as the status 503.
+	replyDeclines
 	replyPasses
 )
 
@@ -57,6 +61,8 @@ func (w *World) replyOf(p *Pod) appReply {
 		return replyNone
 	case !p.listens():
 		return replyRefused
+	case p.declines && !p.TCPOnly && p.Serves && h.Userspace:
+		return replyDeclines
 	case p.TCPOnly, p.Serves && h.Userspace:
 		return replyPasses
 	default:

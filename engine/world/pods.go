@@ -63,7 +63,9 @@ type Pod struct {
 	ContainersReady, Ready bool
 	// Stopped: Holdfast has taken it out of traffic. isFollower: the member serves, but is not Ready on purpose.
 	Stopped, isFollower bool
-	Finalizer           bool // of another controller
+	// declines: it answers its probes with an error. hasOwnProbes: its app names them, and they are not derived from the kubelet's.
+	declines, hasOwnProbes bool
+	Finalizer              bool // of another controller
 	// Role is the label by which a Service selects it alone, and RoleTakenBy another pod that has that too.
 	Role, RoleTakenBy string
 	// detached: its first volume was taken from the host as a fence.

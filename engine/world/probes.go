@@ -126,12 +126,15 @@ func (w *World) probeApp(p *Pod) {
 	if w.Host.Reachable && !w.network.leaderLostRoutes {
 		reply = w.replyOf(p)
 	}
-	m.answered, m.onlyAccepted = reply == replyPasses, reply == replyMute
+	m.answered, m.onlyAccepted = reply == replyPasses, reply == replyMute || reply == replyDeclines
 	m.refused = reply == replyRefused || p.ProbesBlocked && w.firewall == "rejects" || w.heirRefuses(p)
 	if m.onlyAccepted {
 		m.lastOnlyAccepted = w.Now
 	}
-	if m.onlyAccepted && !p.InMesh {
+	if reply == replyDeclines && !p.hasOwnProbes && !p.InMesh {
+		m.signs.AddReply()
+	}
+	if reply == replyMute && !p.InMesh {
 		m.signs.AddMute(evidence.Instant(w.Now))
 	}
 	m.passed.AddProbe(m.answered, evidence.Instant(w.Now))

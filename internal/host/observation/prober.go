@@ -374,6 +374,9 @@ func (p *podProbes) observe(probe v1alpha1.Probe, got result, sent evidence.Inst
 		p.hasRefusal, p.lastRefusal = true, max(p.lastRefusal, sent)
 	case errors.Is(err, errUnhealthy):
 		p.hasKernel, p.lastKernel = true, max(p.lastKernel, sent)
+		if s := got.said.State; s != wire.ServerSilent && s != wire.ServerClosed && p.target.Derived && !p.target.InMesh {
+			p.signs.AddReply()
+		}
 		if got.said.State == wire.ServerSilent && t.everPassed && !p.target.InMesh {
 			p.signs.AddMute(sent)
 		}
