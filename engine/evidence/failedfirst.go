@@ -3,7 +3,10 @@
 
 package evidence
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file says when an application counts as down although its probes began to fail while the kubelet still reported. That
 // is also what a NetworkPolicy looks like, so it takes one of two further signs.
@@ -101,6 +104,24 @@ func (s *Snapshot) DoubtOfFailure() string {
 		case !s.FailureCounts(a.Passed, a.Signs):
 			return "The probes of " + a.Pod + " failed while the kubelet still reported, and may only be blocked, so " + MayServe
 		}
+	}
+	return ""
+}
+
+// runtimeReportedWithin is how long a kubelet may take to report that its container runtime is down.
+const runtimeReportedWithin = 4 * time.Minute
+
+// FailedLongBeforeRuntime reports whether the failure of an application's probes is too old to be due to the failure of the container
+// runtime, and has no further sign. The probes may then only be blocked.
+func (s *Snapshot) FailedLongBeforeRuntime(a App) bool {
+	runtimeDown := s.Node.Ready == ReadyFalse && s.Node.RuntimeDown
+	return runtimeDown && a.FailingFor > s.Node.ReadyUnchangedFor+runtimeReportedWithin && !a.Signs.TurnedUnready
+}
+
+// DoubtWithoutRuntime is a sentence about such an application that follows another, or "".
+func (s *Snapshot) DoubtWithoutRuntime() string {
+	if i := slices.IndexFunc(s.Apps, s.FailedLongBeforeRuntime); i >= 0 {
+		return ". The probes of " + s.Apps[i].Pod + " failed long before the runtime, and may only be blocked, so check it before you switch the node off"
 	}
 	return ""
 }

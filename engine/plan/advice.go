@@ -199,7 +199,7 @@ func remedyForLivingHost(f *facts) string {
 	case verdict.KubeletDown:
 		return "the node runs and its kubelet does not report: restart the kubelet, or repair its connection to the API server"
 	case verdict.RuntimeDown:
-		return "the node's container runtime does not answer: restart the container runtime"
+		return "the node's container runtime does not answer: restart the container runtime" + f.seen.DoubtWithoutRuntime()
 	case verdict.Isolated:
 		return "the node runs and is cut off: repair its network, or " + switchOffAdvice(f)
 	case verdict.Hung:

@@ -45,6 +45,9 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	if AwaitsWatchdog(seen, found, todo) {
 		status.Next = fmt.Sprintf("%s at %s; if the node stays silent, Holdfast then releases its pods", WatchdogDue, wall(found.WatchdogProofAt).UTC().Format(time.RFC3339))
 	}
+	if status.Next == EndsWhen(verdict.RuntimeDown) {
+		status.Next += seen.DoubtWithoutRuntime()
+	}
 	if advice := EndsWhen(verdict.KubeletDown); seen.PortRank() == evidence.RankUserspace {
 		status.Next = strings.Replace(status.Next, advice, KubeletCutOff, 1)
 	}

@@ -17,6 +17,22 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
+func TestBlockedProbeCostsNothingWithoutRuntime(t *testing.T) {
+	for _, witnesses := range []string{"0 witnesses watch", "3 witnesses watch"} {
+		s := twice{t, newRun(scenario.Direct, "b1").Story}
+		s.play("app db-0; device ipmi; policy whenNotServing=Fence; "+witnesses, world.WarmUp)
+		s.play("app db-0 lets no probe in", time.Hour)
+		if after, fenced := s.play("runtime dies", 2*time.Minute)[plan.SwitchOff]; fenced {
+			t.Errorf("%s, and the node is powered off after %s", witnesses, after)
+		}
+		var status v1alpha1.HostIncidentStatus
+		report.UpdateStatus(&status, s.Last.Seen, s.Last.Found, s.Last.Plan, func(evidence.Instant) time.Time { return world.Epoch })
+		if !strings.Contains(status.Next, "may only be blocked") {
+			t.Errorf("%s, and the status does not name the doubt: %s", witnesses, status.Next)
+		}
+	}
+}
+
 // TestBlockedProbeCostsNothing blocks the probes of an application that goes on serving, and then lets its kubelet fail. There is
 // neither a fence nor an eviction, and the status promises none.
 func TestBlockedProbeCostsNothing(t *testing.T) {
