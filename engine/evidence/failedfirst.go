@@ -30,6 +30,9 @@ type FailureSigns struct {
 	// last worked. MuteSince is when the first was opened.
 	Mutes     int
 	MuteSince Instant
+	// Dropped is true while probes get no connection after such a one. DroppedSince is when the first of them was sent.
+	Dropped      bool
+	DroppedSince Instant
 }
 
 // AddReport takes the kubelet's present report on the probed container.
@@ -57,7 +60,15 @@ func (f *FailureSigns) AddMute(sent Instant) {
 	if f.Mutes == 0 {
 		f.MuteSince = sent
 	}
-	f.Mutes = min(f.Mutes+1, enoughMutes)
+	f.Mutes, f.Dropped = min(f.Mutes+1, enoughMutes), false
+}
+
+// AddDrop takes a probe that has got no connection. If the kubelet reports after that, the earlier mute probes say nothing any more,
+// because the application may have recovered behind a firewall.
+func (f *FailureSigns) AddDrop(sent Instant) {
+	if f.Mutes > 0 && !f.Dropped {
+		f.Dropped, f.DroppedSince = true, sent
+	}
 }
 
 // FailureCounts reports whether failing probes show that an application is down, once its kubelet no longer reports.
@@ -73,7 +84,7 @@ func (f *FailureSigns) kubeletAgrees(passed ProbeHistory) bool {
 }
 
 func (s *Snapshot) frozeWithKubelet(signs FailureSigns) bool {
-	if signs.Mutes < enoughMutes {
+	if signs.Mutes < enoughMutes || signs.Dropped && s.Lease.RenewedAfter(signs.DroppedSince) {
 		return false
 	}
 	since, froze := s.kubeletFroze()

@@ -137,6 +137,9 @@ func (w *World) probeApp(p *Pod) {
 	if reply == replyMute && !p.InMesh {
 		m.signs.AddMute(evidence.Instant(w.Now))
 	}
+	if reply == replyNone {
+		m.signs.AddDrop(evidence.Instant(w.Now))
+	}
 	m.passed.AddProbe(m.answered, evidence.Instant(w.Now))
 	m.replied.AddProbe(m.answered || m.onlyAccepted, evidence.Instant(w.Now))
 	switch {

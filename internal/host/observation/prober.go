@@ -380,6 +380,8 @@ func (p *podProbes) observe(probe v1alpha1.Probe, got result, sent evidence.Inst
 		if got.said.State == wire.ServerSilent && t.everPassed && !p.target.InMesh {
 			p.signs.AddMute(sent)
 		}
+	default:
+		p.signs.AddDrop(sent)
 	}
 	tell := func(c *evidence.ProbeHistory, before, now bool) {
 		if now || before || !c.HasAnswer {

@@ -49,6 +49,7 @@ func TestBlockedProbeCostsNothing(t *testing.T) {
 		"a standby that answers its probe":    {"app db-0 becomes a standby that answers with an error"},
 		"a member that is demoted much later": {blocked, blocked, blocked, blocked, follows},
 		"an application that has recovered":   {"app db-0 hangs", blocked, "app db-0 serves"},
+		"a hang that has ended unseen":        {"app db-0 has no readiness probe", "app db-0 hangs", blocked + "; app db-0 serves"},
 		"an application that has once hung":   {"app db-0 has no readiness probe", "app db-0 hangs", "app db-0 serves", blocked},
 	}
 	for name, steps := range histories {
