@@ -231,6 +231,9 @@ type Lease struct {
 	// which the latest renewal had not yet happened.
 	Moved     bool
 	NotBefore Instant
+	// SeenLateBy is how much earlier than its sighting the latest renewal happened, by the kubelet's own times for it and for the
+	// one before. Only [Snapshot.WasReachable] may use it, because a kubelet's clock is no proof of silence.
+	SeenLateBy time.Duration
 }
 
 // RenewalSeen returns when this observer first saw the latest renewal. The renewal happened no later.

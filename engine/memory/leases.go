@@ -72,6 +72,8 @@ type Leases struct {
 type hostWrites struct {
 	renewal  tracked[time.Time]
 	duration time.Duration
+	// seenLateBy is that of [evidence.Lease].
+	seenLateBy time.Duration
 	// status has the heartbeats of the boot statusBoot.
 	status     tracked[time.Time]
 	statusBoot string
@@ -95,9 +97,20 @@ func (l *Leases) ObserveRenewal(host string, renewed time.Time, duration time.Du
 	}
 	if h.renewal.known && !h.renewal.value.Equal(renewed) {
 		h.boot.renewed(h.renewal.firstSeen, r.Asked)
+		h.seenLateBy = h.lateness(renewed, r.Asked)
 	}
 	h.renewal.observe(renewed.UTC(), r)
 	h.duration = cmp.Or(duration, h.duration)
+}
+
+// lateness dates a new renewal by the sighting of the last one, plus the time between the two. A kubelet's clock may be set back, so the
+// date is never before a read that did not show the renewal.
+func (h *hostWrites) lateness(renewed time.Time, seen evidence.Instant) time.Duration {
+	between := renewed.Sub(h.renewal.value)
+	if between <= 0 {
+		return 0
+	}
+	return max(0, min(seen.Sub(h.renewal.firstSeen)-between, seen.Sub(h.renewal.lastLive)))
 }
 
 // Status is the Ready condition of a Node.
@@ -150,7 +163,7 @@ func (l *Leases) lag() time.Duration {
 }
 
 func (h *hostWrites) lease(now evidence.Instant, lag time.Duration) evidence.Lease {
-	out := evidence.Lease{Read: true, At: now, Duration: cmp.Or(h.duration, defaultLeaseDuration), Lag: lag}
+	out := evidence.Lease{Read: true, At: now, Duration: cmp.Or(h.duration, defaultLeaseDuration), Lag: lag, SeenLateBy: h.seenLateBy}
 	if h.renewal.known {
 		out.Age, out.Moved, out.NotBefore = now.Sub(h.renewal.firstSeen), h.renewal.moved, h.renewal.notBefore
 	}
