@@ -33,7 +33,7 @@ type Cluster struct {
 	// ObserverRebooted is true if the observer's own host has rebooted since an observer on it last saw the lease of
 	// the host in question renewed.
 	ObserverRebooted bool
-	// ObserverCameLate is true if no observer ran on this one's host while the host in question reported. ReachesOtherKubelet
+	// ObserverCameLate is true if no observer on this one's host has recorded the last reports of the host in question. ReachesOtherKubelet
 	// is true if a kubelet answers the observer that is neither that host's nor its own. It is set only for one that came late.
 	ObserverCameLate, ReachesOtherKubelet bool
 	// ObserverAge is how long ago the observer's process has started.

@@ -22,7 +22,7 @@ type Leader struct {
 	WasStandby bool
 	// Rebooted is true if its own host has rebooted since a manager last saw the host's lease renewed.
 	Rebooted bool
-	// onNewNode is true if no earlier manager on its node has seen the host's lease renewed.
+	// onNewNode is true if no earlier manager on its node has recorded the last renewals of the host's lease.
 	onNewNode bool
 	// renewalsBefore counts the renewals of the host's lease before its start.
 	renewalsBefore int
@@ -47,7 +47,7 @@ func (w *World) changeLeader() {
 		next.apps[uid] = &appMemory{since: w.Now, next: w.Now, passed: passed, replied: record(app.replied)}
 	}
 	w.probes = next
-	w.Leader = Leader{Number: last.Number + 1, Since: w.Now, Rebooted: last.Rebooted && !lease.Moved, onNewNode: w.LeaderCameLate(),
+	w.Leader = Leader{Number: last.Number + 1, Since: w.Now, Rebooted: last.Rebooted && !lease.Moved, onNewNode: w.LeaderCameLate() || !recordIsValid,
 		renewalsBefore: h.renewals, diesBeforeCall: last.diesBeforeCall}
 }
 

@@ -76,7 +76,7 @@ func TestCameLate(t *testing.T) {
 	}{
 		"the node never had a manager":         {late: true},
 		"its first one started after the loss": {since: lost.Add(time.Minute), late: true},
-		"it had one before the loss":           {since: lost.Add(-time.Hour)},
+		"it had one that has recorded nothing": {since: lost.Add(-time.Hour), late: true},
 		"the record cannot be read":            {unread: errors.New("timeout")},
 		"this process has seen a renewal":      {sawRenewal: true},
 	} {
@@ -105,5 +105,37 @@ func TestOwnKubeletIsNoOther(t *testing.T) {
 	r.prober.OwnHost = "a"
 	if r.prober.ReachesKubeletBeside("lost") {
 		t.Error("the kubelet of the manager's own node counts")
+	}
+}
+
+// TestCameLateOnAUsedNode has a manager start after the loss, on a node whose last manager has recorded a firewall.
+func TestCameLateOnAUsedNode(t *testing.T) {
+	then := time.Unix(1e9, 0)
+	for name, c := range map[string]struct {
+		lastRenewal time.Time
+		want        bool
+	}{
+		"the record has expired":      {then.Add(30 * 24 * time.Hour), true},
+		"the record is of the loss":   {then.Add(10 * time.Second), false},
+		"the Lease has not been read": {time.Time{}, false},
+	} {
+		source, _ := newFakeClock()
+		earlier := newReplica(t, source, "")
+		earlier.renews(then.Add(-10 * time.Second))
+		earlier.renews(then)
+		earlier.asks(evidence.AnswerNone)
+		stored := StoredRecords{Text: earlier.stored(t), Since: then.Add(-time.Hour)}
+		for _, start := range []string{"first", "second"} {
+			r := newReplica(t, source, "")
+			r.prober.Records.Load = func(context.Context) (StoredRecords, error) { return stored, nil }
+			r.prober.Records.load(t.Context())
+			if !c.lastRenewal.IsZero() {
+				r.renews(c.lastRenewal)
+			}
+			r.asks(evidence.AnswerNone)
+			if stored.Text = r.stored(t); r.prober.CameLate("a") != c.want {
+				t.Errorf("%s, and at its %s start the manager came late: %t", name, start, !c.want)
+			}
+		}
 	}
 }

@@ -222,6 +222,9 @@ func (r *Records) update() (news bool) {
 				one.Pods[uid] = bits
 			}
 		}
+		if !seen.Lease.Moved && !stillValid(before, renewed) && !one.Port && len(one.Pods) == 0 {
+			continue // a record would say that a manager here has seen the host report
+		}
 		news = news || before.Port != one.Port || !maps.Equal(before.Pods, one.Pods) || !slices.Equal(before.Certificates, one.Certificates)
 		r.hosts[host] = one
 	}
@@ -313,15 +316,16 @@ func (b *Prober) contacts() map[string]contacts {
 // RebootedSinceHeard is [Records.RebootedSinceHeard] of the prober's records.
 func (b *Prober) RebootedSinceHeard(host string) bool { return b.Records.RebootedSinceHeard(host) }
 
-// CameLate reports whether no manager ran on this one's node while the host renewed its lease. It is false in doubt.
+// CameLate reports whether no manager on this one's node has recorded the host's last renewals of its lease. It is false in doubt.
 func (b *Prober) CameLate(host string) bool {
 	r := b.Records
 	if r == nil || b.LeaseOf(host).Moved {
 		return false
 	}
 	renewed := r.leases.RenewedAt(host)
+	_, recorded := r.validRecord(host)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	beganLater := !renewed.IsZero() && r.firstStored.After(renewed)
-	return r.loaded && (r.firstStored.IsZero() || beganLater)
+	missedThem := !renewed.IsZero() && (r.firstStored.After(renewed) || !recorded)
+	return r.loaded && (r.firstStored.IsZero() || missedThem)
 }
