@@ -50,7 +50,7 @@ const kubeletFollowsKernel = 2 * time.Minute
 func stalled(f *facts, plan Plan) string {
 	j := f.seen.Journal
 	i := slices.IndexFunc(StepTimeouts(), func(b StepTimeout) bool { return b.Step == j.Step })
-	if !j.Open() || i < 0 {
+	if !j.Open() || i < 0 || plan.closesIncident() {
 		return ""
 	}
 	if r, _ := plan.refusalOf(IntentReturn); r.By == CheckBannedByDriver || j.Step == evidence.StepFencing && f.awaitsCSIAddons() {
