@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -119,7 +120,6 @@ func (r *Reconciler) deleteOldIncidents(ctx context.Context, spec v1alpha1.Guard
 		return err
 	}
 	now := r.Clock.Now()
-	counting := now.Add(-time.Duration(spec.FenceBudget.WindowSeconds) * time.Second)
 	slices.SortFunc(list.Items, func(a, b v1alpha1.HostIncident) int { return endedAt(&b).Compare(endedAt(&a)) })
 	var deleting errgroup.Group
 	deleting.SetLimit(deletionsAtOnce)
@@ -136,7 +136,7 @@ func (r *Reconciler) deleteOldIncidents(ctx context.Context, spec v1alpha1.Guard
 		its := series{h.Spec.NodeName, h.Spec.ObserveOnly}
 		newer[its]++
 		old := now.Sub(endedAt(h)) > time.Duration(keep.MaxAgeSeconds)*time.Second
-		if (newer[its] <= keep.PerNode && !old) || countsForBudget(h, list.Items, counting) {
+		if (newer[its] <= keep.PerNode && !old) || journal.Incidents(list.Items).StillNeed(h, spec.FenceBudget, now) {
 			continue
 		}
 		exactly := client.Preconditions{UID: &h.UID, ResourceVersion: &h.ResourceVersion}
@@ -152,22 +152,6 @@ func endedAt(h *v1alpha1.HostIncident) time.Time {
 		return h.Status.LastObserved.Time
 	}
 	return h.CreationTimestamp.Time
-}
-
-// countsForBudget reports whether the fence budget still needs an incident. That is so if it has an Off command in the
-// window, if it precedes a later episode that began in the window, or if its journal version is newer than this code.
-func countsForBudget(h *v1alpha1.HostIncident, all []v1alpha1.HostIncident, counting time.Time) bool {
-	if h.Status.JournalVersion > v1alpha1.JournalVersionNewest {
-		return true
-	}
-	for _, a := range h.Status.Attempts {
-		if a.IntendedAt.After(counting) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(all, func(o v1alpha1.HostIncident) bool {
-		return o.Spec.NodeName == h.Spec.NodeName && o.Spec.BootID == h.Spec.BootID && o.Spec.Episode == h.Spec.Episode+1 && o.CreationTimestamp.After(counting)
-	})
 }
 
 // DeletionGuard protects the GuardConfig and Holdfast's CustomResourceDefinitions from deletion while an incident is

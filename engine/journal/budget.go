@@ -4,6 +4,7 @@
 package journal
 
 import (
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -52,6 +53,24 @@ func hostsOfDeletedIncidents(journals []v1alpha1.HostIncident, begin time.Time) 
 		}
 	}
 	return hosts
+}
+
+// StillNeed reports whether a decision may still count one of the incidents, so that it must not be deleted. The budget counts its
+// commands in the window, and its absence before a later episode. Its reboot forbids another for a day. A newer version may count more.
+func (all Incidents) StillNeed(h *v1alpha1.HostIncident, b v1alpha1.FenceBudget, now time.Time) bool {
+	window := time.Duration(b.WindowSeconds) * time.Second
+	inWindow := func(a v1alpha1.Attempt) bool { return now.Sub(a.IntendedAt.Time) < window }
+	rebooted := h.Status.Reboot != nil && now.Sub(h.Status.Reboot.IntendedAt.Time) < max(window, evidence.RepeatedFenceWindow)
+	if h.Status.JournalVersion > v1alpha1.JournalVersionNewest || rebooted || slices.ContainsFunc(h.Status.Attempts, inWindow) {
+		return true
+	}
+	for i := range all {
+		next := &all[i].Spec
+		if next.NodeName == h.Spec.NodeName && next.BootID == h.Spec.BootID && next.Episode == h.Spec.Episode+1 && now.Sub(all[i].CreationTimestamp.Time) < window {
+			return true
+		}
+	}
+	return false
 }
 
 // Budget returns how much of the fence budget is used, and its size. All of it is used if the number of fenced hosts is
