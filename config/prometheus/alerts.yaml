@@ -161,6 +161,14 @@ spec:
         summary: The fence budget is spent.
         description: '{{ $value }} nodes were powered off within the window. Until it has passed, Holdfast fences only nodes that are off already.'
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfencebudgetspent
+    # Is an application affected now? At each fence.
+    - alert: HoldfastNodeFencedRepeatedly
+      expr: max by (node) (holdfast_recent_fences) >= 3
+      labels: {severity: warning}
+      annotations:
+        summary: Node {{ $labels.node }} is fenced again and again.
+        description: Holdfast has fenced it {{ $value }} times in 24 hours, and it still takes pods. Cordon it, and find out why it fails.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastnodefencedrepeatedly
     # Is an application affected now? No, but a node is missing.
     - alert: HoldfastHostOutOfService
       # Nodes that come back by themselves do so within minutes.

@@ -206,6 +206,15 @@ spec:
         > 0
       labels:
         severity: critical
+    - alert: HoldfastNodeFencedRepeatedly
+      annotations:
+        description: Holdfast has fenced it {{ $value }} times in 24 hours, and it
+          still takes pods. Cordon it, and find out why it fails.
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastnodefencedrepeatedly
+        summary: Node {{ $labels.node }} is fenced again and again.
+      expr: max by (node) (holdfast_recent_fences) >= 3
+      labels:
+        severity: warning
     - alert: HoldfastHostOutOfService
       annotations:
         description: Holdfast has switched them off and moved their applications.

@@ -77,6 +77,8 @@ var (
 		"How many running nodes Holdfast is allowed to power off in the sliding time window of the fence budget.")
 	fenceBudgetUsed = describe("fence_budget_used",
 		"The number of running nodes that Holdfast has commanded to power off in the time window of the fence budget.")
+	recentFences = describe("recent_fences",
+		"The number of stored HostIncidents of the last 24 hours in which Holdfast has commanded the node to power off. Absent if there are none.", "node")
 
 	phaseDuration = prometheus.HistogramOpts{
 		Name: "holdfast_incident_phase_duration_seconds",

@@ -28,6 +28,9 @@ func (o *objects) config(send sender, now time.Time) {
 		send(fenceBudgetUsed, float64(used))
 		send(fenceBudgetAllowed, float64(allowed))
 	}
+	for node, fences := range journal.Incidents(o.hostIncidents.Items).RecentFences(now) {
+		send(recentFences, float64(fences), node)
+	}
 	for _, c := range config.Status.Conditions {
 		send(configCondition, 1, c.Type, string(c.Status), c.Reason)
 	}
