@@ -28,7 +28,8 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	if mayAwaitReboot && !slices.ContainsFunc(writers, evidence.Writer.WouldMove) {
 		waits = append(waits, Term{Setting: "awaitRebootSeconds", Takes: h.Policy.AwaitReboot})
 	}
-	if byWatchdog {
+	veto, _ := Veto(h.Policy.Settings) // of another app, which only the watchdog's reset overrules if no device reads Off
+	if byWatchdog || veto != "" && h.ResetWithin > 0 && (reason == ReasonDetached || reason == ReasonBlocklisted) {
 		waits = append(waits, Term{Setting: "onHostLoss.confirmAfterSeconds", Takes: h.Policy.Of(p.App).ConfirmAfter}, Term{Setting: "the reset by the watchdog", Takes: seen.AgentLease.ResetCertainAfter().Round(time.Second) + time.Second})
 	}
 	terms := []Term{slices.MaxFunc(waits, func(a, b Term) int { return cmp.Compare(a.Takes, b.Takes) })}
