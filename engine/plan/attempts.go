@@ -104,6 +104,14 @@ func (f methodFacts) isOff() bool {
 	return commandedOrGone && f.readsOff() && f.device.WhyTooWeak(f.policy.MinimumProof) == ""
 }
 
+// isOffSinceCommand is isOff by a reading that has begun after the last accepted command was known.
+func (f methodFacts) isOffSinceCommand() bool {
+	isLater := func(a evidence.Attempt) bool {
+		return a.Method == f.device.Method && a.Accepted() && a.StateSince > f.device.At
+	}
+	return f.isOff() && (f.device.State == evidence.PowerGone || !slices.ContainsFunc(f.attempts, isLater))
+}
+
 func (all attempts) offAccepted(method string) bool {
 	return all.count(method, evidence.AttemptAccepted, evidence.AttemptSettled) > 0
 }

@@ -177,7 +177,9 @@ func (p *planner) fence(because string) {
 // own watchdog replaces the devices.
 func (p *planner) approachProof(because string, mayCommand bool) {
 	if p.commandedAndOff() {
-		p.taint(because) // the next reading after the taint is the proof
+		if p.anyMethod(methodFacts.isOffSinceCommand) {
+			p.taint(because) // the next reading after the taint is the proof
+		}
 		return
 	}
 	if mayCommand && !p.found.Statement.MachineGone() { // nothing is left to command
