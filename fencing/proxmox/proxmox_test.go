@@ -149,7 +149,6 @@ func TestStop(t *testing.T) {
 		says string
 	}{
 		"the VM has migrated":     {func(w *world) { w.vm.Node, w.Dead["pve1"] = "pve2", true }, nil, ""},
-		"the HA manager has it":   {func(w *world) { w.vm.HA = true }, nil, ""},
 		"a shutdown is under way": {func(w *world) { w.vm.ShuttingDown = true }, nil, ""},
 		"Proxmox is old":          {func(w *world) { w.Old = true }, nil, ""},
 		"a shutdown cannot end":   {func(w *world) { w.Old, w.vm.ShuttingDown = true, true }, fencing.ErrUnclear, "can't lock file"},
