@@ -163,7 +163,7 @@ func (l *Leases) lag() time.Duration {
 }
 
 func (h *hostWrites) lease(now evidence.Instant, lag time.Duration) evidence.Lease {
-	out := evidence.Lease{Read: true, At: now, Duration: cmp.Or(h.duration, defaultLeaseDuration), Lag: lag, SeenLateBy: h.seenLateBy}
+	out := evidence.Lease{Read: true, At: now, Duration: cmp.Or(h.duration, defaultLeaseDuration), Lag: lag, SeenLateBy: h.seenLateBy, BootSeen: h.boot.seen}
 	if h.renewal.known {
 		out.Age, out.Moved, out.NotBefore = now.Sub(h.renewal.firstSeen), h.renewal.moved, h.renewal.notBefore
 	}

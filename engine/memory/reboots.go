@@ -18,6 +18,8 @@ const (
 
 type hostBoot struct {
 	id string
+	// seen is when it replaced another, or zero.
+	seen evidence.Instant
 	// gapBegan and gapEnded are the two renewals around the last long gap in the host's lease.
 	gapBegan, gapEnded evidence.Instant
 }
@@ -41,6 +43,7 @@ func (l *Leases) ObserveBootID(host, id string, now evidence.Instant) {
 	if h.boot = (hostBoot{id: id}); old.id == "" {
 		return
 	}
+	h.boot.seen = now
 	silentSince := h.lease(now, 0).RenewalSeen()
 	if old.gapEnded != 0 && now.Sub(old.gapEnded) < bootReportedWithin && now.Sub(silentSince) <= evidence.OutageAtLeast {
 		silentSince = old.gapBegan // the new boot has renewed the lease already

@@ -20,6 +20,8 @@ type Device struct {
 	// OnCommand returns the device's answer to a command, and applies its effect if it has one.
 	// It is nil for a device that obeys.
 	OnCommand func(w *World, effect func()) evidence.AttemptState
+	// StopsIn is how long it says "stopping" before an obeyed Off command takes effect.
+	StopsIn time.Duration
 	// IsPlug: the device does not name its machine. Swapped: it is truly that of another host, which has this host's.
 	IsPlug, Swapped bool
 	// Apart: the device outlives a dark host, as an outlet does, and reads On until it is commanded off.
@@ -84,10 +86,16 @@ func (d *Device) command(w *World, effect func()) evidence.AttemptState {
 	if d.isDark(w) {
 		return evidence.AttemptFailed
 	}
-	if d.OnCommand == nil {
+	switch {
+	case d.OnCommand != nil:
+		return d.OnCommand(w, effect)
+	case d.StopsIn > 0 && w.Now < w.stoppingUntil:
+	case d.StopsIn > 0 && w.Host.Powered:
+		w.stopSlowly(d.StopsIn, effect)
+	default:
 		return w.acceptCommand(effect)
 	}
-	return d.OnCommand(w, effect)
+	return evidence.AttemptAccepted
 }
 
 // commandTime is how long an accepted command needs to take effect.
@@ -98,8 +106,8 @@ func (w *World) acceptCommand(effect func()) evidence.AttemptState {
 	return evidence.AttemptAccepted
 }
 
-// applyOff is the effect of an Off command. unnoticed is true if the journal cannot know that it switches a running boot off.
-func (w *World) applyOff(d *Device, unnoticed bool) {
+// applyOff is the effect of an Off command for a boot. unnoticed is true if the journal cannot know that the host has power.
+func (w *World) applyOff(d *Device, boot string, unnoticed bool) {
 	if !d.CoversHost {
 		w.Logf("the node is cut from the volumes of %s by command", strings.Join(d.CoversDrivers, ", "))
 		w.cutBy[d.Method] = true
@@ -111,7 +119,7 @@ func (w *World) applyOff(d *Device, unnoticed bool) {
 	if w.Host.Powered {
 		w.Logf("the node's power goes off by command")
 		w.losePower()
-		w.Host.SwitchedOff, w.Host.OffUnnoticed = true, unnoticed
+		w.Host.SwitchedOff, w.Host.OffUnnoticed, w.Host.OffHitNextBoot = true, unnoticed, w.Host.Node.BootID != boot
 		w.Host.Interruptions++
 	}
 }
@@ -120,20 +128,6 @@ func (w *World) applyOff(d *Device, unnoticed bool) {
 func (w *World) stopSlowly(takes time.Duration, effect func()) {
 	w.stoppingUntil = w.Now + takes
 	w.Schedule(takes, effect)
-}
-
-// slowStop is how a provider takes commands if it needs time to stop a machine.
-func slowStop(takes time.Duration) func(*World, func()) evidence.AttemptState {
-	return func(w *World, effect func()) evidence.AttemptState {
-		switch {
-		case w.Now < w.stoppingUntil:
-		case w.Host.Powered:
-			w.stopSlowly(takes, effect)
-		default:
-			return w.acceptCommand(effect)
-		}
-		return evidence.AttemptAccepted
-	}
 }
 
 // restorePower is the effect of an On command.

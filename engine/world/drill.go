@@ -98,7 +98,7 @@ func (w *World) CommandInDrill(action drill.Action, host string, d *Device) evid
 	effect := w.restorePower
 	if action == drill.SwitchOff {
 		w.neverInDrill(len(w.AllPods()) > 0, "by switching off a host with pods")
-		effect = func() { w.applyOff(d, false) }
+		effect = func() { w.applyOff(d, w.Host.Node.BootID, false) }
 	}
 	w.neverInDrill(d.Swapped && host != SwappedHost, "by the device of another machine")
 	state := d.command(w, effect)

@@ -64,8 +64,9 @@ type Host struct {
 	// BootTime is how long the host needs until its kubelet reports.
 	BootTime time.Duration
 	// SwitchedOff is true while the host is off because of Holdfast's command.
-	// OffUnnoticed is true as well if the host was switched on or rebooted while that command was under way.
-	SwitchedOff, OffUnnoticed bool
+	// OffUnnoticed is true as well if the host was switched on while that command was under way, and OffHitNextBoot if another boot had
+	// reported by then.
+	SwitchedOff, OffUnnoticed, OffHitNextBoot bool
 }
 
 // startHost starts the host with everything on it.
