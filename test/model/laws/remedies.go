@@ -56,6 +56,10 @@ var remedies = []remedy{
 		}
 		say("human attests that boot " + w.IncidentHost.BootID + " has returned as " + w.Cluster.Twin.Name)(w)
 	}},
+	{"and confirmsOff", func(w *run) {
+		i := slices.IndexFunc(w.Journal.Attempts, evidence.Attempt.Accepted)
+		say("host loses power", "human confirms "+w.Journal.Attempts[i].ID+" of boot "+w.IncidentHost.BootID)(w)
+	}},
 	{"delete its old Node", say("Node is deleted")},
 	{"and machineRemoved", func(w *run) {
 		say("host loses power", "human attests that machine "+w.IncidentHost.SystemUUID+" of boot "+w.IncidentHost.BootID+" is removed")(w)
@@ -75,7 +79,7 @@ var remedies = []remedy{
 	{"raise fenceBudget.count", func(w *run) { w.Budget.Count += 10 }},
 	{"exempt the ServiceAccount holdfast-manager", say("API accepts all writes")},
 	{"give its daemons tolerations", say("storage's daemons tolerate the taints")},
-	{"Repair csi-addons", say("blocklist answers")},
+	{"Repair csi-addons", func(w *run) { say("blocklist answers")(w); w.Blocklist.SidecarLeads = false }},
 	{"so that the volumes are detached", say("volumes can be detached")},
 	{"make room for the pod on another node", func(w *run) {
 		w.NoSuccessors = false

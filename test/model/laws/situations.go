@@ -88,3 +88,8 @@ func (w *run) failureInDoubt(p *world.Pod) bool {
 	}
 	return w.Leader.Since >= failedAt-world.ProbeEvery && w.Leader.Since <= signAt
 }
+
+// hasMoved reports whether an app has a successor on another host.
+func (w *run) hasMoved(app string) bool {
+	return slices.ContainsFunc(w.Successors, func(s evidence.Successor) bool { return s.App == app })
+}
