@@ -190,7 +190,7 @@ func whyNotOwed(j evidence.Journal) string {
 	case j.Proof == evidence.ProofMachineRemoved:
 		return "an attestation says that the machine is out of service"
 	case len(j.Attempts) > 0 && j.Attempts[0].PowerBefore == evidence.PowerOff:
-		return "it was off before Holdfast commanded its device"
+		return "it was off before Holdfast commanded its device, which may have cancelled a pending start"
 	default:
 		return "the journal does not say that Holdfast is to switch it on again"
 	}

@@ -13,7 +13,7 @@ const lawsDir = "test/model/laws"
 const exceptionsIntroduction = `# Exceptions of the second law
 
 Holdfast's second law is that an application is never worse off than with Kubernetes alone. The tests play each failure in a
-model, with Holdfast and without it, and these are the only cases in which they accept a worse outcome.
+model, with Holdfast and without it, and the first two tables have the only cases in which they accept a worse outcome.
 The [limits](../limits.md) say which of them to plan for.
 `
 
@@ -27,6 +27,7 @@ func exceptionsPage() (string, error) {
 	for _, list := range []struct{ variable, heading string }{
 		{"exceptions", "An application is down for longer"},
 		{"endpointExceptions", "A Service keeps a pod that does not serve"},
+		{"Unmodelled", "Cases that the model does not play"},
 	} {
 		rows, err := exceptionRows(laws, list.variable)
 		if err != nil {
