@@ -140,7 +140,8 @@ var beforeOff = checks[*facts]{
 	// taken effect. Holdfast then completes the fence, because it powers a node on again only after the proof.
 	{name: CheckNothingToRelease, when: func(f *facts) (string, bool) {
 		// A host that was switched off gets its power back only after the proof.
-		return "no guarded writer is left on the node", len(f.seen.Unreleased()) == 0 && !f.found.ProofRefuted && !f.commandedAndOff()
+		isOff := f.commandedAndOff() || f.mayHaveCutPower() && f.found.Rule() == verdict.RulePowerReadsOff
+		return "no guarded writer is left on the node", len(f.seen.Unreleased()) == 0 && !f.found.ProofRefuted && !isOff
 	}},
 	// An app on the node is in mode `Paused`.
 	//

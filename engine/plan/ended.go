@@ -93,7 +93,7 @@ func (f *facts) kubeletIsThePods() bool {
 func (f *facts) nothingLeftToGuard() bool {
 	troubled := !slices.Contains([]verdict.Class{verdict.Healthy, verdict.AppDown, verdict.Lost}, f.found.Class)
 	return f.seen.Journal.Open() && troubled && f.seen.Listed && f.seen.SameMachine() && len(f.seen.Unreleased()) == 0 &&
-		!f.fenceUnderway() && !f.seen.Node.FencedTaint && !f.seen.Node.OwnOutOfService() && !f.bansMustStay()
+		!f.fenceUnderway() && !f.mayHaveCutPower() && !f.seen.Node.FencedTaint && !f.seen.Node.OwnOutOfService() && !f.bansMustStay()
 }
 
 // describeEndedPod names a pod whose kubelet was lost between ending it and removing its object, which a StatefulSet waits for.

@@ -173,6 +173,12 @@ func powerOwed(j evidence.Journal) bool {
 	return j.PowerBack.State != evidence.PowerBackNone && j.Proof != evidence.ProofMachineRemoved
 }
 
+// mayHaveCutPower reports whether a device that was commanded while it read On has last read Off, even if its answer was lost.
+func (f *facts) mayHaveCutPower() bool {
+	return powerOwed(f.seen.Journal) && f.seen.SameBoot() &&
+		slices.ContainsFunc(f.devices.thatSwitchedOff(), func(device evidence.Power) bool { return device.LastState == evidence.PowerOff })
+}
+
 // appsNeedHost reports whether an application cannot start elsewhere: a volume is not detached, or a successor has no
 // host.
 func appsNeedHost(seen *evidence.Snapshot) bool {
