@@ -56,6 +56,9 @@ func stalled(f *facts, plan Plan) string {
 	if r, _ := plan.refusalOf(IntentReturn); r.By == CheckBannedByDriver || j.Step == evidence.StepFencing && f.awaitsCSIAddons() {
 		return "" // it ends at a known time
 	}
+	if r, _ := plan.refusalOf(IntentFence); r.By == MayBeBooting || r.By == Rebooting {
+		return "" // so does this wait, which may follow a command without effect
+	}
 	bound := StepTimeouts()[i].Timeout
 	releasesOnStatement := j.Step == evidence.StepReleasing && j.Proof.IsStatement()
 	if j.Step == evidence.StepSuspected || releasesOnStatement {
