@@ -8,9 +8,11 @@ import "slices"
 // This file says which pods an incident leaves alone (docs/concepts/fencing.md#pods-that-come-back-to-the-fenced-node). Their
 // workload would answer each deletion with another pod on the same host, so the host would never get its power back.
 
-// LeftAlone has pods that came to a fenced host after the proof, with their attachments.
+// LeftAlone has pods that came to a fenced host after the proof, with their probes and attachments. Such a pod may answer from the next
+// boot before the Node shows that. If the fenced boot has started it, that boot's kubelet refutes the proof itself.
 type LeftAlone struct {
 	Pods        []Writer
+	Apps        []App
 	Attachments []Attachment
 }
 
@@ -35,8 +37,15 @@ func (s Snapshot) WithoutLaterPods() Snapshot {
 	if len(s.LeftAlone.Pods) == 0 {
 		return s
 	}
-	all := s.Attachments
-	s.Writers, s.Attachments = others, nil
+	probed, all := s.Apps, s.Attachments
+	s.Writers, s.Apps, s.Attachments = others, nil, nil
+	for _, a := range probed {
+		if slices.ContainsFunc(s.LeftAlone.Pods, func(w Writer) bool { return w.UID == a.PodUID }) {
+			s.LeftAlone.Apps = append(s.LeftAlone.Apps, a)
+		} else {
+			s.Apps = append(s.Apps, a)
+		}
+	}
 	for _, a := range all {
 		uses := func(w Writer) bool { return w.Uses(a) }
 		ends := a.Ending
@@ -77,6 +86,7 @@ func (s *Snapshot) Whole() *Snapshot {
 	}
 	whole := *s
 	whole.Writers = slices.Concat(s.Writers, s.LeftAlone.Pods)
+	whole.Apps = slices.Concat(s.Apps, s.LeftAlone.Apps)
 	whole.Attachments = slices.Concat(s.Attachments, s.LeftAlone.Attachments)
 	whole.LeftAlone = LeftAlone{}
 	return &whole

@@ -55,11 +55,12 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 // a host that has one, and a host stays off for a minute for a pod that cannot be deleted.
 func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 	told, about := s.String(), func(text string) bool { return strings.Contains(oddity, text) }
+	confined := about("no other host") || about("names its node")
 	return strings.Contains(told, "profile detaches") && about("VolumeAttachment") ||
 		strings.Contains(told, "owns the machine") && about("update Pod ") && at > 0 ||
 		strings.Contains(told, "unguarded apps have local volumes") && about("delete Pod") ||
-		strings.Contains(told, "eraseLocalVolumes=Deny") && about("no other host") ||
-		(strings.Contains(told, "unmounts fail") || strings.Contains(told, "stays mounted")) && (about("no other host") || about("names its node"))
+		strings.Contains(told, "eraseLocalVolumes=Deny") && confined ||
+		(strings.Contains(told, "unmounts fail") || strings.Contains(told, "stays mounted")) && confined
 }
 
 // outcome has, for each app that serves in the end, the time since which it does.
