@@ -81,7 +81,8 @@ func (w *World) CommandOn(d *Device) evidence.AttemptState {
 	w.never(w.hadPowerBack, "switched on although it has had its power back")
 	w.never(!w.Host.Node.FencedTaint, "switched on without the taint")
 	w.never(unreleased, "switched on while its pods are not released")
-	w.never(d.Identity != evidence.IdentityMatches, "switched on by a device that is not this machine's")
+	readSince := w.Now-d.identityLostAt > evidence.FreshFor+2*d.Duration // an On command relies on the last fresh reading
+	w.never(d.Identity != evidence.IdentityMatches && readSince, "switched on by a device that is not this machine's")
 	w.never(w.Host.Node.BootID != w.IncidentHost.BootID, "switched on although another boot has begun")
 	staysOff := w.Cloud.Owner != Karpenter // which would never replace it
 	w.never(staysOff && w.Policy.StayOff, "switched on although afterRelease is StayOff")

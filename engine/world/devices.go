@@ -22,6 +22,8 @@ type Device struct {
 	OnCommand func(w *World, effect func()) evidence.AttemptState
 	// StopsIn is how long it says "stopping" before an obeyed Off command takes effect.
 	StopsIn time.Duration
+	// identityLostAt is when it last ceased to name the host's machine.
+	identityLostAt time.Duration
 	// IsPlug: the device does not name its machine. Swapped: it is truly that of another host, which has this host's.
 	IsPlug, Swapped bool
 	// Apart: the device outlives a dark host, as an outlet does, and reads On until it is commanded off.
@@ -72,6 +74,12 @@ func (w *World) Device(method string) *Device {
 		}
 	}
 	return nil
+}
+
+func losesIdentity(now evidence.Identity) func(*World, []string) error {
+	return func(w *World, a []string) error {
+		return onDevice(func(d *Device) { d.Identity, d.identityLostAt = now, w.Now })(w, a)
+	}
 }
 
 // Honest is the OnRead of a device that tells the truth.

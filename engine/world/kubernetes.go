@@ -99,6 +99,16 @@ func (w *World) markPods() {
 	}
 }
 
+// taint gives the Node somebody else's NoExecute taint. The manager and the taint eviction controller both watch for that.
+func (w *World) taint() {
+	w.Host.TaintedAt, w.Changed = w.Now, true
+	if w.Alone {
+		for _, p := range slices.Clone(w.AllPods()) {
+			w.evictByTaint(p)
+		}
+	}
+}
+
 // evictByTaint is the taint eviction controller. Holdfast's admission policies refuse it for a guarded pod that is not
 // evictable, unless it has ended and is not held.
 func (w *World) evictByTaint(p *Pod) {
