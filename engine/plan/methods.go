@@ -42,10 +42,10 @@ func (f *facts) chooseMethod() (chosen evidence.Power, found bool, obstacle bloc
 	return evidence.Power{}, false, helpWithMethods(f, can)
 }
 
-// awaitsDevice reports whether a ban has to wait for a device of an earlier level, which is slow but has not failed. A ban cannot
-// be taken back, and leaves a host that the device would have rebooted.
+// awaitsDevice reports whether a detach or a ban has to wait for a device of an earlier level, which is slow but has not failed.
+// Neither can be taken back, and each leaves a host that the device would have rebooted.
 func (f methodFacts) awaitsDevice() bool {
-	return f.device.Blocklists && slices.ContainsFunc(f.seen.Power, func(p evidence.Power) bool { return p.Awaited && p.Level < f.device.Level })
+	return f.device.Detaches && slices.ContainsFunc(f.seen.Power, func(p evidence.Power) bool { return p.Awaited && p.Level < f.device.Level })
 }
 
 // lastResort returns a method for a host that was declared lost and shows life. An untrusted method is then better than none.
