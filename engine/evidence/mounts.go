@@ -27,7 +27,7 @@ func (s *Snapshot) LeftMounted(a Attachment) bool {
 // wasLetGo reports whether a volume without a hold is past the point at which it could get one. Only a proof or an override
 // takes it there: the API server refuses anybody else to delete its Node, to taint it, or to remove a held pod.
 func (s *Snapshot) wasLetGo(a Attachment) bool {
-	nodeGivenUp := !s.Node.Exists() || s.Node.OutOfService
+	nodeGivenUp := s.Node.Missing || s.Node.OutOfService
 	detachedAfterProof := a.Ending && s.Journal.ProofRecorded
 	leftWithPod := func(m Mount) bool { return m.Volume == a.Volume && !s.HasPod(m.Pod) }
 	return nodeGivenUp || detachedAfterProof || slices.ContainsFunc(s.Journal.HeldMounts, leftWithPod)

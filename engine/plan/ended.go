@@ -13,9 +13,9 @@ import (
 // This file has what follows when a pod ends on a host in trouble (docs/concepts/hold.md#how-a-hold-ends).
 
 // followEndedPods ends the hold of each pod whose kubelet has reported its end, and holds its volume instead for as long as that
-// may be mounted.
+// may be mounted. If the Node cannot be read, it only adds holds, and only once the kubelet is late.
 func (p *planner) followEndedPods() {
-	if !p.seen.Listed || !p.seen.Node.Read {
+	if !p.seen.Listed || !p.seen.Node.Read && !p.leaseLate() {
 		return
 	}
 	var steps []Action
@@ -26,12 +26,12 @@ func (p *planner) followEndedPods() {
 		case wanted && !complete:
 			steps = append(steps, Action{Kind: HoldAttachment, Target: a.Name, Because: "its pod has ended, and the volume may still be mounted"})
 			unprotected = append(unprotected, a)
-		case !wanted && a.Held:
+		case !wanted && a.Held && p.seen.Node.Read:
 			steps = append(steps, Action{Kind: FreeAttachment, Target: a.Name, Because: "the volume needs no hold any more"})
 		}
 	}
 	for _, w := range p.seen.Writers {
-		if w.HeldBy == "" || p.seen.MayWrite(&w) || !p.kubeletIsThePods() {
+		if w.HeldBy == "" || p.seen.MayWrite(&w) || !p.kubeletIsThePods() || !p.seen.Node.Read {
 			continue
 		}
 		// Its hold ends only when a later look shows that of its volumes, which the API server may refuse.
