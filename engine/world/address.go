@@ -19,6 +19,8 @@ type Address struct {
 	User       string
 	pod        string
 	releasedAt time.Duration
+	// leftByItself: its kubelet has removed the pod, and Holdfast dates that to its next look.
+	leftByItself bool
 	// resetBy is the number of the last leader that had connections to it reset, if any. stopped is true once one has ended that.
 	resetBy int
 	stopped bool
@@ -47,6 +49,9 @@ func (w *World) ResetConnections(ip string) {
 	if a := w.Address(ip); a != nil {
 		w.never(a.User != "", "connections to "+ip+" are reset, but "+a.User+" uses it")
 		w.never(w.Journal.Open() && w.resetHasEnded(ip), "connections to "+ip+" are reset again")
+		if a.leftByItself && a.resetBy == 0 {
+			a.releasedAt = w.Now
+		}
 		a.resetBy, a.stopped = w.Leader.Number, false
 	}
 }

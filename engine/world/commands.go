@@ -74,8 +74,7 @@ func (w *World) CommandOff(d *Device, permit func() error, answered func(memory.
 func (w *World) CommandOn(d *Device) evidence.AttemptState {
 	back, policy := w.Journal.PowerBack, w.PolicyNow()
 	unreleased := slices.ContainsFunc(w.Pods, func(p *Pod) bool {
-		cameBack := p.ComesBack && p.Boot == "" && p.HeldBy == ""
-		return !p.Finished && !policy.Stays(p.App) && !p.Forced && !w.deletionHasFailed(p) && !cameBack
+		return !p.Finished && !policy.Stays(p.App) && !p.Forced && !w.deletionHasFailed(p) && !p.waitsHere()
 	})
 	w.never(back.State != evidence.PowerBackIntended, "switched on without an entry in the journal")
 	w.never(w.hadPowerBack, "switched on although it has had its power back")

@@ -151,7 +151,7 @@ func (w *World) collectPods() {
 		orphaned, outOfService := w.Now-w.Host.nodeSeenAt >= orphanedAfter, n.OutOfService && n.Ready != evidence.ReadyTrue && p.Terminating
 		if (orphaned || outOfService) && w.mayCollect(p) {
 			w.MovedOnTimeout = w.MovedOnTimeout || orphaned && w.Cloud.MissingSince == 0
-			w.never(!w.Alone && !p.Unguarded && !p.HasEnded() && n.OwnOutOfService() && !w.SettingsOf(p.App).Moves(),
+			w.never(!w.Alone && !p.Unguarded && !p.HasEnded() && !p.waitsHere() && n.OwnOutOfService() && !w.SettingsOf(p.App).Moves(),
 				"Kubernetes removes pod "+p.Name+", whose app does not want to move")
 			w.collect(p)
 		}
@@ -198,7 +198,7 @@ func (w *World) removePod(p *Pod) {
 	w.forget(p)
 	if !p.Unguarded && w.Journal.Open() {
 		for _, ip := range p.Addresses {
-			w.Addresses = append(w.Addresses, &Address{IP: ip, User: p.User, pod: p.Name, releasedAt: w.Now})
+			w.Addresses = append(w.Addresses, &Address{IP: ip, User: p.User, pod: p.Name, releasedAt: w.Now, leftByItself: p.Finished})
 		}
 	}
 	w.failOver(p)

@@ -42,6 +42,9 @@ func (p *Pod) tie(byTemplate bool) {
 	}
 }
 
+// waitsHere reports whether the pod has come back to the fenced host, and has neither started nor been held.
+func (p *Pod) waitsHere() bool { return p.ComesBack && p.Boot == "" && p.HeldBy == "" }
+
 const violatesPodSecurity = `it violates PodSecurity "baseline:latest": privileged`
 
 // StartFailure returns Kubernetes' word for why the pod's successor does not start, or "".
