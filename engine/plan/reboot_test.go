@@ -16,7 +16,8 @@ import (
 )
 
 // TestFenceWaitsForAnnouncedReboot checks that a host that announced its shutdown in this boot is not fenced for
-// AwaitReboot, unless its device reads Off for longer than a reboot takes. An announcement only holds back a first Off
+// AwaitReboot, unless its device reads Off for longer than a reboot takes, or a person attests its loss.
+// An announcement only holds back a first Off
 // command. It does not protect a boot that was declared lost and shows life.
 func TestFenceWaitsForAnnouncedReboot(t *testing.T) {
 	spared, over := 0, 0
@@ -43,7 +44,7 @@ func TestFenceWaitsForAnnouncedReboot(t *testing.T) {
 			if !reflect.DeepEqual(p.Actions, pWithout.Actions) {
 				t.Fatalf("announced %v, in time %v, refuted %v: actions %v become %v", announced, inTime, found.ProofRefuted, pWithout.Actions, p.Actions)
 			}
-		case hasAction(p, plan.SwitchOff) && !off && !begun:
+		case hasAction(p, plan.SwitchOff) && !off && !begun && !found.Attested:
 			t.Fatalf("%s by %s: fenced during its reboot: %v", found.Class, found.Rule(), p.Actions)
 		case hasAction(pWithout, plan.SwitchOff) && !hasAction(p, plan.SwitchOff):
 			spared++
