@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 )
@@ -72,6 +73,27 @@ func (w *World) CommandOff(d *Device, permit func() error, answered func(memory.
 
 // CommandOn is an incident's command to switch the host on again.
 func (w *World) CommandOn(d *Device) evidence.AttemptState {
+	if !w.retiredDuringOnCommand() {
+		w.checkOnCommand(d)
+	}
+	if w.leaderDiesBeforeCall() {
+		return evidence.AttemptUnclear
+	}
+	state := d.command(w, w.restorePower)
+	d.ordersOff = d.ordersOff && state != evidence.AttemptAccepted
+	w.Logf("%s answers the command to switch the node on: %s", d.Method, state)
+	return state
+}
+
+// retiredDuringOnCommand reports whether the Node was deleted after the command had been journalled and sent to a slow device.
+func (w *World) retiredDuringOnCommand() bool {
+	return w.Host.Node.Missing && slices.ContainsFunc(w.Incidents, func(h v1alpha1.HostIncident) bool {
+		return h.Status.Step == v1alpha1.StepRetired && h.Status.PowerBack != nil && h.Status.PowerBack.State == v1alpha1.PowerBackIntended
+	})
+}
+
+// checkOnCommand records the rules that an On command breaks.
+func (w *World) checkOnCommand(d *Device) {
 	back, policy := w.Journal.PowerBack, w.PolicyNow()
 	unreleased := slices.ContainsFunc(w.Pods, func(p *Pod) bool {
 		return !p.Finished && !policy.Stays(p.App) && !p.Forced && !w.deletionHasFailed(p) && !p.waitsHere()
@@ -85,13 +107,6 @@ func (w *World) CommandOn(d *Device) evidence.AttemptState {
 	w.never(w.Host.Node.BootID != w.IncidentHost.BootID, "switched on although another boot has begun")
 	staysOff := w.Cloud.Owner != Karpenter // which would never replace it
 	w.never(staysOff && w.Policy.StayOff, "switched on although afterRelease is StayOff")
-	if w.leaderDiesBeforeCall() {
-		return evidence.AttemptUnclear
-	}
-	state := d.command(w, w.restorePower)
-	d.ordersOff = d.ordersOff && state != evidence.AttemptAccepted
-	w.Logf("%s answers the command to switch the node on: %s", d.Method, state)
-	return state
 }
 
 // CleanUp removes a driver's order to keep the host off. Whoever followed that order then switches the host on.

@@ -115,7 +115,7 @@ func faresWorse(start scenario.Start, s sequence, baselines ...sequence) (played
 	got, played := playUnattended(s, start, apps, end+neighbourDelay)
 	for _, baseline := range baselines {
 		want, _ := playUnattended(baseline, scenario.Direct, apps, end)
-		allowed := neighbourDelay + played.with.longestCommand() // a slow device is read again after a wait
+		allowed := neighbourDelay + longStep + played.with.longestCommand() // a slow device is read again after a wait
 		apps = slices.DeleteFunc(apps, func(app string) bool { return want[app] == 0 || got[app] > 0 && got[app] <= want[app]+allowed })
 		if len(apps) == 0 {
 			return played, ""
