@@ -71,7 +71,7 @@ func count(attempts []v1alpha1.Attempt, method string, state v1alpha1.AttemptSta
 
 func TestCompactAttemptsKeepsWhatCounts(t *testing.T) {
 	for number := range uint64(2000) {
-		rng := rand.New(rand.NewPCG(number, seed.Value)) //nolint:gosec // a test
+		rng := rand.New(rand.NewPCG(number, seed.Value())) //nolint:gosec // a test
 		before := randomAttempts(rng)
 		proof := &v1alpha1.Proof{AttemptID: before[rng.IntN(len(before))].ID}
 		after := compactAttempts(before, proof, budgetStart)

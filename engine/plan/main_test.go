@@ -13,7 +13,7 @@ import (
 
 // TestMain lets the properties follow the seed of all random tests.
 func TestMain(m *testing.M) {
-	if err := seed.SetRapid(seed.Value); err != nil {
+	if err := seed.SetRapid(seed.Value()); err != nil {
 		panic(err)
 	}
 	flag.Parse()

@@ -18,8 +18,8 @@ const Variable = "HOLDFAST_TEST_SEED"
 // Usual is the seed without that variable.
 const Usual = 1
 
-// Value is the seed of this run.
-var Value = func() uint64 {
+// Value returns the seed of this run. Go's test cache notices the variable only if a running test asks for it.
+func Value() uint64 {
 	text := os.Getenv(Variable)
 	if text == "" {
 		return Usual
@@ -29,7 +29,7 @@ var Value = func() uint64 {
 		panic(fmt.Sprintf("%s is %q: set it to a number from 1 to 4294967295", Variable, text))
 	}
 	return n
-}()
+}
 
 // SetRapid makes the properties of pgregory.net/rapid follow a seed, and keeps them from writing files. That library gives its
 // cases the seeds from there on, so other seeds begin far apart.

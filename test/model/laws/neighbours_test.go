@@ -15,8 +15,8 @@ import (
 func TestOddNeighbourCostsNothing(t *testing.T) {
 	reported := 0
 	for number := range sequenceCount() / 20 {
-		if told, _, broken := Neighbourly(scenario.Direct, seed.Value, number); broken != "" {
-			t.Errorf("sequence %d of seed %d: %s\n\n%s", number, seed.Value, broken, told)
+		if told, _, broken := Neighbourly(scenario.Direct, seed.Value(), number); broken != "" {
+			t.Errorf("sequence %d of seed %d: %s\n\n%s", number, seed.Value(), broken, told)
 			if reported++; reported == maxReported {
 				return
 			}

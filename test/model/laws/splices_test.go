@@ -79,7 +79,7 @@ func playSplice(t *testing.T, number uint64, stories [][]string, onRound func(sc
 			t.Errorf("splice %d: %v", number, refusal)
 		}
 	}()
-	random := rand.New(rand.NewPCG(number, seed.Value))
+	random := rand.New(rand.NewPCG(number, seed.Value()))
 	steps := slices.Clone(stories[random.IntN(len(stories))])
 	setUp := slices.Index(steps, pause)
 	for range 1 + random.IntN(2) {

@@ -23,7 +23,7 @@ import (
 
 var (
 	sequences = flag.Int("sequences", 6, "how many random sequences TestNothingIsLeft plays")
-	firstSeed = flag.Uint64("seed", seed.Value, "the seed of the first sequence; the others count up from it")
+	firstSeed = flag.Uint64("seed", seed.Value(), "the seed of the first sequence; the others count up from it")
 )
 
 // steps is the length of a sequence.

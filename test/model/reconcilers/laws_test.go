@@ -23,7 +23,7 @@ var sequences = flag.Uint64("sequences", 160, "how many random sequences of the 
 // TestFirstLaw plays random histories through the real reconcilers. They must release no pod that may write, and do what the
 // direct manager does.
 func TestFirstLaw(t *testing.T) {
-	err := errors.Join(flag.Set("rapid.checks", fmt.Sprint(*sequences/4)), seed.SetRapid(seed.Value))
+	err := errors.Join(flag.Set("rapid.checks", fmt.Sprint(*sequences/4)), seed.SetRapid(seed.Value()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,8 +52,8 @@ func playBoth(t *testing.T, count uint64, play func(start scenario.Start, seed, 
 		t.Run(fmt.Sprint(number), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				told, want, _ := play(scenario.Direct, seed.Value, number)
-				_, got, broken := play(Start(t.Context()), seed.Value, number)
+				told, want, _ := play(scenario.Direct, seed.Value(), number)
+				_, got, broken := play(Start(t.Context()), seed.Value(), number)
 				if diff := want.Diff(got); diff != "" {
 					t.Errorf("the actions differ (- direct, + reconcilers):\n%s\n\n%s", diff, told)
 				} else if broken != "" {

@@ -429,7 +429,7 @@ func TestSelfFenceProvenOnlyAfterReset(t *testing.T) {
 	for number := range uint64(scenarios) {
 		t.Run(fmt.Sprint("scenario ", number), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := &randomSource{rng: rand.New(rand.NewPCG(number, seed.Value))}
+				d := &randomSource{rng: rand.New(rand.NewPCG(number, seed.Value()))}
 				w := &scenario{randomSource: d, api: &fakeAPI{randomSource: d}, span: 10*time.Second + d.upTo(20*time.Second),
 					hardware: &hardware{randomSource: d, timeout: (4 + d.upTo(16)) * time.Second, clockLag: float64(d.upTo(2)) * 0.045}}
 				w.apply, w.touches = w.api.apply, true

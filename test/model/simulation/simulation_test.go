@@ -21,7 +21,7 @@ import (
 var (
 	hostsFlag  = flag.String("hosts", "10", "numbers of agents, separated by commas: one run for each")
 	lossFlag   = flag.String("loss", "0,0.05", "shares of lost packets, separated by commas: one row for each")
-	seedsFlag  = flag.String("seeds", fmt.Sprint(seed.Value), "seeds for packet loss and for the choice of lost hosts, separated by commas: one run for each")
+	seedsFlag  = flag.String("seeds", fmt.Sprint(seed.Value()), "seeds for packet loss and for the choice of lost hosts, separated by commas: one run for each")
 	restFlag   = flag.Duration("rest", 20*time.Second, "duration of the measurement without lost hosts")
 	singleFlag = flag.Int("single", 3, "how many hosts are lost one after the other")
 	groupsFlag = flag.Int("groups", 1, "how many times a hundredth of all hosts, and at least two, is lost at once")
