@@ -162,7 +162,7 @@ func TestUnreleasedAttachedVolume(t *testing.T) {
 		"it is held, and the Node is gone": {func(s *Snapshot) { s.Node.Missing = true; s.Attachments[0].Held = true }, "pv-1"},
 		"no app guards it any more":        {func(s *Snapshot) { s.Attachments[0].App = "" }, ""},
 		"Kubernetes detaches it":           {func(s *Snapshot) { s.Node.OutOfService = true }, ""},
-		"the Node cannot be read":          {func(s *Snapshot) { s.Node.Read = false }, ""},
+		"the Node cannot be read":          {func(s *Snapshot) { s.Node.Read = false }, "pv-1"},
 		"the Node is gone":                 {func(s *Snapshot) { s.Node.Missing = true }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

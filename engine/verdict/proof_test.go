@@ -45,6 +45,10 @@ func TestHostIsLostOnlyByWholeProof(t *testing.T) {
 		"known to have taken the Off command": func(s *evidence.Snapshot, _ *verdict.Policy) {
 			s.Journal.Attempts[0].StateSince = s.Power[0].At + 1
 		},
+		"has written its Lease a moment ago": func(s *evidence.Snapshot, _ *verdict.Policy) {
+			s.AgentReports.Enabled = true
+			s.AgentLease = evidence.AgentLease{Read: true, BootID: s.Host.BootID, Heartbeat: true, Moved: true, NotAfter: s.At, Age: time.Second}
+		},
 		"was read too long ago": func(s *evidence.Snapshot, _ *verdict.Policy) {
 			s.Power[0].At, s.Power[0].Took = s.At-evidence.Instant(15*time.Second+1), 10*time.Second
 		},
