@@ -49,12 +49,16 @@ func IsName(text string) bool {
 	return fits && text == strings.Trim(text, "-.") && !strings.ContainsFunc(text, isOdd)
 }
 
-// hasNames reports whether an app, a claim and a pod can have the names of the entry.
-func (c Claim) hasNames() bool {
+// withNames returns the entry without text that is no name. ok is false if its app or its claim cannot exist. If only its pod cannot,
+// the claim stays guarded, and expects no pod.
+func (c Claim) withNames() (_ Claim, ok bool) {
 	isPattern := func(text string) bool {
 		return IsName(text) || (strings.HasSuffix(text, "*") && IsName(text[:len(text)-1]+"0"))
 	}
-	return IsName(c.App) && len(c.App) <= validation.LabelValueMaxLength && isPattern(c.Name) && (c.ExpectedPod == "" || isPattern(c.ExpectedPod))
+	if !isPattern(c.ExpectedPod) {
+		c.ExpectedPod = ""
+	}
+	return c, IsName(c.App) && len(c.App) <= validation.LabelValueMaxLength && isPattern(c.Name)
 }
 
 // FormatClaims formats the annotation guard.holdfast.dev/claims. If several entries match a pod, the first one counts.
@@ -62,7 +66,8 @@ func (c Claim) hasNames() bool {
 func FormatClaims(claims []Claim) string {
 	entries := make([]string, 0, len(claims))
 	for _, c := range claims {
-		if !c.hasNames() {
+		c, ok := c.withNames()
+		if !ok {
 			continue
 		}
 		entry := c.App + "=" + c.Name
@@ -89,7 +94,7 @@ func parseClaims(annotation string, wanted func(app string) bool) (claims []Clai
 	for e := range strings.SplitSeq(annotation, ",") {
 		if app, claim, ok := strings.Cut(strings.TrimSpace(e), "="); ok && wanted(strings.TrimSpace(app)) {
 			name, pod, _ := strings.Cut(claim, "@")
-			if c := (Claim{App: strings.TrimSpace(app), Name: name, ExpectedPod: pod}); c.hasNames() {
+			if c, ok := (Claim{App: strings.TrimSpace(app), Name: name, ExpectedPod: pod}).withNames(); ok {
 				claims = append(claims, c)
 			}
 		}

@@ -25,8 +25,11 @@ func FuzzListsKeepTheirEntries(f *testing.F) {
 		exists := len(validation.IsDNS1123Subdomain(text)) == 0
 		for _, odd := range []admission.Claim{{App: text, Name: "data"}, {App: "db", Name: text}, {App: "db", Name: "data", ExpectedPod: text}} {
 			got := admission.ParseClaims(admission.FormatClaims([]admission.Claim{first, odd, last}))
-			mayGo := !exists || len(odd.App) > validation.LabelValueMaxLength
-			if !slices.Equal(got, []admission.Claim{first, odd, last}) && !(mayGo && slices.Equal(got, []admission.Claim{first, last})) {
+			mayChange, otherwise := !exists || len(odd.App) > validation.LabelValueMaxLength, []admission.Claim{first, last}
+			if odd.ExpectedPod != "" { // its claim has to stay guarded
+				otherwise = []admission.Claim{first, {App: "db", Name: "data"}, last}
+			}
+			if !slices.Equal(got, []admission.Claim{first, odd, last}) && !(mayChange && slices.Equal(got, otherwise)) {
 				t.Errorf("%q comes back as %q", odd, got)
 			}
 		}
