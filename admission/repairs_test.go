@@ -67,7 +67,11 @@ func checkReplacedKeys(t *testing.T, s server, want treatment) {
 			must(t, manager.Create(t.Context(), o))
 			for _, theirs := range []map[string]string{nil, {"team": "a"}} {
 				got := withOnlyLabels(o, theirs)
-				err := user.Update(t.Context(), got, client.DryRunAll)
+				var err error
+				eventually(t, "the schema of a new CRD in the mutating policies", func() bool {
+					err = user.Update(t.Context(), got, client.DryRunAll)
+					return !apierrors.IsServiceUnavailable(err)
+				})
 				if want == refuses {
 					checkRefusal(t, err, rule, []string{"(- ", "instead of replacing it"})
 					continue
