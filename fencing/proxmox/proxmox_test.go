@@ -128,7 +128,7 @@ func TestSuspendedOrStaleIsNotOff(t *testing.T) {
 	}
 	bothWays(t, "its host is dead", func(w *world) {
 		w.Change(func() { w.Dead["pve1"] = true })
-		w.wantRefused(fencing.ErrUnreachable, "second level")
+		w.wantRefused(fencing.ErrUnreachable, "plan-for-a-dead-hypervisor")
 	})
 }
 

@@ -137,7 +137,7 @@ func failure(err error) error {
 	case answered && r.status == http.StatusForbidden:
 		return fmt.Errorf("%w: %w: %s", fencing.ErrDenied, err, grantAdvice("that privilege"))
 	case answered && r.status >= statusNoConnection:
-		return fmt.Errorf("%w: %w, because the VM's Proxmox host does not answer: repair that host, or fence it by a second level", fencing.ErrUnreachable, err)
+		return fmt.Errorf("%w: %w, because the VM's Proxmox host does not answer: repair that host (docs/guides/vsphere-proxmox.md#5-plan-for-a-dead-hypervisor)", fencing.ErrUnreachable, err)
 	default:
 		return fmt.Errorf("%w: %w", fencing.ErrUnreachable, err)
 	}

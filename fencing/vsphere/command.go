@@ -37,7 +37,7 @@ func (s *session) Switch(ctx context.Context, vm hypervisor.VM, on bool) error {
 		}
 		return fmt.Errorf("%w: it refuses the command, because VM %s is %s: switch it in vCenter", fencing.ErrUnreachable, vm.ID, s.quote(string(fault.ExistingState)))
 	case *types.HostNotConnected:
-		return fmt.Errorf("%w: the ESXi host of VM %s is not connected: repair it, or fence it by a second level", fencing.ErrUnreachable, vm.ID)
+		return fmt.Errorf("%w: the ESXi host of VM %s is not connected: repair it (docs/guides/vsphere-proxmox.md#5-plan-for-a-dead-hypervisor)", fencing.ErrUnreachable, vm.ID)
 	case types.BaseNoPermission, types.BaseInvalidState, types.BaseTaskInProgress, *types.ManagedObjectNotFound, *types.MethodDisabled, *types.RestrictedVersion:
 		return s.failure(err)
 	case nil:

@@ -87,7 +87,7 @@ func (s *session) read(ctx context.Context, id string) (hypervisor.VM, error) {
 	switch {
 	case connection != types.VirtualMachineConnectionStateConnected:
 		vm.UUID = cmp.Or(vm.UUID, s.key.UUID) // such a VM may have no configuration, and the search has found it
-		vm.State = fmt.Sprintf("has the connection state %q, so vCenter does not know its power: repair its ESXi host or datastore, or fence that host by a second level", s.quote(string(connection)))
+		vm.State = fmt.Sprintf("has the connection state %q, so vCenter does not know its power: repair its ESXi host or datastore (docs/guides/vsphere-proxmox.md#5-plan-for-a-dead-hypervisor)", s.quote(string(connection)))
 	case power == types.VirtualMachinePowerStatePoweredOn:
 		vm.Power, vm.State = fencing.PowerOn, "is powered on"
 	case power == types.VirtualMachinePowerStatePoweredOff:

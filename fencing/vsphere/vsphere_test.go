@@ -85,7 +85,7 @@ func TestDisconnectedHostTakesNoCommand(t *testing.T) {
 	_, vm, d := start(t)
 	vm.SetState(vcenter.State{Connection: types.VirtualMachineConnectionStateDisconnected})
 	_, err := d.Isolate(h.Within(t), vm.Target(), h.Permit(vm.Target()))
-	h.WantError(t, err, fencing.ErrUnreachable, "second level")
+	h.WantError(t, err, fencing.ErrUnreachable, "plan-for-a-dead-hypervisor")
 }
 
 func TestSuspendedVMIsPoweredOffButNeverResumed(t *testing.T) {
