@@ -60,6 +60,19 @@ const (
 // Over reports whether an incident at this step has ended.
 func (s IncidentStep) Over() bool { return s == StepClosed || s == StepRetired }
 
+// HelpKind says what a step asks for, such as Boot or Attest. The index of names lists the kinds, and later versions may add some.
+type HelpKind string
+
+// HelpStep is one thing that a person can do about an incident.
+type HelpStep struct {
+	// Kind says what the step asks for, such as Boot or Attest.
+	Kind HelpKind `json:"kind"`
+	// Text says what to do, and when. It names an administrator if the role holdfast-on-call is not enough.
+	Text string `json:"text"`
+	// Command is one line for a POSIX shell, if the step has a command.
+	Command string `json:"command,omitempty"`
+}
+
 // AttemptState is the state of one Off command.
 // +kubebuilder:validation:Enum=Intended;Accepted;Failed;Unclear;Settled;Superseded
 type AttemptState string
@@ -452,8 +465,13 @@ type HostIncidentStatus struct {
 	Since *metav1.Time `json:"since,omitempty"`
 	// Doing says what Holdfast did last.
 	Doing string `json:"doing,omitempty"`
-	// Next says what Holdfast waits for, and why.
+	// Next says whether the applications are down, what Holdfast waits for, and what you can do first.
 	Next string `json:"next,omitempty"`
+	// Steps lists what you can do, with the quickest safe step first. Most steps are alternatives, so read the list
+	// again after you have taken one.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=10
+	Steps []HelpStep `json:"steps,omitempty"`
 	// Findings lists the rules that apply to the node. The first gave the verdict.
 	// +listType=atomic
 	Findings []RuleFinding `json:"findings,omitempty"`

@@ -68,8 +68,11 @@ const (
 	ReasonNotRefuted = "NotRefuted"
 )
 
-// Reasons that only the condition Blocked has. docs/runbooks/blocked.md has the remedy for each.
+// Reasons that only the condition Blocked has. docs/runbooks/blocked.md has the cause of each.
 const (
+	// On a blocked incident: The node was declared dead and has shown life since, so two pods may write to one volume.
+	ReasonProofRefuted = "ProofRefuted"
+
 	// On a blocked incident: Holdfast has no working way to power the node off.
 	ReasonNoMethod = "NoFencingMethod"
 

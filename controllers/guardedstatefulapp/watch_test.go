@@ -84,6 +84,7 @@ func TestChangeOfAnIncidentEnqueuesWhomItConcerns(t *testing.T) {
 	}{
 		"a pod recovers":  {func(s *status) { s.Pods[1].RecoveredAt, s.Next = &metav1.Time{}, "waiting for a" }, "b"},
 		"a restore point": {func(s *status) { s.RestorePoints = []v1alpha1.IncidentRestorePoint{{Namespace: "shop", App: "a"}} }, "a"},
+		"other steps":     {func(s *status) { s.Steps = []v1alpha1.HelpStep{{Kind: "Attest"}} }, ""},
 		"a later reading": {func(s *status) { s.Evidence = []v1alpha1.EvidenceRecord{{Source: "Lease"}} }, ""},
 		"maintenance":     {func(s *status) { s.Evidence = []v1alpha1.EvidenceRecord{{Source: "Maintenance"}} }, "a b"},
 		"the verdict":     {func(s *status) { s.Verdict = "Healthy" }, "a b"},

@@ -66,6 +66,8 @@ type Attempt struct {
 	Method string
 	Level  int
 	State  AttemptState
+	// Message is the device's answer. Only advice may read it.
+	Message string
 	// Detach is true if the command takes the volumes away, and leaves the host on. Blocklist is true as well if it does so by a ban.
 	Detach, Blocklist bool
 	// EffectOverdue is true when the time that the driver allows for the command to take effect has passed, since this
@@ -189,12 +191,15 @@ func (j Journal) AwaitsDetach() bool {
 }
 
 // Recovered reports whether every expected pod of the incident has a successor that serves.
-func (s *Snapshot) Recovered() bool {
+func (s *Snapshot) Recovered() bool { return len(s.Unrecovered()) == 0 }
+
+// Unrecovered returns the expected pods that have none.
+func (s *Snapshot) Unrecovered() (pods []string) {
 	for _, expected := range s.Journal.ExpectedPods {
 		serves := func(x Successor) bool { return x.App == expected && x.Serving == ServingYes }
 		if !slices.ContainsFunc(s.Successors, serves) {
-			return false
+			pods = append(pods, expected)
 		}
 	}
-	return true
+	return pods
 }

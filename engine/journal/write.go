@@ -124,7 +124,7 @@ func EqualForAllApps(a, b *v1alpha1.HostIncidentStatus) bool {
 // sharedPart returns a status without what concerns single pods, or is shown by no app.
 func sharedPart(s v1alpha1.HostIncidentStatus) *v1alpha1.HostIncidentStatus {
 	s.Pods, s.RestorePoints, s.Resets, s.FailedActions, s.InEnforce, s.Apps = nil, nil, nil, nil, nil, 0
-	s.Findings = s.Findings[:min(1, len(s.Findings))]
+	s.Findings, s.Steps = s.Findings[:min(1, len(s.Findings))], nil
 	s.Conditions = slices.DeleteFunc(slices.Clone(s.Conditions), func(c metav1.Condition) bool { return c.Type != v1alpha1.ConditionBlocked })
 	if s.Step == v1alpha1.StepRecovering {
 		s.Next = "" // it names the successors, and only an app with a held pod shows it
@@ -135,7 +135,7 @@ func sharedPart(s v1alpha1.HostIncidentStatus) *v1alpha1.HostIncidentStatus {
 // numbers matches numbers and durations.
 var numbers = regexp.MustCompile(`[0-9][0-9.hms]*`)
 
-// adviceOf returns status.next without its numbers, if the incident waits for a person or for successors. People must
+// adviceOf returns status.next without its numbers, and the kinds of the steps, if the incident waits for a person or for successors. People must
 // see at once what their action has changed. Other steps are not delayed by a write for it.
 func adviceOf(s *v1alpha1.HostIncidentStatus) string {
 	blocked := func(c metav1.Condition) bool {
@@ -144,7 +144,11 @@ func adviceOf(s *v1alpha1.HostIncidentStatus) string {
 	if s.Step != v1alpha1.StepResolved && s.Step != v1alpha1.StepRecovering && !slices.ContainsFunc(s.Conditions, blocked) {
 		return ""
 	}
-	return numbers.ReplaceAllString(s.Next, "")
+	advice := numbers.ReplaceAllString(s.Next, "")
+	for _, step := range s.Steps {
+		advice += " " + string(step.Kind)
+	}
+	return advice
 }
 
 // EqualDecision is like EqualStatus, but ignores all findings except the deciding one. No action depends on the others,
@@ -161,7 +165,7 @@ func EqualDecision(a, b *v1alpha1.HostIncidentStatus) bool {
 // withoutVolatile returns a copy without the values that change at every reconcile.
 func withoutVolatile(s *v1alpha1.HostIncidentStatus) *v1alpha1.HostIncidentStatus {
 	c := s.DeepCopy()
-	c.Evidence, c.LastObserved, c.Next, c.Doing = nil, nil, "", ""
+	c.Evidence, c.Steps, c.LastObserved, c.Next, c.Doing = nil, nil, nil, "", ""
 	for i := range c.Findings {
 		c.Findings[i].Because = ""
 	}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,59 +15,95 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// advice is what a plan tells people about the progress of its incident.
-type advice struct {
-	// stalled is empty unless the incident has been at its step for too long.
-	stalled string
-	block   block
-}
+// This file chooses the advice, and has that for the states which may still end by themselves.
 
 // advise derives the advice from the facts and the finished plan. An incident that has made no progress for too long is blocked,
 // with a remedy. So no state that needs a human is left without one, whichever check has led to it.
-func advise(f *facts, plan Plan) advice {
-	a := advice{stalled: stalled(f, plan), block: plan.block()}
-	lacksProof := a.block.reason == BlockNoMethod || a.block.reason == BlockNotObservable
+func advise(f *facts, plan Plan, b block) (stall string, help block) {
+	stall = stalled(f, plan)
+	lacksProof := b.reason == BlockNoMethod || b.reason == BlockNotObservable
 	awaitsWatchdog := lacksProof && f.found.WatchdogProofAt != 0 && !f.found.ProofRefuted
 	// Each new leader measures the wait anew, so changes of the leader could put the proof off for ever.
 	putOff := f.seen.Journal.StepFor > 2*f.seen.AgentLease.ResetCertainAfter()
 	if awaitsWatchdog && !putOff {
-		a = advice{} // it ends at a known time, and needs nobody
+		stall, b = "", waiting(b.remedies) // it ends at a known time, and needs nobody
 	}
-	if reused := helpWithReusedAddress(f); reused.reason != "" && (a.block.reason == "" || a.block.reason == BlockBanMustStay) {
-		a.block = reused
+	if reused := helpWithReusedAddress(f); reused.reason != "" && (b.reason == "" || b.reason == BlockBanMustStay) {
+		b = reused
 	}
-	overdue := a.stalled != "" || staysOffUnasked(f, plan)
-	if a.block.reason == "" && overdue && !plan.makesProgress() && !plan.waitsForWrite() {
-		a.block = remedy(f, plan)
+	if b.remedies == nil && f.keepsBeingRefused(plan) {
+		b = helpWithUnusable(f, nil)
 	}
-	a.block = withTwin(f, a.block)
-	switch failures := describeFailures(plan.Failing); {
-	case failures == "":
-	case a.block.reason == "" || !f.seen.Journal.Open(): // without an incident, the devices were not even asked
-		a.block = block{BlockWriteRefused, failures}
+	if b.remedies == nil && f.seen.Journal.Open() {
+		b = remedy(f, plan)
+		overdue := stall != "" || staysOffUnasked(f, plan)
+		if !overdue || plan.makesProgress() || plan.waitsForWrite() {
+			b = b.meanwhile(plan)
+		}
+	}
+	b = withTwin(f, b)
+	switch failure := describeFailures(plan.Failing); {
+	case failure == "":
+	case b.reason == "" || !f.seen.Journal.Open(): // without an incident, the devices were not even asked
+		b = blocked(BlockWriteRefused, failure, allowWrites)
 	default:
-		a.block = a.block.and("Also, " + failures)
+		b.remedies = slices.Concat(b.remedies, do(DoAllowWrites, "Also, "+failure+". "+allowWrites[0].Text))
 	}
-	a.block = cmp.Or(helpWithPermit(plan.Failing), a.block)
-	return a
+	if refused := helpWithPermit(plan.Failing); refused.reason != "" {
+		b = refused
+	}
+	if f.found.ProofRefuted {
+		b = helpWithRefutation(f, b.reason != "")
+	}
+	return stall, b
+}
+
+// waiting is the advice for a state that ends by itself. The remedies end it sooner.
+func waiting(sooner remedies) block { return block{remedies: slices.Concat(justWait, sooner)} }
+
+// meanwhile returns the advice for a state that has not lasted for too long yet.
+func (b block) meanwhile(plan Plan) block {
+	r, refused := plan.refusalOf(IntentFence, IntentRepair)
+	goesOn := refused && r.By != CheckModePaused && r.By != CheckModeShadow && r.By != CheckEtcdQuorum
+	switch {
+	case b.reason == "":
+		return b
+	case goesOn && r.What == IntentRepair:
+		return block{remedies: b.remedies}
+	case goesOn || plan.LastAction().Kind.Irreversible() || b.passing:
+		return waiting(b.remedies)
+	case refused:
+		return block{remedies: b.remedies} // the refusal names its check
+	default:
+		b.reason = ""
+		return b
+	}
+}
+
+// keepsBeingRefused reports whether the only device that is tried has refused twice. Each retry would otherwise end the block.
+func (f *facts) keepsBeingRefused(plan Plan) bool {
+	if len(f.attempts) < 2 || f.found.Class != verdict.Silent || f.found.LossStated() || f.seen.Journal.ProofRecorded {
+		return false
+	}
+	method := f.attempts[len(f.attempts)-1].Method
+	next := plan.LastAction()
+	triesAnother := next.Kind.Irreversible() && next.Target != method
+	_, refused := f.attempts.refusalBy(method)
+	return refused && f.attempts.count(method, evidence.AttemptFailed) >= 2 && !f.devices.state(method).OffOrGone() && !triesAnother
 }
 
 // RemedyForWrites says what to do about a write that keeps failing.
 const RemedyForWrites = "Repair that webhook, or exempt the ServiceAccount holdfast-manager from it or from that policy"
 
-// describeFailures asks for help with the writes that keep failing. It is empty if none has failed for long enough.
+// describeFailures names a write that keeps failing. It is empty if none has failed for long enough.
 func describeFailures(failing []Failure) string {
 	i := slices.IndexFunc(failing, func(f Failure) bool { return !f.RefusedByPermit() && f.For >= evidence.FailingAfter })
 	if i < 0 {
 		return ""
 	}
 	f := failing[i]
-	words := fmt.Sprintf("the API server does not let Holdfast write %s (%s): %s. %s. Holdfast keeps trying",
-		f.Object, f.Action, strings.TrimSuffix(f.Message, "."), RemedyForWrites)
-	if len(failing) > 1 {
-		words += ", and status.failedActions lists all steps that fail"
-	}
-	return words
+	words := fmt.Sprintf("the API server does not let Holdfast write %s (%s): %s", f.Object, f.Action, strings.TrimSuffix(f.Message, "."))
+	return words + reasonIf(len(failing) > 1, ". All writes that fail are in status.failedActions")
 }
 
 // waitsForWrite reports whether a failing write is what keeps the incident at its step. One to a pod that is only held does not.
@@ -106,108 +143,156 @@ func staysOffUnasked(f *facts, plan Plan) bool {
 var endingRefusals = []CheckName{CheckMaintenance, CheckConfirmAfter, CheckOffNotSettled, CheckUnsettledAttempt, CheckRepairFirst,
 	CheckDeviceReturned, CheckRestorePoint, CheckEarlierReleases, CheckProofNotAccepted, CheckMachineBeingDeleted, MayBeBooting, Rebooting}
 
-// remedy returns the reason and the advice for an incident that makes no progress.
+// remedy returns the advice for an open incident that no check has blocked, with the reason that it gets if it makes no progress.
 func remedy(f *facts, plan Plan) block {
 	r, _ := plan.refusalOf(IntentFence, IntentRelease, IntentReturn, IntentRecover, IntentResolve, IntentRetire)
 	open, _ := f.attempts.firstUnsettled()
 	switch {
 	case r.By == CheckUnsettledAttempt && f.devices.stopping(open.Method) && !open.Detach:
-		return block{BlockUnsettledAttempt, r.Because + ". Its pods move when it has stopped: wait, or destroy the machine at its provider"}
+		return blocked(BlockUnsettledAttempt, f.state()+", and its machine is stopping", do(DoWait, "Wait, because the pods move when it has stopped."),
+			do(DoTerminate, "If you can do without its own disks, destroy the machine at its provider. Check first that your volumes are not deleted with it."))
+	case r.By == CheckMaintenance && f.seen.InMaintenance():
+		return block{remedies: slices.Concat(do(DoWait, "Leave the node alone, because somebody may be working on it."),
+			do(DoEndMaintenance, "If it will not come back, have an administrator end the maintenance."))}
 	case r.What != IntentReturn && slices.Contains(endingRefusals, r.By), r.By == CheckStillBanned, r.By == CheckBannedByDriver:
-		return block{}
+		return waiting(nil)
 	case !f.seen.Node.Read || !f.seen.Lease.Read || !f.seen.Listed:
-		return block{BlockBlind, "the Node, its Lease or its pods cannot be read. Repair the manager's access to the API server: its log has the errors. " +
-			"If the list of incidents is late, lower spec.incidentRetention of the GuardConfig"}
+		return blocked(BlockBlind, "the Node, its Lease or its pods cannot be read", repairManager,
+			do(DoCheck, "If the manager's log says that the list of incidents is late, have an administrator lower spec.incidentRetention of the GuardConfig.")).mayPass()
 	case r.By == CheckModePaused || r.By == CheckModeShadow:
-		return block{BlockModeNotEnforce, "an app on the node is Paused or in mode Shadow, so the incident cannot go on: set its spec.mode to Enforce. status.settings names the app"}
+		return blocked(BlockModeNotEnforce, f.state()+", and an app on it is in mode Paused or Shadow", enforce, f.bringBack())
 	case r.By == CheckNotCleanedUp:
-		return block{BlockCleanUpFails, r.Because + ". Repair the device"}
+		return blocked(BlockCleanUpFails, r.Because, repairDevice).mayPass()
 	case r.By == CheckEtcdQuorum:
-		return block{BlockEtcdQuorum, r.Because + ": repair the other nodes of the control plane, or repair this node"}
+		return blocked(BlockEtcdQuorum, f.state()+", and etcd would lose its quorum without it",
+			do(DoRepairCluster, "Repair the other nodes of the control plane, and leave this one on until then."), f.bringBack()[:1].onlyIf(f.found.Class != verdict.Hung))
 	case r.By == CheckStillAttached:
-		return block{BlockStillAttached, r.Because + storageRemedy(&f.seen, "Repair the CSI driver or its storage, so that the volumes are detached") + powerAdvice(plan)}
-	case r.By == CheckNotServingYet && r.Because == describeLaterPod(&f.seen):
-		return block{BlockNoSuccessor, r.Because + ". Otherwise bring the node back" + powerAdvice(plan)}
+		return helpWithAttached(f, plan, r)
 	case r.By == CheckNotServingYet:
-		return block{BlockNoSuccessor, r.Because + ". Make room for the pod on another node, or correct what keeps it from serving" + powerAdvice(plan)}
-	case f.found.Class == verdict.Lost && f.seen.InMaintenance():
-		return block{}
-	case f.found.Class == verdict.Lost && f.found.Twin.Node != "" && f.bansMustStay():
-		return helpWithLastingBan(f)
-	case f.found.Class == verdict.Lost && f.sparesMachine():
-		return block{BlockNodeRenamed, DeleteOldNode(f.found.Twin)}
+		return helpWithSuccessor(f, plan, r)
 	case f.found.Class == verdict.Lost:
-		if off, refused := plan.refusalOf(IntentSwitchOn); refused {
-			return block{BlockHostStaysOff, off.Because + ". If it does not come back, " + repairOrRemove}
-		}
-		return block{BlockHostNeedsRepair, "the node has not come back: " + repairOrRemove}
+		return helpWithLostHost(f, plan)
 	case f.found.Class == verdict.Blind:
-		return block{BlockBlind, remedyForBlind(f)}
-	case f.found.ProofRefuted:
-		return block{BlockLossNotConfirmed, f.found.Findings[0].Because + ": " + rebootRefuted}
+		return helpWithBlindness(f).mayPass()
+	case slices.Contains(duringReboot.names(), r.By):
+		return helpWithReboot(f, r)
 	case f.found.Class == verdict.Silent || f.found.Class == verdict.Unknown:
-		return block{BlockLossNotConfirmed, remedyForDoubt(f, r)}
+		doubt := cmp.Or(strings.TrimPrefix(r.Because, "Unknown: "), "its fence device has not answered yet")
+		return blocked(BlockLossNotConfirmed, f.state()+", and its loss is not confirmed: "+doubt, f.bringBack(), f.giveUp()).mayPass()
 	default:
-		return block{BlockHostNeedsRepair, remedyForLivingHost(f)}
+		return helpWithLivingHost(f)
 	}
 }
 
-// powerAdvice says why the host stays off, as a sentence that follows another. It is empty if the host does not.
-func powerAdvice(plan Plan) string {
-	if off, refused := plan.refusalOf(IntentSwitchOn); refused {
-		return ". Also, " + off.Because
+// helpWithReboot is for a host that gets time to come back. That wait is no stall.
+func helpWithReboot(f *facts, r Refusal) block {
+	if r.By == NoOtherHost || r.By == SuccessorRefused {
+		return blocked("", r.Because+" ("+string(r.By)+")", f.bringBack(), startSuccessor)
 	}
-	return ""
+	return blocked("", "", do(DoWait, "Let the node boot, and its pods restart there."), do(DoBoot, "If it does not come back, repair it and boot it."), f.giveUp())
 }
 
-const repairOrRemove = "repair it and boot it, or delete its Node object if it is gone for good"
+func helpWithAttached(f *facts, plan Plan, r Refusal) block {
+	i := slices.IndexFunc(f.seen.Attachments, func(a evidence.Attachment) bool { return a.DetachError != "" })
+	if i < 0 {
+		return blocked(BlockStillAttached, r.Because+f.keptAway(), f.repairStorage(repairDriver("")), powerBack(plan)).mayPass()
+	}
+	return blocked(BlockStillAttached, r.Because+f.keptAway(), f.repairStorage(repairDriver(f.seen.Attachments[i].Name)), powerBack(plan))
+}
 
-// rebootRefuted is the remedy for a boot that was declared lost and may run, if no device can prove its end.
-const rebootRefuted = "the node may still write in the boot that was declared lost. Reboot it by hand at once, and repair the device"
+var startSuccessor = do(DoStartSuccessor, "If that lasts, have an administrator make room on another node, or correct what keeps the new pod from serving.")
 
-func remedyForBlind(f *facts) string {
-	because := f.found.Findings[0].Because
-	switch c := f.seen.Cluster; {
-	case f.found.Rule() != verdict.RuleManyHostsLate:
-		return because + ". Repair the manager's connection to the API server and the agents"
-	case c.StaleHosts >= c.Hosts:
-		return because + ". No kubelet reports: repair their connection to the API server"
+func helpWithSuccessor(f *facts, plan Plan, r Refusal) block {
+	first := startSuccessor
+	if ended, found := endedPod(&f.seen); found {
+		first = doFor(DoDeletePod, "Have an administrator delete the pod that has ended, by force.", nameOf(ended))
+	} else if describeLaterPod(&f.seen) != "" {
+		first = slices.Concat(do(DoBoot, "Bring the node back, and the pod starts there."),
+			do(DoStartSuccessor, "To move the pod, have an administrator remove what binds its workload to the node, such as spec.nodeName, and delete the pod."))
+	}
+	if staysOffUnasked(f, plan) {
+		return blocked(BlockNoSuccessor, r.Because, powerBack(plan), first)
+	}
+	return blocked(BlockNoSuccessor, r.Because, first, powerBack(plan))
+}
+
+// powerBack says why the host stays off. It is empty if the host does not.
+func powerBack(plan Plan) remedies {
+	off, refused := plan.refusalOf(IntentSwitchOn)
+	return do(DoPowerOn, "If the pods need this node, switch it on by hand. At present, "+off.Because+".").onlyIf(refused)
+}
+
+func helpWithLostHost(f *facts, plan Plan) block {
+	off, staysOff := plan.refusalOf(IntentSwitchOn)
+	switch {
+	case f.seen.InMaintenance():
+		return waiting(nil)
+	case f.seen.Journal.Step != evidence.StepResolved && !staysOff:
+		return blocked(BlockHostNeedsRepair, f.state()+", and the failover does not go on", f.bringBack()).mayPass()
+	case f.found.Twin.Node != "" && f.bansMustStay():
+		return helpWithLastingBan(f)
+	case f.sparesMachine():
+		return blocked(BlockNodeRenamed, "the Node "+f.seen.Host.Node+" is still there", f.afterFailover())
+	case staysOff:
+		b := blocked(BlockHostStaysOff, off.Because, powerOn, repairDevice.onlyIf(off.By == CheckDeviceNotOff || off.By == CheckAwaitingEffect),
+			f.afterFailover().onlyIf(f.seen.Journal.Step == evidence.StepResolved))
+		b.passing = slices.Contains([]CheckName{CheckDetaching, CheckResettingConnections, CheckAwaitingEffect, CheckOwnerRemoves}, off.By)
+		return b
 	default:
-		return because + ". If the nodes run, repair their connection to the API server. If they have failed, raise blindness.staleHostsPercent of the GuardConfig, " +
-			"so that Holdfast fences them, or make sure that this node is off and attest its loss" + removalHint(f) + reportHint(f)
+		return blocked(BlockHostNeedsRepair, f.seen.Host.Node+" has not come back", f.afterFailover())
 	}
 }
 
-func remedyForDoubt(f *facts, r Refusal) string {
-	return "Holdfast cannot tell whether the node is lost (" + r.Because + "). Look at it: if it runs, repair its network or reboot it; if it does not, " + switchOffAdvice(f)
-}
+var repairManager = do(DoRepairManager, "Have an administrator repair the manager's connection to the API server and the agents. Its log has the errors.")
 
-// VolumesAwaitKubelet begins the advice for a living host on which only volumes are left. No setting has it fenced, because it has
-// no application that could fail.
-const VolumesAwaitKubelet = "the node's guarded pods have ended, and only its kubelet can report their volumes as unmounted: restart the kubelet, or "
+func helpWithBlindness(f *facts) block {
+	c := f.seen.Cluster
+	if f.found.Rule() != verdict.RuleManyHostsLate {
+		return blocked(BlockBlind, f.state()+", and "+f.found.Findings[0].Because, repairManager)
+	}
+	someReport := c.StaleHosts < c.Hosts
+	percent := strconv.Itoa(c.StaleHosts*100/c.Hosts + 1)
+	raise := doFor(DoRaiseBlindness, "If they have failed, have an administrator raise blindness.staleHostsPercent of the GuardConfig, so that Holdfast fences them.", percent)
+	return blocked(BlockBlind, fmt.Sprintf("%s, and %d of %d nodes are late, so Holdfast distrusts its own view%s", f.state(), c.StaleHosts, c.Hosts, f.whyNoProof()),
+		do(DoRepairCluster, "If the nodes run, repair their connection to the API server."), slices.Concat(raise, f.giveUp()).onlyIf(someReport))
+}
 
 func (f *facts) volumesAwaitKubelet() bool {
 	noKubelet := f.found.Class == verdict.Hung || f.found.Class == verdict.KubeletDown
 	return noKubelet && f.seen.OnlyVolumesLeft()
 }
 
-func remedyForLivingHost(f *facts) string {
-	if f.volumesAwaitKubelet() {
-		return VolumesAwaitKubelet + switchOffAdvice(f)
-	}
-	switch f.found.Class {
-	case verdict.KubeletDown:
-		return "the node runs and its kubelet does not report: restart the kubelet, or repair its connection to the API server"
-	case verdict.RuntimeDown:
-		return "the node's container runtime does not answer: restart the container runtime" + f.seen.DoubtWithoutRuntime()
-	case verdict.Isolated:
-		return "the node runs and is cut off: repair its network, or " + switchOffAdvice(f)
-	case verdict.Hung:
-		if doubt := f.seen.DoubtOfFailure(); doubt != "" {
-			return "only the node's kernel is known to answer: restart the kubelet. " + doubt + ". If it is not, reboot the node"
-		}
-		return "the node hangs, and only its kernel answers: reboot it, or " + switchOffAdvice(f)
+func helpWithLivingHost(f *facts) block {
+	b := blocked(BlockHostNeedsRepair, f.state(), f.bringBack())
+	switch class, doubt := f.found.Class, f.seen.DoubtOfFailure(); {
+	case f.volumesAwaitKubelet():
+		b.situation, b.namesRemedy = VolumesAwaitKubelet+"reboot the node", true
+		b.remedies = slices.Concat(restartKubelet, reboot, f.giveUp())
+	case class == verdict.KubeletDown && f.seen.PortRank() == evidence.RankUserspace:
+		b.situation, b.namesRemedy = KubeletCutOff, true
+		b.remedies = slices.Concat(repairNetwork, restartKubelet)
+	case class == verdict.KubeletDown:
+	case class == verdict.RuntimeDown:
+		b.situation += f.seen.DoubtWithoutRuntime()
+	case class == verdict.Isolated:
+		b.remedies = slices.Concat(b.remedies, f.giveUp())
+	case class == verdict.Hung && doubt != "":
+		b.situation = "only the kernel of " + f.seen.Host.Node + " is known to answer. " + doubt
+		b.remedies = slices.Concat(do(DoRestartKubelet, "Leave the node on, and restart its kubelet."), do(DoBoot, "If you have seen that the application is down, reboot the node."))
+	case class == verdict.Hung:
+		return helpWithHang(f)
 	default:
-		return "the node's kubelet does not report that it is Ready: look at its log. Restart the kubelet, repair its connection to the API server, or reboot the node"
+		b.situation, b.passing = "the kubelet of "+f.seen.Host.Node+" does not report that it is Ready", true
+		b.remedies = slices.Concat(restartKubelet, repairNetwork, reboot)
 	}
+	return b
+}
+
+func helpWithHang(f *facts) block {
+	canFence := f.noticesPowerOff() && len(f.seen.Apps) > 0 && f.policy.Moves()
+	if canFence && f.policy.OnNotServing == verdict.Act {
+		return blocked(BlockHostNeedsRepair, fmt.Sprintf("%s, and is switched off when nothing on it has served for %s", f.state(), f.policy.ConfirmAfter), f.bringBack(), f.giveUp())
+	}
+	allowFence := do(DoAllowFence, "To leave that to Holdfast, have an administrator set onKubeletFailure.whenNotServing of all the node's apps to Fence.")
+	return blocked(BlockHostNeedsRepair, f.state()+", and Holdfast leaves it on", f.bringBack(), f.giveUp(), allowFence.onlyIf(canFence))
 }

@@ -129,18 +129,8 @@ func (p *planner) lift(b evidence.Ban, because string) {
 		p.add(Action{Kind: LiftBan, Target: b.Class, Because: because})
 	}
 	if b.State == evidence.BanLifting && b.For >= liftWithin {
-		p.block(block{BlockBanNotLifted, describeBan(b) + storageRemedy(&p.seen, "Repair csi-addons and the CSI driver, and keep the ClusterRole holdfast-blocklist bound")})
+		p.block(blocked(BlockBanNotLifted, describeBan(b)+p.keptAway(), p.repairStorage(repairCSIAddons)))
 	}
-}
-
-// storageRemedy returns the advice for a storage that does not do its part, as sentences that follow another. If the taints keep
-// its daemons away, that comes first: the taints wait for the storage, and the storage for the taints.
-func storageRemedy(seen *evidence.Snapshot, otherwise string) string {
-	if len(seen.Storage.KeptAway) == 0 {
-		return ". " + otherwise
-	}
-	return ". The storage lacks " + strings.Join(seen.Storage.KeptAway, ", ") + ", which Holdfast's taints keep from a fenced node: " +
-		"give its daemons tolerations for guard.holdfast.dev/fenced and node.kubernetes.io/out-of-service"
 }
 
 func describeBan(b evidence.Ban) string {

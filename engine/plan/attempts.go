@@ -133,6 +133,16 @@ func (all attempts) failedRecently(method string) bool {
 	return row >= 2 && rests
 }
 
+// refusalBy returns the device's answer, if the last command by the method that has ended was not taken.
+func (all attempts) refusalBy(method string) (answer string, refused bool) {
+	for _, a := range slices.Backward(all) {
+		if a.Method == method && a.State != evidence.AttemptIntended {
+			return a.Message, a.State == evidence.AttemptFailed
+		}
+	}
+	return "", false
+}
+
 func (all attempts) count(method string, states ...evidence.AttemptState) int {
 	n := 0
 	for _, a := range all {

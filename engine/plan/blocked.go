@@ -3,11 +3,14 @@
 
 package plan
 
+import "slices"
+
 // BlockReason says why only a human can continue an incident. It is the reason of the condition Blocked in status.
 type BlockReason string
 
-// The constants of the API explain these reasons, and docs/runbooks/blocked.md has the remedies.
+// The constants of the API explain these reasons, and docs/runbooks/blocked.md has their causes.
 const (
+	BlockProofRefuted       BlockReason = "ProofRefuted"
 	BlockNoMethod           BlockReason = "NoFencingMethod"
 	BlockDeviceContradicted BlockReason = "DeviceContradicted"
 	BlockNodeMissing        BlockReason = "NodeMissing"
@@ -40,24 +43,36 @@ const (
 
 // BlockReasons lists the reasons.
 func BlockReasons() []BlockReason {
-	return []BlockReason{BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
+	return []BlockReason{BlockProofRefuted, BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
 		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay, BlockNodeRenamed,
 		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails,
 		BlockBanNotLifted, BlockWriteRefused, BlockPermitRefused}
 }
 
-// block tells a human what to do. The zero value means that none is needed.
+// block tells a human what to do. Without a reason none is needed, and the remedies only end the state sooner.
 type block struct {
 	reason BlockReason
-	words  string
+	// situation and namesRemedy are as in [Advice].
+	situation   string
+	namesRemedy bool
+	remedies    remedies
+	// passing is true if the state usually ends by itself.
+	passing bool
 }
 
-func (p Plan) block() block { return block{p.BlockedBy, p.Blocked} }
+func blocked(reason BlockReason, situation string, ways ...remedies) block {
+	return block{reason: reason, situation: situation, remedies: slices.Concat(ways...)}
+}
+
+func (b block) mayPass() block {
+	b.passing = true
+	return b
+}
 
 // and adds a sentence to a block, if there is one.
 func (b block) and(sentence string) block {
 	if b.reason != "" {
-		b.words += ". " + sentence
+		b.situation += ". " + sentence
 	}
 	return b
 }

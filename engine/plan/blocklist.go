@@ -4,7 +4,6 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -20,20 +19,18 @@ func (f *facts) bansMustStay() bool {
 	return !f.found.BootEnded && slices.ContainsFunc(f.seen.Storage.Bans, stands)
 }
 
-// helpWithLastingBan says how a human ends such a ban.
+// helpWithLastingBan says how a human ends such a ban. Only the machine's removal does that without a boot.
 func helpWithLastingBan(f *facts) block {
-	h := f.seen.Host
-	return block{BlockBanMustStay, fmt.Sprintf("only Ceph's blocklist keeps machine %s from writing, so its ban stays: boot that machine under the Node's name. "+
-		"If it is out of service for good, create a HostAttestation with nodeName %s, bootID %s and machineRemoved %s", h.SystemUUID, h.Node, h.BootID, h.SystemUUID)}
+	removal := do(DoAttestRemoval, "If it will never run again, cut its power and take it out of service. Only then run this command, with your reason."+twoWriters)
+	return blocked(BlockBanMustStay, "only Ceph's blocklist keeps the machine of "+f.seen.Host.Node+" from writing, so its ban stays",
+		do(DoBoot, "Boot that machine under the Node's name. Do not lift the ban."), removal.onlyIf(f.mayBeAttested() && f.seen.Host.SystemUUID != ""), f.leaveProfile())
 }
 
-// rebootBeforeBan warns, as a sentence that follows another, that a pending ban would hit a node that is back. A ban is never
-// taken back within its boot, because csi-addons may be carrying it out. It is empty if the node is not back.
-func rebootBeforeBan(f *facts) string {
-	if !f.seen.SameBoot() || !f.kubeletHealthy() {
-		return ""
-	}
-	return ". The node is back, and would lose its Ceph volumes as soon as the ban is carried out. So before any repair, drain the node as far as the hold allows, and reboot it"
+// rebootBeforeBan warns that a pending ban would hit a node that is back. A ban is never taken back within its boot, because
+// csi-addons may be carrying it out.
+func rebootBeforeBan(f *facts) remedies {
+	return do(DoBoot, "Before any repair, drain the node as far as the hold allows, and reboot it. It would otherwise lose its Ceph volumes when the ban is carried out.").
+		onlyIf(f.seen.SameBoot() && f.kubeletHealthy())
 }
 
 // taintWhileBanned keeps pods from any Node of the host's name while the ban stays, as from one that was created anew. They could
@@ -54,9 +51,7 @@ func helpWithReusedAddress(f *facts) block {
 	if i < 0 || !f.bansMustStay() {
 		return block{}
 	}
-	help := helpWithLastingBan(f)
-	help.words = "node " + f.seen.Storage.Bans[i].TakenBy + " has a banned address now, and cannot use Ceph unless it gets another. But " + help.words
-	return help
+	return helpWithLastingBan(f).and("Node " + f.seen.Storage.Bans[i].TakenBy + " has a banned address now, and cannot use Ceph unless it gets another")
 }
 
 // ConfirmBanWithin is how long csi-addons may take to confirm a ban before a human is told. If its controller was on the host,

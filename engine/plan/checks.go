@@ -154,21 +154,19 @@ var beforeOff = checks[*facts]{
 	// What ends it: The node is back, or you set `onHostLoss.action: FenceAndMigrate`.
 	{name: CheckActionHold, when: func(f *facts) (string, bool) {
 		return "onHostLoss.action is Hold", f.policy.OnLoss != verdict.Act && !f.found.ProofRefuted && !f.overrulesApps()
-	}, help: func(*facts) block { return blockedByHold }},
+	}, help: helpWithHold},
 	// The Node cannot be read, or its machine or boot ID differs from what the incident recorded. The command could hit
 	// the wrong machine.
 	//
-	// What ends it: The Node matches the incident again, or a person confirms that the machine is removed. See
-	// docs/runbooks/return.md#the-machine-will-never-come-back.
+	// What ends it: The Node matches the incident again, or a person attests the loss of the first machine. See
+	// docs/runbooks/return.md#another-machine-has-the-nodes-name.
 	{name: CheckNodeIdentity, when: func(f *facts) (string, bool) {
 		if !f.seen.Node.Read {
 			return "the Node cannot be read", true
 		}
 		return fmt.Sprintf("the Node names machine %q (uid %s), the incident machine %q (uid %s)", f.seen.Node.SystemUUID, f.seen.Node.UID,
 			f.seen.Host.SystemUUID, f.seen.Host.NodeUID), !f.seen.SameHost() || !f.seen.SameBoot()
-	}, help: func(f *facts) block {
-		return block{BlockOtherMachine, "the Node object does not name the machine of the incident: reboot that machine, so that it registers again" + removalHint(f)}
-	}},
+	}, help: helpWithOtherMachine},
 	// Holdfast does not know yet whether an earlier Off command has worked.
 	//
 	// What ends it: A reading of the fence device shows the result, or a person confirms the Off command. See
@@ -197,9 +195,7 @@ var beforeOffByMethod = checks[methodFacts]{
 	// What ends it: A person approves the fence. See docs/runbooks/blocked.md#awaitingapproval.
 	{name: CheckApprovalManual, when: func(f methodFacts) (string, bool) {
 		return "onHostLoss.approval is Manual, and nobody has approved", f.policy.ManualApproval && f.changesState() && !f.seen.Journal.Approved && !f.found.ProofRefuted
-	}, help: func(methodFacts) block {
-		return block{BlockAwaitingApproval, "the Off command needs approval: look at the node, then approve"}
-	}},
+	}, help: helpWithApproval},
 	// Holdfast has powered off as many nodes as `fenceBudget` of the GuardConfig allows, by default two in an hour.
 	//
 	// What ends it: An earlier fence becomes older than the budget's time window, or a person raises
@@ -207,10 +203,7 @@ var beforeOffByMethod = checks[methodFacts]{
 	{name: CheckBudget, when: func(f methodFacts) (string, bool) {
 		// A boot that was declared lost and shows life is fenced at once, because a second writer may run.
 		return fmt.Sprintf("%d other nodes were switched off within the window, and the budget is %d", f.budget.Used, f.budget.Max), f.changesState() && !f.budget.Left() && !f.found.ProofRefuted
-	}, help: func(f methodFacts) block {
-		return block{BlockBudgetSpent, fmt.Sprintf("the fence budget is spent (%d of %d nodes): find out why so many nodes are lost, "+
-			"then raise fenceBudget.count of the GuardConfig, or wait", f.budget.Used, f.budget.Max)}
-	}},
+	}, help: helpWithBudget},
 }
 
 // byOwnSettings refuses to let a writer go because of the settings of its own app.
@@ -232,7 +225,7 @@ var byOwnSettings = checks[writerFacts]{
 	// What ends it: You set `onHostLoss.action: FenceAndMigrate`, or the node is back after a reboot.
 	{name: CheckActionHold, when: func(f writerFacts) (string, bool) {
 		return "onHostLoss.action of app " + f.writer.App + " is Hold", f.own().OnLoss != verdict.Act
-	}, help: func(writerFacts) block { return blockedByHold }},
+	}, help: func(f writerFacts) block { return helpWithHold(f.facts) }},
 }
 
 // byProof refuses to release a writer for which the proof is not enough.
@@ -270,7 +263,7 @@ var byFinalizer = checks[writerFacts]{
 	// What ends it: The controller that owns the finalizer removes it.
 	{name: CheckForeignFinalizer, when: func(f writerFacts) (string, bool) {
 		return "the pod is kept only by finalizers that are not Holdfast's", keptByFinalizer(f.writer) && !f.needsOutOfService()
-	}, help: func(f writerFacts) block { return helpWithFinalizer(f.seen.Journal) }},
+	}, help: func(f writerFacts) block { return helpWithFinalizer(f.facts) }},
 }
 
 // byRestorePoint refuses to release a writer before its volumes have their snapshots.
@@ -321,8 +314,8 @@ var beforeReturn = checks[*facts]{
 	// What ends it: Somebody reboots the node.
 	{name: CheckSameBoot, when: func(f *facts) (string, bool) {
 		return "the node still runs the boot that was commanded off", f.seen.SameBoot() && f.wasFenced()
-	}, help: func(*facts) block {
-		return block{BlockSameBoot, "the node runs on in the boot that was commanded off: reboot it"}
+	}, help: func(f *facts) block {
+		return blocked(BlockSameBoot, f.seen.Host.Node+" runs on in the boot that was commanded off", rebootOldBoot)
 	}},
 	// Pods from before the reboot still exist. Pods that go on in the new boot do not count.
 	//

@@ -99,13 +99,18 @@ func (f *facts) nothingLeftToGuard() bool {
 // describeEndedPod names a pod whose kubelet was lost between ending it and removing its object, which a StatefulSet waits for.
 // Kubernetes removes it only from a Node that is out of service.
 func describeEndedPod(seen *evidence.Snapshot) string {
+	w, found := endedPod(seen)
+	return reasonIf(found, "pod "+nameOf(w)+" has ended, and no kubelet removes its object")
+}
+
+func endedPod(seen *evidence.Snapshot) (evidence.Writer, bool) {
 	for _, w := range seen.Writers {
 		stays := w.Finished && w.Terminating && !w.Removed
 		if stays && !seen.Node.OutOfService {
-			return "pod " + w.Namespace + "/" + w.Name + " has ended, and no kubelet removes its object: delete it by force"
+			return w, true
 		}
 	}
-	return ""
+	return evidence.Writer{}, false
 }
 
 // describeLaterPod names a pod that the incident leaves alone.
@@ -115,8 +120,7 @@ func describeLaterPod(seen *evidence.Snapshot) string {
 	}
 	w := seen.LeftAlone.Pods[0]
 	if w.NamesHost {
-		return "pod " + w.Namespace + "/" + w.Name + " waits for this node, which its template names: to move it, remove spec.nodeName there"
+		return "pod " + w.Namespace + "/" + w.Name + " waits for this node, which its template names in spec.nodeName"
 	}
-	return "pod " + w.Namespace + "/" + w.Name + " has come to this node again and again, and waits for it: " +
-		"to move it, change what binds its workload to the node, and delete the pod"
+	return "pod " + w.Namespace + "/" + w.Name + " has come to this node again and again, and waits for it"
 }

@@ -64,18 +64,18 @@ func (p *planner) rebootInstead(because string) {
 	if len(able) == 0 || p.seen.Machine.Owner.Removes {
 		return
 	}
-	blocked := p.out.block() // there is none while a device is being read
+	help := p.help // there is none while a device is being read
 	switch last, no := p.seen.Journal.Reboot, aroundReboot.ask(p.facts); {
 	case last.Earlier != "": // the reset that follows such a command would otherwise be the reason for the next
-		p.block(blocked.and(fmt.Sprintf("Holdfast has rebooted the node less than %.0f hours ago, in incident %s, and does not do so again",
+		p.block(help.and(fmt.Sprintf("Holdfast has rebooted the node less than %.0f hours ago, in incident %s, and does not do so again",
 			evidence.RepeatedFenceWindow.Hours(), last.Earlier)))
 	case no != nil:
 		p.unblock()
 		p.refuse(IntentFence, no)
 	case last.State == evidence.AttemptAccepted: // another one would do no better
-		p.block(blocked.and("The node has not come back from its reboot by " + last.Method))
+		p.block(help.and("The node has not come back from its reboot by " + last.Method))
 	case last.State == evidence.AttemptFailed && last.Ago < retryRebootAfter:
-		p.block(blocked.and("The reboot by " + last.Method + " has failed, and is tried again: " + last.Message))
+		p.block(help.and("The reboot by " + last.Method + " has failed, and is tried again: " + quote(last.Message)))
 	default:
 		by := p.ofMethod(able[0])
 		p.unblock()
@@ -106,6 +106,3 @@ func sinceRebootCommand(f *facts) (string, time.Duration) {
 	last := f.seen.Journal.Reboot
 	return reasonIf(last.Method != "" && last.State != evidence.AttemptFailed, "the node is rebooted by "+last.Method), last.Ago
 }
-
-// remedyForErasure is the advice if the only obstacle to a fence is what it would erase.
-const remedyForErasure = "reboot the node, which keeps its disks. To give them up instead, terminate the instance"

@@ -4,92 +4,143 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// This file has the words by which a refusal tells a human how to lift it.
+// This file has the advice for the states that only a person can end.
 
-var blockedByHold = block{BlockActionHold, "onHostLoss.action is Hold, so pods stay on the node: bring the node back, or set FenceAndMigrate"}
+// LivesAfterProof follows the name of a node whose proof is refuted.
+const LivesAfterProof = " was declared dead, but has shown life since, and may still write"
+
+// helpWithRefutation comes before all other advice, because data is at risk. needsPerson is false while Holdfast fences the host again.
+func helpWithRefutation(f *facts, needsPerson bool) block {
+	b := blocked(BlockProofRefuted, f.seen.Host.Node+LivesAfterProof,
+		do(DoBoot, "Reboot the node now, or power it off until you can boot it."), do(DoCheck, "Then have the data on its volumes checked."),
+		repairDevice.onlyIf(len(f.seen.Journal.Distrusted) > 0 && len(f.seen.Power) > 0))
+	if !needsPerson {
+		b.reason = ""
+		b.situation += ". Holdfast tries to fence it again"
+	}
+	return b
+}
+
+func helpWithHold(f *facts) block {
+	return blocked(BlockActionHold, f.state()+", and its pods stay because onHostLoss.action is Hold", f.bringBack(), allowMigration)
+}
+
+func helpWithApproval(f methodFacts) block {
+	cost := "stops all its pods"
+	if f.device.Detaches {
+		cost = "takes its volumes away"
+	}
+	return blocked(BlockAwaitingApproval, f.state()+", and its fence needs approval",
+		do(DoApprove, "Approve the fence with the command in the incident's status.steps, if you accept that it "+cost+"."), f.bringBack())
+}
+
+func helpWithBudget(f methodFacts) block {
+	byHand := do(DoPowerOff, "Look for a common cause. If this node is dead, power it off by hand, and its pods move.")
+	raise := doFor(DoRaiseBudget, "If more nodes may be fenced, have an administrator raise fenceBudget.count of the GuardConfig.", strconv.Itoa(f.budget.Used+1))
+	return blocked(BlockBudgetSpent, fmt.Sprintf("%s, and the fence budget is spent (%d of %d nodes)", f.state(), f.budget.Used, f.budget.Max),
+		byHand.onlyIf(!f.device.Detaches), f.bringBack(), raise)
+}
 
 // helpWithUnknown has the remedy for the rule that has left the verdict open, if there is one.
 func helpWithUnknown(f *facts) block {
 	switch f.found.Rule() {
 	case verdict.RuleNodeMissing:
-		return block{BlockNodeMissing, "the Node object is gone while the incident is open: let the machine register again, or create a Node of that name by hand" + removalHint(f)}
+		return blocked(BlockNodeMissing, "the Node "+f.seen.Host.Node+" was deleted, and its machine may still write",
+			do(DoBoot, "If the machine exists, restart its kubelet or boot it, so that it registers again."),
+			do(DoCreateNode, "If it is dead, have an administrator create the Node again, and give it the labels that its FencingProfile selects. "+
+				"Then come back here for the next step.").onlyIf(!f.showsLife()))
 	case verdict.RuleNotObservable:
 		return helpWithUnobservable(f)
 	case verdict.RuleOtherMachine:
-		return block{BlockOtherMachine, "another machine has taken the Node's name, and the first one may still write: power it off by hand" + removalHint(f)}
+		return helpWithOtherMachine(f)
 	case verdict.RuleDeviceContradicted:
-		return block{BlockDeviceContradicted, "the fence device reads Off while the node shows life: repair the device, or power the node off by hand"}
+		return blocked(BlockDeviceContradicted, f.seen.Host.Node+" shows life, although its fence device reads Off", reboot, repairDevice)
 	default:
 		return block{}
 	}
 }
 
+func helpWithOtherMachine(f *facts) block {
+	situation := "the Node " + f.seen.Host.Node + " does not name the machine that has failed, which may still write"
+	return blocked(BlockOtherMachine, situation+f.whyNoProof(), do(DoBoot, "If that machine exists, boot it alone under this name, so that it registers again."),
+		f.leaveProfile(), f.attest())
+}
+
 func helpWithUnobservable(f *facts) block {
-	cause := "For the next time, open port 10250 or a probe's port to the manager, or enable agents (spec.witness.enabled of the GuardConfig)"
+	cause := "For the next time, open port 10250 or a probe's port to the manager, or enable agents (spec.witness.enabled of the GuardConfig)."
 	switch {
 	case f.seen.Cluster.ObserverCameLate:
-		cause = "The manager has started on its node only after this one stopped reporting"
+		cause = "The manager has started on its node only after this one stopped reporting, so no setting has to change."
 	case f.seen.Heir() != "":
-		cause = "For the next time, give the node an InternalIP that never moves, or let the manager probe a pod that has an address of its own"
+		cause = "For the next time, give the node an InternalIP that never moves, or let the manager probe a pod that has an address of its own."
 	}
-	ifDead := switchOffAdvice(f)
-	if f.devices.readingOn() == "" && removalWouldCount(f) {
-		ifDead += ", or make sure that this node is off and attest its loss"
-	}
-	return block{BlockNotObservable, "the node does not report, and nobody can tell whether it lives: if it runs, restart its kubelet or reboot it; if it is dead, " +
-		ifDead + ". " + cause + removalHint(f) + reportHint(f)}
+	return blocked(BlockNotObservable, f.seen.Host.Node+" does not report and may still write, and nothing shows whether it lives"+f.whyNoProof(),
+		do(DoRestartKubelet, "If the node runs, restart its kubelet."), f.bringBack(), f.giveUp(), do(DoCheck, cause))
 }
 
 // helpWithFinalizer asks for help once the owner of a finalizer has had time to remove it, as the Job controller does.
-func helpWithFinalizer(j evidence.Journal) block {
-	if j.StepFor < evidence.FailingAfter {
+func helpWithFinalizer(f *facts) block {
+	if f.seen.Journal.StepFor < evidence.FailingAfter {
 		return block{}
 	}
-	return block{BlockForeignFinalizer, "pods of the lost node are deleted but kept by finalizers that are not Holdfast's: " +
-		"find out who set them, and have them removed"}
+	return blocked(BlockForeignFinalizer, "pods of "+f.seen.Host.Node+" are deleted, and kept by finalizers that are not Holdfast's",
+		do(DoRemoveFinalizer, "Find out who set the finalizers, and have their owner or an administrator remove them."))
 }
 
 // helpWithMethods says why the candidates, if there are any, do not fence the host. A device that is being read may change that.
 func helpWithMethods(f *facts, candidates []evidence.Power) block {
-	if len(f.seen.Power) == 0 {
-		why := cmp.Or(f.seen.NoMethodReason, "add one that selects it, or narrow those that overlap")
-		return block{BlockNoMethod, "no FencingProfile can be used for this node: " + why + removalHint(f) + providerHint(f)}
-	}
-	if slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool { return device.BeingRead }) {
+	switch {
+	case len(f.seen.Power) == 0 && f.seen.NoMethodReason != "":
+		return blocked(BlockNoMethod, f.state()+", and no FencingProfile can be used for it: "+f.seen.NoMethodReason+f.whyNoProof(), f.bringBack(),
+			do(DoCorrectProfile, "Have an administrator correct the FencingProfiles, and the pods move."))
+	case len(f.seen.Power) == 0:
+		return blocked(BlockNoMethod, f.state()+", and no FencingProfile selects it"+f.whyNoProof(), f.bringBack(), f.giveUp(),
+			do(DoCorrectProfile, "If it has a fence device, have an administrator add a FencingProfile for it, and the pods move."))
+	case slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool { return device.BeingRead }):
 		return block{}
+	default:
+		return helpWithUnusable(f, candidates)
 	}
-	why := ""
-	if unusable := f.methods(func(m methodFacts) bool { return !m.isCandidate() }); len(unusable) > 0 {
-		why = f.ofMethod(unusable[len(unusable)-1]).whyUnusable()
-	}
-	if len(candidates) > 0 {
-		why = strings.TrimPrefix(why+"; no usable method cuts volume "+evidence.UncutVolume(f.seen.Unreleased(), candidates), "; ")
-	}
-	return block{BlockNoMethod, "no fencing method can be used (" + why + "): " + remedyForMethods(f) + providerHint(f)}
 }
 
-// remedyForMethods says what a human can do if the host has fencing methods and none can be used.
-func remedyForMethods(f *facts) string {
-	if f.found.ProofRefuted {
-		return rebootRefuted
+// helpWithUnusable is for a host that has fencing methods, and none that works.
+func helpWithUnusable(f *facts, candidates []evidence.Power) block {
+	var causes []string
+	unusable := f.methods(func(m methodFacts) bool {
+		_, refused := f.attempts.refusalBy(m.device.Method)
+		return !m.isCandidate() || refused && len(candidates) == 0
+	})
+	// A device explains more than a method that only stands in for it.
+	device := slices.IndexFunc(unusable, func(p evidence.Power) bool { return !p.Detaches })
+	if len(unusable) > 0 {
+		causes = append(causes, f.ofMethod(unusable[max(0, device)]).describeFault())
 	}
+	if len(candidates) > 0 {
+		causes = append(causes, "no usable method cuts volume "+evidence.UncutVolume(f.seen.Unreleased(), candidates))
+	}
+	situation := f.state() + ", and cannot be fenced (" + strings.Join(causes, "; ") + ")" + f.whyNoProof()
 	if f.anyMethod(methodFacts.onlyErases) {
-		return remedyForErasure
+		return blocked(BlockNoMethod, situation, do(DoBoot, "Reboot the node at its provider, which keeps its disks."),
+			do(DoTerminate, "If you can do without the data on those disks, terminate the instance."))
 	}
-	if on := f.devices.readingOn(); on != "" && !f.seen.OtherMachine() {
-		return fmt.Sprintf("correct that, or switch the node off by hand. If the machine is dead and %s goes on reading On, as the API of a failed hypervisor may, "+
-			"take the node out of its FencingProfile and then attest its loss: no attestation counts while a device reads On", on)
+	return blocked(BlockNoMethod, situation, repairDevice.onlyIf(device >= 0), f.bringBack(), f.giveUp(), f.leaveProfile())
+}
+
+// describeFault is whyUnusable with the device's own words, if it has refused.
+func (f methodFacts) describeFault() string {
+	if answer, refused := f.attempts.refusalBy(f.device.Method); refused && !f.devices.cannotBeRead(f.device.Method) {
+		return strings.TrimSuffix(f.device.Method+" did not take the Off command: "+quote(answer), ": ")
 	}
-	return "correct that, or switch the node off by hand and attest it" + attestationHint(f)
+	return f.whyUnusable()
 }
 
 // helpWithAttempt tells a human what to do about an attempt that no reading will settle.
@@ -102,115 +153,53 @@ func helpWithAttempt(f *facts) block {
 	if !a.EffectOverdue && !unanswered || a.Blocklist && f.awaitsCSIAddons() {
 		return block{}
 	}
-	return block{BlockUnsettledAttempt, fmt.Sprintf("the effect of Off command %s by %s is not known, and %s%s", a.ID, a.Method, whyUnread(f, a.Method), attestationHint(f))}
+	cause, first := whyUnread(f, a.Method)
+	return blocked(BlockUnsettledAttempt, f.stateAnd("the effect of the fence is not known: "+cause)+f.whyNoProof(), first, f.attest())
 }
 
 // whyUnread says why the device of a commanded method cannot be read, and what to do about it.
-func whyUnread(f *facts, method string) string {
+func whyUnread(f *facts, method string) (string, remedies) {
 	seen := &f.seen
 	for _, device := range seen.Power {
-		switch {
+		switch detaching := slices.IndexFunc(seen.Attachments, evidence.Attachment.BeingDetached); {
 		case device.Method != method:
 		case device.Blocklists && slices.ContainsFunc(seen.FenceBans(), isPending):
-			return device.UnreadReason + rebootBeforeBan(f) + storageRemedy(seen, "Repair csi-addons and the CSI driver")
-		case device.Detaches && !device.Blocklists && slices.ContainsFunc(seen.Attachments, evidence.Attachment.BeingDetached):
-			return device.UnreadReason + storageRemedy(seen, "Repair the CSI driver or its storage, so that the volumes are detached")
+			return device.UnreadReason + f.keptAway(), slices.Concat(rebootBeforeBan(f), f.repairStorage(repairCSIAddons))
+		case device.Detaches && !device.Blocklists && detaching >= 0:
+			return device.UnreadReason + f.keptAway(), f.repairStorage(repairDriver(seen.Attachments[detaching].Name))
 		case device.Detaches:
-			return device.UnreadReason + ": reboot the node, or switch the node off by hand and attest it"
+			return device.UnreadReason, f.bringBack()
 		case device.UnreadReason != "" && device.State == evidence.PowerUnread:
-			return fmt.Sprintf("%s cannot be read (%s): repair the device", method, device.UnreadReason)
+			return method + " cannot be read: " + quote(device.UnreadReason), repairDevice
 		default:
-			return method + " cannot be read: repair the device"
+			return method + " cannot be read", repairDevice
 		}
 	}
+	putBack := do(DoCorrectProfile, "Have an administrator put the node and its device back into one FencingProfile. The incident's status.attempts has the name and the address.")
 	switch {
 	case seen.NoMethodReason != "":
-		return seen.NoMethodReason
+		return seen.NoMethodReason, putBack
 	case len(seen.Power) == 0:
-		return "no FencingProfile selects this node any more: put it back"
+		return "no FencingProfile selects this node any more", putBack
 	default:
-		return "the FencingProfile does not name that device any more: put it back"
+		return "the FencingProfile does not name " + method + " any more", putBack
 	}
 }
 
-// switchOffAdvice says how a human gets the pods off a host. That takes a device which can tell that the host is off.
-func switchOffAdvice(f *facts) string {
-	const words = "switch it off by hand, which moves its pods"
-	device := slices.IndexFunc(f.seen.Power, func(p evidence.Power) bool { return !p.Detaches })
-	lives := f.found.Class == verdict.Hung || f.found.Class == verdict.Isolated // its silence would be news, and let the storage fence it
-	switch {
-	case f.anyMethod(func(m methodFacts) bool {
-		return (lives || !m.device.Detaches) && (m.device.BeingRead || m.whyUnusable() == "")
-	}):
-		return words
-	case device < 0:
-		return words + " once a FencingProfile gives it a fence device"
-	default:
-		return words + " once you repair the device (" + f.ofMethod(f.seen.Power[device]).whyUnusable() + ")"
-	}
+// keptAway names the daemons of the storage that Holdfast's taints keep from a node, as a sentence that follows another.
+func (f *facts) keptAway() string {
+	daemons := f.seen.Storage.KeptAway
+	return reasonIf(len(daemons) > 0, ". The storage lacks "+strings.Join(daemons, ", ")+", which Holdfast's taints keep from a fenced node")
 }
 
-// attestationHint says how a human replaces a missing reading: by confirming the Off command, or that the machine is
-// gone.
-func attestationHint(f *facts) string {
-	if words := confirmHint(f); words != "" {
-		return words
-	}
-	return removalHint(f)
-}
-
-// confirmHint says how a human confirms an Off command whose device cannot be read any more. A BMC on a shared network
-// card is unreachable while its host is off.
-func confirmHint(f *facts) string {
-	taken := slices.IndexFunc(f.seen.Journal.Attempts, func(a evidence.Attempt) bool {
-		return a.Accepted() && !a.Detach && f.devices.state(a.Method) == evidence.PowerUnread && !f.seen.Journal.Distrusts(a.Method)
-	})
-	if taken < 0 {
-		return ""
-	}
-	return fmt.Sprintf(". Or look at the machine: if it is off and will stay off, create a HostAttestation with nodeName %s, bootID %s and confirmsOff %s/%s",
-		f.seen.Host.Node, f.seen.Host.BootID, f.seen.Journal.Name, f.seen.Journal.Attempts[taken].ID)
-}
-
-// removalHint says how a human ends an incident whose machine will never answer again, with the values to write. If a
-// human's statement exists already, it also says why that does not count.
-func removalHint(f *facts) string {
-	words, h := "", f.seen.Host
-	switch on := f.devices.readingOn(); {
-	case on != "" && f.seen.OtherMachine():
-		words = fmt.Sprintf(". %s reads On for machine %s; if that device now belongs to the other machine, remove the node from the FencingProfile until the incident is over", on, h.SystemUUID)
-	case on == "" && removalWouldCount(f):
-		words = fmt.Sprintf(". If machine %s is out of service for good, create a HostAttestation with nodeName %s, bootID %s and machineRemoved %s", h.SystemUUID, h.Node, h.BootID, h.SystemUUID)
-	}
+// whyNoProof says why an attestation or the provider's report does not count, as a sentence that follows another. It is empty without one.
+func (f *facts) whyNoProof() string {
 	if strings.HasPrefix(f.found.MissingForProof, "attestation ") {
-		words += "; " + f.found.MissingForProof
+		return ". No proof follows from " + f.found.MissingForProof
 	}
-	return words
+	return reasonIf(f.providerReports(), ". Also, "+f.found.MissingForProof)
 }
 
-// removalWouldCount reports whether a statement that the machine is removed would be accepted, as far as is known.
-func removalWouldCount(f *facts) bool {
-	inDoubt := f.found.Class == verdict.Unknown && !f.found.ProofRefuted
-	silent := f.found.Class == verdict.Silent || inDoubt
-	return silent && !f.seen.Journal.AttestationRefuted() && f.seen.NoMethodReason == "" && f.seen.Host.SystemUUID != "" && f.seen.Host.BootID != ""
-}
-
-// providerHint says what the machine's provider has to do with a host that cannot be fenced, as a sentence that follows
-// another.
-func providerHint(f *facts) string {
-	switch {
-	case f.found.ProofRefuted:
-		return ""
-	case reportHint(f) != "":
-		return reportHint(f)
-	case f.policy.Trusts(f.seen.Host) && !f.seen.Journal.Distrusts(evidence.MethodProvider):
-		return ". Or terminate the instance: the pods move once " + f.seen.Host.Provider() + verdict.ReportsGone
-	default:
-		return ""
-	}
-}
-
-// reportHint says why the provider's report does not count, as a sentence that follows another. It is empty without such a report.
-func reportHint(f *facts) string {
-	return reasonIf(strings.Contains(f.found.MissingForProof, verdict.ReportsGone), ". Also, "+f.found.MissingForProof)
+func (f *facts) providerReports() bool {
+	return strings.Contains(f.found.MissingForProof, verdict.ReportsGone)
 }

@@ -65,7 +65,7 @@ func (f methodFacts) whyUnusable() string {
 	case device.Detaches && f.whyNotDetach() != "":
 		return f.whyNotDetach()
 	case device.State == evidence.PowerUnread:
-		return device.Method + " cannot be read: " + device.UnreadReason
+		return device.Method + " cannot be read: " + quote(device.UnreadReason)
 	case device.Identity == evidence.IdentityNeverOn:
 		return device.Method + " does not name its machine, and it or one of its devices has never read On in this boot of the node, so it may be another machine's"
 	case device.Identity != evidence.IdentityMatches:

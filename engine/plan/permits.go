@@ -67,8 +67,8 @@ func helpWithPermit(failing []Failure) block {
 			way = row.byHand
 		}
 	}
-	return block{BlockPermitRefused, fmt.Sprintf("first check whether the node serves, and leave it alone if it does. "+
-		"The plan has the step %s for %s, but the permit refuses it, because %s. "+
-		"Holdfast keeps trying. This is a defect of Holdfast: please report it. If the plan is right and you cannot wait, %s. "+
-		"The steps are in docs/runbooks/blocked.md#permitrefused", f.Action, f.Object, strings.TrimPrefix(f.Message, evidence.PermitRefuses), way)}
+	situation := fmt.Sprintf("the permit refuses the step %s for %s, because %s", f.Action, f.Object, strings.TrimPrefix(f.Message, evidence.PermitRefuses))
+	return blocked(BlockPermitRefused, situation,
+		do(DoCheck, "First check whether the node serves, and leave it alone if it does. This is a defect of Holdfast, so please report it."),
+		do(DoByHand, "If the plan is right and you cannot wait, have an administrator "+way+". The commands are in docs/runbooks/blocked.md#permitrefused."))
 }

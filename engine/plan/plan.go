@@ -175,7 +175,9 @@ type Plan struct {
 	Refusals []Refusal
 	// Failing are the writes that the plan wants and that go wrong, whether or not they are tried again now.
 	Failing []Failure
-	// Blocked tells a human what to do, and BlockedBy is the reason, one of BlockReasons. Both are empty if no human is
+	// Advice says what a human can do. It is empty if no incident is open and no human is needed.
+	Advice Advice
+	// Blocked is the text of that advice, and BlockedBy is the reason, one of BlockReasons. Both are empty if no human is
 	// needed.
 	Blocked   string
 	BlockedBy BlockReason
@@ -264,11 +266,21 @@ func Make(found verdict.Result, seen evidence.Snapshot, budget Budget) Plan {
 	if found.ProvableIn > 0 && p.seen.Journal.Open() {
 		p.lookWithin(found.ProvableIn)
 	}
-	help := advise(p.facts, p.out)
-	p.out.Stalled = help.stalled
-	p.unblock() // the advice has the last word
-	p.block(help.block)
+	p.tell(advise(p.facts, p.out, p.help))
 	return p.out
+}
+
+// tell writes the advice, which has the last word about whether the incident is blocked.
+func (p *planner) tell(stall string, help block) {
+	p.out.Stalled, p.out.BlockedBy = stall, help.reason
+	if help.remedies == nil {
+		return
+	}
+	outage, serves := p.outage()
+	p.out.Advice = Advice{Outage: outage, Serves: serves, Situation: help.situation, NamesRemedy: help.namesRemedy, Remedies: help.remedies}
+	if help.reason != "" {
+		p.out.Blocked = p.out.Advice.String()
+	}
 }
 
 // planVerdict takes the steps that follow from the class of the verdict.

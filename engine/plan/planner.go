@@ -14,6 +14,8 @@ import (
 type planner struct {
 	*facts
 	out Plan
+	// help is the block behind out.BlockedBy.
+	help block
 	// awaitsAnswer is true if a write that the plan wants is under way for the first time.
 	awaitsAnswer bool
 }
@@ -35,12 +37,12 @@ func (p *planner) refuseFor(what Intent, target string, no *objection) {
 // block tells a human what to do, in place of what the plan said before. The zero block changes nothing.
 func (p *planner) block(b block) {
 	if b.reason != "" {
-		p.out.BlockedBy, p.out.Blocked = b.reason, b.words
+		p.out.BlockedBy, p.help = b.reason, b
 	}
 }
 
 // unblock withdraws what the plan has told a human so far, because it has found a way to go on without one.
-func (p *planner) unblock() { p.out.BlockedBy, p.out.Blocked = "", "" }
+func (p *planner) unblock() { p.out.BlockedBy, p.help = "", block{} }
 
 // lookWithin brings the next look forward.
 func (p *planner) lookWithin(limit time.Duration) { p.out.Next = min(p.out.Next, limit) }

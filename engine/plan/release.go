@@ -177,7 +177,7 @@ func (p *planner) planAfterRelease() {
 func describeAttached(attached []evidence.Attachment) string {
 	for _, a := range attached {
 		if a.DetachError != "" {
-			return fmt.Sprintf("driver %s cannot detach volume %s (VolumeAttachment %s): %s", a.Driver, a.Volume, a.Name, a.DetachError)
+			return fmt.Sprintf("driver %s cannot detach the volume of %s: %s", a.Driver, cmp.Or(a.Claim, a.Volume), quote(a.DetachError))
 		}
 	}
 	return fmt.Sprintf("%d volumes are still attached", len(attached))
@@ -186,7 +186,8 @@ func describeAttached(attached []evidence.Attachment) string {
 // followRecovery waits until the volumes are detached, and then for the successors.
 func (p *planner) followRecovery() {
 	if slices.ContainsFunc(p.toMove(), p.seen.Undeletable) {
-		p.block(block{BlockWriteRefused, "the pods that could not be deleted stay until their node has booted. If it does not, repair it and boot it"})
+		p.block(blocked(BlockWriteRefused, "the pods that could not be deleted stay until "+p.seen.Host.Node+" has booted",
+			do(DoBoot, "If the node does not boot by itself, repair it and boot it.")))
 		p.tellUndeletable()
 		p.out.Next = nextHeld
 		return
@@ -243,7 +244,7 @@ func (p *planner) awaitHost() {
 			if p.seen.Journal.Proof.ByBan() {
 				how = "that is on Ceph's blocklist"
 			}
-			p.block(block{BlockSameBoot, "the node runs on in the boot " + how + ", and gets no pods: reboot it"})
+			p.block(blocked(BlockSameBoot, p.seen.Host.Node+" runs on in the boot "+how, rebootOldBoot))
 		}
 	}
 }
@@ -258,7 +259,7 @@ func (f *facts) deviceReadsGone() bool {
 func (p *planner) tellUndeletable() {
 	for _, w := range p.toMove() {
 		if w.Removed {
-			p.block(helpWithFinalizer(p.seen.Journal))
+			p.block(helpWithFinalizer(p.facts))
 		}
 		p.wants(Action{Kind: DeletePod, Target: w.UID}.Key())
 	}

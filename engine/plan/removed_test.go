@@ -79,23 +79,3 @@ func TestOtherMachineKeepsIncidentOpen(t *testing.T) {
 		}
 	})
 }
-
-// TestBlockedNamesAttestation checks that the message Blocked has the values of the HostAttestation that ends an
-// incident whose machine will never answer again.
-func TestBlockedNamesAttestation(t *testing.T) {
-	silent, other, gone, on := removed(), replaced(), removed(), fenceable()
-	gone.seen.Node = evidence.Node{Read: true, Missing: true, At: now}
-	on.seen.Journal.Attempts = []evidence.Attempt{{ID: "a0", Method: "m0", State: evidence.AttemptFailed}, {ID: "a1", Method: "m0", State: evidence.AttemptFailed}}
-	for what, c := range map[string]struct {
-		s    situation
-		said bool
-	}{
-		"a device that does not answer": {silent, true}, "another machine": {other, true}, "a Node that is gone": {gone, true}, "a device that reads On": {on, false},
-	} {
-		c.s.seen.Attestations = nil
-		_, p := c.s.decide()
-		if said := strings.Contains(p.Blocked, "nodeName n, bootID b1 and machineRemoved m1"); said != c.said || p.Blocked == "" {
-			t.Errorf("%s: blocked by %s: %q", what, p.BlockedBy, p.Blocked)
-		}
-	}
-}

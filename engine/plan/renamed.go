@@ -5,9 +5,7 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
@@ -24,7 +22,7 @@ var whileRenamed = checks[*facts]{
 	// docs/runbooks/return.md#the-machine-has-returned-under-another-name.
 	{name: MayBeRenamed, when: func(f *facts) (string, bool) {
 		return "node " + f.found.Twin.Node + " has this node's system UUID and address", !f.found.LossStated()
-	}, help: func(f *facts) block { return block{BlockNodeRenamed, remedyForRenaming(f)} }},
+	}, help: helpWithRenaming},
 }
 
 // sparesMachine reports whether no fencing method may be used. A twin at another address is not enough for that, because every
@@ -45,15 +43,12 @@ func (p *planner) planRenamed() {
 	p.fence(p.found.LossStatedBy)
 }
 
-func remedyForRenaming(f *facts) string {
-	twin := f.found.Twin
-	words := fmt.Sprintf("the machine seems to have returned as node %s, which has the same system UUID in boot %s. "+
-		"If that is this very machine and no clone, leave it on, and confirm that it has rebooted: kubectl guard attest %s --returned-as %[1]s --override --reason TEXT",
-		twin.Node, twin.BootID, f.seen.Host.Node)
-	if strings.HasPrefix(f.found.MissingForProof, "attestation ") {
-		words += "; " + f.found.MissingForProof
-	}
-	return words
+func helpWithRenaming(f *facts) block {
+	twin := f.found.Twin.Node
+	return blocked(BlockNodeRenamed, "the machine of "+f.seen.Host.Node+" seems to have returned as node "+twin+", which has the same system UUID"+f.whyNoProof(),
+		do(DoCheck, "Leave the machine on, and check at its console whether "+twin+" is the very machine or a clone."),
+		doFor(DoAttestReturn, "If it is the very machine, run this command with your reason, and the pods move."+twoWriters, twin),
+		do(DoBoot, "If it is a clone, stop it, and boot the first machine."))
 }
 
 // withTwin puts that remedy before one that would cost a renamed machine its power.
@@ -68,10 +63,12 @@ func withTwin(f *facts, b block) block {
 	case !slices.Contains(needsEndOfBoot, b.reason):
 		return b
 	}
-	return block{BlockNodeRenamed, remedyForRenaming(f) + ". Otherwise, " + b.words}
-}
-
-// DeleteOldNode says how an incident ends whose pods have left a renamed machine.
-func DeleteOldNode(twin evidence.Twin) string {
-	return "the applications run on other nodes; if this machine is node " + twin.Node + " now, delete its old Node"
+	help := helpWithRenaming(f)
+	for _, r := range b.remedies {
+		if r.Kind != DoBoot {
+			r.Text = "Only if it is a clone: " + r.Text
+			help.remedies = append(help.remedies, r)
+		}
+	}
+	return help
 }

@@ -32,7 +32,7 @@ var beforeSwitchOn = checks[methodFacts]{
 	//
 	// What ends it: A person powers the node on.
 	{name: CheckNotSwitchedOff, when: func(f methodFacts) (string, bool) {
-		return "the node stays off: " + whyNotOwed(f.seen.Journal) + ". Switch it on by hand", !powerOwed(f.seen.Journal) || f.device.Method == ""
+		return "the node stays off: " + whyNotOwed(f.seen.Journal), !powerOwed(f.seen.Journal) || f.device.Method == ""
 	}},
 	// Holdfast has powered the node on before in this incident, so somebody may have powered it off again on purpose.
 	//
@@ -40,7 +40,7 @@ var beforeSwitchOn = checks[methodFacts]{
 	{name: CheckSwitchedOnBefore, when: func(f methodFacts) (string, bool) {
 		back := f.seen.Journal.PowerBack
 		uncounted := back.Commands == 0 && back.State != evidence.PowerBackOwed && powerOwed(f.seen.Journal) // an old version did not record the effect
-		return "the node stays off: it was commanded on before, so somebody may have switched it off again on purpose. Switch it on by hand", back.SeenOn || uncounted
+		return "the node stays off: it was commanded on before, so somebody may have switched it off again on purpose", back.SeenOn || uncounted
 	}},
 	// The node's FencingProfile has `afterRelease: StayOff`.
 	//
@@ -50,7 +50,7 @@ var beforeSwitchOn = checks[methodFacts]{
 			return fmt.Sprintf("the node stays off for %s, because afterRelease of its FencingProfile is StayOff. "+
 				"It is then switched on, because %s does not replace a stopped machine", stoppedAtMost, owner.Name), f.policy.StayOff && !abandoned(&f.seen)
 		}
-		return "the node stays off: afterRelease of its FencingProfile is StayOff. Switch it on by hand", f.policy.StayOff
+		return "the node stays off: afterRelease of its FencingProfile is StayOff", f.policy.StayOff
 	}},
 	// The controller that owns the machine, such as Karpenter, is taking the machine out of the cluster.
 	//
@@ -58,7 +58,7 @@ var beforeSwitchOn = checks[methodFacts]{
 	// docs/guides/clouds.md#controllers-that-own-machines.
 	{name: CheckOwnerRemoves, when: func(f methodFacts) (string, bool) {
 		owner := f.seen.Machine.Owner
-		return "the node stays off: " + owner.Name + " is taking its machine out of the cluster. If it is to stay, switch it on by hand", owner.Removes
+		return "the node stays off: " + owner.Name + " is taking its machine out of the cluster", owner.Removes
 	}},
 	// The node is in maintenance.
 	//
@@ -70,25 +70,25 @@ var beforeSwitchOn = checks[methodFacts]{
 	//
 	// What ends it: No such app is in mode `Paused` any more, or one of the apps wants its pods moved.
 	{name: CheckModePaused, when: func(f methodFacts) (string, bool) {
-		return "the node stays off while an app that was on it is in mode Paused. Set its spec.mode to Enforce, or switch the node on by hand", f.policy.Paused && !f.policy.AnyMoves()
+		return "the node stays off while an app that was on it is in mode Paused", f.policy.Paused && !f.policy.AnyMoves()
 	}},
 	// An app that was on the node is in mode `Shadow`, and no other app there wants its pods moved.
 	//
 	// What ends it: No such app is in mode `Shadow` any more, or one of the apps wants its pods moved.
 	{name: CheckModeShadow, when: func(f methodFacts) (string, bool) {
-		return "the node stays off while an app that was on it is in mode Shadow. Set its spec.mode to Enforce, or switch the node on by hand", f.policy.Shadow && !f.policy.AnyMoves()
+		return "the node stays off while an app that was on it is in mode Shadow", f.policy.Shadow && !f.policy.AnyMoves()
 	}},
 	// The Node cannot be read, or it is not the Node of the machine that was powered off.
 	//
 	// What ends it: The Node can be read and belongs to that machine, or a person powers the node on.
 	{name: CheckNodeIdentity, when: func(f methodFacts) (string, bool) {
-		return "the node stays off: its Node object cannot be read, or is not that of the machine which was switched off. Switch it on by hand", !f.seen.SameMachine()
+		return "the node stays off: its Node object cannot be read, or is not that of the machine which was switched off", !f.seen.SameMachine()
 	}},
 	// Somebody has removed the taint `guard.holdfast.dev/fenced` from the Node, so the node could start its old pods.
 	//
 	// What ends it: A person powers the node on.
 	{name: CheckNotTainted, when: func(f methodFacts) (string, bool) {
-		return "the node stays off: somebody took Holdfast's taint off it, so that it could start its old pods. Switch it on by hand", !f.seen.Node.FencedTaint
+		return "the node stays off: somebody took Holdfast's taint off it, so that it could start its old pods", !f.seen.Node.FencedTaint
 	}},
 	// The node's volumes are still being detached. A hypervisor may refuse to start a machine meanwhile.
 	//
@@ -203,16 +203,16 @@ func whyNotOwed(j evidence.Journal) string {
 }
 
 func (f methodFacts) whyNotReadOff() string {
-	const byHand = ", or switch the node on by hand"
 	switch {
 	case f.seen.Journal.Distrusts(f.device.Method):
-		return f.device.Method + " gave a false reading in this incident. Switch the node on by hand"
+		return f.device.Method + " gave a false reading in this incident"
 	case f.device.Identity == evidence.IdentityDiffers:
-		return f.device.Method + " belongs to another machine. Correct its address in the FencingProfile" + byHand
+		return f.device.Method + " belongs to another machine"
 	case f.device.BeingRead:
 		return f.device.Method + " is being read"
 	case f.devices.state(f.device.Method) == evidence.PowerUnread:
-		return whyUnread(f.facts, f.device.Method) + byHand
+		cause, _ := whyUnread(f.facts, f.device.Method)
+		return cause
 	default:
 		return f.device.Method + " has no recent reading"
 	}
@@ -237,7 +237,7 @@ func describeSwitchOn(back evidence.PowerBack, method string) string {
 	}
 	words := fmt.Sprintf("%s %s the command to switch the node on; it is repeated after %s unless the node has power by then", method, answer, pauseAfterOn(back))
 	if back.Commands > 1 {
-		words += fmt.Sprintf(". %d commands were given: repair the device, or switch the node on by hand", back.Commands)
+		words += fmt.Sprintf(". %d commands were given", back.Commands)
 	}
 	return words
 }

@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // An incident closes when its node is back, because the successors may need that node. This file reports on those that do not
@@ -31,7 +30,7 @@ func ClosedUnrecovered(status *v1alpha1.HostIncidentStatus) bool {
 func UpdateRecovery(status *v1alpha1.HostIncidentStatus, obstacle string, at time.Time) {
 	c := metav1.Condition{Type: v1alpha1.ConditionRecovered, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonApplicationsUp,
 		Message: "step " + string(status.Step), LastTransitionTime: metav1.NewTime(at)}
-	status.Next = EndsWhen(verdict.Healthy)
+	status.Next = nothingToWaitFor
 	if slices.ContainsFunc(status.Pods, AwaitsSuccessor) {
 		c.Status = metav1.ConditionFalse
 		c.Reason = v1alpha1.ReasonNoSuccessor

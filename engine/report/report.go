@@ -5,10 +5,8 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -38,30 +36,15 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 		status.Findings = append(status.Findings, v1alpha1.RuleFinding{Rule: f.Rule, Says: f.Class.String(), Because: f.Because})
 	}
 	status.Evidence = Evidence(seen, wall)
-	status.Doing, status.Next = describeAction(todo), Next(found, todo)
-	if found.Class == verdict.Hung {
-		status.Next = strings.Replace(status.Next, EndsWhen(verdict.Hung), describeHung(seen, found.Policy), 1)
-	}
 	if AwaitsWatchdog(seen, found, todo) {
-		status.Next = fmt.Sprintf("%s at %s; if the node stays silent, Holdfast then releases its pods", WatchdogDue, wall(found.WatchdogProofAt).UTC().Format(time.RFC3339))
-	}
-	if status.Next == EndsWhen(verdict.RuntimeDown) {
-		status.Next += seen.DoubtWithoutRuntime()
-	}
-	if advice := EndsWhen(verdict.KubeletDown); seen.PortRank() == evidence.RankUserspace {
-		status.Next = strings.Replace(status.Next, advice, KubeletCutOff, 1)
+		todo.Advice.Situation = fmt.Sprintf("%s at %s; if the node stays silent, Holdfast then releases its pods", plan.WatchdogDue, wall(found.WatchdogProofAt).UTC().Format(time.RFC3339))
 	}
 	if slices.ContainsFunc(todo.Refusals, func(r plan.Refusal) bool { return r.By == plan.ShutdownAnnounced }) {
-		status.Next = describeReboot(seen, found.Policy, wall)
+		todo.Advice.Situation = describeReboot(seen, found.Policy, wall)
 	}
-	if status.Step == v1alpha1.StepResolved && status.Next == EndsWhen(verdict.Lost) {
-		status.Next = "the applications run on other nodes; if this machine does not come back, repair it and switch it on, or delete its Node"
-	}
-	if status.Step == v1alpha1.StepResolved && found.Twin.Node != "" && todo.Blocked == "" {
-		status.Next = plan.DeleteOldNode(found.Twin)
-	}
+	status.Doing, status.Next, status.Steps = describeAction(todo), Next(found, todo), steps(&seen, found.Policy, todo.Advice.Remedies)
 	if status.Step.Over() {
-		status.Next = EndsWhen(verdict.Healthy)
+		status.Next, status.Steps = nothingToWaitFor, nil
 	}
 	if seen.InMaintenance() {
 		status.Doing += "; the node is in maintenance until " + maintenanceEnd(seen, wall)
@@ -74,34 +57,11 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	}
 }
 
-// KubeletCutOff is status.next if a kubelet that does not report answers on its port.
-const KubeletCutOff = "the kubelet runs and does not reach the API server: check the network between them and the kubelet's certificate, or restart the kubelet"
-
-// WatchdogDue begins status.next while an incident waits for nothing but the node's watchdog.
-const WatchdogDue = "no fence device can be used, and the proof by the node's watchdog is due"
-
 // AwaitsWatchdog reports whether the proof is to come from the host's watchdog, at found.WatchdogProofAt.
 func AwaitsWatchdog(seen evidence.Snapshot, found verdict.Result, todo plan.Plan) bool {
 	usesDevice := todo.LastAction().Kind.Irreversible() || slices.ContainsFunc(seen.Power, func(p evidence.Power) bool { return p.BeingRead })
-	neverHeard := found.Rule() == verdict.RuleNotObservable && todo.Blocked == ""
-	onlyWaits := neverHeard || Next(found, todo) == EndsWhen(verdict.Silent)
-	return found.WatchdogProofAt != 0 && !usesDevice && onlyWaits
-}
-
-// describeHung says what becomes of a host that hangs.
-func describeHung(seen evidence.Snapshot, policy verdict.Policy) string {
-	switch doubt := seen.DoubtOfFailure(); {
-	case seen.OnlyVolumesLeft():
-		return plan.VolumesAwaitKubelet + "switch the node off"
-	case doubt != "":
-		return "restart the kubelet. " + doubt + ". Holdfast leaves the node on: check the application before you switch the node off"
-	case len(seen.Apps) == 0:
-		return "the node hangs and Holdfast leaves it on, because no pod on it is probed: repair it or switch it off"
-	case policy.OnNotServing == verdict.Act:
-		return fmt.Sprintf("the node hangs; it is switched off when nothing on it has served for %s", policy.ConfirmAfter)
-	default:
-		return "the node hangs and Holdfast leaves it on, because whenNotServing is Hold: repair it or switch it off, or set spec.onKubeletFailure.whenNotServing: Fence in all its apps"
-	}
+	onlyWaits := found.Rule() == verdict.RuleNotObservable || found.Class == verdict.Silent && describeRefusal(todo) == ""
+	return found.WatchdogProofAt != 0 && !usesDevice && todo.Blocked == "" && onlyWaits
 }
 
 // describeReboot says until when the reboot of a host that announced its shutdown is awaited.
@@ -120,33 +80,6 @@ func distinctApps(pods []v1alpha1.IncidentPod) map[string]bool {
 		apps[p.Namespace+"/"+p.App] = true
 	}
 	return apps
-}
-
-// EndsWhen says what ends a verdict. The whole table is in docs/contributing/invariants.md.
-func EndsWhen(c verdict.Class) string {
-	switch c {
-	case verdict.Healthy:
-		return "nothing to wait for"
-	case verdict.AppDown:
-		return "waiting for the application to pass its probes"
-	case verdict.KubeletDown:
-		return "waiting for the kubelet: restart it on the node"
-	case verdict.Hung:
-		return "waiting until the node answers again"
-	case verdict.RuntimeDown:
-		return "waiting for the container runtime: restart it on the node"
-	case verdict.Isolated:
-		return "waiting until the node's network works again; if it cannot be repaired, switch the node off"
-	case verdict.Silent:
-		return "waiting until the node answers or its loss is proven"
-	case verdict.Lost:
-		return "the node is proven lost, and status.pods says which pods are released and which serve elsewhere; " +
-			"if this machine does not come back, repair it and switch it on, or delete its Node"
-	case verdict.Blind:
-		return "waiting until the manager reaches the cluster again: check the API server and the manager's network"
-	default:
-		return "waiting for evidence that decides: status.findings says what is known"
-	}
 }
 
 func proofSummary(status *v1alpha1.HostIncidentStatus, found verdict.Result) string {
@@ -188,7 +121,7 @@ func conditions(status *v1alpha1.HostIncidentStatus, found verdict.Result, todo 
 	set(v1alpha1.ConditionRecovered, recovered, [2]string{v1alpha1.ReasonApplicationsUp, v1alpha1.ReasonNotRecovered}, "step "+string(status.Step))
 	set(v1alpha1.ConditionReturnCleared, status.Step == v1alpha1.StepClosed, [2]string{v1alpha1.ReasonNewBoot, v1alpha1.ReasonNotReturned}, "step "+string(status.Step))
 	set(v1alpha1.ConditionBlocked, todo.Blocked != "",
-		[2]string{blockedReasons[todo.BlockedBy], v1alpha1.ReasonNotBlocked}, cmp.Or(todo.Blocked, "nothing blocks the incident"))
+		[2]string{blockedReasons[todo.BlockedBy], v1alpha1.ReasonNotBlocked}, describeBlock(todo))
 	set(v1alpha1.ConditionStalled, todo.Stalled != "", [2]string{v1alpha1.ReasonStepOverdue, v1alpha1.ReasonWithinBounds}, describeStall(todo, status.Next))
 	set(v1alpha1.ConditionProofRefuted, found.ProofRefuted, [2]string{v1alpha1.ReasonLifeAfterOff, v1alpha1.ReasonNotRefuted}, describeRefutation(found))
 }
@@ -210,6 +143,7 @@ func ProofKind(p *v1alpha1.Proof) evidence.ProofKind {
 
 // blockedReasons has an entry for every reason in plan.BlockReasons.
 var blockedReasons = map[plan.BlockReason]string{
+	plan.BlockProofRefuted:       v1alpha1.ReasonProofRefuted,
 	plan.BlockNoMethod:           v1alpha1.ReasonNoMethod,
 	plan.BlockBanMustStay:        v1alpha1.ReasonBanMustStay,
 	plan.BlockDeviceContradicted: v1alpha1.ReasonDeviceContradicted,
@@ -235,6 +169,19 @@ var blockedReasons = map[plan.BlockReason]string{
 	plan.BlockNoSuccessor:        v1alpha1.ReasonNoSuccessor,
 	plan.BlockHostNeedsRepair:    v1alpha1.ReasonHostNeedsRepair,
 	plan.BlockHostStaysOff:       v1alpha1.ReasonHostStaysOff,
+}
+
+// describeBlock is status.next, with the value for confirmsOff, which released programs take from there.
+func describeBlock(todo plan.Plan) string {
+	if todo.Blocked == "" {
+		return "nothing blocks the incident"
+	}
+	for _, r := range todo.Advice.Remedies {
+		if r.Kind == plan.DoConfirmOff {
+			return todo.Blocked + " The attestation there has confirmsOff " + r.Target
+		}
+	}
+	return todo.Blocked
 }
 
 func describeStall(todo plan.Plan, next string) string {

@@ -112,11 +112,27 @@ var notYet = map[plan.Intent]string{
 	plan.IntentRepair:  "the kubelet is not restarted yet",
 }
 
-// Next says what ends the present state.
+const nothingToWaitFor = "nothing to wait for"
+
+// waitsFor says what an incident waits for if no check refuses anything, and the plan's advice has no situation.
+var waitsFor = map[verdict.Class]string{
+	verdict.Healthy: "the node is back",
+	verdict.Silent:  "Holdfast waits until the node answers or its loss is proven",
+	verdict.Lost:    "the node is proven lost, and status.pods says which pods are released and which serve elsewhere",
+}
+
+// Next says whether the applications are down, what ends the present state, and what a person can do first.
 func Next(found verdict.Result, todo plan.Plan) string {
 	if todo.Blocked != "" {
 		return todo.Blocked
 	}
+	advice := todo.Advice
+	advice.Situation = cmp.Or(advice.Situation, describeRefusal(todo), waitsFor[found.Class], "Holdfast is at work, and status.doing says on what")
+	return advice.String()
+}
+
+// describeRefusal says which check the incident waits for. It is empty if there is none.
+func describeRefusal(todo plan.Plan) string {
 	power := "" // the host may stay off for days
 	for _, r := range slices.Backward(todo.Refusals) {
 		switch {
@@ -131,7 +147,7 @@ func Next(found verdict.Result, todo plan.Plan) string {
 			return fmt.Sprintf("%s: %s (%s)%s", notYet[r.What], r.Because, r.By, describeShadow(todo))
 		}
 	}
-	return cmp.Or(power, EndsWhen(found.Class)+describeShadow(todo))
+	return power
 }
 
 // describeShadow says what mode Enforce would do now.

@@ -50,9 +50,23 @@ func (x *nameIndex) Verdicts() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		rows = append(rows, []string{class.String(), explanationCell(paragraphs), report.EndsWhen(class)})
+		rows = append(rows, []string{class.String(), explanationCell(paragraphs)})
 	}
-	return namesTable(rows, "Verdict", "What it means, and what Holdfast does", "What `status.next` typically says"), nil
+	return namesTable(rows, "Verdict", "What it means, and what Holdfast does"), nil
+}
+
+// Remedies returns the table of the kinds in status.steps.
+func (x *nameIndex) Remedies() (string, error) {
+	var rows [][]string
+	for _, d := range x.plan.matching(`^Do[A-Z]`) {
+		kind := firstString(d.node)
+		paragraphs, err := x.plan.explanation(kind, d.node)
+		if err != nil {
+			return "", err
+		}
+		rows = append(rows, []string{kind, explanationCell(paragraphs)})
+	}
+	return namesTable(rows, "Kind", "What the step asks for"), nil
 }
 
 // Rules returns the table of the rules of verdicts, in their order.

@@ -109,7 +109,7 @@ func (b *bench) forbid(resources ...string) {
 
 func TestStatus(t *testing.T) {
 	b := newBench(t, "kubelet dies")
-	b.expect(0, "status", "Held: 1 pod", "node-3 is KubeletDown, for 5m", "held  shop/orders-db-0", "why   the kubelet does not report", "next  waiting for the kubelet: restart it", "explain node-3-2f0b7f6e-1",
+	b.expect(0, "status", "Held: 1 pod", "node-3 is KubeletDown, for 5m", "held  shop/orders-db-0", "why   the kubelet does not report", "next  shop/orders-db-0 serves, but node-3", "explain node-3-2f0b7f6e-1",
 		"shop/orders-db", "1/1", "Moves", "shop/orders-db-0: the pod serves on another node within 2m49s")
 	b.expect(0, "status -n other", "Nothing is held", "nothing is guarded")
 }

@@ -14,7 +14,7 @@ import (
 func TestExplain(t *testing.T) {
 	b := newBench(t, "kubelet dies")
 	incident := []string{"node-3 is KubeletDown: its kubelet does not report", "held      shop/orders-db-0", "since     5m ago", "why       the kubelet does not report", "rule      WriterAnswers",
-		"next      waiting for the kubelet", "What you can do", "restart the kubelet on node-3", "Do not delete the pods by force", "Evidence", "Lease", "Userspace", "Power bmc", "identity Matches"}
+		"next      shop/orders-db-0 serves, but node-3", "What you can do", "- Restart the node's kubelet", "Do not delete the pods by force", "Evidence", "Lease", "Userspace", "Power bmc", "identity Matches"}
 	for _, name := range []string{"node-3-2f0b7f6e-1", "node-3", "node/node-3", "orders-db", "shop/orders-db"} {
 		b.expect(0, "explain "+name, incident...)
 	}
@@ -44,7 +44,7 @@ func TestExplainAmbiguousName(t *testing.T) {
 func TestExplainWithoutRightsOnIncidents(t *testing.T) {
 	b := newBench(t, "kubelet dies")
 	b.forbid("hostincident")
-	b.expect(0, "explain orders-db", "you may not list HostIncidents", "node-3 is KubeletDown", "why       orders-db-0 held on node-3", "show this to those who administer")
+	b.expect(0, "explain orders-db", "you may not list HostIncidents", "node-3 is KubeletDown", "why       orders-db-0 held on node-3", "Show this to those who administer")
 }
 
 func TestCompletion(t *testing.T) {

@@ -36,8 +36,9 @@ type Incident struct {
 	Rule   string                 `json:"rule"`
 	Others []v1alpha1.RuleFinding `json:"otherRules"`
 	Doing  string                 `json:"doing"`
-	// Help says what a person can do.
+	// Help says what a person can do, with one line for each of Steps.
 	Help     []string                  `json:"help"`
+	Steps    []v1alpha1.HelpStep       `json:"-"`
 	Evidence []v1alpha1.EvidenceRecord `json:"evidence"`
 	Settings []v1alpha1.DecidedSetting `json:"settings"`
 	// InEnforce is what mode Enforce would have done, if the apps are only observed.
@@ -111,11 +112,12 @@ func explainSummary(s *cluster.State, summary IncidentSummary) Incident {
 	if h := s.Incident(summary.Incident); h != nil {
 		return explainIncident(s, h)
 	}
-	return Incident{IncidentSummary: summary, Help: []string{"show this to those who administer the cluster"}}
+	const help = "Show this to those who administer the cluster."
+	return Incident{IncidentSummary: summary, Help: []string{help}, Steps: []v1alpha1.HelpStep{{Text: help}}}
 }
 
 func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
-	out := Incident{IncidentSummary: *summarize(s, h), Step: string(h.Status.Step), Doing: h.Status.Doing, Help: Advice(s, h), Evidence: h.Status.Evidence, Settings: h.Status.Settings,
+	out := Incident{IncidentSummary: *summarize(s, h), Step: string(h.Status.Step), Doing: h.Status.Doing, Help: Advice(h), Steps: stepsOf(h), Evidence: h.Status.Evidence, Settings: h.Status.Settings,
 		InEnforce: h.Status.InEnforce}
 	if p := h.Status.Proof; p != nil {
 		out.Proof = describeProof(p)
@@ -197,8 +199,11 @@ func (i Incident) print(p *Page, s *cluster.State) {
 	if len(i.Help) > 0 {
 		p.Title("What you can do")
 	}
-	for _, line := range i.Help {
-		p.Line("  - %s", line)
+	for _, step := range i.Steps {
+		p.Line("  - %s", step.Text)
+		if step.Command != "" {
+			p.Line("      %s", step.Command)
+		}
 	}
 	if len(i.Held) > 0 {
 		p.Line("  Do not delete the pods by force, nor the Node: two pods could then write to one volume.")

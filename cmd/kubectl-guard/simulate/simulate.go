@@ -4,7 +4,6 @@
 package simulate
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -220,12 +219,12 @@ func (t *teller) hear(at time.Duration, r scenario.Round) bool {
 	}
 	if r.Plan.Blocked != t.blocked {
 		if t.blocked = r.Plan.Blocked; t.blocked != "" {
-			t.tell(at, "Holdfast needs you: "+t.blocked)
+			t.tell(at, "Holdfast needs you: "+describeNext(r))
 		}
 	}
 	if t.watchdogAt == 0 && report.AwaitsWatchdog(r.Seen, r.Found, r.Plan) {
 		t.watchdogAt = at + r.Found.WatchdogProofAt.Sub(r.Seen.At)
-		t.tell(at, fmt.Sprintf("%s in %s", report.WatchdogDue, (t.watchdogAt-at).Round(time.Second)))
+		t.tell(at, fmt.Sprintf("%s in %s", plan.WatchdogDue, (t.watchdogAt-at).Round(time.Second)))
 	}
 	if t.servedAfter == 0 && served(r.Seen.Successors) >= t.pods {
 		t.servedAfter = at
@@ -299,7 +298,13 @@ func (t *teller) outcome() string {
 	case !r.Seen.Journal.Open():
 		return fmt.Sprintf("%s would stay on %s and go on, and nothing would be switched off", pods, host)
 	case r.Found.Class == verdict.KubeletDown:
-		return fmt.Sprintf("%s would stay on %s and go on serving: %s", pods, host, report.Next(r.Found, r.Plan))
+		return fmt.Sprintf("%s would stay on %s and go on serving: %s", pods, host, describeNext(r))
 	}
-	return fmt.Sprintf("%s would be held on %s: %s", pods, host, cmp.Or(r.Plan.Blocked, report.Next(r.Found, r.Plan)))
+	return fmt.Sprintf("%s would be held on %s: %s", pods, host, describeNext(r))
+}
+
+// describeNext is status.next without the state of the applications, which the simulation tells in its own words.
+func describeNext(r scenario.Round) string {
+	r.Plan.Blocked, r.Plan.Advice.Outage = "", ""
+	return report.Next(r.Found, r.Plan)
 }

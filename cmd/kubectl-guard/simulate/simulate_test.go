@@ -89,7 +89,7 @@ func TestFaults(t *testing.T) {
 			detachOnly(s, app)
 			app.Status.Members[0].IfHostDies.Reason = v1alpha1.ReasonVolumeNotCovered
 		}, []string{"the pod stays held", "does not cover claim"}, "is released"},
-		{"power", localVolume, []string{"can run on no other node (node-4 cannot use its volume)", "needs you", "Switch it on by hand"}, "would serve"},
+		{"power", localVolume, []string{"can run on no other node (node-4 cannot use its volume)", "needs you", "switch it on by hand"}, "would serve"},
 		{"hang", localVolume, []string{"starts again when the node has booted", off, "switches the node on again"}, "needs you"},
 	} {
 		s := recorded.HealthyState(t)

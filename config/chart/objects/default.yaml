@@ -4070,7 +4070,8 @@ spec:
                 format: date-time
                 type: string
               next:
-                description: Next says what Holdfast waits for, and why.
+                description: Next says whether the applications are down, what Holdfast
+                  waits for, and what you can do first.
                 type: string
               observedBy:
                 description: ObservedBy names the leader that wrote this status.
@@ -4540,6 +4541,33 @@ spec:
                 - Closed
                 - Retired
                 type: string
+              steps:
+                description: |-
+                  Steps lists what you can do, with the quickest safe step first. Most steps are alternatives, so read the list
+                  again after you have taken one.
+                items:
+                  description: HelpStep is one thing that a person can do about an
+                    incident.
+                  properties:
+                    command:
+                      description: Command is one line for a POSIX shell, if the step
+                        has a command.
+                      type: string
+                    kind:
+                      description: Kind says what the step asks for, such as Boot
+                        or Attest.
+                      type: string
+                    text:
+                      description: Text says what to do, and when. It names an administrator
+                        if the role holdfast-on-call is not enough.
+                      type: string
+                  required:
+                  - kind
+                  - text
+                  type: object
+                maxItems: 10
+                type: array
+                x-kubernetes-list-type: atomic
               verdict:
                 description: Verdict is what Holdfast concludes about the node, such
                   as KubeletDown, Silent or Lost.

@@ -66,11 +66,12 @@ func checkRefusal(t *testing.T, d plan.Decision, refused plan.Action) {
 	if waiting.Has(refused) || slices.ContainsFunc(waiting.Actions, needsIt) {
 		t.Errorf("right after the refusal of %s, the plan has %v", refused.Kind, waiting.Actions)
 	}
-	if waiting.BlockedBy != plan.BlockPermitRefused || !strings.Contains(waiting.Blocked, "for a reason") || !strings.Contains(waiting.Blocked, "by hand") {
+	if waiting.BlockedBy != plan.BlockPermitRefused || !strings.Contains(waiting.Blocked, "for a reason") {
 		t.Errorf("after the refusal of %s, the incident is blocked by %q: %s", refused.Kind, waiting.BlockedBy, waiting.Blocked)
 	}
-	if !strings.HasPrefix(waiting.Blocked, "first check whether the node serves") {
-		t.Errorf("after the refusal of %s, the advice is: %s", refused.Kind, waiting.Blocked)
+	steps := waiting.Advice.Remedies
+	if !strings.Contains(waiting.Blocked, "First check whether the node serves") || steps[1].Kind != plan.DoByHand || !strings.Contains(steps[1].Text, "by hand") {
+		t.Errorf("after the refusal of %s, the advice is: %v", refused.Kind, waiting.Advice)
 	}
 	writes.NotePermit(refused.Key(), nil, d.Seen.At)
 	if granted := planAgain(); !granted.Has(refused) || len(granted.Failing) > 0 {

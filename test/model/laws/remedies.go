@@ -4,107 +4,137 @@
 package laws
 
 import (
+	"path"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
-// remedy is what a person does who finds these words in the message of a blocked incident.
-type remedy struct {
-	words string
-	play  func(*run)
-}
-
-var remedies = []remedy{
+// remedies has what a person does for each kind of step. The person reads no text. The kinds Wait and Check change nothing, and the
+// permit refuses nothing here.
+var remedies = map[plan.RemedyKind]func(*run){
 	// The host.
-	{"restart the kubelet", restartKubeletByHand},
-	{"restart its kubelet", restartKubeletByHand},
-	{"repair its connection to the API server", say("host reaches the API")},
-	{"restart the container runtime", say("runtime returns")},
-	{"repair its network", repairNetwork},
-	{"reboot it", bootRepaired},
-	{"reboot the node", bootRepaired},
-	{"reboot that machine", bootRepaired},
-	{"boot that machine under the Node's name", func(w *run) { w.Host.Node.Missing = false; bootRepaired(w) }},
-	{"repair it and boot it", bootRepaired},
-	{"repair this node", bootRepaired},
-	{"bring the node back", bootRepaired},
-	{"switch it on by hand", say("host is switched on by hand")},
-	{"switch the node on by hand", say("host is switched on by hand")},
-	{"switch it off by hand", say("host loses power")},
-	{"switch the node off by hand", say("host loses power")},
-	{"power the node off by hand", say("host loses power")},
-	{"let the machine register again", func(w *run) { w.Host.Node.Missing = false; bootRepaired(w) }},
+	plan.DoRestartKubelet: restartKubeletByHand,
+	plan.DoRestartRuntime: say("runtime returns"),
+	plan.DoRepairNetwork:  repairNetwork,
+	plan.DoBoot:           func(w *run) { w.Host.Node.Missing = false; bootRepaired(w) },
+	plan.DoPowerOn:        say("host is switched on by hand"),
+	plan.DoPowerOff:       say("host loses power"),
+	plan.DoTerminate:      say("machine is destroyed"),
+	plan.DoCreateNode:     say("Node is created by hand"),
+	plan.DoEndMaintenance: say("maintenance ends"),
+	plan.DoDeleteNode: func(w *run) {
+		if w.Last.Found.Twin.Node == "" {
+			w.Host.SwitchedOff = false // it is off by the person's will now
+			say("host loses power")(w)
+		}
+		say("Node is deleted")(w)
+	},
 
-	{"terminate the instance", say("machine is destroyed")},
 	// Devices and attestations.
-	{"repair the device", repairDevices},
-	{"correct its address", repairDevices},
-	{"correct that", repairDevices},
-	{"add one that selects it", say("device added")},
-	{"put it back", func(w *run) { w.AddDevice(w.Journal.Attempts[0].Method) }},
-	{"gives it a fence device", say("device added")},
-	{"take the node out of its FencingProfile and then attest", func(w *run) { w.Devices = nil; attest(w) }},
-	{"remove the node from the FencingProfile", say("host is taken out of the profile")},
-	{"switch the node off by hand and attest it", attest},
-	{"make sure that this node is off and attest its loss", attest},
-	{"confirm that it has rebooted", func(w *run) {
+	plan.DoRepairDevice:   repairDevices,
+	plan.DoCorrectProfile: correctProfile,
+	plan.DoLeaveProfile:   say("host is taken out of the profile"),
+	plan.DoAttest: func(w *run) {
+		cutPower(w)
+		say("human overrides minimumProof for boot " + w.IncidentHost.BootID + " in this")(w)
+	},
+	plan.DoAttestReturn: func(w *run) {
 		if w.Host.Boot == w.IncidentHost.BootID { // the person finds a clone
 			bootRepaired(w)
 			return
 		}
-		say("human attests that boot " + w.IncidentHost.BootID + " has returned as " + w.Cluster.Twin.Name)(w)
-	}},
-	{"and confirmsOff", func(w *run) {
-		i := slices.IndexFunc(w.Journal.Attempts, evidence.Attempt.Accepted)
-		say("host loses power", "human confirms "+w.Journal.Attempts[i].ID+" of boot "+w.IncidentHost.BootID)(w)
-	}},
-	{"delete its old Node", say("Node is deleted")},
-	{"and machineRemoved", func(w *run) {
-		say("host loses power", "human attests that machine "+w.IncidentHost.SystemUUID+" of boot "+w.IncidentHost.BootID+" is removed")(w)
-	}},
+		say("human attests that boot " + w.IncidentHost.BootID + " has returned as " + w.targetOf(plan.DoAttestReturn))(w)
+	},
+	plan.DoConfirmOff: func(w *run) {
+		say("host loses power", "human confirms "+path.Base(w.targetOf(plan.DoConfirmOff))+" of boot "+w.IncidentHost.BootID)(w)
+	},
+	plan.DoAttestRemoval: func(w *run) {
+		cutPower(w)
+		say("human attests that machine " + w.IncidentHost.SystemUUID + " of boot " + w.IncidentHost.BootID + " is removed")(w)
+	},
 
 	// The cluster and its settings.
-	{"repair their connection to the API server", say("others renew", "other hosts go on", "host reaches the API")},
-	{"raise blindness.staleHostsPercent", say("policy staleHostsPercent=100")},
-	{"repair the manager's", func(w *run) {
+	plan.DoRepairCluster:  say("others renew", "other hosts go on", "host reaches the API"),
+	plan.DoRaiseBlindness: func(w *run) { w.Policy.BlindPercent = w.numberOf(plan.DoRaiseBlindness) },
+	plan.DoRaiseBudget:    func(w *run) { w.Budget.Count = int32(w.numberOf(plan.DoRaiseBudget)) }, //nolint:gosec // it is small
+	plan.DoRepairManager: func(w *run) {
 		say("API answers", "Node can be read", "lists can be read", "witnesses return", "witnesses answer", "room has power again")(w)
 		w.Host.LeaseUnread, w.Host.PortUnasked = false, false
-	}},
-	{"repair the other nodes of the control plane", say("other hosts go on")},
-	{"set its spec.mode to Enforce", say("policy mode=Enforce")},
-	{"set FenceAndMigrate", say("policy onHostLoss=FenceAndMigrate")},
-	{"then approve", say("human approves")},
-	{"raise fenceBudget.count", func(w *run) { w.Budget.Count += 10 }},
-	{"exempt the ServiceAccount holdfast-manager", say("API accepts all writes")},
-	{"give its daemons tolerations", say("storage's daemons tolerate the taints")},
-	{"Repair csi-addons", func(w *run) { say("blocklist answers")(w); w.Blocklist.SidecarLeads = false }},
-	{"so that the volumes are detached", say("volumes can be detached")},
-	{"make room for the pod on another node", func(w *run) {
-		w.NoSuccessors = false
+	},
+	plan.DoEnforce:        say("policy mode=Enforce"),
+	plan.DoAllowMigration: say("policy onHostLoss=FenceAndMigrate"),
+	plan.DoAllowFence:     say("policy whenNotServing=Fence"),
+	plan.DoApprove:        say("human approves"),
+	plan.DoAllowWrites:    say("API accepts all writes"),
+	plan.DoTolerateTaints: say("storage's daemons tolerate the taints"),
+	plan.DoRepairStorage: func(w *run) {
+		say("blocklist answers", "volumes can be detached")(w)
+		w.Blocklist.SidecarLeads = false
+	},
+	plan.DoStartSuccessor: func(w *run) {
+		say("successors can start", "other hosts have room")(w)
 		for _, r := range w.Replacements {
 			r.NoOtherHost = ""
 		}
-	}},
-	{"remove spec.nodeName there", func(w *run) {
-		for _, p := range w.Pods {
+		for _, p := range slices.Clone(w.Pods) {
 			say("app " + p.Name + " may run anywhere")(w)
 		}
-	}},
-	{"does not start: ", say("successors can start")},
-	{"delete it by force", func(w *run) {
-		for _, p := range slices.Clone(w.Pods) {
-			if p.Finished {
-				say("app " + p.Name + " is deleted by force")(w)
-			}
-		}
-	}},
-	{"have them removed", func(w *run) {
+	},
+	plan.DoDeletePod: func(w *run) { say("app " + path.Base(w.targetOf(plan.DoDeletePod)) + " is deleted by force")(w) },
+	plan.DoRemoveFinalizer: func(w *run) {
 		for _, p := range slices.Clone(w.Pods) {
 			say("app " + p.Name + " loses that finalizer")(w)
 		}
-	}},
+	},
+}
+
+// offered returns the kinds of the steps that the person can play now.
+func (w *run) offered() (kinds []plan.RemedyKind) {
+	for _, r := range w.Last.Plan.Advice.Remedies {
+		if remedies[r.Kind] != nil {
+			kinds = append(kinds, r.Kind)
+		}
+	}
+	return kinds
+}
+
+// faultOf names a rule that every advice has to keep, and the plan's breaks. It is empty if there is none.
+func faultOf(p plan.Plan) string {
+	all := p.Advice.Remedies
+	attests := slices.ContainsFunc(all, func(r plan.Remedy) bool { return r.Kind.Attests() && r.Kind != plan.DoAttestReturn })
+	switch {
+	case len(all) == 0 && p.BlockedBy != "":
+		return "the incident is blocked, and has no step"
+	case len(all) == 0:
+		return ""
+	case all[0].Kind.Attests():
+		return "an attestation is the first step"
+	case strings.Contains(all[0].Text, "shop/"):
+		return "the first step, which every app shows, names a tenant: " + all[0].Text
+	case attests && p.BlockedBy == plan.BlockProofRefuted:
+		return "an attestation is offered after a refuted proof"
+	default:
+		return ""
+	}
+}
+
+// targetOf returns the value in the command of a step that is offered.
+func (w *run) targetOf(kind plan.RemedyKind) string {
+	all := w.Last.Plan.Advice.Remedies
+	return all[slices.IndexFunc(all, func(r plan.Remedy) bool { return r.Kind == kind })].Target
+}
+
+func (w *run) numberOf(kind plan.RemedyKind) int {
+	n, err := strconv.Atoi(w.targetOf(kind))
+	if err != nil {
+		panic(err)
+	}
+	return n
 }
 
 func say(sentences ...string) func(*run) {
@@ -112,6 +142,13 @@ func say(sentences ...string) func(*run) {
 		if err := w.Execute(sentences...); err != nil {
 			panic(err)
 		}
+	}
+}
+
+// cutPower leaves a machine on that has replaced the one of the incident.
+func cutPower(w *run) {
+	if w.Host.Machine == w.IncidentHost.SystemUUID {
+		say("host loses power")(w)
 	}
 }
 
@@ -135,13 +172,18 @@ func bootRepaired(w *run) {
 }
 
 func repairDevices(w *run) {
+	w.Host.Dark = false
 	for _, d := range w.Devices {
 		d.OnRead, d.OnCommand, d.Identity = world.Honest, nil, evidence.IdentityMatches
 		d.Swapped, d.Refuted, d.CannotCleanUp = false, false, false
 	}
 }
 
-// attest follows docs/runbooks/blocked.md: switch the host off, and attest that with an override.
-func attest(w *run) {
-	say("host loses power", "human overrides minimumProof for boot "+w.IncidentHost.BootID+" in this")(w)
+// correctProfile puts back the device that was commanded, or else adds one.
+func correctProfile(w *run) {
+	if commanded := w.Journal.Attempts; len(commanded) > 0 && w.Device(commanded[0].Method) == nil {
+		w.AddDevice(commanded[0].Method)
+		return
+	}
+	w.AddDevice("added")
 }

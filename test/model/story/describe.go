@@ -84,7 +84,7 @@ func refusals(p plan.Plan) []string {
 		lines = append(lines, fmt.Sprintf("  failing %s of %s: %s", f.Action, f.Object, f.Message))
 	}
 	if p.Blocked != "" {
-		lines = append(lines, fmt.Sprintf("  blocked by %s: %s", p.BlockedBy, p.Blocked))
+		lines = append(lines, fmt.Sprintf("  blocked by %s: %s [%s]", p.BlockedBy, p.Blocked, kindsOf(p.Advice.Remedies)))
 	}
 	if p.Stalled != "" {
 		lines = append(lines, "  stalled: "+p.Stalled)
@@ -93,6 +93,14 @@ func refusals(p plan.Plan) []string {
 		lines = append(lines, "  would "+Describe(action))
 	}
 	return lines
+}
+
+func kindsOf(remedies []plan.Remedy) string {
+	var kinds []string
+	for _, r := range remedies {
+		kinds = append(kinds, string(r.Kind))
+	}
+	return strings.Join(kinds, ", ")
 }
 
 // Describe returns an action with the pod's name in place of its UID.

@@ -1,0 +1,99 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package report
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/foreign"
+)
+
+// This file writes the plan's remedies into status.steps, with their commands for a POSIX shell.
+
+// ReasonPlaceholder stands for the reason in an attesting command. It is shorter than the API server accepts.
+const ReasonPlaceholder = "HOW YOU KNOW"
+
+// maxSteps is the schema's limit.
+const maxSteps = 10
+
+func steps(seen *evidence.Snapshot, policy verdict.Policy, remedies []plan.Remedy) (out []v1alpha1.HelpStep) {
+	for _, r := range remedies[:min(len(remedies), maxSteps)] {
+		out = append(out, v1alpha1.HelpStep{Kind: v1alpha1.HelpKind(r.Kind), Text: foreign.Cut(r.Text, foreign.MaxMessage), Command: command(seen, policy, r)})
+	}
+	return out
+}
+
+func command(seen *evidence.Snapshot, policy verdict.Policy, r plan.Remedy) string {
+	host := seen.Host
+	switch r.Kind {
+	case plan.DoAttest:
+		return attestation(seen, policy)
+	case plan.DoAttestReturn:
+		return attestation(seen, policy, field(" returnedAs", r.Target))
+	case plan.DoConfirmOff:
+		return attestation(seen, verdict.Policy{}, field(" confirmsOff", r.Target))
+	case plan.DoAttestRemoval:
+		return attestation(seen, verdict.Policy{}, field(" machineRemoved", host.SystemUUID))
+	case plan.DoApprove:
+		return "kubectl annotate --overwrite hostincident " + word(seen.Journal.Name) + " " + word(v1alpha1.AnnotationApproved+"="+host.BootID)
+	case plan.DoCreateNode:
+		return create(word("apiVersion: v1"), word("kind: Node"), word("metadata:"), field(" name", host.Node))
+	case plan.DoDeleteNode:
+		return "kubectl delete node " + word(host.Node)
+	case plan.DoEndMaintenance:
+		return "kubectl annotate node " + word(host.Node) + " " + v1alpha1.AnnotationMaintenance + "-"
+	case plan.DoRaiseBudget:
+		return patchConfig(`"fenceBudget":{"count":` + r.Target + `}`)
+	case plan.DoRaiseBlindness:
+		return patchConfig(`"blindness":{"staleHostsPercent":` + r.Target + `}`)
+	case plan.DoDeletePod:
+		namespace, name, _ := strings.Cut(r.Target, "/")
+		return "kubectl delete pod --force -n " + word(namespace) + " " + word(name)
+	case plan.DoRepairStorage:
+		if r.Target == "" {
+			return ""
+		}
+		return "kubectl describe volumeattachment " + word(r.Target)
+	default:
+		return ""
+	}
+}
+
+// attestation returns the command that creates a HostAttestation. It overrides minimumProof only if an app needs that. The reason and
+// the user are block scalars, so that they may have any character.
+func attestation(seen *evidence.Snapshot, policy verdict.Policy, more ...string) string {
+	incident := seen.Journal.Name
+	lines := slices.Concat([]string{word("apiVersion: " + v1alpha1.GroupVersion.String()), word("kind: HostAttestation"), word("metadata:"), field(" generateName", incident+"-"),
+		word("spec:"), field(" nodeName", seen.Host.Node), field(" bootID", seen.Host.BootID), word(" reason: |-"), `"  $REASON"`}, more)
+	if policy.Any(func(s verdict.Settings) bool { return s.MinimumProof > evidence.StrengthAttested }) {
+		lines = append(lines, word(" override:"), field("  incident", incident), word("  user: |-"), `"   $(kubectl auth whoami -o 'jsonpath={.status.userInfo.username}')"`)
+	}
+	return `REASON="` + ReasonPlaceholder + `"; ` + create(lines...)
+}
+
+// create takes one word of the shell for each line of a manifest.
+func create(lines ...string) string {
+	return `printf '%s\n' ` + strings.Join(lines, " ") + " | kubectl create -f -"
+}
+
+func patchConfig(setting string) string {
+	return "kubectl patch guardconfig " + v1alpha1.GuardConfigName + " --type merge -p " + word(`{"spec":{`+setting+`}}`)
+}
+
+// field returns a line of YAML as a word of the shell. A kubelet may report any text as its boot ID or system UUID.
+func field(key, value string) string {
+	quoted, _ := json.Marshal(value) // a string always has that form
+	return word(key + ": " + string(quoted))
+}
+
+// word quotes a text for the shell, on one line.
+func word(text string) string {
+	return "'" + strings.NewReplacer("'", `'\''`, "\n", " ").Replace(text) + "'"
+}
