@@ -143,7 +143,7 @@ func (n WaitingPod) hostToJoin(o VolumeUser, hosts Hosts, spread []Share) (host,
 	case Gated(o.Pod):
 		return "", "it goes first"
 	case o.Pod.Labels[v1alpha1.LabelHold] != "":
-		return "", "it is held by incident " + o.Pod.Labels[v1alpha1.LabelHold]
+		return "", "it is held by incident " + o.Pod.Labels[v1alpha1.LabelHold] + ", and may still write. This pod starts when that hold ends, and the app's condition Ready says how"
 	case o.Pod.DeletionTimestamp != nil:
 		return "", "it is terminating and its object is still there"
 	case o.OnePod:
