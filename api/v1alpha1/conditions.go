@@ -90,7 +90,9 @@ const (
 
 	// On a HostIncident: True if Holdfast needs a person.
 	//
-	// Remedy: The message names the remedy, and the runbook explains it. See docs/runbooks/blocked.md.
+	// Remedy: Take one of the steps in `status.steps`. The runbook explains the reasons. See docs/runbooks/blocked.md.
+	//
+	// On an app: True if the app waits for an incident that needs a person. The reason is that of the incident.
 	ConditionBlocked = "Blocked"
 
 	// On a HostIncident: True if the node has shown a sign of life after the proof.

@@ -16,6 +16,7 @@ data:
     end
     for _, rule in ipairs({
       {"Stalled", "Degraded"},
+      {"Blocked", "Degraded"},
       {"Held", "Degraded"},
       {"Reconciling", "Progressing"},
       {"Ready", "Healthy"},

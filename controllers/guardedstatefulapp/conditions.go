@@ -40,12 +40,13 @@ func (r *Reconciler) setConditions(ctx context.Context, s *state, acted error) {
 	r.setHealthy(s, set)
 	r.setFencingReady(ctx, s, set)
 	r.setObservable(ctx, s, set)
-	r.setHeld(s, set)
-	setBlocked(s.CurrentIncident(), s.App.Namespace, set)
+	told := r.accountOf(ctx, s)
+	s.setHeld(told, set)
+	told.setBlocked(s.App.Namespace, set)
 	s.setPosture(set)
 	s.setConflicted(set)
 	needed, allWell := s.neededForReady()
-	if causes := s.whyNotReady(needed); len(causes) > 0 {
+	if causes := s.whyNotReady(told, needed); len(causes) > 0 {
 		set(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNotAllWell, strings.Join(causes, ". "))
 	} else {
 		set(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonAllWell, allWell)
@@ -79,15 +80,16 @@ func (s *state) scaledToZero() bool {
 	return w != nil && (w.Kind == inventory.KindStatefulSet || w.Kind == inventory.KindDeployment) && w.Replicas == 0 && len(s.App.Status.Members) == 0
 }
 
-// whyNotReady returns the open incident, a waiting copy, and the first needed condition that is not True.
+// whyNotReady returns the open incident, or else a waiting copy and the first needed condition that is not True.
 // Later ones often follow from it.
-func (s *state) whyNotReady(needed []string) (causes []string) {
-	if h := s.CurrentIncident(); h != nil {
-		causes = append(causes, fmt.Sprintf("node %s has the open incident %s: %s", h.Spec.NodeName, h.Name, holdReason(h, s.App.Namespace)))
+func (s *state) whyNotReady(told account, needed []string) (causes []string) {
+	if told.incident != nil {
+		return []string{told.text}
 	}
 	for i := range s.Guarded.Pods {
 		if p := &s.Guarded.Pods[i]; placement.WaitsAsCopy(p) {
-			causes = append(causes, "pod "+p.Name+" waits as a copy: see the finding "+v1alpha1.ReasonPodWaits)
+			causes = append(causes, fmt.Sprintf("%s pods pass their probes, and pod %s waits as a copy, which would write to the same files. "+
+				"Scale the workload down, or delete the copy. The finding %s has more", s.App.Status.Healthy, p.Name, v1alpha1.ReasonPodWaits))
 			break
 		}
 	}
@@ -282,7 +284,7 @@ func (r *Reconciler) fencingProblem(ctx context.Context, s *state, name string) 
 	return v1alpha1.ReasonPending, "its fence device has not been read yet"
 }
 
-func (r *Reconciler) setHeld(s *state, set setter) {
+func (s *state) setHeld(told account, set setter) {
 	var held []string
 	for _, p := range s.AllPods() {
 		if p.Labels[v1alpha1.LabelHold] != "" {
@@ -293,15 +295,14 @@ func (r *Reconciler) setHeld(s *state, set setter) {
 	for _, v := range s.HeldVolumes {
 		held = append(held, v.String())
 	}
-	h := s.CurrentIncident()
+	h := told.incident
 	if len(held) == 0 {
 		set(v1alpha1.ConditionHeld, metav1.ConditionFalse, v1alpha1.ReasonNothingHeld, "no pod is held")
 	} else {
 		reason, message := v1alpha1.ReasonPending, strings.Join(held, ", ")+" held"
 		if h != nil && h.Status.Verdict != "" {
 			reason = h.Status.Verdict
-			message = fmt.Sprintf("%s held on %s by incident %s: %s. Next: %s", strings.Join(held, ", "), h.Spec.NodeName, h.Name,
-				holdReason(h, s.App.Namespace), report.TenantsOf(&h.Status).TextFor(s.App.Namespace, h.Status.Next))
+			message = fmt.Sprintf("%s held on %s by incident %s: %s", strings.Join(held, ", "), h.Spec.NodeName, h.Name, told.text)
 		}
 		if h == nil && len(s.HeldVolumes) > 0 {
 			reason = v1alpha1.ReasonStillMounted
@@ -321,48 +322,6 @@ func (s *state) trafficAdvice() string {
 		return ""
 	}
 	return ". Pod " + s.App.Status.Members[i].Pod + " answers, and gets no traffic: repair its kubelet, or set spec.mode to Enforce and spec.onKubeletFailure.traffic to Keep"
-}
-
-// setBlocked sets the conditions that say why the app's open incident waits. h is nil without one.
-func setBlocked(h *v1alpha1.HostIncident, namespace string, set setter) {
-	var blocked *metav1.Condition
-	if h != nil {
-		blocked = meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
-	}
-	if blocked != nil && blocked.Reason == v1alpha1.ReasonAwaitingApproval {
-		set(v1alpha1.ConditionApprovalRequired, metav1.ConditionTrue, blocked.Reason, cmp.Or(appsAskingFor(h, "onHostLoss.approval", namespace), blocked.Message))
-	} else {
-		set(v1alpha1.ConditionApprovalRequired, metav1.ConditionFalse, v1alpha1.ReasonNoneNeeded, "no incident of the app waits for approval")
-	}
-	if blocked != nil && blocked.Reason == v1alpha1.ReasonBudgetSpent {
-		set(v1alpha1.ConditionBudgetExhausted, metav1.ConditionTrue, blocked.Reason, blocked.Message)
-	} else {
-		set(v1alpha1.ConditionBudgetExhausted, metav1.ConditionFalse, v1alpha1.ReasonWithinBudget, "no incident of the app waits for the fence budget")
-	}
-}
-
-// appsAskingFor returns a message that names the apps which require a setting on this host. It may be another app than
-// this one.
-func appsAskingFor(h *v1alpha1.HostIncident, setting, namespace string) string {
-	for _, d := range h.Status.Settings {
-		if d.Setting == setting {
-			return fmt.Sprintf("%s is %s for %s, required by %s", setting, d.Value, h.Spec.NodeName, forecasts.NameNeighbours(d.By, namespace))
-		}
-	}
-	return ""
-}
-
-func holdReason(h *v1alpha1.HostIncident, namespace string) string {
-	words := h.Status.Verdict
-	if len(h.Status.Findings) > 0 {
-		words = report.TenantsOf(&h.Status).TextFor(namespace, h.Status.Findings[0].Because)
-	}
-	for _, e := range h.Status.Evidence {
-		if e.Source == report.SourceMaintenance {
-			words += "; the node is in maintenance " + e.Reading
-		}
-	}
-	return words
 }
 
 // detachingOn returns what keeps the volumes of a host from being detached. only is true if the host has such a method, and

@@ -36,7 +36,8 @@ var healthCases = map[string]func(*apptest.Cluster){
 	"selects no pod yet": func(s *apptest.Cluster) {
 		s.App.Spec.WorkloadRef, s.App.Spec.PodSelector = nil, &metav1.LabelSelector{MatchLabels: map[string]string{"runs": "else"}}
 	},
-	"is refused": func(s *apptest.Cluster) { s.Template().Spec.TerminationGracePeriodSeconds = ptr.To[int64](0) },
+	"has a volume that does not detach": volumeDoesNotDetach,
+	"is refused":                        func(s *apptest.Cluster) { s.Template().Spec.TerminationGracePeriodSeconds = ptr.To[int64](0) },
 }
 
 func TestConditionsForFluxAndArgoCD(t *testing.T) {
@@ -64,9 +65,9 @@ func TestConditionsForFluxAndArgoCD(t *testing.T) {
 				t.Cleanup(func() { there.Close() })
 				return here, nil
 			}, func() bool {
-				return !is(v1alpha1.ConditionAccepted) || len(saw.App.Status.Members) == 0 || is(v1alpha1.ConditionApplicationHealthy)
+				return !is(v1alpha1.ConditionAccepted) || saw.App.Status.Incident != "" || len(saw.App.Status.Members) == 0 || is(v1alpha1.ConditionApplicationHealthy)
 			})
-			all := []string{v1alpha1.ConditionStalled, v1alpha1.ConditionReconciling, v1alpha1.ConditionHeld, v1alpha1.ConditionReady}
+			all := []string{v1alpha1.ConditionStalled, v1alpha1.ConditionReconciling, v1alpha1.ConditionBlocked, v1alpha1.ConditionHeld, v1alpha1.ConditionReady}
 			if got := slices.DeleteFunc(all, func(kind string) bool { return !is(kind) }); !slices.Equal(got, want[name].Conditions) || saw.Err != nil {
 				t.Errorf("%q are True, want %q (%v): %s", got, want[name].Conditions, saw.Err, apptest.MessageOf(&saw.App.Status, v1alpha1.ConditionReady))
 			}

@@ -6,9 +6,11 @@
 package appstate
 
 import (
-	"sort"
+	"maps"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -93,9 +95,15 @@ func CountSelected(selector labels.Selector, pods []labels.Set) (n int) {
 	return n
 }
 
-// CurrentIncident returns the open incident on the host of one of the pods or held volumes, or else one whose pods of the app
-// have not recovered.
+// CurrentIncident returns the open incident that concerns the app most: one whose proof is refuted, one on the host of a pod or
+// held volume, or else one whose pods of the app have not recovered.
 func (s *State) CurrentIncident() *v1alpha1.HostIncident {
+	refuted := func(h *v1alpha1.HostIncident, _ v1alpha1.IncidentPod) bool {
+		return meta.IsStatusConditionTrue(h.Status.Conditions, v1alpha1.ConditionProofRefuted)
+	}
+	if h := s.incidentWithPod(refuted); h != nil {
+		return h
+	}
 	for _, p := range s.AllPods() {
 		if h := s.Incidents[p.Spec.NodeName]; h != nil {
 			return h
@@ -106,15 +114,17 @@ func (s *State) CurrentIncident() *v1alpha1.HostIncident {
 			return h
 		}
 	}
-	var hosts []string
-	for node := range s.Incidents {
-		hosts = append(hosts, node)
-	}
-	sort.Strings(hosts)
-	for _, node := range hosts {
+	return s.incidentWithPod(func(h *v1alpha1.HostIncident, p v1alpha1.IncidentPod) bool {
+		return p.RecoveredAt == nil && h.Status.Step != v1alpha1.StepResolved
+	})
+}
+
+// incidentWithPod returns the first open incident, by the name of its node, in which a pod of the app passes the test.
+func (s *State) incidentWithPod(test func(*v1alpha1.HostIncident, v1alpha1.IncidentPod) bool) *v1alpha1.HostIncident {
+	for _, node := range slices.Sorted(maps.Keys(s.Incidents)) {
 		h := s.Incidents[node]
 		for _, p := range h.Status.Pods {
-			if p.Namespace == s.App.Namespace && p.App == s.App.Name && p.RecoveredAt == nil && h.Status.Step != v1alpha1.StepResolved {
+			if p.Namespace == s.App.Namespace && p.App == s.App.Name && test(h, p) {
 				return h
 			}
 		}

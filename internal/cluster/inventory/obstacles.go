@@ -68,7 +68,8 @@ func (a App) unschedulablePod() string {
 	for i := range a.Pods {
 		p := &a.Pods[i]
 		if c := unmetBeforeBinding(p, corev1.PodScheduled); c != nil && c.Reason == corev1.PodReasonUnschedulable {
-			return fmt.Sprintf("the scheduler finds no node for pod %s/%s: %s", p.Namespace, p.Name, quoted(c.Message))
+			why, _, _ := strings.Cut(c.Message, " preemption: ") // which repeats the causes
+			return fmt.Sprintf("the scheduler finds no node for pod %s/%s: %s", p.Namespace, p.Name, quoted(why))
 		}
 	}
 	return ""
@@ -111,17 +112,40 @@ func (a App) unattachedVolume(ctx context.Context, cache client.Reader) string {
 		if p.Status.Phase != corev1.PodPending || p.DeletionTimestamp != nil || p.Spec.NodeName == "" {
 			continue
 		}
-		for _, v := range VolumesOf(ctx, cache, p) {
-			var list storagev1.VolumeAttachmentList
-			_ = cache.List(ctx, &list, client.MatchingFields{IndexAttachmentVolume: v.Name}, client.UnsafeDisableDeepCopy) // the message is a courtesy
-			for j := range list.Items {
-				if is := &list.Items[j]; is.Spec.NodeName == p.Spec.NodeName && !is.Status.Attached && is.Status.AttachError != nil {
-					return fmt.Sprintf("the volume of pod %s/%s cannot be attached to node %s: %s", p.Namespace, p.Name, p.Spec.NodeName, quoted(is.Status.AttachError.Message))
-				}
+		for _, is := range attachmentsFor(ctx, cache, p) {
+			if is.Spec.NodeName == p.Spec.NodeName && !is.Status.Attached && is.Status.AttachError != nil {
+				return fmt.Sprintf("the volume of pod %s/%s cannot be attached to node %s: %s", p.Namespace, p.Name, p.Spec.NodeName, quoted(is.Status.AttachError.Message))
 			}
 		}
 	}
 	return ""
+}
+
+// StillAttachedTo says that a new pod's volume has not left a lost node, with the CSI driver's error. It is empty if all have. The
+// reader must have [Indexes].
+func (a App) StillAttachedTo(ctx context.Context, cache client.Reader, node string) (words string) {
+	for i := range a.Pods {
+		for _, is := range attachmentsFor(ctx, cache, &a.Pods[i]) {
+			switch {
+			case is.Spec.NodeName != node || a.Pods[i].Spec.NodeName == node:
+			case is.Status.DetachError != nil:
+				return fmt.Sprintf("driver %s cannot detach its volume from %s: %s", is.Spec.Attacher, node, quoted(is.Status.DetachError.Message))
+			default:
+				words = "its volume is still attached to " + node
+			}
+		}
+	}
+	return words
+}
+
+// attachmentsFor returns the attachments of a pod's volumes to any node. They are shared with the cache.
+func attachmentsFor(ctx context.Context, cache client.Reader, p *corev1.Pod) (all []storagev1.VolumeAttachment) {
+	for _, v := range VolumesOf(ctx, cache, p) {
+		var list storagev1.VolumeAttachmentList
+		_ = cache.List(ctx, &list, client.MatchingFields{IndexAttachmentVolume: v.Name}, client.UnsafeDisableDeepCopy) // the message is a courtesy
+		all = append(all, list.Items...)
+	}
+	return all
 }
 
 func (a App) refusedPod(lost []string, failed FailedCreates) string {

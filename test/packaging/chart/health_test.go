@@ -93,7 +93,7 @@ func read(t *testing.T, file string) []byte {
 func reported(kind string, yes ...string) *unstructured.Unstructured {
 	kinds := []string{"Ready"}
 	if kind == "GuardedStatefulApp" {
-		kinds = []string{"Stalled", "Reconciling", "Held", "Ready"}
+		kinds = []string{"Stalled", "Reconciling", "Blocked", "Held", "Ready"}
 	}
 	var conditions []any
 	for _, name := range kinds {
