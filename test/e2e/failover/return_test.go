@@ -31,20 +31,22 @@ func TestCase4LostHost(t *testing.T) {
 		variant{"powered on by hand during release", true, poweredOnDuringRelease},
 		variant{"a dead device", true, deadDevice},
 		variant{"a person on call attests", false, onCallAttests},
+		variant{"a person on call attests for a node without a profile", false, onCallAttestsWithoutProfile},
+		variant{"a person on call attests wrongly, and the node returns", false, attestedHostReturns},
 		variant{"two devices swapped", false, devicesSwapped},
 		variant{"a device with another machine's identity", false, wrongIdentity},
 		variant{"the Node is deleted and made by hand", false, nodeMadeByHand},
 	)
 }
 
-// nodeMadeByHand follows docs/runbooks/return.md for a machine that is gone, and whose Node was deleted too early.
+// nodeMadeByHand follows the steps for a machine that is gone, and whose Node was deleted too early.
 func nodeMadeByHand(t *testing.T) {
 	s := startScenario(t, freeHost)
 	s.enableAgents()
 	s.markFault()
 	s.Must(s.host.SetBMCMode(s.ctx, bmc.Dead))
 	s.Must(s.host.PowerOff(s.ctx))
-	hi := s.awaitIncident("Blocked", conditionIsTrue(v1alpha1.ConditionBlocked))
+	s.awaitIncident("Blocked", conditionIsTrue(v1alpha1.ConditionBlocked))
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: s.host.Name(), Labels: map[string]string{corev1.LabelOSStable: "linux"}}}
 	_, err := s.Kubectl(s.ctx, "annotate", "node", node.Name, v1alpha1.AnnotationOverride+"=it is gone")
 	s.Must(err)
@@ -52,9 +54,7 @@ func nodeMadeByHand(t *testing.T) {
 	s.awaitIncident("the missing Node", verdictIs("Unknown"))
 	s.Must(s.Client.Create(s.ctx, node))
 	s.sleep(10 * time.Second) // the manager lists the hosts anew for the agents
-	s.Must(s.Client.Create(s.ctx, &v1alpha1.HostAttestation{ObjectMeta: metav1.ObjectMeta{Name: hi.Name},
-		Spec: v1alpha1.HostAttestationSpec{NodeName: node.Name, BootID: s.boot, MachineRemoved: hi.Spec.SystemUUID, Reason: "the mainboard was taken out"}}))
-	s.awaitIncident("Resolved", stepIs(v1alpha1.StepResolved))
+	s.pasteAttestation()
 	s.markTime("recovered")
 	s.Must(s.Client.Delete(s.ctx, node))
 	s.awaitIncident("Retired", stepIs(v1alpha1.StepRetired))
