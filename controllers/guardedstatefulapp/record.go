@@ -7,7 +7,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -42,6 +44,7 @@ func (r *Reconciler) record(ctx context.Context, s *state, acted error) error {
 	st.HeldVolumes = s.HeldVolumes
 	s.updateJournal(r.Clock.Now())
 	r.setRoundProgress(s)
+	maps.DeleteFunc(s.Incidents, s.hasRecovered)
 	r.setVerdict(s)
 	r.setConditions(ctx, s, acted)
 	fitStatus(st)
@@ -161,6 +164,36 @@ func judgePod(a observation.Health, failed bool) verdict.Class {
 	default:
 		return verdict.Healthy
 	}
+}
+
+// hasRecovered reports whether the app has left a host that is proven off, and its members show that it serves again. The
+// incident notes that a moment later, and the status would show the new pod as healthy beside the lost host until then.
+func (s *state) hasRecovered(host string, h *v1alpha1.HostIncident) bool {
+	if h.Status.Proof == nil || meta.IsStatusConditionTrue(h.Status.Conditions, v1alpha1.ConditionProofRefuted) {
+		return false
+	}
+	hasPod := slices.ContainsFunc(s.AllPods(), func(p *corev1.Pod) bool { return p.Spec.NodeName == host })
+	hasVolume := slices.ContainsFunc(s.HeldVolumes, func(v v1alpha1.HeldVolume) bool { return v.NodeName == host })
+	if hasPod || hasVolume {
+		return false
+	}
+	var lost []string
+	for _, p := range h.Status.Pods {
+		if p.Namespace == s.App.Namespace && p.App == s.App.Name {
+			lost = append(lost, p.Name)
+		}
+	}
+	return s.Guarded.ServesAgain(lost, s.servingShown)
+}
+
+// servingShown returns ServingYes if the status shows a pod as healthy.
+func (s *state) servingShown(p *corev1.Pod) evidence.Serving {
+	for _, m := range s.App.Status.Members {
+		if m.PodUID == string(p.UID) && m.Healthy == evidence.ServingYes.String() {
+			return evidence.ServingYes
+		}
+	}
+	return evidence.ServingUnread
 }
 
 // setVerdict copies the verdict of the incident that concerns the app. An incident on the host of one of its pods comes

@@ -86,6 +86,13 @@ func (a App) Successors(lostHost string, serving func(*corev1.Pod) evidence.Serv
 	return out
 }
 
+// ServesAgain reports whether each of these lost pods that the app still expects has a successor that serves, on any host.
+func (a App) ServesAgain(lost []string, serving func(*corev1.Pod) evidence.Serving) bool {
+	const noLostHost = ""
+	seen := evidence.Snapshot{Journal: evidence.Journal{ExpectedPods: a.ExpectedPods(lost)}, Successors: a.Successors(noLostHost, serving)}
+	return seen.Recovered()
+}
+
 // LowerPodNotReady names a pod that has to be ready before the StatefulSet creates the given one again. It is empty if
 // there is none.
 func (a App) LowerPodNotReady(pod string) string {

@@ -9,10 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // Recovery is the state of the apps that a closed incident still waits for.
@@ -39,17 +37,11 @@ func (r *Reader) RecoveryAfter(ctx context.Context, closed *v1alpha1.HostInciden
 			return Recovery{}, err
 		}
 		lost := journal.AwaitedPods(closed, key.String())
-		if app == nil || r.servesAgain(app, lost) {
+		if app == nil || app.ServesAgain(lost, r.successorServes) {
 			found.Apps = append(found.Apps, key.String())
 		} else if found.Obstacle == "" {
 			found.Obstacle = app.SuccessorObstacle(ctx, r.Cache, lost, r.failedCreatesOf(ctx, app))
 		}
 	}
 	return found, nil
-}
-
-func (r *Reader) servesAgain(app *inventory.App, lost []string) bool {
-	const noLostHost = ""
-	seen := evidence.Snapshot{Journal: evidence.Journal{ExpectedPods: app.ExpectedPods(lost)}, Successors: app.Successors(noLostHost, r.successorServes)}
-	return seen.Recovered()
 }
