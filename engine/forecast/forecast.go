@@ -42,7 +42,7 @@ type Host struct {
 	// Methods are its fencing methods in order. NoMethodReason says why it has none although a profile exists.
 	Methods        []Method
 	NoMethodReason string
-	// Nodes counts all hosts of the cluster, and Late are the others whose leases are late.
+	// Nodes counts the hosts of the cluster, and Late are the others whose leases are late. Neither has another host that is proven off.
 	Nodes int
 	Late  []evidence.LateHost
 	// Unobservable is true if only its lease shows that the host lives.

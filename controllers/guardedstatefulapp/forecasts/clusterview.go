@@ -101,12 +101,19 @@ func (v clusterView) node(host string) *corev1.Node {
 	return &v.nodes[i]
 }
 
-// lateBeside returns the other hosts whose leases are late.
-func (v clusterView) lateBeside(host string, p verdict.Policy) (late []evidence.LateHost) {
+// countFor returns the number of hosts, and the other hosts whose leases are late. As in an incident, it leaves out other hosts that
+// are proven off.
+func (v clusterView) countFor(host string, p verdict.Policy, provenOff map[string]bool) (hosts int, late []evidence.LateHost) {
+	hosts = len(v.nodes)
+	for name := range provenOff {
+		if name != host && v.node(name) != nil {
+			hosts--
+		}
+	}
 	for name, l := range v.overdue {
-		if name != host && p.LeaseLate(l.Lease) {
+		if name != host && !provenOff[name] && p.LeaseLate(l.Lease) {
 			late = append(late, evidence.LateHost{Earlier: l.Age, Explained: l.onPurpose})
 		}
 	}
-	return late
+	return hosts, late
 }

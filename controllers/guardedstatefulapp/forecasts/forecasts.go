@@ -80,12 +80,13 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 			byHost[p.Spec.NodeName], byUID[pod.Name] = append(byHost[p.Spec.NodeName], pod), p
 		}
 	}
+	provenOff := inventory.ProvenOff(incidents)
 	for name, pods := range byHost {
 		host, known := r.hostNow(ctx, s, forecast.Host{Name: name, Pods: pods, Plans: &r.Cluster.plans}, incidents)
 		if !known {
 			continue // the condition FencingReady says that the Node is missing
 		}
-		host.Nodes, host.Late = len(cluster.nodes), cluster.lateBeside(name, host.Policy)
+		host.Nodes, host.Late = cluster.countFor(name, host.Policy, provenOff)
 		host.OnlyControlPlane = slices.Equal(cluster.controlPlane, []string{name})
 		host.Attachments = r.attachmentsOf(ctx, host)
 		r.addBlocklist(ctx, &host, blocklist.Hosts{Nodes: cluster.nodes, Incidents: incidents}, cluster.node(name))

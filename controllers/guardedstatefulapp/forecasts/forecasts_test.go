@@ -6,13 +6,17 @@ package forecasts_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
+	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 func TestForecastInStatus(t *testing.T) {
@@ -149,4 +153,42 @@ func attach(s *apptest.Cluster) {
 		Spec: storagev1.VolumeAttachmentSpec{Attacher: s.Driver.Name, NodeName: s.Pod.Spec.NodeName,
 			Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &s.Volume.Name}},
 		Status: storagev1.VolumeAttachmentStatus{Attached: true}})
+}
+
+// Right after a failover, the Lease of the lost node is not late yet. Soon it is, and the forecast has to be the same.
+func TestNodeThatIsProvenOffDoesNotCountInTheForecast(t *testing.T) {
+	proven := v1alpha1.HostIncidentStatus{Step: v1alpha1.StepResolved, Proof: &v1alpha1.Proof{}}
+	for name, test := range map[string]struct {
+		hosts    int
+		silent   time.Duration
+		incident v1alpha1.HostIncidentStatus
+		reason   string
+	}{
+		"one of four is proven off":              {4, time.Minute, proven, "Fenced"},
+		"one of four is only silent":             {4, time.Minute, v1alpha1.HostIncidentStatus{Step: v1alpha1.StepHolding}, "Blind"},
+		"the proof is that of a closed incident": {4, time.Minute, v1alpha1.HostIncidentStatus{Step: v1alpha1.StepClosed, Proof: proven.Proof}, "Blind"},
+		"one of three is proven off":             {3, time.Minute, proven, "NoContrast"},
+		"its Lease is not late yet":              {3, time.Second, proven, "NoContrast"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := apptest.NewCluster()
+			s.AimFor(3600)
+			s.Hosts = append(s.Hosts, apptest.NewHost("node-4", "b"))[:test.hosts]
+			s.ReadySince(time.Time{})
+			s.More = append(s.More, &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "lost"},
+				Spec: v1alpha1.HostIncidentSpec{NodeName: "node-3"}, Status: test.incident})
+			saw := s.Reconcile(t)
+
+			passing := clocktesting.NewFakeClock(apptest.Now)
+			clock := observation.NewClock(passing)
+			leases := observation.NewLeases(clock)
+			leases.ObserveRenewal("node-3", apptest.Now, 40*time.Second, memory.Read{Asked: clock.Instant(), Live: true})
+			passing.Step(test.silent)
+			saw.Reconciler.Prober.Leases = leases
+			saw.Reconcile()
+			if f := saw.App.Status.IfHostDies; f == nil || f.Reason != test.reason {
+				t.Errorf("forecast %+v, want the reason %s (%v)", f, test.reason, saw.Err)
+			}
+		})
+	}
 }

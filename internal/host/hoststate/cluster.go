@@ -131,19 +131,13 @@ func (r *Reader) updateClusterHosts(ctx context.Context, late func(evidence.Leas
 	return nil
 }
 
-// provenLost returns the hosts that are proven to be off. Their late Leases do not mean that the manager is cut off.
+// provenLost returns the hosts that are proven to be off.
 func (r *Reader) provenLost(ctx context.Context) map[string]bool {
-	out := map[string]bool{}
 	var list v1alpha1.HostIncidentList
 	if err := r.Cache.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
-		return out // the hosts then count as late, which is the safe error
+		return nil // the hosts then count as late, which is the safe error
 	}
-	for i := range list.Items {
-		if incident := &list.Items[i]; incident.Status.Proof != nil && incident.InForce() {
-			out[incident.Spec.NodeName] = true
-		}
-	}
-	return out
+	return inventory.ProvenOff(list.Items)
 }
 
 // readAllLeases reads the Leases of all hosts live, unless that was just done. Whether other hosts renew theirs is
