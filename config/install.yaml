@@ -2892,6 +2892,11 @@ spec:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
                     type: string
+                  onlyIfHung:
+                    description: OnlyIfHung is true if the outcome is StaysHeld only
+                      for a node that hangs, and is better for one that loses its
+                      power.
+                    type: boolean
                   outcome:
                     description: |-
                       Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -2937,6 +2942,11 @@ spec:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
                     type: string
+                  onlyIfHung:
+                    description: OnlyIfHung is true if the outcome is StaysHeld only
+                      for a node that hangs, and is better for one that loses its
+                      power.
+                    type: boolean
                   outcome:
                     description: |-
                       Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -3053,6 +3063,11 @@ spec:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
                           type: string
+                        onlyIfHung:
+                          description: OnlyIfHung is true if the outcome is StaysHeld
+                            only for a node that hangs, and is better for one that
+                            loses its power.
+                          type: boolean
                         outcome:
                           description: |-
                             Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -3097,6 +3112,11 @@ spec:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
                           type: string
+                        onlyIfHung:
+                          description: OnlyIfHung is true if the outcome is StaysHeld
+                            only for a node that hangs, and is better for one that
+                            loses its power.
+                          type: boolean
                         outcome:
                           description: |-
                             Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts

@@ -23,6 +23,8 @@ type Forecast struct {
 	// Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
 	// or the node is back).
 	Outcome Outcome `json:"outcome"`
+	// OnlyIfHung is true if the outcome is StaysHeld only for a node that hangs, and is better for one that loses its power.
+	OnlyIfHung bool `json:"onlyIfHung,omitempty"`
 	// Host is the node that the forecast is about.
 	Host string `json:"host"`
 	// Reason names what decides the outcome, such as Fenced or NoFencingMethod.

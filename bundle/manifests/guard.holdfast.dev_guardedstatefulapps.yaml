@@ -1151,6 +1151,11 @@ spec:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
                     type: string
+                  onlyIfHung:
+                    description: OnlyIfHung is true if the outcome is StaysHeld only
+                      for a node that hangs, and is better for one that loses its
+                      power.
+                    type: boolean
                   outcome:
                     description: |-
                       Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -1196,6 +1201,11 @@ spec:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
                     type: string
+                  onlyIfHung:
+                    description: OnlyIfHung is true if the outcome is StaysHeld only
+                      for a node that hangs, and is better for one that loses its
+                      power.
+                    type: boolean
                   outcome:
                     description: |-
                       Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -1312,6 +1322,11 @@ spec:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
                           type: string
+                        onlyIfHung:
+                          description: OnlyIfHung is true if the outcome is StaysHeld
+                            only for a node that hangs, and is better for one that
+                            loses its power.
+                          type: boolean
                         outcome:
                           description: |-
                             Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -1356,6 +1371,11 @@ spec:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
                           type: string
+                        onlyIfHung:
+                          description: OnlyIfHung is true if the outcome is StaysHeld
+                            only for a node that hangs, and is better for one that
+                            loses its power.
+                          type: boolean
                         outcome:
                           description: |-
                             Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts

@@ -81,11 +81,14 @@ spec:
     # Is an application affected now? Only if a node fails.
     - alert: HoldfastAppWouldStayDown
       # Maintenance, action Hold and a manual approval are somebody's choice.
-      expr: max by (namespace, app, reason) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"}) > 0
+      expr: max by (namespace, app, reason, only_if_hung) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"}) > 0
       for: 30m
       labels: {severity: warning}
       annotations:
-        summary: App {{ $labels.namespace }}/{{ $labels.app }} would not come back if its node died ({{ $labels.reason }}).
+        summary: >-
+          App {{ $labels.namespace }}/{{ $labels.app }} would not come back if its node
+          {{ if $labels.only_if_hung }}hung{{ else }}died{{ end }} ({{ $labels.reason }}).
+          {{- if $labels.only_if_hung }} This does not hold for a loss of power.{{ end }}
         description: The field status.ifHostDies of the app says why.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappwouldstaydown
     # Is an application affected now? Often.

@@ -162,6 +162,8 @@ const (
 type Result struct {
 	Outcome Outcome
 	Reason  string
+	// OnlyIfHung is true if the pod stays held after a hang, and not after a loss of power. Only Worst sets it.
+	OnlyIfHung bool
 	// Message says it in a sentence about "the pod" and "the node". It names no other app.
 	Message string
 	// Neighbours are the other apps whose settings keep the pod from moving.
@@ -200,6 +202,7 @@ func (h Host) Worst(p Pod) Result {
 	if lost.Outcome == worst.Outcome {
 		return worst
 	}
+	worst.OnlyIfHung = worst.Outcome == StaysHeld
 	message := "if the node hangs, " + worst.Message + "; if it loses power, " + lost.Message
 	if Rank(lost.Outcome) > Rank(worst.Outcome) {
 		worst = lost

@@ -112,8 +112,10 @@ spec:
         description: The field status.ifHostDies of the app says why.
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappwouldstaydown
         summary: App {{ $labels.namespace }}/{{ $labels.app }} would not come back
-          if its node died ({{ $labels.reason }}).
-      expr: max by (namespace, app, reason) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"})
+          if its node {{ if $labels.only_if_hung }}hung{{ else }}died{{ end }} ({{
+          $labels.reason }}). {{- if $labels.only_if_hung }} This does not hold for
+          a loss of power.{{ end }}
+      expr: max by (namespace, app, reason, only_if_hung) (holdfast_if_host_dies{mode="Enforce",outcome="StaysHeld",reason!~"Maintenance|ActionHold|AwaitingApproval"})
         > 0
       for: 30m
       labels:

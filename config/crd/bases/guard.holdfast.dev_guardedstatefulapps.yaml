@@ -1149,6 +1149,11 @@ spec:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
                     type: string
+                  onlyIfHung:
+                    description: OnlyIfHung is true if the outcome is StaysHeld only
+                      for a node that hangs, and is better for one that loses its
+                      power.
+                    type: boolean
                   outcome:
                     description: |-
                       Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -1194,6 +1199,11 @@ spec:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
                     type: string
+                  onlyIfHung:
+                    description: OnlyIfHung is true if the outcome is StaysHeld only
+                      for a node that hangs, and is better for one that loses its
+                      power.
+                    type: boolean
                   outcome:
                     description: |-
                       Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -1310,6 +1320,11 @@ spec:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
                           type: string
+                        onlyIfHung:
+                          description: OnlyIfHung is true if the outcome is StaysHeld
+                            only for a node that hangs, and is better for one that
+                            loses its power.
+                          type: boolean
                         outcome:
                           description: |-
                             Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts
@@ -1354,6 +1369,11 @@ spec:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
                           type: string
+                        onlyIfHung:
+                          description: OnlyIfHung is true if the outcome is StaysHeld
+                            only for a node that hangs, and is better for one that
+                            loses its power.
+                          type: boolean
                         outcome:
                           description: |-
                             Outcome is Moves (to another node), RestartsInPlace (after the node has booted) or StaysHeld (until a person acts

@@ -192,3 +192,33 @@ func TestNodeThatIsProvenOffDoesNotCountInTheForecast(t *testing.T) {
 		})
 	}
 }
+
+func TestForecastSaysIfItHoldsOnlyForAHang(t *testing.T) {
+	twoHosts := func(s *apptest.Cluster) { s.Hosts = s.Hosts[:2] }
+	for name, test := range map[string]struct {
+		change     func(*apptest.Cluster)
+		onlyIfHung bool
+	}{
+		"the pod moves":               {func(*apptest.Cluster) {}, false},
+		"no third node reports":       {twoHosts, true},
+		"the node has no device":      {func(s *apptest.Cluster) { s.Profile = nil }, false},
+		"a second node has no device": {func(s *apptest.Cluster) { twoHosts(s); s.RunReplicas("node-1", "node-2") }, false},
+		"the first node has no device": {func(s *apptest.Cluster) {
+			twoHosts(s)
+			s.RunReplicas("node-2", "node-1")
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := apptest.NewCluster()
+			s.AimFor(3600)
+			test.change(s)
+			saw := s.Reconcile(t)
+			apptest.Must(t, saw.Err)
+			f := saw.App.Status.IfHostDies
+			says := strings.HasPrefix(f.Message, "if the node hangs, the pod stays held") && strings.Contains(f.Message, "; if it loses power, the pod serves")
+			if f.OnlyIfHung != test.onlyIfHung || says != test.onlyIfHung {
+				t.Errorf("forecast %+v", f)
+			}
+		})
+	}
+}

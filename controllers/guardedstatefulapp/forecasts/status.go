@@ -23,7 +23,7 @@ var outcomes = map[forecast.Outcome]v1alpha1.Outcome{
 // Status returns the forecasts for the app's status. They name only neighbours of the app's own namespace.
 func (f Pod) Status(namespace string) (ifDies, ifDark *v1alpha1.Forecast) {
 	status := func(r forecast.Result) *v1alpha1.Forecast {
-		return &v1alpha1.Forecast{Outcome: outcomes[r.Outcome], Host: f.Host, Reason: r.Reason, NoOtherHost: f.noOtherHost,
+		return &v1alpha1.Forecast{Outcome: outcomes[r.Outcome], OnlyIfHung: r.OnlyIfHung, Host: f.Host, Reason: r.Reason, NoOtherHost: f.noOtherHost,
 			WithinSeconds: InSeconds(r.Within()), Step: string(r.Step), Remedy: r.Remedy,
 			Message: forecast.NameNeighbours(r.Message, NameNeighbours(r.Neighbours, namespace))}
 	}
@@ -52,10 +52,14 @@ func Worst(members []v1alpha1.Member) (ifDies, ifDark *v1alpha1.Forecast) {
 	return ifDies.DeepCopy(), ifDark.DeepCopy()
 }
 
-// worse returns the forecast with the worse outcome, then the one that takes longer, and then the first. Either may be nil.
+// worse returns the forecast with the worse outcome, then the one that holds for any death, then the one that takes longer, and
+// then the first. Either may be nil.
 func worse(a, b *v1alpha1.Forecast) *v1alpha1.Forecast {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)
+	}
+	if a.OnlyIfHung && !b.OnlyIfHung && b.Outcome == a.Outcome {
+		return b
 	}
 	if cmp.Or(cmp.Compare(forecast.Rank(b.Outcome), forecast.Rank(a.Outcome)), cmp.Compare(b.WithinSeconds, a.WithinSeconds)) > 0 {
 		return b

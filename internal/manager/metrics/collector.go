@@ -53,8 +53,9 @@ var (
 		"Always 1. There is a series for each condition of the app. An app that has no status yet has Protected with the status Unknown.",
 		"namespace", "app", "mode", "condition", "status", "reason")
 	ifHostDies = describe("if_host_dies",
-		"Always 1. The outcome says what would happen to the app if the worst of its nodes died now: Moves, RestartsInPlace or StaysHeld.",
-		"namespace", "app", "mode", "outcome", "reason")
+		"Always 1. The outcome says what would happen to the app if the worst of its nodes died now: Moves, RestartsInPlace or StaysHeld. "+
+			"The label only_if_hung is true if StaysHeld does not hold for a loss of power, and is empty otherwise.",
+		"namespace", "app", "mode", "outcome", "reason", "only_if_hung")
 	ifHostGoesDark = describe("if_host_goes_dark",
 		"Always 1. The outcome says what would happen to the app if one of its nodes died together with its BMC or hypervisor: Moves or StaysHeld. "+
 			"With StaysHeld, the step names what would make the app move.",

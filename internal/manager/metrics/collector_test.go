@@ -64,6 +64,7 @@ func cluster() []client.Object {
 		&v1alpha1.GuardedStatefulApp{ObjectMeta: in("shop", "ledger"), Status: v1alpha1.GuardedStatefulAppStatus{
 			Conditions: []metav1.Condition{{Type: v1alpha1.ConditionProtected, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoliciesEffective},
 				{Type: v1alpha1.ConditionApplicationHealthy, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonProbesFail}},
+			IfHostDies:     &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Reason: "NoContrast", OnlyIfHung: true},
 			IfHostGoesDark: &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Reason: v1alpha1.ReasonNoMethod, Step: "AddWatchdog"},
 			Findings:       []v1alpha1.Finding{{Reason: v1alpha1.ReasonPodCannotEnd}, {Reason: v1alpha1.ReasonWriteRefused}},
 			Members:        []v1alpha1.Member{{Pod: "ledger-0", Held: "host-3-a-1"}, {Pod: "ledger-1", Healthy: "False"}, {Pod: "ledger-2", Held: "host-3-a-1", Healthy: "False"}}}},

@@ -61,7 +61,11 @@ func (o *objects) apps(send sender) {
 			send(heldPodsWithoutTraffic, float64(withheld), app.Namespace, app.Name)
 		}
 		if f := app.Status.IfHostDies; f != nil {
-			send(ifHostDies, 1, app.Namespace, app.Name, string(app.Spec.Mode), string(f.Outcome), f.Reason)
+			onlyIfHung := "" // Prometheus drops an empty label
+			if f.OnlyIfHung {
+				onlyIfHung = "true"
+			}
+			send(ifHostDies, 1, app.Namespace, app.Name, string(app.Spec.Mode), string(f.Outcome), f.Reason, onlyIfHung)
 		}
 		if f := app.Status.IfHostGoesDark; f != nil {
 			send(ifHostGoesDark, 1, app.Namespace, app.Name, string(app.Spec.Mode), string(f.Outcome), f.Reason, f.Step)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 )
@@ -127,6 +128,17 @@ func TestWideTableKeepsItsColumns(t *testing.T) {
 	fits := []string{"NAME   AGE", "a      1s"}
 	if got := narrow(slices.Clone(fits)); !slices.Equal(got, fits) {
 		t.Errorf("a table that fits was changed: %q", got)
+	}
+}
+
+func TestForecastThatHoldsOnlyForAHangIsExplained(t *testing.T) {
+	var out bytes.Buffer
+	p := newPrinter(&out)
+	p.explainForecast(nil)
+	p.explainForecast(&v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Host: "host-1"})
+	p.explainForecast(&v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Host: "host-2", OnlyIfHung: true, Message: "why"})
+	if want := "\nStaysHeld is the forecast for a further failure, of host-2, and holds only for a hang: why.\n"; out.String() != want {
+		t.Errorf("the demo says %q, want %q", out.String(), want)
 	}
 }
 

@@ -50,7 +50,7 @@ func (d *demo) cutPower(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.showStatus(ctx); err != nil {
+	if err := d.showMoved(ctx); err != nil {
 		return err
 	}
 	d.line("", "")
@@ -111,6 +111,29 @@ func (d *demo) awaitResolved(ctx context.Context) (*v1alpha1.HostIncident, error
 		why += fmt.Sprintf(": incident %s is blocked: %s", last.Name, c.Message)
 	}
 	return nil, errors.Join(errors.New(why), d.showStatus(context.WithoutCancel(ctx)))
+}
+
+// showMoved shows the status once the app has noticed that its incident is resolved.
+func (d *demo) showMoved(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	app, err := d.cluster.AwaitGuard(ctx, "the app to show its new host", func(g *v1alpha1.GuardedStatefulApp) bool { return g.Status.Incident == "" })
+	if err != nil {
+		return err
+	}
+	if err := d.showStatus(ctx); err != nil {
+		return err
+	}
+	d.explainForecast(app.Status.IfHostDies)
+	return nil
+}
+
+// explainForecast says what StaysHeld means beside a ledger that has just moved.
+func (t *printer) explainForecast(f *v1alpha1.Forecast) {
+	if f != nil && f.OnlyIfHung {
+		t.line("", "")
+		t.say(fmt.Sprintf("StaysHeld is the forecast for a further failure, of %s, and holds only for a hang: %s.", f.Host, f.Message))
+	}
 }
 
 // progress returns lines that describe an incident. A line does not change once it is there.

@@ -13,6 +13,18 @@ tests:
       exp_annotations:
         summary: App shop/ledger would not come back if its node died (PreventedByNeighbour).
         description: The field status.ifHostDies of the app says why.
+- name: says that it holds only for a hang
+  interval: 1m
+  input_series:
+  - {series: 'holdfast_if_host_dies{namespace="shop",app="ledger",mode="Enforce",outcome="StaysHeld",reason="NoContrast",only_if_hung="true"}', values: '1x40'}
+  alert_rule_test:
+  - eval_time: 35m
+    alertname: HoldfastAppWouldStayDown
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: shop, app: ledger, reason: NoContrast, only_if_hung: "true"}
+      exp_annotations:
+        summary: App shop/ledger would not come back if its node hung (NoContrast). This does not hold for a loss of power.
+        description: The field status.ifHostDies of the app says why.
 - name: is silent otherwise
   interval: 1m
   input_series:
