@@ -1,4 +1,5 @@
 # Each alert has a section in docs/runbooks/alerts.md and a test in test/packaging/alerts.
+# An alert about an app or an incident leaves the advice to its status, and ends with the command that shows it.
 # Every replica reports what the API says, so the rules take the max or min of them, never the sum.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -35,7 +36,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} have been held for 15 minutes.
-        description: Their node is in trouble, and nothing proves that they have stopped. {{ $value }} are held.
+        description: Their node is in trouble, and nothing proves that they have stopped. {{ $value }} are held. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodheld
     # Is an application affected now? Yes.
     - alert: HoldfastHeldPodDown
@@ -45,7 +46,7 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and do not serve.
-        description: They neither serve nor move to another node. {{ $value }} are down.
+        description: They neither serve nor move to another node. {{ $value }} are down. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpoddown
     # Is an application affected now? Yes.
     - alert: HoldfastHeldPodWithoutTraffic
@@ -54,7 +55,7 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and get no traffic although they answer.
-        description: Repair the kubelet of their node, or give the app mode Enforce and onKubeletFailure.traffic Keep.
+        description: The kubelet of their node does not report. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpodwithouttraffic
     # Is an application affected now? Only if a node fails.
     - alert: HoldfastAppNotProtected
@@ -63,7 +64,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: App {{ $labels.namespace }}/{{ $labels.app }} is in mode Enforce, but is not protected.
-        description: Its pods may get a second writer, or not move when their node dies. Its condition Protected says why.
+        description: Its pods may get a second writer, or not move when their node dies. Its condition Protected says why. To read it, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnotprotected
     # Is an application affected now? Yes.
     - alert: HoldfastAppNotHealthy
@@ -76,7 +77,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: App {{ $labels.namespace }}/{{ $labels.app }} has not been healthy for ten minutes.
-        description: A pod fails its probes, or does not start. The app's condition ApplicationHealthy says more.
+        description: A pod fails its probes, or does not start. The app's condition ApplicationHealthy says more. To read it, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnothealthy
     # Is an application affected now? Only if a node fails.
     - alert: HoldfastAppWouldStayDown
@@ -89,7 +90,7 @@ spec:
           App {{ $labels.namespace }}/{{ $labels.app }} would not come back if its node
           {{ if $labels.only_if_hung }}hung{{ else }}died{{ end }} ({{ $labels.reason }}).
           {{- if $labels.only_if_hung }} This does not hold for a loss of power.{{ end }}
-        description: The field status.ifHostDies of the app says why.
+        description: The field status.ifHostDies of the app says why. To read it, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappwouldstaydown
     # Is an application affected now? Often.
     - alert: HoldfastIncidentBlocked
@@ -99,7 +100,7 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: The incident of node {{ $labels.node }} waits for a person ({{ $labels.reason }}).
-        description: HostIncident {{ $labels.incident }} does not go on by itself.
+        description: The incident does not go on by itself. To see what to do, run kubectl describe hi {{ $labels.incident }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{ $labels.reason | toLower }}
     # Is an application affected now? Often.
     - alert: HoldfastWritesFail
@@ -118,7 +119,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: Node {{ $labels.node }} does not come back without a person ({{ $labels.reason }}).
-        description: The condition Blocked of HostIncident {{ $labels.incident }} says what to do.
+        description: Its applications may be serving. To see what to do, run kubectl describe hi {{ $labels.incident }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{ $labels.reason | toLower }}
     # Is an application affected now? Yes.
     - alert: HoldfastPodCannotEnd
@@ -127,7 +128,7 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: A pod of {{ $labels.namespace }}/{{ $labels.app }} cannot leave its node.
-        description: The node's path to the storage probably hangs. Switching the node off moves the pod safely.
+        description: The node's path to the storage probably hangs. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodcannotend
     # Is an application affected now? Only if a node fails.
     - alert: HoldfastDryRunsRefused
@@ -136,7 +137,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: The cluster refuses writes that a failover of {{ $labels.namespace }}/{{ $labels.app }} needs.
-        description: The app's finding WriteRefused names the webhook or policy, and the remedy.
+        description: The app's finding WriteRefused names the webhook or policy, and the remedy. To read it, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastdryrunsrefused
     # Is an application affected now? No, but a node may be off.
     - alert: HoldfastDrillFailed
@@ -162,7 +163,7 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: The fence budget is spent.
-        description: '{{ $value }} nodes were powered off within the window. Until it has passed, Holdfast fences only nodes that are off already.'
+        description: '{{ $value }} nodes were powered off within the window. Until it has passed, Holdfast fences only nodes that are off already. To see whether an incident waits, run kubectl get hi -o wide'
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfencebudgetspent
     # Is an application affected now? At each fence.
     - alert: HoldfastNodeFencedRepeatedly
@@ -180,7 +181,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: 'Fenced nodes that have not come back: {{ $value }}.'
-        description: Holdfast has switched them off and moved their applications. They take no new pods until they are repaired or their Nodes are deleted.
+        description: Holdfast has switched them off and moved their applications. They take no new pods. To see what to do, run kubectl get hi -o wide
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostoutofservice
     # Is an application affected now? Only if the node hangs.
     - alert: HoldfastHostNotObservable
@@ -231,7 +232,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: App {{ $labels.namespace }}/{{ $labels.app }} would no longer move if its node died together with its BMC.
-        description: It would have within the last week. The field status.ifHostGoesDark of the app says what is missing.
+        description: It would have within the last week. The field status.ifHostGoesDark of the app says what is missing. To read it, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfallbacklost
     # Is an application affected now? Possibly.
     - alert: HoldfastControllerFails

@@ -53,7 +53,8 @@ spec:
     - alert: HoldfastPodHeld
       annotations:
         description: Their node is in trouble, and nothing proves that they have stopped.
-          {{ $value }} are held.
+          {{ $value }} are held. To see what to do, run kubectl describe gsa {{ $labels.app
+          }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodheld
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} have been held
           for 15 minutes.
@@ -64,7 +65,8 @@ spec:
     - alert: HoldfastHeldPodDown
       annotations:
         description: They neither serve nor move to another node. {{ $value }} are
-          down.
+          down. To see what to do, run kubectl describe gsa {{ $labels.app }} -n {{
+          $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpoddown
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and do
           not serve.
@@ -74,8 +76,8 @@ spec:
         severity: critical
     - alert: HoldfastHeldPodWithoutTraffic
       annotations:
-        description: Repair the kubelet of their node, or give the app mode Enforce
-          and onKubeletFailure.traffic Keep.
+        description: The kubelet of their node does not report. To see what to do,
+          run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastheldpodwithouttraffic
         summary: Pods of {{ $labels.namespace }}/{{ $labels.app }} are held, and get
           no traffic although they answer.
@@ -86,7 +88,8 @@ spec:
     - alert: HoldfastAppNotProtected
       annotations:
         description: Its pods may get a second writer, or not move when their node
-          dies. Its condition Protected says why.
+          dies. Its condition Protected says why. To read it, run kubectl describe
+          gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnotprotected
         summary: App {{ $labels.namespace }}/{{ $labels.app }} is in mode Enforce,
           but is not protected.
@@ -97,7 +100,8 @@ spec:
     - alert: HoldfastAppNotHealthy
       annotations:
         description: A pod fails its probes, or does not start. The app's condition
-          ApplicationHealthy says more.
+          ApplicationHealthy says more. To read it, run kubectl describe gsa {{ $labels.app
+          }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappnothealthy
         summary: App {{ $labels.namespace }}/{{ $labels.app }} has not been healthy
           for ten minutes.
@@ -109,7 +113,8 @@ spec:
         severity: warning
     - alert: HoldfastAppWouldStayDown
       annotations:
-        description: The field status.ifHostDies of the app says why.
+        description: The field status.ifHostDies of the app says why. To read it,
+          run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappwouldstaydown
         summary: App {{ $labels.namespace }}/{{ $labels.app }} would not come back
           if its node {{ if $labels.only_if_hung }}hung{{ else }}died{{ end }} ({{
@@ -122,7 +127,8 @@ spec:
         severity: warning
     - alert: HoldfastIncidentBlocked
       annotations:
-        description: HostIncident {{ $labels.incident }} does not go on by itself.
+        description: The incident does not go on by itself. To see what to do, run
+          kubectl describe hi {{ $labels.incident }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{
           $labels.reason | toLower }}
         summary: The incident of node {{ $labels.node }} waits for a person ({{ $labels.reason
@@ -145,8 +151,8 @@ spec:
         severity: critical
     - alert: HoldfastHostNeedsRepair
       annotations:
-        description: The condition Blocked of HostIncident {{ $labels.incident }}
-          says what to do.
+        description: Its applications may be serving. To see what to do, run kubectl
+          describe hi {{ $labels.incident }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/blocked.md#{{
           $labels.reason | toLower }}
         summary: Node {{ $labels.node }} does not come back without a person ({{ $labels.reason
@@ -158,8 +164,8 @@ spec:
         severity: warning
     - alert: HoldfastPodCannotEnd
       annotations:
-        description: The node's path to the storage probably hangs. Switching the
-          node off moves the pod safely.
+        description: The node's path to the storage probably hangs. To see what to
+          do, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpodcannotend
         summary: A pod of {{ $labels.namespace }}/{{ $labels.app }} cannot leave its
           node.
@@ -170,7 +176,8 @@ spec:
     - alert: HoldfastDryRunsRefused
       annotations:
         description: The app's finding WriteRefused names the webhook or policy, and
-          the remedy.
+          the remedy. To read it, run kubectl describe gsa {{ $labels.app }} -n {{
+          $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastdryrunsrefused
         summary: The cluster refuses writes that a failover of {{ $labels.namespace
           }}/{{ $labels.app }} needs.
@@ -201,7 +208,8 @@ spec:
     - alert: HoldfastFenceBudgetSpent
       annotations:
         description: '{{ $value }} nodes were powered off within the window. Until
-          it has passed, Holdfast fences only nodes that are off already.'
+          it has passed, Holdfast fences only nodes that are off already. To see whether
+          an incident waits, run kubectl get hi -o wide'
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfencebudgetspent
         summary: The fence budget is spent.
       expr: (max(holdfast_fence_budget_used) >= max(holdfast_fence_budget_allowed))
@@ -220,7 +228,7 @@ spec:
     - alert: HoldfastHostOutOfService
       annotations:
         description: Holdfast has switched them off and moved their applications.
-          They take no new pods until they are repaired or their Nodes are deleted.
+          They take no new pods. To see what to do, run kubectl get hi -o wide
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostoutofservice
         summary: 'Fenced nodes that have not come back: {{ $value }}.'
       expr: max(holdfast_open_incidents{step="Resolved"}) > 0
@@ -270,7 +278,8 @@ spec:
     - alert: HoldfastFallbackLost
       annotations:
         description: It would have within the last week. The field status.ifHostGoesDark
-          of the app says what is missing.
+          of the app says what is missing. To read it, run kubectl describe gsa {{
+          $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastfallbacklost
         summary: App {{ $labels.namespace }}/{{ $labels.app }} would no longer move
           if its node died together with its BMC.

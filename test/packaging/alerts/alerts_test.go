@@ -108,6 +108,28 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 	}
 }
 
+func TestAlertsAboutAnAppOrAnIncidentEndWithItsStatus(t *testing.T) {
+	for about, command := range map[string]string{
+		`by \([^)]*\bapp\b`:                                  "kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}",
+		`by \([^)]*\bincident\b`:                             "kubectl describe hi {{ $labels.incident }}",
+		`holdfast_open_incidents|holdfast_fence_budget_used`: "kubectl get hi -o wide",
+	} {
+		isAbout, found := regexp.MustCompile(about), false
+		for _, r := range installed(t).Groups[0].Rules {
+			if !isAbout.MatchString(r.Expr) {
+				continue
+			}
+			found = true
+			if text := r.Annotations["description"]; !strings.HasSuffix(text, command) || strings.Count(text, "kubectl") != 1 {
+				t.Errorf("%s does not end with the one command %s: %s", r.Alert, command, text)
+			}
+		}
+		if !found {
+			t.Errorf("no alert's expression matches %s", about)
+		}
+	}
+}
+
 // TestNamesOfMetrics checks that the manager exports the metrics that the alerts use.
 func TestNamesOfMetrics(t *testing.T) {
 	descriptions := make(chan *prometheus.Desc, 100)

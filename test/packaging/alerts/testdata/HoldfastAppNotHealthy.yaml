@@ -14,11 +14,11 @@ tests:
     - exp_labels: {severity: warning, namespace: shop, app: ledger}
       exp_annotations:
         summary: App shop/ledger has not been healthy for ten minutes.
-        description: A pod fails its probes, or does not start. The app's condition ApplicationHealthy says more.
+        description: A pod fails its probes, or does not start. The app's condition ApplicationHealthy says more. To read it, run kubectl describe gsa ledger -n shop
     - exp_labels: {severity: warning, namespace: shop, app: queue}
       exp_annotations:
         summary: App shop/queue has not been healthy for ten minutes.
-        description: A pod fails its probes, or does not start. The app's condition ApplicationHealthy says more.
+        description: A pod fails its probes, or does not start. The app's condition ApplicationHealthy says more. To read it, run kubectl describe gsa queue -n shop
 - name: is silent otherwise
   interval: 1m
   input_series:

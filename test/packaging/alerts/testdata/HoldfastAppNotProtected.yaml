@@ -13,7 +13,7 @@ tests:
     - exp_labels: {severity: warning, namespace: shop, app: ledger}
       exp_annotations:
         summary: App shop/ledger is in mode Enforce, but is not protected.
-        description: Its pods may get a second writer, or not move when their node dies. Its condition Protected says why.
+        description: Its pods may get a second writer, or not move when their node dies. Its condition Protected says why. To read it, run kubectl describe gsa ledger -n shop
 - name: is silent otherwise
   interval: 1m
   input_series:

@@ -12,7 +12,7 @@ tests:
     - exp_labels: {severity: warning, namespace: shop, app: ledger, reason: PreventedByNeighbour}
       exp_annotations:
         summary: App shop/ledger would not come back if its node died (PreventedByNeighbour).
-        description: The field status.ifHostDies of the app says why.
+        description: The field status.ifHostDies of the app says why. To read it, run kubectl describe gsa ledger -n shop
 - name: says that it holds only for a hang
   interval: 1m
   input_series:
@@ -24,7 +24,7 @@ tests:
     - exp_labels: {severity: warning, namespace: shop, app: ledger, reason: NoContrast, only_if_hung: "true"}
       exp_annotations:
         summary: App shop/ledger would not come back if its node hung (NoContrast). This does not hold for a loss of power.
-        description: The field status.ifHostDies of the app says why.
+        description: The field status.ifHostDies of the app says why. To read it, run kubectl describe gsa ledger -n shop
 - name: is silent otherwise
   interval: 1m
   input_series:

@@ -13,7 +13,7 @@ tests:
     - exp_labels: {severity: warning, namespace: shop, app: db}
       exp_annotations:
         summary: The cluster refuses writes that a failover of shop/db needs.
-        description: The app's finding WriteRefused names the webhook or policy, and the remedy.
+        description: The app's finding WriteRefused names the webhook or policy, and the remedy. To read it, run kubectl describe gsa db -n shop
 - name: is silent for a short refusal, and for an app that is only observed
   interval: 1m
   input_series:

@@ -13,7 +13,7 @@ tests:
     - exp_labels: {severity: warning, namespace: shop, app: db}
       exp_annotations:
         summary: App shop/db would no longer move if its node died together with its BMC.
-        description: It would have within the last week. The field status.ifHostGoesDark of the app says what is missing.
+        description: It would have within the last week. The field status.ifHostGoesDark of the app says what is missing. To read it, run kubectl describe gsa db -n shop
 - name: is silent otherwise
   interval: 1m
   input_series:

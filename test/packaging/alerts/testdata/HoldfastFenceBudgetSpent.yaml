@@ -13,7 +13,7 @@ tests:
     - exp_labels: {severity: critical}
       exp_annotations:
         summary: The fence budget is spent.
-        description: 2 nodes were powered off within the window. Until it has passed, Holdfast fences only nodes that are off already.
+        description: '2 nodes were powered off within the window. Until it has passed, Holdfast fences only nodes that are off already. To see whether an incident waits, run kubectl get hi -o wide'
 - name: is silent while one is left
   interval: 1m
   input_series:

@@ -13,7 +13,7 @@ tests:
     - exp_labels: {severity: critical, namespace: shop, app: ledger}
       exp_annotations:
         summary: Pods of shop/ledger are held, and do not serve.
-        description: They neither serve nor move to another node. 1 are down.
+        description: They neither serve nor move to another node. 1 are down. To see what to do, run kubectl describe gsa ledger -n shop
 - name: is silent during a failover
   interval: 1m
   input_series:

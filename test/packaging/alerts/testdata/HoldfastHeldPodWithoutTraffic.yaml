@@ -12,7 +12,7 @@ tests:
     - exp_labels: {severity: critical, namespace: shop, app: ledger}
       exp_annotations:
         summary: Pods of shop/ledger are held, and get no traffic although they answer.
-        description: Repair the kubelet of their node, or give the app mode Enforce and onKubeletFailure.traffic Keep.
+        description: The kubelet of their node does not report. To see what to do, run kubectl describe gsa ledger -n shop
 - name: is silent otherwise
   interval: 1m
   input_series:

@@ -13,7 +13,7 @@ tests:
     - exp_labels: {severity: warning, incident: host-3-a-1, node: host-3, reason: HostStaysOff}
       exp_annotations:
         summary: Node host-3 does not come back without a person (HostStaysOff).
-        description: The condition Blocked of HostIncident host-3-a-1 says what to do.
+        description: Its applications may be serving. To see what to do, run kubectl describe hi host-3-a-1
 - name: is silent for an application without a successor, which is critical
   interval: 1m
   input_series:

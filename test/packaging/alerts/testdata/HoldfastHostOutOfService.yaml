@@ -16,7 +16,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: 'Fenced nodes that have not come back: 1.'
-        description: Holdfast has switched them off and moved their applications. They take no new pods until they are repaired or their Nodes are deleted.
+        description: Holdfast has switched them off and moved their applications. They take no new pods. To see what to do, run kubectl get hi -o wide
 - name: is silent while a host is being fenced
   interval: 1m
   input_series:

@@ -13,7 +13,7 @@ tests:
     - exp_labels: {severity: critical, incident: host-3-a-1, node: host-3, reason: AwaitingApproval}
       exp_annotations:
         summary: The incident of node host-3 waits for a person (AwaitingApproval).
-        description: HostIncident host-3-a-1 does not go on by itself.
+        description: The incident does not go on by itself. To see what to do, run kubectl describe hi host-3-a-1
 - name: is silent when it goes on within a minute
   interval: 1m
   input_series:

@@ -13,7 +13,7 @@ tests:
     - exp_labels: {severity: critical, namespace: shop, app: db}
       exp_annotations:
         summary: A pod of shop/db cannot leave its node.
-        description: The node's path to the storage probably hangs. Switching the node off moves the pod safely.
+        description: The node's path to the storage probably hangs. To see what to do, run kubectl describe gsa db -n shop
 - name: is silent when the pod ends or its host is fenced soon
   interval: 1m
   input_series:

@@ -14,7 +14,7 @@ tests:
     - exp_labels: {severity: warning, namespace: shop, app: ledger}
       exp_annotations:
         summary: Pods of shop/ledger have been held for 15 minutes.
-        description: Their node is in trouble, and nothing proves that they have stopped. 2 are held.
+        description: Their node is in trouble, and nothing proves that they have stopped. 2 are held. To see what to do, run kubectl describe gsa ledger -n shop
 - name: is silent when the host comes back in time
   interval: 1m
   input_series:
