@@ -92,6 +92,14 @@ spec:
           {{- if $labels.only_if_hung }} This does not hold for a loss of power.{{ end }}
         description: The field status.ifHostDies of the app says why. To read it, run kubectl describe gsa {{ $labels.app }} -n {{ $labels.namespace }}
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastappwouldstaydown
+    # Is an application affected now? Yes, its data is at risk.
+    - alert: HoldfastPossibleSecondWriter
+      expr: max by (incident, node) (holdfast_proof_refuted) > 0
+      labels: {severity: critical}
+      annotations:
+        summary: Node {{ $labels.node }} was declared dead but runs, so two pods may write to one volume.
+        description: Data can be damaged for as long as the node runs. To see what to do, run kubectl describe hi {{ $labels.incident }}
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpossiblesecondwriter
     # Is an application affected now? Often.
     - alert: HoldfastIncidentBlocked
       # HoldfastHostNeedsRepair has the reasons for which no application need be down.

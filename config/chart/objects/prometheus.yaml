@@ -125,6 +125,16 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: HoldfastPossibleSecondWriter
+      annotations:
+        description: Data can be damaged for as long as the node runs. To see what
+          to do, run kubectl describe hi {{ $labels.incident }}
+        runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfastpossiblesecondwriter
+        summary: Node {{ $labels.node }} was declared dead but runs, so two pods may
+          write to one volume.
+      expr: max by (incident, node) (holdfast_proof_refuted) > 0
+      labels:
+        severity: critical
     - alert: HoldfastIncidentBlocked
       annotations:
         description: The incident does not go on by itself. To see what to do, run

@@ -65,6 +65,8 @@ var (
 	hostVerdict   = describe("host_verdict",
 		"1 for each open incident. The verdict is Holdfast's current conclusion about the node.", "node", "verdict", "incident")
 	incidentBlocked = describe("incident_blocked", "1 for each open incident that needs a person.", "incident", "node", "reason")
+	proofRefuted    = describe("proof_refuted",
+		"1 for each open incident whose node has shown life after its proof, so that a volume may have two writers.", "incident", "node")
 
 	fenceDeviceReady = describe("fence_device_ready", "1 if Holdfast could fence the node now, otherwise 0.", "profile", "node")
 	hostObservable   = describe("host_observable",

@@ -195,3 +195,21 @@ holdfast_host_observable{node="host-2"} 1
 		t.Error(err)
 	}
 }
+
+func TestProofRefutedLastsWhileTheIncidentIsOpen(t *testing.T) {
+	of := func(node string, step v1alpha1.IncidentStep, refuted metav1.ConditionStatus) *v1alpha1.HostIncident {
+		return &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: node + "-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: node},
+			Status: v1alpha1.HostIncidentStatus{Step: step, Conditions: []metav1.Condition{{Type: v1alpha1.ConditionProofRefuted, Status: refuted}}}}
+	}
+	c := collector(t, of("a", v1alpha1.StepRecovering, metav1.ConditionTrue), of("b", v1alpha1.StepResolved, metav1.ConditionTrue),
+		of("c", v1alpha1.StepResolved, metav1.ConditionFalse), of("d", v1alpha1.StepClosed, metav1.ConditionTrue), of("e", v1alpha1.StepRetired, metav1.ConditionTrue))
+	want := `
+# HELP holdfast_proof_refuted 1 for each open incident whose node has shown life after its proof, so that a volume may have two writers.
+# TYPE holdfast_proof_refuted gauge
+holdfast_proof_refuted{incident="a-1",node="a"} 1
+holdfast_proof_refuted{incident="b-1",node="b"} 1
+`
+	if err := testutil.CollectAndCompare(c, strings.NewReader(want), "holdfast_proof_refuted"); err != nil {
+		t.Error(err)
+	}
+}

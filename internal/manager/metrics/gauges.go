@@ -142,6 +142,9 @@ func (o *objects) incidents(send sender) {
 		if blocked != nil && blocked.Status == metav1.ConditionTrue {
 			send(incidentBlocked, 1, h.Name, h.Spec.NodeName, blocked.Reason)
 		}
+		if meta.IsStatusConditionTrue(h.Status.Conditions, v1alpha1.ConditionProofRefuted) {
+			send(proofRefuted, 1, h.Name, h.Spec.NodeName)
+		}
 	}
 	for _, step := range openSteps {
 		send(openIncidents, float64(open[step]), string(step))
