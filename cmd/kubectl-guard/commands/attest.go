@@ -13,11 +13,14 @@ import (
 
 	"github.com/spf13/cobra"
 	authenticationv1 "k8s.io/api/authentication/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // attestation has the flags of attest.
@@ -35,7 +38,9 @@ func newAttest(sh *shell) *cobra.Command {
 		Short: "State that a node is dead, where no fence device can prove it",
 		Long: `State that a node is dead, where no fence device can prove it. If you are wrong, two writers run.
 
-First see for yourself that the machine has no power and will get none. A node that nobody can reach is not dead.`,
+First see for yourself that the machine has no power and will get none. A node that nobody can reach is not dead.
+
+The command also succeeds if the attestation cannot count, for example because of minimumProof. Its last line then says why.`,
 		Example:           `  kubectl guard attest node-3 --override --reason "Power supply burnt, both cords pulled at 14:05, ticket 4711"`,
 		ValidArgsFunction: sh.complete((*cluster.State).Hosts),
 	}
@@ -45,7 +50,7 @@ First see for yourself that the machine has no power and will get none. A node t
 	cmd.Flags().StringVar(&a.returnedAs, "returned-as", "", "the Node as which the same machine has registered after a reboot; the machine then stays on")
 	cmd.Flags().BoolVar(&a.override, "override", false, "count for this incident whatever minimumProof says; needs the verb override, as in the ClusterRole holdfast-on-call")
 	cmd.Flags().DurationVar(&a.expires, "expires", time.Hour, "how long this counts, from 1m to 24h")
-	return sh.newChange(cmd, func(_ *cobra.Command, c *cluster.Cluster, s *cluster.State, name string) (*change, error) {
+	return sh.newChange(cmd, func(cmd *cobra.Command, c *cluster.Cluster, s *cluster.State, name string) (*change, error) {
 		h, err := s.FindIncident(name)
 		if err != nil {
 			return nil, err
@@ -53,7 +58,7 @@ First see for yourself that the machine has no power and will get none. A node t
 		if err := a.check(h); err != nil {
 			return nil, err
 		}
-		return a.plan(c, h), nil
+		return a.plan(cmd.Context(), c, h), nil
 	})
 }
 
@@ -76,7 +81,7 @@ func (a attestation) check(h *v1alpha1.HostIncident) error {
 	return nil
 }
 
-func (a attestation) plan(c *cluster.Cluster, h *v1alpha1.HostIncident) *change {
+func (a attestation) plan(ctx context.Context, c *cluster.Cluster, h *v1alpha1.HostIncident) *change {
 	says := []string{
 		fmt.Sprintf("You state that node %s is dead, in its boot %s.", h.Spec.NodeName, h.Spec.BootID),
 		"These pods then start elsewhere, and if the machine still runs, two writers damage their volumes: " + podsOf(h),
@@ -88,23 +93,33 @@ func (a attestation) plan(c *cluster.Cluster, h *v1alpha1.HostIncident) *change 
 			"These pods then start elsewhere, and if that node is a clone and the first machine still runs, two writers damage their volumes: " + podsOf(h),
 		}
 	}
-	if why := a.aboutMinimumProof(h); why != "" {
-		says = append(says, why)
+	if s := cluster.RefusesAttestations(h); s != nil && a.override {
+		says = append(says, fmt.Sprintf("For this incident, it overrides minimumProof: %s of %s.", s.Value, strings.Join(s.By, ", ")))
 	}
-	return &change{says: says, answer: h.Spec.NodeName, action: cluster.ActionAttest, done: "attested; kubectl guard status shows what follows",
+	done := "attested; kubectl guard status shows what follows"
+	if why := a.whyNotCounted(ctx, c, h); why != "" {
+		says = append(says, "It cannot count "+why)
+		done = "attested, but it cannot count " + why
+	}
+	return &change{says: says, answer: h.Spec.NodeName, action: cluster.ActionAttest, done: done,
 		do: func(ctx context.Context) error { return a.create(ctx, c, h) }}
 }
 
-// aboutMinimumProof says what that setting means for the attestation, if it asks for more.
-func (a attestation) aboutMinimumProof(h *v1alpha1.HostIncident) string {
-	switch s := cluster.RefusesAttestations(h); {
-	case s == nil || a.machineRemoved || a.confirmsOff != "": // these count whatever the settings are
-		return ""
-	case a.override:
-		return fmt.Sprintf("For this incident, it overrides minimumProof: %s of %s.", s.Value, strings.Join(s.By, ", "))
-	default:
-		return fmt.Sprintf("It does not count yet: minimumProof is %s, by %s. Add --override, or set Attested in each app that is to move, and in the node's FencingProfile.", s.Value, strings.Join(s.By, ", "))
+// whyNotCounted completes the words "it cannot count". It is empty if nothing is known that waiting would not change.
+func (a attestation) whyNotCounted(ctx context.Context, c *cluster.Cluster, h *v1alpha1.HostIncident) string {
+	next := "To see what to do, run kubectl describe hi " + h.Name
+	if (evidence.Journal{Distrusted: h.Status.Distrusted}).AttestationRefuted() {
+		return "in this incident, because the node showed life after an earlier attestation. " + next
 	}
+	if a.returnedAs == "" && apierrors.IsNotFound(c.Get(ctx, client.ObjectKey{Name: h.Spec.NodeName}, &corev1.Node{})) {
+		return "while Node " + h.Spec.NodeName + " does not exist. " + next
+	}
+	despiteSettings := a.override || a.machineRemoved || a.confirmsOff != ""
+	if s := cluster.RefusesAttestations(h); s != nil && !despiteSettings {
+		return fmt.Sprintf("where minimumProof is %s, as set by %s. Add --override, or set Attested in each app that is to move, and in the node's FencingProfile.",
+			s.Value, strings.Join(s.By, ", "))
+	}
+	return ""
 }
 
 func (a attestation) create(ctx context.Context, c *cluster.Cluster, h *v1alpha1.HostIncident) error {

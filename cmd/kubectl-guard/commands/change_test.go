@@ -4,17 +4,21 @@
 package commands
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
 
 // annotation reads an object again and returns an annotation of it.
@@ -99,13 +103,51 @@ func TestAttest(t *testing.T) {
 	}
 }
 
-func TestAttestationThatDoesNotCount(t *testing.T) {
-	h := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Settings: []v1alpha1.DecidedSetting{{Setting: "onHostLoss.minimumProof", Value: "PowerOff", By: []string{"shop/a"}}}}}
-	if got := (attestation{}).aboutMinimumProof(h); !strings.Contains(got, "minimumProof is PowerOff, by shop/a") {
-		t.Errorf("got %q", got)
+func TestLastLineOfAttestSaysIfItCannotCount(t *testing.T) {
+	const counts, cannot = "attested; kubectl guard status", "attested, but it cannot count "
+	demands := func(proof string) func(*bench) error {
+		return func(b *bench) error {
+			b.objects.Incident.Status.Settings = []v1alpha1.DecidedSetting{{Setting: "onHostLoss.minimumProof", Value: proof, By: []string{"shop/a"}}}
+			return b.client.Update(b.t.Context(), b.objects.Incident)
+		}
 	}
-	if got := (attestation{machineRemoved: true}).aboutMinimumProof(h); got != "" {
-		t.Errorf("a removed machine counts always, but: %q", got)
+	distrusts := func(method string) func(*bench) error {
+		return func(b *bench) error {
+			b.objects.Incident.Status.Distrusted = []string{method}
+			return b.client.Update(b.t.Context(), b.objects.Incident)
+		}
+	}
+	for name, c := range map[string]struct {
+		change      func(*bench) error
+		flags, last string
+	}{
+		"the apps accept attestations":       {demands("Attested"), "", counts},
+		"an app asks for more":               {demands("PowerOff"), "", cannot + "where minimumProof is PowerOff, as set by shop/a. Add --override"},
+		"a renamed node needs that too":      {demands("PowerOff"), "--returned-as node-9", cannot + "where minimumProof is PowerOff"},
+		"an override sets that aside":        {demands("PowerOff"), "--override", counts},
+		"a removed machine is proof enough":  {demands("PowerOff"), "--machine-removed", counts},
+		"an earlier attestation was refuted": {distrusts(evidence.ProofAttested.Method()), "--override", cannot + "in this incident"},
+		"only a device was refuted":          {distrusts("bmc"), "--override", counts},
+		"the Node was deleted": {func(b *bench) error { return b.client.Delete(b.t.Context(), b.node()) },
+			"--machine-removed", cannot + "while Node node-3 does not exist"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, "device bmc says Unreadable", "host hangs")
+			if err := c.change(b); err != nil {
+				t.Fatal(err)
+			}
+			b.client = interceptor.NewClient(b.client, interceptor.Funcs{Create: func(ctx context.Context, api client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+				if _, asksForUser := o.(*authenticationv1.SelfSubjectReview); asksForUser {
+					return nil
+				}
+				return api.Create(ctx, o, opts...)
+			}})
+			b.expect(0, "attest node-3 --yes --reason both-cords-pulled-at-14:05 "+c.flags)
+			lines := strings.Split(strings.TrimSpace(b.out), "\n")
+			if last := lines[len(lines)-1]; !strings.HasPrefix(last, c.last) {
+				t.Errorf("the last line is %q, want %q", last, c.last)
+			}
+		})
 	}
 }
 
