@@ -11,7 +11,7 @@ import (
 
 // heldEviction: A held pod cannot be evicted, so `kubectl drain` does not get past it.
 //
-// Remedy: An evictable pod may be evicted. Otherwise, wait until the hold ends.
+// Remedy: An evictable pod may be evicted. Otherwise, repair or reboot the node, which ends the hold.
 //
 // Implementation: An eviction does not carry the pod's labels, so the policy reads the names of held pods from an
 // annotation of the namespace.
@@ -19,8 +19,8 @@ var heldEviction = rule{
 	name:       "HeldEviction",
 	operations: on(create),
 	allow:      "variables.holdfast || variables.held.size() == 0",
-	message: "'evicting ' + variables.pod + ' is refused: it is held by HostIncident ' + variables.incident + ', its host is suspect and it may still " +
-		"be writing there. It is released once the host is back or proven off: kubectl get hi ' + variables.incident" +
+	message: "'evicting ' + variables.pod + ' is refused: it is held by HostIncident ' + variables.incident + ', and may still serve and write. " +
+		endsHold + "-n ' + variables.home" +
 		" + '. An eviction cannot be overridden. Only if you know that the pod has stopped, kubectl guard override deletes it'",
 }
 

@@ -12,7 +12,7 @@ import (
 // terminalPhases are the phases of a pod that has stopped for good.
 const terminalPhases = "['Failed', 'Succeeded']"
 
-// kubeletName returns an expression for the last sentence of a refusal that a kubelet with another name would get.
+// kubeletName returns an expression for a sentence in a refusal that a kubelet with another name would get.
 func kubeletName(node string) string {
 	return "'. Holdfast requires the kubelet to be the user system:node:' + " + node +
 		" + ' in the group system:nodes, and this request is from ' + request.userInfo.username"
@@ -35,7 +35,7 @@ var removalGradeDelete = rule{
 	operations: on(remove),
 	allow: "variables.holdfast || variables.ownKubelet || variables.neverRan || variables.stopped || !variables.removalGrade" +
 		" || variables.overridden",
-	message: "'removing ' + variables.pod + ' at once is refused: ' + variables.why + '. ' + " + ifWithoutGrace + " + variables.way" + ifFromKubelet,
+	message: "'removing ' + variables.pod + ' at once is refused: ' + variables.why" + ifFromKubelet + " + '. ' + " + ifWithoutGrace + " + variables.way",
 }
 
 // ifWithoutGrace is the remedy for a pod that even a plain delete would remove at once.
@@ -70,7 +70,7 @@ var terminalPhase = rule{
 	allow: "variables.holdfast || variables.ownKubelet || variables.neverRan || variables.stopped" +
 		" || !(has(object.status) && has(object.status.phase) && object.status.phase in " + terminalPhases + ") || variables.overridden",
 	message: "'phase ' + object.status.phase + ' of ' + variables.pod + ' is refused: only its own kubelet can say that it stopped; '" +
-		" + variables.why + '. ' + variables.way + " + kubeletName("variables.node"),
+		" + variables.why + " + kubeletName("variables.node") + " + '. ' + variables.way",
 }
 
 // stoppedContainers: The status of a guarded pod cannot be changed to say that the pod's containers have stopped.
@@ -86,7 +86,7 @@ var stoppedContainers = rule{
 		stillRunning("initContainerStatuses") + " && " + stillRunning("containerStatuses") + " && " + stillRunning("ephemeralContainerStatuses") +
 		") || variables.overridden",
 	message: "'container statuses of ' + variables.pod + ' that no longer run are refused: only its own kubelet can say that they stopped; '" +
-		" + variables.why + '. ' + variables.way + " + kubeletName("variables.node"),
+		" + variables.why + " + kubeletName("variables.node") + " + '. ' + variables.way",
 }
 
 // stillRunning returns an expression that is true if no container changes from running to stopped. A status that is
@@ -156,12 +156,12 @@ var podOverrideKey = rule{
 // heldDelete: A held pod cannot be deleted, not even gracefully.
 //
 // Remedy: The pod's own kubelet may complete a deletion that has already begun. Anybody may delete an evictable pod
-// with a grace period. Otherwise, wait until the hold ends.
+// with a grace period. Otherwise, repair or reboot the node, which ends the hold. The app's status has the next steps.
 var heldDelete = rule{
 	name:       "HeldDelete",
 	operations: on(remove),
 	allow:      "variables.holdfast || (variables.ownKubelet && has(oldObject.metadata.deletionTimestamp)) || variables.evictable || variables.overridden",
-	message:    "'deleting ' + variables.pod + ' is refused, gracefully too: ' + variables.why + '. ' + variables.way" + ifFromKubelet,
+	message:    "'deleting ' + variables.pod + ' is refused: ' + variables.why" + ifFromKubelet + " + '. ' + variables.way",
 }
 
 // bornHeld: A pod cannot be created with the label `guard.holdfast.dev/hold`. Only Holdfast decides which pods are
@@ -259,8 +259,9 @@ func newHeldPods(id Identity, stamp string) policy {
 
 // The commands in the refusals for pods name the namespace, because whoever gets such a refusal may have rights only there.
 const (
-	overrideCommand = "'kubectl guard override ' + variables.home + '/' + variables.name + ' --reason TEXT -n ' + variables.home + ', which needs the verb override on guardedstatefulapps'"
+	overrideCommand = "'kubectl guard override ' + variables.home + '/' + variables.name + ' --reason TEXT -n ' + variables.home"
 	whereToLook     = "'kubectl describe gsa -n ' + variables.home + ', or with rights in the whole cluster kubectl get hi'"
+	endsHold        = "Repairing or rebooting the node ends the hold. Next steps: kubectl describe gsa "
 )
 
 // podVariables returns the variables of the rules for pods. root is the pod to check: the stored one, or the new one on
@@ -285,11 +286,10 @@ func podVariables(id Identity, stamp, root string) []variable {
 		// A pod that has stopped is removed by any delete.
 		{"evictable", "variables.incident != '' && variables.incident == " + valueOf(root, "annotations", v1alpha1.AnnotationEvictable) + " && !variables.removalGrade && !variables.stopped"},
 		{"why", "variables.incident != ''" +
-			" ? 'it is held by HostIncident ' + variables.incident + ', its host ' + variables.node + ' is suspect and it may still be writing there'" +
+			" ? 'it is held by HostIncident ' + variables.incident + ', and may still serve and write on node ' + variables.node" +
 			" : 'it is guarded (app ' + variables.app + ') and may still be writing on host ' + variables.node"},
 		{"way", "variables.incident != ''" +
-			" ? 'If you know that it has stopped: ' + " + overrideCommand + " + '. " +
-			"Otherwise it is released once the host is back or proven off: ' + " + whereToLook + " + ' ' + variables.incident" +
+			" ? '" + endsHold + "' + variables.app + ' -n ' + variables.home + '. Last resort, if you know that the pod has stopped: ' + " + overrideCommand +
 			" : 'Delete it gracefully. If it does not end, or the host is dead, switch the host off, and Holdfast moves it safely: ' + " + whereToLook + " + '. " +
 			"To override, annotate the pod with " + v1alpha1.AnnotationOverride + "=<reason> and repeat; it needs the verb override on guardedstatefulapps ' + variables.app"},
 	}

@@ -51,8 +51,8 @@ var guardedMessage = []string{"/db-0", "guarded (app db)", "host node-1", "kubec
 var keysMessage = []string{"/db-0", "guarded (app db)", "instead of replacing it", "Observe"}
 
 // heldMessage is part of every refusal for a held pod.
-var heldMessage = []string{"/db-0", "held by HostIncident node-1-boot", "host node-1 is suspect", "kubectl get hi node-1-boot",
-	"kubectl guard override "}
+var heldMessage = []string{"/db-0", "held by HostIncident node-1-boot", "may still serve and write on node node-1",
+	"Repairing or rebooting the node ends the hold", "kubectl describe gsa db -n ", "kubectl guard override "}
 
 // sharedKubelet has one certificate for all nodes, as in RKE1. nameMessage is part of its refusals.
 var (
@@ -200,7 +200,7 @@ var evictionAttempts = map[string]attempt{
 	"eviction grace 0 works where nothing is guarded":          {scenario{unguarded: true}, alice, evictWithin(0), "", nil},
 	"an empty list of claims guards nothing":                   {scenario{unguarded: true, claims: " , "}, alice, evictWithin(0), "", nil},
 	"Holdfast may evict with grace 0":                          {scenario{claims: "db=data-db-*"}, holdfast, evictWithin(0), "", nil},
-	"a held pod cannot be evicted":                             {scenario{heldNames: "db-1=other, db-0=node-1-boot"}, alice, evict(nil), evictions + "HeldEviction", []string{"/db-0", "held by HostIncident node-1-boot", "kubectl get hi node-1-boot", "cannot be overridden"}},
+	"a held pod cannot be evicted":                             {scenario{heldNames: "db-1=other, db-0=node-1-boot"}, alice, evict(nil), evictions + "HeldEviction", []string{"/db-0", "held by HostIncident node-1-boot", "rebooting the node", "kubectl describe gsa -n ", "cannot be overridden"}},
 	"a held pod cannot be evicted with grace 0":                {scenario{heldNames: "db-0=node-1-boot", claims: "db=data-db-*"}, alice, evict(&metav1.DeleteOptions{GracePeriodSeconds: &noGrace}), evictions + "HeldEviction", []string{"held by HostIncident node-1-boot"}},
 	"a held pod whose incident is missing cannot be evicted":   {scenario{heldNames: "db-0"}, alice, evict(nil), evictions + "HeldEviction", nil},
 	"a held pod cannot be evicted with verb and annotation":    {scenario{heldNames: "db-0=node-1-boot", override: "off"}, overrider, evict(nil), evictions + "HeldEviction", []string{"kubectl guard override"}},
@@ -212,6 +212,26 @@ func TestGuardedPods(t *testing.T) { runAll(t, guardedPodAttempts) }
 func TestHeldPods(t *testing.T)    { runAll(t, heldPodAttempts) }
 func TestPodCreation(t *testing.T) { runAll(t, creationAttempts) }
 func TestEvictions(t *testing.T)   { runAll(t, evictionAttempts) }
+
+func TestRefusalForAHeldPodEndsWithTheOverride(t *testing.T) {
+	for name, a := range map[string]attempt{
+		"delete":                            {scenario: held, request: deletePod},
+		"force delete":                      {scenario: held, request: forceDelete},
+		"force delete of a terminating pod": {scenario: scenario{held: true, terminating: true}, request: forceDelete},
+		"a terminal phase":                  {scenario: held, request: patchStatus(failed)},
+		"stopped containers":                {scenario: held, request: patchStatus(noContainers)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := a.scenario.create(t.Context(), t)
+			err := a.request(t.Context(), alice.client(t), s)
+			end := strings.ReplaceAll("kubectl describe gsa db -n NS. Last resort, if you know that the pod has stopped: "+
+				"kubectl guard override NS/db-0 --reason TEXT -n NS", "NS", s.namespace)
+			if err == nil || !strings.HasSuffix(err.Error(), end) {
+				t.Errorf("the refusal does not end with %q: %v", end, err)
+			}
+		})
+	}
+}
 
 func runAll(t *testing.T, attempts map[string]attempt) {
 	ctx := withPolicies(t)

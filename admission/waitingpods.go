@@ -75,7 +75,7 @@ var gateRemoval = rule{
 	operations: on(update),
 	allow:      "variables.holdfast || variables.lifted.size() == 0 || variables.overridden",
 	message: "'lifting gate ' + variables.lifted.join(', ') + ' of ' + variables.pod + ' is refused: a pod on another host may still be writing to a claim that " +
-		"it names. If you know that none is: ' + " + overrideCommand + " + '. " +
+		"it names. If you know that none is: ' + " + overrideCommand + " + ', which needs the verb override on guardedstatefulapps. " +
 		"Otherwise Holdfast lifts the gate once it has seen that: ' + " + whereToLook,
 }
 

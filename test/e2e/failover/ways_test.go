@@ -56,7 +56,7 @@ func (s *scenario) kubectlFunc(args ...string) func() error {
 
 // bypassesWhileHeld are refused while the pod is held. They include graceful deletes.
 func bypassesWhileHeld(s *scenario, hi *v1alpha1.HostIncident) []bypass {
-	held := []string{"refused", "held by HostIncident " + hi.Name, "may still be writing", "kubectl get hi " + hi.Name}
+	held := []string{"refused", "held by HostIncident " + hi.Name, "may still serve and write", "kubectl describe gsa "}
 	override := append(slices.Clone(held), "kubectl guard override")
 	ways := []bypass{
 		{"kubectl drain", s.kubectlFunc("drain", s.host.Name(), "--pod-selector=app="+cluster.LedgerName, "--timeout=20s"), held},

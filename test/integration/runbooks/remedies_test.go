@@ -35,6 +35,8 @@ func TestTenantCanFollowTheRefusalsForPods(t *testing.T) {
 	self, err := os.Executable()
 	must(t, err)
 	must(t, holdfast.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant", Annotations: map[string]string{v1alpha1.AnnotationClaims: "db=data"}}}))
+	must(t, holdfast.Create(t.Context(), &v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "db"},
+		Spec: v1alpha1.GuardedStatefulAppSpec{WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "db"}}}))
 	for name, change := range map[string]func(*corev1.Pod){
 		"abrupt": func(p *corev1.Pod) { p.Spec.TerminationGracePeriodSeconds = new(int64(0)) },
 		"held":   func(p *corev1.Pod) { p.Labels[v1alpha1.LabelHold] = "node-1-boot" },
