@@ -192,7 +192,7 @@ func TestStatusSubresource(t *testing.T) {
 
 // columns are the contract of `kubectl get`. Names in lower case appear with -o wide only.
 var columns = map[string]string{
-	"guardedstatefulapps": "Name Workload Mode Protected Healthy Held Verdict Host Since Age If-Host-Dies proof fencing reason",
+	"guardedstatefulapps": "Name Workload Mode Protected Healthy Held Verdict Host Since Age If-Host-Dies proof fencing reason message",
 	"fencingprofiles":     "Name Hosts Ready Unready Last-Drill Age",
 	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked Host-Back Observe-Only next",
 	"hostattestations":    "Name Node Boot Expires-In Age reason",
@@ -201,20 +201,10 @@ var columns = map[string]string{
 }
 
 func TestPrinterColumns(t *testing.T) {
-	raw := discovery.NewDiscoveryClientForConfigOrDie(cluster.Config).RESTClient()
 	for resource, want := range columns {
 		t.Run(resource, func(t *testing.T) {
-			body, err := raw.Get().AbsPath("/apis/guard.holdfast.dev/v1alpha1", resource).
-				SetHeader("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io").DoRaw(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			table := metav1.Table{}
-			if err := json.Unmarshal(body, &table); err != nil {
-				t.Fatal(err)
-			}
 			var got []string
-			for _, c := range table.ColumnDefinitions {
+			for _, c := range tableOf(t, resource).ColumnDefinitions {
 				if c.Priority > 0 {
 					c.Name = strings.ToLower(c.Name)
 				}
@@ -225,6 +215,37 @@ func TestPrinterColumns(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLastWideColumnOfAnAppIsTheMessageOfReady(t *testing.T) {
+	create(t, object(t, validApp))
+	app := &v1alpha1.GuardedStatefulApp{}
+	get(t, "default/valid", app)
+	for _, kind := range []string{v1alpha1.ConditionHeld, v1alpha1.ConditionReady} {
+		app.Status.Conditions = append(app.Status.Conditions,
+			metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: "Test", Message: "what " + kind + " says", LastTransitionTime: metav1.Now()})
+	}
+	if err := cluster.Client.Status().Update(t.Context(), app); err != nil {
+		t.Fatal(err)
+	}
+	cells := tableOf(t, "namespaces/default/guardedstatefulapps/valid").Rows[0].Cells
+	if last := cells[len(cells)-1]; last != "what Ready says" {
+		t.Errorf("the last column has %v", last)
+	}
+}
+
+// tableOf returns what kubectl get would print.
+func tableOf(t *testing.T, path string) (table metav1.Table) {
+	t.Helper()
+	body, err := discovery.NewDiscoveryClientForConfigOrDie(cluster.Config).RESTClient().Get().AbsPath("/apis/guard.holdfast.dev/v1alpha1", path).
+		SetHeader("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io").DoRaw(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal(body, &table); err != nil {
+		t.Fatal(err)
+	}
+	return table
 }
 
 func TestShortNamesAndScopes(t *testing.T) {
