@@ -173,13 +173,14 @@ func subjectOf(pods []string, singular, plural string) string {
 // maxQuote limits a quoted error. The evidence, the attempts or the object that reports it has all of it.
 const maxQuote = 140
 
-var address = regexp.MustCompile(`://|\d+\.\d+\.\d+\.\d+|\[[0-9a-f:]+\]|[a-z]:\d+\b`)
+// technical matches addresses, the names of a protocol's requests, such as "Get Chassis Status", and Go's words for a timeout.
+var technical = regexp.MustCompile(`://|\d+\.\d+\.\d+\.\d+|\[[0-9a-f:]+\]|[a-z]:\d+\b|^[A-Z]\w+( [A-Z0-9]\w*)+$|^context deadline exceeded$`)
 
 // quote shortens somebody's error to what explains it. Errors are chains, of which the first link has the kind of the fault, and the
 // last its cause.
 func quote(message string) string {
 	all := strings.Split(strings.TrimSuffix(message, "."), ": ")
-	links := slices.DeleteFunc(slices.Clone(all), address.MatchString)
+	links := slices.DeleteFunc(slices.Clone(all), technical.MatchString)
 	if len(links) == 0 {
 		links = all
 	}
