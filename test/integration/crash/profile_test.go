@@ -7,6 +7,7 @@ package crash
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -78,11 +79,13 @@ func (w *testCluster) offCommandsTo(address string) int {
 	return n
 }
 
-// blockedBecause reports whether the incident is blocked with a message that contains all these texts.
+// blockedBecause reports whether the incident is blocked, and its message and steps contain all these texts.
 func (w *testCluster) blockedBecause(words ...string) func() bool {
 	return func() bool {
-		c := meta.FindStatusCondition(w.incident().Status.Conditions, v1alpha1.ConditionBlocked)
-		return c != nil && c.Status == metav1.ConditionTrue && !slices.ContainsFunc(words, func(s string) bool { return !strings.Contains(c.Message, s) })
+		status := w.incident().Status
+		c := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionBlocked)
+		lacks := func(s string) bool { return !strings.Contains(fmt.Sprint(c.Message, status.Steps), s) }
+		return c != nil && c.Status == metav1.ConditionTrue && !slices.ContainsFunc(words, lacks)
 	}
 }
 
@@ -211,7 +214,7 @@ func TestOtherDeviceDoesNotConfirmOff(t *testing.T) {
 			l := w.startManager()
 			l.observeHealthy()
 			w.hangHost()
-			l.waitFor("status names the cause and the remedy", w.blockedBecause("Off command off-1 by power", "does not name that device any more", "put it back"))
+			l.waitFor("status names the cause and the remedy", w.blockedBecause("does not name power", "put the node and its device back"))
 			l.expectFor(10*time.Second, "held, and commanded once", func() bool {
 				return isHeld(w.originalPod()) && w.incident().Status.Proof == nil && w.countTrace("Off done") == 1
 			})

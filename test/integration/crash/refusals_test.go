@@ -37,7 +37,9 @@ func TestHostIsNotFencedWhenForbidden(t *testing.T) {
 		{"Paused", mode(v1alpha1.ModePaused), 2, func(h *v1alpha1.HostIncident) bool { return strings.Contains(h.Status.Next, "ModePaused") }},
 		{"Shadow", mode(v1alpha1.ModeShadow), 2, func(h *v1alpha1.HostIncident) bool { return strings.Contains(h.Status.Next, "ModeShadow") }},
 		{"onHostLoss Hold", func(g *v1alpha1.GuardedStatefulApp) { g.Spec.OnHostLoss.Action = "Hold" }, 2,
-			func(h *v1alpha1.HostIncident) bool { return strings.Contains(h.Status.Next, "FenceAndMigrate") }},
+			func(h *v1alpha1.HostIncident) bool {
+				return strings.Contains(h.Status.Next, "onHostLoss.action is Hold")
+			}},
 		{"budget spent", nil, 0, func(h *v1alpha1.HostIncident) bool {
 			return isTrueBecause(h.Status.Conditions, v1alpha1.ConditionBlocked, v1alpha1.ReasonBudgetSpent)
 		}},

@@ -19,12 +19,11 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing/fake"
 )
 
-// removalAdvised reports whether the incident advises an attestation that host a's machine was removed.
-func (w *testCluster) removalAdvised() func() bool {
-	return w.blockedBecause("nodeName " + w.nodeName("a") + ", bootID boot-1 and machineRemoved " + machine)
+// attestationOffered reports whether a step of the incident attests the end of host a's boot.
+func (w *testCluster) attestationOffered() func() bool {
+	return w.blockedBecause("kind: HostAttestation", `bootID: "boot-1"`)
 }
 
-// attestRemoval creates that attestation.
 func (w *testCluster) attestRemoval() {
 	w.t.Helper()
 	w.create(&v1alpha1.HostAttestation{ObjectMeta: metav1.ObjectMeta{Name: w.name + "-removed"}, Spec: v1alpha1.HostAttestationSpec{
@@ -40,7 +39,7 @@ func TestRemovedMachineIsReleased(t *testing.T) {
 	l.observeHealthy()
 	w.cutPower()
 	w.bmc.SetFault(fake.FaultDead)
-	l.waitFor("status names the attestation to create", w.removalAdvised())
+	l.waitFor("status names the attestation to create", w.attestationOffered())
 	w.attestRemoval()
 	l.waitFor("the proof is journalled", func() bool { return w.incident().Status.Proof != nil })
 	l = w.startManager()
@@ -71,11 +70,11 @@ func TestNewMainboardIsAcceptedByAttestation(t *testing.T) {
 	l.observeHealthy()
 	w.afterOperation(isOff, func() { w.bmc.SetFault(fake.FaultDead) })
 	w.hangHost()
-	l.waitFor("Off is commanded, and its effect is unknown", w.blockedBecause("off-1"))
+	l.waitFor("Off is commanded, and its effect is unknown", w.blockedBecause("the effect of the fence is not known"))
 	w.updateNodeStatus(func(s *corev1.NodeStatus) { s.NodeInfo.SystemUUID = "4c4c4544-0042-3510-8052-ffffffffffff" })
 	w.bmc.SetFault(fake.FaultWrongIdentity)
 	w.rebootHost()
-	l.waitFor("status names the attestation to create", w.removalAdvised())
+	l.waitFor("status names the attestation to create", w.attestationOffered())
 	offs := w.countTrace("Off")
 	w.attestRemoval()
 	held := func() bool { return isHeld(w.originalPod()) }

@@ -37,7 +37,7 @@ func (l *managerProcess) returnRenamed(address string) {
 		l.appServes = false
 	})
 	l.advanceClock(11 * time.Minute)
-	l.waitFor("the incident names the new Node", l.blockedBecause("--returned-as "+renamed.Name))
+	l.waitFor("the incident names the new Node", l.blockedBecause(`returnedAs: "`+renamed.Name))
 }
 
 func TestRenamedMachineIsSpared(t *testing.T) {
