@@ -194,8 +194,11 @@ func (f *facts) keptAway() string {
 
 // whyNoProof says why an attestation or the provider's report does not count, as a sentence that follows another. It is empty without one.
 func (f *facts) whyNoProof() string {
-	if strings.HasPrefix(f.found.MissingForProof, "attestation ") {
-		return ". No proof follows from " + f.found.MissingForProof
+	for _, a := range f.seen.Attestations {
+		ofEarlierIncident := !f.seen.IsThisBoot(a.BootID) && f.seen.At.Sub(a.FirstSeen) > f.seen.Journal.OpenFor-quietFor
+		if strings.HasPrefix(f.found.MissingForProof, "attestation "+a.Name+":") && !ofEarlierIncident {
+			return ". No proof follows from " + f.found.MissingForProof
+		}
 	}
 	return reasonIf(f.providerReports(), ". Also, "+f.found.MissingForProof)
 }

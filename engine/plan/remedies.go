@@ -182,7 +182,8 @@ func (f *facts) giveUp() remedies {
 	lives, own := f.showsLife(), f.policy.Settings
 	switch {
 	case !f.policy.AnyMoves():
-		return slices.Concat(enforce.onlyIf(!own.Enforced()), allowMigration.onlyIf(own.OnLoss != verdict.Act))
+		movesIfGone := !own.Paused && own.OnLoss == verdict.Act && !lives
+		return slices.Concat(enforce.onlyIf(!own.Enforced()), allowMigration.onlyIf(own.OnLoss != verdict.Act), f.terminate().onlyIf(movesIfGone))
 	case lives && f.seen.Cluster.ControlPlane.NeedsHost():
 		return nil
 	case f.noticesPowerOff():
