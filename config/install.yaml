@@ -3023,8 +3023,9 @@ spec:
                   description: Member is one pod of the app.
                   properties:
                     answer:
-                      description: Answer is the worst of the probes' latest answers,
-                        with the server's own code, such as "Recovering 57P03".
+                      description: |-
+                        Answer is the worst of the probes' latest answers, with the server's own code, such as "Recovering 57P03".
+                        Silence shows only once the pod fails its probes.
                       type: string
                     answeredStart:
                       description: AnsweredStart is the time of the pod's last container

@@ -602,6 +602,7 @@ type Member struct {
 	// Healthy is True if the pod passes its probes, False if it fails them, and Unknown while they have no result.
 	Healthy string `json:"healthy"`
 	// Answer is the worst of the probes' latest answers, with the server's own code, such as "Recovering 57P03".
+	// Silence shows only once the pod fails its probes.
 	Answer string `json:"answer,omitempty"`
 	// DerivedProbe describes the probe that Holdfast has derived from the pod, if no probe of the app applies to it.
 	DerivedProbe string `json:"derivedProbe,omitempty"`

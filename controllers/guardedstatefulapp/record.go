@@ -69,9 +69,9 @@ func (r *Reconciler) record(ctx context.Context, s *state, acted error) error {
 // setMembers sets the state of each pod. Until this process has probed an application, a failure found by an earlier
 // leader stays.
 func (r *Reconciler) setMembers(s *state) {
-	failed := map[string]bool{}
+	before := map[string]v1alpha1.Member{}
 	for _, m := range s.App.Status.Members {
-		failed[m.PodUID] = m.Verdict == verdict.AppDown.String()
+		before[m.PodUID] = m
 	}
 	var members []v1alpha1.Member
 	answering := 0
@@ -89,14 +89,18 @@ func (r *Reconciler) setMembers(s *state) {
 			if s.OnlyKernelAnswers(p) {
 				a.Serving, a.Answer = evidence.ServingNo, wire.ServerAnswer{State: wire.ServerSilent}
 			}
+			missedOnce := a.Serving == evidence.ServingYes && a.Answer.State == wire.ServerSilent
 			if a.Unproven && m.Held == "" && inventory.PodConditionTrue(p, corev1.PodReady) {
 				a.Serving = evidence.ServingYes // a wrong guess of ours must not keep the app from being Ready
 			}
 			m.Healthy, m.Answer = a.Serving.String(), a.Answer.Summary()
+			if missedOnce { // on a full node that fails, this would be one more write for each app
+				m.Answer = before[m.PodUID].Answer
+			}
 			if a.Serving == evidence.ServingYes {
 				answering++
 			}
-			m.Verdict = judgePod(a, failed[m.PodUID]).String()
+			m.Verdict = judgePod(a, before[m.PodUID].Verdict == verdict.AppDown.String()).String()
 			m.AnsweredStart = s.AnsweredStart(p)
 			switch {
 			case answers(a) && m.AnsweredStart == nil:
