@@ -201,7 +201,7 @@ push: bin/images ### Build the images of manager and witness agent for PLATFORMS
 image: bin/images ### Build both images for this machine's CPU as out/manager.tar and out/witness.tar, to import them without a registry.
 	@mkdir -p out
 	bin/images archive manager $(IMG) out/manager.tar
-	bin/images archive witness $(or $(WITNESS_IMG),$(or $(REGISTRY),holdfast.dev)/witness:$(TAG)) out/witness.tar
+	bin/images archive witness $(witness_img) out/witness.tar
 
 .PHONY: docker-build
 docker-build: ## Build the images IMG and WITNESS_IMG with Docker, or with CONTAINER_TOOL.
