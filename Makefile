@@ -27,6 +27,8 @@ TESTFLAGS ?=
 SHORT ?= -short
 # What the demo may be told, such as DEMOFLAGS=--keep or DEMOFLAGS='--site hardened'.
 DEMOFLAGS ?=
+# The image of the nodes for make demo-kind and make test-kind, such as KIND_IMAGE=kindest/node:v1.37.0.
+KIND_IMAGE ?=
 # What the bench may be told, such as BENCHFLAGS='--n 20 --seed 7'; make bench-failover BENCHFLAGS=--help lists it.
 BENCHFLAGS ?=
 # What the measurement of big clusters may be told, such as SCALEFLAGS='-hosts 100 -steps guard,rest'; make scale SCALEFLAGS=-help lists it.
@@ -133,6 +135,10 @@ build: ## Build bin/manager, bin/kubectl-guard and bin/lab.
 .PHONY: demo
 demo: check-root deps demo-programs ## Watch a hold and a failover on a lab of three hosts (root; two minutes after the first build).
 	@go run ./test/e2e/demo $(DEMOFLAGS)
+
+.PHONY: demo-kind
+demo-kind: ## Watch a hold and a failover on a kind cluster of its own (needs kubectl, and Docker or podman).
+	@go run ./test/e2e/kind $(if $(KIND_IMAGE),--image '$(KIND_IMAGE)') $(DEMOFLAGS)
 
 # Holdfast's own modules are downloaded while the components compile. Most of its libraries are among theirs.
 .PHONY: demo-programs
@@ -391,6 +397,11 @@ test-ec2: check-root deps components ### Test the EC2 driver against moto, and f
 	@test -x "$(MOTO)" || $(call from_conda,$(CURDIR)/out/moto,moto=5.1.22)
 	@$(extended) -run TestConformance ./test/e2e/ec2 -args -moto "$(MOTO)"
 	@$(alone) $(extended) -timeout 30m -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
+
+.PHONY: test-kind
+test-kind: check-root deps components ### Run make demo-kind twice and the tutorial once, under podman without an uplink (root; installs podman; 15 minutes). With KIND_IMAGE, it uses the machine's engine and network.
+	@[ -n '$(KIND_IMAGE)' ] || hack/debian-packages podman netavark aardvark-dns runc debootstrap iproute2
+	@$(alone) $(extended) -timeout 1h ./test/e2e/kind/confined $(TESTFLAGS) -args -image '$(KIND_IMAGE)'
 
 .PHONY: test-neighbours
 test-neighbours: check-root deps components ### Probe MySQL, MongoDB and Valkey, and break the hosts of Patroni and CloudNativePG with and without Holdfast (root; needs micromamba, or DATABASES=DIR; 20 minutes).

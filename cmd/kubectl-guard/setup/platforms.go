@@ -109,7 +109,8 @@ func (p *planner) askForFencing(on platform, names []string) {
 		problem += " Holdfast has no fence driver for DigitalOcean: " + manual("guides/clouds.md") + "."
 		p.offerDetaching(forecast.DigitalOceanDriver)
 	case onKind:
-		problem += " The nodes of kind are containers, which have no fence device. Holdfast still holds the pods when a kubelet dies."
+		problem += " The nodes of kind are containers, which have no fence device. Holdfast still holds the pods when a kubelet dies. " +
+			"To see a failover, use the kind cluster of the tutorial: " + manual("tutorial.md") + "."
 	default:
 		p.step("Holdfast has no driver for the provider of " + nodes + ". Write a FencingProfile with one of Pacemaker's fence agents: " +
 			manual("guides/fence-agents.md") + ". If they are servers with BMCs, give their list to --bmcs instead.")
