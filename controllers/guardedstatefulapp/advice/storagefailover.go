@@ -28,7 +28,7 @@ func (p storageUser) uses(storage string) bool {
 	return slices.ContainsFunc(p.volumes, func(v evidence.Volume) bool { return forecast.StorageOf(v.Driver).Name == storage })
 }
 
-// storageFailovers are the tools that move the pods of a lost node by deletions that a hold refuses. docs/limits.md lists them all.
+// storageFailovers are the tools that move the pods of a lost node by deletions that a hold refuses. docs/guides/storage.md lists them all.
 var storageFailovers = []struct {
 	// does begins the finding.
 	does  string

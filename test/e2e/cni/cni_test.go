@@ -160,7 +160,7 @@ func TestLostHostIsFencedAndItsConnectionsAreReset(t *testing.T) {
 	}
 	var beyondReach []*cluster.Connection
 	for _, c := range connections {
-		if c.InPod && s.onCilium() { // their packets bypass netfilter, as docs/limits.md says
+		if c.InPod && s.onCilium() { // their packets bypass netfilter, as docs/install.md says
 			beyondReach = append(beyondReach, c)
 			continue
 		}

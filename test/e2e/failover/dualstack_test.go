@@ -45,7 +45,7 @@ func TestDualStack(t *testing.T) {
 		s.enableAgents()
 		s.checkHeardWithout(fault.IPv6)
 	})
-	// Agents are asked only at a node's first address, as docs/limits.md says.
+	// Agents are asked only at a node's first address, as docs/install.md says.
 	t.Run("limit: without ipv6 behind a firewall", func(t *testing.T) {
 		s := startDualStack(t)
 		s.enableAgents()

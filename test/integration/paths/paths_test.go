@@ -109,19 +109,19 @@ func (e entry) handling(verb string) string {
 	return ""
 }
 
-// TestUnprotectedPathsAreDocumented checks that docs/limits.md lists the remaining risks.
+// TestUnprotectedPathsAreDocumented checks that SECURITY.md lists the remaining risks.
 func TestUnprotectedPathsAreDocumented(t *testing.T) {
 	root, err := envtest.Root()
 	must(t, err)
-	spec, err := os.ReadFile(filepath.Join(root, "docs", "limits.md"))
+	spec, err := os.ReadFile(filepath.Join(root, "SECURITY.md"))
 	must(t, err)
 	_, limits, found := strings.Cut(string(spec), "## What admission does not protect against")
 	if !found {
-		t.Fatal("docs/limits.md has no section on what is not protected")
+		t.Fatal("SECURITY.md has no section on what is not protected")
 	}
 	for name, e := range table {
 		if e.documentedRisk != "" && !strings.Contains(limits, "**"+e.documentedRisk) {
-			t.Errorf("%s: docs/limits.md does not have %q", name, e.documentedRisk)
+			t.Errorf("%s: SECURITY.md does not have %q", name, e.documentedRisk)
 		}
 	}
 }

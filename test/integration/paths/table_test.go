@@ -23,7 +23,7 @@ import (
 type entry struct {
 	// harmless is the reason why none of the verbs can remove, replace or detach the pod.
 	harmless string
-	// documentedRisk is the text in docs/limits.md that names this unprotected path.
+	// documentedRisk is the text in SECURITY.md that names this unprotected path.
 	documentedRisk string
 
 	// The other fields describe attempts: patches by patch and update, deletes by delete and deletecollection, creates

@@ -49,7 +49,7 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 	return ordinary, odd
 }
 
-// waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/limits.md and
+// waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/guides/policy-engines.md and
 // docs/reference/exceptions.md say. A proof by detaching needs every attachment, the owner of a machine drains every pod
 // before it destroys the machine, a profile may keep every local volume, a volume without a pod is no reason to fence
 // a host that has one, and a host stays off for a minute for a pod that cannot be deleted.
