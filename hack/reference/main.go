@@ -30,6 +30,7 @@ func main() {
 		{"api.md", "the comments in api/v1alpha1", apiPage},
 		{"status.md", "the comments in api/v1alpha1", statusPage},
 		{"names.md", "the comments on the names in the code", namesPage},
+		{"events.md", "the code that sends Events, and " + eventsFile, eventsPage},
 		{"exceptions.md", "the comments in " + lawsDir + "/exceptions.go", exceptionsPage},
 		{"rbac.md", "the roles in config and their comments", rbacPage},
 		{"metrics.md", "internal/manager/metrics and " + alertsFile, metricsPage},

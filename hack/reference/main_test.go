@@ -11,7 +11,7 @@ import (
 // TestCheckoutExplainsNamesRolesAndAlerts brings the checks of these pages into make test, which does not run make docs.
 func TestCheckoutExplainsNamesRolesAndAlerts(t *testing.T) {
 	t.Chdir("../..")
-	for _, page := range []func() (string, error){namesPage, exceptionsPage, rbacPage, metricsPage} {
+	for _, page := range []func() (string, error){namesPage, eventsPage, exceptionsPage, rbacPage, metricsPage} {
 		if _, err := page(); err != nil {
 			t.Error(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -20,6 +21,8 @@ type goPackage struct {
 	files        *token.FileSet
 	comments     []*ast.CommentGroup
 	declarations []goDeclaration
+	// functions has the methods too.
+	functions []*ast.FuncDecl
 }
 
 // goDeclaration is a constant, a variable or a function at the top level.
@@ -49,6 +52,7 @@ func parseGoPackage(dir string) (*goPackage, error) {
 			case *ast.ValueSpec:
 				p.declarations = append(p.declarations, goDeclaration{node.Names[0].Name, node})
 			case *ast.FuncDecl:
+				p.functions = append(p.functions, node)
 				if node.Recv == nil {
 					p.declarations = append(p.declarations, goDeclaration{node.Name.Name, node})
 				}
@@ -73,6 +77,17 @@ func (p *goPackage) declared(name string) ast.Node {
 func (p *goPackage) matching(pattern string) []goDeclaration {
 	wanted := regexp.MustCompile(pattern)
 	return slices.DeleteFunc(slices.Clone(p.declarations), func(d goDeclaration) bool { return !wanted.MatchString(d.name) })
+}
+
+// constantsOf returns the values of the string constants of a type, each after a prefix.
+func (p *goPackage) constantsOf(typeName, prefix string) (values []string) {
+	for _, d := range p.declarations {
+		spec, isValue := d.node.(*ast.ValueSpec)
+		if isValue && spec.Type != nil && types.ExprString(spec.Type) == typeName {
+			values = append(values, prefix+firstString(spec))
+		}
+	}
+	return values
 }
 
 // elements returns those of the first composite literal in the declaration of a name.
