@@ -1,8 +1,6 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Command manager is Holdfast's manager. It watches guarded apps and their hosts, holds pods, fences lost hosts, and
-// releases the pods.
 package main
 
 import (

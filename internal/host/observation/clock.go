@@ -1,9 +1,6 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package observation remembers the observations of this process, each with its time by the process's own monotonic
-// clock. A restart loses them, and every proof that rests on them starts anew (docs/concepts/how-it-decides.md#the-verdict). The package
-// decides nothing.
 package observation
 
 import (

@@ -52,7 +52,7 @@ type StoredRecords struct {
 // RecordsLeasePrefix, followed by the name of a Node, names the Lease that has the records of the managers on that node.
 const RecordsLeasePrefix = "heard-from-"
 
-// hostRecord is the record of one host. Its JSON names are a stored format: docs/contributing/architecture.md#the-record-of-answers.
+// hostRecord is the record of one host. Its JSON names are a stored format, which the package comment describes.
 type hostRecord struct {
 	// Renewed is when the kubelet had last renewed its lease when this was written, by the kubelet's own clock. It is
 	// compared only with other renewals.

@@ -1,9 +1,6 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package power is the only part of the manager that reads and commands fence devices. It finds the devices of a host,
-// runs one session at a time with each, limits every call, checks identity and leadership before a command, and keeps
-// the readings. It decides nothing: the plans of incidents and drills do.
 package power
 
 import (
