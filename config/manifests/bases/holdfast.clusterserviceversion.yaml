@@ -63,7 +63,7 @@ spec:
     ## After you install
 
     A bundle cannot contain the FlowSchemas, or the namespace and the rights of the optional witness agents.
-    [Apply them from a clone of the repository](https://github.com/holdfast-dev/holdfast/blob/main/docs/install.md#with-the-operator-lifecycle-manager),
+    [Apply them from a clone of the repository](https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/olm.md#4-apply-the-remaining-objects),
     now and after each upgrade. Without them, there are no witness agents.
 
     Then run `kubectl guard setup`. It says what your cluster still needs, and prints the objects for it.

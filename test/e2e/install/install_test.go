@@ -72,26 +72,30 @@ func TestHelm(t *testing.T) {
 func TestOLMV0(t *testing.T) {
 	s := newSite(t, olmSpecs()...)
 	o := s.startOLM()
-	s.pushBundle()
+	s.pushBundles()
+	startUpgrade := func() {
+		s.extendCatalog()
+		o.applyCatalog()
+	}
 	awaitUpgrade := func() {
 		o.awaitPhase(newVersion, "Succeeded")
-		s.manual("docs/install.md", "for d in witness flowcontrol")
+		s.applyRemainingObjects()
 	}
 	olm := installer{
 		install: func() {
 			o.subscribe(newVersion)
-			s.manual("docs/install.md", "for d in witness flowcontrol")
+			s.applyRemainingObjects()
 		},
 		installReleased: func() { o.subscribe(*releasedVersion) },
 		upgrade: func() {
-			o.publish(*releasedVersion, newVersion)
+			startUpgrade()
 			awaitUpgrade()
 		},
 		remove: func() { s.manual(removalPage, "kubectl delete subscription") },
 	}
 	if *releasedVersion == firstVersion { // only that version makes OLM wait for open incidents
 		olm.upgrade = func() {
-			o.publish(firstVersion, newVersion)
+			startUpgrade()
 			o.awaitPhase(newVersion, "Pending")
 		}
 		olm.awaitUpgrade = awaitUpgrade
@@ -101,20 +105,28 @@ func TestOLMV0(t *testing.T) {
 
 func TestOLMV1(t *testing.T) {
 	s := newSite(t, olmV1Specs()...)
-	s.pushBundle()
+	s.pushBundles()
 	s.startOLMV1()
-	install := func() {
-		s.applyExtension(newVersion)
-		s.manual("docs/install.md", "for d in witness flowcontrol")
-	}
 	s.checkInstaller(installer{
-		install:         install,
-		installReleased: func() { s.applyExtension(*releasedVersion) },
-		upgrade: func() {
-			s.manual("docs/upgrade.md", "crdUpgradeSafety")
-			install()
+		install: func() {
+			s.makeCatalog(newVersion)
+			s.applyExtension(newVersion)
+			s.applyRemainingObjects()
 		},
-		remove: func() { s.manual(removalPage, "kubectl delete clusterextension") },
+		installReleased: func() {
+			s.makeCatalog(*releasedVersion)
+			s.applyExtension(*releasedVersion)
+		},
+		upgrade: func() {
+			s.extendCatalog()
+			s.manual(olmPage, "crdUpgradeSafety")
+			s.applyExtension(newVersion)
+			s.applyRemainingObjects()
+		},
+		remove: func() {
+			s.manual(removalPage, "kubectl delete clusterextension")
+			s.manual(olmPage, "kubectl delete clustercatalog")
+		},
 	})
 }
 
@@ -205,17 +217,6 @@ func (s *site) checkDevelopment() {
 	stop()
 	s.shell("make undeploy")
 	s.checkRemoved()
-}
-
-// pushBundle pushes the bundle of this checkout, and checks that it names each of its images by digest.
-func (s *site) pushBundle() {
-	s.manual("docs/install.md", "make bundle-push")
-	csv := s.page("bundle/manifests/holdfast.clusterserviceversion.yaml")
-	for _, image := range []string{"manager", "witness"} {
-		if related := "\n  - image: " + s.registry + "/" + image + "@sha256:"; !strings.Contains(csv, related) || strings.Contains(csv, "holdfast.dev/"+image+":") {
-			s.Fatalf("the bundle names the image %s by a tag, or not in relatedImages", image)
-		}
-	}
 }
 
 func (s *site) applyReleased() {

@@ -32,7 +32,7 @@ func olmSpecs() []pinned.Spec {
 }
 
 // olm is the real Operator Lifecycle Manager with its own service account. It runs as processes beside the hosts. Its
-// catalog contains the bundles themselves, so that no image of a bundle is needed.
+// catalog contains the bundles themselves, so that no job has to unpack their images.
 type olm struct {
 	*site
 	catalogServer *process.ID
@@ -59,27 +59,24 @@ kubectl config set clusters.lab.server https://10.90.0.2:6443`, olmDir, olmModul
 	return &olm{site: s}
 }
 
-// publish replaces the catalog by one with these versions.
-func (o *olm) publish(versions ...string) {
-	dir := o.writeCatalog("", versions...)
+// applyCatalog serves the folder catalog, and applies the manual's file with the address of that server.
+func (o *olm) applyCatalog() {
 	if o.catalogServer != nil {
-		o.shell("kubectl delete catalogsource -n olm holdfast") // or OLM keeps the old catalog for minutes
+		o.shell("kubectl delete catalogsource -n holdfast-system holdfast --ignore-not-found") // or OLM keeps the old catalog for minutes
 		o.Must(o.catalogServer.Kill(o.Wait()))
 	}
-	id := o.spawn("opm", "control", o.program("opm"), "serve", dir, "--pprof-addr", "", "--termination-log", filepath.Join(o.dir, "opm.log"),
-		"--cache-dir", o.TempDir(), "--cache-enforce-integrity=false")
+	o.shell("sed -i '/^image: /d' catalog/v*.yaml") // OLM then takes each bundle from the catalog
+	id := o.spawn("opm", "control", o.program("opm"), "serve", filepath.Join(o.checkout, "catalog"), "--pprof-addr", "",
+		"--termination-log", filepath.Join(o.dir, "opm.log"), "--cache-dir", o.TempDir(), "--cache-enforce-integrity=false")
 	o.catalogServer = &id
-	o.shell(`echo 'apiVersion: operators.coreos.com/v1alpha1
-kind: CatalogSource
-metadata: {name: holdfast, namespace: olm}
-spec: {sourceType: grpc, address: "127.0.0.1:50051"}' | kubectl apply -f -
-kubectl wait catalogsource -n olm holdfast --for 'jsonpath={.status.connectionState.lastObservedState}=READY' --timeout 3m`)
+	o.applyExample("docs/examples/olm/v0.yaml", "s#image: "+o.registry+"/catalog:v"+newVersion+"#address: 127.0.0.1:50051#")
+	o.shell("kubectl wait catalogsource -n holdfast-system holdfast --for 'jsonpath={.status.connectionState.lastObservedState}=READY' --timeout 3m")
 }
 
 // subscribe installs a version for all namespaces.
 func (o *olm) subscribe(version string) {
-	o.publish(version)
-	o.shell("kubectl apply -f test/e2e/install/testdata/subscription.yaml")
+	o.makeCatalog(version)
+	o.applyCatalog()
 	o.awaitPhase(version, "Succeeded")
 }
 

@@ -8,7 +8,6 @@ package install
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
 	"github.com/holdfast-dev/holdfast/test/lab"
@@ -32,10 +31,9 @@ func olmV1Specs() []pinned.Spec {
 	}
 }
 
-// startOLMV1 starts the real OLM v1 as processes beside the hosts, with a catalog of both versions. It pulls the images
-// of catalog and bundles from a registry.
+// startOLMV1 starts the real OLM v1 as processes beside the hosts. It pulls the images of catalog and bundles from a registry.
 func (s *site) startOLMV1() {
-	home := s.TempDir()
+	home := s.homeWithPolicy()
 	authority, err := pki.New(home)
 	s.Must(err)
 	server, err := authority.Issue(pki.Subject{File: "catalogd", IPs: []string{"127.0.0.1"}})
@@ -45,9 +43,8 @@ kubectl apply --server-side -f $base/catalogd/crd/bases -f $base/operator-contro
 kubectl wait --for condition=Established crd --all
 kubectl create namespace olmv1-system
 cd %s
-mkdir -p authorities .config/containers
+mkdir authorities
 cp ca.crt authorities
-echo '{"default": [{"type": "insecureAcceptAnything"}]}' > .config/containers/policy.json
 printf '[[registry]]\nlocation = "%s"\ninsecure = true\n' > .config/containers/registries.conf
 cp $KUBECONFIG kubeconfig
 kubectl --kubeconfig kubeconfig config set clusters.lab.server https://10.90.0.2:6443`, olmV1Dir, olmV1Module, home, registry))
@@ -61,34 +58,16 @@ kubectl --kubeconfig kubeconfig config set clusters.lab.server https://10.90.0.2
 		"--tls-cert", server.Cert, "--tls-key", server.Key, "--health-probe-bind-address", "0")
 	start("operator-controller", "--system-namespace", "olmv1-system", "--cache-path", filepath.Join(home, "bundles"),
 		"--catalogd-cas-dir", filepath.Join(home, "authorities"), "--health-probe-bind-address", "0")
-	s.publishImages()
 }
 
-// publishImages pushes the released bundle and a catalog of both versions, and has OLM v1 load that.
-func (s *site) publishImages() {
-	labels := map[string]string{}
-	for _, label := range labelLine.FindAllStringSubmatch(s.page("../released/bundle.Dockerfile"), -1) {
-		labels[label[1]] = label[2]
-	}
-	s.pushImage("bundle:v"+*releasedVersion, labels, mkimage.File{Source: filepath.Join(s.released, "bundle"), Target: "/"})
-	catalog := s.writeCatalog("--alpha-image-ref-template '"+registry+"/holdfast/bundle:v{{.Version}}'", *releasedVersion, newVersion)
-	labels = map[string]string{"operators.operatorframework.io.index.configs.v1": "/configs"}
-	s.pushImage("catalog:latest", labels, mkimage.File{Source: catalog, Target: "/configs"})
-	s.shell("kubectl apply -f test/e2e/install/testdata/catalog.yaml\nkubectl wait clustercatalog lab --for condition=Serving --timeout 3m")
-}
-
-var labelLine = regexp.MustCompile(`(?m)^LABEL ([^=]+)=(.*)$`)
-
-func (s *site) pushImage(name string, labels map[string]string, content mkimage.File) {
-	file, reference := filepath.Join(s.dir, "image.tar"), s.registry+"/"+name
-	s.Must(mkimage.Image{Reference: reference, Labels: labels, Files: []mkimage.File{content}}.WriteFile(file))
-	s.shell("crane push " + file + " " + reference)
-}
-
-// applyExtension installs a version, or upgrades to it.
+// applyExtension pushes the folder catalog, whose newest version is the given one, and applies the manual's file. It
+// returns when that version runs.
 func (s *site) applyExtension(version string) {
-	s.shell("sed 's/version: .*/version: " + version + "/' test/e2e/install/testdata/extension.yaml | kubectl apply -f -")
-	s.eventually("kubectl get clusterextension holdfast -o jsonpath='{..message}'\n" +
+	inside := registry + "/holdfast"
+	s.shell("sed -i 's#^image: " + s.registry + "#image: " + inside + "#' catalog/v*.yaml")
+	s.pushImage("catalog:v"+version, "catalog.Dockerfile", mkimage.File{Source: filepath.Join(s.checkout, "catalog"), Target: "/configs"})
+	s.applyExample("docs/examples/olm/v1.yaml", "s#"+s.registry+"/catalog:v"+newVersion+"#"+inside+"/catalog:v"+version+"#")
+	s.eventually("kubectl get clustercatalog,clusterextension holdfast -o jsonpath='{..message}'\n" +
 		"kubectl wait clusterextension holdfast --for 'jsonpath={.status.install.bundle.version}=" + version + "' --timeout 0")
 	s.shell("kubectl -n holdfast-system rollout status deployment/holdfast-manager") // OLM v1 does not wait for it
 }
