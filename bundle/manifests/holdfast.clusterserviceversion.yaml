@@ -11,6 +11,7 @@ metadata:
             "name": "rack-a"
           },
           "spec": {
+            "drills": null,
             "floors": {
               "confirmAfterSeconds": 10
             },
@@ -68,6 +69,9 @@ metadata:
             "fenceBudget": {
               "count": 2,
               "windowSeconds": 3600
+            },
+            "witness": {
+              "watchdog": null
             }
           }
         },
@@ -79,6 +83,9 @@ metadata:
             "namespace": "shop"
           },
           "spec": {
+            "connections": {
+              "recycle": null
+            },
             "health": {
               "probes": [
                 {
@@ -100,7 +107,8 @@ metadata:
             "onHostLoss": {
               "action": "FenceAndMigrate",
               "approval": "Automatic",
-              "confirmAfterSeconds": 15
+              "confirmAfterSeconds": 15,
+              "restorePoint": null
             },
             "onKubeletFailure": {
               "traffic": "Keep",

@@ -22,3 +22,15 @@ patches:
     $patch: delete
     kind: ServiceAccount
     metadata: {name: any}
+# The samples prefill the forms of OpenShift's console. A form also fills in the defaults below an object that is absent,
+# and so turns its feature on, unless the example has null there.
+- target: {kind: GuardedStatefulApp}
+  patch: |-
+    - {op: add, path: /spec/connections, value: {recycle: null}}
+    - {op: add, path: /spec/onHostLoss/restorePoint, value: null}
+- target: {kind: FencingProfile}
+  patch: |-
+    - {op: add, path: /spec/drills, value: null}
+- target: {kind: GuardConfig}
+  patch: |-
+    - {op: add, path: /spec/witness, value: {watchdog: null}}
