@@ -131,7 +131,7 @@ metadata:
             "bootID": "2f0b7f6e-9f4e-4c55-8a8e-0d7f6f1c9e11",
             "expiresInSeconds": 1800,
             "nodeName": "node-1",
-            "reason": "Power supply burnt, both cords pulled at 14:05, ticket 4711"
+            "reason": ""
           }
         },
         {

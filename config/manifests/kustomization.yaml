@@ -34,3 +34,7 @@ patches:
 - target: {kind: GuardConfig}
   patch: |-
     - {op: add, path: /spec/witness, value: {watchdog: null}}
+# Nobody may attest with a reason that they have not written.
+- target: {kind: HostAttestation}
+  patch: |-
+    - {op: replace, path: /spec/reason, value: ""}

@@ -7,6 +7,7 @@ package envtest_test
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -29,6 +30,17 @@ func TestUntouchedFormStoresItsExample(t *testing.T) {
 				t.Errorf("the form turns something on, so give it null in config/manifests/kustomization.yaml (-example +form):\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestAttestationFormNeedsAReason(t *testing.T) {
+	form := untouchedForm(t, "HostAttestation")
+	if err := cluster.Client.Create(t.Context(), form, client.DryRunAll); err == nil || !strings.Contains(err.Error(), "spec.reason") {
+		t.Fatalf("the untouched form gets %v, want a refusal of spec.reason", err)
+	}
+	form.Object["spec"].(map[string]any)["reason"] = "I have pulled both power cords."
+	if err := cluster.Client.Create(t.Context(), form, client.DryRunAll); err != nil {
+		t.Errorf("the form is refused although it has a reason: %v", err)
 	}
 }
 
