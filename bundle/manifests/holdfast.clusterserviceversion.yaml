@@ -373,6 +373,9 @@ spec:
         path: mode
         x-descriptors:
         - urn:alm:descriptor:com.tectonic.ui:select:Enforce
+        - urn:alm:descriptor:com.tectonic.ui:select:Observe
+        - urn:alm:descriptor:com.tectonic.ui:select:Shadow
+        - urn:alm:descriptor:com.tectonic.ui:select:Paused
       - description: How Holdfast checks that the application serves.
         displayName: Health
         path: health

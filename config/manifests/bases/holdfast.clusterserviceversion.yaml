@@ -110,7 +110,11 @@ spec:
       - path: mode
         displayName: Mode
         description: Enforce acts. Observe changes nothing, and records what Enforce would have done. Shadow and Paused hold pods, and move none.
-        x-descriptors: ['urn:alm:descriptor:com.tectonic.ui:select:Enforce']
+        x-descriptors:
+        - urn:alm:descriptor:com.tectonic.ui:select:Enforce
+        - urn:alm:descriptor:com.tectonic.ui:select:Observe
+        - urn:alm:descriptor:com.tectonic.ui:select:Shadow
+        - urn:alm:descriptor:com.tectonic.ui:select:Paused
       - path: health
         displayName: Health
         description: How Holdfast checks that the application serves.
