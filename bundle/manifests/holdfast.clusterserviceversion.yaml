@@ -187,6 +187,10 @@ metadata:
     features.operators.openshift.io/token-auth-azure: "false"
     features.operators.openshift.io/token-auth-gcp: "false"
     olm.skipRange: <0.9.0
+    operator.openshift.io/uninstall-message: Do not begin the removal of Holdfast
+      here. Without its manager, held pods stay held, and new pods of guarded Deployments
+      never start. Follow the order in https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/remove.md
+      instead.
     operatorframework.io/suggested-namespace: holdfast-system
     operatorframework.io/suggested-namespace-template: '{"apiVersion": "v1", "kind":
       "Namespace", "metadata": {"name": "holdfast-system", "labels": {"pod-security.kubernetes.io/enforce":

@@ -15,6 +15,9 @@ metadata:
     olm.skipRange: <0.0.0
     repository: https://github.com/holdfast-dev/holdfast
     support: The Holdfast Authors
+    operator.openshift.io/uninstall-message: >-
+      Do not begin the removal of Holdfast here. Without its manager, held pods stay held, and new pods of guarded Deployments never start.
+      Follow the order in https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/remove.md instead.
     operators.operatorframework.io/internal-objects: '["hostincidents.guard.holdfast.dev", "hostremediations.guard.holdfast.dev"]'
     operatorframework.io/suggested-namespace: holdfast-system
     operatorframework.io/suggested-namespace-template: |-

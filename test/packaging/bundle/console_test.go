@@ -39,3 +39,10 @@ func TestSelectsOfferEveryValue(t *testing.T) {
 		}
 	}
 }
+
+// TestUninstallDialogNamesTheOrderOfRemoval: the console's button deletes the manager, and leaves its resources.
+func TestUninstallDialogNamesTheOrderOfRemoval(t *testing.T) {
+	if message := load(t).CSV.Annotations["operator.openshift.io/uninstall-message"]; !strings.Contains(message, "docs/runbooks/remove.md") {
+		t.Errorf("the dialog shows %q, want the address of the page on removal", message)
+	}
+}
