@@ -38,6 +38,8 @@ jobs:
     - run: |
         "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/micromamba" --override-channels -c conda-forge micromamba
         sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin
+    - name: Remove the runner's MySQL, which conflicts with the tests' MariaDB
+      run: sudo apt-get purge --yes '?installed ?name(^mysql-server)' '?installed ?name(^mysql-client)'
     - run: sudo --preserve-env env "PATH=$PATH" make qualify
       env:
         SUITES: ${{ matrix.entry }}

@@ -26,4 +26,6 @@ jobs:
       with:
         go-version: '1.26'
         cache-dependency-path: '**/go.sum'
+    - name: Remove the runner's MySQL, which conflicts with the tests' MariaDB
+      run: sudo apt-get purge --yes '?installed ?name(^mysql-server)' '?installed ?name(^mysql-client)'
     - run: ${{ matrix.command }}
