@@ -5,9 +5,21 @@ on:
 permissions:
   contents: read
 jobs:
+  tag:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+    - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
+      with:
+        persist-credentials: false
+    - run: |
+        grep -qxF "VERSION ?= ${GITHUB_REF_NAME#v}" Makefile ||
+          { echo "The tag $GITHUB_REF_NAME differs from VERSION in the Makefile: correct the one or the other." >&2; exit 1; }
   verify:
+    needs: tag
     uses: ./.github/workflows/verify.yaml
   qualify:
+    needs: tag
     uses: ./.github/workflows/qualify.yaml
   publish:
     needs: [verify, qualify]
