@@ -23,6 +23,7 @@ func TestReleaseFilesAreEnough(t *testing.T) {
 		sha256sum --check --quiet SHA256SUMS
 		tar -xzf kubectl-guard-linux-%s.tar.gz -C %s/bin kubectl-guard`, s.Lab.Root(), dir, runtime.GOARCH, s.Lab.StateDir()))
 	s.Must(err)
+	checkBundle(s, dir)
 	for _, image := range []string{"manager.tar", "witness.tar"} {
 		s.Must(s.Lab.LoadImage(s.Ctx, filepath.Join(dir, image)))
 	}
@@ -33,6 +34,12 @@ func TestReleaseFilesAreEnough(t *testing.T) {
 	checkLicences(s, dir)
 	took, _ := loseHost(s, "enforcing")
 	promised.compare(t, took)
+}
+
+// checkBundle checks that the archive for public catalogs has the files from which the bundle's image was made.
+func checkBundle(s *cluster.Stage, dir string) {
+	_, err := s.Shell(s.Ctx, fmt.Sprintf("cd %s && mkdir bundle && tar -xzf olm-bundle.tar.gz -C bundle && diff -r bundle %s/bundle", dir, s.Lab.Root()))
+	s.Must(err)
 }
 
 func checkVersions(s *cluster.Stage) {
