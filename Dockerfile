@@ -3,8 +3,8 @@
 #   docker build -t holdfast.dev/manager:dev .
 #   docker build -t holdfast.dev/witness:dev --target witness .
 #   docker build -t holdfast.dev/fence-agents:dev --target fence-agents .
-# Go compiles for other architectures without emulation. Only BuildKit sets BUILDPLATFORM.
-FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
+# Go compiles for other architectures without emulation. BuildKit and podman set BUILDPLATFORM, and Docker's legacy builder does not.
+FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 ARG TARGETOS TARGETARCH
 WORKDIR /src
 COPY go.mod go.sum ./

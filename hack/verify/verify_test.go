@@ -121,6 +121,13 @@ func TestCIRunsMakeTest(t *testing.T) {
 	}
 }
 
+// TestDockerfileHasNoDefaultPlatform: podman 4.3 takes the default in ${BUILDPLATFORM:-linux}, and cannot parse it.
+func TestDockerfileHasNoDefaultPlatform(t *testing.T) {
+	if !strings.Contains(read(t, "Dockerfile"), "\nFROM --platform=$BUILDPLATFORM golang:") {
+		t.Error("the Dockerfile does not run Go on the plain $BUILDPLATFORM")
+	}
+}
+
 func TestLicenseHeaders(t *testing.T) {
 	const header = "Copyright The Holdfast Authors.\n%s SPDX-License-Identifier: Apache-2.0\n"
 	comment := map[string]string{".go": "//", ".sh": "#"}
