@@ -5,6 +5,7 @@ package commands
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -218,6 +219,25 @@ func TestSetupAdvisesNothingThatOpenShiftUndoes(t *testing.T) {
 }
 
 const managedMachine = "spec: {bmc: {address: 'ipmi://192.0.2.1'}}, status: {provisioning: {state: provisioned}}"
+
+// TestSetupWritesBothTimesOfEachMethod: Argo CD reports a profile as OutOfSync if the API server adds a default to its levels.
+func TestSetupWritesBothTimesOfEachMethod(t *testing.T) {
+	s := newRookSite(t)
+	s.addNode(1, "", "spec: {providerID: 'baremetalhost:///machines/NAME/uid'}")
+	s.add("BareMetalHost machines/node-1", managedMachine)
+	got := map[any]string{}
+	for _, o := range s.setUp(s.file(threeBMCs) + withBlocklist) {
+		if o.GetKind() != "FencingProfile" {
+			continue
+		}
+		for _, m := range methodsIn(o) {
+			got[m["name"]] = fmt.Sprint(m["timeoutSeconds"], " ", m["settleSeconds"])
+		}
+	}
+	if want := (map[any]string{"redfish": "15 20", "bmc": "5 20", "blocklist": "5 20"}); !maps.Equal(got, want) {
+		t.Errorf("the methods have the times %v, want %v", got, want)
+	}
+}
 
 func TestSetupUsesMetal3OnlyWhereItHasABMC(t *testing.T) {
 	s := newSite(t, "", "spec: {providerID: 'baremetalhost:///machines/NAME/uid'}")

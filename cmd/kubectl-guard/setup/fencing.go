@@ -97,6 +97,14 @@ func (p *planner) planFencing() {
 
 // writeProfile leaves all that the plan has not changed as it is stored.
 func (p *planner) writeProfile(f *profile, why string) {
+	// Argo CD compares the list of levels as a whole, and would take the API's defaults in it for a change.
+	for _, level := range f.Spec.Levels {
+		for i := range level.Methods {
+			m := &level.Methods[i]
+			m.TimeoutSeconds = cmp.Or(m.TimeoutSeconds, defaultTimeoutSeconds)
+			m.SettleSeconds = cmp.Or(m.SettleSeconds, defaultSettleSeconds)
+		}
+	}
 	o := newObject(v1alpha1.GroupVersion.String(), "FencingProfile", "", f.Name, fields{"spec": f.Spec})
 	if f.stored != nil {
 		o = p.asWritten(f.stored)
