@@ -43,3 +43,4 @@ jobs:
     - run: sudo --preserve-env env "PATH=$PATH" make qualify
       env:
         SUITES: ${{ matrix.entry }}
+        KIND_IMAGE: kindest/node:v1.37.0@sha256:a1ed56cfb0e7b93589bdf97c8cd566405a265939e3620fc4f5de89adff580ae5 # the default of the pinned kind
