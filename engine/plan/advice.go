@@ -151,9 +151,9 @@ func remedy(f *facts, plan Plan) block {
 	case r.By == CheckUnsettledAttempt && f.devices.stopping(open.Method) && !open.Detach:
 		return blocked(BlockUnsettledAttempt, f.state()+", and its machine is stopping", do(DoWait, "Wait, because the pods move when it has stopped."),
 			do(DoTerminate, "If you can do without its own disks, destroy the machine at its provider. Check first that your volumes are not deleted with it."))
-	case r.By == CheckMaintenance && f.seen.InMaintenance():
-		return block{remedies: slices.Concat(do(DoWait, "Leave the node alone, because somebody may be working on it."),
-			do(DoEndMaintenance, "If it will not come back, have an administrator end the maintenance."))}
+	case f.seen.InMaintenance() && !f.fenceUnderway() && !f.found.MachineGone && f.found.Class != verdict.Healthy:
+		return blocked("", reasonIf(r.By != CheckMaintenance, f.state()+", and is in maintenance"), do(DoWait, "Leave the node alone, because somebody may be working on it."),
+			do(DoEndMaintenance, "If it will not come back, have an administrator end the maintenance."))
 	case r.What != IntentReturn && slices.Contains(endingRefusals, r.By), r.By == CheckStillBanned, r.By == CheckBannedByDriver:
 		return waiting(nil)
 	case !f.seen.Node.Read || !f.seen.Lease.Read || !f.seen.Listed:

@@ -16,8 +16,8 @@ import (
 // Remedy is one entry of status.steps.
 type Remedy struct {
 	Kind RemedyKind
-	// Text is one or two sentences. That of an incident's first remedy names no pod, claim or app, and quotes no error, because
-	// every app on the host shows it.
+	// Text is one or two sentences. That of an incident's first remedy names no pod, claim or app, and quotes none of their
+	// errors, because every app on the host shows it.
 	Text string
 	// Target is the value that the remedy's command needs beside the host, if any.
 	Target string
