@@ -45,7 +45,8 @@ func TestWaitingCopyChangesOnlyReady(t *testing.T) {
 		}
 	}
 	saw.ExpectCondition(v1alpha1.ConditionApplicationHealthy, metav1.ConditionTrue, v1alpha1.ReasonProbesPass, "1/2")
-	saw.ExpectCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNotAllWell, "pod db-1 waits as a copy")
+	saw.ExpectCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNotAllWell,
+		"1/2 pods pass their probes, and pod db-1 waits as a copy, which would write to the same files. Scale the workload down, or delete the copy.")
 	if now := saw.App.Status; now.Verdict != alone.Verdict || len(now.Members) != 1 {
 		t.Errorf("the verdict is %s, and the members are %+v", now.Verdict, now.Members)
 	}
