@@ -63,7 +63,7 @@ func checkDeadBMC(ctx context.Context, t *testing.T, name string) {
 	}
 	err = d.cutPower(ctx)
 	t.Log(out.String())
-	if err == nil || !strings.Contains(err.Error(), "the ledger was not migrated") || !strings.Contains(err.Error(), "is blocked: no fencing method can be used") {
+	if err == nil || !strings.Contains(err.Error(), "the ledger was not migrated") || !strings.Contains(err.Error(), "cannot be fenced") {
 		t.Errorf("the second promise: %v", err)
 	}
 	if story := out.String(); strings.Contains(story, "step Releasing") || strings.Contains(story, "pod shop/ledger-0 released") {
