@@ -5266,6 +5266,7 @@ rules:
   - list
   - watch
   - create
+  - patch
   - delete
 - apiGroups:
   - guard.holdfast.dev

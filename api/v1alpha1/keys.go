@@ -116,6 +116,8 @@ const (
 	LabelLiftTest = "guard.holdfast.dev/lift-test"
 	// AnnotationBanTest on such a NetworkFence is the result of its last ban: `Untested`, `Works` or `Fails`.
 	AnnotationBanTest = "guard.holdfast.dev/ban-test"
+	// LabelSettled marks a HostIncident that is long over, and that the manager no longer reads live; the value is "true".
+	LabelSettled = "guard.holdfast.dev/settled"
 	// TaintOutOfService is the taint of Kubernetes that releases attachments at once.
 	TaintOutOfService = "node.kubernetes.io/out-of-service"
 )

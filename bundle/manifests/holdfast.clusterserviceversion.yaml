@@ -707,6 +707,7 @@ spec:
           - list
           - watch
           - create
+          - patch
           - delete
         - apiGroups:
           - guard.holdfast.dev

@@ -55,6 +55,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/internal/cluster/apiservers"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/podcache"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
@@ -309,6 +310,7 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err != nil {
 		return err
 	}
+	live := history.Reader{Reader: mgr.GetAPIReader(), Cache: mgr.GetCache(), Clock: steady}
 	leases := observation.NewLeases(steady)
 	leases.WritesAreSlow = lead.writesAreSlow
 	if err := setupProber(mgr, o, direct, steady, leases, prober); err != nil {
@@ -338,14 +340,14 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	if err != nil {
 		return err
 	}
-	if err := mgr.Add(&leaderSelfCheck{cache: mgr.GetClient(), live: mgr.GetAPIReader(), namespace: o.namespace, pod: o.name, host: o.host, ownHostReport: agents.OwnHostReport, leadingFor: lead.leadingFor, clock: clock.RealClock{}, stepDown: lead.stepDown}); err != nil {
+	if err := mgr.Add(&leaderSelfCheck{cache: mgr.GetClient(), live: live, namespace: o.namespace, pod: o.name, host: o.host, ownHostReport: agents.OwnHostReport, leadingFor: lead.leadingFor, clock: clock.RealClock{}, stepDown: lead.stepDown}); err != nil {
 		return err
 	}
-	deletionGuard := &guardconfig.DeletionGuard{Direct: direct, Clock: steady}
+	deletionGuard := &guardconfig.DeletionGuard{Direct: direct, Incidents: live, Clock: steady}
 	queue := eventqueue.New(mgr.GetEventRecorder("holdfast"), mgr.GetScheme())
 	rushing := rush.New(steady)
 	resetter := agentclient.NewResetter(agents, changed)
-	states := hoststate.NewReader(hoststate.Sources{Cache: mgr.GetClient(), Live: mgr.GetAPIReader(), OtherPods: others, Clock: steady, Leases: leases,
+	states := hoststate.NewReader(hoststate.Sources{Cache: mgr.GetClient(), Live: live, OtherPods: others, Clock: steady, Leases: leases,
 		Prober: prober, Agents: agents, Resets: resetter, Devices: devices, Leader: journal.Leader{Self: self, CallDeadline: callDeadline},
 		LeaseHolder: lead.holder, OwnHost: o.host})
 	resetter.AddressUser = states.AddressUser
@@ -358,40 +360,40 @@ func setupControllers(mgr ctrl.Manager, o options, config *rest.Config, lead lea
 	}
 	hosts := &hostincident.Reconciler{Hosts: states, Client: mgr.GetClient(), Events: queue, Devices: devices, Agents: agents, Resetter: resetter,
 		DryRuns: dryRuns.Writer(), Rush: rushing, LockRecords: deletionGuard.Lock, OnRequest: observing.Wake, OnFailedWrite: collector.CountFailedWrite}
-	cleaner := &retention.Cleaner{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Namespace: o.namespace, Elected: mgr.Elected(),
+	cleaner := &retention.Cleaner{Client: mgr.GetClient(), Live: live, Clock: steady, Namespace: o.namespace, Elected: mgr.Elected(),
 		Memories: []retention.Memory{states, observing.Memory()}}
 	if err := errors.Join(hosts.SetupWithManager(mgr, toHosts), observing.SetupWithManager(mgr), mgr.Add(resetter), mgr.Add(devices), mgr.Add(queue), mgr.Add(cleaner)); err != nil {
 		return err
 	}
 	recorder := eventqueue.Direct{Recorder: mgr.GetEventRecorder("holdfast")} // not the queue, where repeated refusals would delay the events of incidents
-	if err := mgr.Add(blocklist.Recorder{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder, Clock: clock.RealClock{}}); err != nil {
+	if err := mgr.Add(blocklist.Recorder{Client: mgr.GetClient(), Live: live, Events: recorder, Clock: clock.RealClock{}}); err != nil {
 		return err
 	}
-	if err := (&heldlist.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder}).SetupWithManager(mgr); err != nil {
+	if err := (&heldlist.Reconciler{Client: mgr.GetClient(), Live: live, Events: recorder}).SetupWithManager(mgr); err != nil {
 		return err
 	}
-	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder, Clock: steady}
-	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Prober: prober, Self: self,
+	gate := &podgate.Reconciler{Client: mgr.GetClient(), Live: live, Events: recorder, Clock: steady}
+	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: live, Clock: steady, Prober: prober, Self: self,
 		Agents: agents, Recycler: agentclient.NewRecycler(agents), Events: queue, AwaitHolds: hosts.AwaitFirstHolds, GateRefusal: gate.Refusal, DryRuns: dryRuns, Rush: rushing}
 	if err := errors.Join(apps.SetupWithManager(mgr, toApps), mgr.Add(apps.Recycler), mgr.Add(dryRuns), mgr.Add(rushing)); err != nil {
 		return err
 	}
-	if err := (sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder}).SetupWithManager(mgr); err != nil {
+	if err := (sweep.Sweeper{Client: mgr.GetClient(), Live: live, Events: recorder}).SetupWithManager(mgr); err != nil {
 		return err
 	}
 	if err := (&maintenance.Reconciler{Client: mgr.GetClient(), Events: recorder, Clock: steady}).SetupWithManager(mgr); err != nil {
 		return err
 	}
-	remediations := &remediation.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Events: recorder, Clock: steady}
+	remediations := &remediation.Reconciler{Client: mgr.GetClient(), Live: live, Events: recorder, Clock: steady}
 	if err := remediations.SetupWithManager(mgr); err != nil {
 		return err
 	}
 	if err := gate.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	profiles := &fencingprofile.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, Leases: leases, Devices: devices, Prober: prober, Events: recorder, CallDeadline: callDeadline,
+	profiles := &fencingprofile.Reconciler{Client: mgr.GetClient(), Live: live, Clock: steady, Leases: leases, Devices: devices, Prober: prober, Events: recorder, CallDeadline: callDeadline,
 		Agents: agents.Reports}
-	drills := &drill.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Devices: devices, Agents: agents, Clock: steady, Leases: leases, Events: recorder}
+	drills := &drill.Reconciler{Client: mgr.GetClient(), Live: live, Devices: devices, Agents: agents, Clock: steady, Leases: leases, Events: recorder}
 	if err := drills.SetupWithManager(mgr); err != nil {
 		return err
 	}

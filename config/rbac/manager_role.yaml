@@ -21,10 +21,10 @@ rules:
 - apiGroups: [guard.holdfast.dev]
   resources: [fencingprofiles]
   verbs: [patch]
-# The manager opens incidents, and deletes old ones.
+# The manager opens incidents, labels those that are long over, and deletes old ones.
 - apiGroups: [guard.holdfast.dev]
   resources: [hostincidents]
-  verbs: [get, list, watch, create, delete]
+  verbs: [get, list, watch, create, patch, delete]
 # The manager reads the requests of medik8s' NodeHealthCheck operator, and keeps a finalizer on them. See
 # docs/guides/medik8s.md.
 - apiGroups: [guard.holdfast.dev]

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -28,15 +27,14 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
-// act deletes old incidents, and installs and proves the admission policies unless that was done recently, for the same
+// act tidies the history, and installs and proves the admission policies unless that was done recently, for the same
 // capabilities.
 func (r *Reconciler) act(ctx context.Context, s *state) {
-	if err := r.deleteOldIncidents(ctx, s.config.Spec); err != nil {
-		logf.FromContext(ctx).Error(err, "Cannot delete old HostIncidents, retrying")
+	if err := r.tidyHistory(ctx, s.config.Spec); err != nil {
+		logf.FromContext(ctx).Error(err, "Cannot delete or label old HostIncidents, retrying")
 	}
 	id, caps := r.Identity, s.capability.capabilities()
 	id.Providers = providerAccounts(s.config.Spec)
@@ -105,63 +103,15 @@ func (r *Reconciler) syncDeletionGuard(ctx context.Context) bool {
 	return err == nil
 }
 
-// deletionsAtOnce lets a lower retention take effect soon, even while the lists of a long history keep the API server busy.
-const deletionsAtOnce = 16
-
-// deleteOldIncidents deletes incidents that are over: for each Node all but the newest, and those that are too old. The
-// preconditions prevent deleting an incident that has changed since the cache was updated.
-func (r *Reconciler) deleteOldIncidents(ctx context.Context, spec v1alpha1.GuardConfigSpec) error {
-	keep := spec.IncidentRetention
-	if keep.PerNode == 0 || keep.MaxAgeSeconds == 0 || spec.FenceBudget.WindowSeconds == 0 {
-		return nil // defaults are missing: the retention is unknown
-	}
-	var list v1alpha1.HostIncidentList
-	if err := r.Client.List(ctx, &list); err != nil {
-		return err
-	}
-	now := r.Clock.Now()
-	slices.SortFunc(list.Items, func(a, b v1alpha1.HostIncident) int { return endedAt(&b).Compare(endedAt(&a)) })
-	var deleting errgroup.Group
-	deleting.SetLimit(deletionsAtOnce)
-	type series struct {
-		node        string
-		observeOnly bool
-	}
-	newer := map[series]int32{}
-	for i := range list.Items {
-		h := &list.Items[i]
-		if !h.Status.Step.Over() {
-			continue
-		}
-		its := series{h.Spec.NodeName, h.Spec.ObserveOnly}
-		newer[its]++
-		old := now.Sub(endedAt(h)) > time.Duration(keep.MaxAgeSeconds)*time.Second
-		if (newer[its] <= keep.PerNode && !old) || journal.Incidents(list.Items).StillNeed(h, spec.FenceBudget, now) {
-			continue
-		}
-		exactly := client.Preconditions{UID: &h.UID, ResourceVersion: &h.ResourceVersion}
-		gone := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: h.Name}}
-		deleting.Go(func() error { return client.IgnoreNotFound(r.Client.Delete(ctx, gone, exactly)) })
-	}
-	return deleting.Wait()
-}
-
-// endedAt returns when an incident that is over was last observed.
-func endedAt(h *v1alpha1.HostIncident) time.Time {
-	if h.Status.LastObserved != nil {
-		return h.Status.LastObserved.Time
-	}
-	return h.CreationTimestamp.Time
-}
-
 // DeletionGuard protects the GuardConfig and Holdfast's CustomResourceDefinitions from deletion while an incident is
 // open. Deleting a definition would delete all its objects, and with them the journals. Admission policies match the
 // label that DeletionGuard sets, and a condition on the definitions. An installer that applies the definitions again
 // does not change that condition.
 type DeletionGuard struct {
-	// Direct reads and writes without a cache.
-	Direct client.Client
-	Clock  *observation.Clock
+	// Direct reads and writes without a cache. Incidents lists those live.
+	Direct    client.Client
+	Incidents client.Reader
+	Clock     *observation.Clock
 
 	// mu is held while the protection is changed, which takes several requests.
 	mu sync.Mutex
@@ -245,7 +195,7 @@ func (b *DeletionGuard) Sync(ctx context.Context) error {
 
 func (b *DeletionGuard) incidentOpen(ctx context.Context) (open, unresolved bool, err error) {
 	var list v1alpha1.HostIncidentList
-	err = b.Direct.List(ctx, &list)
+	err = b.Incidents.List(ctx, &list)
 	for i := range list.Items {
 		if h := &list.Items[i]; h.InForce() {
 			open, unresolved = true, unresolved || h.Status.Step != v1alpha1.StepResolved

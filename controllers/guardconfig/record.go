@@ -29,7 +29,7 @@ import (
 func (r *Reconciler) record(ctx context.Context, s *state) error {
 	before := s.config.Status.DeepCopy()
 	r.setStatus(s)
-	r.countIncidents(ctx, &s.config)
+	r.countIncidents(ctx, s)
 	if equality.Semantic.DeepEqual(*before, s.config.Status) && r.sinceStatusWritten() < writeStatusEvery {
 		return nil
 	}
@@ -42,7 +42,8 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 }
 
 // countIncidents sets the used part of the fence budget, as in "1/2", and the condition HistoryFits.
-func (r *Reconciler) countIncidents(ctx context.Context, config *v1alpha1.GuardConfig) {
+func (r *Reconciler) countIncidents(ctx context.Context, s *state) {
+	config := &s.config
 	var incidents v1alpha1.HostIncidentList
 	if err := r.Client.List(ctx, &incidents, client.UnsafeDisableDeepCopy); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot count the fence budget, retrying")
@@ -53,9 +54,10 @@ func (r *Reconciler) countIncidents(ctx context.Context, config *v1alpha1.GuardC
 	config.Status.BudgetUsed = fmt.Sprintf("%d/%d", used, allowed)
 	c := metav1.Condition{Type: v1alpha1.ConditionHistoryFits, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonHistoryShort,
 		Message: "few closed incidents are kept", ObservedGeneration: config.Generation, LastTransitionTime: metav1.NewTime(r.Clock.Now())}
-	if size := journal.HistorySize(incidents.Items); size > journal.LongHistory {
+	recentServers := s.capability.capabilities().MutatingPolicies // the only sign of their version
+	if size := journal.HistorySize(incidents.Items, recentServers); size > journal.LongHistory {
 		c.Status, c.Reason = metav1.ConditionFalse, v1alpha1.ReasonHistoryLong
-		c.Message = fmt.Sprintf("the closed incidents are as large as %d small ones. Above %d, listing them may take so long that no node is fenced "+
+		c.Message = fmt.Sprintf("the closed incidents count as %d small, recent ones. Above %d, listing them may take so long that no node is fenced "+
 			"and no hold ends: lower perNode or maxAgeSeconds in spec.incidentRetention of the GuardConfig", size, journal.SafeHistory)
 	}
 	report.SetCondition(&config.Status.Conditions, c)

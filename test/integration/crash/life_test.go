@@ -77,7 +77,7 @@ func (w *testCluster) startManager() *managerProcess {
 	board.Dial = w.dial
 	devices := &power.Devices{Secrets: api, Namespace: w.name, Clock: clock,
 		Drivers: power.DriversOf(fencing.Registry{"ipmi": watchedDevice{Driver: w.bmcs.Driver(), manager: l}, agents.Name: agents.New(w.fenceAgent)}), Cache: l.cache} // never started: calls run synchronously, and a crash ends the reconcile
-	l.deletionGuard = &guardconfig.DeletionGuard{Direct: api, Clock: clock}
+	l.deletionGuard = &guardconfig.DeletionGuard{Direct: api, Incidents: api, Clock: clock}
 	hosts := hoststate.NewReader(hoststate.Sources{Cache: l.cache, Live: api, Clock: clock, Leases: observation.NewLeases(clock),
 		Prober: board, Devices: devices, Leader: journal.Leader{Self: l.self, CallDeadline: callDeadline}})
 	l.hostReconciler = &hostincident.Reconciler{Hosts: hosts, LockRecords: l.deletionGuard.Lock, Client: l.cache, Events: l, Devices: devices}

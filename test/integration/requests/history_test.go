@@ -7,11 +7,11 @@ package requests
 
 import (
 	"encoding/json"
-	"strings"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -20,44 +20,89 @@ import (
 	"github.com/holdfast-dev/holdfast/test/measure/scale/cluster"
 )
 
-// TestLongHistory fills the history with copies of a real failover's incident.
+// TestLongHistory fills the history with copies of a real failover's incident. Each failover is the first of a new leader.
 func TestLongHistory(t *testing.T) {
 	s := start(t, cluster.Size{Hosts: 20, Apps: 20})
-	s.patchConfig(t, `{"spec":{"fenceBudget":{"count":5}}}`)
+	s.patchConfig(t, `{"spec":{"fenceBudget":{"count":10}}}`)
 	must(t, s.AddBMCs(t.Context(), s.Hosts...))
 	must(t, s.GuardAll(t.Context()))
 	awaitApps(t, s.Cluster, v1alpha1.ConditionReady)
-	s.failOver(t, 12)
+	s.failOver(t, 13)
 
-	past, yesterday := &s.listIncidents(t)[0], metav1.NewTime(time.Now().Add(-24*time.Hour))
-	past.Status.Step, past.Status.LastObserved = v1alpha1.StepRetired, &yesterday
-	for i := range past.Status.Attempts {
-		past.Status.Attempts[i].IntendedAt = yesterday
+	recent := &s.listIncidents(t)[0]
+	recent.Status.Step = v1alpha1.StepRetired
+	for i := range recent.Status.Attempts {
+		recent.Status.Attempts[i].IntendedAt = metav1.NewTime(time.Now().Add(-2 * time.Hour))
 	}
-	stored := 0
-	growTo := func(sizes ...int) {
+	settled := recent.DeepCopy()
+	settled.Status.LastObserved = new(metav1.NewTime(time.Now().Add(-24 * time.Hour)))
+	failOverBeside := func(like *v1alpha1.HostIncident, n, app int) {
 		s.leader.Stop()
-		for _, size := range sizes {
-			must(t, s.AddHistory(t.Context(), past, stored, size-stored))
-			stored = size
-			s.listIncidents(t)
+		must(t, s.AddHistory(t.Context(), like, 0, n))
+		if like == settled {
+			s.startLeader(t)
+			s.awaitLabels(t)
 		}
-		s.startLeader(t)
+		s.listIncidents(t)
+		s.replaceLeader(t)
+		s.awaitRenewals(t, app)
+		s.failOver(t, app)
 	}
+	failOverBeside(settled, 0, 12)
+	failOverBeside(settled, journal.SafeHistory*journal.SettledPerUnit, 11)
 
-	growTo(journal.SafeHistory)
 	s.awaitConfig(t, v1alpha1.ConditionHistoryFits, metav1.ConditionFalse)
-	s.failOver(t, 11)
-
-	growTo(2000, 3000, 5000)
-	waitUntil(t, "the warning to count them", func() (bool, error) {
-		return strings.Contains(s.awaitConfig(t, v1alpha1.ConditionHistoryFits, metav1.ConditionFalse), "5000"), nil
-	})
 	began := time.Now()
-	s.patchConfig(t, `{"spec":{"incidentRetention":{"perNode":1}}}`)
+	s.patchConfig(t, `{"spec":{"incidentRetention":{"maxAgeSeconds":86400}}}`)
+	waitUntil(t, "the settled incidents to be deleted", func() (bool, error) {
+		var list v1alpha1.HostIncidentList
+		err := s.Admin.List(t.Context(), &list, client.HasLabels{v1alpha1.LabelSettled}, client.Limit(1))
+		return len(list.Items) == 0 && list.Continue == "", err
+	})
 	s.awaitConfig(t, v1alpha1.ConditionHistoryFits, metav1.ConditionTrue)
 	t.Logf("the remedy took %s", time.Since(began).Round(time.Second))
-	s.failOver(t, 10)
+
+	failOverBeside(recent, journal.SafeHistory, 10)
+}
+
+// awaitLabels waits until only the incidents of the test's own failovers lack the label.
+func (s *site) awaitLabels(t *testing.T) {
+	t.Helper()
+	unlabelled, err := labels.Parse("!" + v1alpha1.LabelSettled)
+	must(t, err)
+	began := time.Now()
+	waitUntil(t, "the settled incidents to have their label", func() (bool, error) {
+		var list v1alpha1.HostIncidentList
+		err := s.Admin.List(t.Context(), &list, client.MatchingLabelsSelector{Selector: unlabelled}, client.Limit(10))
+		return len(list.Items) < 10, err
+	})
+	t.Logf("the labels took %s", time.Since(began).Round(time.Second))
+}
+
+// replaceLeader returns once the new leader has filled its cache, as a standby has.
+func (s *site) replaceLeader(t *testing.T) {
+	t.Helper()
+	leader := func() string {
+		var config v1alpha1.GuardConfig
+		must(t, s.Admin.Get(t.Context(), client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config))
+		return config.Status.Leader
+	}
+	s.leader.Stop()
+	old, began := leader(), time.Now()
+	s.startLeader(t)
+	waitUntil(t, "the new leader", func() (bool, error) { return leader() != old, nil })
+	t.Logf("the manager's start took %s", time.Since(began).Round(time.Second))
+}
+
+// awaitRenewals returns just after the app's node has renewed its Lease for the second time. A failover's time depends on the age of
+// that Lease, by up to 10 s.
+func (s *site) awaitRenewals(t *testing.T, app int) {
+	t.Helper()
+	_, _, host := s.App(app)
+	for range 2 {
+		last := host.Renewed()
+		waitUntil(t, "a renewal", func() (bool, error) { return host.Renewed().After(last), nil })
+	}
 }
 
 func (s *site) patchConfig(t *testing.T, patch string) {

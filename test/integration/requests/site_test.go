@@ -97,7 +97,7 @@ func (s *site) failOver(t *testing.T, app int) {
 	defer cancel()
 	began := time.Now()
 	must(t, s.MoveApps(ctx, app, 1, 1))
-	t.Logf("the failover took %s", time.Since(began).Round(time.Second))
+	t.Logf("the failover took %s", time.Since(began).Round(100*time.Millisecond))
 }
 
 // watchesOf stops a manager, because the audit log shows a watch when it ends, and returns the resources that it has watched.

@@ -153,7 +153,7 @@ func (s *site) startHoldfast(t *testing.T) {
 	must(t, errors.Join(inventory.RegisterIndexes(t.Context(), mgr.GetFieldIndexer()), apps.SetupWithManager(mgr, make(chan event.GenericEvent)),
 		sweep.Sweeper{Client: cached, Live: live}.SetupWithManager(mgr), (&heldlist.Reconciler{Client: cached, Live: live}).SetupWithManager(mgr),
 		(&podgate.Reconciler{Client: cached, Live: live, Clock: steady}).SetupWithManager(mgr)))
-	s.config = &guardconfig.Reconciler{Client: direct, Direct: direct, Clock: steady, Self: s.name, DeletionGuard: &guardconfig.DeletionGuard{Direct: direct, Clock: steady},
+	s.config = &guardconfig.Reconciler{Client: direct, Direct: direct, Clock: steady, Self: s.name, DeletionGuard: &guardconfig.DeletionGuard{Direct: direct, Incidents: direct, Clock: steady},
 		Servers: []admission.Server{{Name: s.name, Probe: s.as(t, "system:serviceaccount:holdfast-system:holdfast-canary")}}}
 	s.reconcileConfig(t)
 	kubelet := s.as(t, "system:node:"+s.name, "system:nodes", "system:masters")
