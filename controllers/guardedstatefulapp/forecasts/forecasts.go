@@ -98,6 +98,9 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 			}
 			f := Pod{Result: host.WithTypical(host.Worst(p), p, inventory.AgentsAnswer(&s.Config)), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
 				Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
+			if f.Outcome == forecast.Moves && r.needsAttacher(ctx, p.Volumes) {
+				f.Message += "; that leaves out the wait for another CSI attacher, if this node runs the active one"
+			}
 			if host.OnlyDetaches() {
 				f.Detaching = ptr.To(host.WhyNotDetach(p))
 			}

@@ -19,6 +19,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
+func TestForecastSaysThatItLeavesOutTheAttacher(t *testing.T) {
+	for _, attaches := range []bool{true, false} {
+		s := apptest.NewCluster()
+		s.AimFor(3600)
+		s.Driver.Spec.AttachRequired = &attaches
+		if f := s.Reconcile(t).App.Status.IfHostDies; f.Outcome != v1alpha1.OutcomeMoves || strings.Contains(f.Message, "leaves out the wait for another CSI attacher") != attaches {
+			t.Errorf("with attachRequired %t: %+v", attaches, f)
+		}
+	}
+}
+
 func TestForecastInStatus(t *testing.T) {
 	const moves, inPlace, held = v1alpha1.OutcomeMoves, v1alpha1.OutcomeRestartsInPlace, v1alpha1.OutcomeStaysHeld
 	for name, test := range map[string]struct {

@@ -5,6 +5,7 @@ package forecasts
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 )
 
@@ -33,6 +35,12 @@ func (r *Reader) leaderWaits(ctx context.Context, host *corev1.Node) []leaders.W
 			return may
 		})
 	})
+}
+
+// needsAttacher reports whether the next pod waits for a CSI attacher. Nothing tells where one runs that elects no leader, nor how
+// long it takes to start elsewhere.
+func (r *Reader) needsAttacher(ctx context.Context, volumes []evidence.Volume) bool {
+	return slices.ContainsFunc(volumes, func(v evidence.Volume) bool { return v.Driver != "" && inventory.DriverAttaches(ctx, r.Cache, v.Driver) })
 }
 
 // attacherWaits returns the waits for the Leases of the volumes' CSI attachers, where Holdfast may not end them.

@@ -129,13 +129,18 @@ func NeedsAttach(ctx context.Context, c client.Reader, pv *corev1.PersistentVolu
 	name := IDOf(pv).Driver
 	switch s := pv.Spec.PersistentVolumeSource; {
 	case name != "":
-		var driver storagev1.CSIDriver
-		err := c.Get(ctx, client.ObjectKey{Name: name}, &driver, client.UnsafeDisableDeepCopy)
-		return err != nil || ptr.Deref(driver.Spec.AttachRequired, true) // attaching is the default
+		return DriverAttaches(ctx, c, name)
 	case s.NFS != nil, s.CephFS != nil, s.Glusterfs != nil, s.HostPath != nil, s.Local != nil:
 		return false
 	}
 	return true
+}
+
+// DriverAttaches reports whether the volumes of a CSI driver get VolumeAttachments.
+func DriverAttaches(ctx context.Context, c client.Reader, name string) bool {
+	var driver storagev1.CSIDriver
+	err := c.Get(ctx, client.ObjectKey{Name: name}, &driver, client.UnsafeDisableDeepCopy)
+	return err != nil || ptr.Deref(driver.Spec.AttachRequired, true) // attaching is the default
 }
 
 // NeverAttachedAgain reports whether a volume needs a CSI attacher, which refuses it because it is marked for deletion.
