@@ -70,6 +70,12 @@ func TestReadyTellsTheOwner(t *testing.T) {
 			c.Pod.Spec.NodeName = ""
 			c.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "no CPU"}}
 		}, "pod db-0 is down: node-1 is fenced, and the scheduler finds no node for pod shop/db-0: no CPU. A person is needed (NoSuccessor). Make room.", v1alpha1.ReasonNoSuccessor},
+		"no attacher": {func(c *apptest.Cluster) {
+			release(c, addIncident(c, "Lost", v1alpha1.ReasonNoSuccessor, "Correct it."), v1alpha1.StepRecovering)
+			c.More = append(c.More, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "csi-2"}, Spec: storagev1.VolumeAttachmentSpec{
+				Attacher: "csi.example.com", NodeName: c.Pod.Spec.NodeName, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &c.Volume.Name}}})
+		}, "pod db-0 is down: node-1 is fenced, and pod shop/db-0 waits for the attacher of driver csi.example.com, which has to run on a healthy node. " +
+			"A person is needed (NoSuccessor). Correct it.", v1alpha1.ReasonNoSuccessor},
 		"a refuted proof after the recovery": {func(c *apptest.Cluster) {
 			h := addIncident(c, "Unknown", v1alpha1.ReasonProofRefuted, "Reboot it now.")
 			release(c, h, v1alpha1.StepResolved)

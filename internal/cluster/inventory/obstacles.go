@@ -25,13 +25,15 @@ import (
 // SuccessorObstacle says why a successor of the lost pods is missing or has not started, also if that is a usual wait. It is empty
 // if all have started.
 func (a App) SuccessorObstacle(ctx context.Context, cache client.Reader, lost []string, failed FailedCreates) string {
-	return cmp.Or(a.gatedPod(), a.StartFailure(ctx, cache, lost, failed), a.awaitedOrdinal(lost), a.waitingContainer(isUsualWait), a.missingPod())
+	_, awaited := a.unattachedVolume(ctx, cache)
+	return cmp.Or(a.gatedPod(), a.StartFailure(ctx, cache, lost, failed), a.awaitedOrdinal(lost), awaited, a.waitingContainer(isUsualWait), a.missingPod())
 }
 
 // StartFailure says what Kubernetes has tried in vain to start a pod of the app. It is empty if nothing is known to have failed.
 func (a App) StartFailure(ctx context.Context, cache client.Reader, lost []string, failed FailedCreates) string {
 	isFailure := func(reason string) bool { return !isUsualWait(reason) }
-	return cmp.Or(a.unschedulablePod(), a.waitingContainer(isFailure), a.unattachedVolume(ctx, cache), a.refusedPod(lost, failed))
+	unattached, _ := a.unattachedVolume(ctx, cache)
+	return cmp.Or(a.unschedulablePod(), a.waitingContainer(isFailure), unattached, a.refusedPod(lost, failed))
 }
 
 // LacksPods reports whether the workload has fewer pods than it wants.
@@ -105,20 +107,25 @@ func (a App) waitingContainer(counts func(reason string) bool) string {
 	return ""
 }
 
-// unattachedVolume quotes the CSI driver that fails to attach a volume for a new pod. The reader must have [Indexes].
-func (a App) unattachedVolume(ctx context.Context, cache client.Reader) string {
+// unattachedVolume quotes the CSI driver that fails to attach a volume for a new pod, or else names one that has not answered. The
+// reader must have [Indexes].
+func (a App) unattachedVolume(ctx context.Context, cache client.Reader) (failure, awaited string) {
 	for i := range a.Pods {
 		p := &a.Pods[i]
 		if p.Status.Phase != corev1.PodPending || p.DeletionTimestamp != nil || p.Spec.NodeName == "" {
 			continue
 		}
 		for _, is := range attachmentsFor(ctx, cache, p) {
-			if is.Spec.NodeName == p.Spec.NodeName && !is.Status.Attached && is.Status.AttachError != nil {
-				return fmt.Sprintf("the volume of pod %s/%s cannot be attached to node %s: %s", p.Namespace, p.Name, p.Spec.NodeName, quoted(is.Status.AttachError.Message))
+			switch {
+			case is.Spec.NodeName != p.Spec.NodeName || is.Status.Attached:
+			case is.Status.AttachError != nil:
+				return fmt.Sprintf("the volume of pod %s/%s cannot be attached to node %s: %s", p.Namespace, p.Name, p.Spec.NodeName, quoted(is.Status.AttachError.Message)), ""
+			default:
+				awaited = fmt.Sprintf("pod %s/%s waits for the attacher of driver %s, which has to run on a healthy node", p.Namespace, p.Name, is.Spec.Attacher)
 			}
 		}
 	}
-	return ""
+	return "", awaited
 }
 
 // StillAttachedTo says that a new pod's volume has not left a lost node, with the CSI driver's error. It is empty if all have. The
