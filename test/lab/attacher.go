@@ -35,3 +35,16 @@ func (l *Lab) PlaceAttacher(ctx context.Context, leader, standby *Host) error {
 	}
 	return elected{lab: l, namespace: StorageNamespace, name: "attacher", lease: AttacherLease}.restart(ctx, leader, standby)
 }
+
+//go:embed manifests/lone-attacher.yaml
+var loneAttacherObjects string
+
+// StartLoneAttacher runs an attacher for the class permissive in the StatefulSet lone-attacher, with one pod. placement is one
+// line of that pod's spec. The driver cannot attach, so the attacher marks every attachment as attached.
+func (l *Lab) StartLoneAttacher(ctx context.Context, placement string) error {
+	program, err := filepath.EvalSymlinks(l.program("csi-attacher"))
+	if err != nil {
+		return err
+	}
+	return l.kubectl(ctx, fmt.Sprintf(loneAttacherObjects, StorageNamespace, l.path("array"), program, PauseImage, placement), "apply", "-f", "-")
+}
