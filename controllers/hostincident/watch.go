@@ -26,6 +26,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -89,8 +90,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 		Complete(r)
 }
 
-// incidentComesOrVanishes leaves out the deletion of old incidents, of which thousands may go at once.
+// incidentComesOrVanishes leaves out old incidents, of which a new leader may find thousands, and thousands may go at once.
 var incidentComesOrVanishes = predicate.Funcs{
+	CreateFunc: func(e event.CreateEvent) bool {
+		status := &e.Object.(*v1alpha1.HostIncident).Status
+		return !status.Step.Over() || report.ClosedUnrecovered(status)
+	},
 	UpdateFunc: func(event.UpdateEvent) bool { return false },
 	DeleteFunc: func(e event.DeleteEvent) bool { return !e.Object.(*v1alpha1.HostIncident).Status.Step.Over() },
 }

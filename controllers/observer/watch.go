@@ -24,7 +24,7 @@ import (
 // SetupWithManager registers the controller.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	hosts := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) (out []reconcile.Request) {
-		if h, ok := object.(*v1alpha1.HostIncident); ok && h.Spec.ObserveOnly {
+		if h, ok := object.(*v1alpha1.HostIncident); ok && h.Spec.ObserveOnly && !h.Status.Step.Over() {
 			out = append(out, request(h.Spec.NodeName))
 		}
 		if g, ok := object.(*v1alpha1.GuardedStatefulApp); ok && inventory.Observes(g) {
