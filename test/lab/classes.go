@@ -33,7 +33,7 @@ var arrayClasses = []string{"enforcing", "permissive"}
 
 // Driver returns the name of the CSI driver of a class.
 func Driver(class string) string {
-	if class == MigratedClass {
+	if class == MigratedClass || class == EBSClass {
 		return "ebs.csi.aws.com"
 	}
 	return class + ".lab.holdfast.dev"
@@ -58,7 +58,9 @@ func completeStorage(classes []string, guests int) ([]string, error) {
 		switch {
 		case class == RBDClass && (guests == 0 || !slices.Contains(classes, CephClass)):
 			return nil, fmt.Errorf("storage %q: only a lab with guests and the storage ceph can have it", class)
-		case !slices.Contains([]string{CephClass, HostedClass, MigratedClass, RBDClass}, class):
+		case class == EBSClass && slices.Contains(classes, MigratedClass):
+			return nil, fmt.Errorf("storage %q: its driver has the same name as that of migrated, so use one of them", class)
+		case !slices.Contains([]string{CephClass, EBSClass, HostedClass, MigratedClass, RBDClass}, class):
 			return nil, fmt.Errorf("storage %q: use ceph, hosted, migrated or several of them", class)
 		}
 	}

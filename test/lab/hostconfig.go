@@ -129,10 +129,14 @@ func (h *Host) services() []hostinit.Service {
 		if h.entry.Guest != (class == RBDClass) {
 			continue
 		}
-		services = append(services, hostinit.Service{Name: "csi-" + class, Args: []string{
-			"lab-csi", "node", "--class", class, "--array", fmt.Sprintf("%s:%d", arrayAddress, arrayPort),
+		plugin := []string{"lab-csi", "node", "--class", class}
+		if class == EBSClass {
+			plugin = []string{"lab-csi", "node", "--class", MigratedClass, "--node-id", h.EC2InstanceID()}
+		}
+		services = append(services, hostinit.Service{Name: "csi-" + class, Args: append(plugin,
+			"--array", fmt.Sprintf("%s:%d", arrayAddress, arrayPort),
 			"--host", h.entry.Name, "--boot-id-file", h.path("boot-id"), "--kubelet-dir", kubeletDir, "--ceph-conf", h.lab.cephConf(),
-		}})
+		)})
 	}
 	return services
 }

@@ -71,6 +71,11 @@ func (l *Lab) makeNetwork() error {
 	if err := l.makeNamespace(fabricNS); err != nil {
 		return err
 	}
+	if l.has(EBSClass) {
+		if err := l.makeEBSNetwork(); err != nil {
+			return err
+		}
+	}
 	if err := setNetwork(l.NetNS(fabricNS), map[string]string{"bridge/bridge-nf-call-iptables": "0"}); err != nil {
 		return err
 	}

@@ -41,6 +41,9 @@ func (l *Lab) installPrograms(ctx context.Context, o Options) error {
 	if l.has(CephClass) {
 		specs = append(specs, components.CSIAddonsSpecs()...)
 	}
+	if l.has(EBSClass) {
+		specs = append(specs, components.EBSSpec())
+	}
 	if l.Site() == KubeadmSite {
 		specs = append(specs, components.KubeadmSpec())
 	} else if l.compact() {

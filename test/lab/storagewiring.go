@@ -52,6 +52,9 @@ func (l *Lab) startArray(ctx context.Context) error {
 // run on the hosts.
 func (l *Lab) startCSIControllers(ctx context.Context) error {
 	for _, class := range l.Classes() {
+		if class == EBSClass { // see StartEBS
+			continue
+		}
 		socket := "unix://" + l.path("array", class+".sock")
 		args := []string{"lab-csi", "controller", "--class", class, "--control", l.ArrayControl(), "--endpoint", socket}
 		if _, err := l.spawnControl(ctx, "csi-controller-"+class, args); err != nil {
@@ -66,7 +69,7 @@ func (l *Lab) startCSIControllers(ctx context.Context) error {
 
 // attacherProcesses names the process of each class whose attacher does not run on the hosts.
 var attacherProcesses = map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph", RBDClass: "csi-attacher-rbd",
-	MigratedClass: "csi-attacher-migrated"}
+	MigratedClass: "csi-attacher-migrated", EBSClass: "csi-attacher-ebs"}
 
 func (l *Lab) startAttacher(ctx context.Context, class string, flags ...string) error {
 	name, found := attacherProcesses[class]
@@ -195,7 +198,7 @@ func (l *Lab) createStorage(ctx context.Context, v Volume) error {
 		return l.createCephVolume(v.Name)
 	case RBDClass:
 		return l.createImage(ctx, v)
-	case HostedClass, MigratedClass:
+	case HostedClass, MigratedClass, EBSClass:
 		v.Class = "enforcing"
 	}
 	return l.arrayRequest(ctx, http.MethodPost, "/volumes", map[string]any{"name": v.Name, "class": v.Class, "sizeBytes": v.SizeBytes})

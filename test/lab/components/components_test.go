@@ -17,7 +17,7 @@ func TestLinkedVersionsMatchGoMod(t *testing.T) {
 }
 
 func TestVersionsOfOptionalComponentsMatchGoMod(t *testing.T) {
-	checkLinkedVersions(t, append(SnapshotSpecs(), ProvisionerSpec()))
+	checkLinkedVersions(t, append(SnapshotSpecs(), ProvisionerSpec(), EBSSpec()))
 	checkLinkedVersions(t, KubeRouterSpecs())
 	checkLinkedVersions(t, CiliumSpecs())
 	checkLinkedVersions(t, KubernetesTestSpecs())

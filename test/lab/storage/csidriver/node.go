@@ -5,6 +5,7 @@ package csidriver
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,11 +31,12 @@ const (
 	retryEvery   = time.Second
 )
 
-// NodeConfig identifies the host. All fields except IOTimeout and CephConf are required.
+// NodeConfig identifies the host. All fields except NodeID, IOTimeout and CephConf are required.
 type NodeConfig struct {
 	Class      array.Class
 	Array      string // host:port
 	Host, Boot string
+	NodeID     string        // the host's name for the controller, if that is not Host
 	KubeletDir string        // the kubelet's --root-dir
 	IOTimeout  time.Duration // see arrayclient.Config
 	CephConf   string        // the path of ceph.conf, for the class Ceph
@@ -72,9 +74,9 @@ func (n *Node) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequ
 	return &csi.NodeGetCapabilitiesResponse{}, nil
 }
 
-// NodeGetInfo returns the host's name at the array.
+// NodeGetInfo returns the name by which the controller knows the host.
 func (n *Node) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
-	return &csi.NodeGetInfoResponse{NodeId: n.config.Host}, nil
+	return &csi.NodeGetInfoResponse{NodeId: cmp.Or(n.config.NodeID, n.config.Host)}, nil
 }
 
 // NodePublishVolume mounts the volume at the target path.

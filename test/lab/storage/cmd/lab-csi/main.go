@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/storage/csidriver"
 )
 
-const usage = `  lab-csi node       --class CLASS --array HOST:PORT --host NAME --boot-id-file PATH [--kubelet-dir DIR] [--io-timeout 30s] [--ceph-conf PATH]
+const usage = `  lab-csi node       --class CLASS --array HOST:PORT --host NAME --boot-id-file PATH [--node-id ID] [--kubelet-dir DIR] [--io-timeout 30s] [--ceph-conf PATH]
   lab-csi controller --class CLASS --control SOCKET --endpoint unix://PATH`
 
 const classes = "enforcing, permissive, hosted, migrated, ceph or rbd"
@@ -52,6 +52,7 @@ func node(ctx context.Context, args []string) error {
 	class := f.String("class", "", classes)
 	address := f.String("array", "", "host:port of the array")
 	host := f.String("host", "", "name of this host, the same as its Node's")
+	nodeID := f.String("node-id", "", "name by which the controller knows this host; the default is --host")
 	bootFile := f.String("boot-id-file", "/proc/sys/kernel/random/boot_id", "file that holds the boot ID of this host")
 	kubeletDir := f.String("kubelet-dir", "/var/lib/kubelet", "the kubelet's --root-dir")
 	ioTimeout := f.Duration("io-timeout", 30*time.Second, "time after which I/O without an answer from the array fails with EIO; 0 is never")
@@ -67,7 +68,7 @@ func node(ctx context.Context, args []string) error {
 		return fmt.Errorf("--boot-id-file: %w", err)
 	}
 	return csidriver.NewNode(csidriver.NodeConfig{
-		Class: array.Class(*class), Array: *address, Host: *host, Boot: strings.TrimSpace(string(boot)),
+		Class: array.Class(*class), Array: *address, Host: *host, NodeID: *nodeID, Boot: strings.TrimSpace(string(boot)),
 		KubeletDir: *kubeletDir, IOTimeout: *ioTimeout, CephConf: *cephConf,
 	}).Serve(ctx)
 }
