@@ -1,8 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ec2front stands between the EC2 driver and a double of EC2. It checks signatures, injects faults, counts commands,
-// and lets instances take time to stop.
+// Package ec2front stands between the clients of EC2 and a double of it. It checks signatures, injects faults, counts commands,
+// and lets instances take time to stop, and volumes to detach.
 package ec2front
 
 import (
@@ -39,9 +39,18 @@ type Front struct {
 	EC2 http.Handler
 	// OnStop, if set, makes stops slow: the instance is stopping until OnStop, which runs in the background, has returned.
 	OnStop func(id string)
+	// Disks is needed to attach volumes.
+	Disks Disks
+	// RefusesRepeatedDetach answers IncorrectState to a request to detach a volume that is detaching.
+	RefusesRepeatedDetach bool
 
 	mu        sync.Mutex
 	instances map[string]*instance
+	// aliases has the double's own IDs, which it draws at random, by those that clients see.
+	aliases map[string]string
+
+	volumesMu sync.Mutex
+	volumes   map[string]*volume
 }
 
 // instance is what the front adds to an instance of the double.
@@ -80,6 +89,12 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.describe(w, form, i)
 	case form.Get("DryRun") == "true":
 		relay(w, f.Ask(form))
+	case form.Get("Action") == "AttachVolume":
+		f.attachVolume(w, form)
+	case form.Get("Action") == "DetachVolume":
+		f.detachVolume(w, form)
+	case form.Get("Action") == "DescribeVolumes":
+		f.describeVolumes(w, form)
 	case i.fault == conformance.FaultUnanswered:
 		f.command(httptest.NewRecorder(), form, i)
 		<-r.Context().Done()
@@ -100,6 +115,11 @@ func signed(r *http.Request, body []byte) bool {
 		return false
 	}
 	again.Header.Set("Content-Type", r.Header.Get("Content-Type"))
+	for name, values := range r.Header {
+		if strings.HasPrefix(name, "Amz-Sdk-") { // the SDK of AWS signs its own headers too
+			again.Header[name] = values
+		}
+	}
 	sum := sha256.Sum256(body)
 	key := aws.Credentials{AccessKeyID: AccessKeyID, SecretAccessKey: SecretAccessKey, SessionToken: r.Header.Get("X-Amz-Security-Token")}
 	err = signer.NewSigner().SignHTTP(r.Context(), key, again, hex.EncodeToString(sum[:]), "ec2", Region, at)
@@ -157,15 +177,39 @@ func (f *Front) command(w http.ResponseWriter, form url.Values, before instance)
 	relay(w, f.Ask(form))
 }
 
+// alias makes clients see an instance or a volume of the double under another ID.
+func (f *Front) alias(seen, own string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.aliases == nil {
+		f.aliases = map[string]string{}
+	}
+	f.aliases[seen] = own
+}
+
+// translations returns what replaces the aliases in a request, and what puts them into an answer.
+func (f *Front) translations() (request, answer *strings.Replacer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var there, back []string
+	for seen, own := range f.aliases {
+		there = append(there, seen, own)
+		back = append(back, own, seen)
+	}
+	return strings.NewReplacer(there...), strings.NewReplacer(back...)
+}
+
 // Ask sends a request to the double itself.
 func (f *Front) Ask(form url.Values) *httptest.ResponseRecorder {
 	form.Set("Version", cmp.Or(form.Get("Version"), "2016-11-15"))
-	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(form.Encode())) //nolint:noctx // a command outlives its caller
+	there, back := f.translations()
+	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(there.Replace(form.Encode()))) //nolint:noctx // a command outlives its caller
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	// moto finds service and region in the scope of the signature.
 	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential="+AccessKeyID+"/20260101/"+Region+"/ec2/aws4_request, SignedHeaders=host, Signature=0")
 	answer := httptest.NewRecorder()
 	f.EC2.ServeHTTP(answer, r)
+	answer.Body = bytes.NewBufferString(back.Replace(answer.Body.String()))
 	return answer
 }
 

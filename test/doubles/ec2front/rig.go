@@ -47,7 +47,17 @@ var instanceID = regexp.MustCompile(`<instanceId>([^<]+)`)
 func (f *Front) Launch(t testing.TB, through fencing.Target) Instance {
 	t.Helper()
 	answer := f.must(t, url.Values{"Action": {"RunInstances"}, "ImageId": {"ami-12345678"}, "MinCount": {"1"}, "MaxCount": {"1"}})
-	id := instanceID.FindStringSubmatch(answer)[1]
+	return f.instance(through, instanceID.FindStringSubmatch(answer)[1])
+}
+
+// LaunchAs is Launch for an instance with this ID.
+func (f *Front) LaunchAs(t testing.TB, through fencing.Target, id string) Instance {
+	t.Helper()
+	f.alias(id, f.Launch(t, through).id)
+	return f.instance(through, id)
+}
+
+func (f *Front) instance(through fencing.Target, id string) Instance {
 	through.ProviderID = "aws:///" + Region + "a/" + id
 	return Instance{Target: through, front: f, id: id}
 }
