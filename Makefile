@@ -393,10 +393,10 @@ test-successors: check-root deps components ### Reboot and then lose the host of
 	@$(alone) $(extended) -timeout 1h -run TestRefusedSuccessor $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-ec2
-test-ec2: check-root deps components ### Test the EC2 driver against moto, and fence a host by it (root; needs micromamba, or MOTO=PATH of moto_server; 4 minutes).
+test-ec2: check-root deps components ### Test the EC2 driver against moto, and move volumes with the real controller of the EBS CSI driver (root; needs micromamba, or MOTO=PATH of moto_server; 8 minutes).
 	@test -x "$(MOTO)" || $(call from_conda,$(CURDIR)/out/moto,moto=5.1.22)
 	@$(extended) -run TestConformance ./test/e2e/ec2 -args -moto "$(MOTO)"
-	@$(alone) $(extended) -timeout 30m -run TestLedger ./test/e2e/ec2 -args -moto "$(MOTO)"
+	@$(alone) $(extended) -timeout 1h -run TestLedger $(TESTFLAGS) ./test/e2e/ec2 -args -moto "$(MOTO)"
 
 .PHONY: test-kind
 test-kind: check-root deps components ### Run make demo-kind twice and the tutorial once, under podman without an uplink (root; installs podman; 15 minutes). With KIND_IMAGE, it uses the machine's engine and network.
