@@ -28,8 +28,8 @@ func (s *Snapshot) LastLife() Instant {
 			see(at)
 		}
 	})
-	s.eachAgentSign(func(_ Rank, sign LifeSign, _ string) {
-		if sign.Heard {
+	s.eachAgentSign(func(r Rank, sign LifeSign, _ string) {
+		if sign.Heard && r != RankNone {
 			see(min(s.At, max(sign.NotBefore, sign.NotAfter)))
 		}
 	})
