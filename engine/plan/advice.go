@@ -6,6 +6,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,7 +38,7 @@ func advise(f *facts, plan Plan, b block) (stall string, help block) {
 	if b.remedies == nil && f.seen.Journal.Open() {
 		b = remedy(f, plan)
 		overdue := stall != "" || staysOffUnasked(f, plan)
-		if !overdue || plan.makesProgress() || plan.waitsForWrite() {
+		if !overdue || plan.makesProgress() && !f.deletesInALoop() || plan.waitsForWrite() {
 			b = b.meanwhile(plan)
 		}
 	}
@@ -166,6 +167,8 @@ func remedy(f *facts, plan Plan) block {
 	case r.By == CheckEtcdQuorum:
 		return blocked(BlockEtcdQuorum, f.state()+", and etcd would lose its quorum without it",
 			do(DoRepairCluster, "Repair the other nodes of the control plane, and leave this one on until then."), f.bringBack()[:1].onlyIf(f.found.Class != verdict.Hung))
+	case f.deletesInALoop():
+		return blocked(BlockNoSuccessor, "pods come back to "+f.seen.Host.Node+", and Holdfast deletes each, because the node may still run", awaitedByPod).mayPass()
 	case r.By == CheckStillAttached:
 		return helpWithAttached(f, plan, r)
 	case r.By == CheckNotServingYet:
@@ -202,13 +205,22 @@ func helpWithAttached(f *facts, plan Plan, r Refusal) block {
 
 var startSuccessor = do(DoStartSuccessor, "If that lasts, have an administrator make room on another node, or correct what keeps the new pod from serving.")
 
+var awaitedByPod = slices.Concat(do(DoBoot, "Bring the node back, and the pod starts there."),
+	do(DoStartSuccessor, "To move the pod, have an administrator remove what binds its workload to the node, such as spec.nodeName, and delete the pod."))
+
+// deletesInALoop reports whether the pods of an app keep coming to a host on which none may be left alone.
+func (f *facts) deletesInALoop() bool {
+	j := &f.seen.Journal
+	tooMany := func(released int) bool { return released > evidence.MaxComebacks }
+	return j.OnlyVolumesCut && j.Step == evidence.StepReleasing && f.seen.SameBoot() && slices.ContainsFunc(slices.Collect(maps.Values(j.Comebacks)), tooMany)
+}
+
 func helpWithSuccessor(f *facts, plan Plan, r Refusal) block {
 	first := startSuccessor
 	if ended, found := endedPod(&f.seen); found {
 		first = doFor(DoDeletePod, "Have an administrator delete the pod that has ended, by force.", nameOf(ended))
 	} else if describeLaterPod(&f.seen) != "" {
-		first = slices.Concat(do(DoBoot, "Bring the node back, and the pod starts there."),
-			do(DoStartSuccessor, "To move the pod, have an administrator remove what binds its workload to the node, such as spec.nodeName, and delete the pod."))
+		first = awaitedByPod
 	}
 	if staysOffUnasked(f, plan) {
 		return blocked(BlockNoSuccessor, r.Because, powerBack(plan), first)
