@@ -260,6 +260,8 @@ func (w *World) drain() {
 	for _, p := range slices.Clone(w.AllPods()) {
 		if w.mayEvict(p) {
 			w.DeleteGracefully(p)
+		} else {
+			w.DrainRefused = true
 		}
 	}
 }

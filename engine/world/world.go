@@ -75,6 +75,8 @@ type World struct {
 
 	Attached     []evidence.Attachment
 	StuckVolumes bool
+	// DrainRefused: a hold has kept a pod from a drain.
+	DrainRefused bool
 	// mounts are by the name of their attachment, which they may outlast.
 	mounts    map[string]mount
 	Storage   Storage
