@@ -40,7 +40,9 @@ func (r *Reader) leaderWaits(ctx context.Context, host *corev1.Node) []leaders.W
 // needsAttacher reports whether the next pod waits for a CSI attacher. Nothing tells where one runs that elects no leader, nor how
 // long it takes to start elsewhere.
 func (r *Reader) needsAttacher(ctx context.Context, volumes []evidence.Volume) bool {
-	return slices.ContainsFunc(volumes, func(v evidence.Volume) bool { return v.Driver != "" && inventory.DriverAttaches(ctx, r.Cache, v.Driver) })
+	return slices.ContainsFunc(volumes, func(v evidence.Volume) bool {
+		return v.Driver != "" && inventory.DriverAttaches(ctx, r.Cache, v.Driver)
+	})
 }
 
 // attacherWaits returns the waits for the Leases of the volumes' CSI attachers, where Holdfast may not end them.
