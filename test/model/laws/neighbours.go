@@ -49,18 +49,21 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 	return ordinary, odd
 }
 
-// waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/guides/policy-engines.md and
-// docs/reference/exceptions.md say. A proof by detaching needs every attachment, the owner of a machine drains every pod
-// before it destroys the machine, a profile may keep every local volume, a volume without a pod is no reason to fence
-// a host that has one, and a host stays off for a minute for a pod that cannot be deleted.
+// waitsForEveryPod reports the cases in which one tenant does delay the others, as docs/guides/policy-engines.md,
+// docs/concepts/hold.md and docs/reference/exceptions.md say.
+//
+// A proof by detaching needs every attachment, the owner of a machine drains every pod before it destroys the machine, a profile
+// may keep every local volume, a volume without a pod is no reason to fence a host that has one, and a host stays off for a
+// minute for a pod that cannot be deleted.
 func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 	told, about := s.String(), func(text string) bool { return strings.Contains(oddity, text) }
 	confined := about("no other host") || about("names its node")
+	leavesVolume := strings.Contains(told, "unmounts fail") || strings.Contains(told, "stays mounted") || strings.Contains(told, "shuts down in order\n")
 	return strings.Contains(told, "profile detaches") && about("VolumeAttachment") ||
 		strings.Contains(told, "owns the machine") && about("update Pod ") && at > 0 ||
 		strings.Contains(told, "unguarded apps have local volumes") && about("delete Pod") ||
 		strings.Contains(told, "eraseLocalVolumes=Deny") && confined ||
-		(strings.Contains(told, "unmounts fail") || strings.Contains(told, "stays mounted")) && confined
+		leavesVolume && (confined || about("delete Pod"))
 }
 
 // outcome has, for each app that serves in the end, the time since which it does.
