@@ -222,6 +222,9 @@ func helpWithSuccessor(f *facts, plan Plan, r Refusal) block {
 	} else if describeLaterPod(&f.seen) != "" {
 		first = awaitedByPod
 	}
+	if slices.ContainsFunc(f.seen.Writers, evidence.Writer.Gone) {
+		first = slices.Concat(first, do(DoAllowWrites, "If a StatefulSet may not delete its pod that has ended, have an administrator correct the policy or webhook that refuses it."))
+	}
 	if staysOffUnasked(f, plan) {
 		return blocked(BlockNoSuccessor, r.Because, powerBack(plan), first)
 	}
