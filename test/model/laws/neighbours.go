@@ -54,7 +54,7 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 //
 // A proof by detaching needs every attachment, the owner of a machine drains every pod before it destroys the machine, a profile
 // may keep every local volume, a volume without a pod is no reason to fence a host that has one, and a host stays off for a
-// minute for a pod that cannot be deleted.
+// minute for a pod that cannot be deleted, and is fenced again for it if it boots for longer than it is awaited.
 func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 	told, about := s.String(), func(text string) bool { return strings.Contains(oddity, text) }
 	confined := about("no other host") || about("names its node")
@@ -63,6 +63,7 @@ func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 		strings.Contains(told, "owns the machine") && about("update Pod ") && at > 0 ||
 		strings.Contains(told, "unguarded apps have local volumes") && about("delete Pod") ||
 		strings.Contains(told, "eraseLocalVolumes=Deny") && confined ||
+		strings.Contains(told, "needs 12m to boot") && (about("delete Pod") || about("update Pod ") || about("finalizer")) ||
 		leavesVolume && (confined || about("delete Pod"))
 }
 
