@@ -52,6 +52,7 @@ func (p *planner) evictByTaint() {
 	p.wantsEach(EvictPod, due)
 	if next, found := nextOf(&p.seen, EvictPod, due); found {
 		p.add(Action{Kind: EvictPod, Target: next.UID, Because: "it does not tolerate the taint " + next.Expulsion.Taint + " of its Node any longer"})
+		p.lookWithin(nextSuspect) // a refused eviction changes nothing that would wake the manager for the next pod
 	}
 }
 
