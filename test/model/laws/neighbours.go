@@ -58,13 +58,14 @@ func (s sequence) withNeighbour(r *rand.Rand) (ordinary, odd sequence) {
 func (s sequence) waitsForEveryPod(oddity string, at time.Duration) bool {
 	told, about := s.String(), func(text string) bool { return strings.Contains(oddity, text) }
 	confined := about("no other host") || about("names its node")
+	undeletable := about("delete Pod") || about("update Pod ") || about("finalizer")
 	leavesVolume := strings.Contains(told, "unmounts fail") || strings.Contains(told, "stays mounted") || strings.Contains(told, "shuts down in order\n")
 	return strings.Contains(told, "profile detaches") && about("VolumeAttachment") ||
 		strings.Contains(told, "owns the machine") && about("update Pod ") && at > 0 ||
-		strings.Contains(told, "unguarded apps have local volumes") && about("delete Pod") ||
+		strings.Contains(told, "unguarded apps have local volumes") && undeletable ||
 		strings.Contains(told, "eraseLocalVolumes=Deny") && confined ||
-		strings.Contains(told, "needs 12m to boot") && (about("delete Pod") || about("update Pod ") || about("finalizer")) ||
-		leavesVolume && (confined || about("delete Pod"))
+		strings.Contains(told, "needs 12m to boot") && undeletable ||
+		leavesVolume && (confined || undeletable)
 }
 
 // outcome has, for each app that serves in the end, the time since which it does.
