@@ -19,8 +19,8 @@ type Address struct {
 	User       string
 	pod        string
 	releasedAt time.Duration
-	// leftByItself: its kubelet has removed the pod, and Holdfast dates that to its next look.
-	leftByItself bool
+	// dated is true after the manager's next round, which is when it learns of a removal that it has not awaited.
+	dated bool
 	// resetBy is the number of the last leader that had connections to it reset, if any. stopped is true once one has ended that.
 	resetBy int
 	stopped bool
@@ -49,9 +49,6 @@ func (w *World) ResetConnections(ip string) {
 	if a := w.Address(ip); a != nil {
 		w.never(a.User != "", "connections to "+ip+" are reset, but "+a.User+" uses it")
 		w.never(w.Journal.Open() && w.resetHasEnded(ip), "connections to "+ip+" are reset again")
-		if a.leftByItself && a.resetBy == 0 {
-			a.releasedAt = w.Now
-		}
 		a.resetBy, a.stopped = w.Leader.Number, false
 	}
 }
@@ -102,6 +99,9 @@ func (w *World) CheckResets() {
 		return // the plans come late, and the manager's resetter ends them by its own timer
 	}
 	for _, a := range w.Addresses {
+		if !a.dated && a.releasedAt < w.Now {
+			a.dated, a.releasedAt = true, w.Now
+		}
 		if ago := w.Now - a.releasedAt; ago > plan.ResetWindow+resetOverrun && !a.stopped {
 			w.reportOpenReset(a, "its pod was released "+ago.String()+" ago")
 		}

@@ -198,7 +198,7 @@ func (w *World) removePod(p *Pod) {
 	w.forget(p)
 	if !p.Unguarded && w.Journal.Open() {
 		for _, ip := range p.Addresses {
-			w.Addresses = append(w.Addresses, &Address{IP: ip, User: p.User, pod: p.Name, releasedAt: w.Now, leftByItself: p.Finished})
+			w.Addresses = append(w.Addresses, &Address{IP: ip, User: p.User, pod: p.Name, releasedAt: w.Now})
 		}
 	}
 	w.failOver(p)
