@@ -6,6 +6,8 @@ package journal
 import (
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -33,7 +35,7 @@ func HistorySize(all []v1alpha1.HostIncident, filterInMemory bool) int {
 		h := &all[i]
 		switch size := 1 + len(h.Status.Pods)/podsPerUnit; {
 		case !h.Status.Step.Over():
-		case filterInMemory && h.Labels[v1alpha1.LabelSettled] != "":
+		case filterInMemory && metav1.HasLabel(h.ObjectMeta, v1alpha1.LabelSettled):
 			skipped += size
 		default:
 			listed += size

@@ -40,6 +40,7 @@ func (r Reader) List(ctx context.Context, list client.ObjectList, opts ...client
 
 // listQuickly lists the incidents without the label live, and adds the others from the cache. It trusts no label: it gives up
 // if it would have to add one that is not settled, by its own content. So a wrong label or a stale cache only costs time.
+// A budget's window of more than a day is left to the label. Until that follows, the budget counts copies that no longer change.
 //
 // The cache is read first, because a later one would often have a new incident that the live list lacks.
 func (r Reader) listQuickly(ctx context.Context, list *v1alpha1.HostIncidentList) (whole bool, err error) {
