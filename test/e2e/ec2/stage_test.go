@@ -254,8 +254,8 @@ func (s *stage) released(ctx context.Context) error {
 	return err
 }
 
-// wantProof waits for the proof, and returns its incident.
-func (s *stage) wantProof(want v1alpha1.ProofStrength) *v1alpha1.HostIncident {
+// wantProof waits for the proof, and checks its strength.
+func (s *stage) wantProof(want v1alpha1.ProofStrength) {
 	s.T.Helper()
 	_, err := s.AwaitProof(s.Wait(), s.host.Name())
 	s.Must(err)
@@ -263,7 +263,6 @@ func (s *stage) wantProof(want v1alpha1.ProofStrength) *v1alpha1.HostIncident {
 	if proof := incident.Status.Proof; proof.Strength != want {
 		s.T.Fatalf("the proof is %+v, want %s", proof, want)
 	}
-	return incident
 }
 
 // awaitMove waits for the first acknowledgement from another host.
