@@ -47,15 +47,15 @@ func (l *look) gatherErasure(ctx context.Context) {
 	l.Seen.Machine.NoLocalVolume, l.Seen.Machine.LocalVolume = err == nil && len(local) == 0, cmp.Or(local...)
 }
 
-// findPlaces stops at the first pod that would move. All pods share its requests and its time limit.
+// findPlaces stops at the first pod that would move, so it must skip those that the plan does not count. All pods share its
+// requests and its time limit.
 func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 	ctx, done := context.WithTimeout(ctx, 2*liveread.Timeout)
 	defer done()
 	others := inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway, Rooms: &inventory.Rooms{}}
 	for i := range writers {
 		writer := &writers[i]
-		ended := writer.Finished && len(writer.StillMounted) == 0
-		if ended || l.Policy.Stays(writer.App) {
+		if !l.Seen.MayWrite(writer) || l.Policy.Stays(writer.App) {
 			continue
 		}
 		found := l.places.Get(writer.UID, l.Clock.Instant(), placeMaxAge, func() place { return l.findPlace(ctx, others, writer) })
