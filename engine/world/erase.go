@@ -17,9 +17,12 @@ var erasePhrases = []Phrase{
 	{"host has a local volume", noArgs(func(w *World) { w.Host.HasLocalVolume = true })},
 }
 
+// OnLocalVolume reports whether it is the pod's volume that ties it to the host.
+func (p *Pod) OnLocalVolume() bool { return p.NoOtherHost != "" && !p.NamesHost && !p.VolumeDeleted }
+
 // LocalVolume returns the name of a PersistentVolume on the host's own disks, if there is one.
 func (w *World) LocalVolume() string {
-	if i := slices.IndexFunc(w.Workloads, func(p *Pod) bool { return p.NoOtherHost != "" }); i >= 0 {
+	if i := slices.IndexFunc(w.Workloads, (*Pod).OnLocalVolume); i >= 0 {
 		return "vol-" + w.Workloads[i].Name
 	}
 	if w.Host.HasLocalVolume {

@@ -88,7 +88,7 @@ func (s *store) putVolume(p *world.Pod, v evidence.Volume) {
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: v.Driver, VolumeHandle: pv.Name}
 		pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: p.Namespace, Name: v.Claim}
 		pv.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{cmp.Or(when(shared, corev1.ReadWriteMany), corev1.ReadWriteOnce)}
-		pv.Spec.NodeAffinity = when(p.NoOtherHost != "" && !p.NamesHost && !p.VolumeDeleted, &corev1.VolumeNodeAffinity{Required: local})
+		pv.Spec.NodeAffinity = when(p.OnLocalVolume(), &corev1.VolumeNodeAffinity{Required: local})
 		pv.DeletionTimestamp = when(p.VolumeDeleted, ptr.To(at(0)))
 	})
 }
