@@ -35,7 +35,7 @@ type round struct {
 // gather shows the world as package hoststate would find it, and decides.
 func (m *direct) gather(isLive bool, unsent memory.Command) *round {
 	r := &round{direct: m, around: journal.Surroundings{Unsent: unsent}}
-	r.Policy = m.PolicyNow()
+	r.Policy = m.PolicyAsRead()
 	s, began := &r.Seen, m.now()
 	*s = m.glance(isLive)
 	if s.Listed = m.ListsReadable(); isLive {

@@ -91,9 +91,14 @@ func setSetting(s *verdict.Settings, setting string) error {
 func (w *World) hasProfile() bool { return len(w.Devices) > 0 && !w.Host.Node.Missing }
 
 // PolicyNow returns the policy for the apps that have a pod or a volume on the host, or have lost a pod in the incident.
-func (w *World) PolicyNow() verdict.Policy {
+func (w *World) PolicyNow() verdict.Policy { return w.policy(w.hasProfile()) }
+
+// PolicyAsRead is PolicyNow as a manager finds it, which needs the Node's labels to find the profile.
+func (w *World) PolicyAsRead() verdict.Policy { return w.policy(w.hasProfile() && w.NodeReadable()) }
+
+func (w *World) policy(withProfile bool) verdict.Policy {
 	policy, limits := w.Policy, w.Limits
-	if !w.hasProfile() {
+	if !withProfile {
 		policy.AwaitReboot, policy.StayOff, policy.KeepLocalVolumes, limits = 0, false, false, verdict.Limits{}
 	}
 	if len(w.AppSettings) == 0 && limits == (verdict.Limits{}) && len(w.Pods)+len(w.Attached)+w.Journal.Pods > 0 {
