@@ -232,7 +232,7 @@ type Lease struct {
 	Moved     bool
 	NotBefore Instant
 	// SeenLateBy is how much earlier than its sighting the latest renewal happened, by the kubelet's own times for it and for the
-	// one before. Only [Snapshot.WasReachable] may use it, because a kubelet's clock is no proof of silence.
+	// ones before. Only [Snapshot.WasReachable] may use it, because a kubelet's clock is no proof of silence.
 	SeenLateBy time.Duration
 	// BootSeen is when this observer saw the Node's present boot ID replace another. It is zero if it has not.
 	BootSeen Instant

@@ -110,7 +110,13 @@ func (h *hostWrites) lateness(renewed time.Time, seen evidence.Instant) time.Dur
 	if between <= 0 {
 		return 0
 	}
-	return max(0, min(seen.Sub(h.renewal.firstSeen)-between, seen.Sub(h.renewal.lastLive)))
+	sinceLast := seen.Sub(h.renewal.firstSeen)
+	// A watch that catches up delivers renewals at once, and all are late. Otherwise no lateness is passed on, or a kubelet's slow
+	// clock would add up.
+	if sinceLast < between/2 {
+		sinceLast += h.seenLateBy
+	}
+	return max(0, min(sinceLast-between, seen.Sub(h.renewal.lastLive)))
 }
 
 // Status is the Ready condition of a Node.
