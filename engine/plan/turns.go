@@ -40,8 +40,25 @@ func (f *facts) nextReleases(deletable []evidence.Writer) releaseTurn {
 	if no := beforeMoreReleases.ask(f); no != nil && len(due) > 0 {
 		return releaseTurn{later: due, heldUpBy: no}
 	}
+	due, last := f.splitOffComebacks(due)
 	n := min(len(due), MaxReleases)
-	return releaseTurn{now: due[:n], later: due[n:]}
+	return releaseTurn{now: due[:n], later: slices.Concat(due[n:], last)}
+}
+
+// splitOffComebacks keeps the pods that would come back to a host that may still run until no other pod or detach needs the proof. No
+// earlier ban or detach covers a new pod, so the proof ends with its arrival.
+func (f *facts) splitOffComebacks(due []evidence.Writer) (first, last []evidence.Writer) {
+	for _, w := range due {
+		if w.NamesHost && f.provenHostMayRun() {
+			last = append(last, w)
+		} else {
+			first = append(first, w)
+		}
+	}
+	if len(first) == 0 && f.seen.Journal.ProofRecorded { // the detaches are in this plan at the latest
+		return last, nil
+	}
+	return first, last
 }
 
 // detachesLag returns how many volumes of released pods are still being detached, if the releases are ahead of the pace that a
