@@ -103,7 +103,8 @@ func (s Sweeper) accountedLabels(ctx context.Context, p *corev1.Pod) (appLabels,
 	return appLabels{app: app}, pending, err
 }
 
-// claimsOnVolumesOf returns the claims of a pod, and all others that the cache has for their volumes.
+// claimsOnVolumesOf returns the claims of a pod, and all others that the cache has for their volumes. As for a volume's label, a
+// deleted claim counts only while a pod uses it.
 func (s Sweeper) claimsOnVolumesOf(ctx context.Context, p *corev1.Pod) (claims []string, err error) {
 	index, err := inventory.ReadClaimIndex(ctx, s.Client, inventory.ClaimKeysOf(p))
 	if err != nil {
@@ -112,7 +113,14 @@ func (s Sweeper) claimsOnVolumesOf(ctx context.Context, p *corev1.Pod) (claims [
 	for _, claim := range inventory.ClaimKeysOf(p) {
 		claims = append(claims, index.SameVolume(claim)...)
 	}
-	return claims, nil
+	known, err := existing(ctx, s.Client, claims)
+	return slices.DeleteFunc(claims, func(claim string) bool {
+		if slices.Contains(known, claim) || slices.Contains(inventory.ClaimKeysOf(p), claim) {
+			return false
+		}
+		users, err := inventory.PodsUsing(ctx, s.Client, []string{claim})
+		return err == nil && len(users) == 0
+	}), err
 }
 
 // appOfVolumes returns an app that guards one of the claims by the API server, preferably that in the pod's label, or "".

@@ -63,6 +63,14 @@ func (c *testCluster) addIncident() {
 	c.more = append(c.more, &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "node-ab-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "node"}})
 }
 
+// addAlias adds a second PersistentVolume for the pod's storage. Another namespace lists its claim for an app.
+func (c *testCluster) addAlias() {
+	c.more = append(c.more, volume("alias", "lab", "copy"),
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "lab", Annotations: map[string]string{v1alpha1.AnnotationClaims: "db=copy"}}})
+}
+
+func (c *testCluster) addClaimOfAlias() { c.more = append(c.more, claim("lab", "copy", "alias")) }
+
 func (c *testCluster) build(t *testing.T) client.WithWatch {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -126,9 +134,11 @@ func TestSweep(t *testing.T) {
 			c.more = append(c.more, other)
 		}, left: "driver"},
 		"an app in another namespace guards the storage": {both: func(c *testCluster) {
-			c.more = append(c.more, claim("lab", "copy", "alias"), volume("alias", "lab", "copy"),
-				&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "lab", Annotations: map[string]string{v1alpha1.AnnotationClaims: "db=copy"}}})
+			c.addAlias()
+			c.addClaimOfAlias()
 		}, left: storage + " db"},
+		"that app's claim is deleted":      {both: (*testCluster).addAlias, left: "driver"},
+		"the cache lacks that app's claim": {live: (*testCluster).addClaimOfAlias, both: (*testCluster).addAlias, left: storage + " db"},
 		"a waiting pod needs its annotation": {both: func(c *testCluster) {
 			c.pod.Annotations, c.pod.Spec.SchedulingGates = map[string]string{v1alpha1.AnnotationAsked: "asked"}, []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
 		}, left: "asked"},
