@@ -66,7 +66,8 @@ func (s Snapshot) WithoutLaterPods() Snapshot {
 func (s *Snapshot) cameBack(w *Writer) bool {
 	j := &s.Journal
 	later := j.PodsKnown && w.HeldBy == "" && !w.Removed && !slices.Contains(j.UnreleasedPods, w.UID)
-	inLoop := j.Comebacks[w.App] >= MaxComebacks && !w.Terminating
+	// The kubelet of a new boot fails each such pod before it can be released, so that loop is never counted.
+	inLoop := (j.Comebacks[w.App] >= MaxComebacks || !s.SameBoot()) && !w.Terminating
 	return later && (w.NamesHost || inLoop)
 }
 
