@@ -23,7 +23,7 @@ func (s *Story) Trace() *Trace {
 	t, lastStep := &Trace{}, ""
 	s.OnRound = func(r scenario.Round) {
 		var answers []string
-		for _, event := range r.Events {
+		for _, event := range sortArrivals(r.Events) {
 			// Whether this answer comes in the round of its command or in the next depends on when the device was last read.
 			if strings.Contains(event, "answers the command to reboot") {
 				answers = append(answers, event)
@@ -46,6 +46,20 @@ func (s *Story) Trace() *Trace {
 		}
 	}
 	return t
+}
+
+// sortArrivals sorts each series of successors that start or serve together. A real manager releases their pods in any order.
+func sortArrivals(events []string) []string {
+	events = slices.Clone(events)
+	for first := 0; first < len(events); first++ {
+		end := first
+		for end < len(events) && strings.HasSuffix(events[end], " on another node") {
+			end++
+		}
+		slices.Sort(events[first:end])
+		first = end
+	}
+	return events
 }
 
 // drillStep matches the step of a drill without its message, in which the simulation has other names than a cluster.
