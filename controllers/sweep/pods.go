@@ -103,8 +103,8 @@ func (s Sweeper) accountedLabels(ctx context.Context, p *corev1.Pod) (appLabels,
 	return appLabels{app: app}, pending, err
 }
 
-// claimsOnVolumesOf returns the claims of a pod, and all others that the cache has for their volumes. As for a volume's label, a
-// deleted claim counts only while a pod uses it.
+// claimsOnVolumesOf returns the claims of a pod, and all others that the cache has for their volumes. A deleted claim counts
+// only while a pod uses it, as it does for the label of a volume.
 func (s Sweeper) claimsOnVolumesOf(ctx context.Context, p *corev1.Pod) (claims []string, err error) {
 	index, err := inventory.ReadClaimIndex(ctx, s.Client, inventory.ClaimKeysOf(p))
 	if err != nil {
