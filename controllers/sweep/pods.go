@@ -103,8 +103,7 @@ func (s Sweeper) accountedLabels(ctx context.Context, p *corev1.Pod) (appLabels,
 	return appLabels{app: app}, pending, err
 }
 
-// claimsOnVolumesOf returns the claims of a pod, and all others that the cache has for their volumes. A deleted claim counts
-// only while a pod uses it, as it does for the label of a volume.
+// claimsOnVolumesOf returns the claims of a pod, and all others that the cache has for their volumes.
 func (s Sweeper) claimsOnVolumesOf(ctx context.Context, p *corev1.Pod) (claims []string, err error) {
 	index, err := inventory.ReadClaimIndex(ctx, s.Client, inventory.ClaimKeysOf(p))
 	if err != nil {
@@ -113,14 +112,7 @@ func (s Sweeper) claimsOnVolumesOf(ctx context.Context, p *corev1.Pod) (claims [
 	for _, claim := range inventory.ClaimKeysOf(p) {
 		claims = append(claims, index.SameVolume(claim)...)
 	}
-	known, err := existing(ctx, s.Client, claims)
-	return slices.DeleteFunc(claims, func(claim string) bool {
-		if slices.Contains(known, claim) || slices.Contains(inventory.ClaimKeysOf(p), claim) {
-			return false
-		}
-		users, err := inventory.PodsUsing(ctx, s.Client, []string{claim})
-		return err == nil && len(users) == 0
-	}), err
+	return s.existingOrUsed(ctx, s.Client, claims)
 }
 
 // appOfVolumes returns an app that guards one of the claims by the API server, preferably that in the pod's label, or "".

@@ -68,9 +68,9 @@ func (s Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) (
 }
 
 // guardedNow reports whether, by the API server, an app guards a claim on a PersistentVolume's storage, or a held pod uses
-// one. cached has the claims that the cache knows. One that was deleted by force counts as long as a pod uses it.
+// one. cached has the claims that the cache knows.
 func (s Sweeper) guardedNow(ctx context.Context, pv *corev1.PersistentVolume, cached []string) (bool, error) {
-	claims, err := existing(ctx, s.Live, cached)
+	claims, err := s.existingOrUsed(ctx, s.Live, cached)
 	if err != nil {
 		return false, err
 	}
@@ -83,17 +83,33 @@ func (s Sweeper) guardedNow(ctx context.Context, pv *corev1.PersistentVolume, ca
 			claims = append(claims, ref.Namespace+"/"+ref.Name)
 		}
 	}
-	for _, claim := range cached {
-		pods, err := inventory.PodsUsing(ctx, s.Client, []string{claim})
-		if held := slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" }); held || err != nil {
-			return held, err
-		}
-		if len(pods) > 0 {
-			claims = append(claims, claim)
-		}
+	pods, err := inventory.PodsUsing(ctx, s.Client, cached)
+	if held := slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" }); held || err != nil {
+		return held, err
 	}
 	apps, err := s.liveApps(ctx, claims)
 	return len(apps) > 0, err
+}
+
+// existingOrUsed returns the claims that account for a label. One that was deleted by force does so as long as a pod uses it.
+func (s Sweeper) existingOrUsed(ctx context.Context, from client.Reader, claims []string) ([]string, error) {
+	out, err := existing(ctx, from, claims)
+	if err != nil {
+		return nil, err
+	}
+	for _, claim := range claims {
+		if slices.Contains(out, claim) {
+			continue
+		}
+		pods, err := inventory.PodsUsing(ctx, s.Client, []string{claim})
+		if err != nil {
+			return nil, err
+		}
+		if len(pods) > 0 {
+			out = append(out, claim)
+		}
+	}
+	return out, nil
 }
 
 // existing returns the claims that exist. A PersistentVolume still names its claim after that is deleted.
