@@ -23,9 +23,11 @@ func TestModelMatchesLab(t *testing.T) {
 		// nodeChecks is the period of the node lifecycle controller, and mountWithin how late a kubelet may notice an
 		// attached volume. The model has neither, and another phase of the garbage collector.
 		nodeChecks, mountWithin = 5 * time.Second, 10 * time.Second
-		// That controller counts a node's silence from the round that saw the last renewal, and acts in the first round after
-		// the grace period. So it evicts up to two rounds later than the model, and earlier only by the model's rounding.
-		evictsLater, evictsEarlier = 2 * nodeChecks, 2 * world.Tick
+		// That controller taints one node in this time, and the benchmark loses other nodes beside the baselines. The model has one.
+		taintsEvery = 10 * time.Second
+		// It counts a node's silence from the round that saw the last renewal, and acts in the first round after
+		// the grace period. So it evicts up to two rounds and one turn later than the model, and earlier only by its rounding.
+		evictsLater, evictsEarlier = 2*nodeChecks + taintsEvery, 2 * world.Tick
 	)
 	kinds := map[string]bool{}
 	for _, row := range baselines(t) {
