@@ -7,6 +7,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/events"
+	"github.com/holdfast-dev/holdfast/test/lab/fault"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
@@ -29,13 +31,14 @@ func startDetachable(t *testing.T, mode lab.DetachFault) (*stage, *cluster.App) 
 	return s, a
 }
 
-// moveAndThaw waits until the ledger has left the hung host by the proof Detached, and lets its old process go on.
+// moveAndThaw waits until the ledger has left the hung host by the proof Detached, and lets its old process go on. The host
+// stays cut from the API server, because its kubelet could otherwise end that process before it has tried to write.
 func (s *stage) moveAndThaw(a *cluster.App) {
 	s.T.Helper()
 	if proof := s.awaitMove(a); proof.Strength != v1alpha1.ProofDetached {
 		s.T.Errorf("the proof is %+v, want %s", proof, v1alpha1.ProofDetached)
 	}
-	s.Must(s.host.EndHang(s.Wait()))
+	s.Must(errors.Join(s.host.Cut(s.Wait(), fault.API, fault.Both), s.host.EndHang(s.Wait())))
 }
 
 // checkOldWriterRefused waits until the old process has tried to write.
