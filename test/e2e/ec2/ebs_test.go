@@ -7,6 +7,7 @@ package ec2
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/fault"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
@@ -56,11 +58,13 @@ func TestLedgerLeavesAHungHostByADetach(t *testing.T) {
 	s.wantProof(v1alpha1.ProofDetached)
 	s.awaitMove()
 
-	s.Must(s.host.EndHang(s.Wait()))
+	// With the API server, the kubelet could end the old writer before that has tried to write.
+	s.Must(errors.Join(s.host.Cut(s.Wait(), fault.API, fault.Both), s.host.EndHang(s.Wait())))
 	s.Poll("the array to refuse the old writer", func(ctx context.Context) (bool, error) {
 		report, err := s.ledger.CheckLedger(ctx)
 		return report.RefusedWrites > 0, err
 	})
+	s.Must(s.host.Heal(s.Wait(), fault.API, fault.Both))
 	s.WantOneWriter(s.ledger)
 }
 
