@@ -49,6 +49,7 @@ func (c *cluster) install(ctx context.Context) error {
 	if err := c.showAll(ctx,
 		"make --no-print-directory deploy REGISTRY= WITNESS_IMG= IMG="+managerImage,
 		"kubectl apply -f docs/examples/diary.yaml -f "+profileFile+" -f "+stateDir+"/app.yaml",
+		"kubectl -n tutorial rollout status statefulset/diary --timeout 5m", // Holdfast keeps only a pod in its Service that its kubelet has reported as Ready
 		"kubectl -n tutorial wait gsa diary --for condition=Ready --timeout 5m",
 		"kubectl -n tutorial get gsa"); err != nil {
 		return err
