@@ -167,6 +167,8 @@ func whyUnread(f *facts, method string) (string, remedies) {
 			return device.UnreadReason + f.keptAway(), slices.Concat(rebootBeforeBan(f), f.repairStorage(repairCSIAddons))
 		case device.Detaches && !device.Blocklists && detaching >= 0:
 			return device.UnreadReason + f.keptAway(), f.repairStorage(repairDriver(seen.Attachments[detaching].Name))
+		case device.Detaches && seen.SameBoot() && f.kubeletHealthy():
+			return device.UnreadReason, rebootOldBoot
 		case device.Detaches:
 			return device.UnreadReason, f.bringBack()
 		case device.UnreadReason != "" && device.State == evidence.PowerUnread:
