@@ -152,8 +152,11 @@ func (c *census) checkNamespaces() {
 			entry, exists := g.Name+"="+claimOf[workloadOf(g.Name)], c.hasWorkload(&g)
 			needs[entry] = max(allowed, when(exists, required))
 			if workloadOf(g.Name) == statefulSet {
-				needs[g.Name+"=data-db-*@db-*"] = needs[entry]
-				needs[entry] = max(c.otherUsers(ns.Name, claimOf[statefulSet], "db-0"), when(!exists, allowed))
+				template := g.Name + "=data-db-*@db-*"
+				// Only the list remembers the claims of a StatefulSet that is gone.
+				known := exists || slices.Contains(entries(ns.Annotations[v1alpha1.AnnotationClaims]), template)
+				needs[template] = needs[entry]
+				needs[entry] = max(when(known, c.otherUsers(ns.Name, claimOf[statefulSet], "db-0")), when(!exists, allowed))
 			}
 		}
 		c.expect(&ns, needs, entries(ns.Annotations[v1alpha1.AnnotationClaims])...)
