@@ -24,7 +24,10 @@ const probedPort = 5432
 // in the packages hoststate and agentclient compare those with the world's.
 type sensors struct{ *store }
 
+// App and Reports read the world's pods while the clean-up after a release may remove one.
 func (s sensors) App(uid string) (evidence.App, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if p := s.Pod(uid); p != nil {
 		return s.Probed(p)
 	}
@@ -36,6 +39,12 @@ func (s sensors) App(uid string) (evidence.App, bool) {
 	return evidence.App{}, false
 }
 
+func (s sensors) Reports(string) evidence.AgentReports {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.AgentReports()
+}
+
 func (s sensors) Compare(string, []string, time.Duration) observation.Comparison {
 	return observation.Comparison{FailsElsewhere: s.Storage.FailsElsewhere}
 }
@@ -45,7 +54,6 @@ func (s sensors) RebootedSinceHeard(string) bool         { return s.Leader.Reboo
 func (s sensors) CameLate(string) bool                   { return s.LeaderCameLate() }
 func (s sensors) ReachesKubeletBeside(string) bool       { return s.LeaderReachesOtherKubelet() }
 func (s sensors) On() bool                               { return len(s.Peers) > 0 }
-func (s sensors) Reports(string) evidence.AgentReports   { return s.AgentReports() }
 func (s sensors) Knows(string) bool                      { return !s.Drill.NoAgent }
 func (s sensors) Begin(_, ip string, _ time.Duration)    { s.ResetConnections(ip) }
 func (s sensors) Stop(_, ip, _ string)                   { s.StopReset(ip) }
