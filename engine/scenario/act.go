@@ -44,6 +44,21 @@ func (r *round) record() {
 		r.journal.NoteGone(&r.Seen, r.Moment())
 		_ = r.store() // the next round begins with the stored journal
 	}
+	r.showVerdict()
+}
+
+// showVerdict writes Holdfast's condition of the Node. Nothing reads it, but the round waits for a write that hangs.
+func (r *round) showVerdict() {
+	key, verdict := evidence.WriteKey{Action: "SetNodeCondition"}, ""
+	if r.journal != nil && !r.journal.Incident().Status.Step.Over() {
+		verdict = r.Found.Class.String() + " " + r.journal.Name()
+	}
+	if verdict != r.shownVerdict && r.hasNode() && !plan.Rests(&r.Seen, key) {
+		_ = r.writeBeside(key, func() error {
+			return r.apply("update", "Node/status", r.Host.Name, func() { r.shownVerdict = verdict })
+		}) // the next round tries again
+		r.awaitWrites(1)
+	}
 }
 
 func (r *round) store() error {
@@ -163,8 +178,8 @@ func (r *round) runIrreversible(action plan.Action) error {
 	if err := r.store(); err != nil {
 		return err
 	}
-	switch {
-	case !r.gather(live, "").Plan.Has(action):
+	switch fresh := r.gather(live, ""); {
+	case !fresh.Plan.Has(action), fresh.journal.Name() != r.journal.Name():
 		return errChanged
 	case action.Kind == plan.TaintOutOfService:
 		return r.setTaints(action, r.Host.FencedBy, true)
@@ -219,7 +234,7 @@ func (r *round) passesRecheck(pod string) bool {
 
 func (r *round) release(action plan.Action) (deleted bool, err error) {
 	p := r.Pod(action.Target)
-	err = r.writeBeside(action, func() error {
+	err = r.writeBeside(action.Key(), func() error {
 		err := r.apply("delete", "Pod", p.Name, func() { r.Release(p) })
 		if deleted = err == nil; deleted && p.HoldFinalizer {
 			err = r.apply("update", "Pod", p.Name, func() { r.EndHold(p) })

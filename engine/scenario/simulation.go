@@ -43,6 +43,8 @@ type Simulation struct {
 	manager Manager
 	// leader is the number of the leader that manager is.
 	leader int
+	// shownVerdict is the condition that a direct manager has written to the Node.
+	shownVerdict string
 }
 
 // New returns a healthy host, and a manager that works on the world directly.

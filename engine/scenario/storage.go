@@ -124,10 +124,16 @@ func (r *round) liftBan(class string, within time.Duration) journal.BanStep {
 }
 
 func (r *round) markNotReady(within time.Duration) {
-	all := true
+	all, hangs := true, false
 	for _, p := range r.AllPods() {
-		p.Ready = p.Ready && r.admit(world.Write{Verb: "update", Kind: "Pod/status", Name: p.Name}, within/2) != nil
+		if p.Ready && !r.dead() {
+			err := r.apply("update", "Pod/status", p.Name, func() { p.Ready = false })
+			hangs = hangs || errors.Is(err, world.ErrTimedOut)
+		}
 		all = all && (!p.Ready || p.KeptOutByTaint)
+	}
+	if hangs { // the writes go side by side
+		r.Wait(min(within/2, world.WriteTimeout), r.dead)
 	}
 	if all && r.admit(world.Write{Verb: "update", Kind: "Node/status", Name: r.Host.Name}, within) == nil {
 		r.MarkNotReady("HoldfastHostDown")

@@ -44,17 +44,17 @@ func (r *round) write(key evidence.WriteKey, write world.Write, within time.Dura
 }
 
 // writeBeside sends the writes of an action for one object. A call of awaitWrites must follow.
-func (r *round) writeBeside(action plan.Action, writes func() error) error {
+func (r *round) writeBeside(key evidence.WriteKey, writes func() error) error {
 	if r.dead() {
 		return errChanged
 	}
-	awaited := r.remembered().Writes.Begin(action.Key(), r.now()) < plan.Patience
+	awaited := r.remembered().Writes.Begin(key, r.now()) < plan.Patience
 	send := func() error {
 		err := writes()
 		if errors.Is(err, world.ErrTimedOut) {
-			r.Schedule(world.WriteTimeout, func() { r.end(action.Key(), err) })
+			r.Schedule(world.WriteTimeout, func() { r.end(key, err) })
 		} else {
-			r.end(action.Key(), err)
+			r.end(key, err)
 		}
 		return err
 	}
@@ -91,11 +91,11 @@ func (r *round) writePod(verb, kind string, action plan.Action, effect func(*wor
 	if p == nil {
 		return errChanged
 	}
-	return r.writeBeside(action, func() error { return r.apply(verb, kind, p.Name, func() { effect(p) }) })
+	return r.writeBeside(action.Key(), func() error { return r.apply(verb, kind, p.Name, func() { effect(p) }) })
 }
 
 func (r *round) writeAttachment(verb string, action plan.Action, effect func(*evidence.Attachment)) error {
-	return r.writeBeside(action, func() error {
+	return r.writeBeside(action.Key(), func() error {
 		return r.apply(verb, "VolumeAttachment", action.Target, func() {
 			if a := r.Attachment(action.Target); a != nil {
 				effect(a)
