@@ -72,6 +72,8 @@ type World struct {
 	MovedOnTimeout bool
 	// Addresses are those of the pods that the incident has released.
 	Addresses []*Address
+	// restarts counts the pods that have come back to the host and started, so that each has an address of its own.
+	restarts int
 
 	Attached     []evidence.Attachment
 	StuckVolumes bool
