@@ -44,6 +44,9 @@ type Machine struct {
 	// has. They are read only if a method erases disks.
 	NoLocalVolume bool
 	LocalVolume   string
+	// VolumeWanted is true if only volumes are left on the host, and a pod that could run on another host needs one of them.
+	// It too is read only if a method erases disks.
+	VolumeWanted bool
 }
 
 // Provider returns the part of the provider ID before "://", such as "aws". It is empty if there is none.

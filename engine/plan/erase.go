@@ -5,6 +5,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -39,7 +40,7 @@ func (f methodFacts) whyNotErase() string {
 	}
 	erases, machine := f.device.Method+" would erase "+f.device.Erases, f.seen.Machine
 	switch {
-	case !evidence.AnyFitsElsewhere(f.policy.ToFenceFor(f.seen)):
+	case !f.fenceMovesPod():
 		return erases + ", and no pod is known to have another node"
 	case !f.policy.KeepLocalVolumes || machine.NoLocalVolume:
 		return ""
@@ -48,6 +49,15 @@ func (f methodFacts) whyNotErase() string {
 	default:
 		return erases + ", which may hold PersistentVolume " + machine.LocalVolume + ", and eraseLocalVolumes is Deny"
 	}
+}
+
+// fenceMovesPod reports whether a pod is known to have another node once the host is fenced.
+func (f *facts) fenceMovesPod() bool {
+	writers := f.policy.ToFenceFor(f.seen)
+	if slices.ContainsFunc(writers, evidence.Writer.IsPod) {
+		return evidence.AnyFitsElsewhere(writers)
+	}
+	return len(writers) > 0 && f.seen.Machine.VolumeWanted
 }
 
 // onlyErases reports whether a method could be used if it erased nothing.

@@ -208,6 +208,7 @@ func (r *round) gatherMachine() {
 		MayRemove: cloud.Owner == world.ClusterAPI && (cloud.Removes || r.Host.Cordoned)}
 	if slices.ContainsFunc(r.Devices, func(d *world.Device) bool { return d.Erases != "" }) {
 		m.NoLocalVolume, m.LocalVolume = r.LocalVolume() == "", r.LocalVolume()
+		m.VolumeWanted = r.leftVolumeIsWanted()
 	}
 	if m.Owner.Name == "" && cloud.InPool {
 		m.Owner.Name = "GKE"
@@ -229,6 +230,18 @@ func (r *round) gatherMachine() {
 		r.Seen.Writers[i].AttachedOnly = r.AttachedOnly(r.Pod(r.Seen.Writers[i].UID))
 	}
 	m.Gone.NodeUID, m.Gone.FirstSeen = r.Host.Node.UID, r.journal.Memory().ReportedGone.Since(memory.UID(r.Seen.Host.NodeUID), r.now())
+}
+
+func (r *round) leftVolumeIsWanted() bool {
+	users := r.PendingSuccessors()
+	for _, w := range r.Seen.Writers {
+		if !w.Gone() {
+			users = append(users, r.Pod(w.UID))
+		}
+	}
+	return slices.ContainsFunc(r.Policy.ToFenceFor(r.Seen), func(left evidence.Writer) bool {
+		return !left.IsPod() && slices.ContainsFunc(users, func(p *world.Pod) bool { return p.NoOtherHost == "" && p.Volumes[0].Name == left.Name })
+	})
 }
 
 func (r *round) gatherTwins() {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -45,6 +46,36 @@ func (l *look) gatherErasure(ctx context.Context) {
 	l.findPlaces(ctx, l.Seen.Writers)
 	local, err := inventory.LocalVolumesOn(ctx, l.Cache, l.Node)
 	l.Seen.Machine.NoLocalVolume, l.Seen.Machine.LocalVolume = err == nil && len(local) == 0, cmp.Or(local...)
+	l.Seen.Machine.VolumeWanted = l.leftVolumeIsWanted(ctx)
+}
+
+// leftVolumeIsWanted returns [evidence.Machine.VolumeWanted]. It asks about the successors that wait for a volume, and about
+// the ended pods that have none yet because they are still there.
+func (l *look) leftVolumeIsWanted(ctx context.Context) bool {
+	writers := l.Policy.ToFenceFor(l.Seen)
+	if slices.ContainsFunc(writers, evidence.Writer.IsPod) {
+		return false
+	}
+	ctx, done := context.WithTimeout(ctx, 2*liveread.Timeout)
+	defer done()
+	others := l.otherHosts()
+	for _, a := range l.Seen.Attachments {
+		if !slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.Uses(a) }) {
+			continue
+		}
+		users, err := inventory.PodsUsing(ctx, l.Cache, []string{a.Claim})
+		if err != nil {
+			logf.FromContext(ctx).Error(err, "Cannot tell whether a pod waits for a volume, retrying", "volume", a.Volume)
+		}
+		for _, p := range users {
+			waits := p.Status.Phase == corev1.PodPending && p.Spec.NodeName != l.Seen.Host.Node
+			ended := slices.ContainsFunc(l.Seen.Writers, func(w evidence.Writer) bool { return w.UID == string(p.UID) && !w.Gone() })
+			if waits && p.Spec.NodeName != "" || (waits || ended) && l.placeOf(ctx, others, p, a.App).fits == evidence.Yes {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // findPlaces stops at the first pod that would move, so it must skip those that the plan does not count. All pods share its
@@ -52,13 +83,13 @@ func (l *look) gatherErasure(ctx context.Context) {
 func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 	ctx, done := context.WithTimeout(ctx, 2*liveread.Timeout)
 	defer done()
-	others := inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway, Rooms: &inventory.Rooms{}}
+	others := l.otherHosts()
 	for i := range writers {
 		writer := &writers[i]
 		if !l.Seen.MayWrite(writer) || l.Policy.Stays(writer.App) {
 			continue
 		}
-		found := l.places.Get(writer.UID, l.Clock.Instant(), placeMaxAge, func() place { return l.findPlace(ctx, others, writer) })
+		found := l.placeOf(ctx, others, l.Pods[writer.UID], writer.App)
 		writer.FitsElsewhere, writer.NoOtherHost = found.fits, found.whyNot
 		writer.SuccessorRefusal = inventory.SuccessorRefusal(ctx, l.Cache, l.Pods[writer.UID])
 		if writer.WouldMove() && !l.observeOnly { // the observer records for each pod whether it would move
@@ -67,13 +98,21 @@ func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 	}
 }
 
-func (l *look) findPlace(ctx context.Context, others inventory.OtherHosts, writer *evidence.Writer) place {
-	whyNot, err := others.WhyNone(ctx, l.Pods[writer.UID], l.workloadOf(writer.App))
+func (l *look) otherHosts() inventory.OtherHosts {
+	return inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway, Rooms: &inventory.Rooms{}}
+}
+
+func (l *look) placeOf(ctx context.Context, others inventory.OtherHosts, pod *corev1.Pod, app string) place {
+	return l.places.Get(string(pod.UID), l.Clock.Instant(), placeMaxAge, func() place { return findPlace(ctx, others, pod, l.workloadOf(app)) })
+}
+
+func findPlace(ctx context.Context, others inventory.OtherHosts, pod *corev1.Pod, workload *inventory.Workload) place {
+	whyNot, err := others.WhyNone(ctx, pod, workload)
 	if errors.Is(err, inventory.ErrNoVolume) {
 		return place{fits: evidence.Yes} // the pod cannot start again where it is, so nothing is gained by waiting for its host
 	}
 	if err != nil {
-		logf.FromContext(ctx).Error(err, "Cannot tell whether a pod could run on another host, retrying", "pod", writer.Namespace+"/"+writer.Name)
+		logf.FromContext(ctx).Error(err, "Cannot tell whether a pod could run on another host, retrying", "pod", pod.Namespace+"/"+pod.Name)
 		return place{}
 	}
 	return place{evidence.FactOf(whyNot == ""), whyNot}

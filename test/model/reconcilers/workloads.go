@@ -47,7 +47,7 @@ func (s *store) renderWorkloads() {
 				Driver: p.Volumes[0].Driver, Attached: true, DriverFinalizer: true})
 		}
 		s.renderOtherPods()
-	}, values(s.AllPods()), slices.Clone(s.Attached), slices.Clone(s.Successors), values(s.Addresses),
+	}, values(s.AllPods()), slices.Clone(s.Attached), slices.Clone(s.Successors), values(s.PendingSuccessors()), values(s.Addresses),
 		s.Policy.Settings, maps.Clone(s.AppSettings), s.Drill.BarePod, s.Blocklist, s.Host.HasLocalVolume)
 }
 
@@ -199,6 +199,12 @@ func (s *store) renderOtherPods() {
 		put(s, &corev1.Pod{}, successorPath(i, x), func(o *corev1.Pod) {
 			o.Labels, o.Spec.NodeName = map[string]string{v1alpha1.LabelApp: path.Base(x.App)}, elsewhere
 			o.Spec.Volumes = []corev1.Volume{onClaim("data-" + x.Pod)}
+		})
+	}
+	for _, p := range s.PendingSuccessors() {
+		put(s, &corev1.Pod{}, p.App+"-pending", func(o *corev1.Pod) {
+			o.Spec.Volumes, o.Status.Phase = []corev1.Volume{onClaim(p.Volumes[0].Claim)}, corev1.PodPending
+			o.Spec.NodeName = when(p.NoOtherHost == "", elsewhere)
 		})
 	}
 	if s.Drill.BarePod {
