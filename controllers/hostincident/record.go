@@ -45,7 +45,7 @@ func (r *round) record(ctx context.Context) (next time.Duration) {
 // updateNodeCondition sets the condition on the Node that shows the host's verdict. Kubelets and the node lifecycle
 // controller leave conditions of others alone, and Holdfast reads only Ready, so this patch triggers no other.
 func (r *round) updateNodeCondition(ctx context.Context) {
-	if r.Node == nil || (r.Journal == nil && !nodeShowsIncident(r.Node)) || plan.Rests(&r.Seen, conditionWrite) {
+	if r.Node == nil || (r.Journal == nil && !nodeShowsIncident(r.Node)) || plan.Rests(&r.Seen, plan.SetNodeCondition) {
 		return
 	}
 	if r.Seen.WriteLag > 0 && r.Journal != nil && r.Journal.Memory().Calls.AnyUnderway() {
@@ -62,7 +62,7 @@ func (r *round) updateNodeCondition(ctx context.Context) {
 		c.Message = "the HostIncident cannot be written: " + failed.Message + ". " + plan.RemedyForWrites
 	}
 	if base, node := r.Node, r.Node.DeepCopy(); setNodeCondition(node, c) {
-		_ = r.writeBeside(ctx, conditionWrite, func(ctx context.Context) error { // the next round tries again
+		_ = r.writeBeside(ctx, plan.SetNodeCondition, func(ctx context.Context) error { // the next round tries again
 			return client.IgnoreNotFound(r.Client.Status().Patch(ctx, node, client.StrategicMergeFrom(base)))
 		})
 	}

@@ -24,11 +24,8 @@ import (
 // writeWithin is longer than the 30 s that a webhook may take, so that the API server's answer arrives and names it.
 const writeWithin = 35 * time.Second
 
-// The writes that are no action of a plan.
-var (
-	markWrite      = evidence.WriteKey{Action: "MarkNode"}
-	conditionWrite = evidence.WriteKey{Action: "SetNodeCondition"}
-)
+// markWrite is no action of a plan.
+var markWrite = evidence.WriteKey{Action: "MarkNode"}
 
 // errUnderway means that a write goes on beside the next rounds.
 var errUnderway = errors.New("the API server has not answered yet")

@@ -53,6 +53,9 @@ var CreateBans = evidence.WriteKey{Action: "CreateBans"}
 // WriteJournal stores the incident's status. Every plan of an open incident wants it.
 var WriteJournal = evidence.WriteKey{Action: "WriteJournal"}
 
+// SetNodeCondition stores Holdfast's condition of the Node.
+var SetNodeCondition = evidence.WriteKey{Action: "SetNodeCondition"}
+
 // isDue reports whether an action is to be tried now.
 func isDue(seen *evidence.Snapshot, action Action) bool { return !Rests(seen, action.Key()) }
 

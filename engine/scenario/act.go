@@ -49,7 +49,7 @@ func (r *round) record() {
 
 // showVerdict writes Holdfast's condition of the Node. Nothing reads it, but the round waits for a write that hangs.
 func (r *round) showVerdict() {
-	key, verdict := evidence.WriteKey{Action: "SetNodeCondition"}, ""
+	key, verdict := plan.SetNodeCondition, ""
 	if r.journal != nil && !r.journal.Incident().Status.Step.Over() {
 		verdict = r.Found.Class.String() + " " + r.journal.Name()
 	}
