@@ -101,17 +101,29 @@ func (r *round) addWriter(p *world.Pod) {
 
 func (r *round) gatherStuck() {
 	var leaving []memory.Leaving
+	var what []string
 	for _, p := range r.Pods {
 		if r.Seen.Listed && p.Terminating && !p.Forced {
-			leaving = append(leaving, memory.Leaving{Key: p.UID, Grace: p.Grace()})
+			leaving, what = append(leaving, memory.Leaving{Key: p.UID, Grace: p.Grace()}), append(what, "pod "+p.Name+" has outlasted its grace period")
+		}
+	}
+	for _, a := range r.Seen.Attachments {
+		if !a.Ending && r.isAwaitedElsewhere(a.Volume) {
+			leaving, what = append(leaving, memory.Leaving{Key: a.Name}), append(what, "volume "+a.Volume+" is not unmounted, and a pod waits for it")
 		}
 	}
 	for i, overdue := range r.remembered().Overdue(leaving, &r.Seen, r.now()) {
 		if overdue > r.Seen.Stuck.For {
-			what := "pod " + r.Pod(leaving[i].Key).Name + " has outlasted its grace period"
-			r.Seen.Stuck = evidence.Stuck{What: what, For: overdue, FailsElsewhere: r.Storage.FailsElsewhere}
+			r.Seen.Stuck = evidence.Stuck{What: what[i], For: overdue, FailsElsewhere: r.Storage.FailsElsewhere}
 		}
 	}
+}
+
+// isAwaitedElsewhere reports whether a successor that has another host waits for a volume that no pod on the host has.
+func (r *round) isAwaitedElsewhere(volume string) bool {
+	has := func(p *world.Pod) bool { return p.Volumes[0].Name == volume }
+	return !slices.ContainsFunc(r.AllPods(), has) &&
+		slices.ContainsFunc(r.PendingSuccessors(), func(p *world.Pod) bool { return has(p) && p.NoOtherHost == "" })
 }
 
 func (r *round) gatherJournal() {
