@@ -18,9 +18,6 @@ import (
 func chartValues(t *testing.T, root string) inventory {
 	t.Helper()
 	chart := filepath.Join(root, "config/chart")
-	if !exists(chart) {
-		return nil
-	}
 	found := inventory{}
 	all := schema(t, read(t, filepath.Join(chart, "values.schema.json")))
 	definitions := all.Definitions

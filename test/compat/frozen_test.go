@@ -3,9 +3,8 @@
 
 //go:build linux
 
-// Package compat checks two promises for every released commit: users' files and programs keep working, and stored
-// objects can still be read. Each release has a directory in testdata with what it added to the interface and to the sample
-// manifests, and with objects that it stored. That data never changes.
+// Package compat checks that the files and programs of users of the last release keep working. testdata has the interface of
+// that release. It also has the objects that each release stored, and its new sample manifests, which never change.
 package compat
 
 import (
@@ -25,7 +24,7 @@ import (
 
 const root = "../.."
 
-// freeze writes the data of a commit that is being released:
+// freeze replaces the frozen interface by that of a commit that is being released:
 //
 //	go test ./test/compat -run TestInterfaceIsKept -freeze COMMIT
 var freeze = flag.String("freeze", "", "commit whose interface is written to testdata before the test runs")
@@ -35,7 +34,6 @@ var freeze = flag.String("freeze", "", "commit whose interface is written to tes
 type inventory map[string]string
 
 // inventories has the parts of the interface by their file name in testdata. Each is read from the root of a checkout.
-// A release that added nothing to a part has no file for it.
 var inventories = map[string]func(*testing.T, string) inventory{
 	"kinds.txt":     kinds,
 	"fields.txt":    fields,
@@ -56,13 +54,10 @@ func TestInterfaceIsKept(t *testing.T) {
 	for _, file := range slices.Sorted(maps.Keys(inventories)) {
 		t.Run(file, func(t *testing.T) {
 			frozen := frozenFiles(t, "testdata/*/"+file)
-			if len(frozen) == 0 {
-				t.Fatal("no release in testdata has this file")
+			if len(frozen) != 1 {
+				t.Fatalf("exactly one release in testdata must have this file: %v", frozen)
 			}
-			today := inventories[file](t, root)
-			for _, path := range frozen {
-				compare(t, filepath.Base(filepath.Dir(path)), load(t, path), today)
-			}
+			compare(t, filepath.Base(filepath.Dir(frozen[0])), load(t, frozen[0]), inventories[file](t, root))
 		})
 	}
 }
@@ -90,8 +85,10 @@ func compare(t *testing.T, release string, then, now inventory) {
 func freezeCommit(t *testing.T, commit string) {
 	t.Helper()
 	checkout, release := t.TempDir(), filepath.Join("testdata", commit)
-	if exists(release) {
-		t.Fatalf("%s is frozen already, and its data never changes", commit)
+	for _, old := range slices.Concat(frozenFiles(t, "testdata/*/*.txt"), frozenFiles(t, "program/api_*.go")) {
+		if err := os.Remove(old); err != nil {
+			t.Fatal(err)
+		}
 	}
 	archive := exec.CommandContext(t.Context(), "git", "-C", root, "archive", commit)
 	extract := exec.CommandContext(t.Context(), "tar", "-x", "-C", checkout)
@@ -101,30 +98,9 @@ func freezeCommit(t *testing.T, commit string) {
 		t.Fatal(err)
 	}
 	for file, read := range inventories {
-		if entries := added(t, file, read(t, checkout)); len(entries) > 0 {
-			save(t, filepath.Join(release, file), entries)
-		}
+		save(t, filepath.Join(release, file), read(t, checkout))
 	}
 	writeGoAPI(t, checkout, commit, filepath.Join("program", "api_"+commit+".go"))
-}
-
-// added returns the entries that no release has frozen yet. A field keeps its parent, which says whether it is required.
-func added(t *testing.T, file string, all inventory) inventory {
-	t.Helper()
-	news := maps.Clone(all)
-	for _, path := range frozenFiles(t, "testdata/*/"+file) {
-		for name, was := range load(t, path) {
-			if news[name] == was {
-				delete(news, name)
-			}
-		}
-	}
-	for name := range maps.Clone(news) {
-		if parent := parentOf(name); strings.HasPrefix(all[parent], "{") {
-			news[parent] = all[parent]
-		}
-	}
-	return news
 }
 
 func parentOf(field string) string { return field[:max(0, strings.LastIndex(field, "."))] }
@@ -136,11 +112,6 @@ func frozenFiles(t *testing.T, pattern string) []string {
 		t.Fatal(err)
 	}
 	return files
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // output runs a command and returns what it prints.

@@ -22,9 +22,6 @@ var (
 func metrics(t *testing.T, root string) inventory {
 	t.Helper()
 	file := filepath.Join(root, "internal/manager/metrics/testdata/metrics.txt")
-	if !exists(file) {
-		return nil
-	}
 	found, scrape := inventory{}, read(t, file)
 	for _, match := range metricType.FindAllStringSubmatch(scrape, -1) {
 		found["metric "+match[1]] = match[2]

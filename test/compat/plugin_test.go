@@ -21,9 +21,6 @@ const pluginPackage = "cmd/kubectl-guard"
 // plugin returns the commands of kubectl guard, their flags, and its exit codes.
 func plugin(t *testing.T, root string) inventory {
 	t.Helper()
-	if !exists(filepath.Join(root, pluginPackage)) {
-		return nil
-	}
 	program := filepath.Join(t.TempDir(), "kubectl-guard")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./"+pluginPackage)
 	build.Dir = root

@@ -79,9 +79,11 @@ func store(t *testing.T, stored unstructured.Unstructured) *unstructured.Unstruc
 		t.Fatalf("it is refused: %v", err)
 	}
 	defer remove(t, object.DeepCopy())
-	object.Object["status"] = stored.DeepCopy().Object["status"]
-	if err := api.Status().Update(t.Context(), object); err != nil {
-		t.Fatalf("its status is refused: %v", err)
+	if status, has := stored.DeepCopy().Object["status"]; has {
+		object.Object["status"] = status
+		if err := api.Status().Update(t.Context(), object); err != nil {
+			t.Fatalf("its status is refused: %v", err)
+		}
 	}
 	if err := api.Get(t.Context(), client.ObjectKeyFromObject(object), object); err != nil {
 		t.Fatal(err)
