@@ -28,7 +28,7 @@ func (s *site) pushBundles() {
 			s.Fatalf("the bundle names the image %s by a tag, or not in relatedImages", image)
 		}
 	}
-	s.pushImage("bundle:v"+*releasedVersion, "../released/bundle.Dockerfile", mkimage.File{Source: filepath.Join(s.released, "bundle"), Target: "/"})
+	s.pushImage("bundle:v"+lastVersion, "../released/bundle.Dockerfile", mkimage.File{Source: filepath.Join(s.released, "bundle"), Target: "/"})
 }
 
 // pushImage pushes an image that has the labels of a Dockerfile.
@@ -52,7 +52,7 @@ func (s *site) makeCatalog(version string) {
 
 // extendCatalog adds this checkout to the catalog of the released version.
 func (s *site) extendCatalog() {
-	s.runOPM(strings.ReplaceAll(s.commands(olmPage, "replaces:"), lastVersion, *releasedVersion))
+	s.runOPM(s.commands(olmPage, "replaces:"))
 }
 
 // runOPM runs commands whose opm pulls from the lab's registry, which has no TLS.

@@ -29,9 +29,8 @@ import (
 type installer struct {
 	// install installs this checkout, and installReleased the released commit.
 	install, installReleased func()
-	// upgrade goes from the released commit to this checkout. If awaitUpgrade is set, the upgrade waits for open
-	// incidents, and upgrade only starts it.
-	upgrade, awaitUpgrade func()
+	// upgrade goes from the released commit to this checkout.
+	upgrade func()
 	// remove is step 4 of the page on removal.
 	remove func()
 	// undeploy, if it is set, is one command for all steps of that page.
@@ -73,34 +72,20 @@ func TestOLMV0(t *testing.T) {
 	s := newSite(t, olmSpecs()...)
 	o := s.startOLM()
 	s.pushBundles()
-	startUpgrade := func() {
-		s.extendCatalog()
-		o.applyCatalog()
-	}
-	awaitUpgrade := func() {
-		o.awaitPhase(newVersion, "Succeeded")
-		s.applyRemainingObjects()
-	}
-	olm := installer{
+	s.checkInstaller(installer{
 		install: func() {
 			o.subscribe(newVersion)
 			s.applyRemainingObjects()
 		},
-		installReleased: func() { o.subscribe(*releasedVersion) },
+		installReleased: func() { o.subscribe(lastVersion) },
 		upgrade: func() {
-			startUpgrade()
-			awaitUpgrade()
+			s.extendCatalog()
+			o.applyCatalog()
+			o.awaitSuccess(newVersion)
+			s.applyRemainingObjects()
 		},
 		remove: func() { s.manual(removalPage, "kubectl delete subscription") },
-	}
-	if *releasedVersion == firstVersion { // only that version makes OLM wait for open incidents
-		olm.upgrade = func() {
-			startUpgrade()
-			o.awaitPhase(newVersion, "Pending")
-		}
-		olm.awaitUpgrade = awaitUpgrade
-	}
-	s.checkInstaller(olm)
+	})
 }
 
 func TestOLMV1(t *testing.T) {
@@ -114,8 +99,8 @@ func TestOLMV1(t *testing.T) {
 			s.applyRemainingObjects()
 		},
 		installReleased: func() {
-			s.makeCatalog(*releasedVersion)
-			s.applyExtension(*releasedVersion)
+			s.makeCatalog(lastVersion)
+			s.applyExtension(lastVersion)
 		},
 		upgrade: func() {
 			s.extendCatalog()
@@ -147,9 +132,7 @@ func (s *site) checkInstaller(i installer) {
 	s.guardLedger()
 	host, pod := s.holdLedger()
 	i.upgrade()
-	if i.awaitUpgrade == nil {
-		s.awaitNewLeader()
-	}
+	s.awaitNewLeader()
 	if i.undeploy != "" {
 		if out, err := s.run(i.undeploy); err == nil || !strings.Contains(out, "nothing was removed") {
 			s.Fatalf("%s while a pod is held: %s", i.undeploy, out)
@@ -158,14 +141,10 @@ func (s *site) checkInstaller(i installer) {
 	s.checkHeld(pod)
 	s.Must(host.StartKubelet(s.Wait()))
 	s.Must(s.AwaitNoOpenIncident(s.Wait()))
-	if i.awaitUpgrade != nil {
-		i.awaitUpgrade()
-		s.awaitNewLeader()
-	}
 	s.awaitProof(time.Time{})
 	s.checkRightsToPolicies()
 	s.checkFailover(host)
-	if i.goBack != nil && *releasedVersion == lastVersion {
+	if i.goBack != nil {
 		s.checkGoingBack(i)
 	}
 	s.removeAll(i)
@@ -220,7 +199,7 @@ func (s *site) checkDevelopment() {
 }
 
 func (s *site) applyReleased() {
-	s.shell("kubectl kustomize " + s.released + "/config/default | sed 's/:dev$/:v" + *releasedVersion + "/' | kubectl apply --server-side -f -")
+	s.shell("kubectl kustomize " + s.released + "/config/default | sed 's/:dev$/:v" + lastVersion + "/' | kubectl apply --server-side -f -")
 	s.shell("kubectl -n holdfast-system rollout status deployment/holdfast-manager")
 }
 

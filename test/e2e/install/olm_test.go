@@ -77,10 +77,10 @@ func (o *olm) applyCatalog() {
 func (o *olm) subscribe(version string) {
 	o.makeCatalog(version)
 	o.applyCatalog()
-	o.awaitPhase(version, "Succeeded")
+	o.awaitSuccess(version)
 }
 
-func (o *olm) awaitPhase(version, phase string) {
+func (o *olm) awaitSuccess(version string) {
 	o.eventually(fmt.Sprintf("kubectl get subscription,installplan -n holdfast-system -o jsonpath='{..message}'\n"+
-		"kubectl wait csv -n holdfast-system holdfast.v%s --for 'jsonpath={.status.phase}=%s' --timeout 0", version, phase))
+		"kubectl wait csv -n holdfast-system holdfast.v%s --for 'jsonpath={.status.phase}=Succeeded' --timeout 0", version))
 }

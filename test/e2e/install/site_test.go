@@ -7,7 +7,6 @@ package install
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,14 +26,9 @@ import (
 )
 
 const (
-	firstVersion = "0.1.0"
-	lastVersion  = "0.8.0"
-	newVersion   = "0.9.0"
-)
-
-var (
-	releasedCommits = map[string]string{firstVersion: "4637911", lastVersion: "32ff6b2c"}
-	releasedVersion = flag.String("from", lastVersion, "the release from which the tests upgrade: "+lastVersion+" or "+firstVersion)
+	lastVersion = "0.9.0"
+	lastCommit  = "69e5ab5a"
+	newVersion  = "0.10.0"
 )
 
 var helm = components.HelmSpec()
@@ -54,10 +48,6 @@ type site struct {
 
 // newSite starts a lab with a registry, whose hosts have the images of the released commit. The programs are in the shell's PATH.
 func newSite(t *testing.T, programs ...pinned.Spec) *site {
-	releasedCommit, known := releasedCommits[*releasedVersion]
-	if !known {
-		t.Fatalf("-from is %q: use %s or %s", *releasedVersion, lastVersion, firstVersion)
-	}
 	s := &site{T: t, Stage: cluster.NewStage(t, nil, 2*time.Hour), dir: t.TempDir()}
 	s.WaitLimit = 3 * time.Minute
 	s.checkout, s.released = filepath.Join(s.dir, "checkout"), filepath.Join(s.dir, "released")
@@ -76,7 +66,7 @@ func newSite(t *testing.T, programs ...pinned.Spec) *site {
 	s.Must(err)
 	s.Must(os.Mkdir(s.checkout, 0o700))
 	s.shell(fmt.Sprintf("cd %s\ngit ls-files --cached --others --exclude-standard | tar -c -T - | tar -x -C %s\n"+
-		"git archive --prefix released/ %s | tar -x -C %s", root, s.checkout, releasedCommit, s.dir))
+		"git archive --prefix released/ %s | tar -x -C %s", root, s.checkout, lastCommit, s.dir))
 	s.loadReleasedImages()
 	address, err := s.Lab.Registry(t.Context())
 	s.Must(err)
@@ -86,7 +76,7 @@ func newSite(t *testing.T, programs ...pinned.Spec) *site {
 }
 
 func (s *site) loadReleasedImages() {
-	s.shell(fmt.Sprintf("make -C %s image IMG=holdfast.dev/manager:v%s WITNESS_IMG=holdfast.dev/witness:v%[2]s", s.released, *releasedVersion))
+	s.shell(fmt.Sprintf("make -C %s image IMG=holdfast.dev/manager:v%s WITNESS_IMG=holdfast.dev/witness:v%[2]s", s.released, lastVersion))
 	for _, image := range []string{"manager", "witness"} {
 		s.Must(s.Lab.LoadImage(s.Wait(), filepath.Join(s.released, "out", image+".tar")))
 	}

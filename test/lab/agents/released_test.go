@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 )
 
-// lastRelease is the commit of 0.8.0.
-const lastRelease = "32ff6b2c"
+// lastRelease is the commit of 0.9.0.
+const lastRelease = "69e5ab5a"
 
 // TestGossipWithLastRelease gives the older agent first to a host that reports, and then to the one that fails.
 func TestGossipWithLastRelease(t *testing.T) {
