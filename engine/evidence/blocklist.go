@@ -5,7 +5,6 @@ package evidence
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -106,7 +105,7 @@ func driversCovered(writers []Writer, obstacle func(Writer, Volume) string) (dri
 	for _, w := range writers {
 		for _, v := range VolumesToCut(w.Volumes) {
 			if why := obstacle(w, v); why != "" {
-				uncovered, first = append(uncovered, v.Driver), cmp.Or(first, fmt.Sprintf("volume %s of %s %s", v.Claim, w.Name, why))
+				uncovered, first = append(uncovered, v.Driver), cmp.Or(first, w.DescribeVolume(v)+" "+why)
 			} else if !slices.Contains(drivers, v.Driver) {
 				drivers = append(drivers, v.Driver)
 			}

@@ -83,21 +83,21 @@ func TestSilentForLimitedByObservation(t *testing.T) {
 func TestUncutVolume(t *testing.T) {
 	a, b := Power{Method: "a", CoversDrivers: []string{"a"}}, Power{Method: "b", CoversDrivers: []string{"b", ""}}
 	host := Power{Method: "host", CoversHost: true}
-	two := []Writer{{Name: "w", Volumes: []Volume{{Claim: "x", Driver: "a"}, {Claim: "y", Driver: "b"}}}}
+	two := []Writer{{Namespace: "n", Name: "w", Volumes: []Volume{{Claim: "x", Driver: "a"}, {Claim: "y", Driver: "b"}}}}
 	for _, c := range []struct {
 		name    string
 		writers []Writer
 		by      []Power
 		uncut   string
 	}{
-		{"a method for one driver leaves the volume of the other", two, []Power{a}, "y"},
-		{"a method for one driver leaves the volume of another writer", append(slices.Clone(two[:0:0]), Writer{Volumes: two[0].Volumes[:1]}, Writer{Volumes: two[0].Volumes[1:]}), []Power{a}, "y"},
+		{"a method for one driver leaves the volume of the other", two, []Power{a}, "claim n/y"},
+		{"a method for one driver leaves the volume of another writer", []Writer{{Volumes: two[0].Volumes[:1]}, {Namespace: "n", Volumes: two[0].Volumes[1:]}}, []Power{a}, "claim n/y"},
 		{"two methods together cut off both volumes", two, []Power{a, b}, ""},
 		{"a method for the whole host cuts off every volume", two, []Power{host}, ""},
-		{"a volume with an unknown driver is not cut off by drivers' methods", []Writer{{Volumes: []Volume{{Claim: "z"}}}}, []Power{a, b}, "z"},
-		{"a writer with unknown volumes is not cut off by a driver's method", []Writer{{Name: "w"}}, []Power{a, b}, "of w"},
+		{"a volume with an unknown driver is not cut off by drivers' methods", []Writer{{Namespace: "n", Volumes: []Volume{{Claim: "z"}}}}, []Power{a, b}, "claim n/z"},
+		{"a writer with unknown volumes is not cut off by a driver's method", []Writer{{Namespace: "n", Name: "w", UID: "u"}}, []Power{a, b}, "the volumes of pod n/w"},
 		{"a writer with unknown volumes is cut off with the whole host", []Writer{{Name: "w"}}, []Power{a, host}, ""},
-		{"no method", two, nil, "x"},
+		{"no method", two, nil, "claim n/x"},
 	} {
 		if got := UncutVolume(c.writers, c.by); got != c.uncut {
 			t.Errorf("%s: uncut volume %q, want %q", c.name, got, c.uncut)

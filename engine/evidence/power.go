@@ -207,11 +207,11 @@ func UncutVolume(writers []Writer, by []Power) string {
 			continue
 		}
 		if len(w.Volumes) == 0 && !cut("") {
-			return "of " + w.Name
+			return "the volumes of " + w.Describe()
 		}
 		for _, v := range VolumesToCut(w.Volumes) {
 			if !cut(v.Driver) {
-				return v.Claim
+				return w.DescribeVolume(v)
 			}
 		}
 	}

@@ -47,6 +47,35 @@ func (w Writer) Gone() bool { return w.Finished && w.HeldBy == "" && !w.Terminat
 // WouldMove reports whether the writer's successor is expected to be created, and known to have another host to go to.
 func (w Writer) WouldMove() bool { return w.FitsElsewhere == Yes && w.SuccessorRefusal == "" }
 
+// Describe names the writer for people. Like every text of an incident, it names a tenant's object with its namespace, by which
+// package report hides it from other tenants.
+func (w Writer) Describe() string {
+	if w.IsPod() {
+		return "pod " + w.Namespace + "/" + w.Name
+	}
+	return "a pod of app " + w.App
+}
+
+// DescribeVolume is Describe for one of the writer's volumes.
+func (w Writer) DescribeVolume(v Volume) string {
+	if v.Inline || w.Namespace == "" {
+		return "a volume of " + w.Describe()
+	}
+	return "claim " + w.Namespace + "/" + v.Claim
+}
+
+// Describe is [Writer.Describe] for the attached volume.
+func (a Attachment) Describe() string {
+	switch {
+	case a.Claim != "":
+		return "claim " + a.Claim
+	case a.App != "":
+		return "a volume of app " + a.App
+	default:
+		return "volume " + a.Volume
+	}
+}
+
 // Guarded reports whether a guarded pod is on the host, or a volume that one has left attached.
 func (s *Snapshot) Guarded() bool {
 	return len(s.Attachments) > 0 || slices.ContainsFunc(s.Writers, func(w Writer) bool { return !w.Gone() })

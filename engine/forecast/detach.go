@@ -5,8 +5,8 @@ package forecast
 
 import (
 	"cmp"
+	"path"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
@@ -100,10 +100,10 @@ func (h Host) obstacleOf(p Pod) Obstacle {
 				Message: "detach.drivers of the FencingProfile does not cover claim " + v.Claim + " (" + cmp.Or(v.Driver, "no CSI volume") + "): add its driver if its detach cuts a node off, or use a fence device"}
 		}
 	}
-	alone := evidence.Snapshot{Listed: true, Writers: []evidence.Writer{{Name: p.Name, Volumes: p.Volumes}}}
+	alone := evidence.Snapshot{Listed: true, Writers: []evidence.Writer{{Namespace: path.Dir(p.App), Volumes: p.Volumes}}}
 	alone.Attachments = slices.DeleteFunc(slices.Clone(h.Attachments), func(a evidence.Attachment) bool { return !alone.InUse(a) })
 	if why := alone.ReadDetach("", 0, drivers, 0).UnreadReason; why != "" {
-		return Obstacle{Reason: ReasonVolumeNotCovered, Message: strings.Replace(why, " of pod "+p.Name, "", 1) + ": if that lasts, use a fence device"}
+		return Obstacle{Reason: ReasonVolumeNotCovered, Message: why + ": if that lasts, use a fence device"}
 	}
 	return Obstacle{}
 }

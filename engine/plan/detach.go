@@ -24,9 +24,9 @@ func (f methodFacts) whyNotDetach() string {
 	}
 	if writers := evidence.PodsIfAny(f.seen.Unreleased()); len(writers) > 0 && !evidence.AnyFitsElsewhere(writers) {
 		if i := slices.IndexFunc(writers, func(w evidence.Writer) bool { return w.FitsElsewhere == evidence.No }); i >= 0 {
-			return f.device.Method + " would not help, because no other node can run " + writers[i].Name
+			return f.device.Method + " would not help, because no other node can run " + writers[i].Describe()
 		}
-		return f.device.Method + " may not help, because it is not known whether another node can run " + writers[0].Name
+		return f.device.Method + " may not help, because it is not known whether another node can run " + writers[0].Describe()
 	}
 	if f.device.State == evidence.PowerUnread {
 		return f.device.Method + " would prove nothing: " + f.device.UnreadReason

@@ -125,7 +125,7 @@ func helpWithUnusable(f *facts, candidates []evidence.Power) block {
 		causes = append(causes, f.ofMethod(unusable[max(0, device)]).describeFault())
 	}
 	if len(candidates) > 0 {
-		causes = append(causes, "no usable method cuts volume "+evidence.UncutVolume(f.seen.Unreleased(), candidates))
+		causes = append(causes, "no usable method cuts "+evidence.UncutVolume(f.seen.Unreleased(), candidates))
 	}
 	situation := f.state() + ", and cannot be fenced (" + strings.Join(causes, "; ") + ")" + f.whyNoProof()
 	if f.anyMethod(methodFacts.onlyErases) {

@@ -177,7 +177,7 @@ func (p *planner) planAfterRelease() {
 func describeAttached(attached []evidence.Attachment) string {
 	for _, a := range attached {
 		if a.DetachError != "" {
-			return fmt.Sprintf("driver %s cannot detach the volume of %s: %s", a.Driver, cmp.Or(a.Claim, a.Volume), quote(a.DetachError))
+			return fmt.Sprintf("driver %s cannot detach %s: %s", a.Driver, a.Describe(), quote(a.DetachError))
 		}
 	}
 	return fmt.Sprintf("%d volumes are still attached", len(attached))

@@ -44,18 +44,19 @@ func (t Tenants) Add(key string) {
 
 const ofAnother = "(of another namespace)"
 
-// keys matches "namespace/name", with all of a longer first part such as a domain.
-var keys = regexp.MustCompile(`([a-z0-9.-]+)/[a-z0-9.-]*[a-z0-9]`)
+// keys matches "namespace/name", with all of a longer first part such as a domain, and with the kind that may stand before it.
+var keys = regexp.MustCompile(`\b((?:pod|claim|app|volume) )?([a-z0-9.-]+)/[a-z0-9.-]*[a-z0-9]`)
 
-// TextFor returns a text as one namespace may read it: without the names of the others. It ends at the first colon after such a
-// name, because what follows quotes that object's errors, or advises its owner.
+// TextFor returns a text as one namespace may read it: without the names of the others. A name that follows its kind is hidden
+// even if the incident shows nothing else of its namespace. The text ends at the first colon after a hidden name, because what
+// follows quotes that object's errors, or advises its owner.
 func (t Tenants) TextFor(namespace, text string) string {
-	if len(t) == 0 || len(t) == 1 && t[namespace] {
-		return text
-	}
 	text = keys.ReplaceAllStringFunc(text, func(key string) string {
-		if owner, _, _ := strings.Cut(key, "/"); t[owner] && owner != namespace {
-			return ofAnother
+		parts := keys.FindStringSubmatch(key)
+		kind, owner := parts[1], parts[2]
+		isTenant := t[owner] || kind != "" && !strings.Contains(owner, ".")
+		if isTenant && owner != namespace {
+			return kind + ofAnother
 		}
 		return key
 	})

@@ -53,7 +53,7 @@ func TestHostIsLostOnlyByWholeProof(t *testing.T) {
 			s.Power[0].At, s.Power[0].Took = s.At-evidence.Instant(15*time.Second+1), 10*time.Second
 		},
 		"minimumProof is":                       func(_ *evidence.Snapshot, p *verdict.Policy) { p.MinimumProof = evidence.StrengthPowerOff + 1 },
-		"do not cut off volume data-db-0":       func(s *evidence.Snapshot, _ *verdict.Policy) { s.Power[0].CoversHost = false },
+		"do not cut off claim shop/data-db-0":   func(s *evidence.Snapshot, _ *verdict.Policy) { s.Power[0].CoversHost = false },
 		"gave a false reading in this incident": func(s *evidence.Snapshot, _ *verdict.Policy) { s.Journal.Distrusted = []string{"ipmi"} },
 		"showed life since": func(s *evidence.Snapshot, _ *verdict.Policy) {
 			s.Apps[0].LastAnswer = s.At - evidence.Instant(5*time.Second)

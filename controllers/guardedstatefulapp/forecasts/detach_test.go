@@ -54,7 +54,7 @@ func TestDetachingInStatus(t *testing.T) {
 		}, notAccepted, "minimumProof of the FencingProfile"},
 		"another driver": {func(s *apptest.Cluster, _ *attachment) { s.UseDriver("other") }, notCovered, "claim data (other)"},
 		"no attachment": {func(_ *apptest.Cluster, a *attachment) { a.Spec.NodeName = "node-2" }, notCovered,
-			"claim data has no guarded VolumeAttachment"},
+			"claim shop/data has no guarded VolumeAttachment"},
 		"no finalizer": {func(_ *apptest.Cluster, a *attachment) { a.Finalizers = nil }, notCovered, "lacks the finalizer"},
 		"many hosts": {func(s *apptest.Cluster, _ *attachment) {
 			s.Volume.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}
