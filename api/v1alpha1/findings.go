@@ -275,7 +275,7 @@ const (
 
 	// As a finding: A fence of one of the app's nodes may erase local PersistentVolumes.
 	//
-	// Remedy: Set `eraseLocalVolumes` of the FencingProfile to `Deny`, or keep such volumes on other nodes. See
+	// Remedy: Remove `eraseLocalVolumes: Allow` from the FencingProfile, or keep such volumes on other nodes. See
 	// docs/concepts/fencing.md#fences-that-erase-disks.
 	ReasonFenceErasesVolumes = "FenceErasesVolumes"
 

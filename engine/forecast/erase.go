@@ -24,7 +24,8 @@ func (h Host) MayEraseVolumes() bool {
 // whyKept says why the plan does not erase the disks.
 func (h Host) whyKept(seen evidence.Snapshot) string {
 	if evidence.AnyFitsElsewhere(h.Policy.ToRelease(seen)) {
-		return "eraseLocalVolumes of the FencingProfile is Deny"
+		return "may destroy a volume: keep the data of volumes off that node's own disks, add a method that erases nothing, " +
+			"or set eraseLocalVolumes of the FencingProfile to Allow"
 	}
 	return "move no pod"
 }

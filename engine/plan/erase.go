@@ -45,9 +45,9 @@ func (f methodFacts) whyNotErase() string {
 	case !f.policy.KeepLocalVolumes || machine.NoLocalVolume:
 		return ""
 	case machine.LocalVolume == "":
-		return erases + ", eraseLocalVolumes is Deny, and the PersistentVolumes cannot be read"
+		return erases + ", the PersistentVolumes cannot be read, and eraseLocalVolumes is not Allow"
 	default:
-		return erases + ", which may hold PersistentVolume " + machine.LocalVolume + ", and eraseLocalVolumes is Deny"
+		return erases + ", which may hold PersistentVolume " + machine.LocalVolume + ", and eraseLocalVolumes is not Allow"
 	}
 }
 

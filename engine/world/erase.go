@@ -39,7 +39,7 @@ func (w *World) checkErasure(d *Device) {
 	moves := slices.ContainsFunc(w.Pods, func(p *Pod) bool { return p.NoOtherHost == "" }) ||
 		slices.ContainsFunc(w.Replacements, func(r *Replacement) bool { return r.NoOtherHost == "" })
 	w.never(!moves, "the local disks are erased, and no pod can move")
-	w.never(w.Policy.KeepLocalVolumes && w.LocalVolume() != "", "a local volume is erased although eraseLocalVolumes is Deny")
+	w.never(w.Policy.KeepLocalVolumes && w.LocalVolume() != "", "a local volume is erased although the profile does not allow that")
 }
 
 // resetAfter is how long a cloud waits for a machine to shut down before it resets it.

@@ -5,6 +5,7 @@ package show
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -101,7 +102,7 @@ func vetoingNeighbours(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1
 }
 
 // Check returns why the cluster is not safe: no manager works, or an app in mode Enforce would not come back after the death
-// of a host. It returns nothing otherwise.
+// of a host, or only on that host although it could move. It returns nothing otherwise.
 func Check(s *cluster.State) (problems []string) {
 	if old := s.Old(); old != "" {
 		return []string{old}
@@ -120,7 +121,16 @@ func Check(s *cluster.State) (problems []string) {
 			problems = append(problems, nameOf(app)+" is not protected: "+protected.Message)
 		case f == nil && len(inventory.HostsOf(app)) > 0, f != nil && f.Outcome == v1alpha1.OutcomeStaysHeld:
 			problems = append(problems, nameOf(app)+": "+describeForecast(s, app, f))
+		default:
+			if i := slices.IndexFunc(app.Status.Members, staysForLocalVolumes); i >= 0 {
+				problems = append(problems, nameOf(app)+": "+describeForecast(s, app, app.Status.Members[i].IfHostDies))
+			}
 		}
 	}
 	return problems
+}
+
+// staysForLocalVolumes reports whether a pod that has another node gets no failover, because the fence would erase a volume.
+func staysForLocalVolumes(m v1alpha1.Member) bool {
+	return m.IfHostDies != nil && m.IfHostDies.Reason == forecast.ReasonWouldErase && m.IfHostDies.NoOtherHost == ""
 }

@@ -45,6 +45,10 @@ func TestCheck(t *testing.T) {
 		"is not protected": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
 			app.Status.Conditions[1].Status = metav1.ConditionFalse
 		},
+		"set eraseLocalVolumes": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			app.Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeRestartsInPlace, Reason: "FenceWouldErase", Message: "set eraseLocalVolumes"}
+			app.Status.Members[0].IfHostDies = app.Status.IfHostDies
+		},
 		"no manager leads": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.NoLeader = true },
 		"may not list GuardConfigs": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
 			s.Config, s.Unread = nil, []cluster.Unread{{Kind: "GuardConfigs"}}
@@ -57,7 +61,8 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	s := withNeighbour(t)
-	s.Apps[0].Status.IfHostDies.Outcome = v1alpha1.OutcomeRestartsInPlace
+	s.Apps[0].Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeRestartsInPlace, Reason: "FenceWouldErase", NoOtherHost: "its volume is local"}
+	s.Apps[0].Status.Members[0].IfHostDies = s.Apps[0].Status.IfHostDies
 	if got := Check(s); len(got) > 0 {
 		t.Errorf("an app that comes back, beside one that is not in Enforce: %q", got)
 	}

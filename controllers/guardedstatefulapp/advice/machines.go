@@ -21,7 +21,7 @@ func (a *Adviser) machineFindings(ctx context.Context, s *subject) (out []v1alph
 		if len(f.AtRisk) > 0 {
 			out = append(out, finding(v1alpha1.ReasonFenceErasesVolumes, "",
 				"a fence of node %s erases %s, which may hold its local PersistentVolumes (%d, such as %s): "+
-					"set eraseLocalVolumes of the FencingProfile to Deny, or keep such volumes on other nodes", f.Host, f.Erases, len(f.AtRisk), f.AtRisk[0]))
+					"remove eraseLocalVolumes: Allow from the FencingProfile, or keep such volumes on other nodes", f.Host, f.Erases, len(f.AtRisk), f.AtRisk[0]))
 		}
 		if f.Outcome == forecast.StaysHeld && a.ownerDeletesByForce(ctx, f.Host) {
 			out = append(out, finding(v1alpha1.ReasonOwnerWaitsForRelease, "",

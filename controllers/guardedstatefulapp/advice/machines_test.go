@@ -46,7 +46,7 @@ func onRook(label, value string, change func(*corev1.PodSpec)) func(*apptest.Clu
 
 func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 	type changes = []func(*apptest.Cluster)
-	deny := func(s *apptest.Cluster) { s.Profile.Spec.EraseLocalVolumes = v1alpha1.ErasureDeny }
+	allow := func(s *apptest.Cluster) { s.Profile.Spec.EraseLocalVolumes = v1alpha1.ErasureAllow }
 	monitor := onRook("app", "rook-ceph-mon", func(p *corev1.PodSpec) { p.NodeSelector = map[string]string{corev1.LabelHostname: "node-1"} })
 	plugin := onRook("app", "plugin", func(p *corev1.PodSpec) {
 		p.Containers = []corev1.Container{{Args: []string{"--nodeserver=true", "--enable-fencing=true"}}}
@@ -74,10 +74,10 @@ func TestFindingsOfMachinesAndTheirReturn(t *testing.T) {
 		// Without words, the finding must be absent.
 		reason, words, forecast string
 	}{
-		"a fence may erase a local volume": {changes{withInstanceStore, withLocalVolume}, v1alpha1.ReasonFenceErasesVolumes, "the instance store, which may hold its local PersistentVolumes (1, such as nvme-1)", "Fenced"},
-		"the profile forbids that":         {changes{withInstanceStore, withLocalVolume, deny}, v1alpha1.ReasonFenceErasesVolumes, "", "FenceWouldErase"},
-		"no local volume":                  {changes{withInstanceStore, deny}, v1alpha1.ReasonFenceErasesVolumes, "", "Fenced"},
-		"a device that erases nothing":     {changes{withLocalVolume}, v1alpha1.ReasonFenceErasesVolumes, "", "Fenced"},
+		"a fence may erase a local volume": {changes{withInstanceStore, withLocalVolume, allow}, v1alpha1.ReasonFenceErasesVolumes, "the instance store, which may hold its local PersistentVolumes (1, such as nvme-1)", "Fenced"},
+		"the profile does not allow that":  {changes{withInstanceStore, withLocalVolume}, v1alpha1.ReasonFenceErasesVolumes, "", "FenceWouldErase"},
+		"no local volume":                  {changes{withInstanceStore}, v1alpha1.ReasonFenceErasesVolumes, "", "Fenced"},
+		"a device that erases nothing":     {changes{withLocalVolume, allow}, v1alpha1.ReasonFenceErasesVolumes, "", "Fenced"},
 		"OpenShift on vSphere":             {changes{onOpenShiftsVSphere}, v1alpha1.ReasonOwnerWaitsForRelease, "", "Fenced"},
 		"and no profile":                   {changes{onOpenShiftsVSphere, func(s *apptest.Cluster) { s.Profile = nil }}, v1alpha1.ReasonOwnerWaitsForRelease, "driver vsphere", "NoFencingMethod"},
 		"a monitor without tolerations":    {changes{monitor}, v1alpha1.ReasonStorageDaemonsKeptAway, "pod storage/rook-ceph-monnode-1 from a fenced node", "Fenced"},
