@@ -31,6 +31,11 @@ func (w *World) LocalVolume() string {
 	return ""
 }
 
+// FenceErases reports whether the Off command of one of the host's devices erases its disks.
+func (w *World) FenceErases() bool {
+	return slices.ContainsFunc(w.Devices, func(d *Device) bool { return d.Erases != "" })
+}
+
 // checkErasure is what an Off command has to be worth if it erases disks. The end of a boot that was declared lost is worth anything.
 func (w *World) checkErasure(d *Device) {
 	if d.Erases == "" || !w.Host.Powered || w.Journal.ProofRecorded {
