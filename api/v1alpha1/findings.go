@@ -210,10 +210,7 @@ const (
 	// Remedy: Delete the pod. If that is refused, let the policy that refuses it allow the deletion.
 	ReasonEndedPodStays = "EndedPodStays"
 
-	// As a finding: Kubernetes would evict Longhorn's own pods from a node with held pods.
-	//
-	// Remedy: Let only Longhorn's instance managers tolerate the taints in the message without limit. See
-	// docs/guides/longhorn.md#1-keep-longhorns-pods-on-a-node-whose-kubelet-has-failed.
+	// As a finding: Only versions before 0.10.0 report it. Holdfast keeps Longhorn's instance managers on the node by itself.
 	ReasonStoragePodsEvicted = "StoragePodsEvicted"
 
 	// As a finding: Daemons of the storage on one of the app's nodes do not tolerate Holdfast's taints.
@@ -287,8 +284,8 @@ const (
 
 	// As a finding: A setting of Longhorn would keep its attachers and backup jobs on a dead node.
 	//
-	// Remedy: Remove the toleration that the message names from Longhorn's setting `taint-toleration`, and give it to
-	// the instance managers only. See docs/guides/longhorn.md#1-keep-longhorns-pods-on-a-node-whose-kubelet-has-failed.
+	// Remedy: Remove the toleration that the message names from Longhorn's setting `taint-toleration`. See
+	// docs/guides/longhorn.md#what-to-watch-out-for.
 	ReasonStoragePodsPinned = "StoragePodsPinned"
 
 	// As a finding: The storage has a failover of its own, which Holdfast would refuse although it could not move the pods

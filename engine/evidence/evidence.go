@@ -108,7 +108,8 @@ type Snapshot struct {
 	// RestorePoints are the snapshots that apps want of the claims of their pods on the host, and those in the journal.
 	RestorePoints []RestorePoint
 	// Storage says what the storage may wait for after the loss of the host.
-	Storage Storage
+	Storage  Storage
+	Longhorn Longhorn
 }
 
 // Stuck is a guarded pod that has outlasted its grace period, or a guarded volume that stays mounted after its pod has

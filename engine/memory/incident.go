@@ -49,6 +49,7 @@ type Incident struct {
 	// because a sign of life after the first report refutes all later ones.
 	ReportedGone Timers[UID]
 	Calls        Calls
+	Replicas     Replicas
 }
 
 // Answer is how a call to a device has ended.

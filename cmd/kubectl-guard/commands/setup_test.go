@@ -269,7 +269,7 @@ func TestSetupForgetsFinishedSteps(t *testing.T) {
 	s.add("Prometheus monitoring/main", "spec: {ruleSelector: {matchExpressions: [{key: team, operator: In, values: [ops]}]}, ruleNamespaceSelector: {matchLabels: {watched: 'yes'}}, serviceMonitorSelector: {}}")
 	s.grant("monitoring", "default", ofPrometheus)
 	s.sync("")
-	s.says("create-pod-identity-association", "instance managers", "select the PrometheusRule", "holdfast-on-call", "kubectl guard scan",
+	s.says("create-pod-identity-association", "select the PrometheusRule", "holdfast-on-call", "kubectl guard scan",
 		"can lose acknowledged writes")
 
 	s.add("Pod holdfast-system/manager", managerWithRole)

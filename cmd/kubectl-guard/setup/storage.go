@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
@@ -160,9 +159,5 @@ func (p *planner) planLonghorn() {
 	p.Expect = append(p.Expect, "A failover on Longhorn can lose acknowledged writes. A node that is cut off goes on writing to a replica of its own, "+
 		"and the pod moves to replicas that lack those writes. Choose a remedy before you use mode Enforce: "+
 		manual("guides/longhorn.md#a-failover-can-lose-acknowledged-writes")+".")
-	var managers corev1.PodList
-	p.read("Pod", p.from.List(p.ctx, &managers, client.MatchingLabels{storagepods.LonghornComponent: storagepods.LonghornInstanceManager}))
-	if len(managers.Items) == 0 || slices.ContainsFunc(managers.Items, func(pod corev1.Pod) bool { return storagepods.EvictedWithoutKubelet(&pod) }) {
-		p.step("Before you guard an application on Longhorn, give its instance managers tolerations: " + manual("guides/longhorn.md") + ".")
-	}
+
 }

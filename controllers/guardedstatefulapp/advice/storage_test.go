@@ -117,8 +117,7 @@ func wantsRestorePoint(name string, classes ...string) func(*apptest.Cluster) {
 
 // TestStorageFindings expects one finding, or none.
 func TestStorageFindings(t *testing.T) {
-	const evicted, refused, noClass = v1alpha1.ReasonStoragePodsEvicted, v1alpha1.ReasonStorageFailoverRefused,
-		v1alpha1.ReasonSnapshotClassMissing
+	const refused, noClass = v1alpha1.ReasonStorageFailoverRefused, v1alpha1.ReasonSnapshotClassMissing
 	const pinned = v1alpha1.ReasonStoragePodsPinned
 	const unreachable, notReady = corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady
 	limit := ptr.To[int64](300)
@@ -141,8 +140,7 @@ func TestStorageFindings(t *testing.T) {
 		"Longhorn with one replica":  {withReplicas("1"), v1alpha1.ReasonVolumeOnOneHost, "one replica"},
 		"Longhorn with two replicas": {withReplicas("2"), "", ""},
 
-		"Longhorn as it is installed":        {onLonghorn(tolerate(unreachable, limit), tolerate(notReady, limit)), evicted, "only the instance managers"},
-		"Longhorn tolerates one taint":       {onLonghorn(tolerate(unreachable, nil), tolerate(notReady, limit)), evicted, ""},
+		"Longhorn as it is installed":        {onLonghorn(tolerate(unreachable, limit), tolerate(notReady, limit)), "", ""},
 		"Longhorn tolerates both":            {onLonghorn(tolerate(unreachable, nil), tolerate(notReady, nil)), "", ""},
 		"Longhorn tolerates all":             {onLonghorn(tolerate("", nil)), "", ""},
 		"Longhorn is there, and is not used": {func(s *apptest.Cluster) { onLonghorn()(s); s.UseDriver("csi.example.com") }, "", ""},

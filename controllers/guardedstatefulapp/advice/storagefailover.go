@@ -9,12 +9,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
 )
 
 // storageUser is a guarded pod on a host, with its volumes.
@@ -97,11 +97,7 @@ func (a *Adviser) longhornMoves(ctx context.Context, p storageUser) bool {
 		return false
 	}
 	policy := a.Shared.longhornPolicy.Get(namespace, a.Clock.Instant(), answerMaxAge, func() string {
-		setting := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "longhorn.io/v1beta2", "kind": "Setting"}}
-		if a.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: longhornPolicy}, setting) != nil {
-			return ""
-		}
-		value, _ := setting.Object["value"].(string)
+		value, _ := longhorn.Setting(ctx, a.Live, namespace, longhornPolicy)
 		return value
 	})
 	return slices.Contains(longhornDeletes[policy], owner.Kind)

@@ -14,13 +14,12 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
 
 // hostPods has what the findings need to know of the storage's own pods on a host. The cache leaves such pods out.
 type hostPods struct {
-	// longhornEvicted is true if Kubernetes would evict an instance manager of Longhorn when the kubelet fails.
-	longhornEvicted bool
 	// longhornPinned is true if Longhorn gives all its pods a toleration that keeps them on a dead host.
 	longhornPinned bool
 	// longhornNamespace is that of an instance manager.
@@ -38,18 +37,11 @@ func (a *Adviser) storageFindings(ctx context.Context, s *subject) (out []v1alph
 			continue
 		}
 		user := storageUser{p, inventory.VolumesOf(ctx, a.Cache, p)}
-		if user.uses(forecast.Longhorn) && a.storagePodsOn(ctx, p.Spec.NodeName).longhornEvicted {
-			out = append(out, finding(v1alpha1.ReasonStoragePodsEvicted, "",
-				"if only a kubelet fails, Kubernetes evicts Longhorn's instance manager from that node, by default after 5 minutes, "+
-					"and the volume fails under the pod: "+
-					"let only the instance managers tolerate the taints %s and %s without limit; see docs/guides/longhorn.md",
-				corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady))
-		}
 		if user.uses(forecast.Longhorn) && a.storagePodsOn(ctx, p.Spec.NodeName).longhornPinned {
 			out = append(out, finding(v1alpha1.ReasonStoragePodsPinned, "",
 				"Longhorn's setting taint-toleration keeps its CSI attachers and recurring jobs on a dead node, "+
 					"where they can keep volumes from moving and backups from running: "+
-					"remove what tolerates the taint %s from the setting, and give that to the instance managers only; see docs/guides/longhorn.md",
+					"remove what tolerates the taint %s from the setting; see docs/guides/longhorn.md",
 				corev1.TaintNodeUnreachable))
 		}
 		if user.uses(forecast.LINSTOR) && a.storagePodsOn(ctx, p.Spec.NodeName).piraeusFailsOver {
@@ -70,9 +62,8 @@ func (a *Adviser) storagePodsOn(ctx context.Context, host string) hostPods {
 		}
 		for i := range pods.Items {
 			switch p := &pods.Items[i]; {
-			case p.Labels[storagepods.LonghornComponent] == storagepods.LonghornInstanceManager:
+			case p.Labels[longhorn.LabelComponent] == longhorn.InstanceManager:
 				found.longhornNamespace = p.Namespace
-				found.longhornEvicted = found.longhornEvicted || storagepods.EvictedWithoutKubelet(p)
 				found.longhornPinned = found.longhornPinned || storagepods.Tolerates(longhornTemplate(p), corev1.TaintNodeUnreachable)
 			// by the operator, or by the chart
 			case p.Labels["app.kubernetes.io/component"] == "ha-controller", p.Labels["app.kubernetes.io/name"] == "piraeus-ha-controller":

@@ -174,12 +174,6 @@ func Tolerates(p *corev1.Pod, taint string) bool {
 	return false
 }
 
-// The label of the pods that serve Longhorn's volumes on a host.
-const (
-	LonghornComponent       = "longhorn.io/component"
-	LonghornInstanceManager = "instance-manager"
-)
-
 // EvictedWithoutKubelet reports whether Kubernetes would evict a pod after its kubelet has failed.
 func EvictedWithoutKubelet(p *corev1.Pod) bool {
 	return !Tolerates(p, corev1.TaintNodeUnreachable) || !Tolerates(p, corev1.TaintNodeNotReady)

@@ -74,6 +74,16 @@ func (s *State) HasFailedProbe() bool {
 	return slices.ContainsFunc(s.Seen.Apps, func(a evidence.App) bool { return a.Answered < a.Asked })
 }
 
+// PodNamed returns the pod "namespace/name" of the host, guarded or not, as the cache would trim it. It is nil if there is none.
+func (s *State) PodNamed(key string) *corev1.Pod {
+	for i := range s.allPods {
+		if p := &s.allPods[i]; p.Namespace+"/"+p.Name == key {
+			return p.DeepCopy()
+		}
+	}
+	return nil
+}
+
 // NextIncident returns the incident that is to be opened for the host.
 func (r *Reader) NextIncident(s *State) (*v1alpha1.HostIncident, error) {
 	if !s.IncidentsRead {

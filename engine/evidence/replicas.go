@@ -1,0 +1,87 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package evidence
+
+import (
+	"slices"
+	"time"
+)
+
+// LonghornDriver is the CSI driver of Longhorn. Its volumes have replicas on the hosts, and acknowledge a write that only one of
+// them has.
+const LonghornDriver = "driver.longhorn.io"
+
+// Longhorn is what Longhorn has on the host. It is read only for an open incident without a proof.
+type Longhorn struct {
+	Replicas
+	// Leases are those of the other hosts that have a good replica of one of the volumes.
+	Leases map[string]Lease
+	// Servers are the instance managers on the host, which run its replicas and serve its attached volumes.
+	Servers []StoragePod
+}
+
+// Replicas is one reading of Longhorn's objects. It must not be changed.
+type Replicas struct {
+	// Namespace is Longhorn's own. It is empty if no replica was found.
+	Namespace string
+	// Unread says why the replicas are not known. Volumes then has only the attached ones.
+	Unread string
+	// Volumes are those that are attached to the host or have a replica there, sorted.
+	Volumes []ReplicatedVolume
+}
+
+// ReplicatedVolume is one volume of Longhorn, as seen from the host.
+type ReplicatedVolume struct {
+	// Name is that of Longhorn's Volume.
+	Name string
+	// Attached is true if it is attached to this host, and InUse if it is attached to any.
+	Guarded, Attached, InUse bool
+	// Here is true if the host has a good replica. Others names the other hosts that have one.
+	Here   bool
+	Others []string
+	// StaleSince is when the newest of its failed replicas has failed. Longhorn goes back to that one if no good one is left. It is
+	// zero without such a replica.
+	StaleSince time.Time
+	// Patience is how long a write waits for the other replicas, before the one on the host acknowledges it alone.
+	Patience time.Duration
+}
+
+// LeastPatience is the default and the minimum of Longhorn's setting engine-replica-timeout.
+const LeastPatience = 8 * time.Second
+
+// Describe names a volume as [Writer.Describe] does.
+func (r Replicas) Describe(v ReplicatedVolume) string {
+	return "volume " + r.Namespace + "/" + v.Name
+}
+
+// AddLeases sets Leases.
+func (l *Longhorn) AddLeases(of func(host string) Lease) {
+	for _, v := range l.Volumes {
+		for _, host := range v.Others {
+			if l.Leases == nil {
+				l.Leases = map[string]Lease{}
+			}
+			l.Leases[host] = of(host)
+		}
+	}
+}
+
+// StoragePod is a pod of the storage.
+type StoragePod struct {
+	// Name is "namespace/name".
+	Name string
+	// Stays is true if it tolerates a Node that is not ready without limit.
+	Stays, Terminating bool
+}
+
+// ServersStay reports whether Longhorn is known to go on serving the host's volumes while no kubelet reports. It gives up the
+// host's replicas as soon as an instance manager is terminating, and nobody tells the volumes that still write to them.
+func (l *Longhorn) ServersStay() bool {
+	return len(l.Servers) > 0 && !slices.ContainsFunc(l.Servers, func(p StoragePod) bool { return !p.Stays || p.Terminating })
+}
+
+// OnLonghorn reports whether the pod has a volume of Longhorn.
+func (w Writer) OnLonghorn() bool {
+	return slices.ContainsFunc(w.Volumes, func(v Volume) bool { return v.Driver == LonghornDriver })
+}
