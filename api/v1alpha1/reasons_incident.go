@@ -106,6 +106,9 @@ const (
 	// On a blocked incident: The evidence is too weak to power the node off.
 	ReasonLossNotConfirmed = "LossNotConfirmed"
 
+	// On a blocked incident: The node has the only good replica of a guarded Longhorn volume, or the replicas cannot be read.
+	ReasonWritesAtStake = "WritesAtStake"
+
 	// On a blocked incident: The control plane needs the node.
 	ReasonEtcdQuorum = "EtcdQuorum"
 

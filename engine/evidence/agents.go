@@ -547,7 +547,7 @@ func (s *Snapshot) eachAgentSign(see func(Rank, LifeSign, string)) {
 		see(RankUserspace, w.OwnReport.LifeSign, "Agent")
 	}
 	if sign, ok := s.lastAgentLeaseSign(); ok {
-		see(RankUserspace, sign, "Agent by its Lease")
+		see(RankUserspace, sign, byAgentLease)
 	}
 	for _, v := range w.Peers {
 		if v.sawBoot(s.Host.BootID) {

@@ -113,8 +113,8 @@ type Journal struct {
 	// StepFor is how long the incident has been at this step. It may be derived from stored times, so no writer is
 	// released and no host is switched off by it.
 	StepFor time.Duration
-	// OpenFor is how long this observer has known the incident.
-	OpenFor time.Duration
+	// OpenFor is how long this observer has known the incident. Age is how long it has existed, by stored times as StepFor.
+	OpenFor, Age time.Duration
 	// Attempts are in the order in which they were recorded.
 	Attempts []Attempt
 	// ProofRecorded is true when proof was established and recorded earlier in this incident. A release still needs a

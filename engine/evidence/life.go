@@ -64,13 +64,29 @@ func (s *Snapshot) LastLifeNotBefore() Instant {
 	return last
 }
 
+// LastReached is the latest instant at which the host is known to have reached other hosts. It is zero without any. A report through
+// the API counts only from before the incident, because a host that is cut off from the others may still reach the API server.
+func (s *Snapshot) LastReached() Instant {
+	last, opened := Instant(0), s.At-Instant(s.Journal.OpenFor)
+	s.eachLifeSign(func(r Rank, at Instant, by string) {
+		throughAPI := by == byLease || by == byStatus || by == byAgentLease
+		if r > RankRefused && (!throughAPI || at < opened) {
+			last = max(last, at)
+		}
+	})
+	return last
+}
+
+// The sources of the signs of life that pass through the API server.
+const byLease, byStatus, byAgentLease = "Lease", "NodeStatus", "Agent by its Lease"
+
 // eachLifeSign calls see for every sign of life of this boot, with the instant before which it cannot have happened.
 func (s *Snapshot) eachLifeSign(see func(Rank, Instant, string)) {
 	if s.Lease.Moved && s.SameBoot() { // also counts when the lease cannot be read now
-		see(RankUserspace, s.Lease.NotBefore, "Lease")
+		see(RankUserspace, s.Lease.NotBefore, byLease)
 	}
 	if s.Node.StatusSeen && s.SameBoot() {
-		see(RankUserspace, s.Node.StatusNotBefore, "NodeStatus")
+		see(RankUserspace, s.Node.StatusNotBefore, byStatus)
 	}
 	s.eachAnswer(see)
 	s.eachAgentSign(func(r Rank, sign LifeSign, by string) {

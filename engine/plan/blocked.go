@@ -24,6 +24,7 @@ const (
 	BlockAwaitingApproval   BlockReason = "AwaitingApproval"
 	BlockBudgetSpent        BlockReason = "BudgetSpent"
 	BlockBanMustStay        BlockReason = "BanMustStay"
+	BlockWritesAtStake      BlockReason = "WritesAtStake"
 
 	// The following states may still end by themselves at first. They count as blocked when they have lasted too long.
 
@@ -44,7 +45,7 @@ const (
 // BlockReasons lists the reasons.
 func BlockReasons() []BlockReason {
 	return []BlockReason{BlockProofRefuted, BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
-		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay, BlockNodeRenamed,
+		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay, BlockWritesAtStake, BlockNodeRenamed,
 		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails,
 		BlockBanNotLifted, BlockWriteRefused, BlockPermitRefused}
 }

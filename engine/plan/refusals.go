@@ -52,6 +52,7 @@ var checkGroups = []struct {
 	// If two Off commands in a row have failed on one fence device, Holdfast waits for `settleSeconds` of that device's
 	// method in the FencingProfile before it tries that device again.
 	{IntentFence, &beforeOff},
+	{IntentFence, &beforeLosingWrites},
 	{IntentFence, &aroundReboot},
 	{IntentFence, &beforeOffByMethod},
 	// These checks keep a pod on its node although there is a proof. Holdfast runs them for each pod, with the settings

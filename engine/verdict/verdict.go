@@ -100,7 +100,7 @@ type Result struct {
 	// device, or would once the Node is tainted. LossStatedBy names it for people.
 	Statement    evidence.ProofKind
 	LossStatedBy string
-	// Attested is true if that is an attestation.
+	// Attested is true if an attestation counts, whether or not another statement comes before it.
 	Attested bool
 	// MachineGone is true if a provider or a trusted device says that the machine does not exist any more. Policy then has no
 	// app in mode Shadow.
@@ -282,7 +282,7 @@ func (p Policy) HasContrast(s evidence.Snapshot) bool {
 // Decide returns the verdict. It evaluates every rule, and the first that fires gives the class.
 func Decide(s evidence.Snapshot, p Policy) Result {
 	in := inputFor(&s, p)
-	found := Result{Policy: in.policy, Statement: in.statement, LossStatedBy: in.statedBy, Attested: in.statement.ByHuman(),
+	found := Result{Policy: in.policy, Statement: in.statement, LossStatedBy: in.statedBy, Attested: in.attested(),
 		MachineGone:     in.machineGone(),
 		MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
 	if !in.proof.Fresh {

@@ -62,6 +62,7 @@ func (w *World) CommandOff(d *Device, permit func() error, answered func(memory.
 		}
 		w.never(leads && d.Identity != evidence.IdentityMatches || d.Swapped, "commanded a device that is not this machine's")
 		w.checkErasure(d)
+		w.checkWritesBeforeFence()
 		foundOn := leads && w.Reading(d).State == evidence.PowerOn
 		state := d.command(w, func() { w.applyOff(d, boot, !knownOn && !foundOn) })
 		if d.ordersOff = d.KeepsOff != "" && state != evidence.AttemptFailed; leads {

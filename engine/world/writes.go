@@ -108,6 +108,9 @@ func (w *World) moveWebhook() {
 // removes the out-of-service taint.
 func (w *World) SetTaints(fencedBy string, outOfService bool) {
 	n := &w.Host.Node
+	if fencedBy != "" {
+		w.checkWritesBeforeFence()
+	}
 	if outOfService && !n.OutOfService {
 		for _, p := range w.Pods {
 			w.checkCannotWrite(p, volumesTaken)

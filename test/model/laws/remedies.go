@@ -63,7 +63,7 @@ var remedies = map[plan.RemedyKind]func(*run){
 	plan.DoRaiseBlindness: func(w *run) { w.Policy.BlindPercent = w.numberOf(plan.DoRaiseBlindness) },
 	plan.DoRaiseBudget:    func(w *run) { w.Budget.Count = int32(w.numberOf(plan.DoRaiseBudget)) }, //nolint:gosec // it is small
 	plan.DoRepairManager: func(w *run) {
-		say("API answers", "Node can be read", "lists can be read", "witnesses return", "witnesses answer", "room has power again")(w)
+		say("API answers", "Node can be read", "lists can be read", "witnesses return", "witnesses answer", "room has power again", "replicas can be read")(w)
 		w.Host.LeaseUnread, w.Host.PortUnasked = false, false
 	},
 	plan.DoEnforce:        say("policy mode=Enforce"),
