@@ -1425,6 +1425,10 @@ func (in *HostIncidentStatus) DeepCopyInto(out *HostIncidentStatus) {
 		in, out := &in.ShutdownAnnouncedAt, &out.ShutdownAnnouncedAt
 		*out = (*in).DeepCopy()
 	}
+	if in.WritesAtRiskSince != nil {
+		in, out := &in.WritesAtRiskSince, &out.WritesAtRiskSince
+		*out = (*in).DeepCopy()
+	}
 	if in.Distrusted != nil {
 		in, out := &in.Distrusted, &out.Distrusted
 		*out = make([]string, len(*in))

@@ -235,6 +235,8 @@ type Lease struct {
 	// SeenLateBy is how much earlier than its sighting the latest renewal happened, by the kubelet's own times for it and for the
 	// ones before. Only [Snapshot.WasReachable] may use it, because a kubelet's clock is no proof of silence.
 	SeenLateBy time.Duration
+	// RenewedAt is the time of the latest renewal by the kubelet's clock. It is only for people.
+	RenewedAt time.Time
 	// BootSeen is when this observer saw the Node's present boot ID replace another. It is zero if it has not.
 	BootSeen Instant
 }

@@ -190,6 +190,9 @@ func (j Journal) AwaitsDetach() bool {
 	return j.MachineGone() && (j.Step == StepReleasing || j.Step == StepRecovering) && j.StepFor < keepNodeFor
 }
 
+// OpenedAt returns when this observer first saw the open incident.
+func (s *Snapshot) OpenedAt() Instant { return s.At - Instant(s.Journal.OpenFor) }
+
 // Recovered reports whether every expected pod of the incident has a successor that serves.
 func (s *Snapshot) Recovered() bool { return len(s.Unrecovered()) == 0 }
 

@@ -67,10 +67,10 @@ func (s *Snapshot) LastLifeNotBefore() Instant {
 // LastReached is the latest instant at which the host is known to have reached other hosts. It is zero without any. A report through
 // the API counts only from before the incident, because a host that is cut off from the others may still reach the API server.
 func (s *Snapshot) LastReached() Instant {
-	last, opened := Instant(0), s.At-Instant(s.Journal.OpenFor)
+	last := Instant(0)
 	s.eachLifeSign(func(r Rank, at Instant, by string) {
 		throughAPI := by == byLease || by == byStatus || by == byAgentLease
-		if r > RankRefused && (!throughAPI || at < opened) {
+		if r > RankRefused && (!throughAPI || at < s.OpenedAt()) {
 			last = max(last, at)
 		}
 	})

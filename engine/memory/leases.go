@@ -169,7 +169,8 @@ func (l *Leases) lag() time.Duration {
 }
 
 func (h *hostWrites) lease(now evidence.Instant, lag time.Duration) evidence.Lease {
-	out := evidence.Lease{Read: true, At: now, Duration: cmp.Or(h.duration, defaultLeaseDuration), Lag: lag, SeenLateBy: h.seenLateBy, BootSeen: h.boot.seen}
+	out := evidence.Lease{Read: true, At: now, Duration: cmp.Or(h.duration, defaultLeaseDuration), Lag: lag, SeenLateBy: h.seenLateBy, BootSeen: h.boot.seen,
+		RenewedAt: h.renewal.value}
 	if h.renewal.known {
 		out.Age, out.Moved, out.NotBefore = now.Sub(h.renewal.firstSeen), h.renewal.moved, h.renewal.notBefore
 	}

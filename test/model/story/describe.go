@@ -4,12 +4,14 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
 // Run lets Holdfast act until the time is over or stop returns true. It returns the changes.
@@ -88,6 +90,10 @@ func refusals(p plan.Plan) []string {
 	}
 	if p.Stalled != "" {
 		lines = append(lines, "  stalled: "+p.Stalled)
+	}
+	if risk := p.WritesAtRisk; risk != nil {
+		since := cmp.Or(risk.Since, world.Epoch.Add(risk.SinceReached.Sub(0)))
+		lines = append(lines, fmt.Sprintf("  writes at risk since %s", since.Sub(world.Epoch.Add(world.WarmUp))))
 	}
 	for _, action := range p.ShadowActions {
 		lines = append(lines, "  would "+Describe(action))
