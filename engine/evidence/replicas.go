@@ -55,6 +55,20 @@ func (r Replicas) Describe(v ReplicatedVolume) string {
 	return "volume " + r.Namespace + "/" + v.Name
 }
 
+// OnlyHere names a good replica that no other host is known to have, as the test says. It is empty if there is none.
+func (r Replicas) OnlyHere(isOnly func(ReplicatedVolume) bool) string {
+	if r.Unread != "" {
+		return "replicas of Longhorn that cannot be read"
+	}
+	if i := slices.IndexFunc(r.Volumes, isOnly); i >= 0 {
+		return "the only good replica of " + r.Describe(r.Volumes[i])
+	}
+	return ""
+}
+
+// HasNoOther reports whether the host has the volume's only good replica, while all other hosts are well.
+func (v ReplicatedVolume) HasNoOther() bool { return v.Here && len(v.Others) == 0 }
+
 // AddLeases sets Leases.
 func (l *Longhorn) AddLeases(of func(host string) Lease) {
 	for _, v := range l.Volumes {

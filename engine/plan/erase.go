@@ -38,16 +38,26 @@ func (f methodFacts) whyNotErase() string {
 	if f.device.Erases == "" || f.found.ProofRefuted || nothingLeftToErase {
 		return ""
 	}
-	erases, machine := f.device.Method+" would erase "+f.device.Erases, f.seen.Machine
+	erases, local := f.device.Method+" would erase "+f.device.Erases, f.localData()
 	switch {
 	case !f.fenceMovesPod():
 		return erases + ", and no pod is known to have another node"
-	case !f.policy.KeepLocalVolumes || machine.NoLocalVolume:
+	case !f.policy.KeepLocalVolumes || local == "":
 		return ""
-	case machine.LocalVolume == "":
-		return erases + ", the PersistentVolumes cannot be read, and eraseLocalVolumes is not Allow"
 	default:
-		return erases + ", which may hold PersistentVolume " + machine.LocalVolume + ", and eraseLocalVolumes is not Allow"
+		return erases + ", which may hold " + local + ", and eraseLocalVolumes is not Allow"
+	}
+}
+
+// localData names a volume that may be only on the host's own disks. It is empty if there is known to be none.
+func (f *facts) localData() string {
+	switch machine := f.seen.Machine; {
+	case machine.LocalVolume != "":
+		return "PersistentVolume " + machine.LocalVolume
+	case !machine.NoLocalVolume:
+		return "PersistentVolumes that cannot be read"
+	default:
+		return f.seen.Longhorn.OnlyHere(f.hasOnlyReplica)
 	}
 }
 

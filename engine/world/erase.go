@@ -45,6 +45,8 @@ func (w *World) checkErasure(d *Device) {
 		slices.ContainsFunc(w.Replacements, func(r *Replacement) bool { return r.NoOtherHost == "" })
 	w.never(!moves, "the local disks are erased, and no pod can move")
 	w.never(w.Policy.KeepLocalVolumes && w.LocalVolume() != "", "a local volume is erased although the profile does not allow that")
+	w.never(w.Policy.KeepLocalVolumes && (w.longhorn.hasDetached || w.HasLastGoodReplica() && len(w.longhornVolumes()) > 0),
+		"the only good replica of a volume is erased although the profile does not allow that")
 }
 
 // resetAfter is how long a cloud waits for a machine to shut down before it resets it.

@@ -43,14 +43,14 @@ func TestIncidentKeepsSinceWhenWritesMayBeLost(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, objects := playOnLonghorn(t, c.cluster, c.fault, 7*time.Minute)
-			s.mustExecute("host is switched on by hand")
+			s.mustExecute("host can be reached; host reaches the API; host is switched on by hand")
 			s.run(time.Minute)
 			status := s.Incidents[0].Status
 			since, told := status.WritesAtRiskSince, slices.Contains(objects.toldApps, "WritesAtRisk")
 			if status.Step != v1alpha1.StepClosed || (since != nil) != c.atRisk || told != c.atRisk {
 				t.Fatalf("%s: at the step %s, writes are at risk since %v, and the app was told: %v", name, status.Step, since, told)
 			}
-			cut := s.Executed[len(s.Executed)-2].At
+			cut := s.Executed[len(s.Executed)-4].At
 			if c.atRisk && (since.Sub(world.Epoch) > cut || since.Sub(world.Epoch) < cut-world.RenewEvery ||
 				!strings.Contains(status.Next, since.Format(time.RFC3339))) {
 				t.Errorf("%s: the cut was at %s, and the incident says %v: %s", name, world.Epoch.Add(cut), since, status.Next)
