@@ -58,6 +58,8 @@ type Host struct {
 	OnlyControlPlane bool
 	// LocalVolumes are the PersistentVolumes on its own disks. They are needed only if a method erases.
 	LocalVolumes []string
+	// Replicas are those of Longhorn.
+	Replicas evidence.Replicas
 	// Plans may be shared by any forecasts, and may be nil.
 	Plans *Plans
 }
@@ -333,6 +335,8 @@ func (h Host) refused(todo plan.Plan, p Pod) Result {
 		return held(reason, "a person has to approve the Off command: its app has onHostLoss.approval Manual")
 	case refusedBy(plan.CheckModePaused), refusedBy(plan.CheckModeShadow), todo.BlockedBy == plan.BlockActionHold, todo.BlockedBy == plan.BlockAwaitingApproval:
 		return h.prevented(reason)
+	case last.By == plan.WritesAtStake:
+		return h.heldForReplica()
 	case refusedBy(plan.CheckMaintenance):
 		return held(reason, "the node is in maintenance")
 	case refusedBy(plan.CheckNoContrast):

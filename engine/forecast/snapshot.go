@@ -24,11 +24,12 @@ const (
 func (h Host) afterDeath(death Death) evidence.Snapshot {
 	const boot, before = lastBoot, diedAt - evidence.Instant(time.Second)
 	s := evidence.Snapshot{At: lookedAt, Listed: true, Asked: evidence.AllAsked, NoMethodReason: h.NoMethodReason, Attachments: h.Attachments,
-		Host:    evidence.Host{Node: h.Name, BootID: boot},
-		Node:    evidence.Node{Read: true, At: lookedAt, BootID: boot, Ready: evidence.ReadyUnknown},
-		Lease:   evidence.Lease{Read: true, At: lookedAt, Duration: leaseDuration, Age: lookedAt.Sub(before), Moved: true, NotBefore: before},
-		Port:    evidence.Port{Answer: evidence.AnswerNone, Asked: lookedAt},
-		Journal: evidence.Journal{Name: h.Name, Step: evidence.StepSuspected},
+		Host:     evidence.Host{Node: h.Name, BootID: boot},
+		Node:     evidence.Node{Read: true, At: lookedAt, BootID: boot, Ready: evidence.ReadyUnknown},
+		Lease:    evidence.Lease{Read: true, At: lookedAt, Duration: leaseDuration, Age: lookedAt.Sub(before), Moved: true, NotBefore: before},
+		Port:     evidence.Port{Answer: evidence.AnswerNone, Asked: lookedAt},
+		Journal:  evidence.Journal{Name: h.Name, Step: evidence.StepSuspected, OpenFor: lookedAt.Sub(diedAt)},
+		Longhorn: h.longhornAfterDeath(),
 		// The manager's own host is no contrast.
 		Cluster: evidence.Cluster{ObservedFor: lookedAt.Sub(0), ConnectedFor: lookedAt.Sub(0), OtherHostSeen: h.Nodes-len(h.Late) > 2, OtherHostNotBefore: lookedAt},
 	}

@@ -81,6 +81,7 @@ var obstacles = map[string]string{
 	string(plan.CheckMaintenance):      "end the maintenance of the node",
 	string(plan.CheckNoContrast):       "give the cluster three nodes that report",
 	string(plan.BlockNotObservable):    "let the manager reach the node, or turn on the witness agents",
+	string(plan.WritesAtStake):         rebuildReplicas + ", and " + allowReadingReplicas,
 	string(plan.BlockBudgetSpent):      "raise fenceBudget.count of the GuardConfig",
 	string(plan.BlockWriteRefused):     "let the ServiceAccount holdfast-manager make the writes that are refused",
 	string(plan.SuccessorRefused):      "make the pod meet the Pod Security level of its namespace",

@@ -32,6 +32,10 @@ func (h Host) terms(death Death, p Pod, seen evidence.Snapshot, reason string) [
 	if byWatchdog || veto != "" && h.ResetWithin > 0 && (reason == ReasonDetached || reason == ReasonBlocklisted) {
 		waits = append(waits, Term{Setting: "onHostLoss.confirmAfterSeconds", Takes: h.Policy.Of(p.App).ConfirmAfter}, Term{Setting: "the reset by the watchdog", Takes: seen.AgentLease.ResetCertainAfter().Round(time.Second) + time.Second})
 	}
+	if wait := h.replicaWait(death, max(byLeases, h.Policy.ConfirmAfter), byWatchdog); wait.Takes > 0 {
+		wait.Takes += byLeases // it begins with the incident
+		waits = append(waits, wait)
+	}
 	terms := []Term{slices.MaxFunc(waits, func(a, b Term) int { return cmp.Compare(a.Takes, b.Takes) })}
 	// A device that is ready needs at most half its timeout for a call. It is read before and after the command and the
 	// taint. It takes more calls to switch the host on again.

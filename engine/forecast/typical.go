@@ -39,6 +39,7 @@ func (h Host) Typical(death Death, p Pod, withAgents bool) time.Duration {
 	} else if h.Leaders.Takes > 0 {
 		proven += usuallySlowAPI
 	}
+	proven += h.replicaWait(death, silent, false).Takes
 	return (proven + h.Leaders.Takes/2 + h.usuallyMoved(p)).Round(time.Second)
 }
 
@@ -47,6 +48,9 @@ func (h Host) WithTypical(r Result, p Pod, withAgents bool) Result {
 	if r.Outcome == Moves && (r.Reason == ReasonFenced || r.Reason == ReasonDetached || r.Reason == ReasonBlocklisted) {
 		r.Message += fmt.Sprintf("; it typically starts there after %s if the node loses power, and after %s if it hangs",
 			h.Typical(PowerLoss, p, withAgents), h.Typical(Hang, p, withAgents))
+		if h.replicaWait(Hang, h.Policy.ConfirmAfter, false).Takes > h.replicaWait(PowerLoss, 0, false).Takes {
+			r.Message += "; a hang takes that long because the node may have writes that no other Longhorn replica has: see docs/guides/longhorn.md#when-a-failover-waits"
+		}
 	}
 	return r
 }

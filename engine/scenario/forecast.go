@@ -26,6 +26,7 @@ func (s *Simulation) Forecast() forecast.Host {
 		Nodes: 1 + max(len(s.Cluster.Others), len(s.Peers)+absent), Late: r.late, ResetWithin: seen.AgentLease.ResetWithin,
 		Unobservable: len(s.Peers) == 0 && !seen.WasReachable(seen.Port.ProbeHistory) && !heard,
 	}
+	h.Replicas = s.ReadReplicas()
 	if local := s.LocalVolume(); local != "" {
 		h.LocalVolumes = []string{local}
 	}

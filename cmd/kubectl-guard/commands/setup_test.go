@@ -269,11 +269,12 @@ func TestSetupForgetsFinishedSteps(t *testing.T) {
 	s.add("Prometheus monitoring/main", "spec: {ruleSelector: {matchExpressions: [{key: team, operator: In, values: [ops]}]}, ruleNamespaceSelector: {matchLabels: {watched: 'yes'}}, serviceMonitorSelector: {}}")
 	s.grant("monitoring", "default", ofPrometheus)
 	s.sync("")
-	s.says("create-pod-identity-association", "select the PrometheusRule", "holdfast-on-call", "kubectl guard scan",
-		"can lose acknowledged writes")
+	s.says("create-pod-identity-association", "every Longhorn volume stalls for 30s in place of 8s", "patch settings.longhorn.io engine-replica-timeout",
+		"select the PrometheusRule", "holdfast-on-call", "kubectl guard scan")
 
 	s.add("Pod holdfast-system/manager", managerWithRole)
-	s.add("Pod longhorn-system/a", instanceManager+"spec: {tolerations: [{operator: Exists}]}")
+	s.add("Setting longhorn-system/engine-replica-timeout",
+		`metadata: {managedFields: [{time: "2020-01-01T00:00:00Z", fieldsV1: {"f:value": {}}}]}, value: '{"v1":"30","v2":"30"}'`)
 	s.add("Namespace /holdfast-system", "metadata: {labels: {watched: 'yes'}}")
 	s.add("ClusterRoleBinding /ours", "roleRef: {name: holdfast-on-call}")
 	s.add("GuardedStatefulApp shop/db", "")

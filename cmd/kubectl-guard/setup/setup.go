@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -86,6 +87,8 @@ type planner struct {
 	// drivers are the names of the CSI drivers whose volumes can move. sharedStorage is true if any volume can.
 	drivers       []string
 	sharedStorage bool
+	// replicaTimeout is that of Longhorn, for the volumes that are attached from now on.
+	replicaTimeout time.Duration
 	// classes are the StorageClasses.
 	classes []unstructured.Unstructured
 	// leases are those of leader elections.

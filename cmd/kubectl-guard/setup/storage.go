@@ -9,15 +9,20 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
+	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
 
@@ -152,12 +157,32 @@ func (p *planner) planPiraeus() {
 	}
 }
 
+// longestReplicaTimeout is the most that Longhorn allows.
+const longestReplicaTimeout = 30 * time.Second
+
+// planLonghorn only prints its step, because the setting is Longhorn's and has a price for every volume.
 func (p *planner) planLonghorn() {
-	if !slices.ContainsFunc(p.drivers, func(d string) bool { return forecast.StorageOf(d).Name == forecast.Longhorn }) {
+	if !slices.Contains(p.drivers, evidence.LonghornDriver) {
 		return
 	}
-	p.Expect = append(p.Expect, "A failover on Longhorn can lose acknowledged writes. A node that is cut off goes on writing to a replica of its own, "+
-		"and the pod moves to replicas that lack those writes. Choose a remedy before you use mode Enforce: "+
-		manual("guides/longhorn.md#a-failover-can-lose-acknowledged-writes")+".")
-
+	namespace, timeout := "longhorn-system", longhorn.Timeout{}
+	var managers corev1.PodList
+	p.read("Pod", p.from.List(p.ctx, &managers, client.MatchingLabels{longhorn.LabelComponent: longhorn.InstanceManager}))
+	namespaces := sets.New[string]()
+	for _, pod := range managers.Items {
+		namespaces.Insert(pod.Namespace)
+	}
+	for _, name := range sets.List(namespaces) { // a tenant's namespace has no such setting
+		if t := longhorn.ReadTimeout(p.ctx, p.from, name); t.Value != "" {
+			namespace, timeout = name, t
+		}
+	}
+	if p.replicaTimeout = timeout.Of("v1", time.Now()); p.replicaTimeout >= longestReplicaTimeout {
+		return
+	}
+	p.step(fmt.Sprintf("A node that hangs is fenced only after %s, because it may be cut off and write to its Longhorn replicas alone. "+
+		"To have it fenced at once, raise Longhorn's replica timeout, and then stop each guarded application until its volumes are detached. "+
+		"In return, every Longhorn volume stalls for %s in place of %s when a node with one of its replicas fails: %s.",
+		plan.KeptByKubernetes, longestReplicaTimeout, p.replicaTimeout, manual("guides/longhorn.md#1-raise-the-replica-timeout")),
+		"kubectl -n "+Quote(namespace)+" patch settings.longhorn.io "+longhorn.TimeoutSetting+` --type merge -p '{"value":"30"}'`)
 }

@@ -147,6 +147,10 @@ func (p *planner) hostLike(n *corev1.Node, pod forecast.Pod, proof v1alpha1.Mini
 	for _, v := range pod.Volumes {
 		host.Attachments = append(host.Attachments, evidence.Attachment{Name: v.Driver, Volume: v.Claim, Driver: v.Driver, Handle: v.Handle, App: pod.App,
 			OneHost: true, Attached: true, DriverFinalizer: true})
+		if v.Driver == evidence.LonghornDriver { // by default, every node has replicas
+			host.Replicas.Volumes = []evidence.ReplicatedVolume{{Guarded: true, Attached: true, InUse: true, Here: true, Others: []string{"another"},
+				Patience: p.replicaTimeout}}
+		}
 	}
 	if host.Bans() && host.Blocklists && p.agents {
 		host.Storage = host.WithBlocklist().Storage

@@ -62,8 +62,8 @@ type Cluster struct {
 	NoMutatingPolicies bool
 	// AccountsUnreadable makes reads of service accounts fail.
 	AccountsUnreadable bool
-	// ClassesError is the answer to a list of VolumeSnapshotClasses.
-	ClassesError error
+	// ClassesError is the answer to a list of VolumeSnapshotClasses, and ReplicasError to one of Longhorn's Replicas.
+	ClassesError, ReplicasError error
 	// Refused are the requests that a webhook refuses; see [inventorytest.Refusing].
 	Refused []string
 	// MayEndLeases is the answer to the manager's questions about its rights.

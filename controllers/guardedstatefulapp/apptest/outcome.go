@@ -55,6 +55,9 @@ func (c *Cluster) Reconcile(t *testing.T) *Outcome {
 			if list.GetObjectKind().GroupVersionKind().Kind == "VolumeSnapshotClassList" && c.ClassesError != nil {
 				return c.ClassesError
 			}
+			if list.GetObjectKind().GroupVersionKind().Kind == "ReplicaList" && c.ReplicasError != nil {
+				return c.ReplicasError
+			}
 			return api.List(ctx, list, opts...)
 		}})
 	out.Reconciler = &guardedstatefulapp.Reconciler{Client: inventorytest.Refusing(out.WithWatch, c.Refused...), Live: live, Clock: clock,

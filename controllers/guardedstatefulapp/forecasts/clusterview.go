@@ -34,6 +34,8 @@ type SharedCluster struct {
 	// attachers and sidecars are by CSI driver.
 	attachers observation.Recent[[]forecast.Term]
 	sidecars  observation.Recent[forecast.Term]
+	// replicas are by host.
+	replicas observation.Recent[evidence.Replicas]
 	// addonsHosts run the controller of csi-addons.
 	addonsHosts observation.Recent[[]string]
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
+	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
 	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
@@ -88,7 +89,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 		}
 		host.Nodes, host.Late = cluster.countFor(name, host.Policy, provenOff)
 		host.OnlyControlPlane = slices.Equal(cluster.controlPlane, []string{name})
-		host.Attachments = r.attachmentsOf(ctx, host)
+		host.Attachments, host.Replicas = r.attachmentsOf(ctx, host), r.replicasOn(ctx, name)
 		r.addBlocklist(ctx, &host, blocklist.Hosts{Nodes: cluster.nodes, Incidents: incidents}, cluster.node(name))
 		host.DetachRefused = host.Detaches() && r.Writes.DetachRefused(host)
 		for _, p := range pods {
@@ -210,6 +211,19 @@ func (r *Reader) attachmentsOf(ctx context.Context, host forecast.Host) (out []e
 	}
 	slices.SortFunc(out, func(a, b evidence.Attachment) int { return strings.Compare(a.Name, b.Name) })
 	return out
+}
+
+// replicasMaxAge is how long the apps of a host share a reading of Longhorn.
+const replicasMaxAge = time.Minute
+
+func (r *Reader) replicasOn(ctx context.Context, host string) evidence.Replicas {
+	return r.Cluster.replicas.Get(host, r.Clock.Instant(), replicasMaxAge, func() evidence.Replicas {
+		var attached storagev1.VolumeAttachmentList
+		if err := r.Cache.List(ctx, &attached, client.MatchingFields{inventory.IndexAttachmentNode: host}, client.UnsafeDisableDeepCopy); err != nil {
+			return evidence.Replicas{Unread: err.Error()}
+		}
+		return longhorn.Reader{Cache: r.Cache, Live: r.Live}.Replicas(ctx, host, attached.Items)
+	})
 }
 
 func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }
