@@ -86,6 +86,9 @@ type Snapshot struct {
 	OtherVolumes []Volume
 	// OtherMounts says which pods use those volumes, and is read together with them.
 	OtherMounts []Mount
+	// UncutPods are those of these pods, as "namespace/name", that Holdfast's taint would evict, and that have a volume from which no
+	// attachment keeps another host.
+	UncutPods []string
 	// Successors are guarded pods of the incident's apps on other hosts.
 	Successors []Successor
 	// SuccessorObstacle says what keeps a successor from serving, such as the scheduler's message. It is empty if

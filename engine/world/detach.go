@@ -42,6 +42,11 @@ var detachPhrases = []Phrase{
 		w.Unguarded[i].Volumes = append(w.Unguarded[i].Volumes, evidence.Volume{Claim: "share", Inline: true})
 		return nil
 	}},
+	{"unguarded Deployment <pod> on a share", func(w *World, a []string) error {
+		w.addUnguarded(a[0], FileShareDriver)
+		w.Unguarded[len(w.Unguarded)-1].Controller = Deployment
+		return nil
+	}},
 	{"human removes the attacher's finalizer of <pod>", onAttachment(func(a *evidence.Attachment) { a.DriverFinalizer = false })},
 	{"human removes the attachment of <pod> by force", onPod((*World).removeAttachment)},
 }
