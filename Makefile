@@ -482,6 +482,10 @@ mutate: deps components ## Break every invariant, promise and law, one at a time
 mutate-refresh: ### Merge the mutants that no longer apply onto the changed code.
 	@go run ./hack/mutate -refresh $(MUTANTS)
 
+.PHONY: bench-admission
+bench-admission: ### Measure what a new pod costs an API server of 1.35 beside 500 apps, with these policies and those of 0.9.0 (2 minutes).
+	@go run ./test/measure/newpod $(BENCHFLAGS)
+
 .PHONY: bench-devices
 bench-devices: check-root deps components ### Measure how fast each driver proves a host off (root; 2 minutes).
 	@hack/debian-packages fence_ipmilan fence_redfish ipmitool

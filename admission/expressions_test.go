@@ -162,7 +162,7 @@ var (
 func (e *policyCompiler) validating(spec admissionv1.ValidatingAdmissionPolicySpec) {
 	asking, telling := withAuthorizer, withoutAuthorizer
 	asking.HasParams, telling.HasParams = spec.ParamKind != nil, spec.ParamKind != nil
-	e.conditions(spec.MatchConditions)
+	e.conditions(spec.MatchConditions, asking)
 	e.variables(spec.Variables, asking)
 	for _, v := range spec.Validations {
 		e.expression(&validating.ValidationCondition{Expression: v.Expression}, asking)
@@ -174,7 +174,7 @@ func (e *policyCompiler) validating(spec admissionv1.ValidatingAdmissionPolicySp
 }
 
 func (e *policyCompiler) mutating(spec admissionv1.MutatingAdmissionPolicySpec) {
-	e.conditions(spec.MatchConditions)
+	e.conditions(spec.MatchConditions, withAuthorizer)
 	e.variables(spec.Variables, withAuthorizer)
 	for _, m := range spec.Mutations {
 		if m.JSONPatch == nil {
@@ -193,10 +193,10 @@ func (e *policyCompiler) variables(list []admissionv1.Variable, sees plugincel.O
 }
 
 // conditions are compiled without the variables.
-func (e *policyCompiler) conditions(list []admissionv1.MatchCondition) {
+func (e *policyCompiler) conditions(list []admissionv1.MatchCondition, sees plugincel.OptionalVariableDeclarations) {
 	for i := range list {
 		condition := (*matchconditions.MatchCondition)(&list[i])
-		e.check(list[i].Expression, e.withoutVariables.CompileCELExpression(condition, withAuthorizer, environment.NewExpressions))
+		e.check(list[i].Expression, e.withoutVariables.CompileCELExpression(condition, sees, environment.NewExpressions))
 	}
 }
 
