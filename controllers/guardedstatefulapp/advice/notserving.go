@@ -50,7 +50,7 @@ func (a *Adviser) shareOfDeployment(ctx context.Context, s *subject) string {
 	}
 	for _, claim := range slices.Sorted(maps.Keys(s.Guarded.Claims)) {
 		pv, err := inventory.VolumeOf(ctx, a.Cache, s.App.Namespace, claim)
-		if err == nil && !a.onOneNode(ctx, pv) && (s.Claims.ManyHosts(s.App.Namespace+"/"+claim) || !inventory.NeedsAttach(ctx, a.Cache, pv)) {
+		if err == nil && !inventory.OnOneNode(ctx, a.Cache, pv) && (s.Claims.ManyHosts(s.App.Namespace+"/"+claim) || !inventory.NeedsAttach(ctx, a.Cache, pv)) {
 			return claim
 		}
 	}

@@ -37,7 +37,7 @@ func (a *Adviser) allOnLocalVolumes(ctx context.Context, s *subject) bool {
 	return !slices.ContainsFunc(s.LivePods(), func(p *corev1.Pod) bool {
 		return !slices.ContainsFunc(inventory.ClaimsOf(p), func(claim string) bool {
 			pv, err := inventory.VolumeOf(ctx, a.Cache, p.Namespace, claim)
-			return err == nil && a.onOneNode(ctx, pv)
+			return err == nil && inventory.OnOneNode(ctx, a.Cache, pv)
 		})
 	})
 }
