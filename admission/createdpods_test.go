@@ -33,6 +33,7 @@ type firstPod struct {
 	claim  string // another claim than data-db-0
 	// mounts has the value of readOnly for each container that mounts the claim.
 	mounts []bool
+	gated  bool // waits at the gate
 }
 
 // create creates the namespace and the pod.
@@ -54,6 +55,9 @@ func (f firstPod) create(t *testing.T, on server) scenario {
 	for i, readOnly := range f.mounts {
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{Name: fmt.Sprintf("c%d", i), Image: "db",
 			VolumeMounts: []corev1.VolumeMount{{Name: "v0", MountPath: "/data", ReadOnly: readOnly}}})
+	}
+	if f.gated {
+		withGate(v1alpha1.GateNewcomer)(pod)
 	}
 	if !f.unscheduled {
 		pod.Spec.NodeName = hostName

@@ -158,7 +158,7 @@ func TestEveryRuleRefusesSomething(t *testing.T) {
 			expected = append(expected, unlabelledPodPolicy+a.refusedBy)
 		}
 	}
-	expected = append(expected, tooLarge, evictions+"RemovalGradeEviction", secondAttachmentPolicy+"VolumeStillMounted", attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", fencePolicy+"FenceBan", fencePolicy+"FenceKeys", fencePolicy+"OverrideKey", otherFencePolicy+"LiftFencedAddress", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", silencePolicy+"StillServing", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
+	expected = append(expected, tooLarge, evictions+"RemovalGradeEviction", secondAttachmentPolicy+"VolumeStillMounted", attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", usedClaimPolicy+"ClaimHasWriter", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", fencePolicy+"FenceBan", fencePolicy+"FenceKeys", fencePolicy+"OverrideKey", otherFencePolicy+"LiftFencedAddress", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", silencePolicy+"StillServing", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
 	var there []string
 	for _, o := range objectsOfAllVersions() {
 		policy, ok := o.(*admissionv1.ValidatingAdmissionPolicy)

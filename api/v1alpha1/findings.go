@@ -62,6 +62,20 @@ const (
 	// Remedy: If they are made for that, do nothing. If only one pod may ever write, use a `ReadWriteOncePod` claim.
 	ReasonWorkloadsShareClaim = "WorkloadsShareClaim"
 
+	// As a finding: Before Kubernetes 1.36, a workload's pod was refused as a second writer of a guarded claim, so a backup may not
+	// have run. Or the app's own next pod would be refused, because another workload writes to its claim.
+	//
+	// Remedy: Let the other workload mount the claim read-only, or add the scheduling gate `guard.holdfast.dev/newcomer` to the pod
+	// template that the message names. See docs/workloads/shared-volumes.md#before-kubernetes-136.
+	ReasonWriterRefused = "WriterRefused"
+
+	// As a finding: Before Kubernetes 1.36, pods can write to a guarded `ReadWriteOnce` claim from different nodes. Holdfast does not
+	// refuse them, because their workloads shared the claim before.
+	//
+	// Remedy: Add the scheduling gate `guard.holdfast.dev/newcomer` to the pod template of each workload. See
+	// docs/workloads/shared-volumes.md#before-kubernetes-136.
+	ReasonWritersNotKeptTogether = "WritersNotKeptTogether"
+
 	// As a finding: Holdfast gave a pod a `nodeSelector` for one node, because other pods used its volumes there, and those
 	// have gone. An autoscaler does not remove a node whose pod fits nowhere else. Drains and failovers are not affected.
 	//

@@ -52,6 +52,8 @@ const (
 	// AnnotationShared on a Namespace lists the guarded claims that several pods of an app use at the same time, as
 	// "app=claim" separated by commas. It is set only on clusters without MutatingAdmissionPolicy. The policies there
 	// do not refuse further pods on these claims. With "app=claim@readers", they only ignore pods that mount it read-only.
+	// With "app=claim@nobody", they refuse a second writer even beside a healthy one, unless "app=claim@kind.name" names
+	// its workload.
 	AnnotationShared = "guard.holdfast.dev/shared"
 	// GateNewcomer is the scheduling gate of a pod that uses a guarded claim and is not the claim's expected pod.
 	// Holdfast removes it once nothing on another host can write to the pod's guarded claims. Other callers need an

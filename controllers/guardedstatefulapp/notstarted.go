@@ -16,9 +16,7 @@ import (
 func (r *Reconciler) whyNotStarted(ctx context.Context, s *state) string {
 	var failed inventory.FailedCreates
 	if s.Guarded.LacksPods() {
-		failed = r.failedCreates.Get(s.App.Namespace, r.Clock.Instant(), inventory.FailedCreatesMaxAge, func() inventory.FailedCreates {
-			return inventory.ReadFailedCreates(ctx, r.Live, s.App.Namespace)
-		})
+		failed = r.recentFailedCreates(ctx, s.App.Namespace)
 	}
 	var lost []string
 	for i := range s.allIncidents {
@@ -30,4 +28,10 @@ func (r *Reconciler) whyNotStarted(ctx context.Context, s *state) string {
 		lost = append(lost, awaited...)
 	}
 	return s.Guarded.StartFailure(ctx, r.Client, lost, failed)
+}
+
+func (r *Reconciler) recentFailedCreates(ctx context.Context, namespace string) inventory.FailedCreates {
+	return r.failedCreates.Get(namespace, r.Clock.Instant(), inventory.FailedCreatesMaxAge, func() inventory.FailedCreates {
+		return inventory.ReadFailedCreates(ctx, r.Live, namespace)
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
@@ -32,6 +33,8 @@ type Adviser struct {
 	// Health returns the probe results of the pod with a UID, if it is probed.
 	Health func(uid string) (observation.Health, bool)
 	Shared *SharedReads
+	// FailedCreates returns those of the app's namespace. It asks the API server.
+	FailedCreates func() inventory.FailedCreates
 }
 
 // SharedReads has what was read past the cache, for all apps. The zero value is ready to use.
@@ -52,6 +55,8 @@ type subject struct {
 	source    inventory.Source // who writes the pod template
 	// looseClaim is on a directory of whichever node its pod has, so a restart may lose its data. It is "" if there is none.
 	looseClaim string
+	// exposures has the claims on which a second writer is refused.
+	exposures map[string]admission.Exposure
 }
 
 // answerMaxAge is how long all apps share what was read past the cache. A failure is kept too, so that a missing permission
@@ -65,6 +70,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		return nil
 	}
 	s.source, s.looseClaim = a.templateSource(ctx, s), a.looseClaim(ctx, s)
+	s.exposures = a.exposures(ctx, s)
 	out := slices.Concat(
 		a.stuckFindings(ctx, s),
 		a.endedPodFindings(s),
@@ -75,6 +81,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		a.rolloutFindings(ctx, s),
 		s.selectorFindings(),
 		a.sharingFindings(ctx, s),
+		a.writerFindings(s),
 		s.allowCopiesFindings(),
 		a.spreadRuleFindings(ctx, s),
 		a.spreadFindings(ctx, s),

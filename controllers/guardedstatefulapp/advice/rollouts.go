@@ -5,9 +5,11 @@ package advice
 
 import (
 	"context"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
@@ -17,7 +19,7 @@ import (
 func (a *Adviser) rolloutFindings(ctx context.Context, s *subject) (out []v1alpha1.Finding) {
 	for _, w := range s.Guarded.Deployments(ctx, a.Cache) {
 		switch claim, share := s.RolloutClaim(w), s.writtenClaim(w); {
-		case claim != "" && w.KeepsOldPods && s.Capable.MutatingPolicies:
+		case claim != "" && w.KeepsOldPods && s.newPodWaits(w, claim):
 			stopFirst := s.setStrategy(w, "set spec.strategy.rollingUpdate.maxUnavailable to 100%",
 				map[string]any{"rollingUpdate": map[string]any{"maxUnavailable": "100%"}})
 			out = append(out, stopFirst.finding(v1alpha1.ReasonRolloutWaits,
@@ -31,6 +33,13 @@ func (a *Adviser) rolloutFindings(ctx context.Context, s *subject) (out []v1alph
 		}
 	}
 	return out
+}
+
+// newPodWaits reports whether a new pod of a Deployment is kept from a claim while an old one runs, by the gate or by a refusal.
+func (s *subject) newPodWaits(w *inventory.Workload, claim string) bool {
+	exposure := s.exposures[claim]
+	refused := exposure.Listed && !slices.Contains(exposure.Spared, admission.WorkloadKey(w.Kind, w.Name))
+	return s.Capable.MutatingPolicies || refused
 }
 
 // writtenClaim returns a guarded claim to which the pods of a Deployment write, or "".

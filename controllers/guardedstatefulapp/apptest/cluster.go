@@ -46,8 +46,8 @@ type Cluster struct {
 	MorePods []*corev1.Pod
 	Budgets  []*policyv1.PodDisruptionBudget
 	Hosts    []*corev1.Node
-	// Listed is the namespace's list of guarded claims at the start.
-	Listed string
+	// Listed and Shared are the namespace's lists of guarded and of shared claims at the start.
+	Listed, Shared string
 	// Profile is the FencingProfile, or nil.
 	Profile *v1alpha1.FencingProfile
 	// LeaseStaleSeconds is a setting of the GuardConfig.
@@ -146,6 +146,7 @@ func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 	}
 	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
 	admission.SetList(shop, v1alpha1.AnnotationClaims, c.Listed)
+	admission.SetList(shop, v1alpha1.AnnotationShared, c.Shared)
 	objects := []client.Object{c.App, c.Claim, c.Volume, c.Driver, c.Pod, shop}
 	objects = append(objects, c.More...)
 	if c.Workload != nil {

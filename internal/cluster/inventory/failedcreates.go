@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/admission"
 )
 
 const (
@@ -31,10 +33,11 @@ type FailedCreates []failedCreate
 type failedCreate struct {
 	owner               types.UID
 	kind, name, message string
+	at                  time.Time
 }
 
-// ReadFailedCreates asks the API server, because Events are not cached. Call it only for an app that [App.LacksPods]. The
-// reports only explain, so there are none if they cannot be read.
+// ReadFailedCreates asks the API server, because Events are not cached. Call it only for an app that [App.LacksPods], or that
+// has an exposed claim. The reports only explain, so there are none if they cannot be read.
 func ReadFailedCreates(ctx context.Context, live client.Reader, namespace string) (failed FailedCreates) {
 	ctx, done := context.WithTimeout(ctx, failedCreatesTimeout)
 	defer done()
@@ -47,8 +50,27 @@ func ReadFailedCreates(ctx context.Context, live client.Reader, namespace string
 	slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return b.LastTimestamp.Compare(a.LastTimestamp.Time) })
 	for _, e := range events.Items {
 		if of := e.InvolvedObject; of.UID != "" {
-			failed = append(failed, failedCreate{owner: types.UID(short(string(of.UID))), kind: short(of.Kind), name: short(of.Name), message: quoted(e.Message)})
+			failed = append(failed, failedCreate{owner: types.UID(short(string(of.UID))), kind: short(of.Kind), name: short(of.Name), message: quoted(e.Message),
+				at: e.LastTimestamp.Time})
 		}
 	}
 	return failed
+}
+
+// RefusedWriter is a workload that has reported a refusal by the rule ClaimHasWriter.
+type RefusedWriter struct {
+	// Workload is its [admission.WorkloadKey].
+	Workload, Claim string
+	At              time.Time
+}
+
+// RefusedWriters returns one for each such report. Anybody may write an Event, so text that is no name is left out.
+func (f FailedCreates) RefusedWriters() (out []RefusedWriter) {
+	for _, report := range f {
+		refused := RefusedWriter{Workload: admission.WorkloadKey(report.kind, report.name), Claim: admission.RefusedClaim(report.message), At: report.at}
+		if admission.IsName(refused.Workload) && admission.IsName(refused.Claim) {
+			out = append(out, refused)
+		}
+	}
+	return out
 }

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command newpod measures the CPU time that an API server without MutatingAdmissionPolicy needs for a new pod in a namespace full
-// of guarded apps. One server has the policies of this checkout, and another those of an earlier commit. It fails if a pod costs
-// the first more than a tenth of what it costs the second.
+// of guarded apps, whose volumes need no attachment. One server has the policies of this checkout, and lists the claims as exposed.
+// Another has those of an earlier commit. The command fails if a pod costs the first more than a tenth of what it costs the second.
 package main
 
 import (
@@ -47,10 +47,11 @@ func run(ctx context.Context, against string, apps, rounds int) (err error) {
 	if err != nil {
 		return err
 	}
-	var claims []admission.Claim
+	var claims, exposed []admission.Claim
 	for i := range apps {
 		app := appName(i)
 		claims = append(claims, admission.Claim{App: app, Name: admission.OrdinalClaims("data", app), ExpectedPod: admission.OrdinalPods(app)})
+		exposed = append(exposed, admission.Claim{App: app, Name: admission.OrdinalClaims("data", app), ExpectedPod: admission.Nobody})
 	}
 	lists := map[string]string{v1alpha1.AnnotationClaims: admission.FormatClaims(claims)}
 	before, err := start(ctx, apps, lists, earlier)
@@ -58,6 +59,7 @@ func run(ctx context.Context, against string, apps, rounds int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, before.Stop()) }()
+	lists = map[string]string{v1alpha1.AnnotationClaims: admission.FormatClaims(claims), v1alpha1.AnnotationShared: admission.FormatClaims(exposed)}
 	now, err := start(ctx, apps, lists, admission.Objects(admission.Identity{}, admission.Capabilities{}))
 	if err != nil {
 		return err

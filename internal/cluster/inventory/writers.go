@@ -1,0 +1,46 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package inventory
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/placement"
+)
+
+// IsExposed reports whether Kubernetes lets pods on several nodes use a claim for one node. It returns otherwise if that cannot be
+// told: the claim has no volume, or the CSIDriver is missing, as it is while an installer replaces it.
+func (c *ClaimIndex) IsExposed(ctx context.Context, cache client.Reader, claim client.ObjectKey, otherwise bool) bool {
+	if c.ManyHosts(claim.String()) || c.OnePod(claim.String()) {
+		return false
+	}
+	pv, err := VolumeOf(ctx, cache, claim.Namespace, claim.Name)
+	if err != nil {
+		return otherwise
+	}
+	if forOneHost(pv) && NeedsAttach(ctx, cache, pv) { // Kubernetes reads the access modes of the volume, not those of the claim
+		driver := IDOf(pv).Driver
+		return otherwise && driver != "" && cache.Get(ctx, client.ObjectKey{Name: driver}, &storagev1.CSIDriver{}, client.UnsafeDisableDeepCopy) != nil
+	}
+	return !OnOneNode(ctx, cache, pv)
+}
+
+// MayWrite reports whether a pod names a claim, and does not only mount it read-only. The policies compute the same.
+func MayWrite(p *corev1.Pod, claim string) bool {
+	return slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool {
+		source := v.PersistentVolumeClaim
+		return source != nil && source.ClaimName == claim && !source.ReadOnly && !mountedReadOnly(p, v.Name)
+	})
+}
+
+// CameByGate reports whether a pod waits at Holdfast's scheduling gate, or has passed it.
+func CameByGate(p *corev1.Pod) bool {
+	return placement.Gated(p) || PodConditionTrue(p, v1alpha1.ConditionLetIn)
+}
