@@ -79,14 +79,31 @@ var driverAttach = rule{
 
 var (
 	// volumeKeys: Holdfast's keys on a PersistentVolume cannot be added, changed or removed. The reason and the remedy
-	// are those of `PodKeys`.
-	volumeKeys        = keysRule("VolumeKeys").toleratingAdded(copiedStorageKeys)
+	// are those of `PodKeys`. An update that sets the reclaim policy or another label may drop Holdfast's label, as the last step
+	// of a restore by Velero does. Holdfast then puts it back.
+	volumeKeys        = keysRule("VolumeKeys").toleratingAdded(copiedStorageKeys).toleratingRestoredLabels()
 	volumeOverrideKey = clusterOverrideKey
 	// driverKeys: Holdfast's keys on a CSIDriver cannot be added, changed or removed. The reason and the remedy are
 	// those of `PodKeys`.
 	driverKeys        = keysRule("DriverKeys").tolerating(copiedStorageKeys)
 	driverOverrideKey = clusterOverrideKey
 )
+
+// heldVolumeLabel: Before Kubernetes 1.36, an update cannot drop Holdfast's label from a PersistentVolume while that volume is
+// held, or a pod in the namespace of its claim. A restore by Velero then ends as `PartiallyFailed`, and the volume keeps the
+// reclaim policy of its StorageClass.
+//
+// Remedy: Set the reclaim policy with a patch that leaves the label, as the message shows. With the policy `Delete`, deleting the
+// claim destroys the data.
+var heldVolumeLabel = rule{
+	name:       "HeldVolumeLabel",
+	operations: on(update),
+	allow:      "variables.holdfast || !variables.inForce || !(variables.podHeld || variables.volumeHeld)",
+	message: "'dropping the label " + v1alpha1.LabelGuardedVolume + " of persistentvolume ' + object.metadata.name + ' is refused: HostIncident ' + params.metadata.name + " +
+		"' holds it, or a pod in the namespace of its claim. Its reclaim policy stays ' + oldObject.spec.persistentVolumeReclaimPolicy + '. " + deletesData + ". " +
+		"Repeat the change without that label: kubectl patch pv ' + object.metadata.name + ' -p \\'{\"spec\":{\"persistentVolumeReclaimPolicy\":\"' + " +
+		"object.spec.persistentVolumeReclaimPolicy + '\"}}\\''",
+}
 
 // finalizerKept returns an expression that is true if the finalizer is not removed.
 func finalizerKept(finalizer string) string {
@@ -141,6 +158,30 @@ func volumes(id Identity, stamp string) policy {
 			volumeOverrideKey,
 		},
 		audited: true,
+	}
+}
+
+// heldVolumes returns the policy for updates that drop the label of a guarded volume, where no mutating policy puts it back. It
+// reads the incidents. It fails open, or no guarded volume could be updated while an API server has not read them. The manager
+// restores the label in any case, and a hold does not depend on it.
+func heldVolumes(id Identity) policy {
+	const claim = "oldObject.spec.claimRef"
+	return policy{
+		name:           "holdfast-held-volumes",
+		match:          match{"", "v1", []string{"persistentvolumes", "persistentvolumes/*"}, on(update), v1alpha1.LabelGuardedVolume},
+		matchCondition: valueOf("object", "labels", v1alpha1.LabelGuardedVolume) + " == '' && has(" + claim + ") && has(params.status)",
+		variables: []variable{
+			id.holdfast(),
+			{"stamp", "''"},
+			{"inForce", "!(has(params.spec.observeOnly) && params.spec.observeOnly) && !(has(params.status.step) && params.status.step in " +
+				quoteAll([]string{string(v1alpha1.StepClosed), string(v1alpha1.StepRetired)}) + ")"},
+			{"podHeld", "has(params.status.pods) && params.status.pods.exists(p, p.namespace == " + claim + ".namespace && !has(p.releasedAt))"},
+			{"volumeHeld", "has(params.status.heldVolumes) && params.status.heldVolumes.exists(v, has(v.claim) && v.claim == " + claim + ".namespace + '/' + " + claim + ".name)"},
+		},
+		rules:                    []rule{heldVolumeLabel},
+		paramKind:                &admissionv1.ParamKind{APIVersion: v1alpha1.GroupVersion.String(), Kind: "HostIncident"},
+		params:                   &admissionv1.ParamRef{ParameterNotFoundAction: new(admissionv1.AllowAction), Selector: &metav1.LabelSelector{}},
+		replacesMutatingPolicies: true,
 	}
 }
 

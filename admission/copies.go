@@ -48,6 +48,16 @@ func (r rule) toleratingAdded(keys []string) rule {
 	return r
 }
 
+// toleratingRestoredLabels returns the rule, which also allows an update of a PersistentVolume to drop its label if it sets the
+// reclaim policy or another label. In just these cases Velero replaces all labels by those in the backup. It does not try again, so
+// a refusal would leave the volume with the policy of its StorageClass, which is usually Delete.
+func (r rule) toleratingRestoredLabels() rule {
+	setsLabel := mapOf("object", "labels") + ".exists(k, !(k in oldObject.metadata.labels) || oldObject.metadata.labels[k] != object.metadata.labels[k])"
+	r.allow += " || (request.operation == 'UPDATE' && variables.added.size() == 0 && variables.removed.all(k, " + isOneOf(copiedStorageKeys) + ")" +
+		" && (object.spec.persistentVolumeReclaimPolicy != oldObject.spec.persistentVolumeReclaimPolicy || " + setsLabel + "))"
+	return r
+}
+
 // hasKeys is true if the new object has one of Holdfast's keys.
 var hasKeys = "(" + keysOf("object") + ").size() > 0"
 

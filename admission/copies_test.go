@@ -104,22 +104,23 @@ func checkCopiesAreTolerated(t *testing.T, old server) {
 
 func TestLastPatchOfRestoredVolume(t *testing.T) {
 	withPolicies(t)
-	checkLastPatch(t, holdfast.client(t), alice.client(t), "")
+	checkLastPatch(t, holdfast.client(t), alice.client(t), "true")
 }
 
-// checkLastPatch replaces the labels of a PersistentVolume as Velero does. removalRefusedBy is empty if the API server can mutate.
-func checkLastPatch(t *testing.T, manager, velero client.Client, removalRefusedBy string) {
+// checkLastPatch replaces the labels of a PersistentVolume as Velero does. left is the value of a label that the patch drops:
+// the old one if the API server can mutate, and otherwise none.
+func checkLastPatch(t *testing.T, manager, velero client.Client, left string) {
 	t.Helper()
 	const keys = volumePolicy + "VolumeKeys"
 	for name, c := range map[string]struct {
-		has               map[string]string
-		labels, refusedBy string
+		has                     map[string]string
+		labels, refusedBy, left string
 	}{
-		"adds":         {nil, `{"guard.holdfast.dev/volume":"true"}`, ""},
-		"adds-another": {nil, `{"guard.holdfast.dev/volume":"true","guard.holdfast.dev/hold":"x"}`, keys},
-		"replaces":     {volume, `{"guard.holdfast.dev/volume":null,"tier":"gold"}`, removalRefusedBy},
-		"removes-last": {volume, `{"guard.holdfast.dev/volume":null}`, removalRefusedBy},
-		"removes-all":  {volume, `null`, removalRefusedBy},
+		"adds":         {nil, `{"guard.holdfast.dev/volume":"true"}`, "", "true"},
+		"adds-another": {nil, `{"guard.holdfast.dev/volume":"true","guard.holdfast.dev/hold":"x"}`, keys, ""},
+		"replaces":     {volume, `{"guard.holdfast.dev/volume":null,"tier":"gold"}`, "", left},
+		"removes-last": {volume, `{"guard.holdfast.dev/volume":null}`, "", left},
+		"removes-all":  {volume, `null`, "", left},
 	} {
 		pv := persistentVolume(maps.Clone(c.has), nil)("").(*corev1.PersistentVolume)
 		pv.GenerateName, pv.Spec.CSI.VolumeHandle, pv.Spec.PersistentVolumeReclaimPolicy = name, name, corev1.PersistentVolumeReclaimDelete
@@ -128,7 +129,7 @@ func checkLastPatch(t *testing.T, manager, velero client.Client, removalRefusedB
 		err := velero.Patch(t.Context(), pv, client.RawPatch(types.MergePatchType, []byte(patch)))
 		if c.refusedBy != "" {
 			checkRefusal(t, err, c.refusedBy, nil)
-		} else if err != nil || pv.Labels[v1alpha1.LabelGuardedVolume] != "true" || pv.Spec.PersistentVolumeReclaimPolicy != "Retain" {
+		} else if err != nil || pv.Labels[v1alpha1.LabelGuardedVolume] != c.left || pv.Spec.PersistentVolumeReclaimPolicy != "Retain" {
 			t.Errorf("%s: the volume has the labels %v and the policy %s (%v)", name, pv.Labels, pv.Spec.PersistentVolumeReclaimPolicy, err)
 		}
 		must(t, manager.Patch(t.Context(), pv, client.RawPatch(types.MergePatchType, []byte(withoutVolume))))

@@ -158,7 +158,7 @@ func TestEveryRuleRefusesSomething(t *testing.T) {
 			expected = append(expected, unlabelledPodPolicy+a.refusedBy)
 		}
 	}
-	expected = append(expected, tooLarge, evictions+"RemovalGradeEviction", secondAttachmentPolicy+"VolumeStillMounted", attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", usedClaimPolicy+"ClaimHasWriter", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", fencePolicy+"FenceBan", fencePolicy+"FenceKeys", fencePolicy+"OverrideKey", otherFencePolicy+"LiftFencedAddress", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", silencePolicy+"StillServing", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
+	expected = append(expected, tooLarge, evictions+"RemovalGradeEviction", secondAttachmentPolicy+"VolumeStillMounted", attestationPolicy+"AttestationOverride", usedClaimPolicy+"ClaimStillUsed", usedClaimPolicy+"ClaimHasWriter", heldVolumePolicy+"HeldVolumeLabel", unwatchedClaimPolicy+"ClaimUnwatched", newDriverPolicy+"DriverAttach", newAttachmentPolicy+"AttachToFencedHost", fencePolicy+"FenceBan", fencePolicy+"FenceKeys", fencePolicy+"OverrideKey", otherFencePolicy+"LiftFencedAddress", profilePolicy+"ProfileStatus", silencePolicy+"HostSilence", silencePolicy+"StillServing", gatedWaitingPodPolicy+"UngatedNewcomer", gatedWaitingPodPolicy+"BornUnguarded") // covered by separate tests
 	var there []string
 	for _, o := range objectsOfAllVersions() {
 		policy, ok := o.(*admissionv1.ValidatingAdmissionPolicy)
@@ -182,8 +182,8 @@ func TestEveryRuleRefusesSomething(t *testing.T) {
 	}
 }
 
-// TestPoliciesFailClosedWithoutParameters checks the failure policies. Only the policies for silent hosts and shutdowns
-// fail open, which protect no pods that write to volumes: an API server that cannot read a parameter must still accept
+// TestPoliciesFailClosedWithoutParameters checks the failure policies. Only those policies
+// fail open that protect no pods that write to volumes: an API server that cannot read a parameter must still accept
 // status from kubelets. The policies for new CSIDrivers and new pods fail closed although they have parameters, because
 // those requests can wait.
 func TestPoliciesFailClosedWithoutParameters(t *testing.T) {
@@ -191,10 +191,10 @@ func TestPoliciesFailClosedWithoutParameters(t *testing.T) {
 		switch p := o.(type) {
 		case *admissionv1.ValidatingAdmissionPolicy:
 			onError, name := admissionv1.Fail, p.Name+"/"
-			if name == silencePolicy || name == shutdownPolicy || name == newAttachmentPolicy || name == otherFencePolicy || name == sizesPolicy {
+			if name == silencePolicy || name == shutdownPolicy || name == newAttachmentPolicy || name == otherFencePolicy || name == sizesPolicy || name == heldVolumePolicy {
 				onError = admissionv1.Ignore
 			}
-			withParams := slices.Contains([]string{silencePolicy, newAttachmentPolicy, secondAttachmentPolicy, otherFencePolicy, newDriverPolicy, usedClaimPolicy, unwatchedClaimPolicy}, name)
+			withParams := slices.Contains([]string{silencePolicy, newAttachmentPolicy, secondAttachmentPolicy, otherFencePolicy, newDriverPolicy, usedClaimPolicy, unwatchedClaimPolicy, heldVolumePolicy}, name)
 			if (p.Spec.ParamKind != nil) != withParams || *p.Spec.FailurePolicy != onError {
 				t.Errorf("%s: paramKind %v, failurePolicy %s", p.Name, p.Spec.ParamKind, *p.Spec.FailurePolicy)
 			}

@@ -179,7 +179,8 @@ func TestWithoutMutatingPolicies(t *testing.T) {
 	checkCopiesAreTolerated(t, old)
 	checkReplacedKeys(t, old, refuses)
 	checkEvictionsAtOnce(t, old, refuses)
-	checkLastPatch(t, us, user, volumePolicy+"VolumeKeys")
+	checkLastPatch(t, us, user, "")
+	checkDroppedVolumeLabel(t, us, user)
 
 	// Pods get neither label nor gate, but templates may contain both.
 	plainOne := waitingPod(other, nil)
@@ -243,7 +244,7 @@ func TestOldestVersionWithMutatingPolicies(t *testing.T) {
 	checkReplacedKeys(t, s, repairs)
 	checkEvictionsAtOnce(t, s, repairs)
 	checkNamedNode(t, s)
-	checkLastPatch(t, s.client(t, holdfast), s.client(t, alice), "")
+	checkLastPatch(t, s.client(t, holdfast), s.client(t, alice), "true")
 	backup := waitingPod(scenario{namespace: "shop"}, nil)
 	must(t, s.client(t, alice).Create(t.Context(), backup))
 	if backup.Labels[v1alpha1.LabelApp] != "db" || !slices.Contains(backup.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: v1alpha1.GateNewcomer}) {

@@ -37,6 +37,8 @@ type Cluster struct {
 	Provision func(ctx context.Context, claim client.ObjectKey) error
 	// WaitImage has the program of the package wait as its entry point.
 	WaitImage string
+	// BeforeLastStep runs when a restore has brought back the objects and their files. It may be nil.
+	BeforeLastStep func()
 }
 
 // Backup has objects, and the files of some volumes.

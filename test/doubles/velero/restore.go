@@ -72,6 +72,9 @@ func (c Cluster) Restore(ctx context.Context, b *Backup, renamed map[string]stri
 	for _, fill := range r.fill {
 		failed = append(failed, fill())
 	}
+	if c.BeforeLastStep != nil {
+		c.BeforeLastStep()
+	}
 	for _, i := range b.items {
 		if i.resource == "persistentvolumes" && b.copied[i.GetName()] {
 			failed = append(failed, r.patchNewVolume(ctx, i))
