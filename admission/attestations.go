@@ -41,6 +41,7 @@ func attestations(id Identity, stamp string) policy {
 		matchCondition: canary + " ? request.namespace == " + quote(id.withDefaults().Namespace) + " : has(dyn(object).spec.override)",
 		variables: []variable{
 			{"user", canary + " ? request.userInfo.username : string(dyn(object).spec.override.user)"},
+			allVerbs(""),
 			{"mayOverride", mayOverride("", "")},
 			{"stamp", versionSuffixIf(canary, stamp)},
 		},

@@ -33,7 +33,7 @@ var claimOverrideKey = rule{
 	operations: on(update),
 	allow:      "variables.holdfast || variables.guards.size() == 0 || " + overrideUntouched + " || variables.mayOverride",
 	message: "'changing annotation " + v1alpha1.AnnotationOverride + " of ' + variables.subject + ' is refused: it needs the verb override on " +
-		"guardedstatefulapps ' + variables.app + ' in its namespace, which ' + request.userInfo.username + ' does not have'",
+		"guardedstatefulapps ' + variables.app + ' in its namespace, which ' + request.userInfo.username + ' does not have" + whoMayOverride + "'",
 }
 
 // volumeProtected: The finalizer `kubernetes.io/pv-protection` cannot be removed from a guarded volume.
@@ -132,7 +132,7 @@ func claims(id Identity, stamp string) policy {
 		{"guards", matchingEntries("[oldObject.metadata.name]")},
 		{"app", "variables.guards.size() == 0 ? '' : variables.guards[0][0]"},
 	}
-	vars = append(vars, overrideVariables(mayOverride("variables.home", "variables.app"))...)
+	vars = append(vars, overrideVariables("variables.home", "variables.app")...)
 	return policy{
 		name:      "holdfast-claims",
 		match:     match{"", "v1", []string{"persistentvolumeclaims", "persistentvolumeclaims/*"}, on(update), ""},

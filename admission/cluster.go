@@ -208,7 +208,7 @@ var clusterOverrideKey = rule{
 	operations: on(create, update),
 	allow:      "variables.holdfast || " + overrideUntouched + " || variables.mayOverride",
 	message: "'changing annotation " + v1alpha1.AnnotationOverride + " of ' + variables.subject + ' is refused: it needs the verb override on " +
-		"guardedstatefulapps in all namespaces, which ' + request.userInfo.username + ' does not have'",
+		"guardedstatefulapps in all namespaces, which ' + request.userInfo.username + ' does not have" + whoMayOverride + "'",
 }
 
 // keysRule returns a rule that refuses changes of Holdfast's labels, annotations and finalizers by others.
@@ -301,7 +301,7 @@ func clusterVariables(id Identity, stamp, kind string) []variable {
 		{"way", "'To override, annotate it with " + v1alpha1.AnnotationOverride + "=<reason> and repeat; it needs the verb override on " +
 			"guardedstatefulapps in all namespaces'"},
 	}
-	vars = append(vars, overrideVariables(mayOverride("", ""))...)
+	vars = append(vars, overrideVariables("", "")...)
 	vars = append(vars, overrideKeyVariables()...)
 	return append(vars, keyVariables()...)
 }

@@ -144,13 +144,13 @@ var podKeys = rule{
 // podOverrideKey: The annotation `guard.holdfast.dev/override` cannot be set or changed without a separate RBAC
 // permission.
 //
-// Remedy: You need the verb `override`. See docs/runbooks/held.md#4-as-a-last-resort-override-the-hold.
+// Remedy: You need the verb `override`, which the ClusterRole `holdfast-break-glass` has. See docs/runbooks/held.md#4-as-a-last-resort-override-the-hold.
 var podOverrideKey = rule{
 	name:       "OverrideKey",
 	operations: on(create, update),
 	allow:      "variables.holdfast || " + overrideUntouched + " || variables.mayOverride",
 	message: "'changing annotation " + v1alpha1.AnnotationOverride + " of ' + variables.pod + ' is refused: it needs the verb override on " +
-		"guardedstatefulapps ' + variables.app + ' in namespace ' + variables.home + ', which ' + request.userInfo.username + ' does not have'",
+		"guardedstatefulapps ' + variables.app + ' in namespace ' + variables.home + ', which ' + request.userInfo.username + ' does not have" + whoMayOverride + "'",
 }
 
 // heldDelete: A held pod cannot be deleted, not even gracefully.
@@ -293,7 +293,7 @@ func podVariables(id Identity, stamp, root string) []variable {
 			" : 'Delete it gracefully. If it does not end, or the host is dead, switch the host off, and Holdfast moves it safely: ' + " + whereToLook + " + '. " +
 			"To override, annotate the pod with " + v1alpha1.AnnotationOverride + "=<reason> and repeat; it needs the verb override on guardedstatefulapps ' + variables.app"},
 	}
-	vars = append(vars, overrideVariables(mayOverride("variables.home", "variables.app"))...)
+	vars = append(vars, overrideVariables("variables.home", "variables.app")...)
 	vars = append(vars, overrideKeyVariables()...)
 	return append(vars, keyVariables()...)
 }

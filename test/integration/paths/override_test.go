@@ -46,8 +46,8 @@ func (s *scenario) clusterRefusals() []liftable {
 		{s.appObject(), "AppKeys", dryPatch(jsonNoFinalizers)}}
 }
 
-// newNamespaceAdmin returns the client of a user who has every verb on GuardedStatefulApps in one namespace. OLM v0 adds
-// that to the ClusterRole admin. The user may also write everything in the cluster, so that only the policies refuse.
+// newNamespaceAdmin returns the client of a user who has every verb on GuardedStatefulApps in one namespace, and the right
+// to override there. The user may also write everything in the cluster, so that only the policies refuse.
 func newNamespaceAdmin(t *testing.T, namespace string) client.Client {
 	t.Helper()
 	user := "admin-of-" + namespace
@@ -57,7 +57,7 @@ func newNamespaceAdmin(t *testing.T, namespace string) client.Client {
 	}
 	for _, o := range []client.Object{
 		&rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: user}, Rules: []rbacv1.PolicyRule{
-			{APIGroups: []string{v1alpha1.GroupVersion.Group}, Resources: []string{"guardedstatefulapps"}, Verbs: []string{rbacv1.VerbAll}}}},
+			{APIGroups: []string{v1alpha1.GroupVersion.Group}, Resources: []string{"guardedstatefulapps", "guardedstatefulapps/override"}, Verbs: []string{rbacv1.VerbAll}}}},
 		&rbacv1.RoleBinding{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: user}, RoleRef: role(user), Subjects: subjects},
 		&rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: user}, RoleRef: role("everything-but-override"), Subjects: subjects},
 	} {
