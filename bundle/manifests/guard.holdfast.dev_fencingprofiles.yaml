@@ -152,8 +152,9 @@ spec:
               eraseLocalVolumes:
                 description: |-
                   EraseLocalVolumes says whether a method whose Off command erases local disks, as the stop of an EC2 instance does,
-                  may fence a node that has local PersistentVolumes. With Deny, Holdfast uses another method or reboots the node.
-                  If it is unset, Allow applies. Such a method is never used if no pod of the node can move.
+                  may fence a node that has local PersistentVolumes, or the only good replica of a Longhorn volume. With Deny,
+                  Holdfast uses another method or reboots the node, and refuses a drill.
+                  If it is unset, Deny applies. Such a method is never used if no pod of the node can move.
                 enum:
                 - Allow
                 - Deny

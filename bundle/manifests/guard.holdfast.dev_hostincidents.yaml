@@ -1072,6 +1072,12 @@ spec:
                 description: Verdict is what Holdfast concludes about the node, such
                   as KubeletDown, Silent or Lost.
                 type: string
+              writesAtRiskSince:
+                description: |-
+                  WritesAtRiskSince says that the fence may have discarded the writes to Longhorn volumes from this time on, because no
+                  other node had them.
+                format: date-time
+                type: string
             type: object
         required:
         - spec

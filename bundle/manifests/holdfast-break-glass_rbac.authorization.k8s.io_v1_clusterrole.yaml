@@ -10,5 +10,6 @@ rules:
   - guard.holdfast.dev
   resources:
   - guardedstatefulapps
+  - guardedstatefulapps/override
   verbs:
   - override

@@ -27,6 +27,12 @@ rules:
 - apiGroups:
   - guard.holdfast.dev
   resources:
+  - guardedstatefulapps/override
+  verbs:
+  - override
+- apiGroups:
+  - guard.holdfast.dev
+  resources:
   - hostattestations
   verbs:
   - get

@@ -905,6 +905,20 @@ spec:
           verbs:
           - get
         - apiGroups:
+          - longhorn.io
+          resources:
+          - replicas
+          verbs:
+          - list
+        - apiGroups:
+          - longhorn.io
+          resourceNames:
+          - engine-replica-timeout
+          resources:
+          - settings
+          verbs:
+          - get
+        - apiGroups:
           - storage.k8s.io
           resources:
           - volumeattachments
@@ -967,6 +981,7 @@ spec:
           - holdfast-gates
           - holdfast-guarded-pods
           - holdfast-held-pods
+          - holdfast-held-volumes
           - holdfast-incidents
           - holdfast-kinds
           - holdfast-maintenance
