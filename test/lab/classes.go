@@ -23,6 +23,8 @@ const (
 	// MigratedClass has enforcing volumes of the array as the in-tree kind awsElasticBlockStore. Kubernetes migrates them to the
 	// lab's driver, which runs under the name of that of EBS.
 	MigratedClass = "migrated"
+	// LonghornClass has enforcing volumes of the array under the name of Longhorn's driver. See longhorn.go.
+	LonghornClass = "longhorn"
 )
 
 // StorageNamespace has the objects of these classes' controllers.
@@ -33,10 +35,14 @@ var arrayClasses = []string{"enforcing", "permissive"}
 
 // Driver returns the name of the CSI driver of a class.
 func Driver(class string) string {
-	if class == MigratedClass || class == EBSClass {
+	switch class {
+	case MigratedClass, EBSClass:
 		return "ebs.csi.aws.com"
+	case LonghornClass:
+		return "driver.longhorn.io"
+	default:
+		return class + ".lab.holdfast.dev"
 	}
-	return class + ".lab.holdfast.dev"
 }
 
 // Classes returns the lab's classes of volumes.
@@ -49,7 +55,7 @@ func (l *Lab) checkClass(class string) error {
 	if l.has(class) {
 		return nil
 	}
-	return fmt.Errorf("class %q: use %s; `bin/lab up --storage ceph,hosted,migrated` adds three classes", class, strings.Join(l.Classes(), " or "))
+	return fmt.Errorf("class %q: use %s; `bin/lab up --storage ceph,hosted,longhorn,migrated` adds four classes", class, strings.Join(l.Classes(), " or "))
 }
 
 // completeStorage checks the further classes, and returns each of them once.
@@ -60,8 +66,8 @@ func completeStorage(classes []string, guests int) ([]string, error) {
 			return nil, fmt.Errorf("storage %q: only a lab with guests and the storage ceph can have it", class)
 		case class == EBSClass && slices.Contains(classes, MigratedClass):
 			return nil, fmt.Errorf("storage %q: its driver has the same name as that of migrated, so use one of them", class)
-		case !slices.Contains([]string{CephClass, EBSClass, HostedClass, MigratedClass, RBDClass}, class):
-			return nil, fmt.Errorf("storage %q: use ceph, hosted, migrated or several of them", class)
+		case !slices.Contains([]string{CephClass, EBSClass, HostedClass, LonghornClass, MigratedClass, RBDClass}, class):
+			return nil, fmt.Errorf("storage %q: use ceph, hosted, longhorn, migrated or several of them", class)
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(classes))), nil
@@ -71,6 +77,11 @@ func completeStorage(classes []string, guests int) ([]string, error) {
 func (l *Lab) startClasses(ctx context.Context) error {
 	if l.has(CephClass) {
 		if err := l.step("csi-addons", func() error { return l.startCSIAddons(ctx) }); err != nil {
+			return err
+		}
+	}
+	if l.has(LonghornClass) {
+		if err := l.step("Longhorn's objects", func() error { return l.startLonghorn(ctx) }); err != nil {
 			return err
 		}
 	}

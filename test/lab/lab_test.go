@@ -569,7 +569,7 @@ func checkErrorMessages(t *testing.T, l *Lab, _ *corev1.Pod) {
 		{[]string{"up", "--lab", testName("x"), "--site", "cloud", "--dual-stack"}, "dual-stack: use the site plain"},
 		{[]string{"cloud", "terminate", "host-1", "--lab", l.Name()}, "`bin/lab up --site cloud --lab " + l.Name()},
 		{[]string{"volume", "create", "v", "--class", "nfs", "--lab", l.Name()}, "use enforcing or permissive"},
-		{[]string{"up", "--lab", testName("x"), "--storage", "nfs"}, "use ceph, hosted, migrated or several of them"},
+		{[]string{"up", "--lab", testName("x"), "--storage", "nfs"}, "use ceph, hosted, longhorn, migrated or several of them"},
 		{[]string{"ceph", "--lab", l.Name(), "--", "status"}, "--storage ceph"},
 		{[]string{"volume", "fault", "v", "--mode", "late", "--lab", l.Name()}, "use slow, fail, lie or clear"},
 		{[]string{"status", "-o", "yaml", "--lab", l.Name()}, "use text or json"},

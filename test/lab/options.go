@@ -84,7 +84,7 @@ type Options struct {
 	// AddOns adds what charts and operators expect of a cluster: DNS, and a volume for each claim of the array's classes.
 	// The client's namespace then reaches Services. The first time, the provisioner is built.
 	AddOns bool
-	// Storage names further classes of volumes: CephClass, RBDClass, HostedClass, MigratedClass and EBSClass.
+	// Storage names further classes of volumes: CephClass, RBDClass, HostedClass, LonghornClass, MigratedClass and EBSClass.
 	// The first time, Ceph is installed and csi-addons is built.
 	Storage []string
 	// Progress gets a line for each step. Default: no output.

@@ -69,7 +69,7 @@ func (l *Lab) startCSIControllers(ctx context.Context) error {
 
 // attacherProcesses names the process of each class whose attacher does not run on the hosts.
 var attacherProcesses = map[string]string{"enforcing": "csi-attacher", CephClass: "csi-attacher-ceph", RBDClass: "csi-attacher-rbd",
-	MigratedClass: "csi-attacher-migrated", EBSClass: "csi-attacher-ebs"}
+	LonghornClass: "csi-attacher-longhorn", MigratedClass: "csi-attacher-migrated", EBSClass: "csi-attacher-ebs"}
 
 func (l *Lab) startAttacher(ctx context.Context, class string, flags ...string) error {
 	name, found := attacherProcesses[class]
@@ -198,7 +198,7 @@ func (l *Lab) createStorage(ctx context.Context, v Volume) error {
 		return l.createCephVolume(v.Name)
 	case RBDClass:
 		return l.createImage(ctx, v)
-	case HostedClass, MigratedClass, EBSClass:
+	case HostedClass, LonghornClass, MigratedClass, EBSClass:
 		v.Class = "enforcing"
 	}
 	return l.arrayRequest(ctx, http.MethodPost, "/volumes", map[string]any{"name": v.Name, "class": v.Class, "sizeBytes": v.SizeBytes})

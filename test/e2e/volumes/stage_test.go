@@ -27,7 +27,7 @@ var shared cluster.Shared
 func TestMain(m *testing.M) { os.Exit(shared.Run("volumes", m.Run)) }
 
 func setUp(ctx context.Context) (err error) {
-	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Storage: []string{lab.MigratedClass}, FenceBudget: 20,
+	shared.Cluster, err = cluster.SetUp(ctx, cluster.Options{Lab: shared.LabName, Storage: []string{lab.LonghornClass, lab.MigratedClass}, FenceBudget: 20,
 		Timings: lab.FastTimings, WithoutLedger: true})
 	if err != nil {
 		return err
@@ -128,4 +128,14 @@ func (s stage) holdsWithoutKubelet(app *cluster.App) {
 	s.Must(app.AwaitServed(s.Wait()))
 	s.Must(host.StartKubelet(s.Ctx))
 	s.Must(s.AwaitNoOpenIncident(s.Wait()))
+}
+
+// staysFor repeats a check for so long.
+func (s stage) staysFor(long time.Duration, what string, check func(context.Context)) {
+	s.T.Helper()
+	end := time.Now().Add(long)
+	s.Poll(what+" to stay", func(ctx context.Context) (bool, error) {
+		check(ctx)
+		return time.Now().After(end), nil
+	})
 }

@@ -58,7 +58,7 @@ after 20 s instead of 300 s.`,
 	cmd.Flags().StringVar((*string)(&o.Timings), "timings", string(lab.DefaultTimings), "how soon Kubernetes notices a lost host: default or fast")
 	cmd.Flags().StringVar((*string)(&o.Site), "site", string(lab.PlainSite), "how the cluster is set up: plain, hardened, cloud, compact, kubeadm, kube-router or cilium (docs/contributing/lab.md)")
 	cmd.Flags().BoolVar(&o.DualStack, "dual-stack", false, "give the hosts, pods and Services of a plain site IPv6 first, and IPv4 second")
-	cmd.Flags().StringSliceVar(&o.Storage, "storage", nil, "further classes of volumes: ceph (installs Debian's Ceph), hosted (its attacher runs on hosts), migrated (in-tree EBS)")
+	cmd.Flags().StringSliceVar(&o.Storage, "storage", nil, "further classes of volumes: ceph (installs Debian's Ceph), hosted (its attacher runs on hosts), longhorn (played), migrated (in-tree EBS)")
 	cmd.Flags().BoolVar(&o.Snapshots, "snapshots", false, "add VolumeSnapshots and their controllers, which the first time takes minutes")
 	cmd.Flags().BoolVar(&o.AddOns, "add-ons", false, "add cluster DNS, volumes on demand, and Services for the client's namespace")
 	return cmd

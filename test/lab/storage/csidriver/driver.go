@@ -33,6 +33,8 @@ const (
 	Hosted array.Class = "hosted"
 	// Migrated serves enforcing volumes under the name to which Kubernetes migrates awsElasticBlockStore.
 	Migrated array.Class = "migrated"
+	// Longhorn serves enforcing volumes under the name of Longhorn's driver.
+	Longhorn array.Class = "longhorn"
 	// Ceph serves directories of CephFS. As with ceph-csi, its attachments enforce nothing.
 	Ceph array.Class = "ceph"
 	// RBD serves images of Ceph with the kernel's client. Its attachments enforce nothing either.
@@ -44,10 +46,14 @@ const maxSocketPath = 107
 
 // Name returns the name of the driver for a class.
 func Name(class array.Class) string {
-	if class == Migrated {
+	switch class {
+	case Migrated:
 		return "ebs.csi.aws.com"
+	case Longhorn:
+		return "driver.longhorn.io"
+	default:
+		return string(class) + ".lab.holdfast.dev"
 	}
-	return string(class) + ".lab.holdfast.dev"
 }
 
 // identity is the CSI Identity service. ready returns nil if the driver can work.
@@ -88,7 +94,7 @@ func checkCapability(class array.Class, c *csi.VolumeCapability) error {
 	switch {
 	case mode == csi.VolumeCapability_AccessMode_UNKNOWN:
 		return status.Error(codes.InvalidArgument, "volume_capability.access_mode: missing")
-	case (class == array.Enforcing || class == Hosted || class == Migrated) && strings.HasPrefix(mode.String(), "MULTI_NODE"):
+	case (class == array.Enforcing || class == Hosted || class == Migrated || class == Longhorn) && strings.HasPrefix(mode.String(), "MULTI_NODE"):
 		return status.Errorf(codes.InvalidArgument, "volume_capability.access_mode %s: an enforcing volume has one host at a time; use a SINGLE_NODE mode", mode)
 	}
 	return nil

@@ -90,7 +90,7 @@ func parse(f *flag.FlagSet, args []string, class *string, required ...*string) e
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	known := []array.Class{array.Enforcing, array.Permissive, csidriver.Hosted, csidriver.Migrated, csidriver.Ceph, csidriver.RBD}
+	known := []array.Class{array.Enforcing, array.Permissive, csidriver.Hosted, csidriver.Migrated, csidriver.Longhorn, csidriver.Ceph, csidriver.RBD}
 	if !slices.Contains(known, array.Class(*class)) {
 		return fmt.Errorf("--class %q: use %s", *class, classes)
 	}
