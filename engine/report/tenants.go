@@ -67,3 +67,8 @@ func (t Tenants) TextFor(namespace, text string) string {
 	after, _, _ = strings.Cut(after, ": ")
 	return before + ofAnother + after
 }
+
+// EvidenceFor returns a record as the owners of a namespace may read it.
+func (t Tenants) EvidenceFor(namespace string, e v1alpha1.EvidenceRecord) v1alpha1.EvidenceRecord {
+	return v1alpha1.EvidenceRecord{Source: e.Source, Reading: t.TextFor(namespace, e.Reading), Rank: e.Rank, ObservedAt: e.ObservedAt}
+}

@@ -32,11 +32,14 @@ func TestConditionsAreUsed(t *testing.T) {
 	used := selections(t, "v1alpha1", "controllers", "internal", "engine", "cmd", "admission")
 	for name, value := range declared {
 		ofProof := slices.ContainsFunc(evidence.ProofKinds(), func(kind evidence.ProofKind) bool { return kind.Reason() == value })
-		if !used[name] && !ofProof {
+		if !used[name] && !ofProof && !slices.Contains(retired, name) {
 			t.Errorf("nothing sets v1alpha1.%s: use it or remove it", name)
 		}
 	}
 }
+
+// retired are the reasons of stored objects that this version no longer sets.
+var retired = []string{"ReasonStoragePodsEvicted"}
 
 var conditionOrReason = regexp.MustCompile(`(?m)^(?:\t|const )((?:Condition|Reason)\w+) += "(\w*)`)
 
