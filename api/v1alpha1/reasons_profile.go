@@ -96,10 +96,10 @@ const (
 	// Remedy: Turn that power supply on, or correct the entry of its device.
 	ReasonPartlyOn = "PartlyOn"
 
-	// On a doubtful device: The device reads Off while the node runs. The reason also appears if the device reports no
-	// UUID, and has not read On since the node last booted.
+	// On a doubtful device: The device has read Off while the node ran. The reason also appears if the device reports no
+	// UUID or is a hypervisor, and has not read On since the node last booted.
 	//
-	// Remedy: Correct the device's address or plug.
+	// Remedy: Repair the device, or correct its address or plug. See docs/concepts/fencing.md#a-false-reading.
 	ReasonDeviceReadsOff = "DeviceReadsOff"
 
 	// On a doubtful device: A drill has shown that the device belongs to another machine.

@@ -42,6 +42,8 @@ type state struct {
 	mu sync.Mutex
 	// answers has the result of checkHost for each of nodes.
 	answers [][]v1alpha1.HostReadiness
+	// contradicted has the entries of status.contradicted for each Node that has been checked.
+	contradicted map[string][]v1alpha1.ContradictedDevice
 }
 
 // maxOtherMethods keeps the status of a large profile within the size of an object.
@@ -74,7 +76,8 @@ func (s *state) unready() int {
 }
 
 func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, error) {
-	s := &state{otherProfiles: map[string]string{}, previous: map[string][]v1alpha1.HostReadiness{}}
+	s := &state{otherProfiles: map[string]string{}, previous: map[string][]v1alpha1.HostReadiness{},
+		contradicted: map[string][]v1alpha1.ContradictedDevice{}}
 	if err := r.Client.Get(ctx, req.NamespacedName, &s.profile); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}

@@ -28,6 +28,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	st.ObservedGeneration = s.profile.Generation
 	st.Hosts, st.Unready = int32(len(s.readiness)), int32(s.unready()) //nolint:gosec // at most 5000 hosts
 	st.Ready = st.Hosts - st.Unready
+	st.Contradicted = s.allContradicted()
 	var whole bool
 	st.Readiness, st.OtherMethods, whole = fit(s.readiness, s.otherMethods, inventory.RoomForReadiness(&s.profile))
 	now := metav1.Time{Time: r.Clock.Now()}

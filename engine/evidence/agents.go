@@ -174,6 +174,8 @@ type AgentLease struct {
 	At, Asked Instant
 	// BootID is the boot that the Lease names.
 	BootID string
+	// RenewedAt is the time of the latest update, by the host's clock.
+	RenewedAt time.Time
 	// Interval is the longest time until the agent's next update while it is isolated, as the agent announced.
 	Interval time.Duration
 	// Age is how long this observer has seen the same update. The update is at least that old.

@@ -240,6 +240,8 @@ type Lease struct {
 	SeenLateBy time.Duration
 	// RenewedAt is the time of the latest renewal by the kubelet's clock. It is only for people.
 	RenewedAt time.Time
+	// StoredAt is when the API server has stored that renewal, by its own clock. It is zero if that is not known.
+	StoredAt time.Time
 	// BootSeen is when this observer saw the Node's present boot ID replace another. It is zero if it has not.
 	BootSeen Instant
 }

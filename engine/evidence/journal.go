@@ -138,6 +138,8 @@ type Journal struct {
 	ExpectedPods []string
 	// Distrusted holds the methods that gave a false reading in this incident.
 	Distrusted []string
+	// Reports are those of this incident, and those of earlier incidents of its boot that still count.
+	Reports []LossReport
 	// Approved is true when a human approved fencing this host in this boot.
 	Approved bool
 	// PowerBack says how far switching the host on again has come.

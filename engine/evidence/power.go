@@ -124,6 +124,9 @@ type Power struct {
 	// BackAt is when the device last read On after it could not be read, and AwaySince when its last reading before that began.
 	// BackAt is zero if that has not happened.
 	BackAt, AwaySince Instant
+	// FalseOff comes from the status of the FencingProfile.
+	FalseOff FalseOff
+
 	// UnreadReason says why the device could not be read.
 	UnreadReason string
 	// BeingRead is true while a reading is under way and the device has not yet failed to answer.
@@ -134,8 +137,10 @@ type Power struct {
 
 // Attestation is a human's statement that a host is dead in one boot.
 type Attestation struct {
-	Name   string
-	BootID string
+	Name, UID string
+	BootID    string
+	// Created is by the API server's clock.
+	Created time.Time
 	// FirstSeen is when this observer first saw it. A later sign of life refutes it.
 	FirstSeen Instant
 	// ConfirmsOff names the Off command whose effect the human has seen on the machine, as "incident/attempt". It is

@@ -24,7 +24,7 @@ func (j *Journal) Evidence(around Surroundings, now Moment) evidence.Journal {
 	out := evidence.Journal{
 		Name: j.Name(), Step: j.Step(), StepFor: j.StepFor(now), OpenFor: now.Instant.Sub(j.memory.KnownSince),
 		Distrusted: j.distrusted(around.Methods), PowerBack: j.powerBack(around, now.Instant), Pods: len(j.status.Pods),
-		Reboot: j.reboot(around, now), Age: now.since(j.incident.CreationTimestamp),
+		Reports: j.reports(around, now), Reboot: j.reboot(around, now), Age: now.since(j.incident.CreationTimestamp),
 		Approved: boot != "" && j.incident.Annotations[v1alpha1.AnnotationApproved] == boot,
 	}
 	j.addProof(&out, now.Instant)

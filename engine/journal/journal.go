@@ -32,6 +32,15 @@ func (m Moment) stamp() *metav1.Time { return &metav1.Time{Time: m.Wall} }
 // since returns how long ago a stored time was. One in the future counts as now.
 func (m Moment) since(t metav1.Time) time.Duration { return max(0, m.Wall.Sub(t.Time)) }
 
+// timeOf returns an instant as it is stored, and instantOf turns it back. Both round towards the future.
+func (m Moment) timeOf(i evidence.Instant) *metav1.Time {
+	return &metav1.Time{Time: m.Wall.Add(i.Sub(m.Instant)).Add(time.Second - time.Millisecond).Truncate(time.Second)}
+}
+
+func (m Moment) instantOf(t metav1.Time) evidence.Instant {
+	return m.Instant - evidence.Instant(m.since(t))
+}
+
 // Leader is the process that keeps a journal.
 type Leader struct {
 	// Self names it in the journal: the pod's name and a suffix that changes with each start.

@@ -108,7 +108,7 @@ func (l *Leases) AgentLeaseAt(host string, now evidence.Instant) evidence.AgentL
 	// was left to say so. Both times are by the host's own clock.
 	wentOn := h.renewal.value.After(a.shutdown.At.Add(shutdownGrace))
 	return evidence.AgentLease{
-		At: now, BootID: last.BootID, Interval: a.interval, Heartbeat: last.Heartbeat, ResetWithin: last.ResetWithin,
+		At: now, BootID: last.BootID, RenewedAt: last.Renewed, Interval: a.interval, Heartbeat: last.Heartbeat, ResetWithin: last.ResetWithin,
 		Age: now.Sub(a.entry.firstSeen), Moved: a.entry.moved, NotBefore: a.entry.notBefore, NotAfter: a.notAfter,
 		WatchdogFailed: a.watchdogFailed,
 		ShuttingDown:   ofBoot && a.shutdown.Announced && !wentOn, ShutdownCanceled: ofBoot && a.shutdown.CalledOff,

@@ -44,7 +44,9 @@ type Incident struct {
 	// Accepted has the Off commands that a device is known to have accepted.
 	Accepted           Timers[Command]
 	Proofs, OnCommands Timers[Entry]
-	RestorePoints      Timers[Claim]
+	// OffReadings has the reports of devices in the journal.
+	OffReadings   Timers[Entry]
+	RestorePoints Timers[Claim]
 	// ReportedGone has the Node whose machine the provider reports as gone. Its timer lasts even if the report does not,
 	// because a sign of life after the first report refutes all later ones.
 	ReportedGone Timers[UID]

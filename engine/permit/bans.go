@@ -69,7 +69,7 @@ func (c Case) attestsEndOfBoot(a evidence.Attestation) error {
 	)
 	return all(
 		c.attestationCounts(a, demand{strength: evidence.StrengthGone}),
-		oneOf(nodeDeleted, c.replacedSince(a.FirstSeen)),
+		oneOf(nodeDeleted, c.replacedSince(a.Source(), a.FirstSeen)),
 	)
 }
 
@@ -81,7 +81,7 @@ func (c Case) provenBootLives() bool {
 	since := c.Journal.ProvenSince
 	for _, device := range c.Power {
 		if device.HasOff && !c.Journal.Distrusts(device.Method) {
-			since = max(since, firstOff(device))
+			since = max(since, c.firstOff(device))
 		}
 	}
 	stillInBoot := c.SameBoot() && !c.Node.Missing

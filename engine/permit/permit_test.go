@@ -48,6 +48,7 @@ var releases = []allowed{
 		"the method was read before the taint":                  func(c *permit.Case) { c.Node.FencedTaintSince = at(1000) },
 		"the method was not read after an accepted Off command": func(c *permit.Case) { c.Journal.Attempts[0].StateSince = at(1000) },
 		"the reading of Off is too old":                         func(c *permit.Case) { c.Power[0].At = at(990) },
+		"the device has read Off before while the node ran":     func(c *permit.Case) { c.Power[0].FalseOff.Stands = true },
 		"the device has given a false reading in this incident": distrusted("ipmi"),
 		"the node has shown life since its device reads Off":    portAnswersAt(950),
 		"another device of the machine reads On":                deviceOn,
@@ -105,15 +106,19 @@ var releases = []allowed{
 		map[string]change{"the app does not allow its pods to be moved": func(c *permit.Case) { c.Machine.Gone.By = "" }}},
 	{"a manager that came late deletes a pod after the provider's report", deletePod, []change{tainted, providerReports, cameLate}, map[string]change{
 		"a manager ran on the leader's node while the node reported": func(c *permit.Case) { c.Cluster.ObserverCameLate = false },
-		"the leader reaches no other node's kubelet":                 func(c *permit.Case) { c.Cluster.ReachesOtherKubelet = false },
-		"a probe of the node is refused, or was not sent":            func(c *permit.Case) { c.Port.Answer = evidence.AnswerReset },
-		"Kubernetes alone would still wait":                          func(c *permit.Case) { c.Machine.Gone.FirstSeen = at(581) },
-		"the node has shown life since the statement":                statusAt(600),
+		"an earlier leader could not hear the node while it ran": func(c *permit.Case) {
+			c.Journal.Reports = []evidence.LossReport{{Source: evidence.Source{Name: evidence.MethodSilence}, OutlivedBy: "Lease"}}
+		},
+		"the leader reaches no other node's kubelet":      func(c *permit.Case) { c.Cluster.ReachesOtherKubelet = false },
+		"a probe of the node is refused, or was not sent": func(c *permit.Case) { c.Port.Answer = evidence.AnswerReset },
+		"Kubernetes alone would still wait":               func(c *permit.Case) { c.Machine.Gone.FirstSeen = at(581) },
+		"the node has shown life since the statement":     statusAt(600),
 	}},
 	{"a pod is deleted after an attestation", deletePod, []change{tainted, attested}, map[string]change{
 		"nobody has attested the loss":                        func(c *permit.Case) { c.Attestations = nil },
 		"the attestation is of another boot":                  func(c *permit.Case) { c.Attestations[0].BootID = "b0" },
 		"the attestation was read before the Node":            func(c *permit.Case) { c.Node.At = at(1000) },
+		"the kubelet has reported since the attestation":      func(c *permit.Case) { c.Lease.StoredAt = c.Attestations[0].Created.Add(time.Minute) },
 		"the attestation has expired":                         func(c *permit.Case) { c.Attestations[0].Valid = false },
 		"the attestation is too weak":                         accepts(evidence.StrengthPowerOff),
 		"an attestation was refuted in this incident":         distrusted(evidence.MethodAttestation),

@@ -4,6 +4,7 @@
 package permit
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -118,25 +119,23 @@ func (c Case) readAfterCommand(method evidence.Power) bool {
 func (c Case) offIsBelieved(device evidence.Power) error {
 	return all(
 		need(!c.Journal.Distrusts(device.Method), "the device has given a false reading in this incident"),
+		need(!c.Caught(device), "the device has read Off before while the node ran"),
 		need(silentSince(c.AsSent(), device.OffSince+offGrace), "the node has shown life since its device reads Off"),
-		need(!c.bootHeardSince(firstOff(device)+offGrace), "this boot was heard after its device had read Off"),
+		need(!c.bootHeardSince(c.firstOff(device)+offGrace), "this boot was heard after its device had read Off"),
 		need(silentSince(c.Snapshot, device.At-evidence.Instant(quietBeforeOff)), "the node has shown life just before the reading"),
 		need(!c.contradictedByDevice(device), "another device of the machine reads On"),
 	)
 }
 
 // firstOff is when the device first read Off in this boot. A boot that was off does not come back.
-func firstOff(device evidence.Power) evidence.Instant {
-	if device.FirstOff != 0 {
-		return device.FirstOff
-	}
-	return device.OffSince
+func (c Case) firstOff(device evidence.Power) evidence.Instant {
+	return cmp.Or(c.OffReport(device).First, device.OffSince)
 }
 
 // contradictedByDevice reports whether a trusted device for the same thing reads On, or last did after this one read Off.
 func (c Case) contradictedByDevice(off evidence.Power) bool {
 	return slices.ContainsFunc(c.Power, func(other evidence.Power) bool {
-		wasOn := !other.State.OffOrGone() && wasOnSince(other, off.OffSince)
+		wasOn := !other.State.OffOrGone() && other.WasOnSince(off.OffSince, c.OffReport(off))
 		counts := mayCoverSame(off, other) && !c.Journal.Distrusts(other.Method)
 		return counts && (other.SaysOn() || wasOn)
 	})
@@ -153,10 +152,6 @@ func mayCoverSame(a, b evidence.Power) bool {
 	default:
 		return slices.ContainsFunc(a.CoversDrivers, b.Covers)
 	}
-}
-
-func wasOnSince(device evidence.Power, since evidence.Instant) bool {
-	return device.HasOn && device.LastOn >= since
 }
 
 // hadChanceToContradict requires that a node which ran in spite of the reading would have been heard by now. A kubelet renews its
@@ -186,7 +181,7 @@ func (c Case) isolatedAgentMayPause() bool {
 func (c Case) agentMayBeWriting(device evidence.Power) bool {
 	lease := c.AgentLease
 	ofThisBoot := c.AgentReports.Enabled && lease.BootID == c.Host.BootID
-	mayBeLater := lease.Moved && lease.NotAfter > firstOff(device)+offGrace
+	mayBeLater := lease.Moved && lease.NotAfter > c.firstOff(device)+offGrace
 	nextOverdue := lease.Age >= lease.Interval+quietBeforeOff+c.WriteLag
 	return ofThisBoot && mayBeLater && !nextOverdue
 }

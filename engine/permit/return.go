@@ -79,7 +79,7 @@ func (c Case) machineReplaced() error {
 		for _, app := range c.Settings.Apps {
 			accepted = all(accepted, c.attestationCounts(a, app.demand()))
 		}
-		return all(accepted, c.noAttestationRefuted(), c.replacedSince(a.FirstSeen))
+		return all(accepted, c.noAttestationRefuted(), c.replacedSince(a.Source(), a.FirstSeen))
 	}))
 }
 
@@ -91,20 +91,21 @@ func (c Case) replacedAtProvider() error {
 	return all(
 		need(c.Machine.Owner.UniqueNames, "two machines of this pool can have one name"),
 		c.providerIsTrusted(),
-		c.replacedSince(c.Node.MachineSince),
+		c.replacedSince(c.Replacement(), c.Node.MachineSince),
 	)
 }
 
 // replacedSince requires that the first machine has not claimed the Node back. Its kubelet would do so with its next status.
-func (c Case) replacedSince(stated evidence.Instant) error {
+func (c Case) replacedSince(by evidence.Source, stated evidence.Instant) error {
+	known := c.ReportOf(by)
 	_, agentHeard := c.AgentHeardSince(stated)
 	settled := max(ownDuration(c.Lease), c.Settings.Fence.ConfirmAfter)
 	return all(
 		c.nameIsTaken(),
 		need(stated >= c.Node.MachineSince, "the statement is older than the other machine"),
 		need(c.At.Sub(c.Node.MachineSince) >= settled, "the other machine has only just taken the name"),
-		need(!agentHeard, "the first machine's witness agent was heard since"),
-		c.noPowerSince(stated),
+		need(!agentHeard && known.OutlivedBy == "", "the first machine's witness agent was heard since"),
+		c.noPowerSince(stated, known),
 	)
 }
 

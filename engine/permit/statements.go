@@ -48,7 +48,7 @@ func (c Case) resetByWatchdog(d demand) error {
 		need(lease.UnchangedFor() >= resetAfter, "the watchdog may not have reset the node yet"),
 		need(!lease.WatchdogFailed, "this boot has outlived its watchdog"),
 		need(!c.Journal.Distrusts(evidence.MethodSelfFence), "the watchdog's proof was refuted in this incident"),
-		c.uncontradictedSince(lease.NotAfter+evidence.Instant(resetAfter), d.silence),
+		c.uncontradictedSince(lease.Source(), lease.NotAfter+evidence.Instant(resetAfter), d.silence),
 		c.silenceConfirmed(d.silence), // nobody has looked at the machine, so the manager's own view must be good
 	)
 }
@@ -66,7 +66,7 @@ func (c Case) reportedGone(d demand) error {
 		oneOf(need(len(c.SilentSources()) > 0, "no source that answered before is silent"), c.cameLateAndWaited()),
 		need(!c.mayWriteWhileDeleted(d.writer), "Azure may still be deleting the machine"),
 		c.devicesAreKnown(),
-		c.uncontradictedSince(report.FirstSeen, d.silence),
+		c.uncontradictedSince(evidence.Source{Name: evidence.MethodProvider}, report.FirstSeen, d.silence),
 	)
 }
 
@@ -74,6 +74,7 @@ func (c Case) reportedGone(d demand) error {
 func (c Case) cameLateAndWaited() error {
 	return all(
 		need(c.Cluster.ObserverCameLate, "a manager ran on the leader's node while the node reported"),
+		need(c.ReportOf(evidence.Source{Name: evidence.MethodSilence}).OutlivedBy == "", "an earlier leader could not hear the node while it ran"),
 		need(c.Cluster.ReachesOtherKubelet, "the leader reaches no other node's kubelet"),
 		need(c.AllProbesUnanswered(), "a probe of the node is refused, or was not sent"),
 		need(c.At.Sub(c.Machine.Gone.FirstSeen) >= kubernetesWaits, "Kubernetes alone would still wait"),
@@ -103,11 +104,11 @@ func (c Case) devicesAreKnown() error {
 
 // attestedLost requires a person's attestation, and that nothing contradicts it.
 func (c Case) attestedLost(a evidence.Attestation, d demand) error {
-	silent := c.uncontradictedSince(a.FirstSeen, d.silence)
+	silent := c.uncontradictedSince(a.Source(), a.FirstSeen, d.silence)
 	if a.ReturnedAs != "" {
 		silent = c.returnedUnderOtherName(a, d.silence)
 	}
-	return all(c.attestationCounts(a, d), c.noAttestationRefuted(), silent)
+	return all(c.attestationCounts(a, d), c.noAttestationRefuted(), need(!c.Lease.RenewedSince(a), "the kubelet has reported since the attestation"), silent)
 }
 
 func (c Case) noAttestationRefuted() error {
@@ -184,31 +185,32 @@ func (c Case) returnedUnderOtherName(a evidence.Attestation, silence time.Durati
 	}
 	isNextBoot := need(c.MayBeNextBoot(twin), "the attestation names no Node that can be the machine's next boot")
 	if !twin.HasAddress {
-		return all(isNextBoot, c.uncontradictedSince(a.FirstSeen, silence))
+		return all(isNextBoot, c.uncontradictedSince(a.Source(), a.FirstSeen, silence))
 	}
 	old := c.WithoutAnswersOf(twin)
 	return all(
 		isNextBoot,
 		need(twin.Lease.RenewalSeen() > a.FirstSeen, "the new Node has not reported since the attestation"),
-		need(silentSince(&old, a.FirstSeen), "the old boot has shown life since the attestation"),
+		need(silentSince(&old, a.FirstSeen) && old.ReportOf(a.Source()).OutlivedBy == "", "the old boot has shown life since the attestation"),
 		need(whileConnected(old).SilentFor() >= silence, "the old boot has not been silent for long enough"),
 	)
 }
 
 // uncontradictedSince requires that the node is silent, and has shown neither life nor power since a statement.
-func (c Case) uncontradictedSince(stated evidence.Instant, silence time.Duration) error {
+func (c Case) uncontradictedSince(by evidence.Source, stated evidence.Instant, silence time.Duration) error {
+	known := c.ReportOf(by)
 	connected := Case{whileConnected(*c.Snapshot), c.Settings}
 	apiWorks := need(connected.Cluster.OtherHostNotBefore > stated, "no node has written to the API server since the statement")
 	return all(
-		need(silentSince(c.Snapshot, stated), "the node has shown life since the statement"),
-		c.noPowerSince(stated),
+		need(silentSince(c.Snapshot, stated) && known.OutlivedBy == "", "the node has shown life since the statement"),
+		c.noPowerSince(stated, known),
 		oneOf(c.silenceConfirmed(silence), all(apiWorks, connected.silenceConfirmed(silence))),
 	)
 }
 
-func (c Case) noPowerSince(since evidence.Instant) error {
+func (c Case) noPowerSince(since evidence.Instant, known evidence.LossReport) error {
 	hasPower := slices.ContainsFunc(c.Power, func(device evidence.Power) bool {
-		on := device.SaysOn() || wasOnSince(device, since)
+		on := device.SaysOn() || device.WasOnSince(since, known)
 		return on && !c.Journal.Distrusts(device.Method)
 	})
 	return need(!hasPower, "a fence device reads On, or has since the statement")

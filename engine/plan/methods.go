@@ -72,10 +72,14 @@ func (f methodFacts) whyUnusable() string {
 		return device.Method + " does not say which machine it belongs to"
 	case device.State == evidence.PowerGone:
 		return device.Method + " knows no such machine any more"
+	case device.FalseOff.Stands:
+		return device.Method + " has read Off while the node ran, and is not known to be repaired"
 	case f.seen.Journal.Distrusts(device.Method):
 		return device.Method + " gave a false reading in this incident"
 	case slices.Contains(f.found.Contradicted, device.Method):
 		return device.Method + " reads Off while the node shows life"
+	case f.seen.Caught(device):
+		return device.Method + " has read Off while the node ran, which counts against it for five minutes"
 	case device.WhyTooWeak(f.policy.MinimumProof) != "":
 		return device.WhyTooWeak(f.policy.MinimumProof)
 	case f.attempts.failedRecently(device.Method):

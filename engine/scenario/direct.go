@@ -28,8 +28,10 @@ type direct struct {
 	watchedOthers int
 	// peersDueAt is when the Leases of the peers are read again.
 	peersDueAt time.Duration
-	devices    map[string]*device
-	drill      drillMemory
+	// checkAt is when the devices are checked next.
+	checkAt time.Duration
+	devices map[string]*device
+	drill   drillMemory
 }
 
 // Direct starts the manager that works on the world directly.
@@ -55,6 +57,7 @@ func (m *direct) Notice() {
 	m.EndSessions()
 	m.startCommands()
 	m.runDrill()
+	m.checkDevices()
 }
 
 // Peek implements Manager.

@@ -84,6 +84,9 @@ func (m *direct) glance(isLive bool) (s evidence.Snapshot) {
 	m.readOwn(isLive)
 	s.Lease = m.leases.LeaseAt(h.Name, m.now())
 	s.Lease.Read, s.Lease.Missing = m.LeaseReadable(), m.LeaseReadable() && h.LeaseDeleted
+	if s.Lease.Read && !s.Lease.Missing {
+		s.Lease.StoredAt = world.Epoch.Add(h.Renewed)
+	}
 	if s.Host, s.Node.At = remembered.Identify(evidence.Host{Node: h.Name}), m.now(); !m.NodeReadable() {
 		return s
 	}

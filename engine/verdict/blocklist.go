@@ -37,8 +37,8 @@ func (in *input) removesMachineWithoutNode(a evidence.Attestation) bool {
 		return false
 	}
 	if in.OtherMachine() {
-		return in.missingForReplacement(a.FirstSeen) == ""
+		return in.missingForReplacement(a.Source(), a.FirstSeen) == ""
 	}
 	_, life := in.LifeSince(a.FirstSeen)
-	return in.Node.Missing && life == "" && in.SilentFor() >= in.policy.ConfirmAfter
+	return in.Node.Missing && life == "" && in.ReportOf(a.Source()).OutlivedBy == "" && in.SilentFor() >= in.policy.ConfirmAfter
 }

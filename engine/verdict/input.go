@@ -27,6 +27,7 @@ type input struct {
 	failing         []string      // pods that fail their probes
 	readsOff        []string      // methods whose reading of Off is believed
 	contradicted    []string      // methods that read Off although the host has shown a sign of life since
+	caught          []string      // methods that read Off, and are known to have done so falsely
 	outdatedOff     []string      // methods that last read Off, before a sign of life, and have no later reading
 	proof           Proof
 	missingForProof string // why there is no proof yet

@@ -46,7 +46,7 @@ func (in *input) proveByProvider() {
 	silence := in.statements.confirmedSilenceSince(in.Snapshot, report.FirstSeen)
 	missing := in.missingForProviderReport(report)
 	if missing == "" {
-		missing = in.missingForStatement(report.FirstSeen, silence > 0)
+		missing = in.missingForStatement(providerSource, report.FirstSeen, silence > 0)
 	}
 	if missing == "" {
 		if in.statement, in.statedBy = evidence.ProofProviderGone, evidence.MethodProvider; in.Node.FencedTaint {
@@ -89,7 +89,7 @@ const kubernetesWaits = 7 * time.Minute
 func (in *input) missingWithoutSilentSource(report evidence.ProviderReport) string {
 	const late = "this manager has never heard the node, "
 	switch {
-	case !in.Cluster.ObserverCameLate:
+	case !in.Cluster.ObserverCameLate, in.ReportOf(silenceSource).OutlivedBy != "":
 		return "no source that answered before is silent now"
 	case !in.Cluster.ReachesOtherKubelet:
 		return late + "and reaches port 10250 of no other node either"
@@ -119,7 +119,7 @@ func providerReportsGone(in *input) (string, bool) {
 // replacedAtProvider reports whether the first machine is gone because another one has its name, in a pool whose names
 // are unique. The Node must have named the other machine for a while.
 func (in *input) replacedAtProvider() bool {
-	return in.policy.Trusts(in.Host) && in.Machine.Owner.UniqueNames && in.missingForReplacement(in.Node.MachineSince) == ""
+	return in.policy.Trusts(in.Host) && in.Machine.Owner.UniqueNames && in.missingForReplacement(in.Replacement(), in.Node.MachineSince) == ""
 }
 
 // machineGone reports whether a provider or a trusted device says that the machine does not exist any more, or has in this

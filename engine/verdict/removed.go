@@ -54,7 +54,7 @@ func (in *input) checkReplacement() {
 			missing = "it would end the incident for all apps, and one has a higher minimumProof"
 		}
 		if missing == "" {
-			missing = in.missingForReplacement(a.FirstSeen)
+			missing = in.missingForReplacement(a.Source(), a.FirstSeen)
 		}
 		if missing == "" {
 			in.replacedBy = "attestation " + a.Name
@@ -68,7 +68,8 @@ func (in *input) checkReplacement() {
 // machine lived and reached the API, its kubelet would write its own system UUID into the Node with its next status,
 // ten seconds later by default. So the Node must stay unchanged for as long as a lease lasts, and the statement must
 // be made after the change.
-func (in *input) missingForReplacement(stated evidence.Instant) string {
+func (in *input) missingForReplacement(by evidence.Source, stated evidence.Instant) string {
+	known := in.ReportOf(by)
 	to, spoke := in.AgentHeardSince(stated)
 	settled := max(Policy{}.leaseDuration(in.Lease), in.policy.ConfirmAfter)
 	switch {
@@ -78,8 +79,10 @@ func (in *input) missingForReplacement(stated evidence.Instant) string {
 		return "it was there before the Node named machine " + in.Node.SystemUUID + ": create another"
 	case spoke:
 		return "the agent of the first machine has answered " + to + " since"
+	case known.OutlivedBy != "":
+		return known.OutlivedBy + " showed life since"
 	case in.At.Sub(in.Node.MachineSince) < settled:
 		return "it counts when the Node has named machine " + in.Node.SystemUUID + " for " + formatDuration(settled)
 	}
-	return in.whyNotOff(stated)
+	return in.whyNotOff(stated, known)
 }

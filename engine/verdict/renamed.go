@@ -4,6 +4,7 @@
 package verdict
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -50,19 +51,23 @@ func (in *input) attestedSilence(a evidence.Attestation) (silence time.Duration,
 	switch {
 	case a.ReturnedAs != twin.Node:
 		return 0, "returnedAs must name a Node that has this machine's system UUID and another boot, has registered since this node's last report, and reports now"
+	case in.Lease.RenewedSince(a):
+		return 0, "Lease showed life since"
 	case twin.HasAddress:
-		return in.silenceBehind(twin, a.FirstSeen)
+		return in.silenceBehind(twin, a)
 	}
 	silence = in.statements.confirmedSilenceSince(in.Snapshot, a.FirstSeen)
-	return silence, in.missingForStatement(a.FirstSeen, silence > 0)
+	return silence, in.missingForStatement(a.Source(), a.FirstSeen, silence > 0)
 }
 
 // silenceBehind is for a twin at the host's address. It explains that the port answers and that the device reads On, and no
 // other sign of life.
-func (in *input) silenceBehind(twin evidence.Twin, stated evidence.Instant) (silence time.Duration, missing string) {
+func (in *input) silenceBehind(twin evidence.Twin, a evidence.Attestation) (silence time.Duration, missing string) {
+	stated := a.FirstSeen
 	old := in.WithoutAnswersOf(twin)
 	old.Cluster.ObservedFor = old.Cluster.ConnectedFor // many hosts are late if many were renamed
 	_, life := old.LifeSince(stated)
+	life = cmp.Or(life, old.ReportOf(a.Source()).OutlivedBy)
 	switch {
 	case !in.Journal.Open() || !in.Listed:
 		return 0, "the incident or the pods of the node cannot be read"

@@ -123,6 +123,8 @@ type Result struct {
 	// Untrusted names the methods that must not be trusted again in this incident. Either their reading was
 	// contradicted, or a refuted proof was based on them.
 	Untrusted []string
+	// Reports are what the journal has to keep for the next leader.
+	Reports []evidence.LossReport
 }
 
 // Rule returns the name of the rule that gave the class.
@@ -303,7 +305,7 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 	found.Twin = cmp.Or(in.returnedAs, in.likelyReturn())
 	found.ReturnAttested = in.returnedAs.Node != ""
 	found.ProofRefuted = found.hasFinding("ProofRefuted")
-	found.Untrusted = in.untrustedMethods(found.ProofRefuted)
+	found.Untrusted, found.Reports = in.untrustedMethods(found.ProofRefuted), in.reports()
 	found.BootEnded = len(in.Storage.Bans) > 0 && in.bootEnded(found.ProofRefuted)
 	return found
 }
@@ -314,7 +316,7 @@ func (in *input) untrustedMethods(refuted bool) []string {
 	if !in.Journal.Open() {
 		return nil
 	}
-	out := slices.Clone(in.contradicted)
+	out := slices.Concat(in.contradicted, in.caught)
 	if refuted && in.Journal.Proof.IsStatement() {
 		out = append(out, in.Journal.DevicelessProof())
 	}

@@ -65,7 +65,7 @@ const maxProfile = 1536<<10 - 96<<10
 // RoomForReadiness returns the bytes that a profile has left for status.readiness and status.otherMethods.
 func RoomForReadiness(p *v1alpha1.FencingProfile) int {
 	rest := *p
-	rest.ManagedFields, rest.Status = nil, v1alpha1.FencingProfileStatus{Verified: p.Status.Verified, Refuted: p.Status.Refuted}
+	rest.ManagedFields, rest.Status = nil, v1alpha1.FencingProfileStatus{Verified: p.Status.Verified, Refuted: p.Status.Refuted, Contradicted: p.Status.Contradicted}
 	return maxProfile - admission.JSONSize(&rest)
 }
 

@@ -37,8 +37,8 @@ func (l *look) gatherAttestations(ctx context.Context) {
 		}
 		first := l.Memory.Attestations.Since(memory.UID(a.UID), l.Clock.Instant())
 		override := ptr.Deref(a.Spec.Override, v1alpha1.AttestationOverride{})
-		l.Seen.Attestations = append(l.Seen.Attestations, evidence.Attestation{Name: a.Name, BootID: a.Spec.BootID,
-			ConfirmsOff: a.Spec.ConfirmsOff, MachineRemoved: a.Spec.MachineRemoved, ReturnedAs: a.Spec.ReturnedAs, At: at,
+		l.Seen.Attestations = append(l.Seen.Attestations, evidence.Attestation{Name: a.Name, UID: string(a.UID), BootID: a.Spec.BootID,
+			ConfirmsOff: a.Spec.ConfirmsOff, MachineRemoved: a.Spec.MachineRemoved, ReturnedAs: a.Spec.ReturnedAs, At: at, Created: a.CreationTimestamp.Time,
 			Overrides: override.Incident, OverrideChecked: override.Incident != "" && admission.CheckedOverride(l.configStatus, a.CreationTimestamp.Time),
 			FirstSeen: first, Valid: !inventory.AttestationExpired(a, l.Clock.Now(), l.Clock.Instant().Sub(first))})
 	}

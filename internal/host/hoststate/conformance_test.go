@@ -75,9 +75,9 @@ func TestGatherMatchesSimulation(t *testing.T) {
 // sameSnapshot lets times differ by one period of the application's probe.
 var sameSnapshot = cmp.Options{
 	cmpopts.EquateEmpty(),
-	cmpopts.IgnoreFields(evidence.Cluster{}, "OwnHostNotBefore"), // this manager runs on no Node
-	cmpopts.IgnoreFields(evidence.Lease{}, "RenewedAt"),          // the two worlds have different calendars
-	cmpopts.IgnoreFields(evidence.Writer{}, "Running"),           // this test's pod has no statuses of containers
+	cmpopts.IgnoreFields(evidence.Cluster{}, "OwnHostNotBefore"),    // this manager runs on no Node
+	cmpopts.IgnoreFields(evidence.Lease{}, "RenewedAt", "StoredAt"), // the two worlds have different calendars
+	cmpopts.IgnoreFields(evidence.Writer{}, "Running"),              // this test's pod has no statuses of containers
 	cmp.Comparer(func(a, b time.Duration) bool { return (a - b).Abs() <= 2*time.Second }),
 	cmp.Comparer(func(a, b evidence.Instant) bool { return a.Sub(b).Abs() <= 2*time.Second }),
 }

@@ -4,6 +4,7 @@
 package hoststate
 
 import (
+	"bytes"
 	"context"
 	"sync"
 	"time"
@@ -27,6 +28,7 @@ func (l *look) gatherLease(ctx context.Context) {
 		l.readAllLeases(ctx)
 	}
 	l.Seen.Lease = l.Leases.Lease(l.Seen.Host.Node, own.Read, own.Missing)
+	l.Seen.Lease.StoredAt = own.StoredAt
 }
 
 // readLease reads and observes a host's Lease. Only an API server's own answer shows that the Lease is missing.
@@ -42,7 +44,13 @@ func (l *look) readLease(ctx context.Context, host string) evidence.Lease {
 	if err != nil && !missing {
 		logf.FromContext(ctx).Info("Cannot read the kubelet's Lease", "because", err.Error())
 	}
-	return l.Leases.Lease(host, err == nil || missing, missing)
+	seen := l.Leases.Lease(host, err == nil || missing, missing)
+	for _, write := range lease.ManagedFields {
+		if write.Time != nil && write.FieldsV1 != nil && bytes.Contains(write.FieldsV1.GetRawBytes(), []byte(`"f:renewTime"`)) {
+			seen.StoredAt = write.Time.Time
+		}
+	}
+	return seen
 }
 
 // gatherAgentLease reads the Lease of the host's own agent, which shows whether the host reaches the API. From time to

@@ -101,13 +101,17 @@ func (c *cloud) deviceOf(n *corev1.Node) Device {
 // check writes the profile's status, and returns that of host a.
 func (c *cloud) check() v1alpha1.HostReadiness {
 	c.source.Step(time.Minute)
-	var all []v1alpha1.HostReadiness
+	var status v1alpha1.FencingProfileStatus
 	for _, n := range []*corev1.Node{c.a, c.b} {
-		h, _ := c.devices.Readiness(c.t.Context(), c.deviceOf(n), Check{Every: time.Minute, HostReady: true, RenewedAfter: c.devices.Clock.Instant()})
-		all = append(all, h)
+		now, dev := c.devices.Clock.Instant(), c.deviceOf(n)
+		check := Check{Every: time.Minute, HostReady: true, Lease: evidence.Lease{Moved: true, NotBefore: now, At: now}}
+		h, _ := c.devices.Readiness(c.t.Context(), dev, check)
+		if status.Readiness = append(status.Readiness, h); c.devices.Contradicted(dev, check) != nil {
+			status.Contradicted = append(status.Contradicted, *c.devices.Contradicted(dev, check))
+		}
 	}
-	c.profile.Status.Readiness = all
-	return all[0]
+	c.profile.Status = status
+	return status.Readiness[0]
 }
 
 // read returns what an incident of host a reads.
@@ -118,7 +122,7 @@ func (c *cloud) read() evidence.Power {
 
 // proves reports whether a reading can be used for a proof.
 func proves(p evidence.Power) bool {
-	return p.State.OffOrGone() && p.Identity == evidence.IdentityMatches
+	return p.State.OffOrGone() && p.Identity == evidence.IdentityMatches && !p.FalseOff.Stands
 }
 
 func TestAPlatformNeedsNoListOfHosts(t *testing.T) {
@@ -262,4 +266,40 @@ func TestNoDrillDestroysAMachine(t *testing.T) {
 	if dev := c.devices.ForDrill(t.Context(), c.profile, c.a, HostOf(c.a))[0]; !errors.Is(dev.Err, fencing.ErrUnsupported) || c.deviceOf(c.a).Err != nil {
 		t.Errorf("a drill gets %v, and an incident %v", dev.Err, c.deviceOf(c.a).Err)
 	}
+}
+
+// TestOnlyTheMachineThatRanProves: a copy of a VM has the host's UUID, and the platform no longer lists the original.
+func TestOnlyTheMachineThatRanProves(t *testing.T) {
+	for name, k := range map[string]struct{ ran, stopped string }{
+		"the same VM": {"VM 100", "VM 100"}, "a copy": {"VM 100", "VM 200"}, "no VM was seen to run": {"", "VM 200"},
+	} {
+		c := newHypervisor(t)
+		if k.ran != "" {
+			c.machines[uuidA] = fencing.Reading{Power: fencing.PowerOn, Account: k.ran}
+			c.check()
+		}
+		c.machines[uuidA] = fencing.Reading{Power: fencing.PowerOff, Account: k.stopped}
+		if p := c.restart().read(); proves(p) != (k.ran == k.stopped) {
+			t.Errorf("%s: the next leader reads %s, and it is a proof: %t", name, p.State, proves(p))
+		}
+	}
+}
+
+func TestNoMachineProvesAfterSeveralHadTheUUID(t *testing.T) {
+	c := newHypervisor(t)
+	c.machines[uuidA] = fencing.Reading{Power: fencing.PowerOn, Account: "VM 100"}
+	c.check()
+	c.devices.store(c.deviceOf(c.a), answer{err: fencing.ErrIdentity})
+	c.machines[uuidA] = fencing.Reading{Power: fencing.PowerOff, Account: "VM 100"}
+	c.check()
+	if p := c.restart().read(); proves(p) {
+		t.Errorf("the next leader reads %+v", p)
+	}
+}
+
+// newHypervisor returns a platform that knows a machine by the host's UUID.
+func newHypervisor(t *testing.T) *cloud {
+	c := newCloud(t)
+	c.a.Spec.ProviderID, c.hides = "cloud://"+uuidA, true
+	return c.restart()
 }

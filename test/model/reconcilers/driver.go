@@ -41,9 +41,9 @@ func (d driver) identity(t fencing.Target) string {
 	return when(d.device.Identity == evidence.IdentityMatches, t.Identity)
 }
 
-// session returns when a session that begins now is over. In a drill, devices take no time.
+// session returns when a session that begins now is over. In a drill and in a check, devices take no time.
 func (d driver) session(ctx context.Context, awaited bool) {
-	if isOf(ctx, drillController) {
+	if isOf(ctx, drillController) || isOf(ctx, regularCheck) {
 		return
 	}
 	over := make(chan struct{})

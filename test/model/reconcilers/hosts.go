@@ -174,6 +174,7 @@ func (s *store) addressOfTwin() []corev1.NodeAddress {
 func (s *store) putKubeletLease(host string, renewed time.Duration) {
 	put(s, &coordinationv1.Lease{}, corev1.NamespaceNodeLease+"/"+host, func(l *coordinationv1.Lease) {
 		l.Spec.RenewTime, l.Spec.LeaseDurationSeconds = &metav1.MicroTime{Time: at(renewed).Time}, ptr.To(seconds(world.LeaseDuration))
+		l.ManagedFields = []metav1.ManagedFieldsEntry{{Time: new(at(renewed)), FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:renewTime":{}}}`)}}
 	})
 }
 
