@@ -220,10 +220,6 @@ func (l AgentLease) ResetCertainAfter() time.Duration {
 func (l AgentLease) UnchangedFor() time.Duration { return l.Asked.Sub(l.NotAfter) }
 
 const (
-	// AgentLeaseGrace is the longest time that a living agent needs to update its Lease after gossip has declared its
-	// host dead. The agent considers itself isolated after 1.1 s without any answer, checks four times a second, and
-	// needs the rest for one request. Gossip takes longer than that to declare a host dead.
-	AgentLeaseGrace = 2 * time.Second
 	// agentLeaseMargin is how late an update of such an agent may come.
 	agentLeaseMargin = time.Second
 	// PeerAnswerMaxAge is how old a peer's answer may be to count as current.
@@ -375,41 +371,6 @@ func (s *Snapshot) ReportedDeadSince() (since Instant, known bool) {
 // once that update is overdue.
 func (l AgentLease) NextDueIn(writeLag time.Duration) time.Duration {
 	return max(0, l.Interval+agentLeaseMargin+writeLag-l.Age+1)
-}
-
-// AgentLeaseOverdue reports whether the host's own agent would have updated its Lease by now if it lived and reached
-// the API. All of these must hold:
-//
-// Gossip at a majority of the peers has declared the host dead, and no peer has a sign of life. The agent of this boot
-// has answered a majority of the peers. Nobody has heard the host since, so it is not only the agent that died. The
-// agent of this boot could write its Lease, and reached the API when it was last heard. The Lease was read long enough
-// after gossip declared the host dead, and the next update is overdue, also if a slow API server delays it.
-func (s *Snapshot) AgentLeaseOverdue() bool {
-	in, counts := s.AgentLeaseOverdueIn()
-	return counts && in == 0
-}
-
-// AgentLeaseOverdueIn is how long the agent may still live without an update of its Lease. counts is false if a missing
-// update would prove nothing.
-func (s *Snapshot) AgentLeaseOverdueIn() (in time.Duration, counts bool) {
-	since, known := s.ReportedDeadSince()
-	l := s.AgentLease
-	due := max(AgentLeaseGrace-l.Asked.Sub(since), l.Interval+agentLeaseMargin-l.Age+1)
-	return max(0, due+s.WriteLag), known && s.deadToPeersSince(since) && s.agentCouldWrite()
-}
-
-// deadToPeersSince reports whether most peers used to hear the host's agent, now report the host dead, and nobody has heard it since.
-func (s *Snapshot) deadToPeersSince(since Instant) bool {
-	return s.PeersReportDead() && s.isMajority(s.peersReachedByAgent()) && s.LastLife() <= since
-}
-
-// agentCouldWrite reports whether the agent of this boot has a Lease, and reached the API when it was last heard.
-func (s *Snapshot) agentCouldWrite() bool {
-	lease := s.AgentLease
-	report := s.AgentReports.OwnReport
-	hasLease := lease.Read && !lease.Missing && s.IsThisBoot(lease.BootID)
-	reachedAPI := report.Heard && s.IsThisBoot(report.BootID) && report.API == HealthAlive
-	return hasLease && reachedAPI
 }
 
 // peersReachedByAgent is the number of answering peers that the agent of this boot has answered.

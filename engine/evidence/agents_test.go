@@ -228,66 +228,6 @@ func TestPeerLife(t *testing.T) {
 	}
 }
 
-// silentAgentHost is a host that was lost a while ago, with everything that makes its agent's silence count.
-func silentAgentHost() Snapshot {
-	s := deadHost()
-	s.Cluster.ObservedFor = time.Minute
-	for i := range s.AgentReports.Peers {
-		v := &s.AgentReports.Peers[i]
-		v.StateFor, v.Agent, v.AgentBoot = 2*time.Second, signAt(6*time.Second), "b1"
-	}
-	s.AgentLease = AgentLease{Read: true, At: now, Asked: now, BootID: "b1", Interval: time.Second, Age: time.Minute}
-	s.AgentReports.OwnReport = Report{LifeSign: signAt(6 * time.Second), BootID: "b1", API: HealthAlive}
-	return s
-}
-
-func TestAgentLeaseOverdue(t *testing.T) {
-	if !new(silentAgentHost()).AgentLeaseOverdue() {
-		t.Fatal("the Lease is not overdue although every condition holds")
-	}
-	for name, c := range map[string]struct {
-		say  func(*Snapshot)
-		want bool
-	}{
-		"gossip declared it dead a moment ago": {func(s *Snapshot) { s.AgentReports.Peers[1].StateFor = 1999 * time.Millisecond }, false},
-		"no majority reports it dead": {func(s *Snapshot) {
-			s.AgentReports.Peers[0].State, s.AgentReports.Peers[1].State = GossipUnread, GossipUnread
-		}, false},
-		"one peer has a sign of life": {func(s *Snapshot) { s.AgentReports.Peers[2].State = GossipSuspect }, false},
-		"its port answered after that": {func(s *Snapshot) {
-			s.Port = Port{ProbeHistory: ProbeHistory{HasAnswer: true, LastAnswer: ago(time.Second)}}
-		}, false},
-		"its application answered after that": {func(s *Snapshot) { s.Apps[0].HasAnswer, s.Apps[0].LastAnswer = true, ago(1900*time.Millisecond) }, false},
-		"its application answered before":     {func(s *Snapshot) { s.Apps[0].HasAnswer, s.Apps[0].LastAnswer = true, ago(4*time.Second) }, true},
-		"its kubelet renewed after that":      {func(s *Snapshot) { s.Lease = Lease{Read: true, Moved: true, At: now, Age: time.Second} }, false},
-		"the observer has just started":       {func(s *Snapshot) { s.Cluster.ObservedFor = time.Second }, false},
-		"its agent never answered two of three": {func(s *Snapshot) {
-			s.AgentReports.Peers[0].Agent, s.AgentReports.Peers[2].Agent = LifeSign{}, LifeSign{}
-		}, false},
-		"its agent never answered one of three":                {func(s *Snapshot) { s.AgentReports.Peers[0].Agent = LifeSign{} }, true},
-		"its agent answered two of three in another boot only": {func(s *Snapshot) { s.AgentReports.Peers[0].AgentBoot, s.AgentReports.Peers[1].AgentBoot = "b0", "b0" }, false},
-		"the Lease was not read":                               {func(s *Snapshot) { s.AgentLease.Read = false }, false},
-		"there is no Lease":                                    {func(s *Snapshot) { s.AgentLease.Missing = true }, false},
-		"the Lease is of another boot":                         {func(s *Snapshot) { s.AgentLease.BootID = "b0" }, false},
-		"the boot is not known":                                {func(s *Snapshot) { s.AgentLease.BootID, s.Host.BootID = "", "" }, false},
-		"the Lease was read too early":                         {func(s *Snapshot) { s.AgentLease.Asked = ago(time.Millisecond) }, false},
-		"the next update may be on its way":                    {func(s *Snapshot) { s.AgentLease.Age = 2 * time.Second }, false},
-		"the next update is due in a minute":                   {func(s *Snapshot) { s.AgentLease.Interval = time.Minute }, false},
-		"the agent did not reach the API when last heard":      {func(s *Snapshot) { s.AgentReports.OwnReport.API = HealthDead }, false},
-		"it is not known whether the agent reached the API":    {func(s *Snapshot) { s.AgentReports.OwnReport.API = HealthUnread }, false},
-		"the agent of another boot reached the API":            {func(s *Snapshot) { s.AgentReports.OwnReport.BootID = "b0" }, false},
-		"the agent's report was never received":                {func(s *Snapshot) { s.AgentReports.OwnReport = Report{BootID: "b1", API: HealthAlive} }, false},
-		"no peer is expected":                                  {func(s *Snapshot) { s.AgentReports.Expected = 0 }, false},
-		"no agents are configured":                             {func(s *Snapshot) { s.AgentReports.Enabled = false }, false},
-	} {
-		s := silentAgentHost()
-		c.say(&s)
-		if got := s.AgentLeaseOverdue(); got != c.want {
-			t.Errorf("%s: %v", name, got)
-		}
-	}
-}
-
 func TestLifeSinceFromAgentLease(t *testing.T) {
 	for name, c := range map[string]struct {
 		say            func(*Snapshot)

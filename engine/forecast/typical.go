@@ -13,9 +13,8 @@ import (
 // What the parts of a failover usually take. They come from docs/results, and make test-setup compares their sum with a failover
 // on each kind of cluster.
 const (
-	// usuallyProvenOff is the time until a loss of power is proven, and usuallyProvenOffWithAgents that with witness agents.
-	usuallyProvenOff           = 7 * time.Second
-	usuallyProvenOffWithAgents = 4 * time.Second
+	// usuallyProvenOff is the time until a loss of power is proven.
+	usuallyProvenOff = 7 * time.Second
 	// usuallySwitchedOff is the time from the decision to fence until the proof. That is 1 s with a BMC that answers at once, and
 	// 20 s with one that is slow and limits its sessions. Nothing tells beforehand which it is, so this lies between them.
 	usuallySwitchedOff = 9 * time.Second
@@ -30,9 +29,9 @@ const (
 // Typical returns how long it usually takes until a pod begins to start on another host, if a fence method moves it. The sum of
 // a result's terms is a limit instead, in which every timeout is used up.
 func (h Host) Typical(death Death, p Pod, withAgents bool) time.Duration {
-	proven, silent := usuallyProvenOffWithAgents, h.Policy.ConfirmAfter
-	if !withAgents || h.Policy.AwaitLease {
-		proven, silent = usuallyProvenOff, max(silent, h.Policy.LeaseLateIn(evidence.Lease{Read: true, Duration: leaseDuration}))
+	proven, silent := usuallyProvenOff, h.Policy.ConfirmAfter
+	if !withAgents {
+		silent = max(silent, h.Policy.LeaseLateIn(evidence.Lease{Read: true, Duration: leaseDuration}))
 	}
 	if death != PowerLoss || h.OnlyDetaches() {
 		proven = silent + usuallySwitchedOff

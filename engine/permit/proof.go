@@ -158,11 +158,10 @@ func mayCoverSame(a, b evidence.Power) bool {
 // Lease after a quarter of the Lease's duration, and gets another thirty-second for the request.
 func (c Case) hadChanceToContradict(device evidence.Power) error {
 	kubeletOverdue := c.Lease.Missing || c.Lease.Age > ownDuration(c.Lease)*9/32+c.Lease.Lag
-	agentOverdue := c.Settings.AgentLeaseIsEnough && c.AgentLeaseOverdue()
 	portSilentSinceOff := c.PortSilent() && c.Port.Asked >= device.OffSince
 	return all(
 		need(c.leaseLate() || portSilentSinceOff, "the kubelet's port was not probed since the reading"),
-		need(kubeletOverdue || agentOverdue, "the node's next Lease renewal is not due yet"),
+		need(kubeletOverdue, "the node's next Lease renewal is not due yet"),
 		need(!device.Covers("") || !c.agentMayBeWriting(device), "the node's witness agent may have written its Lease after the reading"),
 		need(!device.Covers("") || !c.isolatedAgentMayPause(), "the next write of the node's isolated witness agent is not due yet"),
 		c.noWitnessHears(),

@@ -29,10 +29,9 @@ func (d *Decision) Case() permit.Case {
 			WithoutApproval: !p.ManualApproval,
 			BudgetLeft:      d.Budget.Used < d.Budget.Max,
 		},
-		TrustedProviders:   p.TrustedProviders,
-		MinNodeAge:         p.MinNodeAge,
-		LeaseDuration:      p.StaleAfter,
-		AgentLeaseIsEnough: !p.AwaitLease,
+		TrustedProviders: p.TrustedProviders,
+		MinNodeAge:       p.MinNodeAge,
+		LeaseDuration:    p.StaleAfter,
 	}
 	least := &settings.Least
 	for name, own := range p.Apps {

@@ -68,9 +68,6 @@ type Policy struct {
 	limits Limits
 	// StaleAfter replaces the lease's own duration when lateness is measured. Zero keeps that duration.
 	StaleAfter time.Duration
-	// AwaitLease makes a proof wait for the kubelet's lease even if the host's own agent would have reported earlier
-	// ([evidence.Snapshot.AgentLeaseOverdue]).
-	AwaitLease bool
 	// BlindPercent is the percentage of hosts with a late lease from which the observer doubts its own view. It takes
 	// at least two hosts.
 	BlindPercent int

@@ -234,25 +234,23 @@ func lost() (evidence.Snapshot, verdict.Policy) {
 		StateFor: 2500 * time.Millisecond, AgentBoot: "b1", Agent: evidence.LifeSign{Heard: true, NotBefore: ago(5 * time.Second), NotAfter: ago(5 * time.Second)}}}}
 	s.AgentReports.OwnReport = evidence.Report{LifeSign: s.AgentReports.Peers[0].Agent, BootID: "b1", API: evidence.HealthAlive}
 	s.AgentLease = evidence.AgentLease{Read: true, At: s.At, Asked: s.At, BootID: "b1", Interval: time.Second, Age: time.Minute}
+	s.Lease.Age = 12 * time.Second
 	return s, p
 }
 
-// TestDecideAgentLeaseOverdue: an overdue update shortens the wait for the kubelet's lease unless AwaitLease is set. It
-// replaces no other part of the proof. See docs/adr/0009-an-isolated-agent-speaks-through-the-api.md.
-func TestDecideAgentLeaseOverdue(t *testing.T) {
+// TestDecideProofWithAgents: the silence of the agent replaces no part of the proof.
+func TestDecideProofWithAgents(t *testing.T) {
 	s, p := lost()
 	if found := verdict.Decide(s, p); found.Class != verdict.Lost || !found.Proof.Fresh {
 		t.Fatalf("got %s by %s: %s", found.Class, found.Rule(), found.MissingForProof)
 	}
 	for missing, take := range map[string]func(*evidence.Snapshot, *verdict.Policy){
-		"could still be renewed":               func(s *evidence.Snapshot, _ *verdict.Policy) { s.AgentLease.Read = false },
-		"could still be renewed (asked for)":   func(_ *evidence.Snapshot, p *verdict.Policy) { p.AwaitLease = true },
+		"could still be renewed":               func(s *evidence.Snapshot, _ *verdict.Policy) { s.Lease.Age = 6 * time.Second },
 		"the Node or its Lease cannot be read": func(s *evidence.Snapshot, _ *verdict.Policy) { s.Lease.Read = false },
 		"not failed to answer yet":             func(s *evidence.Snapshot, _ *verdict.Policy) { s.Port.Asked = 0 },
 		"showed life a moment ago (quiet)": func(s *evidence.Snapshot, _ *verdict.Policy) {
 			s.AgentReports.Peers[0].Agent.NotBefore, s.Power[0].OffSince = s.At-evidence.Instant(2900*time.Millisecond), s.At-evidence.Instant(2*time.Second)
 		},
-		"could still be renewed (not known whether the agent reached the API)": func(s *evidence.Snapshot, _ *verdict.Policy) { s.AgentReports.OwnReport.API = evidence.HealthUnread },
 		"was not commanded": func(s *evidence.Snapshot, _ *verdict.Policy) { s.Journal.Attempts = nil },
 		"Agent by its Lease showed life since": func(s *evidence.Snapshot, _ *verdict.Policy) {
 			s.AgentLease.Moved, s.AgentLease.NotBefore = true, s.At-evidence.Instant(time.Second)
@@ -273,13 +271,8 @@ func TestDecideProvableIn(t *testing.T) {
 		take func(*evidence.Snapshot, *verdict.Policy)
 		want time.Duration
 	}{
-		"the proof is complete": {func(*evidence.Snapshot, *verdict.Policy) {}, 0},
-		"the agent may still update its Lease": {func(s *evidence.Snapshot, _ *verdict.Policy) {
-			s.AgentReports.Peers[0].StateFor = 1400 * time.Millisecond
-		}, 600 * time.Millisecond},
-		"the next update may still come":        {func(s *evidence.Snapshot, _ *verdict.Policy) { s.AgentLease.Age = 1700 * time.Millisecond }, 300 * time.Millisecond},
-		"the kubelet may still renew its lease": {func(s *evidence.Snapshot, _ *verdict.Policy) { s.AgentLease.Read = false }, 5250 * time.Millisecond},
-		"AwaitLease is set":                     {func(_ *evidence.Snapshot, p *verdict.Policy) { p.AwaitLease = true }, 5250 * time.Millisecond},
+		"the proof is complete":                 {func(*evidence.Snapshot, *verdict.Policy) {}, 0},
+		"the kubelet may still renew its lease": {func(s *evidence.Snapshot, _ *verdict.Policy) { s.Lease.Age = 6 * time.Second }, 5250 * time.Millisecond},
 		"it showed life a moment ago": {func(s *evidence.Snapshot, _ *verdict.Policy) {
 			s.AgentReports.Peers[0].Agent.NotBefore, s.Power[0].OffSince = s.At-evidence.Instant(2900*time.Millisecond), s.At-evidence.Instant(2*time.Second)
 		}, 100 * time.Millisecond},
