@@ -5,7 +5,6 @@ package forecast
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
@@ -97,8 +96,7 @@ var (
 )
 
 func (h Host) providerIsOneOf(schemes []string) bool {
-	scheme, _, _ := strings.Cut(h.ProviderID, ":")
-	return slices.Contains(schemes, strings.ToLower(scheme))
+	return slices.Contains(schemes, evidence.Host{ProviderID: h.ProviderID}.Provider())
 }
 
 func (h Host) inCloud() bool { return h.providerIsOneOf(clouds) }

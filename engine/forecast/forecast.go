@@ -409,8 +409,10 @@ func (h Host) withoutMethod(p Pod) Result {
 	}
 	r := held(cmp.Or(o.Reason, string(plan.BlockNoMethod)), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the node"))
 	r.Neighbours = o.Neighbours
-	if h.Policy.Trusts(evidence.Host{ProviderID: h.ProviderID}) {
+	if host := (evidence.Host{ProviderID: h.ProviderID}); h.Policy.Trusts(host) {
 		r.Message += ". " + MovesOnceGone
+	} else if host.Provider() == "hrobot" {
+		r.Message += ". The provider's report is no proof for a dedicated server, so give it a fence device or a watchdog"
 	}
 	return r
 }

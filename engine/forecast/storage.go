@@ -71,7 +71,7 @@ var knownStorage = []Storage{
 }
 
 // byHypervisor matches the drivers whose volumes are disks of a virtual machine, so that its hypervisor has to detach them.
-var byHypervisor = named("csi.vsphere.vmware.com", "cinder.csi.openstack.org", "csi.proxmox.sinextra.dev", "csi.kubevirt.io",
+var byHypervisor = named("csi.vsphere.vmware.com", "cinder.csi.openstack.org", ProxmoxPlugin, "csi.kubevirt.io",
 	"driver.harvesterhci.io", "csi.ovirt.org")
 
 // StorageOf returns what is known of a CSI driver. That is the zero value for one that is not known.
@@ -83,3 +83,6 @@ func StorageOf(driver string) Storage {
 	}
 	return Storage{}
 }
+
+// ProxmoxPlugin is the name of the Proxmox CSI plugin.
+const ProxmoxPlugin = "csi.proxmox.sinextra.dev"

@@ -65,13 +65,7 @@ func (p *planner) planStorage() {
 	p.planDaemons()
 	p.planLonghorn()
 	p.planPiraeus()
-	if slices.Contains(p.drivers, proxmoxPlugin) {
-		p.Expect = append(p.Expect, "Do not list "+proxmoxPlugin+" under detach.drivers of a FencingProfile. It can report a detach while the VM "+
-			"still has the disk, which gives two writers. Fence with the driver proxmox: "+manual("guides/vsphere-proxmox.md")+".")
-	}
 }
-
-const proxmoxPlugin = "csi.proxmox.sinextra.dev"
 
 // planAttachers believes a Lease only in a namespace that has an account with the rights of an attacher.
 func (p *planner) planAttachers() {
