@@ -36,7 +36,7 @@ func TestExamplesOfManual(t *testing.T) {
 	if err := yaml.UnmarshalStrict([]byte(profile), &p); err != nil {
 		t.Fatal(err)
 	}
-	devices := map[string]v1alpha1.DeviceMethod{"Proxmox  # username, password": *p.Spec.Levels[0].Methods[0].Device}
+	devices := map[string]v1alpha1.DeviceMethod{"libvirt  # username, identity_file, known_hosts": *p.Spec.Levels[0].Methods[0].Device}
 	for _, example := range strings.Split(others, "---\n") {
 		var d v1alpha1.DeviceMethod
 		if err := yaml.UnmarshalStrict([]byte(example), &d); err != nil {
@@ -44,8 +44,8 @@ func TestExamplesOfManual(t *testing.T) {
 		}
 		devices[strings.TrimPrefix(example, "# ")] = d
 	}
-	if len(devices) != 5 {
-		t.Errorf("the page has examples for %d platforms, want 5", len(devices))
+	if len(devices) != 3 {
+		t.Errorf("the page has examples for %d platforms, want 3", len(devices))
 	}
 	for example, d := range devices {
 		if err := checkExample(t, example, d); err != nil {

@@ -488,7 +488,7 @@ func apiServer(t *testing.T) string {
 
 func TestDeadConnectionIsNoticed(t *testing.T) {
 	p := newProxy(t, apiServer(t))
-	startReplica(t, "alone", kubeconfig(t, "https://"+p.listener.Addr().String()))
+	startReplica(t, "alone", kubeconfig(t, "https://"+p.listener.Addr().String()), "--leader-elect=false")
 	await(t, "the manager to reconcile an app", time.Minute, appSeen(create(t, "before")))
 	p.freeze()
 	after := create(t, "after")
