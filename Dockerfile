@@ -35,6 +35,8 @@ RUN sed -i 's/my_instance = get_instance_id(options)$/& if "--skip-race-check" n
  && grep -q 'get_instance_id(options) if' /usr/sbin/fence_aws
 # ssh does not start for a user without a name. /tmp is the only place where the container can write.
 RUN groupadd --gid 65532 holdfast && useradd --key UID_MAX=65532 --uid 65532 --gid 65532 --home-dir /tmp --no-create-home holdfast
+# Agents answer "yes" to an unknown host key. The variable names the file with the keys from the device's Secret.
+RUN printf '%s\n' 'StrictHostKeyChecking yes' 'UserKnownHostsFile ${KNOWN_HOSTS}' > /etc/ssh/ssh_config.d/holdfast.conf
 # All agents read this one file of certificate authorities. /fence-agents writes it, with the public and the private ones.
 RUN mv /etc/ssl/certs/ca-certificates.crt /etc/ssl/public.crt && cp /etc/ssl/public.crt /tmp/ca-certificates.crt \
  && ln -s /tmp/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt

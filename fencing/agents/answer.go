@@ -29,7 +29,7 @@ func (r Result) loginFailed() bool {
 func (r Result) failure(c Call) string {
 	words := cmp.Or(foreign.Text(r.Output+"\n"+r.Errors), "nothing")
 	if r.loginFailed() {
-		words += " (check the address, the Secret, and that the device's certificate or SSH host key is trusted: docs/guides/fence-agents.md)"
+		words += " (check the address and the Secret, that the device's certificate is trusted, and for SSH that the Secret's key known_hosts has its present host key: docs/guides/fence-agents.md)"
 	}
 	return fmt.Sprintf("%s %s ended with exit code %d and said: %s", c.Agent, c.Action, r.Exit, words)
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing/agents"
 )
 
+// knownHosts is the key of a Secret that has SSH host keys. It is no parameter: the image's configuration of ssh names its file.
+const knownHosts = "known_hosts"
+
 // input returns what the agent reads on standard input. Files from the Secret are written to dir, which only this call
 // uses.
 func input(m metadata, action string, public, secret map[string]string, dir string) (string, error) {
@@ -30,13 +33,15 @@ func input(m metadata, action string, public, secret map[string]string, dir stri
 	}
 	for _, name := range slices.Sorted(maps.Keys(secret)) {
 		value := secret[name]
-		if agents.IsFile(name) && m.knows(name) {
+		if name == knownHosts || agents.IsFile(name) && m.knows(name) {
 			file := filepath.Join(dir, name)
 			text := strings.ReplaceAll(value, "\r\n", "\n") + "\n" // ssh takes no key with other line ends, or without the last one
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				return "", fmt.Errorf("%w: write %s from the Secret: %w", fencing.ErrUnreachable, name, err)
 			}
-			value = file
+			if value = file; name == knownHosts {
+				continue
+			}
 		}
 		if err := m.check(name, value); err != nil {
 			return "", fmt.Errorf("%w: key %s: %w", fencing.ErrSecretMalformed, name, err)

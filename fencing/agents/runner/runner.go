@@ -16,6 +16,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -71,7 +72,7 @@ func (r *Runner) Run(ctx context.Context, c agents.Call) (agents.Result, error) 
 	}
 	hidden := valuesToHide(secret)
 	out, errs := &foreign.Tail{Most: maxOutput, Secrets: hidden}, &foreign.Tail{Most: maxOutput, Secrets: hidden}
-	err = r.start(ctx, c.Agent, nil, lines, out, errs)
+	err = r.start(ctx, c.Agent, nil, lines, out, errs, "KNOWN_HOSTS="+filepath.Join(dir, knownHosts))
 	if err := out.Err(); err != nil { // its last lines are not its answer; standard error only explains one
 		return agents.Result{Errors: errs.String()}, fmt.Errorf("read the output of %s: %w", c.Agent, err)
 	}
@@ -107,10 +108,10 @@ func (r *Runner) prepare(ctx context.Context, c agents.Call, dir string) (lines 
 }
 
 // start runs an agent until it ends or the context does, and then kills what it has left behind.
-func (r *Runner) start(ctx context.Context, agent string, args []string, input string, out, errs io.Writer) error {
+func (r *Runner) start(ctx context.Context, agent string, args []string, input string, out, errs io.Writer, variables ...string) error {
 	command := exec.CommandContext(ctx, r.Dir+"/"+agent, args...)
 	mark := newMark()
-	command.Env = append(environment(), mark)
+	command.Env = slices.Concat(environment(), variables, []string{mark})
 	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(input), out, errs
 	command.Dir = "/"
 	command.Cancel = func() error { return killMarked(mark) }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/fencing"
@@ -45,23 +46,28 @@ func playLibvirt(host *lab.Host) http.HandlerFunc {
 	}
 }
 
-// startHypervisor starts Debian's SSH server at the address of the host's BMC, and returns a key for root.
-func startHypervisor(t *testing.T, l *lab.Lab, host *lab.Host) (key string) {
+// startHypervisor starts Debian's SSH server at the address of the host's BMC, and returns a key for root and its line for known_hosts.
+func startHypervisor(t *testing.T, l *lab.Lab, host *lab.Host) (key, knownHost string) {
 	t.Helper()
 	keys, programs := t.TempDir(), t.TempDir()
 	c := container{image: hypervisor, network: l.NetNS("bmc"), mounts: map[string]string{"/run/keys": keys, "/usr/local/bin": programs, "/run/sshd": t.TempDir()}}
 	must(t, os.WriteFile(programs+"/virsh", []byte(virsh), 0o755))
-	must(t, run(c.command(limited(t), "sh", "-c", "cd /run/keys && ssh-keygen -q -t ed25519 -N '' -f key && cp key.pub authorized_keys")))
+	must(t, run(c.command(limited(t), "sh", "-c", "cd /run/keys && ssh-keygen -q -t ed25519 -N '' -f key && cp key.pub authorized_keys && ssh-keygen -q -t ed25519 -N '' -f host")))
 	serve(t, listen(t, c.network, "127.0.0.1:16509"), playLibvirt(host))
-	c.start(t, "/usr/sbin/sshd", "-D", "-e", "-o", "UsePAM=no", "-o", "PidFile=none", "-o", "AuthorizedKeysFile=/run/keys/authorized_keys", "-o", "ListenAddress="+host.BMCAddress())
+	c.start(t, "/usr/sbin/sshd", "-D", "-e", "-h", "/run/keys/host", "-o", "UsePAM=no", "-o", "PidFile=none", "-o", "AuthorizedKeysFile=/run/keys/authorized_keys", "-o", "ListenAddress="+host.BMCAddress())
 	must(t, await.Until(limited(t), "the SSH server", func() (bool, error) {
 		connection, err := l.Dialer("client")(t.Context(), "tcp", host.BMCAddress()+":22")
 		return err == nil && connection.Close() == nil, nil
 	}))
 	text, err := os.ReadFile(keys + "/key")
 	must(t, err)
-	return string(text)
+	public, err := os.ReadFile(keys + "/host.pub")
+	must(t, err)
+	return string(text), host.BMCAddress() + " " + string(public)
 }
+
+// otherHostKey is a valid key whose bytes are all zero.
+var otherHostKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + strings.Repeat("A", 43)
 
 func TestLabHostIsSwitchedOffAndOn(t *testing.T) {
 	l, err := lab.Up(t.Context(), lab.Options{Name: "fence-agents", Hosts: 1, Progress: t.Output()})
@@ -70,10 +76,20 @@ func TestLabHostIsSwitchedOffAndOn(t *testing.T) {
 	}
 	must(t, err)
 	host := l.Hosts()[0]
-	key := startHypervisor(t, l, host)
+	key, knownHost := startHypervisor(t, l, host)
 	p := startPod(t, l.NetNS("client"))
+	libvirt := options{"agent": "fence_virsh", "plug": host.Name()}
+	for name, secret := range map[string]options{"missing": {}, "changed": {"known_hosts": host.BMCAddress() + " " + otherHostKey}} {
+		t.Run("the host key is "+name, func(t *testing.T) {
+			secret["username"], secret["identity_file"] = "root", key
+			_, err := p.Isolate(limited(t), p.target(host.BMCAddress(), 0, libvirt, secret), permit)
+			if err == nil || !strings.Contains(err.Error(), "known_hosts") || !host.Powered() {
+				t.Fatalf("error %v, and the host has power: %v", err, host.Powered())
+			}
+		})
+	}
 	for _, device := range []fencing.Target{
-		p.target(host.BMCAddress(), 0, options{"agent": "fence_virsh", "plug": host.Name()}, options{"username": "root", "identity_file": key}),
+		p.target(host.BMCAddress(), 0, libvirt, options{"username": "root", "identity_file": key, "known_hosts": knownHost}),
 		p.target(host.BMCAddress(), 0, options{"agent": "fence_ipmilan", "lanplus": "1", "cipher": "3"}, options{"username": bmc.User, "password": bmc.Password(host.Name())}),
 	} {
 		t.Run(device.Options["agent"], func(t *testing.T) {
