@@ -56,9 +56,12 @@ type Renewal struct {
 	Shutdown wire.Shutdown
 }
 
-// Shutdown reports that a shutdown of the host begins or was cancelled. Written is closed once the API has taken it.
+// Shutdown reports that a shutdown or a sleep of the host begins, or that it goes on. Written is closed once the API has taken it.
 type Shutdown struct {
-	Down    bool
+	Down bool
+	// Sleeps is true if the host is suspended or hibernates instead, after Delay at most.
+	Sleeps  bool
+	Delay   time.Duration
 	Written chan struct{}
 }
 
@@ -141,7 +144,7 @@ func Run(ctx context.Context, c Config) {
 
 // setShutdown adds the state of the shutdown to all further renewals.
 func (k *renewer) setShutdown(s Shutdown) {
-	k.shutdown = wire.Shutdown{Announced: s.Down, CalledOff: !s.Down, BootID: k.BootID, At: k.Clock.Now()}
+	k.shutdown = wire.Shutdown{Announced: s.Down, Asleep: s.Sleeps, CalledOff: !s.Down && !s.Sleeps, BootID: k.BootID, At: k.Clock.Now().Add(s.Delay)}
 	k.unwritten = s.Written
 	outdate(k.open)
 }

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package logind learns of shutdowns of this host from systemd-logind, and delays them until they are announced in the
+// Package logind learns from systemd-logind that this host shuts down or sleeps, and delays that until it is announced in the
 // API: org.freedesktop.login1(5).
 package logind
 
@@ -39,13 +39,21 @@ const (
 // errNoLogind means that the host has no logind or no system bus. Its kubelet cannot learn of shutdowns either.
 var errNoLogind = errors.New("this host has no systemd-logind")
 
+// State is what logind prepares the host for. The zero value is nothing.
+type State struct {
+	Down bool
+	// Sleeps is true if the host is suspended or hibernates. logind waits for Delay at most before it does that.
+	Sleeps bool
+	Delay  time.Duration
+}
+
 // Config configures Listen.
 type Config struct {
 	// Socket is the socket of the system bus.
 	Socket string
-	// OnShutdown reports a shutdown, or with false that it was cancelled. It returns once the API has taken that, or
-	// with an error when ctx ends. It is not called again for the same state.
-	OnShutdown func(ctx context.Context, down bool) error
+	// OnChange reports a state that differs from the last one. It returns once the API has taken that, or with an error when
+	// ctx ends.
+	OnChange func(ctx context.Context, s State) error
 	// OnStatus is called with Alive if the agent is notified of shutdowns, Dead if the host has no logind, and Unread
 	// if that is unknown.
 	OnStatus func(wire.Health)
@@ -59,7 +67,7 @@ type Config struct {
 // listener remembers the last reported state between two connections.
 type listener struct {
 	Config
-	down       bool
+	state      State
 	lastReason string
 	// pause is the time to the next connection, if this one ends.
 	pause time.Duration
@@ -110,21 +118,26 @@ func (l *listener) listen(ctx context.Context) error {
 	defer conn.Close()
 	signals := make(chan *dbus.Signal, 16)
 	conn.Signal(signals)
-	down, err := subscribe(ctx, conn)
+	if err := subscribe(ctx, conn); err != nil {
+		return err
+	}
+	state, err := readState(ctx, conn)
 	if err != nil {
 		return err
 	}
-	l.reportChange(ctx, down)
+	l.reportChange(ctx, state)
 	for {
-		lock, err := inhibit(ctx, conn, down)
+		lock, err := inhibit(ctx, conn, state)
 		if err != nil {
 			return err
 		}
 		l.OnStatus(wire.Alive)
 		l.lastReason, l.pause = "", firstRetryDelay
-		down, err = nextSignal(signals)
+		if state, err = nextSignal(signals); err == nil && state.Sleeps {
+			state.Delay = readDelay(ctx, conn)
+		}
 		if err == nil {
-			l.reportChange(ctx, down)
+			l.reportChange(ctx, state)
 		}
 		lock.release()
 		if err != nil {
@@ -133,30 +146,28 @@ func (l *listener) listen(ctx context.Context) error {
 	}
 }
 
-// nextSignal waits for PrepareForShutdown(down).
-func nextSignal(signals <-chan *dbus.Signal) (down bool, err error) {
+// nextSignal waits for PrepareForShutdown or PrepareForSleep.
+func nextSignal(signals <-chan *dbus.Signal) (State, error) {
 	for s := range signals {
-		if s.Name != manager+".PrepareForShutdown" || len(s.Body) != 1 {
-			continue
-		}
-		if down, ok := s.Body[0].(bool); ok {
-			return down, nil
+		down, sleep := s.Name == manager+".PrepareForShutdown", s.Name == manager+".PrepareForSleep"
+		if begins := false; (down || sleep) && dbus.Store(s.Body, &begins) == nil {
+			return State{Down: down && begins, Sleeps: sleep && begins}, nil
 		}
 	}
-	return false, errors.New("the connection to the system bus has ended")
+	return State{}, errors.New("the connection to the system bus has ended")
 }
 
-// reportChange reports a changed state, within the time for which a shutdown can be delayed.
-func (l *listener) reportChange(ctx context.Context, down bool) {
-	if down == l.down {
+// reportChange reports a changed state, within the time for which logind can be delayed.
+func (l *listener) reportChange(ctx context.Context, state State) {
+	if state == l.state {
 		return
 	}
-	l.down = down
-	l.Log.Info("systemd-logind reports on this host's shutdown", "shutsDown", down)
+	l.state = state
+	l.Log.Info("systemd-logind reports on this host's shutdown", "shutsDown", state.Down, "sleeps", state.Sleeps)
 	ctx, enough := context.WithTimeout(ctx, l.maxDelay)
 	defer enough()
-	if err := l.OnShutdown(ctx, down); err != nil {
-		l.Log.Error(err, "The shutdown was not announced in time; the shutdown is not delayed any longer")
+	if err := l.OnChange(ctx, state); err != nil {
+		l.Log.Error(err, "The shutdown or sleep was not announced in time, and is not delayed any longer")
 	}
 }
 
@@ -172,22 +183,52 @@ func connect(ctx context.Context, socket string) (*dbus.Conn, error) {
 	}
 }
 
-// subscribe subscribes to logind's signal, and returns whether a shutdown is already in progress.
-func subscribe(ctx context.Context, conn *dbus.Conn) (down bool, err error) {
+// subscribe subscribes to logind's signals.
+func subscribe(ctx context.Context, conn *dbus.Conn) error {
 	ctx, enough := context.WithTimeout(ctx, callTimeout)
 	defer enough()
-	if err := conn.AddMatchSignalContext(ctx, dbus.WithMatchSender(name), dbus.WithMatchObjectPath(object), dbus.WithMatchInterface(manager), dbus.WithMatchMember("PrepareForShutdown")); err != nil {
-		return false, fmt.Errorf("subscribe to logind's signal: %w", err)
+	for _, signal := range []string{"PrepareForShutdown", "PrepareForSleep"} {
+		if err := conn.AddMatchSignalContext(ctx, dbus.WithMatchSender(name), dbus.WithMatchObjectPath(object), dbus.WithMatchInterface(manager), dbus.WithMatchMember(signal)); err != nil {
+			return fmt.Errorf("subscribe to logind's signal: %w", err)
+		}
 	}
-	var value dbus.Variant
-	if err := conn.Object(name, object).CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, manager, "PreparingForShutdown").Store(&value); err != nil {
-		return false, fmt.Errorf("ask logind whether the host shuts down: %w", markNoLogind(err))
+	return nil
+}
+
+// readState returns what is already in progress.
+func readState(ctx context.Context, conn *dbus.Conn) (s State, err error) {
+	if s.Down, err = property[bool](ctx, conn, "PreparingForShutdown"); err == nil && !s.Down {
+		s.Sleeps, err = property[bool](ctx, conn, "PreparingForSleep")
 	}
-	down, ok := value.Value().(bool)
+	if s.Sleeps {
+		s.Delay = readDelay(ctx, conn)
+	}
+	return s, err
+}
+
+// unknownDelay stands for an InhibitDelayMaxSec that cannot be read or has no limit.
+const unknownDelay = time.Hour
+
+func readDelay(ctx context.Context, conn *dbus.Conn) time.Duration {
+	micros, err := property[uint64](ctx, conn, "InhibitDelayMaxUSec")
+	if err != nil || micros > uint64(unknownDelay/time.Microsecond) {
+		return unknownDelay
+	}
+	return time.Duration(micros) * time.Microsecond
+}
+
+func property[T any](ctx context.Context, conn *dbus.Conn, property string) (value T, err error) {
+	ctx, enough := context.WithTimeout(ctx, callTimeout)
+	defer enough()
+	var variant dbus.Variant
+	if err := conn.Object(name, object).CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, manager, property).Store(&variant); err != nil {
+		return value, fmt.Errorf("ask logind whether the host shuts down: %w", markNoLogind(err))
+	}
+	value, ok := variant.Value().(T)
 	if !ok {
-		return false, fmt.Errorf("%w: who answers in its name says that PreparingForShutdown is %s", errNoLogind, value)
+		return value, fmt.Errorf("%w: who answers in its name says that %s is %s", errNoLogind, property, variant)
 	}
-	return down, nil
+	return value, nil
 }
 
 // markNoLogind wraps errNoLogind if the bus has no logind. A logind that does not answer is another error.
@@ -211,15 +252,15 @@ func (l lock) release() {
 	}
 }
 
-// inhibit takes the lock that delays the next shutdown. During a shutdown logind issues no locks.
-func inhibit(ctx context.Context, conn *dbus.Conn, down bool) (lock, error) {
-	if down {
+// inhibit takes the lock that delays the next shutdown or sleep. During either, logind issues no locks.
+func inhibit(ctx context.Context, conn *dbus.Conn, s State) (lock, error) {
+	if s.Down || s.Sleeps {
 		return lock{}, nil
 	}
 	ctx, enough := context.WithTimeout(ctx, callTimeout)
 	defer enough()
 	var fd dbus.UnixFD
-	err := conn.Object(name, object).CallWithContext(ctx, manager+".Inhibit", 0, "shutdown", "Holdfast", "Announce the shutdown in the API", "delay").Store(&fd)
+	err := conn.Object(name, object).CallWithContext(ctx, manager+".Inhibit", 0, "shutdown:sleep", "Holdfast", "Announce the shutdown in the API", "delay").Store(&fd)
 	if refusal := (dbus.Error{}); errors.As(err, &refusal) && refusal.Name == name+".OperationInProgress" {
 		return lock{}, nil // the signal is on its way
 	}

@@ -53,20 +53,25 @@ func serve(t *testing.T, socket string, logind *fake.Logind) (end func()) {
 // receives each reported status.
 type agent struct {
 	told   chan bool
+	sleeps chan time.Duration
 	taken  chan struct{}
 	status chan wire.Health
 }
 
 func listen(t *testing.T, socket string, telling time.Duration) agent {
 	t.Helper()
-	a := agent{told: make(chan bool, 10), taken: make(chan struct{}), status: make(chan wire.Health, 100)}
+	a := agent{told: make(chan bool, 10), sleeps: make(chan time.Duration, 10), taken: make(chan struct{}), status: make(chan wire.Health, 100)}
 	ctx, end := context.WithCancel(context.Background())
 	var listening sync.WaitGroup
 	listening.Go(func() {
 		Listen(ctx, Config{Socket: socket, OnStatus: func(p wire.Health) { a.status <- p }, Log: logr.Discard(), maxDelay: telling,
 			after: func(time.Duration) <-chan time.Time { return time.After(time.Millisecond) },
-			OnShutdown: func(ctx context.Context, down bool) error {
-				a.told <- down
+			OnChange: func(ctx context.Context, s State) error {
+				if s.Sleeps {
+					a.sleeps <- s.Delay
+				} else {
+					a.told <- s.Down
+				}
 				select {
 				case a.taken <- struct{}{}:
 					return nil
@@ -183,8 +188,8 @@ func TestLockIsRetakenSoonAfterRestartOfBus(t *testing.T) {
 	t.Cleanup(listening.Wait)
 	listening.Go(func() {
 		Listen(t.Context(), Config{Socket: socket, OnStatus: func(p wire.Health) { a.status <- p }, Log: logr.Discard(), maxDelay: longTimeout,
-			OnShutdown: func(ctx context.Context, _ bool) error { <-ctx.Done(); return ctx.Err() },
-			after:      func(pause time.Duration) <-chan time.Time { pauses <- pause; return over }})
+			OnChange: func(ctx context.Context, _ State) error { <-ctx.Done(); return ctx.Err() },
+			after:    func(pause time.Duration) <-chan time.Time { pauses <- pause; return over }})
 	})
 	for <-pauses != retryPeriod {
 		over <- time.Time{}
@@ -201,5 +206,37 @@ func TestLockIsRetakenSoonAfterRestartOfBus(t *testing.T) {
 	a.await(t, wire.Alive)
 	if late := logind.PrepareForShutdown("reboot"); !slices.Equal(late, []string{"Holdfast"}) {
 		t.Errorf("the shutdown is delayed by %v, want Holdfast", late)
+	}
+}
+
+func TestSleepWaitsUntilItIsAnnounced(t *testing.T) {
+	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(10*time.Minute)
+	defer serve(t, socket, logind)()
+	a := listen(t, socket, longTimeout)
+	for range 2 { // the agent takes its lock again
+		<-a.status
+		late := make(chan []string, 1)
+		go func() { late <- logind.PrepareForSleep() }()
+		if delay := <-a.sleeps; delay != 10*time.Minute || len(late) > 0 {
+			t.Fatalf("the agent reports a delay of %s, and %d sleeps have begun before the API has taken that", delay, len(late))
+		}
+		<-a.taken
+		if locks := <-late; len(locks) > 0 {
+			t.Fatalf("the locks %v were not released", locks)
+		}
+		<-a.status
+		if logind.Wake(); <-a.told {
+			t.Fatal("the end of the sleep is reported as a shutdown")
+		}
+		<-a.taken
+	}
+}
+
+func TestAgentThatStartsReportsASleepInProgress(t *testing.T) {
+	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(time.Minute)
+	defer serve(t, socket, logind)()
+	logind.PrepareForSleep()
+	if delay := <-listen(t, socket, time.Millisecond).sleeps; delay != time.Minute {
+		t.Errorf("the delay is %s", delay)
 	}
 }

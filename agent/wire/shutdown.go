@@ -12,16 +12,16 @@ import (
 // one.
 const AnnotationShutdown = "guard.holdfast.dev/shutdown"
 
-// Shutdown is the state of a host's shutdown in its Lease: announced or called off. The zero value means neither.
+// Shutdown is the state of a host's shutdown in its Lease: announced, called off, or only a sleep. The zero value means none of them.
 type Shutdown struct {
-	Announced, CalledOff bool
+	Announced, CalledOff, Asleep bool
 	// BootID is the boot that is to end.
 	BootID string
-	// At is when the agent was notified, by the host's own clock.
+	// At is when the agent was notified, by the host's own clock. For a sleep, it is when logind stops waiting.
 	At time.Time
 }
 
-// String returns "Announced" or "CalledOff", the time and the boot ID, separated by spaces. It is empty for the zero
+// String returns "Announced", "CalledOff" or "Asleep", the time and the boot ID, separated by spaces. It is empty for the zero
 // value.
 func (s Shutdown) String() string {
 	word := ""
@@ -30,6 +30,8 @@ func (s Shutdown) String() string {
 		word = "Announced"
 	case s.CalledOff:
 		word = "CalledOff"
+	case s.Asleep:
+		word = "Asleep"
 	default:
 		return ""
 	}
@@ -43,8 +45,9 @@ func ParseShutdown(text string) Shutdown {
 		return Shutdown{}
 	}
 	at, err := time.Parse(time.RFC3339, words[1])
-	if err != nil || words[0] != "Announced" && words[0] != "CalledOff" {
+	s := Shutdown{Announced: words[0] == "Announced", CalledOff: words[0] == "CalledOff", Asleep: words[0] == "Asleep", BootID: words[2], At: at}
+	if err != nil || s.String() == "" {
 		return Shutdown{}
 	}
-	return Shutdown{Announced: words[0] == "Announced", CalledOff: words[0] == "CalledOff", BootID: words[2], At: at}
+	return s
 }

@@ -18,15 +18,15 @@ import (
 // for it.
 func (a *agent) announceShutdowns(ctx context.Context, heard func(wire.Health)) {
 	if a.announce {
-		logind.Listen(ctx, logind.Config{Socket: a.bus, OnShutdown: onShutdown(a.shutdowns), OnStatus: heard, Log: a.log.WithName("logind")})
+		logind.Listen(ctx, logind.Config{Socket: a.bus, OnChange: onShutdown(a.shutdowns), OnStatus: heard, Log: a.log.WithName("logind")})
 	}
 }
 
 // onShutdown returns a function that passes a shutdown to the Lease. It returns once the API has taken it, or with an
 // error when ctx ends. The write is retried even after that.
-func onShutdown(shutdowns chan<- lease.Shutdown) func(context.Context, bool) error {
-	return func(ctx context.Context, down bool) error {
-		news := lease.Shutdown{Down: down, Written: make(chan struct{})}
+func onShutdown(shutdowns chan<- lease.Shutdown) func(context.Context, logind.State) error {
+	return func(ctx context.Context, s logind.State) error {
+		news := lease.Shutdown{Down: s.Down, Sleeps: s.Sleeps, Delay: s.Delay, Written: make(chan struct{})}
 		select {
 		case shutdowns <- news:
 		case <-ctx.Done():

@@ -28,10 +28,10 @@ type LogindHost interface{ Logind() *Logind }
 type Logind struct {
 	delay time.Duration
 
-	mu        sync.Mutex
-	preparing bool
-	matches   map[*busClient][]string
-	locks     map[*lock]struct{}
+	mu                  sync.Mutex
+	preparing, sleeping bool
+	matches             map[*busClient][]string
+	locks               map[*lock]struct{}
 	// PowerOff begins to shut the host down. Without it, such calls are refused.
 	PowerOff func() error
 }
@@ -50,7 +50,18 @@ func NewLogind(delay time.Duration) *Logind {
 // PrepareForShutdown announces a shutdown, and returns once every lock is released or the delay is over. action is
 // logind's name for the kind of shutdown, such as reboot or poweroff. It returns the owners of locks that were not
 // released in time.
-func (l *Logind) PrepareForShutdown(action string) (late []string) {
+func (l *Logind) PrepareForShutdown(action string) (late []string) { return l.prepare(action) }
+
+// sleep is the action that is no shutdown.
+const sleep = "hibernate"
+
+// PrepareForSleep is PrepareForShutdown for a sleep.
+func (l *Logind) PrepareForSleep() (late []string) { return l.prepare(sleep) }
+
+// Wake announces that the host has resumed.
+func (l *Logind) Wake() { l.announce(false, sleep) }
+
+func (l *Logind) prepare(action string) (late []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), l.delay)
 	defer cancel()
 	for _, held := range l.announce(true, action) {
@@ -73,7 +84,7 @@ func (l *Logind) CancelShutdown(action string) { l.announce(false, action) }
 // announce sends the signals to all clients that match them, and returns the current locks.
 func (l *Logind) announce(down bool, action string) []*lock {
 	l.mu.Lock()
-	l.preparing = down
+	l.preparing, l.sleeping = down && action != sleep, down && action == sleep
 	var locks []*lock
 	for held := range l.locks {
 		locks = append(locks, held)
@@ -86,9 +97,10 @@ func (l *Logind) announce(down bool, action string) []*lock {
 		// Since systemd 255.
 		{"PrepareForShutdownWithMetadata", []any{down, map[string]dbus.Variant{"type": dbus.MakeVariant(action)}}},
 		{"PrepareForShutdown", []any{down}},
+		{"PrepareForSleep", []any{down}},
 	} {
 		for c, rules := range l.matches {
-			if selected(rules, signal.member) {
+			if selected(rules, signal.member) && (action == sleep) == (signal.member == "PrepareForSleep") {
 				tell[c] = append(tell[c], signalOf(login, loginPath, loginManager, signal.member, signal.body...))
 			}
 		}
@@ -136,7 +148,7 @@ func (l *Logind) answer(c *busClient, m *dbus.Message, method string) error {
 	switch method {
 	case "org.freedesktop.DBus.Properties.Get":
 		l.mu.Lock()
-		properties := map[string]any{"InhibitDelayMaxUSec": uint64(l.delay / time.Microsecond), "PreparingForShutdown": l.preparing} //nolint:gosec // no delay is negative
+		properties := map[string]any{"InhibitDelayMaxUSec": uint64(l.delay / time.Microsecond), "PreparingForShutdown": l.preparing, "PreparingForSleep": l.sleeping} //nolint:gosec // no delay is negative
 		l.mu.Unlock()
 		value, known := properties[text(m, 1)]
 		if !known {
@@ -162,8 +174,8 @@ func (l *Logind) answer(c *busClient, m *dbus.Message, method string) error {
 // of that end is closed.
 func (l *Logind) inhibit(c *busClient, m *dbus.Message) error {
 	what, who, mode := text(m, 0), text(m, 1), text(m, 3)
-	if what != "shutdown" || mode != "delay" {
-		return c.refuse(m, "org.freedesktop.DBus.Error.InvalidArgs", "only shutdown can be inhibited here, and only by delay")
+	if what != "shutdown" && what != "shutdown:sleep" || mode != "delay" {
+		return c.refuse(m, "org.freedesktop.DBus.Error.InvalidArgs", "only shutdown and sleep can be inhibited here, and only by delay")
 	}
 	if !c.takesFiles {
 		return c.refuse(m, "org.freedesktop.DBus.Error.NotSupported", "the lock is a file descriptor, and this connection has not negotiated them")
@@ -175,7 +187,7 @@ func (l *Logind) inhibit(c *busClient, m *dbus.Message) error {
 	defer theirs.Close()
 	held := &lock{who: who, released: make(chan struct{})}
 	l.mu.Lock()
-	late := l.preparing
+	late := l.preparing || l.sleeping
 	if !late {
 		l.locks[held] = struct{}{}
 	}

@@ -56,7 +56,7 @@ func (l *Leases) ObserveAgentLease(lease *coordinationv1.Lease, asked evidence.I
 			Renewed: lease.Spec.RenewTime.Time, BootID: ValidBootID(*lease.Spec.HolderIdentity),
 			Heartbeat: lease.Annotations[wire.AnnotationPulse] == "true", ResetWithin: selfFenceTimeout(lease.Annotations),
 		},
-		Shutdown: memory.ShutdownNotice{Announced: shutdown.Announced, CalledOff: shutdown.CalledOff, BootID: shutdown.BootID, At: shutdown.At},
+		Shutdown: memory.ShutdownNotice{Announced: shutdown.Announced, CalledOff: shutdown.CalledOff, Asleep: shutdown.Asleep, BootID: shutdown.BootID, At: shutdown.At},
 	}, memory.Read{Asked: asked, Live: live}, l.clock.Instant())
 }
 
