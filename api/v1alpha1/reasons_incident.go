@@ -109,6 +109,9 @@ const (
 	// On a blocked incident: The node has the only good replica of a guarded Longhorn volume, or the replicas cannot be read.
 	ReasonWritesAtStake = "WritesAtStake"
 
+	// On a blocked incident: The node is suspended or hibernates, and would write again when it wakes.
+	ReasonAsleep = "Asleep"
+
 	// On a blocked incident: The control plane needs the node.
 	ReasonEtcdQuorum = "EtcdQuorum"
 

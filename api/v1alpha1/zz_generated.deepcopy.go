@@ -8,7 +8,7 @@
 package v1alpha1
 
 import (
-	"k8s.io/apimachinery/pkg/apis/meta/v1"
+	v1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
@@ -1449,6 +1449,10 @@ func (in *HostIncidentStatus) DeepCopyInto(out *HostIncidentStatus) {
 	}
 	if in.ShutdownAnnouncedAt != nil {
 		in, out := &in.ShutdownAnnouncedAt, &out.ShutdownAnnouncedAt
+		*out = (*in).DeepCopy()
+	}
+	if in.SleepAnnouncedAt != nil {
+		in, out := &in.SleepAnnouncedAt, &out.SleepAnnouncedAt
 		*out = (*in).DeepCopy()
 	}
 	if in.WritesAtRiskSince != nil {

@@ -199,6 +199,8 @@ type AgentLease struct {
 	// ShuttingDown is true when the Lease says that its boot shuts down, unless the kubelet has continued to report
 	// normally since. ShutdownCanceled is true when the Lease says that the shutdown was canceled.
 	ShuttingDown, ShutdownCanceled bool
+	// Asleep is ShuttingDown for a host that is suspended or hibernates.
+	Asleep bool
 }
 
 // MinResetWithin is less than any agent announces: ten seconds of contact, and twice a timeout of four seconds. A

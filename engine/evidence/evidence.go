@@ -325,6 +325,8 @@ type Volume struct {
 	OneHost bool
 	// Inline is true if the volume has no claim. Claim is then its name in the pod, and it has no driver.
 	Inline bool
+	// Unattached is true if it needs no attachment, and another host may reach it. It is true in doubt.
+	Unattached bool
 	// NeedsNoCut is true for a share that the pod only reads, or that no app guards. A proof need not cover it.
 	NeedsNoCut bool
 }

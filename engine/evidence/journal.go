@@ -149,6 +149,8 @@ type Journal struct {
 	// Shutdown is the host's announcement in the boot of the incident. Use [Snapshot.Shutdown] to learn whether it
 	// still counts.
 	Shutdown Shutdown
+	// Sleep is the same for a sleep.
+	Sleep Shutdown
 }
 
 // Open reports whether there is an incident that has not ended.

@@ -30,3 +30,14 @@ func (s *Snapshot) NeedsNoCut(a Attachment) bool {
 	}
 	return s.InUse(a) || s.Journal.Detached()
 }
+
+// StartsUnseen reports whether a kubelet can give the pod a volume that other hosts share, without any other component. After a reset
+// by the watchdog, the next boot may have done so before the Node was tainted, and without having reported that boot.
+func (w Writer) StartsUnseen() bool {
+	return slices.ContainsFunc(VolumesToCut(w.Volumes), func(v Volume) bool { return v.Unattached })
+}
+
+// NextBootMayRun reports whether the boot after the incident's may have started the pod.
+func (s *Snapshot) NextBootMayRun(w Writer) bool {
+	return !w.KeptOutByTaint || s.Journal.Proof == ProofSelfFenced && w.StartsUnseen()
+}

@@ -30,3 +30,22 @@ func (s *Snapshot) Shutdown() Shutdown {
 		return Shutdown{Announced: announced}
 	}
 }
+
+// Sleep returns the agent's announcement that the machine is suspended or hibernates. Its pods then write again when it wakes, although
+// its device may read Off. The journal keeps that while the agent's Lease is gone.
+func (s *Snapshot) Sleep() Shutdown {
+	ofBoot := s.IsThisBoot(s.AgentLease.BootID)
+	switch {
+	case !s.SameBoot(), ofBoot && !s.AgentLease.Asleep:
+		return Shutdown{}
+	case s.Journal.Sleep.Announced:
+		return s.Journal.Sleep
+	default:
+		return Shutdown{Announced: ofBoot}
+	}
+}
+
+// MayOnlySleep reports whether a device's reading of Off may be that of a machine which sleeps.
+func (s *Snapshot) MayOnlySleep(device Power) bool {
+	return s.Sleep().Announced && device.Covers("") && device.State != PowerGone
+}

@@ -238,6 +238,8 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 		return held(plan.BlockNoMethod, "the node's witness agent has reported no RBD mapping of it, so a ban would not cover it")
 	case proof == evidence.ProofSelfFenced && own.MinimumProof > proof.Strength():
 		return held(plan.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")
+	case proof == evidence.ProofSelfFenced && h.whyNoResetFor(p) != "":
+		return held(ReasonWatchdogGivesNoProof, "no fence device can be used, and "+h.whyNoResetFor(p))
 	case p.Orphan:
 		return Result{Outcome: StaysHeld, Reason: string(plan.BlockNoSuccessor), Message: "the pod is deleted and not created again, because it has no controller"}
 	case p.SuccessorWaits != "":
@@ -408,6 +410,9 @@ func (h Host) withoutMethod(p Pod) Result {
 		causes = append(causes, cmp.Or(o.Message, "its volumes cannot be taken from the node"))
 	}
 	r := held(cmp.Or(o.Reason, string(plan.BlockNoMethod)), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the node"))
+	if why := h.whyNoResetFor(p); why != "" && o.Reason == "" {
+		r.Reason, r.Message = ReasonWatchdogGivesNoProof, r.Message+", and "+why
+	}
 	r.Neighbours = o.Neighbours
 	if host := (evidence.Host{ProviderID: h.ProviderID}); h.Policy.Trusts(host) {
 		r.Message += ". " + MovesOnceGone

@@ -3,7 +3,11 @@
 
 package forecast
 
-import "time"
+import (
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+)
 
 // The patient setting of spec.witness.watchdog, which outlasts a restart of the API server. TestGuideHasTheTimes in
 // test/model/selffence compares it with docs/guides/without-device.md#choose-the-times.
@@ -19,6 +23,26 @@ const defaultResetWithin = 200 * time.Second
 const armWatchdog = "the node's watchdog announces no reset: it is armed only while a persistent volume other than hostPath is mounted, " +
 	"and the GuardConfig's condition WitnessesReady names any other cause. It also needs minimumProof: SelfFenced" + whereToAccept +
 	"; see " + watchdogGuide
+
+// In a forecast, with StaysHeld: The app accepts the proof by a watchdog, but its node's watchdog is not armed, or a volume of the pod
+// needs no attachment.
+//
+// Remedy: Do what the message says. See docs/guides/without-device.md#hardware-watchdog.
+const ReasonWatchdogGivesNoProof = "WatchdogGivesNoProof"
+
+// whyNoResetFor says why a pod does not get the proof by a watchdog that its app counts on, and the remedy. It is empty otherwise.
+func (h Host) whyNoResetFor(p Pod) string {
+	switch {
+	case h.Policy.Of(p.App).MinimumProof > evidence.StrengthSelfFenced, h.ResetWithin == 0 && (!h.WantsWatchdog || !h.mayHaveWatchdog()):
+		return ""
+	case (evidence.Writer{Volumes: p.Volumes}).StartsUnseen():
+		return "a watchdog is no proof for a volume that needs no attachment: give the node a fence device that outlives it"
+	case h.ResetWithin == 0:
+		return "the node's watchdog announces no reset: correct what the GuardConfig's condition WitnessesReady names, such as a sleep.target that is not masked"
+	default:
+		return ""
+	}
+}
 
 // armed returns the host after its agent has armed a watchdog.
 func (h Host) armed() Host {

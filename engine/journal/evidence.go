@@ -47,5 +47,8 @@ func (j *Journal) Evidence(around Surroundings, now Moment) evidence.Journal {
 	if at := j.status.ShutdownAnnouncedAt; at != nil {
 		out.Shutdown = evidence.Shutdown{Announced: true, Ago: now.since(*at)}
 	}
+	if at := j.status.SleepAnnouncedAt; at != nil {
+		out.Sleep = evidence.Shutdown{Announced: true, Ago: now.since(*at)}
+	}
 	return out
 }

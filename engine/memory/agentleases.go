@@ -27,10 +27,10 @@ type AgentEntry struct {
 	ResetWithin time.Duration
 }
 
-// ShutdownNotice is an agent's statement that a boot shuts down, or does not after all.
+// ShutdownNotice is an agent's statement that a boot shuts down or sleeps, or does not after all.
 type ShutdownNotice struct {
-	Announced, CalledOff bool
-	BootID               string
+	Announced, CalledOff, Asleep bool
+	BootID                       string
 	// At is by the host's own clock.
 	At time.Time
 }
@@ -112,5 +112,6 @@ func (l *Leases) AgentLeaseAt(host string, now evidence.Instant) evidence.AgentL
 		Age: now.Sub(a.entry.firstSeen), Moved: a.entry.moved, NotBefore: a.entry.notBefore, NotAfter: a.notAfter,
 		WatchdogFailed: a.watchdogFailed,
 		ShuttingDown:   ofBoot && a.shutdown.Announced && !wentOn, ShutdownCanceled: ofBoot && a.shutdown.CalledOff,
+		Asleep: ofBoot && a.shutdown.Asleep && !wentOn,
 	}
 }

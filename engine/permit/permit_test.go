@@ -48,6 +48,7 @@ var releases = []allowed{
 		"the method was read before the taint":                  func(c *permit.Case) { c.Node.FencedTaintSince = at(1000) },
 		"the method was not read after an accepted Off command": func(c *permit.Case) { c.Journal.Attempts[0].StateSince = at(1000) },
 		"the reading of Off is too old":                         func(c *permit.Case) { c.Power[0].At = at(990) },
+		"the machine may only sleep":                            asleep,
 		"the device has read Off before while the node ran":     func(c *permit.Case) { c.Power[0].FalseOff.Stands = true },
 		"the device has given a false reading in this incident": distrusted("ipmi"),
 		"the node has shown life since its device reads Off":    portAnswersAt(950),
@@ -85,6 +86,8 @@ var releases = []allowed{
 		"the agent's Lease is missing or unread":            func(c *permit.Case) { c.AgentLease.Read = false },
 		"the agent's Lease is of another boot":              func(c *permit.Case) { c.AgentLease.BootID = "b0" },
 		"the watchdog may not have reset the node yet":      func(c *permit.Case) { c.AgentLease.NotAfter = at(970) },
+		"the watchdog stops while the machine sleeps":       asleep,
+		"a volume of the pod needs no attachment":           func(c *permit.Case) { c.Writers[0].Volumes[0].Unattached = true },
 		"this boot has outlived its watchdog":               func(c *permit.Case) { c.AgentLease.WatchdogFailed = true },
 		"the watchdog's proof was refuted in this incident": distrusted(evidence.MethodSelfFence),
 		"the node has shown life since the statement":       portAnswersAt(940),
@@ -172,7 +175,7 @@ var releases = []allowed{
 		"the Node shows no other boot":                 func(c *permit.Case) { c.Node.BootID = "b1" },
 		"the new boot is another machine's":            otherMachine,
 		"the next boot is not kept from starting pods": func(c *permit.Case) { c.Node.FencedTaint = false },
-		"the pod tolerates the fenced taint":           func(c *permit.Case) { c.Writers[0].KeptOutByTaint = false },
+		"the next boot may have started the pod":       func(c *permit.Case) { c.Writers[0].KeptOutByTaint = false },
 	}},
 	{"a proof is recorded", record(evidence.ProofAttested), []change{tainted, attested}, map[string]change{
 		"the node's pods are not listed": func(c *permit.Case) { c.Listed = false },
@@ -274,6 +277,7 @@ var endings = []allowed{
 			"the node has no open incident":                 func(c *permit.Case) { c.Journal.Name = "" },
 			"the Node does not name the incident's machine": func(c *permit.Case) { c.Node.SystemUUID = "m2" },
 			"the incident's boot is over":                   rebooted,
+			"the machine has announced its sleep":           asleep,
 			"the method may be another machine's":           func(c *permit.Case) { c.Power[0].Identity = evidence.IdentityDiffers },
 		}},
 	{"a proven boot is banned in maintenance", ban, []change{recorded(evidence.ProofPowerOff), inMaintenance}, map[string]change{
@@ -547,3 +551,5 @@ func reasonsInSource(t *testing.T) (reasons []string) {
 	}
 	return reasons
 }
+
+func asleep(c *permit.Case) { c.AgentLease.BootID, c.AgentLease.Asleep = c.Host.BootID, true }

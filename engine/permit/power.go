@@ -22,6 +22,7 @@ func (c Case) Cut(name string) (Cut, error) {
 		need(c.SameHost(), "the Node does not name the incident's machine"),
 		need(c.SameBoot(), "the incident's boot is over"),
 		need(method.Identity == evidence.IdentityMatches, "the method may be another machine's"),
+		need(!c.MayOnlySleep(method), "the machine has announced its sleep"),
 	)
 	if !c.Journal.ProofRecorded {
 		missing = all(missing, c.mayBeginFence(method))

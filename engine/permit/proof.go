@@ -119,6 +119,7 @@ func (c Case) readAfterCommand(method evidence.Power) bool {
 func (c Case) offIsBelieved(device evidence.Power) error {
 	return all(
 		need(!c.Journal.Distrusts(device.Method), "the device has given a false reading in this incident"),
+		need(!c.MayOnlySleep(device), "the machine may only sleep"),
 		need(!c.Caught(device), "the device has read Off before while the node ran"),
 		need(silentSince(c.AsSent(), device.OffSince+offGrace), "the node has shown life since its device reads Off"),
 		need(!c.bootHeardSince(c.firstOff(device)+offGrace), "this boot was heard after its device had read Off"),

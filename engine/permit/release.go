@@ -18,7 +18,7 @@ func (c Case) DeletePod(uid string) (Deletion, error) {
 		need(c.Journal.ProofRecorded, "no proof is recorded"),
 		c.bootIsOver(),
 		need(c.Node.FencedTaint, "the next boot is not kept from starting pods"),
-		need(pod.KeptOutByTaint, "the pod tolerates the fenced taint"),
+		need(!c.NextBootMayRun(pod), "the next boot may have started the pod"),
 	)
 	return grant(Deletion{uid}, all(listed, oneOf(c.mayLeave(pod), cannotRunAgain)))
 }

@@ -42,6 +42,8 @@ func (c Case) resetByWatchdog(d demand) error {
 	return all(
 		need(resetAfter > 0, "no watchdog is armed"),
 		need(evidence.StrengthSelfFenced >= d.strength, "the watchdog's proof is too weak"),
+		need(d.writer == nil || !d.writer.StartsUnseen(), "a volume of the pod needs no attachment"),
+		need(!c.Sleep().Announced, "the watchdog stops while the machine sleeps"),
 		need(lease.Read && !lease.Missing, "the agent's Lease is missing or unread"),
 		need(lease.Asked >= c.Node.At, "the agent's Lease was read before the Node"),
 		need(c.IsThisBoot(lease.BootID), "the agent's Lease is of another boot"),

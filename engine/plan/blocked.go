@@ -25,6 +25,7 @@ const (
 	BlockBudgetSpent        BlockReason = "BudgetSpent"
 	BlockBanMustStay        BlockReason = "BanMustStay"
 	BlockWritesAtStake      BlockReason = "WritesAtStake"
+	BlockAsleep             BlockReason = "Asleep"
 
 	// The following states may still end by themselves at first. They count as blocked when they have lasted too long.
 
@@ -45,7 +46,7 @@ const (
 // BlockReasons lists the reasons.
 func BlockReasons() []BlockReason {
 	return []BlockReason{BlockProofRefuted, BlockNoMethod, BlockDeviceContradicted, BlockNodeMissing, BlockNotObservable, BlockOtherMachine, BlockForeignFinalizer, BlockActionHold, BlockSameBoot,
-		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay, BlockWritesAtStake, BlockNodeRenamed,
+		BlockUnsettledAttempt, BlockAwaitingApproval, BlockBudgetSpent, BlockBanMustStay, BlockWritesAtStake, BlockAsleep, BlockNodeRenamed,
 		BlockBlind, BlockLossNotConfirmed, BlockModeNotEnforce, BlockEtcdQuorum, BlockStillAttached, BlockNoSuccessor, BlockHostNeedsRepair, BlockHostStaysOff, BlockCleanUpFails,
 		BlockBanNotLifted, BlockWriteRefused, BlockPermitRefused}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
@@ -244,6 +246,14 @@ var byProof = checks[writerFacts]{
 	// What ends it: The node reboots, or there is another proof, such as an attestation.
 	{name: CheckNotCoveredByBan, when: func(f writerFacts) (string, bool) {
 		return "the node's witness agent has reported no mount of the pod, so the ban may not cover it", slices.Contains(f.found.Proof.Spares, f.writer.UID)
+	}},
+	// The proof is a reset by the node's watchdog, and a volume of the pod needs no attachment. The node's next boot may have
+	// started the pod without reporting that.
+	//
+	// What ends it: The node is back, or there is another proof, such as an attestation.
+	{name: CheckNotCoveredByReset, when: func(f writerFacts) (string, bool) {
+		return "a volume of the pod needs no attachment, so the node's next boot may have started it",
+			f.found.Proof.Kind == evidence.ProofSelfFenced && f.writer.StartsUnseen()
 	}},
 	// Azure reports a machine as gone when its deletion begins, and a volume of the pod needs no attachment.
 	//

@@ -30,6 +30,16 @@ func helpWithRefutation(f *facts, needsPerson bool) block {
 	return b
 }
 
+func helpWithSleep(f *facts) block {
+	reason := BlockAsleep
+	if f.seen.Sleep().Ago < f.policy.AwaitReboot {
+		reason = ""
+	}
+	cutPower := do(DoPowerOff, "If it cannot be woken, cut its power. Then come back here for the step that moves its pods.")
+	return blocked(reason, f.seen.Host.Node+" sleeps, and its pods write again when it wakes"+f.whyNoProof(),
+		do(DoBoot, "Wake the node, or switch it on. Its pods go on there."), cutPower.onlyIf(f.devices.readingOn() != ""), f.attest())
+}
+
 func helpWithHold(f *facts) block {
 	return blocked(BlockActionHold, f.state()+", and its pods stay because onHostLoss.action is Hold", f.bringBack(), allowMigration)
 }

@@ -72,6 +72,8 @@ func (f methodFacts) whyUnusable() string {
 		return device.Method + " does not say which machine it belongs to"
 	case device.State == evidence.PowerGone:
 		return device.Method + " knows no such machine any more"
+	case f.seen.MayOnlySleep(device):
+		return device.Method + " cannot tell a machine that sleeps from one that is off"
 	case device.FalseOff.Stands:
 		return device.Method + " has read Off while the node ran, and is not known to be repaired"
 	case f.seen.Journal.Distrusts(device.Method):
@@ -109,5 +111,5 @@ func (f methodFacts) worthAnotherTry() bool {
 	state := f.devices.state(method)
 	readable := state == evidence.PowerOn || state == evidence.PowerOff
 	given := f.attempts.count(method, evidence.AttemptAccepted, evidence.AttemptSettled, evidence.AttemptSuperseded)
-	return !f.device.Detaches && readable && given <= maxTries && !f.attempts.failedRecently(method)
+	return !f.device.Detaches && !f.seen.MayOnlySleep(f.device) && readable && given <= maxTries && !f.attempts.failedRecently(method)
 }

@@ -55,6 +55,7 @@ const (
 	CheckForeignFinalizer      CheckName = "ForeignFinalizer"
 	CheckLeaseNotExpired       CheckName = "LeaseNotExpired"
 	CheckLeaseNotLate          CheckName = "LeaseNotLate"
+	CheckNotCoveredByReset     CheckName = "NotCoveredByReset"
 	CheckNotCoveredByBan       CheckName = "NotCoveredByBan"
 	CheckMachineBeingDeleted   CheckName = "MachineBeingDeleted"
 	CheckMaintenance           CheckName = "Maintenance"

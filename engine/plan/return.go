@@ -123,7 +123,7 @@ func (p *planner) finishOldBoot() {
 // onlyNewBootMayWrite reports whether the old boot's pods and volumes have left, and a pod remains that the new boot may have
 // started in spite of the taint. Only a proof of the new boot can release that pod.
 func (f *facts) onlyNewBootMayWrite() bool {
-	mayRun := func(w evidence.Writer) bool { return !w.Removed && !w.KeptOutByTaint }
+	mayRun := func(w evidence.Writer) bool { return !w.Removed && f.seen.NextBootMayRun(w) }
 	return slices.ContainsFunc(f.seen.Unreleased(), mayRun) && len(f.oldWriters()) == 0 && len(attachmentsExcept(&f.seen, f.goesOnHere)) == 0
 }
 
@@ -136,11 +136,11 @@ func (f *facts) oldWriters() []evidence.Writer {
 	})
 }
 
-// goesOn reports whether a pod of the old boot is left to the new one. That is so if its app is Paused, and if it tolerates the
-// taint: the new boot may then have started it, and the proof says nothing about that. A pod that cannot be deleted has no
+// goesOn reports whether a pod of the old boot is left to the new one. That is so if its app is Paused, and if the new boot
+// may have started it, because the proof says nothing about that. A pod that cannot be deleted has no
 // successor, and must not keep the host from the other pods.
 func (f writerFacts) goesOn() bool {
-	return f.own().Paused || !f.writer.KeptOutByTaint || f.seen.Undeletable(f.writer)
+	return f.own().Paused || f.seen.NextBootMayRun(f.writer) || f.seen.Undeletable(f.writer)
 }
 
 // goesOnHere reports whether an app is Paused, or has such a pod.

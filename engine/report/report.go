@@ -168,6 +168,7 @@ func ProofKind(p *v1alpha1.Proof) evidence.ProofKind {
 var blockedReasons = map[plan.BlockReason]string{
 	plan.BlockProofRefuted:       v1alpha1.ReasonProofRefuted,
 	plan.BlockNoMethod:           v1alpha1.ReasonNoMethod,
+	plan.BlockAsleep:             v1alpha1.ReasonAsleep,
 	plan.BlockWritesAtStake:      v1alpha1.ReasonWritesAtStake,
 	plan.BlockBanMustStay:        v1alpha1.ReasonBanMustStay,
 	plan.BlockDeviceContradicted: v1alpha1.ReasonDeviceContradicted,

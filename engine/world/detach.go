@@ -25,7 +25,7 @@ var detachPhrases = []Phrase{
 	})},
 	{"attacher loses its last write", noArgs(func(w *World) { w.Storage.losesStatus = true })},
 	{"app <pod> has an inline NFS volume", onPod(func(_ *World, p *Pod) {
-		p.Volumes = append(p.Volumes, evidence.Volume{Claim: "share", Inline: true})
+		p.Volumes = append(p.Volumes, evidence.Volume{Claim: "share", Inline: true, Unattached: true})
 	})},
 	{"app <pod> writes to a share that it excludes", onPod(func(_ *World, p *Pod) { p.addShare(ExcludedShare, FileShareDriver) })},
 	{"app <pod> only reads a share", onPod(func(_ *World, p *Pod) { p.addShare(ReadShare, FileShareDriver) })},
@@ -39,7 +39,7 @@ var detachPhrases = []Phrase{
 		if i < 0 {
 			return fmt.Errorf("no unguarded app %q on the host", a[0])
 		}
-		w.Unguarded[i].Volumes = append(w.Unguarded[i].Volumes, evidence.Volume{Claim: "share", Inline: true})
+		w.Unguarded[i].Volumes = append(w.Unguarded[i].Volumes, evidence.Volume{Claim: "share", Inline: true, Unattached: true})
 		return nil
 	}},
 	{"unguarded Deployment <pod> on a share", func(w *World, a []string) error {
@@ -58,7 +58,7 @@ const (
 )
 
 func (p *Pod) addShare(claim, driver string) evidence.Volume {
-	v := evidence.Volume{Claim: claim, Name: claim, Handle: claim, Driver: driver, NeedsNoCut: true}
+	v := evidence.Volume{Claim: claim, Name: claim, Handle: claim, Driver: driver, NeedsNoCut: true, Unattached: driver == FileShareDriver}
 	p.Volumes = append(p.Volumes, v)
 	return v
 }

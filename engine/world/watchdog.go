@@ -99,6 +99,9 @@ func (w *World) agentSeesVolume() bool {
 
 // runWatchdog advances agent and device.
 func (w *World) runWatchdog() {
+	if w.Host.asleep != awake {
+		return
+	}
 	h := &w.Host
 	d := &h.Watchdog
 	if !d.Exists() || !h.Powered {

@@ -102,7 +102,7 @@ func vetoingNeighbours(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1
 }
 
 // Check returns why the cluster is not safe: no manager works, or an app in mode Enforce would not come back after the death
-// of a host, or only on that host although it could move. It returns nothing otherwise.
+// of a host, only on that host although it could move, or not by the watchdog that it counts on. It returns nothing otherwise.
 func Check(s *cluster.State) (problems []string) {
 	if old := s.Old(); old != "" {
 		return []string{old}
@@ -124,6 +124,8 @@ func Check(s *cluster.State) (problems []string) {
 		default:
 			if i := slices.IndexFunc(app.Status.Members, staysForLocalVolumes); i >= 0 {
 				problems = append(problems, nameOf(app)+": "+describeForecast(s, app, app.Status.Members[i].IfHostDies))
+			} else if dark := app.Status.IfHostGoesDark; dark != nil && dark.Reason == forecast.ReasonWatchdogGivesNoProof {
+				problems = append(problems, nameOf(app)+": if its node dies with its BMC, "+describeForecast(s, app, dark))
 			}
 		}
 	}

@@ -22,16 +22,17 @@ import (
 func VolumesOf(ctx context.Context, c client.Reader, p *corev1.Pod) []evidence.Volume {
 	var out []evidence.Volume
 	for _, claim := range ClaimsOf(p) {
-		v := evidence.Volume{Claim: claim}
+		v := evidence.Volume{Claim: claim, Unattached: true}
 		if pv, err := VolumeOf(ctx, c, p.Namespace, claim); err == nil {
 			id := IDOf(pv)
-			v = evidence.Volume{Claim: claim, Driver: id.Driver, Handle: id.Handle, Name: pv.Name, OneHost: forOneHost(pv)}
+			v = evidence.Volume{Claim: claim, Driver: id.Driver, Handle: id.Handle, Name: pv.Name, OneHost: forOneHost(pv),
+				Unattached: !NeedsAttach(ctx, c, pv) && !OnOneNode(ctx, c, pv)}
 		}
 		out = append(out, v)
 	}
 	for _, v := range p.Spec.Volumes {
 		if sharedInline(v) {
-			out = append(out, evidence.Volume{Claim: v.Name, Inline: true})
+			out = append(out, evidence.Volume{Claim: v.Name, Inline: true, Unattached: true})
 		}
 	}
 	return out

@@ -197,7 +197,7 @@ func (s *store) putAgentLease(host string, write memory.AgentWrite, mapped []evi
 			wire.AnnotationSelfFenceFeeds: "2",
 			wire.AnnotationMappings:       wire.FormatMappings(mappings),
 			wire.AnnotationShutdown: wire.Shutdown{Announced: notice.Announced,
-				CalledOff: notice.CalledOff, BootID: notice.BootID, At: notice.At}.String(),
+				CalledOff: notice.CalledOff, Asleep: notice.Asleep, BootID: notice.BootID, At: notice.At}.String(),
 		}
 	})
 }
