@@ -32,13 +32,7 @@ func (o *Observer) Start(now evidence.Instant) {
 // the observer cut off, silence counts anew for every host. Hosts answer again one by one when the network recovers, and the
 // first that answers must not make the silence of the others count.
 func (o *Observer) Decide(seen *evidence.Snapshot, policy verdict.Policy) verdict.Result {
-	counted := seen.WithoutLaterPods()
-	found := verdict.Decide(counted, policy)
-	if found.ProofRefuted && len(counted.LeftAlone.Pods) > 0 {
-		found = verdict.Decide(*seen, policy)
-	} else {
-		*seen = counted
-	}
+	found := verdict.DecideLeavingAlone(seen, policy)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if found.Blind() {

@@ -310,6 +310,17 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 	return found
 }
 
+// DecideLeavingAlone is Decide, and takes the pods out of the snapshot that the incident leaves alone.
+func DecideLeavingAlone(s *evidence.Snapshot, p Policy) Result {
+	counted := s.WithoutLaterPods()
+	found := Decide(counted, p)
+	if found.ProofRefuted && len(counted.LeftAlone.Pods) > 0 {
+		return Decide(*s, p)
+	}
+	*s = counted
+	return found
+}
+
 // untrustedMethods returns the contradicted methods and, once a proof is refuted, those it was based on: commanded, and
 // read Off.
 func (in *input) untrustedMethods(refuted bool) []string {
