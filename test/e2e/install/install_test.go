@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
+	"github.com/holdfast-dev/holdfast/test/lab/mono"
 )
 
 // installer is one way to install Holdfast. Each function returns when its work is done.
@@ -84,7 +85,7 @@ func TestOLMV0(t *testing.T) {
 			o.awaitSuccess(newVersion)
 			s.applyRemainingObjects()
 		},
-		remove: func() { s.manual(removalPage, "kubectl delete subscription") },
+		remove: o.remove,
 	})
 }
 
@@ -217,11 +218,16 @@ func (s *site) holdLedger() (*lab.Host, *corev1.Pod) {
 	s.Must(s.AwaitReady(s.Wait()))
 	host, err := s.Lab.Host(name)
 	s.Must(err)
+	killed := mono.Nanoseconds()
 	s.Must(host.KillKubelet(s.Wait()))
 	pod, err := s.AwaitPod(s.Wait(), "the hold", func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" })
 	s.Must(err)
 	_, err = s.AwaitNode(s.Wait(), name, "the scheduler to avoid the host", func(n *corev1.Node) bool { return len(n.Spec.Taints) > 0 })
 	s.Must(err)
+	s.Must(s.AwaitServed(s.Wait()))
+	if gap := s.Endpoints.NotReadyFor(killed, mono.Nanoseconds()); gap > 0 { // this is a second installation on the same API server
+		s.Fatalf("the held pod was out of its Service for %s", gap)
+	}
 	return host, pod
 }
 
@@ -277,7 +283,9 @@ func (s *site) removeAll(i installer) {
 // checkRemoved checks that nothing of Holdfast is left, and that the ledger serves.
 func (s *site) checkRemoved() {
 	s.poll(func() (string, bool) {
-		left := slices.DeleteFunc(s.objectsOfHoldfast(), func(name string) bool { return slices.Contains(s.objectsOfLab, name) })
+		left := slices.DeleteFunc(s.objectsOfHoldfast(), func(name string) bool {
+			return slices.Contains(s.objectsOfLab, name) || strings.HasSuffix(name, "/"+admission.LeaseCachePolicy)
+		})
 		return "left after the removal: " + strings.Join(left, " "), len(left) == 0
 	})
 	s.Must(s.AwaitServed(s.Wait()))

@@ -8,8 +8,10 @@ package install
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/hack/pinned"
+	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab/process"
 )
 
@@ -83,4 +85,19 @@ func (o *olm) subscribe(version string) {
 func (o *olm) awaitSuccess(version string) {
 	o.eventually(fmt.Sprintf("kubectl get subscription,installplan -n holdfast-system -o jsonpath='{..message}'\n"+
 		"kubectl wait csv -n holdfast-system holdfast.v%s --for 'jsonpath={.status.phase}=Succeeded' --timeout 0", version))
+}
+
+// remove follows the manual. As OLM sometimes does, it creates the manager's roles again once their CSV is gone. Another operator of
+// the same namespace has to keep its role.
+func (o *olm) remove() {
+	const csvDeleted = "kubectl delete clusterrole holdfast-app-admin"
+	first, rest, _ := strings.Cut(o.commands(removalPage, "kubectl delete subscription"), csvDeleted)
+	roles := filepath.Join(o.dir, "roles.yaml")
+	o.shell("kubectl get clusterrole,clusterrolebinding -o name | grep -F /holdfast.v | xargs kubectl get -o yaml | grep -v '^    \\(resourceVersion\\|uid\\):' > " + roles)
+	o.shell(first)
+	o.shell("kubectl replace --force -f " + roles + `
+kubectl create clusterrole other.v1.0.0-a --verb get --resource pods
+kubectl label clusterrole other.v1.0.0-a olm.owner=other.v1.0.0 olm.owner.kind=ClusterServiceVersion olm.owner.namespace=` + cluster.HoldfastNamespace)
+	o.shell(csvDeleted + rest)
+	o.shell("kubectl delete clusterrole other.v1.0.0-a")
 }
