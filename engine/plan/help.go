@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -28,6 +29,28 @@ func helpWithRefutation(f *facts, needsPerson bool) block {
 		b.situation += ". Holdfast tries to fence it again"
 	}
 	return b
+}
+
+// offIgnoredFor is how long a device may read Off without a fence before a person is asked.
+const offIgnoredFor = 3 * time.Minute
+
+// helpWithIgnoredOff is for a device whose readings are too far apart to outweigh refused connections. The verdict then changes with
+// each gap, so that no step lasts for long enough to stall.
+func helpWithIgnoredOff(f *facts, plan Plan, otherwise block) block {
+	r, _ := plan.refusalOf(IntentFence)
+	deliberate := slices.Contains(slices.Concat(endingRefusals, duringReboot.names(), beforeLosingWrites.names()), r.By) && r.By != CheckConfirmAfter
+	if !f.seen.Journal.Open() || f.fenceUnderway() || deliberate || f.seen.InMaintenance() || !f.leaseLate() || plan.LastAction().Kind.Irreversible() {
+		return otherwise
+	}
+	for _, device := range f.seen.Power {
+		off := f.seen.OffReport(device)
+		if off.First != 0 && !off.Ended && off.OutlivedBy == "" && f.seen.At.Sub(max(off.First, device.LastOn)) >= offIgnoredFor {
+			return blocked(BlockLossNotConfirmed, f.state()+". Its fence device has read Off for minutes, but not often enough to outweigh the connections that are refused",
+				do(DoBoot, "Switch the node on. Its pods restart there."), repairDevice,
+				do(DoRepairNetwork, "If a firewall rejects connections to dead nodes, let it drop them."))
+		}
+	}
+	return otherwise
 }
 
 func helpWithSleep(f *facts) block {
