@@ -389,8 +389,8 @@ test-networks: check-root deps components ### Lose hosts on networks that answer
 	@$(alone) $(extended) -timeout 1h -run TestDualStack $(TESTFLAGS) ./test/e2e/failover -args -dual-stack -agents
 
 .PHONY: test-successors
-test-successors: check-root deps components ### Reboot and then lose the host of a pod whose successor Pod Security refuses (root; 5 minutes).
-	@$(alone) $(extended) -timeout 1h -run TestRefusedSuccessor $(TESTFLAGS) ./test/e2e/failover
+test-successors: check-root deps components ### Lose the host of a pod whose successor is refused or names that host, and one whose BMC was caught reading Off (root; 15 minutes).
+	@$(alone) $(extended) -timeout 1h -run 'TestRefusedSuccessor|TestBootingNode|TestCaughtDevice' $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-ec2
 test-ec2: check-root deps components ### Test the EC2 driver against moto, and move volumes with the real controller of the EBS CSI driver (root; needs micromamba, or MOTO=PATH of moto_server; 8 minutes).
