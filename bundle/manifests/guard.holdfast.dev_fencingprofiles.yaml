@@ -870,6 +870,38 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              contradicted:
+                description: Contradicted lists the devices that have read Off while
+                  their nodes ran. They prove nothing, and get no Off command.
+                items:
+                  description: ContradictedDevice is a device that has read Off while
+                    its node ran.
+                  properties:
+                    bootID:
+                      description: BootID is the boot in which the device last read
+                        Off falsely.
+                      type: string
+                    device:
+                      description: Device is the device's address, with port and plug
+                        if they are set.
+                      type: string
+                    lastOffAt:
+                      description: LastOffAt is set once the device reads On while
+                        the node runs. The entry ends five minutes after this time,
+                        or with the boot.
+                      format: date-time
+                      type: string
+                    nodeName:
+                      description: NodeName is the node for which the profile lists
+                        the device.
+                      type: string
+                  required:
+                  - bootID
+                  - device
+                  - nodeName
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               drill:
                 description: Drill is the current or most recent drill.
                 properties:
@@ -999,7 +1031,8 @@ spec:
                   properties:
                     account:
                       description: Account is the cloud account and region in which
-                        the machine read On in that boot.
+                        the machine read On in that boot, or a hypervisor's ID of
+                        that machine.
                       type: string
                     device:
                       description: Device is the device's address, with port and plug
@@ -1070,7 +1103,8 @@ spec:
                   properties:
                     account:
                       description: Account is the cloud account and region in which
-                        the machine read On in that boot.
+                        the machine read On in that boot, or a hypervisor's ID of
+                        that machine.
                       type: string
                     device:
                       description: Device is the device's address, with port and plug

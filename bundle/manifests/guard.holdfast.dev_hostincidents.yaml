@@ -569,6 +569,49 @@ spec:
                 description: LastObserved is when the leader last wrote this status.
                 format: date-time
                 type: string
+              lossReports:
+                description: |-
+                  LossReports lists the fence devices that have read Off, and the other reports of the node's loss that something has
+                  contradicted. A new leader refuses by them what the last one has refused.
+                items:
+                  description: LossReport is one source's word that the node's boot
+                    is over.
+                  properties:
+                    firstOffAt:
+                      description: FirstOffAt is when the method's device first read
+                        Off.
+                      format: date-time
+                      type: string
+                    id:
+                      description: ID tells the reports of one source apart, for example
+                        by the address of a device or the UID of an attestation.
+                      type: string
+                    lastOffAt:
+                      description: LastOffAt is when it last did. It is set once the
+                        device reads On again.
+                      format: date-time
+                      type: string
+                    onDevices:
+                      description: OnDevices lists the methods whose devices have
+                        read On since.
+                      items:
+                        type: string
+                      type: array
+                      x-kubernetes-list-type: set
+                    outlivedBy:
+                      description: OutlivedBy names a later sign of life.
+                      type: string
+                    source:
+                      description: |-
+                        Source is a fencing method, an attestation, the cloud provider, the watchdog, another machine with the node's name,
+                        or the node's silence.
+                      type: string
+                  required:
+                  - source
+                  type: object
+                maxItems: 128
+                type: array
+                x-kubernetes-list-type: atomic
               next:
                 description: Next says whether the applications are down, what Holdfast
                   waits for, and what you can do first.
@@ -1025,6 +1068,11 @@ spec:
                 type: string
               since:
                 description: Since is when the present verdict began.
+                format: date-time
+                type: string
+              sleepAnnouncedAt:
+                description: SleepAnnouncedAt is the same for a node that is suspended
+                  or hibernates.
                 format: date-time
                 type: string
               step:
