@@ -285,6 +285,16 @@ func TestOnlyTheMachineThatRanProves(t *testing.T) {
 	}
 }
 
+func TestARunningCopyDoesNotTakeThePlaceOfAHiddenMachine(t *testing.T) {
+	c := newHypervisor(t)
+	c.machines[uuidA] = fencing.Reading{Power: fencing.PowerOn, Account: "VM 100"}
+	c.check()
+	c.machines[uuidA] = fencing.Reading{Power: fencing.PowerOn, Account: "VM 200"}
+	if p := c.restart().read(); p.Identity == evidence.IdentityMatches {
+		t.Errorf("the next leader would switch the copy off: %+v", p)
+	}
+}
+
 func TestNoMachineProvesAfterSeveralHadTheUUID(t *testing.T) {
 	c := newHypervisor(t)
 	c.machines[uuidA] = fencing.Reading{Power: fencing.PowerOn, Account: "VM 100"}
