@@ -30,6 +30,7 @@ type board struct {
 	privilege func(opened, asked byte) byte
 	// guid is what Get System GUID answers; without one it answers FFh, "unspecified error".
 	guid []byte
+	busy bool
 	// tamper, if set, answers in the board's place. honest lets the board handle the datagram, and returns its answer.
 	tamper func(datagram []byte, honest func() []byte) []byte
 
@@ -149,6 +150,9 @@ func (b *board) command(datagram []byte) []byte {
 		if answer = append(answer, b.guid...); b.guid == nil {
 			answer[0] = 0xFF
 		}
+		if b.busy {
+			answer = []byte{0xC0}
+		}
 	case chassisControl.num:
 		b.controls++
 	case getChassisStatus.num:
@@ -187,6 +191,12 @@ func TestBoardWithoutSystemGUIDIsReadWithoutIdentity(t *testing.T) {
 	r, err := New().Observe(within(t), (&board{privilege: ofRAKP1}).serve(t))
 	if err != nil || r.Power != fencing.PowerOn || r.Identity != "" {
 		t.Errorf("got %+v, %v; want On without identity", r, err)
+	}
+}
+
+func TestBusyBoardIsNotTakenForOneWithoutIdentity(t *testing.T) {
+	if r, err := New().Observe(within(t), (&board{privilege: ofRAKP1, busy: true}).serve(t)); err == nil {
+		t.Errorf("got %+v, want an error", r)
 	}
 }
 
