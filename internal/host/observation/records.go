@@ -93,7 +93,7 @@ func (r *Records) NeedLeaderElection() bool { return false }
 
 // Start loads the records, and then saves them until the context ends.
 func (r *Records) Start(ctx context.Context) error {
-	r.load(ctx)
+	loaded := r.load(ctx)
 	tick := r.clock.NewTicker(compareEvery)
 	defer tick.Stop()
 	saved := -evidence.Instant(saveEvery) // even an empty record shows that a manager has run here
@@ -102,6 +102,9 @@ func (r *Records) Start(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C():
+		}
+		if loaded = loaded || r.load(ctx); !loaded {
+			continue
 		}
 		now := r.clock.Instant()
 		news := r.update()
@@ -115,20 +118,26 @@ func (r *Records) Start(ctx context.Context) error {
 	}
 }
 
-func (r *Records) load(ctx context.Context) {
+// load reports whether the API server has answered. A damaged record counts as none.
+func (r *Records) load(ctx context.Context) bool {
+	const unread = "Cannot read the record of reachable hosts; the silence of a host counts only after it has answered this process"
 	stored, err := r.Load(ctx)
-	hosts := map[string]hostRecord{}
-	if err == nil && stored.Text != "" {
-		hosts, err = unpack(stored.Text)
-	}
 	if err != nil {
-		r.Log.Error(err, "Cannot read the record of reachable hosts; the silence of a host counts only after it has answered this process")
-		return
+		r.Log.Error(err, unread)
+		return false
+	}
+	hosts := map[string]hostRecord{}
+	if stored.Text != "" {
+		if hosts, err = unpack(stored.Text); err != nil {
+			r.Log.Error(err, unread)
+			hosts = map[string]hostRecord{}
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.hosts = hosts
 	r.loaded, r.firstStored = true, stored.Since
+	return true
 }
 
 func (r *Records) save(ctx context.Context) error {

@@ -6,11 +6,13 @@ package observation
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -97,6 +99,26 @@ func TestRecordsSurviveRestart(t *testing.T) {
 	if newReplica(t, source, "{").heard() || newReplica(t, source, "").heard() {
 		t.Error("reachable without a readable record")
 	}
+}
+
+func TestRecordsAreLoadedAgainAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own := NewClock(clock.RealClock{})
+		prober := NewProber(own, func(string) {})
+		prober.Leases = NewLeases(own)
+		prober.Records = NewRecords(own, prober.Leases, prober)
+		failure := errors.New("the API server does not answer")
+		prober.Records.Save = func(context.Context, string) error { return nil }
+		prober.Records.Load = func(context.Context) (_ StoredRecords, err error) {
+			err, failure = failure, nil
+			return StoredRecords{}, err
+		}
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		if err := prober.Records.Start(ctx); err != nil || !prober.CameLate("a") {
+			t.Errorf("the first manager on a node does not know that it has come late (%v)", err)
+		}
+	})
 }
 
 func TestUnreachableHosts(t *testing.T) {
