@@ -86,9 +86,10 @@ type Agents struct {
 	// onChange is called with the name of a host whenever a peer's view of it changes.
 	onChange func(host string)
 
-	mu   sync.Mutex
-	on   bool
-	port int32
+	mu sync.Mutex
+	// listed is true once on is known.
+	listed, on bool
+	port       int32
 	// hosts are the listed hosts, and suspects those that the peers probe.
 	hosts, suspects map[string]Host
 	peers           map[string]*peer
@@ -152,7 +153,7 @@ func (w *Agents) Start(ctx context.Context) error {
 func (w *Agents) updatePeers(ctx context.Context, list HostList, asking *sync.WaitGroup) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.on, w.port = list.On, list.Port
+	w.listed, w.on, w.port = true, list.On, list.Port
 	w.hosts = make(map[string]Host, len(list.Hosts))
 	for _, h := range list.Hosts {
 		w.hosts[h.Node] = h
@@ -297,6 +298,16 @@ func (w *Agents) SuspectedByGossip(host string) bool {
 		}
 	}
 	return false
+}
+
+// Starting reports whether it is not known yet if agents are configured.
+func (w *Agents) Starting() bool {
+	if w == nil || w.ListHosts == nil {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !w.listed
 }
 
 // On reports whether agents are configured.

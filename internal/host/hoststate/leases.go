@@ -57,7 +57,7 @@ func (l *look) readLease(ctx context.Context, host string) evidence.Lease {
 // time it also reads the Leases of its peers' agents: their renewals show that the API accepts writes from hosts. Ages
 // count from when a renewal was seen. Only a live read shows that there is no later one.
 func (l *look) gatherAgentLease(ctx context.Context) {
-	if l.Seen.Asked.AgentLease = true; !l.Agents.On() {
+	if l.Seen.Asked.AgentLease = !l.Agents.Starting(); !l.Agents.On() {
 		return
 	}
 	asked := l.Clock.Instant()

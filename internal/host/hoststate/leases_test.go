@@ -58,6 +58,16 @@ func (silentAgent) View(context.Context, string) (wire.View, error) {
 
 func (silentAgent) Close() {}
 
+func TestAgentLeaseIsNotAskedBeforeTheSettingsAreKnown(t *testing.T) {
+	clock := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
+	agents := agentclient.NewAgents(clock, func(string) {})
+	agents.ListHosts = func(context.Context) (agentclient.HostList, error) { return agentclient.HostList{On: true}, nil }
+	l := NewReader(Sources{Clock: clock, Agents: agents}).newLook("h", live, nil)
+	if l.gatherAgentLease(t.Context()); l.Seen.Asked.AgentLease {
+		t.Error("a new leader could take a proof before it has read whether the machine sleeps")
+	}
+}
+
 // A cluster may have thousands of agents. Only the Lease of the host's own agent is read each time, and twice a second
 // those of its peers' agents.
 func TestAgentLeasesReadOnlyForAskedAgents(t *testing.T) {

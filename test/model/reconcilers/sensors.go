@@ -68,6 +68,8 @@ func (sensors) Suspect(context.Context, string) {}
 func (sensors) Unsuspect(string)                {}
 func (sensors) SuspectedByGossip(string) bool   { return false }
 
+func (s sensors) Starting() bool { return false }
+
 func (s sensors) PeerNames() []string {
 	peer, _ := s.PeerWrite()
 	return []string{peer}
