@@ -133,7 +133,12 @@ type Power struct {
 	BeingRead bool
 	// Awaited is true in that case, and also between two such readings.
 	Awaited bool
+	// NotAsked is true if the API server has not given the device's credentials.
+	NotAsked bool
 }
+
+// MayAnswerOn reports whether a reading is under way that may contradict a proof. The method's timeout ends it.
+func (p Power) MayAnswerOn() bool { return p.BeingRead && !p.LastState.OffOrGone() }
 
 // Attestation is a human's statement that a host is dead in one boot.
 type Attestation struct {
