@@ -97,7 +97,7 @@ func (c Case) mayWriteWhileDeleted(writer *evidence.Writer) bool {
 
 // devicesAreKnown requires that no device could read On without Holdfast knowing.
 func (c Case) devicesAreKnown() error {
-	beingRead := slices.ContainsFunc(c.Power, func(device evidence.Power) bool { return device.BeingRead })
+	beingRead := slices.ContainsFunc(c.Power, func(device evidence.Power) bool { return device.BeingRead || device.NotAsked })
 	return all(
 		need(c.NoMethodReason == "", "the node's fence devices are not known"),
 		need(!beingRead, "a fence device has not answered yet"),

@@ -31,6 +31,9 @@ func (in *input) whyDevicesUnknown() string {
 	if i := slices.IndexFunc(in.Power, func(p evidence.Power) bool { return p.BeingRead }); i >= 0 {
 		return in.Power[i].Method + " is being read, and may read On"
 	}
+	if i := slices.IndexFunc(in.Power, func(p evidence.Power) bool { return p.NotAsked }); i >= 0 {
+		return in.Power[i].Method + " may read On, and its Secret cannot be read"
+	}
 	return ""
 }
 

@@ -4,6 +4,7 @@
 package verdict_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +41,7 @@ func TestDecideMachineRemoved(t *testing.T) {
 		"devices of the node are":    func(s *evidence.Snapshot) { s.NoMethodReason = "two profiles select it" },
 		"minimumProof is":            func(s *evidence.Snapshot) { s.Attestations[0].MachineRemoved = "" },
 		"ipmi is being read":         func(s *evidence.Snapshot) { s.Power[0].BeingRead = true },
+		"its Secret cannot be read":  func(s *evidence.Snapshot) { s.Power[0].NotAsked = true },
 		"ipmi reads On":              func(s *evidence.Snapshot) { s.Power[0].LastOn = s.At },
 		"showed life since":          func(s *evidence.Snapshot) { s.Node.StatusSeen, s.Node.StatusNotBefore = true, s.At },
 		"was refuted":                func(s *evidence.Snapshot) { s.Journal.Distrusted = []string{evidence.MethodMachineRemoved} },
@@ -52,6 +54,15 @@ func TestDecideMachineRemoved(t *testing.T) {
 		if found := verdict.Decide(s, p); found.Class == verdict.Lost || found.Proof.Fresh || !strings.Contains(found.MissingForProof, missing) {
 			t.Errorf("%s: got %s by %s: %s", missing, found.Class, found.Rule(), found.MissingForProof)
 		}
+	}
+}
+
+func TestOnAgainstAStatementOutlastsALookWithoutDevices(t *testing.T) {
+	s, p := removed()
+	s.Journal.Reports = []evidence.LossReport{{Source: s.Attestations[0].Source(), OnDevices: []string{"ipmi"}}}
+	s.Power = nil
+	if got := verdict.Decide(s, p).Reports; len(got) == 0 || !slices.Equal(got[0].OnDevices, []string{"ipmi"}) {
+		t.Errorf("the journal would get %+v", got)
 	}
 }
 

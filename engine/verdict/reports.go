@@ -19,7 +19,8 @@ func (in *input) reports() (all []evidence.LossReport) {
 		if life := in.outlives(at, seen); life != "" && (r.OutlivedBy == "" || r.OutlivedBy == evidence.ByRefusal) {
 			r.OutlivedBy = life
 		}
-		r.OnDevices = in.methods(func(device evidence.Power) bool { return device.WasOnSince(at, r) })
+		on := in.methods(func(device evidence.Power) bool { return device.WasOnSince(at, r) })
+		r.OnDevices = slices.Compact(slices.Sorted(slices.Values(append(on, r.OnDevices...)))) // this look may lack a device
 		all = append(all, r)
 	}
 	for _, a := range in.Attestations {

@@ -4,12 +4,15 @@
 package power
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"strings"
 	"testing"
 	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -18,6 +21,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -128,6 +132,18 @@ func TestDevicesForHostCredentials(t *testing.T) {
 				t.Errorf("got %+v", got[0])
 			}
 		})
+	}
+}
+
+func TestDeviceWhoseSecretIsRefusedWasNotAsked(t *testing.T) {
+	d := devices(t)
+	d.Secrets = interceptor.NewClient(nil, interceptor.Funcs{
+		Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
+			return apierrors.NewForbidden(corev1.Resource("secrets"), "bmc", errors.New("no"))
+		}})
+	got := d.ForHost(t.Context(), profile("one", ipmiMethod("a")), host("a"), evidence.Host{SystemUUID: "node-uuid"})
+	if reading := d.Last(got[0]); !reading.NotAsked {
+		t.Errorf("the device counts as dead: %+v", reading)
 	}
 }
 

@@ -5,6 +5,7 @@ package power
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -23,6 +24,8 @@ type Pass struct {
 	// reads has a secretRead by the Secret's name.
 	reads sync.Map
 }
+
+var errSecretUnread = errors.New("read Secret")
 
 type secretRead = func() (fencing.Credentials, error)
 
@@ -49,7 +52,7 @@ func (d *Pass) readSecret(ctx context.Context, name string) (fencing.Credentials
 	case apierrors.IsNotFound(err):
 		return fencing.Credentials{}, fmt.Errorf("%w: create Secret %s with the keys username and password", fencing.ErrSecretMissing, key)
 	case err != nil:
-		return fencing.Credentials{}, fmt.Errorf("read Secret %s: %w", key, err)
+		return fencing.Credentials{}, fmt.Errorf("%w %s: %w", errSecretUnread, key, err)
 	}
 	return fencing.ParseCredentials(key.String(), s.Data)
 }
