@@ -9,6 +9,7 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
@@ -68,7 +69,7 @@ func (r *round) runWithPermit(ctx context.Context, action plan.Action) error {
 		grant, refusal := c.EndIncident()
 		return unless(refusal, func() error { return r.endIncident(ctx, grant, action) })
 	default:
-		return r.heed(ctx, action, plan.ErrNoPermit)
+		return r.heed(ctx, action, permit.ErrUnknownAction)
 	}
 }
 

@@ -50,6 +50,7 @@ func (r *round) begin(key evidence.WriteKey, write func(context.Context) error) 
 		}()
 		if err, failure = write(ctx), (memory.Failure{}); err != nil {
 			failure = memory.Failure{Message: foreign.Text(err.Error()), Conflict: isOutdated(err)}
+			failure.Refusal, _ = errors.AsType[evidence.PermitRefusal](err)
 		}
 		return err
 	}, writes.Begin(key, clock.Instant())

@@ -4,7 +4,6 @@
 package evidence
 
 import (
-	"strings"
 	"time"
 )
 
@@ -23,16 +22,19 @@ type Write struct {
 	// object had changed.
 	Message  string
 	Conflict bool
+	// Refusal is set if the last try has ended at the permit.
+	Refusal PermitRefusal
 	// For is the time since the first try began, and Ago the time since the last one failed.
 	For, Ago time.Duration
 }
 
-// PermitRefuses begins the Message of a write that was not sent, because package permit has refused it. Incidents store the message,
-// so the words must not change.
+// PermitRefusal says what package permit misses for an action.
+type PermitRefusal string
+
+// PermitRefuses begins the message of such a refusal. Incidents store nothing else of it, so the words must not change.
 const PermitRefuses = "the permit refuses: "
 
-// RefusedByPermit reports whether the last try has ended at the permit.
-func (w Write) RefusedByPermit() bool { return strings.HasPrefix(w.Message, PermitRefuses) }
+func (r PermitRefusal) Error() string { return PermitRefuses + string(r) }
 
 // WriteOf returns a write that is under way or has failed.
 func (s *Snapshot) WriteOf(key WriteKey) (Write, bool) {

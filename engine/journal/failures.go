@@ -4,6 +4,8 @@
 package journal
 
 import (
+	"strings"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -32,7 +34,10 @@ func (j *Journal) NoteFailures(failing []plan.Failure, now Moment) {
 // inheritFailures lets a new leader know what has failed for the last one.
 func (j *Journal) inheritFailures(writes *memory.Writes, now evidence.Instant) {
 	for _, a := range j.status.FailedActions {
-		writes.Inherit(evidence.Write{WriteKey: evidence.WriteKey{Action: a.Action, Target: a.Target},
-			Message: a.Message, For: evidence.FailingAfter}, now)
+		failed := evidence.Write{WriteKey: evidence.WriteKey{Action: a.Action, Target: a.Target}, Message: a.Message, For: evidence.FailingAfter}
+		if missing, refused := strings.CutPrefix(a.Message, evidence.PermitRefuses); refused {
+			failed.Refusal = evidence.PermitRefusal(missing)
+		}
+		writes.Inherit(failed, now)
 	}
 }

@@ -5,8 +5,8 @@ package memory
 
 import (
 	"cmp"
+	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -36,6 +36,7 @@ type Failure struct {
 	Message string
 	// Conflict is true if the object had only changed since it was read.
 	Conflict bool
+	Refusal  evidence.PermitRefusal
 }
 
 // Begin notes that a write is sent. It returns how long the last try took if that has failed.
@@ -74,11 +75,12 @@ func (w *Writes) End(key evidence.WriteKey, failure Failure, now evidence.Instan
 func (w *Writes) NotePermit(key evidence.WriteKey, refusal error, now evidence.Instant) (news bool) {
 	if refusal != nil {
 		w.Begin(key, now)
-		return w.End(key, Failure{Message: refusal.Error()}, now)
+		missing, _ := errors.AsType[evidence.PermitRefusal](refusal)
+		return w.End(key, Failure{Message: refusal.Error(), Refusal: missing}, now)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if one := w.all[key]; one != nil && strings.HasPrefix(one.Message, evidence.PermitRefuses) {
+	if one := w.all[key]; one != nil && one.Refusal != "" {
 		delete(w.all, key)
 	}
 	return false
@@ -101,7 +103,7 @@ func (w *Writes) Inherit(failed evidence.Write, now evidence.Instant) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, known := w.all[failed.WriteKey]; !known {
-		*entry(&w.all, failed.WriteKey) = write{Failure: Failure{Message: failed.Message},
+		*entry(&w.all, failed.WriteKey) = write{Failure: Failure{Message: failed.Message, Refusal: failed.Refusal},
 			firstTry: now - evidence.Instant(failed.For), began: now, ended: now}
 	}
 }
@@ -125,7 +127,8 @@ func (w *Writes) AddTo(seen *evidence.Snapshot, now evidence.Instant) {
 			continue
 		}
 		seen.Writes = append(seen.Writes, evidence.Write{
-			WriteKey: key, Underway: one.underway, Message: one.Message, Conflict: one.Conflict, For: now.Sub(one.firstTry), Ago: now.Sub(one.ended),
+			WriteKey: key, Underway: one.underway, Message: one.Message, Conflict: one.Conflict, Refusal: one.Refusal,
+			For: now.Sub(one.firstTry), Ago: now.Sub(one.ended),
 		})
 	}
 }

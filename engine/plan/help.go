@@ -231,7 +231,7 @@ func (f *facts) keptAway() string {
 func (f *facts) whyNoProof() string {
 	for _, a := range f.seen.Attestations {
 		ofEarlierIncident := !f.seen.IsThisBoot(a.BootID) && f.seen.At.Sub(a.FirstSeen) > f.seen.Journal.OpenFor-quietFor
-		if strings.HasPrefix(f.found.MissingForProof, "attestation "+a.Name+":") && !ofEarlierIncident {
+		if f.found.MissingOf == a.Source() && !ofEarlierIncident {
 			return ". No proof follows from " + f.found.MissingForProof
 		}
 	}
@@ -239,5 +239,5 @@ func (f *facts) whyNoProof() string {
 }
 
 func (f *facts) providerReports() bool {
-	return strings.Contains(f.found.MissingForProof, verdict.ReportsGone)
+	return f.found.MissingOf.Name == evidence.MethodProvider
 }

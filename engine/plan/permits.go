@@ -6,7 +6,6 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/permit"
@@ -56,7 +55,7 @@ func allowedBy(s verdict.Settings) permit.App {
 
 // helpWithPermit blocks an incident whose plan the permit has refused for a while. It is zero if there is no such refusal.
 func helpWithPermit(failing []Failure) block {
-	i := slices.IndexFunc(failing, func(f Failure) bool { return f.RefusedByPermit() && f.For >= evidence.FailingAfter })
+	i := slices.IndexFunc(failing, func(f Failure) bool { return f.Refusal != "" && f.For >= evidence.FailingAfter })
 	if i < 0 {
 		return block{}
 	}
@@ -66,7 +65,7 @@ func helpWithPermit(failing []Failure) block {
 			way = row.byHand
 		}
 	}
-	situation := fmt.Sprintf("the permit refuses the step %s for %s, because %s", f.Action, f.Object, strings.TrimPrefix(f.Message, evidence.PermitRefuses))
+	situation := fmt.Sprintf("the permit refuses the step %s for %s, because %s", f.Action, f.Object, string(f.Refusal))
 	return blocked(BlockPermitRefused, situation,
 		do(DoCheck, "First check whether the node serves, and leave it alone if it does. This is a defect of Holdfast, so please report it."),
 		do(DoByHand, "If the plan is right and you cannot wait, have an administrator "+way+". The commands are in docs/runbooks/blocked.md#permitrefused."))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
@@ -18,7 +19,7 @@ func TestEveryKindHasAPermitOrAReason(t *testing.T) {
 		}
 	}
 	next := plan.Action{Kind: slices.Max(plan.AllKinds()) + 1}
-	if err := new(plan.Decision).AskPermit(next); !errors.Is(err, plan.ErrNoPermit) {
+	if err := new(plan.Decision).AskPermit(next); !errors.Is(err, permit.ErrUnknownAction) {
 		t.Errorf("a kind without a row gets the answer %v", err)
 	}
 }

@@ -30,7 +30,7 @@ type input struct {
 	caught          []string      // methods that read Off, and are known to have done so falsely
 	outdatedOff     []string      // methods that last read Off, before a sign of life, and have no later reading
 	proof           Proof
-	missingForProof string // why there is no proof yet
+	missing         lack // why there is no proof yet
 	watchdogProofAt evidence.Instant
 	provableIn      time.Duration
 	statement       evidence.ProofKind // attestation, provider or watchdog that is proof, or would be once the Node is tainted
@@ -41,7 +41,7 @@ type input struct {
 
 func newInput(s *evidence.Snapshot, p Policy) *input {
 	in := &input{Snapshot: *s, policy: p, leaseLate: p.LeaseLate(s.Lease), portRank: s.PortRank(), silentSources: s.SilentSources(),
-		missingForProof: noDevice, peersReportDead: s.PeersReportDead()}
+		missing: lack{words: noDevice}, peersReportDead: s.PeersReportDead()}
 	in.statements = p.forRelease(*s)
 	in.policy.MinimumProof = in.statements.MinimumProof
 	in.heardByPeer, _ = s.HeardByPeer()
@@ -166,4 +166,10 @@ func (in *input) unexpectedAnswer() (pod string, ok bool) {
 		}
 	}
 	return "", false
+}
+
+// lack says what is missing for a proof. of is set if that concerns an attestation or a provider's report.
+type lack struct {
+	words string
+	of    evidence.Source
 }

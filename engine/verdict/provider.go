@@ -55,7 +55,7 @@ func (in *input) proveByProvider() {
 		}
 		missing = "the Node does not carry the fenced taint yet"
 	}
-	in.missingForProof = report.By + ReportsGone + ", but " + missing
+	in.missing = lack{of: providerSource, words: report.By + ReportsGone + ", but " + missing}
 }
 
 // ReportsGone follows the name of a provider's controller in messages.

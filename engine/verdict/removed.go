@@ -63,7 +63,7 @@ func (in *input) checkReplacement() {
 			in.replacedBy = "attestation " + a.Name
 			return
 		}
-		in.missingForProof = "attestation " + a.Name + ": " + missing
+		in.missing = lack{of: a.Source(), words: "attestation " + a.Name + ": " + missing}
 	}
 }
 

@@ -403,7 +403,7 @@ func powerReadsOff(in *input) (string, bool) {
 	}
 	because := strings.Join(off, ", ") + " reads " + says + " for this machine, and nothing has shown life since"
 	if !in.proof.Fresh {
-		because += "; not proof yet: " + in.missingForProof
+		because += "; not proof yet: " + in.missing.words
 	}
 	return because, true
 }

@@ -90,6 +90,8 @@ type Result struct {
 	Proof Proof
 	// MissingForProof says why this snapshot gives no proof. It is empty if there is a proof.
 	MissingForProof string
+	// MissingOf is the attestation or the provider's report that those words are about, if any.
+	MissingOf evidence.Source
 	// ProvableIn is how long it takes until a device's reading of Off is believed or becomes proof, if nothing else
 	// changes. It is zero if time alone changes nothing.
 	ProvableIn time.Duration
@@ -288,7 +290,7 @@ func Decide(s evidence.Snapshot, p Policy) Result {
 		MachineGone:     in.machineGone(),
 		MachineReplaced: in.replacedBy != "", ReadsOff: in.readsOff, Contradicted: in.contradicted, ProvableIn: in.provableIn}
 	if !in.proof.Fresh {
-		found.MissingForProof, found.WatchdogProofAt = in.missingForProof, in.watchdogProofAt
+		found.MissingForProof, found.MissingOf, found.WatchdogProofAt = in.missing.words, in.missing.of, in.watchdogProofAt
 	}
 	for _, r := range rules {
 		if because, fires := r.when(in); fires {

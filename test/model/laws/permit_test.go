@@ -4,7 +4,6 @@
 package laws
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -48,7 +47,7 @@ func checkRefusal(t *testing.T, d plan.Decision, refused plan.Action) {
 	t.Helper()
 	var writes memory.Writes
 	refusal := func(ago time.Duration) {
-		writes.NotePermit(refused.Key(), errors.New(evidence.PermitRefuses+"for a reason"), d.Seen.At-evidence.Instant(ago))
+		writes.NotePermit(refused.Key(), evidence.PermitRefusal("for a reason"), d.Seen.At-evidence.Instant(ago))
 	}
 	planAgain := func() plan.Plan {
 		seen := d.Seen
