@@ -14,9 +14,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
@@ -57,9 +57,9 @@ func (r *Reconciler) accountOf(ctx context.Context, s *state) account {
 func (r *Reconciler) describeOutage(ctx context.Context, s *state, h *v1alpha1.HostIncident) (text string, waits bool) {
 	node := h.Spec.NodeName
 	if meta.IsStatusConditionTrue(h.Status.Conditions, v1alpha1.ConditionProofRefuted) {
-		return "two pods may write to one volume: " + node + plan.LivesAfterProof, true
+		return "two pods may write to one volume: " + node + advice.LivesAfterProof, true
 	}
-	cause := plan.StateOf(node, h.Status.Verdict)
+	cause := advice.StateOf(node, h.Status.Verdict)
 	for _, e := range h.Status.Evidence {
 		if e.Source == report.SourceMaintenance {
 			cause += ", and is in maintenance " + e.Reading

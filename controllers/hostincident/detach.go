@@ -49,7 +49,7 @@ func (r *round) beginCut(ctx context.Context, call offCall) error {
 	if err := r.checkLead(); err != nil || !call.action.TaintNode {
 		return err
 	}
-	return r.taintBeforeOff(ctx, call.action.Because)
+	return r.taintBeforeOff(ctx, call.action.Why)
 }
 
 // keepAttachments adds Holdfast's finalizer to the attachments that the method has to delete, and returns them.

@@ -61,7 +61,7 @@ func (r *round) runWithPermit(ctx context.Context, action plan.Action) error {
 		return unless(refusal, func() error { return r.taintFenced(ctx, grant) })
 	case plan.AllowEviction:
 		grant, refusal := c.Evict(action.Target)
-		return unless(refusal, func() error { return r.allowEviction(ctx, grant, action.Because) })
+		return unless(refusal, func() error { return r.allowEviction(ctx, grant, r.why(action)) })
 	case plan.EndLease, plan.MarkNotReady:
 		grant, refusal := c.DeclareDown()
 		return unless(refusal, func() error { return r.declareDown(ctx, grant, action) })

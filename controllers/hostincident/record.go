@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
@@ -59,7 +60,7 @@ func (r *round) updateNodeCondition(ctx context.Context) {
 		c.Status, c.Reason, c.Message = corev1.ConditionTrue, r.Found.Class.String(), fmt.Sprintf("see kubectl describe hi %s", r.Journal.Name())
 	}
 	if failed, _ := r.Seen.WriteOf(plan.WriteJournal); failed.Message != "" && !failed.Conflict {
-		c.Message = "the HostIncident cannot be written: " + failed.Message + ". " + plan.RemedyForWrites
+		c.Message = "the HostIncident cannot be written: " + failed.Message + ". " + advice.RemedyForWrites
 	}
 	if base, node := r.Node, r.Node.DeepCopy(); setNodeCondition(node, c) {
 		_ = r.writeBeside(ctx, plan.SetNodeCondition, func(ctx context.Context) error { // the next round tries again

@@ -29,8 +29,8 @@ func (r *round) restartKubelet(ctx context.Context, action plan.Action) error {
 	call, done := context.WithTimeout(ctx, r.Hosts.CallDeadline)
 	defer done()
 	logf.FromContext(ctx).Info("Asking the agent to restart the kubelet", "host", r.Seen.Host.Node,
-		"boot", r.Seen.Host.BootID, "because", action.Because)
-	request := wire.RestartRequest{BootID: r.Seen.Host.BootID, Reason: foreign.Cut(action.Because, wire.MaxReasonBytes),
+		"boot", r.Seen.Host.BootID, "because", r.why(action))
+	request := wire.RestartRequest{BootID: r.Seen.Host.BootID, Reason: foreign.Cut(r.why(action), wire.MaxReasonBytes),
 		WindowMillis: (plan.RepairWindow - restartWindowMargin).Milliseconds()}
 	answer, err := r.Agents.Restart(call, r.Seen.Host.Node, request)
 	switch {
@@ -49,7 +49,7 @@ func (r *round) restartKubelet(ctx context.Context, action plan.Action) error {
 func (r *round) recordRestartIntent(ctx context.Context, action plan.Action) (memory.Command, error) {
 	r.restartMu.Lock()
 	defer r.restartMu.Unlock()
-	id := r.Journal.IntendRestart(action.Because, r.Hosts.Now())
+	id := r.Journal.IntendRestart(r.why(action), r.Hosts.Now())
 	if _, err := r.writeJournal(ctx, journal.EqualStatus); err != nil {
 		return id, err
 	}

@@ -37,7 +37,7 @@ func (r *round) takeRestorePoint(ctx context.Context, claim string) {
 	object.Object["spec"] = spec
 	miss := func(because string) {
 		r.Journal.NoteRestorePointFailure(claim, "") // the error of an earlier try is not the reason
-		r.finishRestorePoint(plan.Action{Kind: plan.MissRestorePoint, Target: claim, Because: because})
+		r.finishRestorePoint(plan.Action{Kind: plan.MissRestorePoint, Target: claim}, because)
 	}
 	ctx, done := context.WithTimeout(ctx, liveread.Timeout+r.Seen.WriteLag)
 	defer done()
@@ -54,8 +54,8 @@ func (r *round) takeRestorePoint(ctx context.Context, claim string) {
 }
 
 // finishRestorePoint journals whether a snapshot was cut in time.
-func (r *round) finishRestorePoint(action plan.Action) {
-	point := r.Journal.FinishRestorePoint(action)
+func (r *round) finishRestorePoint(action plan.Action, because string) {
+	point := r.Journal.FinishRestorePoint(action, because)
 	if tell := r.tellerTo(r.appNamed(point.Namespace + "/" + point.App)); point.State == v1alpha1.RestorePointTaken {
 		tell("Normal", "RestorePoint", "VolumeSnapshot %s/%s has claim %s as node %s left it",
 			point.Namespace, point.VolumeSnapshot, point.Claim, r.Seen.Host.Node)

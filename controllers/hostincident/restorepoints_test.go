@@ -55,7 +55,7 @@ func gatherOne(t *testing.T, r *round) evidence.RestorePoint {
 
 func runAction(t *testing.T, r *round, kind plan.Kind) v1alpha1.IncidentRestorePoint {
 	t.Helper()
-	must(t, r.run(t.Context(), plan.Action{Kind: kind, Target: restorePointClaim, Because: "test"}))
+	must(t, r.run(t.Context(), plan.Action{Kind: kind, Target: restorePointClaim}))
 	return r.Journal.Incident().Status.RestorePoints[0]
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/plan"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -31,7 +33,7 @@ func TestSwitchOffTaintsFirstAfterConflict(t *testing.T) {
 		if err := api.Status().Update(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
-		err := r.roundFor(state).taintBeforeOff(t.Context(), "test")
+		err := r.roundFor(state).taintBeforeOff(t.Context(), plan.ByVerdict)
 		var now corev1.Node
 		if getErr := api.Get(t.Context(), types.NamespacedName{Name: "h"}, &now); getErr != nil {
 			t.Fatal(getErr)

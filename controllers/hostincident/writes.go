@@ -15,6 +15,7 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
@@ -45,7 +46,7 @@ func (r *round) begin(key evidence.WriteKey, write func(context.Context) error) 
 			}
 			if writes.End(key, failure, clock.Instant()) && failed {
 				logf.FromContext(ctx).Error(err, "A write fails, and is tried again", "action", key.Action, "target", key.Target)
-				tell("Warning", v1alpha1.ReasonWriteRefused, "node %s: %s fails: %s. %s", host, key.Action, failure.Message, plan.RemedyForWrites)
+				tell("Warning", v1alpha1.ReasonWriteRefused, "node %s: %s fails: %s. %s", host, key.Action, failure.Message, advice.RemedyForWrites)
 			}
 		}()
 		if err, failure = write(ctx), (memory.Failure{}); err != nil {

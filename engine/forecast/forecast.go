@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -216,7 +217,8 @@ func (h Host) Worst(p Pod) Result {
 // ifWritesSucceed returns the forecast if every write succeeds sooner or later.
 func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	seen := h.afterDeath(death)
-	todo := h.Plans.planFor(&planInput{seen: seen, policy: h.Policy, budget: h.Budget})
+	decided := h.Plans.planFor(&planInput{seen: seen, policy: h.Policy, budget: h.Budget})
+	todo := decided.Plan
 	own, proof := h.Policy.Of(p.App), proofAfter(todo.LastAction())
 	reboots := todo.LastAction().Kind == plan.Reboot
 	switch veto, setting := Veto(own); {
@@ -233,15 +235,15 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	case veto != "":
 		return held(veto, "its app has "+setting)
 	case proof == evidence.ProofNone:
-		return h.refused(todo, p)
+		return h.refused(decided, p)
 	case proof.ByBan() && (evidence.Writer{UID: p.Name}).SparedBy(seen.Power):
-		return held(plan.BlockNoMethod, "the node's witness agent has reported no RBD mapping of it, so a ban would not cover it")
+		return held(advice.BlockNoMethod, "the node's witness agent has reported no RBD mapping of it, so a ban would not cover it")
 	case proof == evidence.ProofSelfFenced && own.MinimumProof > proof.Strength():
-		return held(plan.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")
+		return held(advice.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")
 	case proof == evidence.ProofSelfFenced && h.whyNoResetFor(p) != "":
 		return held(ReasonWatchdogGivesNoProof, "no fence device can be used, and "+h.whyNoResetFor(p))
 	case p.Orphan:
-		return Result{Outcome: StaysHeld, Reason: string(plan.BlockNoSuccessor), Message: "the pod is deleted and not created again, because it has no controller"}
+		return Result{Outcome: StaysHeld, Reason: string(advice.BlockNoSuccessor), Message: "the pod is deleted and not created again, because it has no controller"}
 	case p.SuccessorWaits != "":
 		return Result{Outcome: StaysHeld, Reason: ReasonSuccessorWaits, Message: "the pod's replacement waits " + p.SuccessorWaits}
 	}
@@ -262,11 +264,11 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	case death == PowerLoss:
 		r.Terms = nil
 	case death == Dark:
-		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+")")
+		return held(advice.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+")")
 	case proof.HostMayRun():
-		return held(plan.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+"), and taking its volumes away does not reboot the node")
+		return held(advice.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+"), and taking its volumes away does not reboot the node")
 	case proof == evidence.ProofPowerOff && h.Policy.StayOff:
-		return held(plan.BlockHostStaysOff, "it can run on no other node ("+p.NoOtherHost+"), and afterRelease of the FencingProfile is StayOff")
+		return held(advice.BlockHostStaysOff, "it can run on no other node ("+p.NoOtherHost+"), and afterRelease of the FencingProfile is StayOff")
 	default:
 		r.Message += fmt.Sprintf("; that takes at most %s and one boot", r.Within())
 	}
@@ -326,16 +328,17 @@ func Veto(s verdict.Settings) (reason, setting string) {
 }
 
 // refused explains a plan that does not fence.
-func (h Host) refused(todo plan.Plan, p Pod) Result {
+func (h Host) refused(d *plan.Decision, p Pod) Result {
+	todo, blocked := d.Plan, advice.For(d).Blocked
 	var last plan.Refusal
 	if n := len(todo.Refusals); n > 0 {
 		last = todo.Refusals[n-1]
 	}
-	refusedBy := func(check plan.CheckName) bool { return todo.BlockedBy == "" && last.By == check }
-	switch reason := cmp.Or(string(todo.BlockedBy), string(last.By)); {
-	case todo.BlockedBy == plan.BlockAwaitingApproval && h.Policy.Of(p.App).ManualApproval:
+	refusedBy := func(check plan.CheckName) bool { return blocked == "" && last.By == check }
+	switch reason := cmp.Or(string(blocked), string(last.By)); {
+	case blocked == advice.BlockAwaitingApproval && h.Policy.Of(p.App).ManualApproval:
 		return held(reason, "a person has to approve the Off command: its app has onHostLoss.approval Manual")
-	case refusedBy(plan.CheckModePaused), refusedBy(plan.CheckModeShadow), todo.BlockedBy == plan.BlockActionHold, todo.BlockedBy == plan.BlockAwaitingApproval:
+	case refusedBy(plan.CheckModePaused), refusedBy(plan.CheckModeShadow), blocked == advice.BlockActionHold, blocked == advice.BlockAwaitingApproval:
 		return h.prevented(reason)
 	case last.By == plan.WritesAtStake:
 		return h.heldForReplica()
@@ -343,12 +346,12 @@ func (h Host) refused(todo plan.Plan, p Pod) Result {
 		return held(reason, "the node is in maintenance")
 	case refusedBy(plan.CheckNoContrast):
 		return held(reason, "there is no third node that reports, so the manager cannot tell the node's silence from its own")
-	case todo.BlockedBy == plan.BlockNotObservable:
+	case blocked == advice.BlockNotObservable:
 		return held(reason, "only its lease shows the manager that the node lives: see the condition Observable")
-	case todo.BlockedBy == plan.BlockNoMethod:
+	case blocked == advice.BlockNoMethod:
 		return h.withoutMethod(p)
 	default:
-		return held(reason, last.Because)
+		return held(reason, advice.OfRefusal(d, last))
 	}
 }
 
@@ -375,7 +378,7 @@ func (h Host) prevented(reason string) Result {
 		case s.Abstains:
 		case vetoes == reason:
 			by, setting = append(by, app), has
-		case reason == string(plan.BlockAwaitingApproval) && s.ManualApproval:
+		case reason == string(advice.BlockAwaitingApproval) && s.ManualApproval:
 			by = append(by, app)
 		}
 	}
@@ -409,7 +412,7 @@ func (h Host) withoutMethod(p Pod) Result {
 		o = h.WhyNotDetach(p)
 		causes = append(causes, cmp.Or(o.Message, "its volumes cannot be taken from the node"))
 	}
-	r := held(cmp.Or(o.Reason, string(plan.BlockNoMethod)), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the node"))
+	r := held(cmp.Or(o.Reason, string(advice.BlockNoMethod)), cmp.Or(strings.Join(causes, ", and "), h.NoMethodReason, "no FencingProfile selects the node"))
 	if why := h.whyNoResetFor(p); why != "" && o.Reason == "" {
 		r.Reason, r.Message = ReasonWatchdogGivesNoProof, r.Message+", and "+why
 	}

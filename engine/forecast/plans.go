@@ -33,17 +33,18 @@ type planInput struct {
 	budget plan.Budget
 }
 
-func (in *planInput) makePlan() plan.Plan {
-	return plan.Make(verdict.Decide(in.seen, in.policy), in.seen, in.budget)
+func (in *planInput) makePlan() *plan.Decision {
+	found := verdict.Decide(in.seen, in.policy)
+	return &plan.Decision{Seen: in.seen, Policy: in.policy, Budget: in.budget, Found: found, Plan: plan.Make(found, in.seen, in.budget)}
 }
 
 type rememberedPlan struct {
 	input *planInput
-	plan  plan.Plan
+	plan  *plan.Decision
 }
 
 // planFor returns a plan that nobody may change. A nil pointer remembers nothing.
-func (p *Plans) planFor(in *planInput) plan.Plan {
+func (p *Plans) planFor(in *planInput) *plan.Decision {
 	if p == nil || len(in.seen.Writers) < fewestSharingPods {
 		return in.makePlan()
 	}

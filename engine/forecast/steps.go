@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 )
@@ -72,20 +73,20 @@ const platformHA = "turn on the platform's HA for the node's virtual machine, so
 
 // obstacles has the remedies for what holds a pod whatever the proof, by reason.
 var obstacles = map[string]string{
-	string(plan.CheckModePaused):       "set spec.mode to Enforce",
-	string(plan.CheckModeShadow):       "set spec.mode to Enforce",
-	string(plan.BlockActionHold):       "set onHostLoss.action to FenceAndMigrate",
-	string(plan.BlockAwaitingApproval): "set onHostLoss.approval to Automatic",
-	ReasonOnlyControlPlane:             "keep the pod off that node, or run the control plane on three nodes",
-	ReasonNeighbour:                    "change the setting by which another app prevents a fence, or keep the two apps on different nodes",
-	string(plan.CheckMaintenance):      "end the maintenance of the node",
-	string(plan.CheckNoContrast):       "give the cluster three nodes that report",
-	string(plan.BlockNotObservable):    "let the manager reach the node, or turn on the witness agents",
-	string(plan.WritesAtStake):         rebuildReplicas + ", and " + allowReadingReplicas,
-	string(plan.BlockBudgetSpent):      "raise fenceBudget.count of the GuardConfig",
-	string(plan.BlockWriteRefused):     "let the ServiceAccount holdfast-manager make the writes that are refused",
-	string(plan.SuccessorRefused):      "make the pod meet the Pod Security level of its namespace",
-	string(plan.BlockNoSuccessor):      "give the pod a controller, and another node on which it and its volumes can run",
+	string(plan.CheckModePaused):         "set spec.mode to Enforce",
+	string(plan.CheckModeShadow):         "set spec.mode to Enforce",
+	string(advice.BlockActionHold):       "set onHostLoss.action to FenceAndMigrate",
+	string(advice.BlockAwaitingApproval): "set onHostLoss.approval to Automatic",
+	ReasonOnlyControlPlane:               "keep the pod off that node, or run the control plane on three nodes",
+	ReasonNeighbour:                      "change the setting by which another app prevents a fence, or keep the two apps on different nodes",
+	string(plan.CheckMaintenance):        "end the maintenance of the node",
+	string(plan.CheckNoContrast):         "give the cluster three nodes that report",
+	string(advice.BlockNotObservable):    "let the manager reach the node, or turn on the witness agents",
+	string(plan.WritesAtStake):           rebuildReplicas + ", and " + allowReadingReplicas,
+	string(advice.BlockBudgetSpent):      "raise fenceBudget.count of the GuardConfig",
+	string(advice.BlockWriteRefused):     "let the ServiceAccount holdfast-manager make the writes that are refused",
+	string(plan.SuccessorRefused):        "make the pod meet the Pod Security level of its namespace",
+	string(advice.BlockNoSuccessor):      "give the pod a controller, and another node on which it and its volumes can run",
 }
 
 // stepInTheDark returns the first step after which the forecast says Moves. If there is none, it names what else holds the pod.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 )
 
 // Write is a write to the API server that a failover needs. Its value completes the sentence "Holdfast cannot …".
@@ -114,7 +114,7 @@ func (h Host) After(death Death, p Pod) Result {
 		h.Methods = slices.DeleteFunc(slices.Clone(tried), func(m Method) bool { return m.Detaches != nil })
 		next := h.ifWritesSucceed(death, p)
 		if next.Outcome == StaysHeld {
-			return held(plan.BlockWriteRefused, why)
+			return held(advice.BlockWriteRefused, why)
 		}
 		next.Terms = slices.MaxFunc([]Result{result, next}, func(a, b Result) int { return cmp.Compare(a.Within(), b.Within()) }).Terms
 		result = next
@@ -123,16 +123,16 @@ func (h Host) After(death Death, p Pod) Result {
 		return result
 	}
 	if r, found := p.lastingRefusal(OpenIncident, WriteJournal, TaintFenced); found {
-		return held(plan.BlockWriteRefused, r.String())
+		return held(advice.BlockWriteRefused, r.String())
 	}
 	if r, found := p.lastingRefusal(TakeLead); found && r.Cause.DiesWithHost() { // otherwise the present leader gets through
-		return held(plan.BlockWriteRefused, r.String())
+		return held(advice.BlockWriteRefused, r.String())
 	}
 	if r, found := p.lastingRefusal(DeletePod); found { // after a fence, the kubelet fails the pod, and it has to be deleted too
-		return held(plan.BlockWriteRefused, r.String())
+		return held(advice.BlockWriteRefused, r.String())
 	}
 	if r, found := p.lastingRefusal(AdmitPod, RemoveGate); found {
-		return Result{Outcome: StaysHeld, Reason: string(plan.BlockWriteRefused), Message: "the pod's replacement does not start, because " + r.String()}
+		return Result{Outcome: StaysHeld, Reason: string(advice.BlockWriteRefused), Message: "the pod's replacement does not start, because " + r.String()}
 	}
 	result.Message += ", although " + p.Refusals[0].String()
 	return result

@@ -6,19 +6,20 @@ package journal
 import (
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
-	"github.com/holdfast-dev/holdfast/engine/plan"
 )
 
 // maxFailedActions is how many a journal may have.
 const maxFailedActions = 64
 
 // NoteFailures lists the actions of a plan whose writes keep failing.
-func (j *Journal) NoteFailures(failing []plan.Failure, now Moment) {
+func (j *Journal) NoteFailures(failing []advice.Failure, now Moment) {
 	before := j.status.FailedActions
 	j.status.FailedActions = nil
 	for _, f := range failing[:min(len(failing), maxFailedActions)] {

@@ -113,11 +113,11 @@ func (j *Journal) Host(now evidence.Host) evidence.Host {
 }
 
 // Apply carries out an action that changes nothing but the journal, and reports whether the action is of that kind.
-func (j *Journal) Apply(action plan.Action, now Moment) bool {
+func (j *Journal) Apply(action plan.Action, because string, now Moment) bool {
 	switch action.Kind {
 	case plan.CloseAttempt:
 		a := j.attempt(action.Target)
-		a.State, a.SettledAt, a.Message = attemptStates.stored(action.NewState), now.stamp(), a.Message+"; "+action.Because
+		a.State, a.SettledAt, a.Message = attemptStates.stored(action.NewState), now.stamp(), a.Message+"; "+because
 	case plan.Distrust:
 		j.status.Distrusted = append(j.status.Distrusted, action.Target)
 	case plan.RecordPowerOn:

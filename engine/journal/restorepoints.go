@@ -117,12 +117,12 @@ func (j *Journal) AskRestorePoint(want WantedRestorePoint, now Moment) (name str
 func (j *Journal) NoteRestorePointFailure(claim, words string) { j.restorePoint(claim).Message = words }
 
 // FinishRestorePoint carries out KeepRestorePoint or MissRestorePoint for a snapshot that was asked for, and returns its entry.
-func (j *Journal) FinishRestorePoint(action plan.Action) v1alpha1.IncidentRestorePoint {
+func (j *Journal) FinishRestorePoint(action plan.Action, because string) v1alpha1.IncidentRestorePoint {
 	p := j.restorePoint(action.Target)
 	if action.Kind == plan.KeepRestorePoint {
 		p.State, p.Message = v1alpha1.RestorePointTaken, ""
 	} else {
-		p.State, p.CutAt, p.Message = v1alpha1.RestorePointMissed, nil, strings.TrimSuffix(action.Because+": "+p.Message, ": ")
+		p.State, p.CutAt, p.Message = v1alpha1.RestorePointMissed, nil, strings.TrimSuffix(because+": "+p.Message, ": ")
 	}
 	return *p
 }

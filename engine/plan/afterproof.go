@@ -4,9 +4,7 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -17,36 +15,35 @@ import (
 // No release depends on any of it.
 
 // hostIsDown reports whether this snapshot proves that nothing runs on the host, and an app wants Holdfast to act on it.
-func (f *facts) hostIsDown() bool {
+func (f *Facts) hostIsDown() bool {
 	return f.seen.Asked == evidence.AllAsked && f.found.Class == verdict.Lost && f.found.Proof.Fresh && f.seen.Journal.Open() && f.seen.SameBoot() &&
-		!f.found.Proof.OnlyVolumes && !f.seen.Journal.OnlyVolumesCut && !f.provenHostMayRun() && f.policy.Any(verdict.Settings.Enforced)
+		!f.found.Proof.OnlyVolumes && !f.seen.Journal.OnlyVolumesCut && !f.ProvenHostMayRun() && f.policy.Any(verdict.Settings.Enforced)
 }
 
 // endWaits ends the Leases of the host's leaders, and bans its storage clients. It comes before the first Detach,
 // which needs an attacher that leads. The Leases come first, because a ban needs a leader too.
 func (p *planner) endWaits() {
-	if !p.hostIsDown() || p.sparesMachine() {
+	if !p.hostIsDown() || p.SparesMachine() {
 		return
 	}
-	because := "the node is down, so the storage need not wait for it"
 	if p.seen.Journal.ProofRecorded { // the proof is journalled first
 		for _, lease := range p.seen.Storage.Leaders {
-			p.add(Action{Kind: EndLease, Target: lease, Because: "the node is down, so a standby need not wait for it"})
+			p.add(Action{Kind: EndLease, Target: lease})
 		}
 	}
 	if p.machineIsGone() || p.seen.Node.Missing {
 		return // its addresses may be given to another machine at any time
 	}
 	for _, b := range p.seen.Storage.Bans {
-		if b.State == evidence.BanIntended && p.whyLift(b) == "" {
-			p.add(Action{Kind: RequestBan, Target: b.Class, Because: because})
+		if b.State == evidence.BanIntended && p.whyLift(b) == none {
+			p.add(Action{Kind: RequestBan, Target: b.Class})
 		}
 	}
 	if p.seen.Storage.FencedBefore {
 		return // the end of another ban would lift that one too
 	}
 	for _, c := range p.seen.Storage.Clients {
-		intend := Action{Kind: IntendBan, Target: c.Class, Because: because}
+		intend := Action{Kind: IntendBan, Target: c.Class}
 		known := slices.ContainsFunc(p.seen.Storage.Bans, func(b evidence.Ban) bool { return b.Class == c.Class })
 		if !known && len(p.seen.BannableAddresses(c.Class)) > 0 && !slices.Contains(p.out.Actions, intend) {
 			p.add(intend)
@@ -67,56 +64,56 @@ func (p *planner) markNotReady() {
 	if last.Irreversible() {
 		at--
 	}
-	p.out.Actions = slices.Insert(p.out.Actions, at, Action{Kind: MarkNotReady, Because: "the node is down, so Kubernetes need not wait for it"})
+	p.out.Actions = slices.Insert(p.out.Actions, at, Action{Kind: MarkNotReady})
 }
 
-func (f *facts) machineIsGone() bool {
+func (f *Facts) machineIsGone() bool {
 	return f.seen.Journal.MachineGone() || f.found.Proof.Strength == evidence.StrengthGone || f.deviceReadsGone()
 }
 
-// whyLift says why a ban has to end before the incident does. It is empty if the ban stays. A boot that was declared lost
+// whyLift says why a ban has to end before the incident does. It is none if the ban stays. A boot that was declared lost
 // and shows life keeps its ban, which is all that stops its writers.
-func (f *facts) whyLift(b evidence.Ban) string {
+func (f *Facts) whyLift(b evidence.Ban) Reason {
 	switch {
 	case b.State.Ended():
-		return ""
+		return none
 	case b.State == evidence.BanLifting:
-		return "the end of the ban is not confirmed yet"
-	case f.found.ProofRefuted, f.bansMustStay():
-		return ""
+		return LiftUnconfirmed
+	case f.found.ProofRefuted, f.BansMustStay():
+		return none
 	case f.machineIsGone():
-		return "the machine does not exist any more, and another may get its address"
+		return AddressIsFree
 	case f.found.ReturnAttested:
-		return "the machine has booted again as node " + f.found.Twin.Node
+		return ReturnedAsTwin
 	case b.TakenBy != "":
-		return "node " + b.TakenBy + " has the banned address now"
+		return AddressTaken
 	default:
-		return ""
+		return none
 	}
 }
 
 // liftStaleBans lifts the bans that may hit another host.
 func (p *planner) liftStaleBans() {
 	for _, b := range p.seen.Storage.Bans {
-		if because := p.whyLift(b); because != "" {
-			p.lift(b, because)
+		if why := p.whyLift(b); why != none {
+			p.lift(b, why)
 		}
 	}
 }
 
 // liftBans lifts all bans, so that the incident can end.
 func (p *planner) liftBans() {
-	if p.bansMustStay() {
+	if p.BansMustStay() {
 		p.out.Next = nextReturn
-		p.block(helpWithLastingBan(p.facts))
+		p.meet(Obstacle{Kind: BanMustStay})
 		return
 	}
 	for _, b := range p.seen.Storage.Bans {
 		if !b.State.Ended() {
-			p.lift(b, "the boot that was banned has ended")
+			p.lift(b, BannedBootEnded)
 		}
 	}
-	if p.out.BlockedBy == "" {
+	if p.out.Obstacle.Kind == NoObstacle {
 		p.out.Next = nextSuspect
 	}
 }
@@ -124,17 +121,13 @@ func (p *planner) liftBans() {
 // liftWithin is how long the end of a ban may take before a human is told.
 const liftWithin = time.Minute
 
-func (p *planner) lift(b evidence.Ban, because string) {
+func (p *planner) lift(b evidence.Ban, why Reason) {
 	if !slices.ContainsFunc(p.out.Actions, func(a Action) bool { return a.Kind == LiftBan && a.Target == b.Class }) {
-		p.add(Action{Kind: LiftBan, Target: b.Class, Because: because})
+		p.add(Action{Kind: LiftBan, Target: b.Class, Why: why})
 	}
 	if b.State == evidence.BanLifting && b.For >= liftWithin {
-		p.block(blocked(BlockBanNotLifted, describeBan(b)+p.keptAway(), p.repairStorage(repairCSIAddons)))
+		p.meet(Obstacle{Kind: BanNotLifted, Ban: b.Class})
 	}
-}
-
-func describeBan(b evidence.Ban) string {
-	return strings.TrimSuffix(fmt.Sprintf("the node's ban from the storage is not lifted (NetworkFence %s): %s", b.Object, b.Failure), ": ")
 }
 
 // stillBanned: The node's addresses are still on Ceph's blocklist, where Holdfast had put them. Holdfast calls this a
@@ -144,13 +137,8 @@ func describeBan(b evidence.Ban) string {
 // only once the node's boot is known to have ended. See docs/guides/ceph.md#when-a-ban-ends.
 //
 // Implementation: The incident must not end before that, because nothing else would lift the ban.
-var stillBanned = check[*facts]{name: CheckStillBanned, when: func(f *facts) (string, bool) {
-	for _, b := range f.seen.Storage.Bans {
-		if !b.State.Ended() {
-			return describeBan(b), true
-		}
-	}
-	return "", false
+var stillBanned = check[*Facts]{name: CheckStillBanned, when: func(f *Facts) bool {
+	return slices.ContainsFunc(f.seen.Storage.Bans, func(b evidence.Ban) bool { return !b.State.Ended() })
 }}
 
 // bannedByDriver: ceph-csi has put the node on Ceph's blocklist by itself, so new pods could not mount their volumes
@@ -160,15 +148,14 @@ var stillBanned = check[*facts]{name: CheckStillBanned, when: func(f *facts) (st
 // docs/guides/ceph.md#a-ban-that-ceph-csi-sets-by-itself.
 //
 // Implementation: Ceph has one entry for an address, so the end of Holdfast's own ban ends the driver's too.
-var bannedByDriver = check[*facts]{name: CheckBannedByDriver, when: func(f *facts) (string, bool) {
+var bannedByDriver = check[*Facts]{name: CheckBannedByDriver, when: func(f *Facts) bool {
 	s := f.seen.Storage
 	lifted := slices.ContainsFunc(s.Bans, func(b evidence.Ban) bool { return b.State == evidence.BanLifted })
-	return fmt.Sprintf("ceph-csi keeps the node banned for another %s, because pod %s has --enable-fencing", s.DriverBanLeft.Round(time.Second), s.DriverBan),
-		s.DriverBanLeft > 0 && !lifted
+	return s.DriverBanLeft > 0 && !lifted
 }}
 
 // beforeRetired refuses to end the incident of a host that will not return.
-var beforeRetired = checks[*facts]{stillBanned}
+var beforeRetired = checks[*Facts]{stillBanned}
 
 // afterProofWithin limits the writes of this file's actions in one round. They only make a failover faster, so they may not
 // hold it up.

@@ -20,6 +20,6 @@ func (p *planner) refuseUnlessAsked() {
 	grave := func(a Action) bool { return a.Kind.TakesAway() || a.Kind == RecordProof }
 	if p.seen.Asked != evidence.AllAsked && slices.ContainsFunc(p.out.Actions, grave) {
 		p.out.Actions = slices.DeleteFunc(p.out.Actions, grave)
-		p.addRefusal(Refusal{What: IntentFence, Target: p.seen.Host.Node, By: CheckNotAsked, Because: "not every source of evidence was asked"})
+		p.addRefusal(Refusal{What: IntentFence, Target: p.seen.Host.Node, By: CheckNotAsked})
 	}
 }

@@ -11,18 +11,19 @@ import (
 
 // subject is all that a check gets: the facts, alone or with the method or the writer in question.
 type subject interface {
-	*facts | methodFacts | writerFacts
+	*Facts | MethodFacts | writerFacts
 }
 
 // check is one named reason not to do something. The comment on each check goes into docs/reference/names.md.
 type check[S subject] struct {
 	name CheckName
-	// when returns why the check refuses, if it does.
-	when func(S) (because string, refuses bool)
+	// when reports whether the check refuses.
+	when func(S) bool
 	// next is the time until the next look after a refusal. Zero stands for nextHeld.
 	next time.Duration
-	// help, if set, says how a human can lift the refusal. It returns the zero block if none is needed.
-	help func(S) block
+	// obstacle is what only a person can remove, if there is one. If it depends on the facts, obstacleOf returns it.
+	obstacle   ObstacleKind
+	obstacleOf func(S) ObstacleKind
 }
 
 // checks are asked in order.
@@ -30,22 +31,20 @@ type checks[S subject] []check[S]
 
 // objection is the answer of a check that refuses.
 type objection struct {
-	by      CheckName
-	because string
-	next    time.Duration
-	block   block
+	by       CheckName
+	next     time.Duration
+	obstacle ObstacleKind
 }
 
 // ask returns the objection of the first check that refuses, or nil.
 func (list checks[S]) ask(about S) *objection {
 	for _, c := range list {
-		because, refuses := c.when(about)
-		if !refuses {
+		if !c.when(about) {
 			continue
 		}
-		no := &objection{by: c.name, because: because, next: cmp.Or(c.next, nextHeld)}
-		if c.help != nil {
-			no.block = c.help(about)
+		no := &objection{by: c.name, next: cmp.Or(c.next, nextHeld), obstacle: c.obstacle}
+		if c.obstacleOf != nil {
+			no.obstacle = c.obstacleOf(about)
 		}
 		return no
 	}

@@ -5,18 +5,18 @@ package plan
 
 import "github.com/holdfast-dev/holdfast/engine/evidence"
 
-// keepsHostOff returns a method whose Off command has left something behind that keeps the host off, and why the last try
+// KeepsHostOff returns a method whose Off command has left something behind that keeps the host off, and why the last try
 // to remove that has failed. The method is empty if there is none.
-func (d devices) keepsHostOff() (method, failure string) {
+func (d Devices) KeepsHostOff() (method, failure string) {
 	for _, a := range d.attempts {
-		if !a.CleanedUp && a.State != evidence.AttemptFailed && d.keepsOffAdvice(a.Method) != "" {
+		if !a.CleanedUp && a.State != evidence.AttemptFailed && d.KeepsOffAdvice(a.Method) != "" {
 			return a.Method, a.CleanUpError
 		}
 	}
 	return "", ""
 }
 
-func (d devices) keepsOffAdvice(method string) string {
+func (d Devices) KeepsOffAdvice(method string) string {
 	for _, device := range d.readings {
 		if device.Method == method {
 			return device.KeepsOff
@@ -26,11 +26,11 @@ func (d devices) keepsOffAdvice(method string) string {
 }
 
 func (p *planner) cleanUp() {
-	method, _ := p.devices.keepsHostOff()
-	p.add(Action{Kind: CleanUp, Target: method, Because: "the node no longer has to stay off"})
+	method, _ := p.Devices.KeepsHostOff()
+	p.add(Action{Kind: CleanUp, Target: method})
 }
 
 // mayHavePower reports whether only the journal and the device's readings keep Holdfast from switching the host on.
-func (f *facts) mayHavePower() bool {
-	return beforeSwitchOn.except(CheckNotSwitchedOff, CheckDeviceNotOff).ask(methodFacts{facts: f}) == nil
+func (f *Facts) mayHavePower() bool {
+	return beforeSwitchOn.except(CheckNotSwitchedOff, CheckDeviceNotOff).ask(MethodFacts{Facts: f}) == nil
 }

@@ -19,13 +19,6 @@ const (
 	nextReset = time.Second
 )
 
-func reasonIf(so bool, because string) string {
-	if so {
-		return because
-	}
-	return ""
-}
-
 // planConnectionResets starts and stops connection resets for the addresses of released pods. No other action waits for
 // it. It is planned last, because the end of the incident stops the resets. Its actions come first, because an
 // irreversible action must be the last one of a plan.
@@ -36,12 +29,12 @@ func (p *planner) planConnectionResets() {
 			continue
 		}
 		begun := a.ResetStarted || a.Resetting
-		switch because := p.whyNotReset(a, p.out.closesIncident()); {
-		case because != "" && begun:
-			steps = append(steps, Action{Kind: StopConnectionReset, Target: a.IP, Because: because})
-		case because != "":
+		switch why := p.whyNotReset(a, p.out.ClosesIncident()); {
+		case why != none && begun:
+			steps = append(steps, Action{Kind: StopConnectionReset, Target: a.IP, Why: why})
+		case why != none:
 		case p.found.Class == verdict.Lost && p.seen.Journal.ProofRecorded && a.Gone && !(a.ResetStarted && a.Resetting):
-			steps = append(steps, Action{Kind: ResetConnections, Target: a.IP, Because: "its pod was released, and no other pod uses the address"})
+			steps = append(steps, Action{Kind: ResetConnections, Target: a.IP})
 			p.lookWithin(nextReset)
 		case a.Resetting:
 			p.lookWithin(nextReset)
@@ -50,31 +43,31 @@ func (p *planner) planConnectionResets() {
 	p.out.Actions = append(steps, p.out.Actions...)
 }
 
-// whyNotReset says why connections to an address are not reset, or no longer. It is empty if they are.
-func (f *facts) whyNotReset(a evidence.Address, incidentEnds bool) string {
+// whyNotReset says why connections to an address are not reset, or no longer. It is none if they are.
+func (f *Facts) whyNotReset(a evidence.Address, incidentEnds bool) Reason {
 	switch {
 	case !f.policy.ResetConnections || !f.policy.Any(verdict.Settings.Enforced):
-		return "connection resets are disabled, or no app of the incident is in mode Enforce"
+		return ResetsDisabled
 	case f.hostReturned():
-		return "the node is back"
+		return HostReturned
 	case incidentEnds:
-		return "the incident ends"
+		return IncidentEnds
 	case a.Unread:
-		return "it cannot be read which pod uses the address"
+		return UserUnread
 	case a.User != "":
-		return "the address belongs to " + a.User
+		return AddressInUse
 	case a.StopReason != "":
-		return a.StopReason
+		return ResetterStopped
 	case a.GoneFor >= ResetWindow:
-		return "the pod was released " + ResetWindow.String() + " ago"
+		return ResetWindowOver
 	default:
-		return ""
+		return none
 	}
 }
 
 // hostReturned reports whether the host's addresses may be in use again: the host shows life, its Node reports another
 // boot, or a device reads On.
-func (f *facts) hostReturned() bool {
+func (f *Facts) hostReturned() bool {
 	if slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool {
 		return device.CoversHost && device.SaysOn()
 	}) {

@@ -4,37 +4,35 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// whyNotDetach says why the volumes may not be detached, or the host banned, as a fence. It is empty if they may. Every app on the host has to
-// accept that proof, because no stronger one is sought while it stands.
-func (f methodFacts) whyNotDetach() string {
-	if f.found.ProofRefuted {
-		return f.device.Method + " cannot end a boot that was declared lost"
+// defectOfDetach says why the volumes may not be detached, or the host banned, as a fence. Every app on the host has to accept that
+// proof, because no stronger one is sought while it stands.
+func (f MethodFacts) defectOfDetach() Defect {
+	writers := evidence.PodsIfAny(f.seen.Unreleased())
+	switch {
+	case f.found.ProofRefuted:
+		return CannotEndBoot
+	case slices.ContainsFunc(f.seen.Unreleased(), f.RefusesDetach):
+		return DetachTooWeak
+	case len(writers) > 0 && !evidence.AnyFitsElsewhere(writers):
+		return NothingWouldMove
+	case f.Device.State == evidence.PowerUnread:
+		return WouldProveNothing
+	case f.Device.Blocklists && f.found.Class != verdict.Silent: // a ban takes all its Ceph volumes until somebody reboots it
+		return BansOnlySilent
+	default:
+		return Usable
 	}
-	for _, w := range f.seen.Unreleased() {
-		if least := f.policy.Of(w.App).MinimumProof; least > evidence.ProofDetached.Strength() {
-			return fmt.Sprintf("%s proves Detached, and minimumProof of app %s or of the FencingProfile is %s", f.device.Method, w.App, least)
-		}
-	}
-	if writers := evidence.PodsIfAny(f.seen.Unreleased()); len(writers) > 0 && !evidence.AnyFitsElsewhere(writers) {
-		if i := slices.IndexFunc(writers, func(w evidence.Writer) bool { return w.FitsElsewhere == evidence.No }); i >= 0 {
-			return f.device.Method + " would not help, because no other node can run " + writers[i].Describe()
-		}
-		return f.device.Method + " may not help, because it is not known whether another node can run " + writers[0].Describe()
-	}
-	if f.device.State == evidence.PowerUnread {
-		return f.device.Method + " would prove nothing: " + f.device.UnreadReason
-	}
-	if f.device.Blocklists && f.found.Class != verdict.Silent { // a ban takes all its Ceph volumes until somebody reboots it
-		return f.device.Method + " bans only a node that does not answer"
-	}
-	return ""
+}
+
+// RefusesDetach reports whether the writer's app wants a stronger proof than a detach.
+func (f *Facts) RefusesDetach(w evidence.Writer) bool {
+	return f.policy.Of(w.App).MinimumProof > evidence.ProofDetached.Strength()
 }
 
 // keepUncutPods keeps Holdfast's taint from evicting the unguarded pods whose replacements would start beside them. Kubernetes then
@@ -42,7 +40,7 @@ func (f methodFacts) whyNotDetach() string {
 func (p *planner) keepUncutPods() (done bool) {
 	done = true
 	for _, pod := range p.seen.UncutPods {
-		keep := Action{Kind: KeepUncutPod, Target: pod, Because: "its replacement would start while it may still write"}
+		keep := Action{Kind: KeepUncutPod, Target: pod}
 		write, _ := p.seen.WriteOf(keep.Key())
 		done = done && write.Message != "" && !p.seen.PassingConflict(write)
 		p.add(keep)
@@ -50,8 +48,8 @@ func (p *planner) keepUncutPods() (done bool) {
 	return done
 }
 
-// provenHostMayRun reports whether the best proof only keeps the volumes from a host that may still run.
-func (f *facts) provenHostMayRun() bool {
+// ProvenHostMayRun reports whether the best proof only keeps the volumes from a host that may still run.
+func (f *Facts) ProvenHostMayRun() bool {
 	if f.found.Proof.Fresh {
 		return f.found.Proof.Kind.HostMayRun()
 	}
@@ -66,9 +64,9 @@ func (p *planner) letAttachmentsEnd() {
 	var steps []Action
 	for _, a := range p.seen.Attachments {
 		stillProves := !p.seen.Journal.ProofRecorded || p.seen.InUse(a) || a.Held
-		needed := commanded && !p.out.closesIncident() && stillProves
+		needed := commanded && !p.out.ClosesIncident() && stillProves
 		if a.OwnFinalizer && p.seen.Listed && !needed {
-			steps = append(steps, Action{Kind: LetAttachmentEnd, Target: a.Name, Because: "no proof needs the attachment any more"})
+			steps = append(steps, Action{Kind: LetAttachmentEnd, Target: a.Name})
 		}
 	}
 	p.out.Actions = append(steps, p.out.Actions...)

@@ -15,7 +15,7 @@ import (
 // followEndedPods ends the hold of each pod whose kubelet has reported its end, and holds its volume instead for as long as that
 // may be mounted. If the Node cannot be read, it only adds holds, and only once the kubelet is late.
 func (p *planner) followEndedPods() {
-	if !p.seen.Listed || !p.seen.Node.Read && !p.leaseLate() {
+	if !p.seen.Listed || !p.seen.Node.Read && !p.LeaseLate() {
 		return
 	}
 	var steps []Action
@@ -24,10 +24,10 @@ func (p *planner) followEndedPods() {
 		complete := a.Held && (a.Exclusive || a.Shared)
 		switch wanted := p.holdsVolume(a); {
 		case wanted && !complete:
-			steps = append(steps, Action{Kind: HoldAttachment, Target: a.Name, Because: "its pod has ended, and the volume may still be mounted"})
+			steps = append(steps, Action{Kind: HoldAttachment, Target: a.Name})
 			unprotected = append(unprotected, a)
 		case !wanted && a.Held && p.seen.Node.Read:
-			steps = append(steps, Action{Kind: FreeAttachment, Target: a.Name, Because: "the volume needs no hold any more"})
+			steps = append(steps, Action{Kind: FreeAttachment, Target: a.Name})
 		}
 	}
 	for _, w := range p.seen.Writers {
@@ -36,7 +36,7 @@ func (p *planner) followEndedPods() {
 		}
 		// Its hold ends only when a later look shows that of its volumes, which the API server may refuse.
 		protects := func(a evidence.Attachment) bool { return w.Uses(a) && !a.Shared }
-		disarm := Action{Kind: DisarmHold, Target: w.UID, Because: "its kubelet has reported that it has ended"}
+		disarm := Action{Kind: DisarmHold, Target: w.UID, Why: PodEnded}
 		if !slices.ContainsFunc(unprotected, protects) && !p.out.Has(disarm) {
 			steps = append(steps, disarm)
 		}
@@ -59,7 +59,7 @@ func (p Plan) placeOfHolds() int {
 // volume. Kubernetes waits longer, but once it has, it detaches by force at the very moment at which the Node is not Ready.
 func (p *planner) holdsVolume(a evidence.Attachment) bool {
 	inIncident := p.out.leavesOpen(p.seen.Journal)
-	bootIsOver := p.out.closesIncident() && !p.seen.SameBoot()
+	bootIsOver := p.out.ClosesIncident() && !p.seen.SameBoot()
 	switch {
 	case !p.seen.LeftMounted(a), bootIsOver:
 		return false
@@ -73,54 +73,25 @@ func (p *planner) holdsVolume(a evidence.Attachment) bool {
 }
 
 // declaredDown reports whether somebody has proven or declared the host to be down.
-func (f *facts) declaredDown() bool {
+func (f *Facts) declaredDown() bool {
 	return f.found.Class == verdict.Lost || f.seen.Journal.ProofRecorded || f.seen.Node.OutOfService || f.seen.Node.Missing
 }
 
 // proofReleases reports whether a mounted volume passes the checks that a pod has to pass for its release.
-func (f *facts) proofReleases(a evidence.Attachment) bool {
+func (f *Facts) proofReleases(a evidence.Attachment) bool {
 	return f.found.Proof.Fresh && f.seen.Asked == evidence.AllAsked && !f.ofWriter(a.AsWriter()).mustWait()
 }
 
 // kubeletIsThePods reports whether the kubelet under the Node's name is that of the machine on which the held pods ran, or that
 // machine is known to be down. The kubelet of another machine can call a pod finished that still runs on the first.
-func (f *facts) kubeletIsThePods() bool {
+func (f *Facts) kubeletIsThePods() bool {
 	return !f.seen.OtherMachine() || f.seen.Journal.ProofRecorded || f.found.MachineReplaced
 }
 
 // nothingLeftToGuard reports whether all guarded pods and volumes have left a host in trouble before any fence. Its incident
 // then ends, although the host is not back.
-func (f *facts) nothingLeftToGuard() bool {
+func (f *Facts) nothingLeftToGuard() bool {
 	troubled := !slices.Contains([]verdict.Class{verdict.Healthy, verdict.AppDown, verdict.Lost}, f.found.Class)
 	return f.seen.Journal.Open() && troubled && f.seen.Listed && f.seen.SameMachine() && len(f.seen.Unreleased()) == 0 &&
-		!f.fenceUnderway() && !f.mayHaveCutPower() && !f.seen.Node.FencedTaint && !f.seen.Node.OwnOutOfService() && !f.bansMustStay()
-}
-
-// describeEndedPod names a pod whose kubelet was lost between ending it and removing its object, which a StatefulSet waits for.
-// Kubernetes removes it only from a Node that is out of service.
-func describeEndedPod(seen *evidence.Snapshot) string {
-	w, found := endedPod(seen)
-	return reasonIf(found, "pod "+nameOf(w)+" has ended, and no kubelet removes its object")
-}
-
-func endedPod(seen *evidence.Snapshot) (evidence.Writer, bool) {
-	for _, w := range seen.Writers {
-		stays := w.Finished && w.Terminating && !w.Removed
-		if stays && !seen.Node.OutOfService {
-			return w, true
-		}
-	}
-	return evidence.Writer{}, false
-}
-
-// describeLaterPod names a pod that the incident leaves alone.
-func describeLaterPod(seen *evidence.Snapshot) string {
-	if len(seen.LeftAlone.Pods) == 0 {
-		return ""
-	}
-	w := seen.LeftAlone.Pods[0]
-	if w.NamesHost {
-		return "pod " + w.Namespace + "/" + w.Name + " waits for this node, which its template names in spec.nodeName"
-	}
-	return "pod " + w.Namespace + "/" + w.Name + " has come to this node again and again, and waits for it"
+		!f.FenceUnderway() && !f.mayHaveCutPower() && !f.seen.Node.FencedTaint && !f.seen.Node.OwnOutOfService() && !f.BansMustStay()
 }

@@ -14,7 +14,7 @@ import (
 // operators fail over only then. The pod stays held. Its last status must show a running container: Kubernetes takes a
 // terminating pod without one for ended, and detaches its volumes by force.
 func (p *planner) evictForOperator() {
-	if !p.seen.Journal.Open() || !p.seen.Listed || p.found.Class == verdict.Healthy || p.out.LastAction().Kind.Irreversible() || p.out.closesIncident() {
+	if !p.seen.Journal.Open() || !p.seen.Listed || p.found.Class == verdict.Healthy || p.out.LastAction().Kind.Irreversible() || p.out.ClosesIncident() {
 		return
 	}
 	due := slices.DeleteFunc(p.seen.Unreleased(), func(w evidence.Writer) bool {
@@ -28,7 +28,7 @@ func (p *planner) evictForOperator() {
 	p.wantsEach(EvictPod, due)
 	if next, found := nextOf(&p.seen, EvictPod, due); found {
 		p.add(Action{Kind: EvictPod, Target: next.UID,
-			Because: "Kubernetes would have evicted the pod by now, and its operator may wait for that to fail over"})
+			Why: OperatorWaits})
 	}
 }
 
@@ -51,22 +51,22 @@ func (p *planner) evictByTaint() {
 	}
 	p.wantsEach(EvictPod, due)
 	if next, found := nextOf(&p.seen, EvictPod, due); found {
-		p.add(Action{Kind: EvictPod, Target: next.UID, Because: "it does not tolerate the taint " + next.Expulsion.Taint + " of its Node any longer"})
+		p.add(Action{Kind: EvictPod, Target: next.UID, Why: TaintNotTolerated})
 		p.lookWithin(nextSuspect) // a refused eviction changes nothing that would wake the manager for the next pod
 	}
 }
 
 // staysNotReady reports whether the kubelet of a host that was only held is back, and has called its Node not Ready for as long
 // as a pod tolerates that. The incident then ends, so that the pod can leave.
-func (f *facts) staysNotReady() bool {
+func (f *Facts) staysNotReady() bool {
 	j := f.seen.Journal
 	return len(j.Attempts) == 0 && !j.ProofRecorded && !f.seen.Node.FencedTaint && f.kubeletEndsPods() &&
 		slices.ContainsFunc(f.seen.Writers, func(w evidence.Writer) bool { return w.Expulsion.Over() })
 }
 
 // kubeletEndsPods reports whether this observer has seen the kubelet work, whether or not it calls its Node Ready.
-func (f *facts) kubeletEndsPods() bool {
+func (f *Facts) kubeletEndsPods() bool {
 	well := f.found.Class == verdict.Healthy || f.found.Class == verdict.AppDown
 	reported := f.seen.Node.Ready == evidence.ReadyTrue || f.seen.Node.Ready == evidence.ReadyFalse
-	return well && f.seen.Node.Read && reported && f.seen.Lease.Read && f.seen.Lease.Moved && !f.leaseLate()
+	return well && f.seen.Node.Read && reported && f.seen.Lease.Read && f.seen.Lease.Moved && !f.LeaseLate()
 }

@@ -101,11 +101,17 @@ func factIn(target ast.Expr) string {
 	case *ast.IndexExpr:
 		return factIn(target.X)
 	case *ast.SelectorExpr:
-		if _, isFact := reflect.TypeFor[facts]().FieldByName(target.Sel.Name); isFact {
+		if _, isFact := reflect.TypeFor[Facts]().FieldByName(target.Sel.Name); isFact && !isJournal(target.X) {
 			return target.Sel.Name
 		}
 		return factIn(target.X)
 	default:
 		return ""
 	}
+}
+
+// isJournal tells the attempts of a snapshot from those of the facts. A write through the facts is found at their field seen.
+func isJournal(x ast.Expr) bool {
+	field, is := x.(*ast.SelectorExpr)
+	return is && field.Sel.Name == "Journal"
 }

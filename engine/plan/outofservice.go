@@ -14,15 +14,15 @@ import (
 
 // wantsOutOfService reports whether the out-of-service taint is missing, and may be set. After a proof by detaching it may be
 // set only if Kubernetes can take every other volume from the host in the same way.
-func (f *facts) wantsOutOfService() bool {
-	othersAreCovered := !f.provenHostMayRun() || f.seen.DetachCoversHost()
+func (f *Facts) wantsOutOfService() bool {
+	othersAreCovered := !f.ProvenHostMayRun() || f.seen.DetachCoversHost()
 	exposed := func(w evidence.Writer) bool { return f.ofWriter(w).exposedByOutOfService() }
 	return !f.seen.Node.OutOfService && othersAreCovered && !slices.ContainsFunc(f.seen.Unreleased(), exposed)
 }
 
 // needsOutOfService reports whether that taint is to be set before a pod is released. If it cannot be set, the pods are
 // released without it, and their volumes follow more slowly.
-func (f *facts) needsOutOfService() bool {
+func (f *Facts) needsOutOfService() bool {
 	return f.wantsOutOfService() && isDue(&f.seen, Action{Kind: TaintOutOfService})
 }
 
@@ -50,9 +50,9 @@ func (f writerFacts) exposedByOutOfService() bool {
 
 // othersMayWrite reports whether the proof covers only the guarded volumes, and pods that nobody guards could write to theirs
 // after Kubernetes has given them to others.
-func (f *facts) othersMayWrite() bool {
+func (f *Facts) othersMayWrite() bool {
 	switch {
-	case f.provenHostMayRun():
+	case f.ProvenHostMayRun():
 		return !f.seen.DetachCoversHost()
 	case f.seen.Journal.ProofRecorded:
 		return f.seen.Journal.OnlyVolumesCut
@@ -67,15 +67,15 @@ func (p *planner) endOutOfService() {
 	switch {
 	case !p.seen.Node.OwnOutOfService() || !p.seen.Journal.Open():
 	case p.found.ProofRefuted:
-		p.add(Action{Kind: RemoveOutOfServiceTaint, Because: p.because()})
-	case p.othersMayWrite() && p.seen.Listed && len(p.policy.ToRelease(p.seen)) == 0 && len(p.toDetach()) == 0:
-		p.add(Action{Kind: RemoveOutOfServiceTaint, Because: "no guarded volume is attached any more, and the node may still run"})
+		p.add(Action{Kind: RemoveOutOfServiceTaint})
+	case p.othersMayWrite() && p.seen.Listed && len(p.policy.ToRelease(p.seen)) == 0 && len(p.ToDetach()) == 0:
+		p.add(Action{Kind: RemoveOutOfServiceTaint, Why: NoVolumeLeft})
 	}
 }
 
 // lacksOutOfService reports whether a host that is off, and has nothing to release, has not got the out-of-service taint
 // in this incident. Pods that nobody guards need it to leave the host.
-func (f *facts) lacksOutOfService() bool {
+func (f *Facts) lacksOutOfService() bool {
 	step := f.seen.Journal.Step
 	return f.needsOutOfService() && step != evidence.StepRecovering && step != evidence.StepResolved && !f.othersMayWrite() && f.policy.Any(verdict.Settings.Enforced)
 }

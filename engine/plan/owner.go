@@ -4,7 +4,6 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -16,7 +15,7 @@ import (
 // controller drains first, and skips a pod only once it is terminating. The pod stays held until there is proof. These
 // actions come first, because an irreversible action must be the last one of a plan.
 func (p *planner) planEvictability() {
-	if !p.seen.Journal.Open() || !p.seen.Listed || p.out.closesIncident() {
+	if !p.seen.Journal.Open() || !p.seen.Listed || p.out.ClosesIncident() {
 		return
 	}
 	wait := p.out.fenceWait()
@@ -24,49 +23,49 @@ func (p *planner) planEvictability() {
 	for _, w := range p.seen.Unreleased() {
 		pod := p.ofWriter(w)
 		switch stays, goes := pod.whyNotEvictable(), pod.whyEvictable(wait); {
-		case w.Evictable && stays != "":
-			steps = append(steps, Action{Kind: RefuseEviction, Target: w.UID, Because: stays})
-		case !w.Evictable && stays == "" && goes != "":
-			steps = append(steps, Action{Kind: AllowEviction, Target: w.UID, Because: goes})
+		case w.Evictable && stays != none:
+			steps = append(steps, Action{Kind: RefuseEviction, Target: w.UID, Why: stays})
+		case !w.Evictable && stays == none && goes != none:
+			steps = append(steps, Action{Kind: AllowEviction, Target: w.UID, Why: goes})
 		}
 	}
 	p.out.Actions = append(steps, p.out.Actions...)
 }
 
-// whyNotEvictable says why nobody may evict a pod, whatever its host does. It is empty if that depends on the host.
-func (f writerFacts) whyNotEvictable() string {
+// whyNotEvictable says why nobody may evict a pod, whatever its host does. It is none if that depends on the host.
+func (f writerFacts) whyNotEvictable() Reason {
 	own := f.own()
 	switch {
 	case !f.writer.Held || !f.writer.Running: // Kubernetes takes a terminating pod without a running container for ended, and detaches its volumes
-		return "it is not held, or its last status shows no running container"
+		return NotHeldOrNotRunning
 	case own.Paused || own.OnLoss != verdict.Act:
-		return "its app is paused, or has onHostLoss.action Hold"
+		return AppHolds
 	case f.found.Class == verdict.Healthy:
-		return "its node is healthy"
-	case f.anyProbe(appFacts.serves) && !f.limitPassed():
-		return "it serves"
+		return NodeHealthy
+	case f.anyProbe(AppFacts.Serves) && !f.limitPassed():
+		return PodServes
 	default:
-		return ""
+		return none
 	}
 }
 
-// whyEvictable says why others may evict a pod now. It is empty if they may not.
-func (f writerFacts) whyEvictable(wait fenceWait) string {
+// whyEvictable says why others may evict a pod now. It is none if they may not.
+func (f writerFacts) whyEvictable(wait fenceWait) Reason {
 	own, owner := f.own(), f.seen.Machine.Owner.Name
-	failed := func(a appFacts) bool { return a.failedFor(own.ConfirmAfter) }
+	failed := func(a AppFacts) bool { return a.failedFor(own.ConfirmAfter) }
 	switch step := f.seen.Journal.Step; {
 	case f.limitPassed():
-		return fmt.Sprintf("the node has not been repaired within %s (onKubeletFailure.allowEvictionAfterSeconds)", own.EvictAfter)
+		return NotRepairedInTime
 	case owner == "" || f.seen.Journal.ProofRecorded:
-		return ""
-	case step == evidence.StepHolding && f.leaseLate() && f.anyProbe(failed):
-		return "the kubelet does not report, the application does not serve, and " + owner + " may replace the machine"
+		return none
+	case step == evidence.StepHolding && f.LeaseLate() && f.anyProbe(failed):
+		return OwnerReplacesFailed
 	case f.found.Class == verdict.Silent && f.policy.SilenceConfirmed(f.seen) && wait.noDeviceMay:
-		return "the node's silence is confirmed, Holdfast cannot switch it off, and " + owner + " may replace the machine"
+		return OwnerReplacesUnfenced
 	case f.found.Class == verdict.Silent && f.policy.SilenceConfirmed(f.seen) && f.seen.Machine.Owner.MayRemove && wait.forReboot:
-		return "the node's silence is confirmed, it gets time to come back, and " + owner + " may be removing the machine"
+		return OwnerMayRemove
 	default:
-		return ""
+		return none
 	}
 }
 
@@ -85,17 +84,17 @@ type fenceWait struct {
 }
 
 func (p Plan) fenceWait() fenceWait {
-	r, _ := p.refusalOf(IntentFence)
+	r, _ := p.RefusalOf(IntentFence)
 	withheld := slices.Contains([]CheckName{CheckModeShadow, MayBeBooting, Rebooting}, r.By)
-	blocked := slices.Contains([]BlockReason{BlockNoMethod, BlockUnsettledAttempt, BlockBudgetSpent}, p.BlockedBy)
-	return fenceWait{noDeviceMay: withheld || blocked, forReboot: slices.Contains(duringReboot.names(), r.By)}
+	blocked := slices.Contains([]ObstacleKind{NoMethod, UnsettledAttempt, BudgetSpent}, p.Obstacle.Kind)
+	return fenceWait{noDeviceMay: withheld || blocked, forReboot: r.By.AwaitsReboot()}
 }
 
-// stoppedAtMost is how long a machine stays off whose owner would never replace it. The owner gets that time to do so after all,
+// StoppedAtMost is how long a machine stays off whose owner would never replace it. The owner gets that time to do so after all,
 // as Karpenter does with an interruption queue.
-const stoppedAtMost = 15 * time.Minute
+const StoppedAtMost = 15 * time.Minute
 
 // abandoned reports whether the machine has been off for longer than that.
 func abandoned(seen *evidence.Snapshot) bool {
-	return seen.Machine.Owner.LeavesStopped && seen.Journal.StepFor >= stoppedAtMost
+	return seen.Machine.Owner.LeavesStopped && seen.Journal.StepFor >= StoppedAtMost
 }

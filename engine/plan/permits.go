@@ -4,15 +4,12 @@
 package plan
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/permit"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
-// This file puts a decision before the permit, and tells people what to do if the permit refuses it.
+// This file puts a decision before the permit.
 
 // Case returns what the permit gets of a decision: the evidence and the settings, and nothing of the verdict or the plan.
 func (d *Decision) Case() permit.Case {
@@ -51,22 +48,4 @@ func allowedBy(s verdict.Settings) permit.App {
 		MinimumProof: max(s.MinimumProof, evidence.StrengthDetached),
 		ConfirmAfter: s.ConfirmAfter,
 	}
-}
-
-// helpWithPermit blocks an incident whose plan the permit has refused for a while. It is zero if there is no such refusal.
-func helpWithPermit(failing []Failure) block {
-	i := slices.IndexFunc(failing, func(f Failure) bool { return f.Refusal != "" && f.For >= evidence.FailingAfter })
-	if i < 0 {
-		return block{}
-	}
-	f, way := failing[i], releaseByHand
-	for kind, row := range permitTable {
-		if isOneOf(f.WriteKey, kind) && row.byHand != "" {
-			way = row.byHand
-		}
-	}
-	situation := fmt.Sprintf("the permit refuses the step %s for %s, because %s", f.Action, f.Object, string(f.Refusal))
-	return blocked(BlockPermitRefused, situation,
-		do(DoCheck, "First check whether the node serves, and leave it alone if it does. This is a defect of Holdfast, so please report it."),
-		do(DoByHand, "If the plan is right and you cannot wait, have an administrator "+way+". The commands are in docs/runbooks/blocked.md#permitrefused."))
 }

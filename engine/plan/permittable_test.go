@@ -14,7 +14,7 @@ import (
 
 func TestEveryKindHasAPermitOrAReason(t *testing.T) {
 	for _, kind := range plan.AllKinds() {
-		if row := (plan.Action{Kind: kind}).PermitRow(); (row.Permit == nil) == (row.WhyNone == "") {
+		if row := (plan.Action{Kind: kind}).PermitRow(); (row.Permit == nil) == (row.Exempt == plan.NotExempt) {
 			t.Errorf("kind %d (%s) needs a row in permittable.go, with a permit or the reason why it needs none", kind, kind)
 		}
 	}

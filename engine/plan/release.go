@@ -5,7 +5,6 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -20,34 +19,33 @@ func (p *planner) planLost() {
 		p.planAfterRelease()
 		return
 	}
-	because := "proof by " + p.found.Proof.Methods()
 	writers, j := p.toMove(), p.seen.Journal
 	// An app that did not accept the word of a human or a watchdog is released by a later proof.
 	replacesStatement := j.Proof.IsStatement() && j.DevicelessProof() != p.found.Proof.Methods() && len(writers) > 0
-	replacesDetach := j.Detached() && !p.provenHostMayRun()
+	replacesDetach := j.Detached() && !p.ProvenHostMayRun()
 	if !j.ProofRecorded || replacesStatement || replacesDetach {
-		p.add(Action{Kind: RecordProof, Target: p.found.Proof.Methods(), Because: p.because()})
+		p.add(Action{Kind: RecordProof, Target: p.found.Proof.Methods()})
 	}
 	deletable := p.deletable(writers)
 	p.wantsEach(DeletePod, deletable)
 	turn := p.nextReleases(deletable)
-	if !p.provenHostMayRun() || len(writers) == 0 {
+	if !p.ProvenHostMayRun() || len(writers) == 0 {
 		p.noteOutOfService()
 	}
 	mayDetach := p.seen.Node.OutOfService || !p.needsOutOfService()
 	if mayDetach && j.ProofRecorded { // the proof is journalled first
-		p.detach(turn, because)
+		p.detach(turn)
 	}
 	if len(writers) == 0 && !p.lacksOutOfService() {
 		p.planAfterRelease()
 		return
 	}
-	p.advance(evidence.StepReleasing, because)
-	p.release(writers, turn, because)
+	p.advance(evidence.StepReleasing, ByProof)
+	p.release(writers, turn)
 }
 
 // release takes the next step for the writers of a host that is proven lost.
-func (p *planner) release(writers []evidence.Writer, turn releaseTurn, because string) {
+func (p *planner) release(writers []evidence.Writer, turn releaseTurn) {
 	var free []evidence.Writer
 	for _, w := range writers {
 		if no := p.ofWriter(w).objectionToRelease(); no != nil {
@@ -67,7 +65,7 @@ func (p *planner) release(writers []evidence.Writer, turn releaseTurn, because s
 	}
 	if taintsNow && p.needsOutOfService() {
 		p.out.Next = nextRelease
-		p.add(Action{Kind: TaintOutOfService, Because: because})
+		p.add(Action{Kind: TaintOutOfService, Why: ByProof})
 		return
 	}
 	if p.givesUpOn(writers) {
@@ -86,14 +84,14 @@ func (p *planner) release(writers []evidence.Writer, turn releaseTurn, because s
 	for _, w := range turn.now {
 		if slices.ContainsFunc(free, func(other evidence.Writer) bool { return other.UID == w.UID }) {
 			p.out.Next = nextRelease
-			p.add(Action{Kind: DeletePod, Target: w.UID, Because: because})
+			p.add(Action{Kind: DeletePod, Target: w.UID, Why: ByProof})
 		}
 	}
 }
 
 // refuseRelease records an objection to the release of a writer, and asks for the snapshots that it waits for.
 func (p *planner) refuseRelease(w evidence.Writer, no *objection) {
-	p.refuseFor(IntentRelease, strings.TrimPrefix(w.Namespace+"/"+w.Name, "/"), no)
+	p.refuseAs(Refusal{What: IntentRelease, Target: strings.TrimPrefix(w.Namespace+"/"+w.Name, "/"), Writer: &w}, no)
 	if no.by == CheckRestorePoint {
 		p.takeRestorePoints(w)
 	}
@@ -120,17 +118,17 @@ func keptByFinalizer(w evidence.Writer) bool { return w.Removed && w.UID != "" }
 const undeletableWithin, undeletableIfAwaited = time.Minute, 20 * time.Second
 
 // givesUpOn reports whether the host gets its power back although these writers are still there.
-func (f *facts) givesUpOn(writers []evidence.Writer) bool {
+func (f *Facts) givesUpOn(writers []evidence.Writer) bool {
 	j, limit := f.seen.Journal, undeletableWithin
 	if j.Pods-len(j.UnreleasedPods) > len(f.seen.Successors) {
 		limit = undeletableIfAwaited
 	}
-	return powerOwed(f.seen.Journal) && j.StepFor >= limit && !slices.ContainsFunc(writers, func(w evidence.Writer) bool { return !f.seen.Undeletable(w) })
+	return PowerOwed(f.seen.Journal) && j.StepFor >= limit && !slices.ContainsFunc(writers, func(w evidence.Writer) bool { return !f.seen.Undeletable(w) })
 }
 
 // detach ends the attachments to the lost host of the apps that may be released now, in the order of their pods. On a slow API
 // server their pods go first, because Kubernetes would have the time to attach their volumes to that host again.
-func (p *planner) detach(turn releaseTurn, because string) {
+func (p *planner) detach(turn releaseTurn) {
 	waits := map[string]bool{}
 	for _, w := range p.seen.Unreleased() {
 		podGoesFirst := p.seen.WriteLag > 0 && w.UID != "" && !p.seen.Undeletable(w)
@@ -140,17 +138,17 @@ func (p *planner) detach(turn releaseTurn, because string) {
 		return slices.IndexFunc(among, func(w evidence.Writer) bool { return w.Uses(a) })
 	}
 	due := slices.DeleteFunc(slices.Clone(p.seen.Attachments), func(a evidence.Attachment) bool {
-		uncut := p.provenHostMayRun() && !p.seen.Node.OutOfService && !p.seen.BanCovers(a.Volume) && !p.seen.NeedsNoCut(a)
+		uncut := p.ProvenHostMayRun() && !p.seen.Node.OutOfService && !p.seen.BanCovers(a.Volume) && !p.seen.NeedsNoCut(a)
 		return a.Ending || waits[a.App] || uncut || place(a, turn.later) >= 0
 	})
 	slices.SortStableFunc(due, func(a, b evidence.Attachment) int { return place(a, turn.now) - place(b, turn.now) })
 	for _, a := range due {
-		p.add(Action{Kind: Detach, Target: a.Name, Because: because})
+		p.add(Action{Kind: Detach, Target: a.Name, Why: ByProof})
 	}
 }
 
-// toDetach returns the attachments that have to end before the applications that move can recover.
-func (f *facts) toDetach() []evidence.Attachment { return attachmentsExcept(&f.seen, f.policy.Stays) }
+// ToDetach returns the attachments that have to end before the applications that move can recover.
+func (f *Facts) ToDetach() []evidence.Attachment { return attachmentsExcept(&f.seen, f.policy.Stays) }
 
 // attachmentsExcept leaves out the volumes that are not being detached, of the apps that pass the test and still have a
 // writer on the host.
@@ -168,31 +166,20 @@ func attachmentsExcept(seen *evidence.Snapshot, test func(app string) bool) []ev
 // planAfterRelease follows the recovery, and gives the host its power back.
 func (p *planner) planAfterRelease() {
 	p.followRecovery()
-	if !p.out.closesIncident() {
+	if !p.out.ClosesIncident() {
 		p.switchOn()
 	}
-}
-
-// describeAttached says which volumes are still attached to the lost boot, with a driver's error if there is one.
-func describeAttached(attached []evidence.Attachment) string {
-	for _, a := range attached {
-		if a.DetachError != "" {
-			return fmt.Sprintf("driver %s cannot detach %s: %s", a.Driver, a.Describe(), quote(a.DetachError))
-		}
-	}
-	return fmt.Sprintf("%d volumes are still attached", len(attached))
 }
 
 // followRecovery waits until the volumes are detached, and then for the successors.
 func (p *planner) followRecovery() {
 	if slices.ContainsFunc(p.toMove(), p.seen.Undeletable) {
-		p.block(blocked(BlockWriteRefused, "the pods that could not be deleted stay until "+p.seen.Host.Node+" has booted",
-			do(DoBoot, "If the node does not boot by itself, repair it and boot it.")))
+		p.meet(Obstacle{Kind: UndeletablePods})
 		p.tellUndeletable()
 		p.out.Next = nextHeld
 		return
 	}
-	if no := beforeRecovering.ask(p.facts); no != nil {
+	if no := beforeRecovering.ask(p.Facts); no != nil {
 		p.refuse(IntentRecover, no)
 		return
 	}
@@ -202,7 +189,7 @@ func (p *planner) followRecovery() {
 	case evidence.StepResolved:
 		p.awaitHost()
 	default:
-		p.advance(evidence.StepRecovering, "every writer that is to move is released and detached")
+		p.advance(evidence.StepRecovering, AllReleased)
 	}
 }
 
@@ -220,52 +207,48 @@ func (p *planner) awaitSuccessors() {
 	if someStay {
 		return
 	}
-	if no := beforeResolved.ask(p.facts); no != nil {
+	if no := beforeResolved.ask(p.Facts); no != nil {
 		p.refuse(IntentResolve, no)
 		return
 	}
-	p.advance(evidence.StepResolved, "every application serves elsewhere")
+	p.advance(evidence.StepResolved, AllServe)
 }
 
 // awaitHost waits for the host of a resolved incident, and retires the incident if the host will not return.
 func (p *planner) awaitHost() {
 	willNotReturn := p.seen.Node.Missing || p.deviceReadsGone()
-	switch no := beforeRetired.ask(p.facts); {
+	switch no := beforeRetired.ask(p.Facts); {
 	case willNotReturn && no != nil:
 		p.refuseEnd(IntentRetire, no)
 	case p.seen.Node.Read && p.seen.Node.Missing:
-		p.advance(evidence.StepRetired, "the Node was removed for good")
-	case p.deviceReadsGone() && !p.attempts.unsettled():
-		p.advance(evidence.StepRetired, "the machine does not exist any more")
+		p.advance(evidence.StepRetired, NodeRemoved)
+	case p.deviceReadsGone() && !p.Attempts.unsettled():
+		p.advance(evidence.StepRetired, MachineGone)
 	default:
 		p.out.Next = nextReturn
-		if p.provenHostMayRun() && p.seen.SameBoot() && p.kubeletHealthy() {
-			how := "from which its volumes were detached"
-			if p.seen.Journal.Proof.ByBan() {
-				how = "that is on Ceph's blocklist"
-			}
-			p.block(blocked(BlockSameBoot, p.seen.Host.Node+" runs on in the boot "+how, rebootOldBoot))
+		if p.ProvenHostMayRun() && p.seen.SameBoot() && p.KubeletHealthy() {
+			p.meet(Obstacle{Kind: CutOffBootRuns})
 		}
 	}
 }
 
 // deviceReadsGone reports whether a trusted device says that the machine does not exist any more.
-func (f *facts) deviceReadsGone() bool {
-	return f.anyMethod(func(m methodFacts) bool { return m.device.State == evidence.PowerGone && m.readsOff() })
+func (f *Facts) deviceReadsGone() bool {
+	return f.AnyMethod(func(m MethodFacts) bool { return m.Device.State == evidence.PowerGone && m.readsOff() })
 }
 
-// tellUndeletable keeps saying why writers are still there while no release is tried: between two readings of a slow device,
+// tellUndeletable keeps noting why writers are still there while no release is tried: between two readings of a slow device,
 // and while the host boots.
 func (p *planner) tellUndeletable() {
 	for _, w := range p.toMove() {
 		if w.Removed {
-			p.block(helpWithFinalizer(p.facts))
+			p.meet(Obstacle{Kind: obstacleOfFinalizer(p.Facts)})
 		}
 		p.wants(Action{Kind: DeletePod, Target: w.UID}.Key())
 	}
 }
 
 // toMove returns the unreleased writers whose apps want them to move, also those that could not be deleted so far.
-func (f *facts) toMove() []evidence.Writer {
+func (f *Facts) toMove() []evidence.Writer {
 	return f.seen.UnreleasedOf(func(app string) bool { return !f.policy.Stays(app) })
 }

@@ -5,7 +5,6 @@ package plan
 
 import (
 	"slices"
-	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 )
@@ -24,19 +23,21 @@ func (all restorePoints) of(w evidence.Writer) (own restorePoints) {
 	return own
 }
 
+// AwaitedRestorePoint returns the first snapshot that the release of a writer waits for.
+func (f *Facts) AwaitedRestorePoint(w evidence.Writer) (evidence.RestorePoint, bool) {
+	for _, point := range restorePoints(f.seen.RestorePoints).of(w) {
+		if point.Awaited() {
+			return point, true
+		}
+	}
+	return evidence.RestorePoint{}, false
+}
+
 // anyUncreated reports whether a snapshot was asked for, and its object does not exist.
 func (all restorePoints) anyUncreated() bool {
 	return slices.ContainsFunc(all, func(point evidence.RestorePoint) bool {
 		return point.State == evidence.RestorePointAsked && !point.Exists
 	})
-}
-
-// longestWait returns how long the release may wait for snapshots.
-func (all restorePoints) longestWait() (longest time.Duration) {
-	for _, point := range all {
-		longest = max(longest, point.Within)
-	}
-	return longest
 }
 
 // takeRestorePoints asks for the snapshots of a writer that do not exist yet. The proof is journalled first,
@@ -46,7 +47,7 @@ func (p *planner) takeRestorePoints(w evidence.Writer) {
 		return
 	}
 	for _, point := range restorePoints(p.seen.RestorePoints).of(w) {
-		take := Action{Kind: TakeRestorePoint, Target: point.Claim, Because: "the lost node cannot write any more, and no other pod writes yet"}
+		take := Action{Kind: TakeRestorePoint, Target: point.Claim}
 		if point.Awaited() && !point.Exists && !slices.Contains(p.out.Actions, take) {
 			p.add(take)
 		}
@@ -62,9 +63,9 @@ func (p *planner) finishRestorePoints(goes evidence.Writer) {
 		switch {
 		case point.State != evidence.RestorePointAsked, point.Awaited() && !slices.Contains(own, point):
 		case point.Cut:
-			p.add(Action{Kind: KeepRestorePoint, Target: point.Claim, Because: "the snapshot is cut"})
+			p.add(Action{Kind: KeepRestorePoint, Target: point.Claim})
 		default:
-			p.add(Action{Kind: MissRestorePoint, Target: point.Claim, Because: "the snapshot was not cut before another pod could write"})
+			p.add(Action{Kind: MissRestorePoint, Target: point.Claim})
 		}
 	}
 }

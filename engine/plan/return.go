@@ -15,7 +15,7 @@ func (p *planner) planHealthy() {
 	if !p.seen.Journal.Open() {
 		if p.policy.Orphaned(p.seen) {
 			p.out.Next = nextHeld
-			p.add(Action{Kind: OpenIncident, Because: "a hold or taint is left without its incident: a new incident removes it"})
+			p.add(Action{Kind: OpenIncident, Why: Orphaned})
 		}
 		return
 	}
@@ -27,11 +27,11 @@ func (p *planner) planHealthy() {
 		}
 		p.finishOldBoot()
 	}
-	if no := beforeReturn.ask(p.facts); no != nil {
+	if no := beforeReturn.ask(p.Facts); no != nil {
 		p.refuseEnd(IntentReturn, no)
 		return
 	}
-	p.closeIncident(p.because())
+	p.closeIncident(ByVerdict)
 }
 
 // refuseEnd records an objection to the end of the incident, and removes the obstacle if it is of Holdfast's own making.
@@ -46,24 +46,24 @@ func (p *planner) refuseEnd(what Intent, no *objection) {
 }
 
 // closeIncident removes holds and taints, and ends the incident.
-func (p *planner) closeIncident(because string) {
+func (p *planner) closeIncident(why Reason) {
 	p.disarmHolds()
 	if p.seen.Node.FencedTaint || p.seen.Node.OwnOutOfService() {
-		p.add(Action{Kind: Untaint, Because: because})
+		p.add(Action{Kind: Untaint, Why: why})
 	}
-	p.add(Action{Kind: Close, Because: because})
+	p.add(Action{Kind: Close, Why: why})
 }
 
-// kubeletHealthy reports whether this observer has seen the kubelet renew its lease in time, with the Node Ready. A
+// KubeletHealthy reports whether this observer has seen the kubelet renew its lease in time, with the Node Ready. A
 // renewal must have been seen, because a new observer takes every lease for young.
-func (f *facts) kubeletHealthy() bool {
+func (f *Facts) KubeletHealthy() bool {
 	return f.kubeletReports() && f.seen.Lease.Moved
 }
 
 // kubeletReports reports whether the control plane still hears the kubelet: the Node is Ready and the lease not late.
-func (f *facts) kubeletReports() bool {
+func (f *Facts) kubeletReports() bool {
 	n := f.seen.Node
-	return n.Read && !n.Missing && n.Ready == evidence.ReadyTrue && f.seen.Lease.Read && !f.leaseLate()
+	return n.Read && !n.Missing && n.Ready == evidence.ReadyTrue && f.seen.Lease.Read && !f.LeaseLate()
 }
 
 // disarmHolds ends the holds, except those of Paused apps. They outlast the incident, until the app is resumed or
@@ -73,7 +73,7 @@ func (p *planner) disarmHolds() {
 		held := w.Held || w.HeldBy != ""
 		outlasts := p.policy.Of(w.App).Paused && !p.seen.Node.Missing
 		if held && !outlasts {
-			p.add(Action{Kind: DisarmHold, Target: w.UID, Because: p.because()})
+			p.add(Action{Kind: DisarmHold, Target: w.UID})
 		}
 	}
 }
@@ -84,52 +84,57 @@ func newBootIsShut(seen *evidence.Snapshot) bool {
 }
 
 // newBootFailsToo reports whether the boot that has replaced that of the incident needs a verdict and an incident of its own.
-func (f *facts) newBootFailsToo() bool {
+func (f *Facts) newBootFailsToo() bool {
 	mayWrite := !newBootIsShut(&f.seen) || f.onlyNewBootMayWrite()
-	return mayWrite && !f.attempts.unsettled() && f.leaseLate()
+	return mayWrite && !f.Attempts.unsettled() && f.LeaseLate()
 }
 
 // closeOldBoot ends the incident of a boot whose successor fails too.
 func (p *planner) closeOldBoot() {
-	if method, _ := p.devices.keepsHostOff(); method != "" {
+	if method, _ := p.Devices.KeepsHostOff(); method != "" {
 		p.cleanUp()
 		return
 	}
-	if no := (checks[*facts]{stillBanned}).ask(p.facts); no != nil {
+	if no := (checks[*Facts]{stillBanned}).ask(p.Facts); no != nil {
 		p.refuseEnd(IntentReturn, no)
 		return
 	}
-	p.closeIncident("the boot has ended; the next one fails too, and gets an incident of its own")
+	p.closeIncident(NextBootFails)
 }
 
 // finishOldBoot completes the release for a boot that a newer one has replaced.
 func (p *planner) finishOldBoot() {
-	old := p.oldWriters()
+	old := p.OldWriters()
 	switch {
-	case !p.seen.Journal.ProofRecorded || p.attempts.unsettled():
-	case len(old) == 0 && !p.kubeletHealthy():
+	case !p.seen.Journal.ProofRecorded || p.Attempts.unsettled():
+	case len(old) == 0 && !p.KubeletHealthy():
 		p.planAfterRelease()
 	case len(old) > 0 && newBootIsShut(&p.seen):
 		p.out.Next = nextRelease
-		p.advance(evidence.StepReleasing, p.because())
+		p.advance(evidence.StepReleasing, ByVerdict)
 		p.wantsEach(DeletePod, old)
 		if next, due := nextOf(&p.seen, DeletePod, old); due {
 			p.finishRestorePoints(next)
-			p.add(Action{Kind: DeletePod, Target: next.UID, Because: "its boot has ended, and was proven off before"})
+			p.add(Action{Kind: DeletePod, Target: next.UID, Why: OldBootEnded})
 		}
 	}
 }
 
 // onlyNewBootMayWrite reports whether the old boot's pods and volumes have left, and a pod remains that the new boot may have
 // started in spite of the taint. Only a proof of the new boot can release that pod.
-func (f *facts) onlyNewBootMayWrite() bool {
+func (f *Facts) onlyNewBootMayWrite() bool {
 	mayRun := func(w evidence.Writer) bool { return !w.Removed && f.seen.NextBootMayRun(w) }
-	return slices.ContainsFunc(f.seen.Unreleased(), mayRun) && len(f.oldWriters()) == 0 && len(attachmentsExcept(&f.seen, f.goesOnHere)) == 0
+	return slices.ContainsFunc(f.seen.Unreleased(), mayRun) && len(f.OldWriters()) == 0 && len(f.OldAttachments()) == 0
 }
 
-// oldWriters returns the pods that the old boot ran, and that are replaced now: those that its incident holds or lists, unless they go
+// OldAttachments returns those that have to end before the host may return.
+func (f *Facts) OldAttachments() []evidence.Attachment {
+	return attachmentsExcept(&f.seen, f.goesOnHere)
+}
+
+// OldWriters returns the pods that the old boot ran, and that are replaced now: those that its incident holds or lists, unless they go
 // on where they are.
-func (f *facts) oldWriters() []evidence.Writer {
+func (f *Facts) OldWriters() []evidence.Writer {
 	return slices.DeleteFunc(f.seen.Unreleased(), func(w evidence.Writer) bool {
 		ofOldBoot := w.Held || slices.Contains(f.seen.Journal.UnreleasedPods, w.UID)
 		return w.Removed || !ofOldBoot || f.ofWriter(w).goesOn()
@@ -144,7 +149,7 @@ func (f writerFacts) goesOn() bool {
 }
 
 // goesOnHere reports whether an app is Paused, or has such a pod.
-func (f *facts) goesOnHere(app string) bool {
+func (f *Facts) goesOnHere(app string) bool {
 	return f.policy.Of(app).Paused ||
 		slices.ContainsFunc(f.seen.Writers, func(w evidence.Writer) bool { return w.App == app && f.ofWriter(w).goesOn() })
 }

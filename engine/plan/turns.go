@@ -4,8 +4,6 @@
 package plan
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -30,12 +28,12 @@ type releaseTurn struct {
 }
 
 // deletable returns the writers that are not deleted yet, and whose release no check refuses.
-func (f *facts) deletable(writers []evidence.Writer) []evidence.Writer {
+func (f *Facts) deletable(writers []evidence.Writer) []evidence.Writer {
 	return slices.DeleteFunc(slices.Clone(writers), func(w evidence.Writer) bool { return w.Removed || f.ofWriter(w).mustWait() })
 }
 
 // nextReleases chooses the pods of this plan among the deletable ones.
-func (f *facts) nextReleases(deletable []evidence.Writer) releaseTurn {
+func (f *Facts) nextReleases(deletable []evidence.Writer) releaseTurn {
 	due := inTurn(&f.seen, DeletePod, deletable)
 	if no := beforeMoreReleases.ask(f); no != nil && len(due) > 0 {
 		return releaseTurn{later: due, heldUpBy: no}
@@ -47,9 +45,9 @@ func (f *facts) nextReleases(deletable []evidence.Writer) releaseTurn {
 
 // splitOffComebacks keeps the pods that would come back to a host that may still run until no other pod or detach needs the proof. No
 // earlier ban or detach covers a new pod, so the proof ends with its arrival.
-func (f *facts) splitOffComebacks(due []evidence.Writer) (first, last []evidence.Writer) {
+func (f *Facts) splitOffComebacks(due []evidence.Writer) (first, last []evidence.Writer) {
 	for _, w := range due {
-		if w.NamesHost && f.provenHostMayRun() {
+		if w.NamesHost && f.ProvenHostMayRun() {
 			last = append(last, w)
 		} else {
 			first = append(first, w)
@@ -61,9 +59,9 @@ func (f *facts) splitOffComebacks(due []evidence.Writer) (first, last []evidence
 	return first, last
 }
 
-// detachesLag returns how many volumes of released pods are still being detached, if the releases are ahead of the pace that a
+// DetachesLag returns how many volumes of released pods are still being detached, if the releases are ahead of the pace that a
 // stuck volume may enforce.
-func detachesLag(seen *evidence.Snapshot) (volumes int) {
+func DetachesLag(seen *evidence.Snapshot) (volumes int) {
 	j := seen.Journal
 	if released := j.Pods - len(j.UnreleasedPods); released < MaxReleases*(1+int(j.StepFor/turnWithin)) {
 		return 0
@@ -77,14 +75,13 @@ func detachesLag(seen *evidence.Snapshot) (volumes int) {
 }
 
 // beforeMoreReleases refuses to release further pods of a full host.
-var beforeMoreReleases = checks[*facts]{
+var beforeMoreReleases = checks[*Facts]{
 	// The volumes of the pods that were released before are still being detached. A CSI attacher works through one queue, so
 	// further detaches would come before the attaches that these pods wait for.
 	//
 	// What ends it: The volumes are detached, or 2 s have passed. See docs/concepts/fencing.md#a-node-with-many-pods.
-	{name: CheckEarlierReleases, when: func(f *facts) (string, bool) {
-		n := detachesLag(&f.seen)
-		return fmt.Sprintf("the volumes of %d pods that were released before are still being detached", n), n > 0
+	{name: CheckEarlierReleases, when: func(f *Facts) bool {
+		return DetachesLag(&f.seen) > 0
 	}, next: nextFencing},
 }
 
@@ -107,15 +104,15 @@ func (d *Decision) lifeShown(now evidence.Snapshot) bool {
 }
 
 // RecheckRelease is the check between two releases of this decision (invariant I6). now is as for [Decision.Overtaken].
-func (d *Decision) RecheckRelease(now evidence.Snapshot) error {
+func (d *Decision) RecheckRelease(now evidence.Snapshot) Change {
 	switch {
 	case now.At.Sub(d.Seen.Node.At) > evidence.FreshFor || d.readingExpired(now):
-		return errors.New("the reading is too old")
+		return ReadingExpired
 	case !now.SameBoot():
-		return errors.New("the Node is in another boot now")
+		return BootChanged
 	case d.Found.Proof.Kind.RefutedByLife() && d.lifeShown(now):
-		return errors.New("the node has shown life since the reading")
+		return LifeShown
 	default:
-		return nil
+		return Unchanged
 	}
 }

@@ -9,12 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 const (
@@ -24,17 +25,17 @@ const (
 	assumedMove = 30 * time.Second
 )
 
-// UpdateObserved is UpdateStatus for an incident of apps in mode Observe. todo is the plan for mode Enforce, and was not
+// UpdateObserved is UpdateStatus for an incident of apps in mode Observe. The plan is that for mode Enforce, and was not
 // carried out. Only the pods in status.pods count.
-func UpdateObserved(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, found verdict.Result, todo plan.Plan, wall WallClock) {
-	for _, a := range inEnforce(status.Pods, seen, found, todo) {
+func UpdateObserved(status *v1alpha1.HostIncidentStatus, d *plan.Decision, wall WallClock) {
+	for _, a := range inEnforce(status.Pods, d) {
 		known := slices.ContainsFunc(status.InEnforce, func(b v1alpha1.EnforceAction) bool { return a.Action == b.Action && a.Target == b.Target })
 		// After a move, the cluster would no longer be the one that is observed.
-		if a.At = (metav1.Time{Time: wall(seen.At)}); !known && len(status.InEnforce) < maxInEnforce && !movedBefore(status, a.At.Time) {
+		if a.At = (metav1.Time{Time: wall(d.Seen.At)}); !known && len(status.InEnforce) < maxInEnforce && !movedBefore(status, a.At.Time) {
 			status.InEnforce = append(status.InEnforce, a)
 		}
 	}
-	UpdateStatus(status, seen, found, plan.Plan{}, wall)
+	updateStatus(status, &plan.Decision{Seen: d.Seen, Found: d.Found}, advice.Advice{}, wall)
 	if status.Step.Over() {
 		return
 	}
@@ -45,34 +46,35 @@ func UpdateObserved(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot,
 }
 
 // inEnforce returns what a plan means for the observed pods.
-func inEnforce(pods []v1alpha1.IncidentPod, seen evidence.Snapshot, found verdict.Result, todo plan.Plan) (out []v1alpha1.EnforceAction) {
+func inEnforce(pods []v1alpha1.IncidentPod, d *plan.Decision) (out []v1alpha1.EnforceAction) {
+	seen, found := &d.Seen, &d.Found
 	add := func(action, target, because string) {
 		out = append(out, v1alpha1.EnforceAction{Action: action, Target: target, Because: because})
 	}
-	for _, a := range todo.Actions {
+	for _, a := range d.Plan.Actions {
 		switch {
 		case a.Kind == plan.RestartKubelet:
-			add(v1alpha1.WouldRestartKubelet, "", a.Because)
+			add(v1alpha1.WouldRestartKubelet, "", advice.Why(d, a))
 		case a.Kind == plan.SwitchOff && !slices.Contains(found.ReadsOff, a.Target):
-			add(v1alpha1.WouldSwitchOff, a.Target, a.Because)
+			add(v1alpha1.WouldSwitchOff, a.Target, advice.Why(d, a))
 		}
 		for _, w := range seen.Unreleased() {
 			name := w.Namespace + "/" + w.Name
 			switch {
 			case !slices.ContainsFunc(pods, func(p v1alpha1.IncidentPod) bool { return p.UID == w.UID }):
 			case a.Kind == plan.ArmHold && a.Target == w.UID:
-				add(v1alpha1.WouldHold, name, a.Because)
+				add(v1alpha1.WouldHold, name, advice.Why(d, a))
 			case a.Kind == plan.KeepServing && a.Target == w.UID:
-				add(v1alpha1.WouldKeepTraffic, name, a.Because)
+				add(v1alpha1.WouldKeepTraffic, name, advice.Why(d, a))
 			case a.Kind == plan.StopServing && a.Target == w.UID:
-				add(v1alpha1.WouldStopTraffic, name, a.Because)
+				add(v1alpha1.WouldStopTraffic, name, advice.Why(d, a))
 			case (a.Kind == plan.SwitchOff || a.Kind == plan.Taint) && found.Policy.Of(w.App).Moves() && w.FitsElsewhere != evidence.No && w.SuccessorRefusal == "":
-				add(v1alpha1.WouldMove, name, a.Because)
+				add(v1alpha1.WouldMove, name, advice.Why(d, a))
 			}
 		}
 	}
-	if todo.Blocked != "" {
-		add(v1alpha1.WouldAskForHelp, string(todo.BlockedBy), todo.Blocked)
+	if told := advice.For(d); told.Blocked != "" {
+		add(v1alpha1.WouldAskForHelp, string(told.Blocked), told.String())
 	}
 	return out
 }

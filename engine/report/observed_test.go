@@ -11,7 +11,6 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 func TestDescribeInEnforceNamesEachActionOnce(t *testing.T) {
@@ -27,7 +26,7 @@ func TestDescribeInEnforceNamesEachActionOnce(t *testing.T) {
 
 func TestObservedIncidentSaysWhatEnforceWouldDo(t *testing.T) {
 	status := &v1alpha1.HostIncidentStatus{InEnforce: []v1alpha1.EnforceAction{{Action: v1alpha1.WouldHold, Target: "shop/db-0"}}}
-	report.UpdateObserved(status, evidence.Snapshot{}, verdict.Result{}, plan.Plan{}, func(evidence.Instant) time.Time { return time.Time{} })
+	report.UpdateObserved(status, &plan.Decision{}, func(evidence.Instant) time.Time { return time.Time{} })
 	const want = "nothing is done, because the apps are in mode Observe; in mode Enforce, Holdfast would have held shop/db-0"
 	if status.Next != want {
 		t.Errorf("status.next is %q, want %q", status.Next, want)

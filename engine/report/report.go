@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -24,7 +25,12 @@ type WallClock func(evidence.Instant) time.Time
 
 // UpdateStatus writes the verdict and the plan into an incident's status. It only reads the journal (step, attempts,
 // proof, pods, phases), which package journal writes.
-func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, found verdict.Result, todo plan.Plan, wall WallClock) {
+func UpdateStatus(status *v1alpha1.HostIncidentStatus, d *plan.Decision, wall WallClock) {
+	updateStatus(status, d, advice.For(d), wall)
+}
+
+func updateStatus(status *v1alpha1.HostIncidentStatus, d *plan.Decision, told advice.Advice, wall WallClock) {
+	seen, found, todo := d.Seen, d.Found, d.Plan
 	if name := found.Class.String(); status.Verdict != name {
 		status.Verdict = name
 		status.Since = &metav1.Time{Time: wall(seen.At)}
@@ -37,13 +43,14 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 		status.Findings = append(status.Findings, v1alpha1.RuleFinding{Rule: f.Rule, Says: f.Class.String(), Because: f.Because})
 	}
 	status.Evidence = Evidence(seen, wall)
-	if AwaitsWatchdog(seen, found, todo) {
-		todo.Advice.Situation = fmt.Sprintf("%s at %s; if the node stays silent, Holdfast then releases its pods", plan.WatchdogDue, wall(found.WatchdogProofAt).UTC().Format(time.RFC3339))
+	if AwaitsWatchdog(d, told) {
+		told.SituationFirst = true
+		told.Situation = fmt.Sprintf("%s at %s; if the node stays silent, Holdfast then releases its pods", advice.WatchdogDue, wall(found.WatchdogProofAt).UTC().Format(time.RFC3339))
 	}
-	if slices.ContainsFunc(todo.Refusals, func(r plan.Refusal) bool { return r.By == plan.ShutdownAnnounced }) {
-		todo.Advice.Situation = describeReboot(seen, found.Policy, wall)
+	if told.Blocked == "" && slices.ContainsFunc(todo.Refusals, func(r plan.Refusal) bool { return r.By == plan.ShutdownAnnounced }) {
+		told.Situation, told.SituationFirst = describeReboot(seen, found.Policy, wall), false
 	}
-	status.Doing, status.Next, status.Steps = describeAction(todo), Next(found, todo), steps(&seen, found.Policy, todo.Advice.Remedies)
+	status.Doing, status.Next, status.Steps = describeAction(d), Next(d, told), steps(&seen, found.Policy, told.Remedies)
 	if status.Step.Over() {
 		status.Next, status.Steps = nothingToWaitFor, nil
 	}
@@ -53,7 +60,7 @@ func UpdateStatus(status *v1alpha1.HostIncidentStatus, seen evidence.Snapshot, f
 	}
 	status.Apps = int32(len(distinctApps(status.Pods))) //nolint:gosec // bounded by pods on one host
 	status.ProofSummary = proofSummary(status, found)
-	conditions(status, found, todo, wall(seen.At))
+	conditions(status, found, told, wall(seen.At))
 	if status.Step == v1alpha1.StepClosed && status.Proof != nil && !seen.Recovered() {
 		UpdateRecovery(status, seen.SuccessorObstacle, wall(seen.At))
 	}
@@ -81,10 +88,11 @@ func DescribeWritesAtRisk(status *v1alpha1.HostIncidentStatus) string {
 }
 
 // AwaitsWatchdog reports whether the proof is to come from the host's watchdog, at found.WatchdogProofAt.
-func AwaitsWatchdog(seen evidence.Snapshot, found verdict.Result, todo plan.Plan) bool {
+func AwaitsWatchdog(d *plan.Decision, told advice.Advice) bool {
+	seen, found, todo := &d.Seen, &d.Found, &d.Plan
 	usesDevice := todo.LastAction().Kind.Irreversible() || slices.ContainsFunc(seen.Power, func(p evidence.Power) bool { return p.BeingRead })
-	onlyWaits := found.Rule() == verdict.RuleNotObservable || found.Class == verdict.Silent && describeRefusal(todo) == ""
-	return found.WatchdogProofAt != 0 && !usesDevice && todo.Blocked == "" && onlyWaits
+	onlyWaits := found.Rule() == verdict.RuleNotObservable || found.Class == verdict.Silent && describeRefusal(d) == ""
+	return found.WatchdogProofAt != 0 && !usesDevice && told.Blocked == "" && onlyWaits
 }
 
 // describeReboot says until when the reboot of a host that announced its shutdown is awaited.
@@ -118,7 +126,7 @@ func proofSummary(status *v1alpha1.HostIncidentStatus, found verdict.Result) str
 	}
 }
 
-func conditions(status *v1alpha1.HostIncidentStatus, found verdict.Result, todo plan.Plan, at time.Time) {
+func conditions(status *v1alpha1.HostIncidentStatus, found verdict.Result, told advice.Advice, at time.Time) {
 	set := func(kind string, yes bool, reasons [2]string, message string) {
 		c := metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: reasons[1], Message: message, LastTransitionTime: metav1.Time{Time: at}}
 		if yes {
@@ -143,9 +151,9 @@ func conditions(status *v1alpha1.HostIncidentStatus, found verdict.Result, todo 
 	recovered := status.Step == v1alpha1.StepResolved || (status.Proof != nil && status.Step == v1alpha1.StepClosed)
 	set(v1alpha1.ConditionRecovered, recovered, [2]string{v1alpha1.ReasonApplicationsUp, v1alpha1.ReasonNotRecovered}, "step "+string(status.Step))
 	set(v1alpha1.ConditionReturnCleared, status.Step == v1alpha1.StepClosed, [2]string{v1alpha1.ReasonNewBoot, v1alpha1.ReasonNotReturned}, "step "+string(status.Step))
-	set(v1alpha1.ConditionBlocked, todo.Blocked != "",
-		[2]string{blockedReasons[todo.BlockedBy], v1alpha1.ReasonNotBlocked}, describeBlock(todo))
-	set(v1alpha1.ConditionStalled, todo.Stalled != "", [2]string{v1alpha1.ReasonStepOverdue, v1alpha1.ReasonWithinBounds}, describeStall(todo, status.Next))
+	set(v1alpha1.ConditionBlocked, told.Blocked != "",
+		[2]string{blockedReasons[told.Blocked], v1alpha1.ReasonNotBlocked}, describeBlock(told))
+	set(v1alpha1.ConditionStalled, told.Stalled != "", [2]string{v1alpha1.ReasonStepOverdue, v1alpha1.ReasonWithinBounds}, describeStall(told, status.Next))
 	set(v1alpha1.ConditionProofRefuted, found.ProofRefuted, [2]string{v1alpha1.ReasonLifeAfterOff, v1alpha1.ReasonNotRefuted}, describeRefutation(found))
 }
 
@@ -164,56 +172,56 @@ func ProofKind(p *v1alpha1.Proof) evidence.ProofKind {
 	return evidence.ProofKindOf(evidence.StrengthNamed(string(p.Strength)), p.Method, p.Blocklist)
 }
 
-// blockedReasons has an entry for every reason in plan.BlockReasons.
-var blockedReasons = map[plan.BlockReason]string{
-	plan.BlockProofRefuted:       v1alpha1.ReasonProofRefuted,
-	plan.BlockNoMethod:           v1alpha1.ReasonNoMethod,
-	plan.BlockAsleep:             v1alpha1.ReasonAsleep,
-	plan.BlockWritesAtStake:      v1alpha1.ReasonWritesAtStake,
-	plan.BlockBanMustStay:        v1alpha1.ReasonBanMustStay,
-	plan.BlockDeviceContradicted: v1alpha1.ReasonDeviceContradicted,
-	plan.BlockNodeRenamed:        v1alpha1.ReasonNodeRenamed,
-	plan.BlockNodeMissing:        v1alpha1.ReasonNodeMissing,
-	plan.BlockNotObservable:      v1alpha1.ReasonNotObservable,
-	plan.BlockOtherMachine:       v1alpha1.ReasonOtherMachine,
-	plan.BlockForeignFinalizer:   v1alpha1.ReasonForeignFinalizer,
-	plan.BlockActionHold:         v1alpha1.ReasonActionHold,
-	plan.BlockSameBoot:           v1alpha1.ReasonSameBoot,
-	plan.BlockUnsettledAttempt:   v1alpha1.ReasonUnsettledAttempt,
-	plan.BlockAwaitingApproval:   v1alpha1.ReasonAwaitingApproval,
-	plan.BlockBudgetSpent:        v1alpha1.ReasonBudgetSpent,
-	plan.BlockBlind:              v1alpha1.ReasonBlind,
-	plan.BlockLossNotConfirmed:   v1alpha1.ReasonLossNotConfirmed,
-	plan.BlockModeNotEnforce:     v1alpha1.ReasonModeNotEnforce,
-	plan.BlockEtcdQuorum:         v1alpha1.ReasonEtcdQuorum,
-	plan.BlockStillAttached:      v1alpha1.ReasonStillAttached,
-	plan.BlockCleanUpFails:       v1alpha1.ReasonCleanUpFails,
-	plan.BlockBanNotLifted:       v1alpha1.ReasonBanNotLifted,
-	plan.BlockWriteRefused:       v1alpha1.ReasonWriteRefused,
-	plan.BlockPermitRefused:      v1alpha1.ReasonPermitRefused,
-	plan.BlockNoSuccessor:        v1alpha1.ReasonNoSuccessor,
-	plan.BlockHostNeedsRepair:    v1alpha1.ReasonHostNeedsRepair,
-	plan.BlockHostStaysOff:       v1alpha1.ReasonHostStaysOff,
+// blockedReasons has an entry for every reason in advice.BlockReasons.
+var blockedReasons = map[advice.BlockReason]string{
+	advice.BlockProofRefuted:       v1alpha1.ReasonProofRefuted,
+	advice.BlockNoMethod:           v1alpha1.ReasonNoMethod,
+	advice.BlockAsleep:             v1alpha1.ReasonAsleep,
+	advice.BlockWritesAtStake:      v1alpha1.ReasonWritesAtStake,
+	advice.BlockBanMustStay:        v1alpha1.ReasonBanMustStay,
+	advice.BlockDeviceContradicted: v1alpha1.ReasonDeviceContradicted,
+	advice.BlockNodeRenamed:        v1alpha1.ReasonNodeRenamed,
+	advice.BlockNodeMissing:        v1alpha1.ReasonNodeMissing,
+	advice.BlockNotObservable:      v1alpha1.ReasonNotObservable,
+	advice.BlockOtherMachine:       v1alpha1.ReasonOtherMachine,
+	advice.BlockForeignFinalizer:   v1alpha1.ReasonForeignFinalizer,
+	advice.BlockActionHold:         v1alpha1.ReasonActionHold,
+	advice.BlockSameBoot:           v1alpha1.ReasonSameBoot,
+	advice.BlockUnsettledAttempt:   v1alpha1.ReasonUnsettledAttempt,
+	advice.BlockAwaitingApproval:   v1alpha1.ReasonAwaitingApproval,
+	advice.BlockBudgetSpent:        v1alpha1.ReasonBudgetSpent,
+	advice.BlockBlind:              v1alpha1.ReasonBlind,
+	advice.BlockLossNotConfirmed:   v1alpha1.ReasonLossNotConfirmed,
+	advice.BlockModeNotEnforce:     v1alpha1.ReasonModeNotEnforce,
+	advice.BlockEtcdQuorum:         v1alpha1.ReasonEtcdQuorum,
+	advice.BlockStillAttached:      v1alpha1.ReasonStillAttached,
+	advice.BlockCleanUpFails:       v1alpha1.ReasonCleanUpFails,
+	advice.BlockBanNotLifted:       v1alpha1.ReasonBanNotLifted,
+	advice.BlockWriteRefused:       v1alpha1.ReasonWriteRefused,
+	advice.BlockPermitRefused:      v1alpha1.ReasonPermitRefused,
+	advice.BlockNoSuccessor:        v1alpha1.ReasonNoSuccessor,
+	advice.BlockHostNeedsRepair:    v1alpha1.ReasonHostNeedsRepair,
+	advice.BlockHostStaysOff:       v1alpha1.ReasonHostStaysOff,
 }
 
 // describeBlock is status.next, with the value for confirmsOff, which released programs take from there.
-func describeBlock(todo plan.Plan) string {
-	if todo.Blocked == "" {
+func describeBlock(told advice.Advice) string {
+	if told.Blocked == "" {
 		return "nothing blocks the incident"
 	}
-	for _, r := range todo.Advice.Remedies {
-		if r.Kind == plan.DoConfirmOff {
-			return todo.Blocked + " The attestation there has confirmsOff " + r.Target
+	for _, r := range told.Remedies {
+		if r.Kind == advice.DoConfirmOff {
+			return told.String() + " The attestation there has confirmsOff " + r.Target
 		}
 	}
-	return todo.Blocked
+	return told.String()
 }
 
-func describeStall(todo plan.Plan, next string) string {
-	if todo.Stalled == "" {
+func describeStall(told advice.Advice, next string) string {
+	if told.Stalled == "" {
 		return "no step is overdue"
 	}
-	return todo.Stalled + "; " + next
+	return told.Stalled + "; " + next
 }
 
 // SetCondition adds a condition to a list or replaces it. The time of the last change stays while the status is the

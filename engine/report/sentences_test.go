@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
+
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
@@ -25,18 +27,19 @@ func TestEveryActionAndRefusalHasWords(t *testing.T) {
 }
 
 func TestNextNamesTheCause(t *testing.T) {
-	waits := []plan.Refusal{{What: "Fence", By: "ConfirmAfter", Because: "silent for 4.3s of 15s"}, {What: "Reschedule", By: "ProofBeforeRelease"}}
-	shadow := []plan.Refusal{{What: "Fence", By: "ModeShadow", Because: "an app on the node is in mode Shadow"}}
+	waits := []plan.Refusal{{What: "Fence", By: "NothingToRelease"}, {What: "Reschedule", By: "ProofBeforeRelease"}}
 	for want, todo := range map[string]plan.Plan{
-		"repair the device": {Blocked: "repair the device", Refusals: waits},
-		"Holdfast has not fenced the node yet: silent for 4.3s of 15s (ConfirmAfter)": {Refusals: waits},
-		"the pods stay on the node: it is in maintenance (Maintenance)":               {Refusals: []plan.Refusal{{What: "Fence", By: "Maintenance", Because: "it is in maintenance"}}},
+		"Holdfast has not fenced the node yet: no guarded writer is left on the node (NothingToRelease)":   {Refusals: waits},
+		"the pods stay on the node: maintenance ended 0s ago; the node gets 0s to come back (Maintenance)": {Refusals: []plan.Refusal{{What: "Fence", By: "Maintenance"}}},
 		"Holdfast has not fenced the node yet: an app on the node is in mode Shadow (ModeShadow); in mode Enforce: switching the node off by ipmi": {
-			Refusals: shadow, ShadowActions: []plan.Action{{Kind: plan.SwitchOff, Target: "ipmi"}}},
+			Refusals: []plan.Refusal{{What: "Fence", By: "ModeShadow"}}, ShadowActions: []plan.Action{{Kind: plan.SwitchOff, Target: "ipmi"}}},
 		waitsFor[verdict.Silent]: {},
 	} {
-		if got := Next(verdict.Result{Class: verdict.Silent}, todo); got != want {
+		if got := Next(&plan.Decision{Found: verdict.Result{Class: verdict.Silent}, Plan: todo}, advice.Advice{}); got != want {
 			t.Errorf("next is %q, want %q", got, want)
 		}
+	}
+	if got := Next(&plan.Decision{Plan: plan.Plan{Refusals: waits}}, advice.Advice{Situation: "the device is dead"}); got != "the device is dead" {
+		t.Errorf("next is %q, and not the advice", got)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
@@ -23,40 +23,40 @@ const ReasonPlaceholder = "HOW YOU KNOW"
 // maxSteps is the schema's limit.
 const maxSteps = 10
 
-func steps(seen *evidence.Snapshot, policy verdict.Policy, remedies []plan.Remedy) (out []v1alpha1.HelpStep) {
+func steps(seen *evidence.Snapshot, policy verdict.Policy, remedies []advice.Remedy) (out []v1alpha1.HelpStep) {
 	for _, r := range remedies[:min(len(remedies), maxSteps)] {
 		out = append(out, v1alpha1.HelpStep{Kind: v1alpha1.HelpKind(r.Kind), Text: foreign.Cut(r.Text, foreign.MaxMessage), Command: command(seen, policy, r)})
 	}
 	return out
 }
 
-func command(seen *evidence.Snapshot, policy verdict.Policy, r plan.Remedy) string {
+func command(seen *evidence.Snapshot, policy verdict.Policy, r advice.Remedy) string {
 	host := seen.Host
 	switch r.Kind {
-	case plan.DoAttest:
+	case advice.DoAttest:
 		return attestation(seen, policy)
-	case plan.DoAttestReturn:
+	case advice.DoAttestReturn:
 		return attestation(seen, policy, field(" returnedAs", r.Target))
-	case plan.DoConfirmOff:
+	case advice.DoConfirmOff:
 		return attestation(seen, verdict.Policy{}, field(" confirmsOff", r.Target))
-	case plan.DoAttestRemoval:
+	case advice.DoAttestRemoval:
 		return attestation(seen, verdict.Policy{}, field(" machineRemoved", host.SystemUUID))
-	case plan.DoApprove:
+	case advice.DoApprove:
 		return "kubectl annotate --overwrite hostincident " + word(seen.Journal.Name) + " " + word(v1alpha1.AnnotationApproved+"="+host.BootID)
-	case plan.DoCreateNode:
+	case advice.DoCreateNode:
 		return create(word("apiVersion: v1"), word("kind: Node"), word("metadata:"), field(" name", host.Node))
-	case plan.DoDeleteNode:
+	case advice.DoDeleteNode:
 		return "kubectl delete node " + word(host.Node)
-	case plan.DoEndMaintenance:
+	case advice.DoEndMaintenance:
 		return "kubectl annotate node " + word(host.Node) + " " + v1alpha1.AnnotationMaintenance + "-"
-	case plan.DoRaiseBudget:
+	case advice.DoRaiseBudget:
 		return patchConfig(`"fenceBudget":{"count":` + r.Target + `}`)
-	case plan.DoRaiseBlindness:
+	case advice.DoRaiseBlindness:
 		return patchConfig(`"blindness":{"staleHostsPercent":` + r.Target + `}`)
-	case plan.DoDeletePod:
+	case advice.DoDeletePod:
 		namespace, name, _ := strings.Cut(r.Target, "/")
 		return "kubectl delete pod --force -n " + word(namespace) + " " + word(name)
-	case plan.DoRepairStorage:
+	case advice.DoRepairStorage:
 		if r.Target == "" {
 			return ""
 		}

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
+
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
@@ -73,6 +75,9 @@ type Round struct {
 	// Events say what else happened since the last round.
 	Events []string
 }
+
+// Advice returns what the round tells people.
+func (r Round) Advice() advice.Advice { return advice.For(&r.Decision) }
 
 // Step lets time pass at once. The manager's watches and probes go on, but it does not reconcile the host.
 func (s *Simulation) Step(d time.Duration) {

@@ -42,11 +42,21 @@ func writeAuditParts() error {
 	return os.WriteFile(auditPage, page, 0o644)
 }
 
+var exemptions = map[plan.Exemption]string{
+	plan.OnlyProtects:    "It only adds protection, and doubt has to hold.",
+	plan.OnlyTraffic:     "It changes only which pods get traffic, and can be taken back.",
+	plan.OnlyJournal:     "It writes only to the journal, and nothing that counts towards a proof.",
+	plan.OnlyResets:      "It concerns only the TCP connections of clients, which connect again.",
+	plan.OnlyStep:        "It writes only the incident's step. To `Closed` or `Retired`, it needs the permit of `Close`.",
+	plan.OnlySnapshot:    "It creates a VolumeSnapshot, and leaves the volume as it is.",
+	plan.ContainersRunOn: "The node's containers run on, and its pods stay held.",
+}
+
 func permitTable() string {
 	kinds := map[string][]string{}
 	for _, kind := range plan.AllKinds() {
 		row := plan.Action{Kind: kind}.PermitRow()
-		needs := "none. " + row.WhyNone
+		needs := "none. " + exemptions[row.Exempt]
 		if row.Permit != nil {
 			method := runtime.FuncForPC(reflect.ValueOf(row.Permit).Pointer()).Name()
 			needs = "`" + strings.TrimPrefix(filepath.Ext(method), ".") + "`"

@@ -19,8 +19,8 @@ var namesTemplate string
 
 // nameIndex has the code that declares and explains the names.
 type nameIndex struct {
-	api, plan, verdict, admission *goPackage
-	conditions                    []placedMeaning
+	api, plan, advice, verdict, admission *goPackage
+	conditions                            []placedMeaning
 	// reasons are those that no table has shown yet.
 	reasons []placedMeaning
 }
@@ -58,7 +58,8 @@ func readNames() (*nameIndex, error) {
 		problems = append(problems, err)
 		return found
 	}
-	x := &nameIndex{api: parse("api/v1alpha1"), plan: parse("engine/plan"), verdict: parse("engine/verdict"), admission: parse("admission")}
+	x := &nameIndex{api: parse("api/v1alpha1"), plan: parse("engine/plan"), advice: parse("engine/advice"),
+		verdict: parse("engine/verdict"), admission: parse("admission")}
 	x.conditions = slices.Concat(meanings(x.api, `^(Node|Kind)?Condition[A-Z]`), meanings(parse("controllers/remediation"), `^condition[A-Z]`))
 	x.reasons = slices.Concat(meanings(x.api, `^Reason[A-Z]`), meanings(parse("engine/forecast"), `^Reason[A-Z]`))
 	return x, errors.Join(problems...)

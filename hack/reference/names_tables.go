@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -30,12 +31,12 @@ func (x *nameIndex) Steps() (string, error) {
 		if meaning == "" {
 			return "", fmt.Errorf("explain the step %s in stepMeanings of engine/report", step)
 		}
-		if i := slices.IndexFunc(plan.StepTimeouts(), func(t plan.StepTimeout) bool { return string(t.Step) == step }); i >= 0 {
-			paragraphs, err := x.plan.explanation("the bound of "+step, x.plan.elements("StepTimeouts")[i])
+		if i := slices.IndexFunc(advice.StepTimeouts(), func(t advice.StepTimeout) bool { return string(t.Step) == step }); i >= 0 {
+			paragraphs, err := x.advice.explanation("the bound of "+step, x.advice.elements("StepTimeouts")[i])
 			if err != nil {
 				return "", err
 			}
-			bound, takes = "`"+plan.StepTimeouts()[i].Timeout.String()+"`", explanationCell(paragraphs)
+			bound, takes = "`"+advice.StepTimeouts()[i].Timeout.String()+"`", explanationCell(paragraphs)
 		}
 		rows = append(rows, []string{step, meaning, bound, takes})
 	}
@@ -58,9 +59,9 @@ func (x *nameIndex) Verdicts() (string, error) {
 // Remedies returns the table of the kinds in status.steps.
 func (x *nameIndex) Remedies() (string, error) {
 	var rows [][]string
-	for _, d := range x.plan.matching(`^Do[A-Z]`) {
+	for _, d := range x.advice.matching(`^Do[A-Z]`) {
 		kind := firstString(d.node)
-		paragraphs, err := x.plan.explanation(kind, d.node)
+		paragraphs, err := x.advice.explanation(kind, d.node)
 		if err != nil {
 			return "", err
 		}
@@ -166,7 +167,7 @@ func (x *nameIndex) Reasons(place, column string) string {
 func (x *nameIndex) BlockReasons(place string) (string, error) {
 	reasons := x.takeReasons(place)
 	var rows [][]string
-	for _, reason := range slices.Sorted(slices.Values(plan.BlockReasons())) {
+	for _, reason := range slices.Sorted(slices.Values(advice.BlockReasons())) {
 		name := string(reason)
 		i := slices.IndexFunc(reasons, func(m placedMeaning) bool { return m.name == name })
 		if i < 0 {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/plan"
@@ -183,7 +184,7 @@ func (r *exampleRun) withHoldfast() Course {
 		for _, a := range round.Done {
 			r.tellOnce(saidBriefly[a.Kind] != "", saidBriefly[a.Kind])
 		}
-		r.tellOnce(round.Plan.BlockedBy == plan.BlockNoMethod, "has no proof, and asks a person to confirm")
+		r.tellOnce(round.Advice().Blocked == advice.BlockNoMethod, "has no proof, and asks a person to confirm")
 		r.Wait(round.Next(), func() bool { return r.ask() || r.Changed })
 	}
 	return r.end()

@@ -65,7 +65,7 @@ func Play(lasted time.Duration, sentences ...string) (Objects, error) {
 	st.Phases = []v1alpha1.Phase{{Name: string(st.Step), StartedAt: metav1.Time{Time: Began}, DurationMillis: -1}}
 	st.Pods = []v1alpha1.IncidentPod{{Namespace: Namespace, Name: Pod, UID: "uid-1", App: App}}
 	st.LastObserved = &metav1.Time{Time: o.Now}
-	report.UpdateStatus(st, round.Seen, round.Found, round.Plan, wall)
+	report.UpdateStatus(st, &round, wall)
 	st.Since = &metav1.Time{Time: Began}
 	if !round.Seen.Journal.Open() {
 		st.Step, st.Phases[0].Name, st.Phases[0].DurationMillis = v1alpha1.StepClosed, string(v1alpha1.StepHolding), lasted.Milliseconds()

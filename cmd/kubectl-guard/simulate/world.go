@@ -16,9 +16,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/engine/world"
@@ -103,7 +103,7 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 			if f.Reason == v1alpha1.ReasonSuccessorRefused {
 				sentences = append(sentences, "app "+name+" violates Pod Security")
 			}
-			if f.Reason == string(plan.BlockNotObservable) {
+			if f.Reason == string(advice.BlockNotObservable) {
 				sentences = append(sentences, "firewall drops port 10250", "app "+name+" lets no probe in")
 			}
 			if p := app.Spec.OnHostLoss.RestorePoint; p != nil {
@@ -128,7 +128,7 @@ func addMethods(w *scenario.Simulation, s *cluster.State, host string, fault Fau
 	}
 	// Only the manager knows whether the storage's detach needs the machine or its hypervisor.
 	detachFails := fault.Name == faultDark &&
-		slices.ContainsFunc(darkForecasts(s, host), func(f *v1alpha1.Forecast) bool { return f.Reason == string(plan.BlockNoMethod) })
+		slices.ContainsFunc(darkForecasts(s, host), func(f *v1alpha1.Forecast) bool { return f.Reason == string(advice.BlockNoMethod) })
 	hasDevice, detaches, bans := false, false, false
 	for _, r := range slices.Concat(profiles[0].Status.Readiness, profiles[0].Status.OtherMethods) {
 		switch method, ready := s.Method(host, r.Method), r.Ready == string(metav1.ConditionTrue); {

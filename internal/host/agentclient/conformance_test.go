@@ -146,7 +146,7 @@ func checkNoRelease(t *testing.T, s evidence.Snapshot, p verdict.Policy) {
 	found := verdict.Decide(s, p)
 	for _, step := range plan.Make(found, s, plan.Budget{Max: 2}).Actions {
 		if step.Kind == plan.DeletePod {
-			t.Errorf("verdict %s: the plan contains %s (%s)", found.Class, step.Kind, step.Because)
+			t.Errorf("verdict %s: the plan contains %s", found.Class, step.Kind)
 		}
 	}
 	if found.Class == verdict.Lost || found.Proof.Fresh {

@@ -69,7 +69,7 @@ func TestFalseAnswersOfOneAgentReleaseNothing(t *testing.T) {
 			t.Run(truth+"; one agent reports "+what, func(t *testing.T) {
 				for _, step := range planAfter(t, c.sentences, c.change, lie).Actions {
 					if drastic := step.Kind == plan.SwitchOff || step.Kind == plan.DeletePod || step.Kind == plan.TaintOutOfService; drastic && !honest[step.Kind] {
-						t.Errorf("the plan contains %s only because of the lie: %s", step.Kind, step.Because)
+						t.Errorf("the plan contains %s only because of the lie", step.Kind)
 					}
 				}
 			})

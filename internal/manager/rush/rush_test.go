@@ -38,7 +38,7 @@ func TestRushEnds(t *testing.T) {
 		"the pods are only held":    func(d *plan.Decision) { d.Seen.Journal.Step = evidence.StepHolding },
 		"one round releases all":    func(d *plan.Decision) { d.Seen.Journal.Pods = plan.MaxReleases },
 		"a step takes too long":     func(d *plan.Decision) { d.Seen.Journal.StepFor = maxStep },
-		"it waits for a person now": func(d *plan.Decision) { d.Plan.Blocked = "approve it" },
+		"it waits for a person now": func(d *plan.Decision) { d.Plan.Obstacle.Kind = plan.AwaitingApproval },
 	} {
 		h := New(clock.RealClock{})
 		if h.Note(releasing()); !h.Has("full") || h.Has("another") {

@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 )
 
 // watchUntil calls on with all objects of the list's kind, by "namespace/name", at the start and after every change,
@@ -273,7 +273,7 @@ func (s *Cluster) awaitManager(ctx context.Context, replicas int32) error {
 }
 
 // BlockedBy returns a condition that is true for an incident which is Blocked for this reason.
-func BlockedBy(reason plan.BlockReason) func(*v1alpha1.HostIncident) bool {
+func BlockedBy(reason advice.BlockReason) func(*v1alpha1.HostIncident) bool {
 	return func(i *v1alpha1.HostIncident) bool {
 		c := meta.FindStatusCondition(i.Status.Conditions, v1alpha1.ConditionBlocked)
 		return c != nil && c.Status == metav1.ConditionTrue && c.Reason == string(reason)

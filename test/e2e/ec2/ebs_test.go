@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/fencing/conformance"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
@@ -124,7 +124,7 @@ func TestLedgerSurvivesThePowersReturnDuringADetach(t *testing.T) {
 		s.Must(s.host.PowerOff(s.Wait()))
 		s.bootWhileDetaching()
 		_, err := s.AwaitIncident(s.Wait(), s.host.Name(), "the wait for the detach", func(i *v1alpha1.HostIncident) bool {
-			return !i.Status.Step.Over() && cluster.BlockedBy(plan.BlockUnsettledAttempt)(i)
+			return !i.Status.Step.Over() && cluster.BlockedBy(advice.BlockUnsettledAttempt)(i)
 		})
 		s.Must(err)
 		endDetach()

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab/bmc"
@@ -62,7 +62,7 @@ func attestedHostReturns(t *testing.T) {
 	s.pasteAttestation()
 	s.Must(s.host.Heal(s.ctx, fault.Peers, fault.Both))
 	s.Must(s.host.Heal(s.ctx, fault.API, fault.Both))
-	h := s.awaitIncident("the refutation", cluster.BlockedBy(plan.BlockProofRefuted))
+	h := s.awaitIncident("the refutation", cluster.BlockedBy(advice.BlockProofRefuted))
 	app, err := s.AwaitGuard(s.waitContext(), "the refutation", func(g *v1alpha1.GuardedStatefulApp) bool {
 		c := meta.FindStatusCondition(g.Status.Conditions, v1alpha1.ConditionBlocked)
 		return c != nil && c.Reason == v1alpha1.ReasonProofRefuted && !cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionReady)
@@ -70,7 +70,7 @@ func attestedHostReturns(t *testing.T) {
 	s.Must(err)
 	t.Logf("the incident says: %s\nthe app says: %s", h.Status.Next, meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionReady).Message)
 	s.sleep(unprovenPeriod)
-	if h = s.awaitIncident("the refutation to last", cluster.BlockedBy(plan.BlockProofRefuted)); h.Status.Steps[0].Kind != v1alpha1.HelpKind(plan.DoBoot) {
+	if h = s.awaitIncident("the refutation to last", cluster.BlockedBy(advice.BlockProofRefuted)); h.Status.Steps[0].Kind != v1alpha1.HelpKind(advice.DoBoot) {
 		s.Fatalf("the steps are %v", h.Status.Steps)
 	}
 	s.Must(s.host.PowerOff(s.ctx))
@@ -98,7 +98,7 @@ func (s *scenario) pasteAttestation() {
 	_, err := s.Shell(s.ctx, "kubectl create clusterrolebinding on-call --clusterrole=holdfast-on-call --user=on-call --dry-run=client -o yaml | kubectl apply -f -")
 	s.Must(err)
 	h := s.awaitIncident("the step Attest", func(h *v1alpha1.HostIncident) bool {
-		return slices.ContainsFunc(h.Status.Steps, func(step v1alpha1.HelpStep) bool { return step.Kind == v1alpha1.HelpKind(plan.DoAttest) })
+		return slices.ContainsFunc(h.Status.Steps, func(step v1alpha1.HelpStep) bool { return step.Kind == v1alpha1.HelpKind(advice.DoAttest) })
 	})
 	described, err := s.Shell(s.ctx, onCall+"kubectl get gsa -A -o wide; kubectl describe hi "+h.Name)
 	s.Must(err)

@@ -15,7 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/mono"
@@ -82,7 +82,7 @@ func TestLonghornKeepsTheOnlyGoodReplica(t *testing.T) {
 	}
 
 	s.Must(s.home.PowerOff(s.Ctx))
-	incident := s.OpenIncident(s.home, "the block", cluster.BlockedBy(plan.BlockWritesAtStake))
+	incident := s.OpenIncident(s.home, "the block", cluster.BlockedBy(advice.BlockWritesAtStake))
 	t.Log(incident.Status.Next)
 	nothingIsReleased(s.Ctx)
 
@@ -92,7 +92,7 @@ func TestLonghornKeepsTheOnlyGoodReplica(t *testing.T) {
 	_, err = s.AwaitLeader(s.Wait(), leader.Name)
 	s.Must(err)
 	s.staysFor(80*time.Second, "the pod under the new leader", nothingIsReleased)
-	s.OpenIncident(s.home, "the block under the new leader", cluster.BlockedBy(plan.BlockWritesAtStake))
+	s.OpenIncident(s.home, "the block under the new leader", cluster.BlockedBy(advice.BlockWritesAtStake))
 
 	s.Must(s.BringBack(s.Wait(), s.home))
 	s.Must(app.AwaitServed(s.Wait()))

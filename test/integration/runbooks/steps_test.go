@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -45,24 +46,24 @@ func attested(field, value string) string {
 	return `test "$(kubectl get hostattestations -o jsonpath='{.items[0].spec.` + field + `}')" = ` + value
 }
 
-var commandCases = map[plan.RemedyKind]commandCase{
-	plan.DoAttest:        {story: "host loses power; 1m", worked: attested("override.user", "on-call")},
-	plan.DoConfirmOff:    {story: "device bmc; device bmc is gone while the host is off; 1m; host hangs; 3m", worked: attested("confirmsOff", "INCIDENT/off-1")},
-	plan.DoAttestReturn:  {story: "host reboots under the name node-9; 3m", worked: attested("returnedAs", "node-9")},
-	plan.DoAttestRemoval: {story: "3 witnesses watch; profile bans the host as a fence; policy minimumProof=Detached; 1m; host hangs; 2m; Node is deleted; 1m", worked: attested("machineRemoved", "machine-1")},
-	plan.DoApprove: {story: "device bmc; policy approval=Manual; 1m; host hangs; 1m",
+var commandCases = map[advice.RemedyKind]commandCase{
+	advice.DoAttest:        {story: "host loses power; 1m", worked: attested("override.user", "on-call")},
+	advice.DoConfirmOff:    {story: "device bmc; device bmc is gone while the host is off; 1m; host hangs; 3m", worked: attested("confirmsOff", "INCIDENT/off-1")},
+	advice.DoAttestReturn:  {story: "host reboots under the name node-9; 3m", worked: attested("returnedAs", "node-9")},
+	advice.DoAttestRemoval: {story: "3 witnesses watch; profile bans the host as a fence; policy minimumProof=Detached; 1m; host hangs; 2m; Node is deleted; 1m", worked: attested("machineRemoved", "machine-1")},
+	advice.DoApprove: {story: "device bmc; policy approval=Manual; 1m; host hangs; 1m",
 		worked: `test "$(kubectl get hi INCIDENT -o jsonpath='{.metadata.annotations.guard\.holdfast\.dev/approved}')" = "$(kubectl get hi INCIDENT -o jsonpath={.spec.bootID})"`},
-	plan.DoCreateNode: {story: "host loses power; 1m; Node is deleted; 1m", worked: "kubectl delete node NODE"},
-	plan.DoDeleteNode: {story: "device bmc; 1m; host loses power; 2m", worked: `test -z "$(kubectl get node NODE --ignore-not-found)"`, objects: []client.Object{&corev1.Node{}}},
-	plan.DoEndMaintenance: {story: "maintenance for 1h; host loses power; 1m", worked: `test -z "$(kubectl get node NODE -o jsonpath={.metadata.annotations})"`,
+	advice.DoCreateNode: {story: "host loses power; 1m; Node is deleted; 1m", worked: "kubectl delete node NODE"},
+	advice.DoDeleteNode: {story: "device bmc; 1m; host loses power; 2m", worked: `test -z "$(kubectl get node NODE --ignore-not-found)"`, objects: []client.Object{&corev1.Node{}}},
+	advice.DoEndMaintenance: {story: "maintenance for 1h; host loses power; 1m", worked: `test -z "$(kubectl get node NODE -o jsonpath={.metadata.annotations})"`,
 		objects: []client.Object{&corev1.Node{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1alpha1.AnnotationMaintenance: "1h"}}}}},
-	plan.DoRaiseBudget: {story: "device bmc; budget 2 of 2 is spent; 1m; host hangs; 1m", worked: `test "$(kubectl get guardconfig cluster -o jsonpath='{.spec.fenceBudget.count}')" = 3`},
-	plan.DoRaiseBlindness: {story: "cluster of 4 hosts; 1m; 1 other hosts fall silent; host hangs; 3m",
+	advice.DoRaiseBudget: {story: "device bmc; budget 2 of 2 is spent; 1m; host hangs; 1m", worked: `test "$(kubectl get guardconfig cluster -o jsonpath='{.spec.fenceBudget.count}')" = 3`},
+	advice.DoRaiseBlindness: {story: "cluster of 4 hosts; 1m; 1 other hosts fall silent; host hangs; 3m",
 		worked: `test "$(kubectl get guardconfig cluster -o jsonpath='{.spec.blindness.staleHostsPercent}')" = 51`},
-	plan.DoRepairStorage: {story: "device bmc; volumes stay attached; 1m; host loses power; 3m", worked: "kubectl delete volumeattachment att-db-0",
+	advice.DoRepairStorage: {story: "device bmc; volumes stay attached; 1m; host loses power; 3m", worked: "kubectl delete volumeattachment att-db-0",
 		objects: []client.Object{&storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "att-db-0"},
 			Spec: storagev1.VolumeAttachmentSpec{Attacher: "csi.example.org", NodeName: "node", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: new("vol")}}}}},
-	plan.DoDeletePod: {story: "device bmc; successors do not start; 1m; host loses power; 7m", change: func(s *evidence.Snapshot) {
+	advice.DoDeletePod: {story: "device bmc; successors do not start; 1m; host loses power; 7m", change: func(s *evidence.Snapshot) {
 		s.Node.OutOfService, s.Writers = false, []evidence.Writer{{Namespace: "shop", Name: "db-0", UID: "ended", Finished: true, Terminating: true}}
 	},
 		worked:  `test -z "$(kubectl get pod -n shop db-0 --ignore-not-found)"`,
@@ -147,7 +148,7 @@ func storeIncidentAfter(t *testing.T, holdfast client.Client, node string, c com
 	}
 	h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: d.Seen.Journal.Name}, Spec: w.OpenIncident().Spec}
 	must(t, holdfast.Create(t.Context(), h))
-	report.UpdateStatus(&h.Status, d.Seen, d.Found, d.Plan, func(evidence.Instant) time.Time { return time.Now() })
+	report.UpdateStatus(&h.Status, &d, func(evidence.Instant) time.Time { return time.Now() })
 	must(t, holdfast.Status().Update(t.Context(), h))
 	t.Cleanup(func() { _ = holdfast.Delete(context.Background(), h) })
 	return h

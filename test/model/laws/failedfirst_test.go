@@ -26,7 +26,7 @@ func TestBlockedProbeCostsNothingWithoutRuntime(t *testing.T) {
 			t.Errorf("%s, and the node is powered off after %s", witnesses, after)
 		}
 		var status v1alpha1.HostIncidentStatus
-		report.UpdateStatus(&status, s.Last.Seen, s.Last.Found, s.Last.Plan, func(evidence.Instant) time.Time { return world.Epoch })
+		report.UpdateStatus(&status, &s.Last.Decision, func(evidence.Instant) time.Time { return world.Epoch })
 		if !strings.Contains(status.Next, "may only be blocked") {
 			t.Errorf("%s, and the status does not name the doubt: %s", witnesses, status.Next)
 		}
@@ -59,7 +59,7 @@ func TestBlockedProbeCostsNothing(t *testing.T) {
 					s := twice{t, newRun(scenario.Direct, "b1").Story}
 					s.OnRound = func(r scenario.Round) {
 						var status v1alpha1.HostIncidentStatus
-						report.UpdateStatus(&status, r.Seen, r.Found, r.Plan, func(evidence.Instant) time.Time { return world.Epoch })
+						report.UpdateStatus(&status, &r.Decision, func(evidence.Instant) time.Time { return world.Epoch })
 						harms := slices.ContainsFunc(r.Done, func(a plan.Action) bool { return a.Kind == plan.SwitchOff || a.Kind == plan.AllowEviction })
 						if harms || strings.Contains(status.Next, "is switched off") {
 							t.Fatalf("at %s Holdfast does %v, and says: %s", s.Clock(), r.Done, status.Next)

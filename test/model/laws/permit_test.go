@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
@@ -49,15 +50,17 @@ func checkRefusal(t *testing.T, d plan.Decision, refused plan.Action) {
 	refusal := func(ago time.Duration) {
 		writes.NotePermit(refused.Key(), evidence.PermitRefusal("for a reason"), d.Seen.At-evidence.Instant(ago))
 	}
+	again := d
 	planAgain := func() plan.Plan {
-		seen := d.Seen
-		writes.AddTo(&seen, seen.At)
-		return plan.Make(d.Found, seen, d.Budget)
+		again.Seen = d.Seen
+		writes.AddTo(&again.Seen, d.Seen.At)
+		again.Plan = plan.Make(d.Found, again.Seen, d.Budget)
+		return again.Plan
 	}
 	refusal(evidence.FailingAfter + 5*time.Second)
 	refusal(5 * time.Second)
-	if again := planAgain(); !again.Has(refused) {
-		t.Errorf("%s is not tried again: %v", refused.Kind, again.Actions)
+	if later := planAgain(); !later.Has(refused) {
+		t.Errorf("%s is not tried again: %v", refused.Kind, later.Actions)
 	}
 	refusal(0)
 	waiting := planAgain()
@@ -65,12 +68,13 @@ func checkRefusal(t *testing.T, d plan.Decision, refused plan.Action) {
 	if waiting.Has(refused) || slices.ContainsFunc(waiting.Actions, needsIt) {
 		t.Errorf("right after the refusal of %s, the plan has %v", refused.Kind, waiting.Actions)
 	}
-	if waiting.BlockedBy != plan.BlockPermitRefused || !strings.Contains(waiting.Blocked, "for a reason") {
-		t.Errorf("after the refusal of %s, the incident is blocked by %q: %s", refused.Kind, waiting.BlockedBy, waiting.Blocked)
+	told := advice.For(&again)
+	if told.Blocked != advice.BlockPermitRefused || !strings.Contains(told.String(), "for a reason") {
+		t.Errorf("after the refusal of %s, the incident is blocked by %q: %s", refused.Kind, told.Blocked, told.String())
 	}
-	steps := waiting.Advice.Remedies
-	if !strings.Contains(waiting.Blocked, "First check whether the node serves") || steps[1].Kind != plan.DoByHand || !strings.Contains(steps[1].Text, "by hand") {
-		t.Errorf("after the refusal of %s, the advice is: %v", refused.Kind, waiting.Advice)
+	steps := told.Remedies
+	if !strings.Contains(told.String(), "First check whether the node serves") || steps[1].Kind != advice.DoByHand || !strings.Contains(steps[1].Text, "by hand") {
+		t.Errorf("after the refusal of %s, the advice is: %v", refused.Kind, told)
 	}
 	writes.NotePermit(refused.Key(), nil, d.Seen.At)
 	if granted := planAgain(); !granted.Has(refused) || len(granted.Failing) > 0 {

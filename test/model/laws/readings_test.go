@@ -44,7 +44,7 @@ func TestDeviceThatReadsOffTooRarelyBlocksTheIncident(t *testing.T) {
 		w.failReadings(func(n int) bool { return n%4 != 0 })
 		w.tell(t, "host loses power; 5m")
 		w.Watch(5*time.Minute, func(at time.Duration, r scenario.Round) bool {
-			if r.Plan.BlockedBy == "" {
+			if r.Advice().Blocked == "" {
 				t.Fatalf("after %s the verdict is %s, and nobody is asked", 5*time.Minute+at, r.Found.Class)
 			}
 			return false

@@ -9,25 +9,25 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
 // remedies has what a person does for each kind of step. The person reads no text. The kinds Wait and Check change nothing, and the
 // permit refuses nothing here.
-var remedies = map[plan.RemedyKind]func(*run){
+var remedies = map[advice.RemedyKind]func(*run){
 	// The host.
-	plan.DoRestartKubelet: restartKubeletByHand,
-	plan.DoRestartRuntime: say("runtime returns"),
-	plan.DoRepairNetwork:  repairNetwork,
-	plan.DoBoot:           func(w *run) { w.Host.Node.Missing = false; bootRepaired(w) },
-	plan.DoPowerOn:        say("host is switched on by hand"),
-	plan.DoPowerOff:       say("host loses power"),
-	plan.DoTerminate:      say("machine is destroyed"),
-	plan.DoCreateNode:     say("Node is created by hand"),
-	plan.DoEndMaintenance: say("maintenance ends"),
-	plan.DoDeleteNode: func(w *run) {
+	advice.DoRestartKubelet: restartKubeletByHand,
+	advice.DoRestartRuntime: say("runtime returns"),
+	advice.DoRepairNetwork:  repairNetwork,
+	advice.DoBoot:           func(w *run) { w.Host.Node.Missing = false; bootRepaired(w) },
+	advice.DoPowerOn:        say("host is switched on by hand"),
+	advice.DoPowerOff:       say("host loses power"),
+	advice.DoTerminate:      say("machine is destroyed"),
+	advice.DoCreateNode:     say("Node is created by hand"),
+	advice.DoEndMaintenance: say("maintenance ends"),
+	advice.DoDeleteNode: func(w *run) {
 		if w.Last.Found.Twin.Node == "" {
 			w.Host.SwitchedOff = false // it is off by the person's will now
 			say("host loses power")(w)
@@ -36,47 +36,47 @@ var remedies = map[plan.RemedyKind]func(*run){
 	},
 
 	// Devices and attestations.
-	plan.DoRepairDevice:   repairDevices,
-	plan.DoCorrectProfile: correctProfile,
-	plan.DoLeaveProfile:   say("host is taken out of the profile"),
-	plan.DoAttest: func(w *run) {
+	advice.DoRepairDevice:   repairDevices,
+	advice.DoCorrectProfile: correctProfile,
+	advice.DoLeaveProfile:   say("host is taken out of the profile"),
+	advice.DoAttest: func(w *run) {
 		cutPower(w)
 		say("human overrides minimumProof for boot " + w.IncidentHost.BootID + " in this")(w)
 	},
-	plan.DoAttestReturn: func(w *run) {
+	advice.DoAttestReturn: func(w *run) {
 		if w.Host.Boot == w.IncidentHost.BootID { // the person finds a clone
 			bootRepaired(w)
 			return
 		}
-		say("human attests that boot " + w.IncidentHost.BootID + " has returned as " + w.targetOf(plan.DoAttestReturn))(w)
+		say("human attests that boot " + w.IncidentHost.BootID + " has returned as " + w.targetOf(advice.DoAttestReturn))(w)
 	},
-	plan.DoConfirmOff: func(w *run) {
-		say("host loses power", "human confirms "+path.Base(w.targetOf(plan.DoConfirmOff))+" of boot "+w.IncidentHost.BootID)(w)
+	advice.DoConfirmOff: func(w *run) {
+		say("host loses power", "human confirms "+path.Base(w.targetOf(advice.DoConfirmOff))+" of boot "+w.IncidentHost.BootID)(w)
 	},
-	plan.DoAttestRemoval: func(w *run) {
+	advice.DoAttestRemoval: func(w *run) {
 		cutPower(w)
 		say("human attests that machine " + w.IncidentHost.SystemUUID + " of boot " + w.IncidentHost.BootID + " is removed")(w)
 	},
 
 	// The cluster and its settings.
-	plan.DoRepairCluster:  say("others renew", "other hosts go on", "host reaches the API"),
-	plan.DoRaiseBlindness: func(w *run) { w.Policy.BlindPercent = w.numberOf(plan.DoRaiseBlindness) },
-	plan.DoRaiseBudget:    func(w *run) { w.Budget.Count = int32(w.numberOf(plan.DoRaiseBudget)) }, //nolint:gosec // it is small
-	plan.DoRepairManager: func(w *run) {
+	advice.DoRepairCluster:  say("others renew", "other hosts go on", "host reaches the API"),
+	advice.DoRaiseBlindness: func(w *run) { w.Policy.BlindPercent = w.numberOf(advice.DoRaiseBlindness) },
+	advice.DoRaiseBudget:    func(w *run) { w.Budget.Count = int32(w.numberOf(advice.DoRaiseBudget)) }, //nolint:gosec // it is small
+	advice.DoRepairManager: func(w *run) {
 		say("API answers", "Node can be read", "lists can be read", "witnesses return", "witnesses answer", "room has power again", "replicas can be read")(w)
 		w.Host.LeaseUnread, w.Host.PortUnasked = false, false
 	},
-	plan.DoEnforce:        say("policy mode=Enforce"),
-	plan.DoAllowMigration: say("policy onHostLoss=FenceAndMigrate"),
-	plan.DoAllowFence:     say("policy whenNotServing=Fence"),
-	plan.DoApprove:        say("human approves"),
-	plan.DoAllowWrites:    say("API accepts all writes"),
-	plan.DoTolerateTaints: say("storage's daemons tolerate the taints"),
-	plan.DoRepairStorage: func(w *run) {
+	advice.DoEnforce:        say("policy mode=Enforce"),
+	advice.DoAllowMigration: say("policy onHostLoss=FenceAndMigrate"),
+	advice.DoAllowFence:     say("policy whenNotServing=Fence"),
+	advice.DoApprove:        say("human approves"),
+	advice.DoAllowWrites:    say("API accepts all writes"),
+	advice.DoTolerateTaints: say("storage's daemons tolerate the taints"),
+	advice.DoRepairStorage: func(w *run) {
 		say("blocklist answers", "volumes can be detached")(w)
 		w.Blocklist.SidecarLeads = false
 	},
-	plan.DoStartSuccessor: func(w *run) {
+	advice.DoStartSuccessor: func(w *run) {
 		say("successors can start", "other hosts have room")(w)
 		for _, r := range w.Replacements {
 			r.NoOtherHost = ""
@@ -85,8 +85,8 @@ var remedies = map[plan.RemedyKind]func(*run){
 			say("app " + p.Name + " may run anywhere")(w)
 		}
 	},
-	plan.DoDeletePod: func(w *run) { say("app " + path.Base(w.targetOf(plan.DoDeletePod)) + " is deleted by force")(w) },
-	plan.DoRemoveFinalizer: func(w *run) {
+	advice.DoDeletePod: func(w *run) { say("app " + path.Base(w.targetOf(advice.DoDeletePod)) + " is deleted by force")(w) },
+	advice.DoRemoveFinalizer: func(w *run) {
 		for _, p := range slices.Clone(w.Pods) {
 			say("app " + p.Name + " loses that finalizer")(w)
 		}
@@ -94,8 +94,8 @@ var remedies = map[plan.RemedyKind]func(*run){
 }
 
 // offered returns the kinds of the steps that the person can play now.
-func (w *run) offered() (kinds []plan.RemedyKind) {
-	for _, r := range w.Last.Plan.Advice.Remedies {
+func (w *run) offered() (kinds []advice.RemedyKind) {
+	for _, r := range w.Last.Advice().Remedies {
 		if remedies[r.Kind] != nil {
 			kinds = append(kinds, r.Kind)
 		}
@@ -104,11 +104,11 @@ func (w *run) offered() (kinds []plan.RemedyKind) {
 }
 
 // faultOf names a rule that every advice has to keep, and the plan's breaks. It is empty if there is none.
-func faultOf(p plan.Plan) string {
-	all := p.Advice.Remedies
-	attests := slices.ContainsFunc(all, func(r plan.Remedy) bool { return r.Kind.Attests() && r.Kind != plan.DoAttestReturn })
+func faultOf(told advice.Advice) string {
+	all := told.Remedies
+	attests := slices.ContainsFunc(all, func(r advice.Remedy) bool { return r.Kind.Attests() && r.Kind != advice.DoAttestReturn })
 	switch {
-	case len(all) == 0 && p.BlockedBy != "":
+	case len(all) == 0 && told.Blocked != "":
 		return "the incident is blocked, and has no step"
 	case len(all) == 0:
 		return ""
@@ -116,7 +116,7 @@ func faultOf(p plan.Plan) string {
 		return "an attestation is the first step"
 	case strings.Contains(all[0].Text, "shop/"):
 		return "the first step, which every app shows, names a tenant: " + all[0].Text
-	case attests && p.BlockedBy == plan.BlockProofRefuted:
+	case attests && told.Blocked == advice.BlockProofRefuted:
 		return "an attestation is offered after a refuted proof"
 	default:
 		return ""
@@ -124,12 +124,12 @@ func faultOf(p plan.Plan) string {
 }
 
 // targetOf returns the value in the command of a step that is offered.
-func (w *run) targetOf(kind plan.RemedyKind) string {
-	all := w.Last.Plan.Advice.Remedies
-	return all[slices.IndexFunc(all, func(r plan.Remedy) bool { return r.Kind == kind })].Target
+func (w *run) targetOf(kind advice.RemedyKind) string {
+	all := w.Last.Advice().Remedies
+	return all[slices.IndexFunc(all, func(r advice.Remedy) bool { return r.Kind == kind })].Target
 }
 
-func (w *run) numberOf(kind plan.RemedyKind) int {
+func (w *run) numberOf(kind advice.RemedyKind) int {
 	n, err := strconv.Atoi(w.targetOf(kind))
 	if err != nil {
 		panic(err)

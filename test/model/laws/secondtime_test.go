@@ -60,7 +60,7 @@ func TestSecondTimeIsLikeTheFirst(t *testing.T) {
 				second := s.play(fault, 5*time.Minute)
 				aboutAsLate := func(a, b time.Duration) bool { return (a - b).Abs() <= world.RenewEvery }
 				if !maps.EqualFunc(first, second, aboutAsLate) || len(s.Violations) > 0 {
-					t.Errorf("first %v, and then %v; violations: %v; %s", first, second, s.Violations, s.Last.Plan.Blocked)
+					t.Errorf("first %v, and then %v; violations: %v; %s", first, second, s.Violations, s.Last.Advice().Request())
 				}
 			})
 		}

@@ -194,16 +194,17 @@ func TestStatusWaitsForARush(t *testing.T) {
 	s.reconciler.Rush = rush.New(s.reconciler.Clock)
 	releasing := plan.Decision{Seen: evidence.Snapshot{Host: evidence.Host{Node: pod.Spec.NodeName}, Journal: evidence.Journal{Step: evidence.StepReleasing, Pods: 60}}}
 	for _, step := range []struct {
-		name, blocked string
-		change        func()
-		shown         bool
+		name     string
+		obstacle plan.ObstacleKind
+		change   func()
+		shown    bool
 	}{
-		{"the hold", "", func() { pod.Labels[v1alpha1.LabelHold] = "incident" }, true},
-		{"a step between", "", func() { delete(pod.Labels, v1alpha1.LabelHold) }, false},
-		{"the same step in a blocked incident", "approve it", func() {}, true},
-		{"another node", "", func() { pod.Spec.NodeName = "elsewhere" }, true},
+		{"the hold", plan.NoObstacle, func() { pod.Labels[v1alpha1.LabelHold] = "incident" }, true},
+		{"a step between", plan.NoObstacle, func() { delete(pod.Labels, v1alpha1.LabelHold) }, false},
+		{"the same step in a blocked incident", plan.AwaitingApproval, func() {}, true},
+		{"another node", plan.NoObstacle, func() { pod.Spec.NodeName = "elsewhere" }, true},
 	} {
-		releasing.Plan.Blocked = step.blocked
+		releasing.Plan.Obstacle.Kind = step.obstacle
 		s.reconciler.Rush.Note(&releasing)
 		must(t, s.api.Get(t.Context(), client.ObjectKeyFromObject(pod), pod))
 		step.change()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/world"
@@ -37,7 +38,7 @@ func (s *Story) roundLines(r scenario.Round, before map[string]bool) []string {
 		lines = append(lines, "* "+t)
 	}
 	verdict := fmt.Sprintf("%s by %s", r.Found.Class, r.Found.Rule())
-	refusals := refusals(r.Plan)
+	refusals := refusals(&r.Decision)
 	if !before[verdict] {
 		lines = append(lines, verdict+": "+r.Found.Findings[0].Because)
 	}
@@ -73,23 +74,24 @@ func (s *Story) violationLines() []string {
 	return lines
 }
 
-func refusals(p plan.Plan) []string {
+func refusals(d *plan.Decision) []string {
+	p, told := d.Plan, advice.For(d)
 	var lines []string
 	for _, x := range p.Refusals {
 		line := fmt.Sprintf("  refused %s %s by %s", x.What, x.Target, x.By)
 		if x.What != "Reschedule" && x.By != "Blind" && x.By != "Unknown" {
-			line += ": " + x.Because
+			line += ": " + advice.OfRefusal(d, x)
 		}
 		lines = append(lines, line)
 	}
-	for _, f := range p.Failing {
+	for _, f := range told.Failures {
 		lines = append(lines, fmt.Sprintf("  failing %s of %s: %s", f.Action, f.Object, f.Message))
 	}
-	if p.Blocked != "" {
-		lines = append(lines, fmt.Sprintf("  blocked by %s: %s [%s]", p.BlockedBy, p.Blocked, kindsOf(p.Advice.Remedies)))
+	if told.Blocked != "" {
+		lines = append(lines, fmt.Sprintf("  blocked by %s: %s [%s]", told.Blocked, told, kindsOf(told.Remedies)))
 	}
-	if p.Stalled != "" {
-		lines = append(lines, "  stalled: "+p.Stalled)
+	if told.Stalled != "" {
+		lines = append(lines, "  stalled: "+told.Stalled)
 	}
 	if risk := p.WritesAtRisk; risk != nil {
 		since := cmp.Or(risk.Since, world.Epoch.Add(risk.SinceReached.Sub(0)))
@@ -101,7 +103,7 @@ func refusals(p plan.Plan) []string {
 	return lines
 }
 
-func kindsOf(remedies []plan.Remedy) string {
+func kindsOf(remedies []advice.Remedy) string {
 	var kinds []string
 	for _, r := range remedies {
 		kinds = append(kinds, string(r.Kind))
@@ -134,14 +136,14 @@ func (s *Story) describeDecision() string {
 	for _, action := range r.Plan.Actions {
 		fmt.Fprintf(&out, "plan     %s\n", Describe(action))
 	}
-	for _, line := range refusals(r.Plan) {
+	for _, line := range refusals(&r) {
 		word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		fmt.Fprintf(&out, "%-8s %s\n", strings.TrimSuffix(word, ":"), rest)
 	}
-	if r.Plan.ApprovalRequired {
+	if r.Plan.Obstacle.Kind == plan.AwaitingApproval {
 		fmt.Fprintln(&out, "approval required")
 	}
-	if r.Plan.BudgetExhausted {
+	if r.Plan.Obstacle.Kind == plan.BudgetSpent {
 		fmt.Fprintln(&out, "budget   exhausted")
 	}
 	fmt.Fprintf(&out, "next     %s\n", r.Plan.Next)

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package plan
+package advice
 
 import (
 	"cmp"
@@ -16,8 +16,13 @@ import (
 
 // This file turns advice into the text of status.next.
 
-// Advice is what a plan tells people about its incident.
+// Advice is what people are told about an incident. It has no remedies if no incident is open and nobody is needed.
 type Advice struct {
+	// Blocked says why a person is needed, and is empty if none is.
+	Blocked BlockReason
+	// Stalled says that the incident has been at its step for longer than StepTimeouts allows. It is empty otherwise.
+	Stalled  string
+	Failures []Failure
 	// Outage says whether the applications are down, and Serves is true if none is.
 	Outage string
 	Serves bool
@@ -25,6 +30,8 @@ type Advice struct {
 	// with what to do.
 	Situation   string
 	NamesRemedy bool
+	// SituationFirst is true if it ends at a known time, which then comes before the outage.
+	SituationFirst bool
 	// Remedies begin with the quickest safe one.
 	Remedies []Remedy
 }
@@ -51,7 +58,7 @@ func (a Advice) String() string {
 		return a.Situation
 	case a.Outage == "":
 		text = a.Situation + "."
-	case strings.HasPrefix(a.Situation, WatchdogDue):
+	case a.SituationFirst:
 		text = a.Situation + ". Until then, " + a.Outage + "."
 	case a.Serves:
 		text = a.Outage + ", but " + a.Situation + "."
@@ -70,6 +77,14 @@ func (a Advice) String() string {
 		text += " " + r.Text
 	}
 	return text
+}
+
+// Request returns the text if a person is needed, and nothing otherwise.
+func (a Advice) Request() string {
+	if a.Blocked == "" {
+		return ""
+	}
+	return a.String()
 }
 
 // StateOf says how a node with this verdict is, in words that name nothing else.
@@ -105,7 +120,7 @@ func (f *facts) outage() (words string, serves bool) {
 	pods := map[evidence.Serving][]string{}
 	writers := evidence.PodsIfAny(f.seen.Unreleased())
 	for _, w := range writers {
-		state := f.ofWriter(w).serving()
+		state := f.serving(w)
 		pods[state] = append(pods[state], nameOf(w))
 	}
 	j := &f.seen.Journal
@@ -133,17 +148,16 @@ func (f *facts) outage() (words string, serves bool) {
 }
 
 // serving says whether the writer's application serves its clients, as far as that is known.
-func (f writerFacts) serving() evidence.Serving {
+func (f *facts) serving(w evidence.Writer) evidence.Serving {
+	a := f.appOf(w.UID)
 	unreachable := f.found.Class == verdict.Isolated || f.found.Class == verdict.Blind // others may still reach it
-	failed := func(a appFacts) bool {
-		mayBeBlocked := f.showsLife() && (!f.seen.FailureCounts(a.app.Passed, a.app.Signs) || f.seen.FailedLongBeforeRuntime(a.app))
-		return a.app.Serving == evidence.ServingNo && !mayBeBlocked && !unreachable
-	}
-	onlyKernel := func(a appFacts) bool { return a.app.TCPOnly && f.found.Class == verdict.Hung }
+	mayBeBlocked := f.showsLife() && (!f.seen.FailureCounts(a.Passed, a.Signs) || f.seen.FailedLongBeforeRuntime(a))
+	failed := a.Serving == evidence.ServingNo && !mayBeBlocked && !unreachable
+	onlyKernel := a.TCPOnly && f.found.Class == verdict.Hung
 	switch {
-	case !f.writer.IsPod() || f.found.Class == verdict.Lost || f.anyProbe(failed):
+	case !w.IsPod() || f.found.Class == verdict.Lost || failed:
 		return evidence.ServingNo
-	case f.anyProbe(appFacts.serves) && !f.anyProbe(onlyKernel):
+	case f.OfApp(a).Serves() && !onlyKernel:
 		return evidence.ServingYes
 	default:
 		return evidence.ServingUnread

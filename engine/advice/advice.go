@@ -1,7 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package plan
+// Package advice tells people what a decision means: why an action is taken or refused, whether a person is needed, and what
+// that person can do. It only reads the decision, and nothing that decides reads the advice.
+package advice
 
 import (
 	"cmp"
@@ -9,19 +11,31 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // This file chooses the advice, and has that for the states which may still end by themselves.
 
-// advise derives the advice from the facts and the finished plan. An incident that has made no progress for too long is blocked,
-// with a remedy. So no state that needs a human is left without one, whichever check has led to it.
-func advise(f *facts, plan Plan, b block) (stall string, help block) {
-	stall = stalled(f, plan)
+// For returns the advice for a decision.
+func For(d *plan.Decision) Advice {
+	f := factsOf(d)
+	a := Advice{Failures: Failures(d), Stalled: stalled(f)}
+	var b block
+	if a.Stalled, b = advise(f, a.Stalled, a.Failures); b.remedies != nil {
+		a.Outage, a.Serves = f.outage()
+		a.Situation, a.NamesRemedy, a.Remedies = b.situation, b.namesRemedy, b.remedies
+	}
+	a.Blocked = b.reason
+	return a
+}
+
+// advise chooses among the advice. An incident that has made no progress for too long is blocked, with a remedy. So no state that
+// needs a human is left without one, whichever check has led to it.
+func advise(f *facts, stall string, failures []Failure) (string, block) {
+	b := withReboot(f, helpWith(f, f.todo.Obstacle))
 	lacksProof := b.reason == BlockNoMethod || b.reason == BlockNotObservable
 	awaitsWatchdog := lacksProof && f.found.WatchdogProofAt != 0 && !f.found.ProofRefuted
 	// Each new leader measures the wait anew, so changes of the leader could put the proof off for ever.
@@ -32,28 +46,28 @@ func advise(f *facts, plan Plan, b block) (stall string, help block) {
 	if reused := helpWithReusedAddress(f); reused.reason != "" && (b.reason == "" || b.reason == BlockBanMustStay) {
 		b = reused
 	}
-	if b.remedies == nil && f.keepsBeingRefused(plan) {
+	if b.remedies == nil && f.keepsBeingRefused() {
 		b = helpWithUnusable(f, nil)
 	}
 	if b.remedies == nil && f.seen.Journal.Open() {
-		b = remedy(f, plan)
-		overdue := stall != "" || staysOffUnasked(f, plan)
-		if !overdue || plan.makesProgress() && !f.deletesInALoop() || plan.waitsForWrite() {
-			b = b.meanwhile(plan)
+		b = remedy(f)
+		overdue := stall != "" || staysOffUnasked(f)
+		if !overdue || f.makesProgress() && !f.deletesInALoop() || f.waitsForWrite() {
+			b = b.meanwhile(f)
 		}
 	}
 	if b.reason == "" {
-		b = helpWithIgnoredOff(f, plan, b)
+		b = helpWithIgnoredOff(f, b)
 	}
 	b = withTwin(f, b)
-	switch failure := describeFailures(plan.Failing); {
+	switch failure := describeFailures(failures); {
 	case failure == "":
 	case b.reason == "" || !f.seen.Journal.Open(): // without an incident, the devices were not even asked
 		b = blocked(BlockWriteRefused, failure, allowWrites)
 	default:
 		b.remedies = slices.Concat(b.remedies, do(DoAllowWrites, "Also, "+failure+". "+allowWrites[0].Text))
 	}
-	if refused := helpWithPermit(plan.Failing); refused.reason != "" {
+	if refused := helpWithPermit(failures); refused.reason != "" {
 		b = refused
 	}
 	if f.found.ProofRefuted {
@@ -66,15 +80,15 @@ func advise(f *facts, plan Plan, b block) (stall string, help block) {
 func waiting(sooner remedies) block { return block{remedies: slices.Concat(justWait, sooner)} }
 
 // meanwhile returns the advice for a state that has not lasted for too long yet.
-func (b block) meanwhile(plan Plan) block {
-	r, refused := plan.refusalOf(IntentFence, IntentRepair)
-	goesOn := refused && r.By != CheckModePaused && r.By != CheckModeShadow && r.By != CheckEtcdQuorum
+func (b block) meanwhile(f *facts) block {
+	r, refused := f.todo.RefusalOf(plan.IntentFence, plan.IntentRepair)
+	goesOn := refused && r.By != plan.CheckModePaused && r.By != plan.CheckModeShadow && r.By != plan.CheckEtcdQuorum
 	switch {
 	case b.reason == "":
 		return b
-	case goesOn && r.What == IntentRepair:
+	case goesOn && r.What == plan.IntentRepair:
 		return block{remedies: b.remedies}
-	case goesOn || plan.LastAction().Kind.Irreversible() || b.passing:
+	case goesOn || f.todo.LastAction().Kind.Irreversible() || b.passing:
 		return waiting(b.remedies)
 	case refused:
 		return block{remedies: b.remedies} // the refusal names its check
@@ -85,107 +99,90 @@ func (b block) meanwhile(plan Plan) block {
 }
 
 // keepsBeingRefused reports whether the only device that is tried has refused twice. Each retry would otherwise end the block.
-func (f *facts) keepsBeingRefused(plan Plan) bool {
-	if len(f.attempts) < 2 || f.found.Class != verdict.Silent || f.found.LossStated() || f.seen.Journal.ProofRecorded {
+func (f *facts) keepsBeingRefused() bool {
+	if len(f.Attempts) < 2 || f.found.Class != verdict.Silent || f.found.LossStated() || f.seen.Journal.ProofRecorded {
 		return false
 	}
-	method := f.attempts[len(f.attempts)-1].Method
-	next := plan.LastAction()
+	method := f.Attempts[len(f.Attempts)-1].Method
+	next := f.todo.LastAction()
 	triesAnother := next.Kind.Irreversible() && next.Target != method
-	_, refused := f.attempts.refusalBy(method)
-	return refused && f.attempts.count(method, evidence.AttemptFailed) >= 2 && !f.devices.state(method).OffOrGone() && !triesAnother
-}
-
-// RemedyForWrites says what to do about a write that keeps failing.
-const RemedyForWrites = "Repair that webhook, or exempt the ServiceAccount holdfast-manager from it or from that policy"
-
-// describeFailures names a write that keeps failing. It is empty if none has failed for long enough.
-func describeFailures(failing []Failure) string {
-	i := slices.IndexFunc(failing, func(f Failure) bool { return f.Refusal == "" && f.For >= evidence.FailingAfter })
-	if i < 0 {
-		return ""
-	}
-	f := failing[i]
-	words := fmt.Sprintf("the API server does not let Holdfast write %s (%s): %s", f.Object, f.Action, strings.TrimSuffix(f.Message, "."))
-	return words + reasonIf(len(failing) > 1, ". All writes that fail are in status.failedActions")
+	_, refused := f.refusalBy(method)
+	return refused && f.Attempts.Count(method, evidence.AttemptFailed) >= 2 && !f.Devices.State(method).OffOrGone() && !triesAnother
 }
 
 // waitsForWrite reports whether a failing write is what keeps the incident at its step. One to a pod that is only held does not.
-func (p Plan) waitsForWrite() bool {
-	return slices.ContainsFunc(p.Failing, func(f Failure) bool {
-		return !isOneOf(f.WriteKey, ArmHold, HoldAttachment, KeepServing, StopServing, PinEndpoint, UnpinEndpoint,
-			AllowEviction, RefuseEviction, EvictPod, KeepStoragePod, KeepUncutPod)
+func (f *facts) waitsForWrite() bool {
+	return slices.ContainsFunc(f.todo.Failing, func(failure plan.Failure) bool {
+		return !isOneOf(failure.WriteKey, plan.ArmHold, plan.HoldAttachment, plan.KeepServing, plan.StopServing, plan.PinEndpoint, plan.UnpinEndpoint,
+			plan.AllowEviction, plan.RefuseEviction, plan.EvictPod, plan.KeepStoragePod, plan.KeepUncutPod)
 	})
 }
 
 // makesProgress reports whether the plan ends the present step, or does something that will.
-func (p Plan) makesProgress() bool {
-	return slices.ContainsFunc(p.Actions, func(a Action) bool {
-		decisive := a.Kind.Irreversible() && a.Kind != SwitchOn && a.Kind != EvictPod
-		return a.Kind == Advance || a.Kind == Close || a.Kind == Taint || decisive
+func (f *facts) makesProgress() bool {
+	return slices.ContainsFunc(f.todo.Actions, func(a plan.Action) bool {
+		decisive := a.Kind.Irreversible() && a.Kind != plan.SwitchOn && a.Kind != plan.EvictPod
+		return a.Kind == plan.Advance || a.Kind == plan.Close || a.Kind == plan.Taint || decisive
 	})
 }
 
-// powerBackWithin is how long a host may stay off after its pods were released before a human is told.
-const powerBackWithin = time.Minute
-
 // staysOffUnasked reports whether the host stays off although an application waits for it, or although Holdfast switched
 // it off and no setting asks to leave it so.
-func staysOffUnasked(f *facts, plan Plan) bool {
-	if _, refused := plan.refusalOf(IntentSwitchOn); !refused || f.seen.Journal.StepFor < powerBackWithin || f.seen.InMaintenance() {
+func staysOffUnasked(f *facts) bool {
+	if _, refused := f.todo.RefusalOf(plan.IntentSwitchOn); !refused || f.seen.Journal.StepFor < plan.PowerBackWithin || f.seen.InMaintenance() {
 		return false
 	}
-	if back := f.seen.Journal.PowerBack; back.Commands == 1 && back.Ago < retryOnAfter {
+	if back := f.seen.Journal.PowerBack; back.Commands == 1 && back.Ago < plan.RetryOnAfter {
 		return false
 	}
 	meantToStayOff := f.policy.StayOff || f.seen.Machine.Owner.Removes
-	overdue := f.seen.Journal.Step == evidence.StepResolved && powerOwed(f.seen.Journal) && !meantToStayOff
+	overdue := f.seen.Journal.Step == evidence.StepResolved && plan.PowerOwed(f.seen.Journal) && !meantToStayOff
 	return appsNeedHost(&f.seen) || overdue
 }
 
 // endingRefusals end after a known time, or block the incident themselves.
-var endingRefusals = []CheckName{CheckMaintenance, CheckConfirmAfter, CheckOffNotSettled, CheckUnsettledAttempt, CheckRepairFirst,
-	CheckDeviceReturned, CheckRestorePoint, CheckEarlierReleases, CheckProofNotAccepted, CheckMachineBeingDeleted, MayBeBooting, Rebooting}
+var endingRefusals = []plan.CheckName{plan.CheckMaintenance, plan.CheckConfirmAfter, plan.CheckOffNotSettled, plan.CheckUnsettledAttempt, plan.CheckRepairFirst,
+	plan.CheckDeviceReturned, plan.CheckRestorePoint, plan.CheckEarlierReleases, plan.CheckProofNotAccepted, plan.CheckMachineBeingDeleted, plan.MayBeBooting, plan.Rebooting}
 
 // remedy returns the advice for an open incident that no check has blocked, with the reason that it gets if it makes no progress.
-func remedy(f *facts, plan Plan) block {
-	r, _ := plan.refusalOf(IntentFence, IntentRelease, IntentReturn, IntentRecover, IntentResolve, IntentRetire)
-	open, _ := f.attempts.firstUnsettled()
+func remedy(f *facts) block {
+	r, _ := f.todo.RefusalOf(plan.IntentFence, plan.IntentRelease, plan.IntentReturn, plan.IntentRecover, plan.IntentResolve, plan.IntentRetire)
+	open, _ := f.Attempts.FirstUnsettled()
 	switch {
-	case r.By == CheckUnsettledAttempt && f.devices.stopping(open.Method) && !open.Detach:
+	case r.By == plan.CheckUnsettledAttempt && f.Devices.Stopping(open.Method) && !open.Detach:
 		return blocked(BlockUnsettledAttempt, f.state()+", and its machine is stopping", do(DoWait, "Wait, because the pods move when it has stopped."),
 			do(DoTerminate, "If you can do without its own disks, destroy the machine at its provider. Check first that your volumes are not deleted with it."))
-	case f.seen.InMaintenance() && !f.fenceUnderway() && !f.found.MachineGone && f.found.Class != verdict.Healthy:
-		return blocked("", reasonIf(r.By != CheckMaintenance, f.state()+", and is in maintenance"), do(DoWait, "Leave the node alone, because somebody may be working on it."),
+	case f.seen.InMaintenance() && !f.FenceUnderway() && !f.found.MachineGone && f.found.Class != verdict.Healthy:
+		return blocked("", reasonIf(r.By != plan.CheckMaintenance, f.state()+", and is in maintenance"), do(DoWait, "Leave the node alone, because somebody may be working on it."),
 			do(DoEndMaintenance, "If it will not come back, have an administrator end the maintenance."))
-	case r.What != IntentReturn && slices.Contains(endingRefusals, r.By), r.By == CheckStillBanned, r.By == CheckBannedByDriver:
+	case r.What != plan.IntentReturn && slices.Contains(endingRefusals, r.By), r.By == plan.CheckStillBanned, r.By == plan.CheckBannedByDriver:
 		return waiting(nil)
 	case !f.seen.Node.Read || !f.seen.Lease.Read || !f.seen.Listed:
 		return blocked(BlockBlind, "the Node, its Lease or its pods cannot be read", repairManager,
 			do(DoCheck, "If the manager's log says that the list of incidents is late, have an administrator lower spec.incidentRetention of the GuardConfig.")).mayPass()
-	case r.By == CheckModePaused || r.By == CheckModeShadow:
+	case r.By == plan.CheckModePaused || r.By == plan.CheckModeShadow:
 		return blocked(BlockModeNotEnforce, f.state()+", and an app on it is in mode Paused or Shadow", enforce, f.bringBack())
-	case r.By == WritesAtStake:
+	case r.By == plan.WritesAtStake:
 		return helpWithWrites(f)
-	case r.By == CheckNotCleanedUp:
-		return blocked(BlockCleanUpFails, r.Because, repairDevice).mayPass()
-	case r.By == CheckEtcdQuorum:
+	case r.By == plan.CheckNotCleanedUp:
+		return blocked(BlockCleanUpFails, f.because(r), repairDevice).mayPass()
+	case r.By == plan.CheckEtcdQuorum:
 		return blocked(BlockEtcdQuorum, f.state()+", and etcd would lose its quorum without it",
 			do(DoRepairCluster, "Repair the other nodes of the control plane, and leave this one on until then."), f.bringBack()[:1].onlyIf(f.found.Class != verdict.Hung))
 	case f.deletesInALoop():
 		return blocked(BlockNoSuccessor, "pods come back to "+f.seen.Host.Node+", and Holdfast deletes each, because the node may still run", awaitedByPod).mayPass()
-	case r.By == CheckStillAttached:
-		return helpWithAttached(f, plan, r)
-	case r.By == CheckNotServingYet:
-		return helpWithSuccessor(f, plan, r)
+	case r.By == plan.CheckStillAttached:
+		return helpWithAttached(f, r)
+	case r.By == plan.CheckNotServingYet:
+		return helpWithSuccessor(f, r)
 	case f.found.Class == verdict.Lost:
-		return helpWithLostHost(f, plan)
+		return helpWithLostHost(f)
 	case f.found.Class == verdict.Blind:
 		return helpWithBlindness(f).mayPass()
-	case slices.Contains(duringReboot.names(), r.By):
+	case r.By.AwaitsReboot():
 		return helpWithReboot(f, r)
 	case f.found.Class == verdict.Silent || f.found.Class == verdict.Unknown:
-		doubt := cmp.Or(strings.TrimPrefix(r.Because, "Unknown: "), "its fence device has not answered yet")
+		doubt := cmp.Or(reasonIf(r.By == plan.CheckUnknown, f.found.Findings[0].Because), f.because(r), "its fence device has not answered yet")
 		return blocked(BlockLossNotConfirmed, f.state()+", and its loss is not confirmed: "+doubt, f.bringBack(), f.giveUp()).mayPass()
 	default:
 		return helpWithLivingHost(f)
@@ -193,19 +190,19 @@ func remedy(f *facts, plan Plan) block {
 }
 
 // helpWithReboot is for a host that gets time to come back. That wait is no stall.
-func helpWithReboot(f *facts, r Refusal) block {
-	if r.By == NoOtherHost || r.By == SuccessorRefused {
-		return blocked("", r.Because+" ("+string(r.By)+")", f.bringBack(), startSuccessor)
+func helpWithReboot(f *facts, r plan.Refusal) block {
+	if r.By == plan.NoOtherHost || r.By == plan.SuccessorRefused {
+		return blocked("", f.because(r)+" ("+string(r.By)+")", f.bringBack(), startSuccessor)
 	}
 	return blocked("", "", do(DoWait, "Let the node boot, and its pods restart there."), do(DoBoot, "If it does not come back, repair it and boot it."), f.giveUp())
 }
 
-func helpWithAttached(f *facts, plan Plan, r Refusal) block {
+func helpWithAttached(f *facts, r plan.Refusal) block {
 	i := slices.IndexFunc(f.seen.Attachments, func(a evidence.Attachment) bool { return a.DetachError != "" })
 	if i < 0 {
-		return blocked(BlockStillAttached, r.Because+f.keptAway(), f.repairStorage(repairDriver("")), powerBack(plan)).mayPass()
+		return blocked(BlockStillAttached, f.because(r)+f.keptAway(), f.repairStorage(repairDriver("")), powerBack(f)).mayPass()
 	}
-	return blocked(BlockStillAttached, r.Because+f.keptAway(), f.repairStorage(repairDriver(f.seen.Attachments[i].Name)), powerBack(plan))
+	return blocked(BlockStillAttached, f.because(r)+f.keptAway(), f.repairStorage(repairDriver(f.seen.Attachments[i].Name)), powerBack(f))
 }
 
 var startSuccessor = do(DoStartSuccessor, "If that lasts, have an administrator make room on another node, or correct what keeps the new pod from serving.")
@@ -220,7 +217,7 @@ func (f *facts) deletesInALoop() bool {
 	return j.OnlyVolumesCut && j.Step == evidence.StepReleasing && f.seen.SameBoot() && slices.ContainsFunc(slices.Collect(maps.Values(j.Comebacks)), tooMany)
 }
 
-func helpWithSuccessor(f *facts, plan Plan, r Refusal) block {
+func helpWithSuccessor(f *facts, r plan.Refusal) block {
 	first := startSuccessor
 	if ended, found := endedPod(&f.seen); found {
 		first = doFor(DoDeletePod, "Have an administrator delete the pod that has ended, by force.", nameOf(ended))
@@ -230,33 +227,33 @@ func helpWithSuccessor(f *facts, plan Plan, r Refusal) block {
 	if slices.ContainsFunc(f.seen.Writers, evidence.Writer.Gone) {
 		first = slices.Concat(first, do(DoAllowWrites, "If a StatefulSet may not delete its pod that has ended, have an administrator correct the policy or webhook that refuses it."))
 	}
-	if staysOffUnasked(f, plan) {
-		return blocked(BlockNoSuccessor, r.Because, powerBack(plan), first)
+	if staysOffUnasked(f) {
+		return blocked(BlockNoSuccessor, f.because(r), powerBack(f), first)
 	}
-	return blocked(BlockNoSuccessor, r.Because, first, powerBack(plan))
+	return blocked(BlockNoSuccessor, f.because(r), first, powerBack(f))
 }
 
 // powerBack says why the host stays off. It is empty if the host does not.
-func powerBack(plan Plan) remedies {
-	off, refused := plan.refusalOf(IntentSwitchOn)
-	return do(DoPowerOn, "If the pods need this node, switch it on by hand. At present, "+off.Because+".").onlyIf(refused)
+func powerBack(f *facts) remedies {
+	off, refused := f.todo.RefusalOf(plan.IntentSwitchOn)
+	return do(DoPowerOn, "If the pods need this node, switch it on by hand. At present, "+f.because(off)+".").onlyIf(refused)
 }
 
-func helpWithLostHost(f *facts, plan Plan) block {
-	off, staysOff := plan.refusalOf(IntentSwitchOn)
+func helpWithLostHost(f *facts) block {
+	off, staysOff := f.todo.RefusalOf(plan.IntentSwitchOn)
 	switch {
 	case f.seen.InMaintenance():
 		return waiting(nil)
 	case f.seen.Journal.Step != evidence.StepResolved && !staysOff:
 		return blocked(BlockHostNeedsRepair, f.state()+", and the failover does not go on", f.bringBack()).mayPass()
-	case f.found.Twin.Node != "" && f.bansMustStay():
+	case f.found.Twin.Node != "" && f.BansMustStay():
 		return helpWithLastingBan(f)
-	case f.sparesMachine():
+	case f.SparesMachine():
 		return blocked(BlockNodeRenamed, "the Node "+f.seen.Host.Node+" is still there", f.afterFailover())
 	case staysOff:
-		b := blocked(BlockHostStaysOff, off.Because, powerOn, repairDevice.onlyIf(off.By == CheckDeviceNotOff || off.By == CheckAwaitingEffect),
+		b := blocked(BlockHostStaysOff, f.because(off), powerOn, repairDevice.onlyIf(off.By == plan.CheckDeviceNotOff || off.By == plan.CheckAwaitingEffect),
 			f.afterFailover().onlyIf(f.seen.Journal.Step == evidence.StepResolved))
-		b.passing = slices.Contains([]CheckName{CheckDetaching, CheckResettingConnections, CheckAwaitingEffect, CheckOwnerRemoves}, off.By)
+		b.passing = slices.Contains([]plan.CheckName{plan.CheckDetaching, plan.CheckResettingConnections, plan.CheckAwaitingEffect, plan.CheckOwnerRemoves}, off.By)
 		return b
 	default:
 		return blocked(BlockHostNeedsRepair, f.seen.Host.Node+" has not come back", f.afterFailover())

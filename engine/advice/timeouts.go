@@ -1,12 +1,14 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package plan
+package advice
 
 import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/plan"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -47,16 +49,16 @@ func StepTimeouts() []StepTimeout {
 const kubeletFollowsKernel = 2 * time.Minute
 
 // stalled says that a step takes too long. It is empty otherwise.
-func stalled(f *facts, plan Plan) string {
+func stalled(f *facts) string {
 	j := f.seen.Journal
 	i := slices.IndexFunc(StepTimeouts(), func(b StepTimeout) bool { return b.Step == j.Step })
-	if !j.Open() || i < 0 || plan.closesIncident() || len(plan.Only(Advance)) > 0 {
+	if !j.Open() || i < 0 || f.todo.ClosesIncident() || len(f.todo.Only(plan.Advance)) > 0 {
 		return ""
 	}
-	if r, _ := plan.refusalOf(IntentReturn); r.By == CheckBannedByDriver || j.Step == evidence.StepFencing && f.awaitsCSIAddons() {
+	if r, _ := f.todo.RefusalOf(plan.IntentReturn); r.By == plan.CheckBannedByDriver || j.Step == evidence.StepFencing && f.AwaitsCSIAddons() {
 		return "" // it ends at a known time
 	}
-	if r, _ := plan.refusalOf(IntentFence); r.By == MayBeBooting || r.By == Rebooting || r.By == WritesAtStake || r.By == SleepAnnounced {
+	if r, _ := f.todo.RefusalOf(plan.IntentFence); r.By == plan.MayBeBooting || r.By == plan.Rebooting || r.By == plan.WritesAtStake || r.By == plan.SleepAnnounced {
 		return "" // so do these waits, or they block the incident themselves
 	}
 	bound := StepTimeouts()[i].Timeout
@@ -65,7 +67,7 @@ func stalled(f *facts, plan Plan) string {
 		bound += f.policy.ConfirmAfter
 	}
 	if j.Step == evidence.StepReleasing {
-		bound += restorePoints(f.seen.RestorePoints).longestWait()
+		bound += longestWait(f.seen.RestorePoints)
 	}
 	if j.Step == evidence.StepReleasing && j.Proof == evidence.ProofProviderGone {
 		bound += verdict.DeletionTakes(f.seen.Host)
@@ -75,11 +77,11 @@ func stalled(f *facts, plan Plan) string {
 		bound = kubeletFollowsKernel
 	}
 	running := j.StepFor
-	if work := f.seen.Maintenance; work.Set && !f.fenceUnderway() {
+	if work := f.seen.Maintenance; work.Set && !f.FenceUnderway() {
 		running = min(running, -work.Left) // no progress is expected before its end
 	}
-	if running >= bound && !f.fenceUnderway() && !appsAreDown {
-		if ago, waited := sinceRebootWait(f); waited {
+	if running >= bound && !f.FenceUnderway() && !appsAreDown {
+		if ago, waited := plan.SinceRebootWait(f.Facts); waited {
 			running = min(running, ago)
 		}
 	}
@@ -87,4 +89,12 @@ func stalled(f *facts, plan Plan) string {
 		return fmt.Sprintf("%s for more than %s", j.Step, bound)
 	}
 	return ""
+}
+
+// longestWait returns how long the release may wait for snapshots.
+func longestWait(all []evidence.RestorePoint) (longest time.Duration) {
+	for _, point := range all {
+		longest = max(longest, point.Within)
+	}
+	return longest
 }

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package plan
+package advice
 
 import (
 	"fmt"
@@ -10,11 +10,84 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/plan"
+
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // This file has the advice for the states that only a person can end.
+
+// helpWith returns the advice for the plan's obstacle. It is zero without one.
+func helpWith(f *facts, o plan.Obstacle) block {
+	node := f.seen.Host.Node
+	switch o.Kind {
+	case plan.NodeMissing:
+		return helpWithMissingNode(f)
+	case plan.NotObservable:
+		return helpWithUnobservable(f)
+	case plan.OtherMachine:
+		return helpWithOtherMachine(f)
+	case plan.DeviceContradicted:
+		return blocked(BlockDeviceContradicted, node+" shows life, although its fence device reads Off", reboot, repairDevice)
+	case plan.NodeRenamed:
+		return helpWithRenaming(f)
+	case plan.Asleep:
+		return helpWithSleep(f)
+	case plan.LastReplica:
+		return helpWithLastReplica(f, BlockWritesAtStake)
+	case plan.ActionHold:
+		return helpWithHold(f)
+	case plan.AwaitingApproval:
+		return helpWithApproval(f.ofMethodNamed(o.Method))
+	case plan.BudgetSpent:
+		return helpWithBudget(f.ofMethodNamed(o.Method))
+	case plan.NoMethod:
+		return helpWithMethods(f)
+	case plan.UnsettledAttempt:
+		return helpWithAttempt(f)
+	case plan.ForeignFinalizer:
+		return blocked(BlockForeignFinalizer, "pods of "+node+" are deleted, and kept by finalizers that are not Holdfast's",
+			do(DoRemoveFinalizer, "Find out who set the finalizers, and have their owner or an administrator remove them."))
+	case plan.UndeletablePods:
+		return blocked(BlockWriteRefused, "the pods that could not be deleted stay until "+node+" has booted",
+			do(DoBoot, "If the node does not boot by itself, repair it and boot it."))
+	case plan.CommandedBootRuns:
+		return blocked(BlockSameBoot, node+" runs on in the boot that was commanded off", rebootOldBoot)
+	case plan.CutOffBootRuns:
+		if f.seen.Journal.Proof.ByBan() {
+			return blocked(BlockSameBoot, node+" runs on in the boot that is on Ceph's blocklist", rebootOldBoot)
+		}
+		return blocked(BlockSameBoot, node+" runs on in the boot from which its volumes were detached", rebootOldBoot)
+	case plan.BanMustStay:
+		return helpWithLastingBan(f)
+	case plan.BanNotLifted:
+		return blocked(BlockBanNotLifted, describeBan(f.banOf(o.Ban))+f.keptAway(), f.repairStorage(repairCSIAddons))
+	case plan.NoObstacle:
+	}
+	return block{}
+}
+
+// withReboot adds what has become of the reboot that takes the place of an Off command.
+func withReboot(f *facts, b block) block {
+	switch last := f.seen.Journal.Reboot; f.todo.Obstacle.Reboot {
+	case plan.RebootedInEarlierIncident:
+		return b.and(fmt.Sprintf("Holdfast has rebooted the node less than %.0f hours ago, in incident %s, and does not do so again",
+			evidence.RepeatedFenceWindow.Hours(), last.Earlier))
+	case plan.RebootedInVain:
+		return b.and("The node has not come back from its reboot by " + last.Method)
+	case plan.RebootFailed:
+		return b.and("The reboot by " + last.Method + " has failed, and is tried again: " + quote(last.Message))
+	default:
+		return b
+	}
+}
+
+func helpWithMissingNode(f *facts) block {
+	return blocked(BlockNodeMissing, "the Node "+f.seen.Host.Node+" was deleted, and its machine may still write",
+		do(DoBoot, "If the machine exists, restart its kubelet or boot it, so that it registers again."),
+		do(DoCreateNode, "If it is dead, have an administrator create the Node again, and give it the labels that its FencingProfile selects. "+
+			"Then come back here for the next step.").onlyIf(!f.showsLife()))
+}
 
 // LivesAfterProof follows the name of a node whose proof is refuted.
 const LivesAfterProof = " was declared dead, but has shown life since, and may still write"
@@ -36,10 +109,10 @@ const offIgnoredFor = 3 * time.Minute
 
 // helpWithIgnoredOff is for a device whose readings are too far apart to outweigh refused connections. The verdict then changes with
 // each gap, so that no step lasts for long enough to stall.
-func helpWithIgnoredOff(f *facts, plan Plan, otherwise block) block {
-	r, _ := plan.refusalOf(IntentFence)
-	deliberate := slices.Contains(slices.Concat(endingRefusals, duringReboot.names(), beforeLosingWrites.names()), r.By) && r.By != CheckConfirmAfter
-	if !f.seen.Journal.Open() || f.fenceUnderway() || deliberate || f.seen.InMaintenance() || !f.leaseLate() || plan.LastAction().Kind.Irreversible() {
+func helpWithIgnoredOff(f *facts, otherwise block) block {
+	r, _ := f.todo.RefusalOf(plan.IntentFence)
+	deliberate := slices.Contains(endingRefusals, r.By) && r.By != plan.CheckConfirmAfter || r.By.AwaitsReboot() || r.By == plan.WritesAtStake
+	if !f.seen.Journal.Open() || f.FenceUnderway() || deliberate || f.seen.InMaintenance() || !f.LeaseLate() || f.todo.LastAction().Kind.Irreversible() {
 		return otherwise
 	}
 	for _, device := range f.seen.Power {
@@ -54,13 +127,9 @@ func helpWithIgnoredOff(f *facts, plan Plan, otherwise block) block {
 }
 
 func helpWithSleep(f *facts) block {
-	reason := BlockAsleep
-	if f.seen.Sleep().Ago < f.policy.AwaitReboot {
-		reason = ""
-	}
 	cutPower := do(DoPowerOff, "If it cannot be woken, cut its power. Then come back here for the step that moves its pods.")
-	return blocked(reason, f.seen.Host.Node+" sleeps, and its pods write again when it wakes"+f.whyNoProof(),
-		do(DoBoot, "Wake the node, or switch it on. Its pods go on there."), cutPower.onlyIf(f.devices.readingOn() != ""), f.attest())
+	return blocked(BlockAsleep, f.seen.Host.Node+" sleeps, and its pods write again when it wakes"+f.whyNoProof(),
+		do(DoBoot, "Wake the node, or switch it on. Its pods go on there."), cutPower.onlyIf(f.readingOn() != ""), f.attest())
 }
 
 func helpWithHold(f *facts) block {
@@ -83,25 +152,6 @@ func helpWithBudget(f methodFacts) block {
 		byHand.onlyIf(!f.device.Detaches), f.bringBack(), raise)
 }
 
-// helpWithUnknown has the remedy for the rule that has left the verdict open, if there is one.
-func helpWithUnknown(f *facts) block {
-	switch f.found.Rule() {
-	case verdict.RuleNodeMissing:
-		return blocked(BlockNodeMissing, "the Node "+f.seen.Host.Node+" was deleted, and its machine may still write",
-			do(DoBoot, "If the machine exists, restart its kubelet or boot it, so that it registers again."),
-			do(DoCreateNode, "If it is dead, have an administrator create the Node again, and give it the labels that its FencingProfile selects. "+
-				"Then come back here for the next step.").onlyIf(!f.showsLife()))
-	case verdict.RuleNotObservable:
-		return helpWithUnobservable(f)
-	case verdict.RuleOtherMachine:
-		return helpWithOtherMachine(f)
-	case verdict.RuleDeviceContradicted:
-		return blocked(BlockDeviceContradicted, f.seen.Host.Node+" shows life, although its fence device reads Off", reboot, repairDevice)
-	default:
-		return block{}
-	}
-}
-
 func helpWithOtherMachine(f *facts) block {
 	situation := "the Node " + f.seen.Host.Node + " does not name the machine that has failed, which may still write"
 	return blocked(BlockOtherMachine, situation+f.whyNoProof(), do(DoBoot, "If that machine exists, boot it alone under this name, so that it registers again."),
@@ -120,17 +170,8 @@ func helpWithUnobservable(f *facts) block {
 		do(DoRestartKubelet, "If the node runs, restart its kubelet."), f.bringBack(), f.giveUp(), do(DoCheck, cause))
 }
 
-// helpWithFinalizer asks for help once the owner of a finalizer has had time to remove it, as the Job controller does.
-func helpWithFinalizer(f *facts) block {
-	if f.seen.Journal.StepFor < evidence.FailingAfter {
-		return block{}
-	}
-	return blocked(BlockForeignFinalizer, "pods of "+f.seen.Host.Node+" are deleted, and kept by finalizers that are not Holdfast's",
-		do(DoRemoveFinalizer, "Find out who set the finalizers, and have their owner or an administrator remove them."))
-}
-
-// helpWithMethods says why the candidates, if there are any, do not fence the host. A device that is being read may change that.
-func helpWithMethods(f *facts, candidates []evidence.Power) block {
+// helpWithMethods says why the candidates, if there are any, do not fence the host.
+func helpWithMethods(f *facts) block {
 	switch {
 	case len(f.seen.Power) == 0 && f.seen.NoMethodReason != "":
 		return blocked(BlockNoMethod, f.state()+", and no FencingProfile can be used for it: "+f.seen.NoMethodReason+f.whyNoProof(), f.bringBack(),
@@ -138,30 +179,28 @@ func helpWithMethods(f *facts, candidates []evidence.Power) block {
 	case len(f.seen.Power) == 0:
 		return blocked(BlockNoMethod, f.state()+", and no FencingProfile selects it"+f.whyNoProof(), f.bringBack(), f.giveUp(),
 			do(DoCorrectProfile, "If it has a fence device, have an administrator add a FencingProfile for it, and the pods move."))
-	case slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool { return device.BeingRead }):
-		return block{}
 	default:
-		return helpWithUnusable(f, candidates)
+		return helpWithUnusable(f, f.Methods(plan.MethodFacts.IsCandidate))
 	}
 }
 
 // helpWithUnusable is for a host that has fencing methods, and none that works.
 func helpWithUnusable(f *facts, candidates []evidence.Power) block {
 	var causes []string
-	unusable := f.methods(func(m methodFacts) bool {
-		_, refused := f.attempts.refusalBy(m.device.Method)
-		return !m.isCandidate() || refused && len(candidates) == 0
+	unusable := f.Methods(func(m plan.MethodFacts) bool {
+		_, refused := f.refusalBy(m.Device.Method)
+		return !m.IsCandidate() || refused && len(candidates) == 0
 	})
 	// A device explains more than a method that only stands in for it.
 	device := slices.IndexFunc(unusable, func(p evidence.Power) bool { return !p.Detaches })
 	if len(unusable) > 0 {
-		causes = append(causes, f.ofMethod(unusable[max(0, device)]).describeFault())
+		causes = append(causes, methodFacts{f, unusable[max(0, device)]}.describeFault())
 	}
 	if len(candidates) > 0 {
 		causes = append(causes, "no usable method cuts "+evidence.UncutVolume(f.seen.Unreleased(), candidates))
 	}
 	situation := f.state() + ", and cannot be fenced (" + strings.Join(causes, "; ") + ")" + f.whyNoProof()
-	if f.anyMethod(methodFacts.onlyErases) {
+	if f.AnyMethod(plan.MethodFacts.OnlyErases) {
 		return blocked(BlockNoMethod, situation, do(DoBoot, "Reboot the node at its provider, which keeps its disks."),
 			do(DoTerminate, "If you can do without the data on those disks, terminate the instance."))
 	}
@@ -170,7 +209,7 @@ func helpWithUnusable(f *facts, candidates []evidence.Power) block {
 
 // describeFault is whyUnusable with the device's own words, if it has refused.
 func (f methodFacts) describeFault() string {
-	if answer, refused := f.attempts.refusalBy(f.device.Method); refused && !f.devices.cannotBeRead(f.device.Method) {
+	if answer, refused := f.refusalBy(f.device.Method); refused && !f.Devices.CannotBeRead(f.device.Method) {
 		return strings.TrimSuffix(f.device.Method+" did not take the Off command: "+quote(answer), ": ")
 	}
 	return f.whyUnusable()
@@ -178,14 +217,7 @@ func (f methodFacts) describeFault() string {
 
 // helpWithAttempt tells a human what to do about an attempt that no reading will settle.
 func helpWithAttempt(f *facts) block {
-	a, yes := f.attempts.firstUnsettled()
-	if !yes || f.devices.state(a.Method) != evidence.PowerUnread || f.devices.beingRead(a.Method) {
-		return block{}
-	}
-	unanswered := a.State != evidence.AttemptAccepted && a.CallEnded
-	if !a.EffectOverdue && !unanswered || a.Blocklist && f.awaitsCSIAddons() {
-		return block{}
-	}
+	a, _ := f.Attempts.FirstUnsettled()
 	cause, first := whyUnread(f, a.Method)
 	return blocked(BlockUnsettledAttempt, f.stateAnd("the effect of the fence is not known: "+cause)+f.whyNoProof(), first, f.attest())
 }
@@ -196,11 +228,11 @@ func whyUnread(f *facts, method string) (string, remedies) {
 	for _, device := range seen.Power {
 		switch detaching := slices.IndexFunc(seen.Attachments, evidence.Attachment.BeingDetached); {
 		case device.Method != method:
-		case device.Blocklists && slices.ContainsFunc(seen.FenceBans(), isPending):
+		case device.Blocklists && slices.ContainsFunc(seen.FenceBans(), plan.IsPending):
 			return device.UnreadReason + f.keptAway(), slices.Concat(rebootBeforeBan(f), f.repairStorage(repairCSIAddons))
 		case device.Detaches && !device.Blocklists && detaching >= 0:
 			return device.UnreadReason + f.keptAway(), f.repairStorage(repairDriver(seen.Attachments[detaching].Name))
-		case device.Detaches && seen.SameBoot() && f.kubeletHealthy():
+		case device.Detaches && seen.SameBoot() && f.KubeletHealthy():
 			return device.UnreadReason, rebootOldBoot
 		case device.Detaches:
 			return device.UnreadReason, f.bringBack()

@@ -1,11 +1,13 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package plan
+package advice
 
 import (
 	"slices"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/plan"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
@@ -148,13 +150,12 @@ func (f *facts) showsLife() bool {
 		_, spoke := f.seen.AgentHeardSince(since)
 		return spoke
 	}
-	if f.found.Class == verdict.Lost && !f.provenHostMayRun() {
+	if f.found.Class == verdict.Lost && !f.ProvenHostMayRun() {
 		return false
 	}
 	rank, _ := f.seen.LifeSince(since)
 	_, heard := f.seen.HeardByPeer()
-	mayBeDead := slices.Contains([]verdict.Class{verdict.Silent, verdict.Unknown, verdict.Blind, verdict.Lost}, f.found.Class)
-	return !mayBeDead || rank != evidence.RankNone || heard
+	return !f.mayBeDead() || rank != evidence.RankNone || heard
 }
 
 // bringBack ends the incident without a proof, so it cannot lead to two writers. What stops no pod comes first.
@@ -174,7 +175,7 @@ func (f *facts) bringBack() remedies {
 }
 
 func (f *facts) anyServes() bool {
-	return slices.ContainsFunc(f.seen.Apps, func(a evidence.App) bool { return f.ofApp(a).serves() })
+	return slices.ContainsFunc(f.seen.Apps, func(a evidence.App) bool { return f.OfApp(a).Serves() })
 }
 
 // giveUp gets the pods off a host that cannot be repaired.
@@ -186,9 +187,9 @@ func (f *facts) giveUp() remedies {
 		return slices.Concat(enforce.onlyIf(!own.Enforced()), allowMigration.onlyIf(own.OnLoss != verdict.Act), f.terminate().onlyIf(movesIfGone))
 	case lives && f.seen.Cluster.ControlPlane.NeedsHost():
 		return nil
-	case f.onlyPersonGivesUp() && f.mayBeAttested():
+	case f.OnlyPersonGivesUp() && f.mayBeAttested():
 		return f.attest()
-	case f.onlyPersonGivesUp():
+	case f.OnlyPersonGivesUp():
 		return do(DoPowerOff, "If the node cannot be repaired, power it off by hand. Then come back here for the step that moves its pods.")
 	case f.noticesPowerOff():
 		return do(DoPowerOff, "If the node cannot be repaired, power it off by hand, and its pods move."+f.costOfGivingUp())
@@ -202,10 +203,10 @@ func (f *facts) giveUp() remedies {
 // noticesPowerOff reports whether a fence would follow if a person cut the host's power. A method that only cuts volumes gains
 // nothing by that if the host is silent already.
 func (f *facts) noticesPowerOff() bool {
-	able := f.methods(func(m methodFacts) bool {
-		_, refused := f.attempts.refusalBy(m.device.Method)
-		usable := (m.device.BeingRead || m.whyUnusable() == "") && !refused
-		return usable && (m.device.CoversHost || f.showsLife())
+	able := f.Methods(func(m plan.MethodFacts) bool {
+		_, refused := f.refusalBy(m.Device.Method)
+		usable := (m.Device.BeingRead || m.Defect() == plan.Usable) && !refused
+		return usable && (m.Device.CoversHost || f.showsLife())
 	})
 	return len(evidence.FewestMethods(f.seen.Unreleased(), able)) > 0
 }
@@ -218,7 +219,7 @@ func (f *facts) terminate() remedies {
 // mayBeAttested reports whether nothing that is known contradicts a statement that the machine is down.
 func (f *facts) mayBeAttested() bool {
 	mayReadOn := slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool { return device.BeingRead })
-	devicesAllowIt := f.seen.NoMethodReason == "" && f.devices.readingOn() == "" && !mayReadOn
+	devicesAllowIt := f.seen.NoMethodReason == "" && f.readingOn() == "" && !mayReadOn
 	return devicesAllowIt && f.seen.Host.BootID != "" && !f.showsLife()
 }
 
@@ -227,13 +228,13 @@ func (f *facts) mayBeAttested() bool {
 func (f *facts) attest() remedies {
 	j := &f.seen.Journal
 	ofThisBoot := f.seen.Node.Exists() && (f.seen.SameBoot() || f.seen.OtherMachine())
-	if !f.mayBeAttested() || !ofThisBoot || j.AttestationRefuted() || f.found.LossStated() && !f.onlyPersonGivesUp() {
+	if !f.mayBeAttested() || !ofThisBoot || j.AttestationRefuted() || f.found.LossStated() && !f.OnlyPersonGivesUp() {
 		return nil
 	}
 	words := "To move the pods, cut the power of the failed machine and keep it off. Only then run this command, with your reason." +
 		reasonIf(f.seen.Sleep().Announced, " Before it gets power again, see that it boots anew and does not resume.") + f.costOfGivingUp() + twoWriters
 	for _, a := range j.Attempts {
-		if a.Accepted() && !a.Detach && f.devices.state(a.Method) == evidence.PowerUnread && !j.Distrusts(a.Method) {
+		if a.Accepted() && !a.Detach && f.Devices.State(a.Method) == evidence.PowerUnread && !j.Distrusts(a.Method) {
 			return doFor(DoConfirmOff, words, j.Name+"/"+a.ID)
 		}
 	}
@@ -243,8 +244,8 @@ func (f *facts) attest() remedies {
 // leaveProfile clears the way for an attestation, which does not count while a device reads On. A device that refuses is alive, so
 // its reading is probably right.
 func (f *facts) leaveProfile() remedies {
-	method := f.devices.readingOn()
-	_, refused := f.attempts.refusalBy(method)
+	method := f.readingOn()
+	_, refused := f.refusalBy(method)
 	words := "If you know that the failed machine is dead although its device reads On, have an administrator take the node out of its FencingProfile. " +
 		"Then come back here for the next step."
 	return do(DoLeaveProfile, words).onlyIf(method != "" && (!refused || f.seen.OtherMachine()) && !f.showsLife())
@@ -273,7 +274,7 @@ func (f *facts) afterFailover() remedies {
 		return do(DoDeleteNode, "If this machine is node "+twin+" now, have an administrator delete its old Node.")
 	case f.seen.Journal.MachineGone():
 		return deleteNode
-	case f.provenHostMayRun():
+	case f.ProvenHostMayRun():
 		return slices.Concat(rebootOldBoot, deleteNode)
 	default:
 		return slices.Concat(do(DoBoot, "If the node does not come back by itself, repair it and switch it on."), deleteNode)
