@@ -41,9 +41,6 @@ const (
 	AnnotationUnable = "guard.holdfast.dev/unable"
 )
 
-// UnableWatchdog begins the entry of AnnotationUnable that says why AnnotationSelfFence is absent.
-const UnableWatchdog = "its watchdog gives no proof: "
-
 // MaxSelfFenceSeconds bounds the time in which a host may announce to reset itself. It is more than the longest contact
 // timeout and six times the longest watchdog timeout of agent/watchdog.
 const MaxSelfFenceSeconds = 7200

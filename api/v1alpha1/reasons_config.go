@@ -46,6 +46,11 @@ const (
 	// which the witness agent cannot do all its work.
 	ReasonWitnessesReady = "AgentsReady"
 
+	// On the GuardConfig, with WitnessesReady=True: Every node has a witness agent, but the watchdog of some nodes is not armed.
+	//
+	// Remedy: Mend what the message names. See docs/guides/without-device.md#set-up-the-watchdog.
+	ReasonWatchdogsUnarmed = "WatchdogsUnarmed"
+
 	// On the GuardConfig, with WitnessesReady=False: Some witness agents are not ready.
 	//
 	// Remedy: Find them with `kubectl get pods -n holdfast-witness -o wide`.

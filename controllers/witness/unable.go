@@ -22,13 +22,14 @@ import (
 const maxNamedHosts = 5
 
 // notArmed is the limitation of an agent that should have a watchdog, and announces no reset without saying why.
-const notArmed = "the watchdog is not armed, so it proves nothing: read the agent's log"
+const notArmed = "the watchdog is not armed, so it proves nothing: if no cause is named here, read the agent's log"
 
-// limitations returns a message with the limitations that agents report in their Leases, grouped by limitation.
-func (r *Reconciler) limitations(ctx context.Context, s *state) (string, error) {
+// limitations returns a message with the limitations that agents report in their Leases, grouped by limitation, and whether
+// a watchdog that should be armed is not.
+func (r *Reconciler) limitations(ctx context.Context, s *state) (words string, unarmed bool, _ error) {
 	var leases coordinationv1.LeaseList
 	if err := r.Client.List(ctx, &leases, client.InNamespace(manifest.Namespace), client.UnsafeDisableDeepCopy); err != nil {
-		return "", fmt.Errorf("list the agents' Leases: %w", err)
+		return "", false, fmt.Errorf("list the agents' Leases: %w", err)
 	}
 	hosts, exists := map[string][]string{}, map[string]bool{}
 	for i := range s.nodes {
@@ -39,8 +40,8 @@ func (r *Reconciler) limitations(ctx context.Context, s *state) (string, error) 
 			continue
 		}
 		why := l.Annotations[wire.AnnotationUnable]
-		explained := l.Annotations[wire.AnnotationStandby] == "true" || strings.Contains(why, wire.UnableWatchdog)
-		if s.config.Spec.Witness.Watchdog != nil && l.Annotations[wire.AnnotationSelfFence] == "" && !explained {
+		standby := l.Annotations[wire.AnnotationStandby] == "true"
+		if s.config.Spec.Witness.Watchdog != nil && l.Annotations[wire.AnnotationSelfFence] == "" && !standby {
 			hosts[notArmed] = append(hosts[notArmed], l.Name)
 		}
 		if why != "" {
@@ -52,7 +53,7 @@ func (r *Reconciler) limitations(ctx context.Context, s *state) (string, error) 
 	for _, why := range slices.Sorted(maps.Keys(hosts)) {
 		says = append(says, fmt.Sprintf("on %s: %s", hostList(hosts[why]), why))
 	}
-	return strings.Join(says, "; "), nil
+	return strings.Join(says, "; "), len(hosts[notArmed]) > 0, nil
 }
 
 // hostList names the first hosts in order and counts the rest.

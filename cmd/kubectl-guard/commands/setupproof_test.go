@@ -253,9 +253,9 @@ func TestSetupLeadsThroughTheWatchdog(t *testing.T) {
 	watchdog := at(s.stored["GuardConfig /cluster"].Object, "spec", "witness", "watchdog").(fields)
 	watchdog["identities"] = []any{"SP5100 TCO timer"}
 	for status, want := range map[string]string{
-		"reason: RollingOut, message: an agent that holds a watchdog":         "Replace the witness agents",
-		"reason: WitnessesReady, message: 'its watchdog gives no proof: why'": "Mend what the condition",
-		"reason: WitnessesReady, message: 3 agents are ready":                 "no: WitnessesReady",
+		"reason: RollingOut, message: an agent that holds a watchdog": "Replace the witness agents",
+		"reason: WatchdogsUnarmed, message: why":                      "Mend what the condition",
+		"reason: WitnessesReady, message: 3 agents are ready":         "no: WitnessesReady",
 	} {
 		s.stored["GuardConfig /cluster"].Object["status"] = s.parse("{conditions: [{type: WitnessesReady, " + status + "}]}")
 		s.setUp("")

@@ -6,7 +6,6 @@ package setup
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -107,10 +106,10 @@ func (p *planner) checkWatchdog(w *v1alpha1.WitnessWatchdog) {
 		return
 	}
 	switch c := meta.FindStatusCondition(p.config.Status.Conditions, v1alpha1.ConditionWitnessesReady); {
-	case c == nil || !strings.Contains(c.Message, "watchdog"):
+	case c == nil:
 	case c.Reason == v1alpha1.ReasonRollingOut:
 		p.askToReplaceAgents()
-	default:
+	case c.Reason == v1alpha1.ReasonWatchdogsUnarmed:
 		p.step("The watchdog of some nodes gives no proof. Mend what the condition WitnessesReady names: "+manual(watchdogGuide+"#set-up-the-watchdog")+".", "kubectl describe guardconfig cluster")
 	}
 }
