@@ -86,11 +86,11 @@ func (r *Reconciler) command(ctx context.Context, s *state, todo drill.Plan, dev
 	return r.Devices.SwitchOff(ctx, dev, power.OffOrder{Permit: grant, LastCheck: func(ctx context.Context) error {
 		fresh := *s
 		if err := r.gatherHost(ctx, &fresh); err != nil {
-			return fmt.Errorf("%w: %w", power.ErrNotCommanded, err)
+			return power.NotCommandedError{Why: err}
 		}
 		fresh.drill.Methods = s.drill.Methods
 		if again := drill.Decide(fresh.drill); again.Action != todo.Action {
-			return fmt.Errorf("%w: the node has changed since the decision", power.ErrNotCommanded)
+			return power.NotCommandedError{Why: errors.New("the node has changed since the decision")}
 		}
 		return nil
 	}})

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
@@ -18,8 +17,12 @@ import (
 	"github.com/holdfast-dev/holdfast/fencing"
 )
 
-// ErrNotCommanded means that a check right before the command has refused it, although the device was ready.
-var ErrNotCommanded = errors.New("nothing was commanded")
+// NotCommandedError means that a check right before the command has refused it, although the device was ready.
+type NotCommandedError struct{ Why error }
+
+func (e NotCommandedError) Error() string { return "nothing was commanded: " + e.Why.Error() }
+
+func (e NotCommandedError) Unwrap() error { return e.Why }
 
 // Withdrawn begins the message of a command that never reached its device.
 const Withdrawn = "withdrawn before the call: "
@@ -47,7 +50,7 @@ func Answered(state evidence.AttemptState, message string) Result {
 type OffOrder struct {
 	Permit permit.Cut
 	// LastCheck is asked in the device's session, after the checks of identity and leadership and right before the command,
-	// because a login may take a minute. Its error should wrap ErrNotCommanded.
+	// because a login may take a minute. Its error should be a NotCommandedError.
 	LastCheck func(context.Context) error
 	// IfAlreadyOff is the result if the device reads Off and its driver therefore sends nothing. Nil accepts that.
 	IfAlreadyOff error
@@ -67,7 +70,7 @@ func (d *Devices) SwitchOff(ctx context.Context, dev Device, o OffOrder) Result 
 		})
 		ended = d.Clock.Instant()
 		if err == nil && receipt.AlreadyOff && o.IfAlreadyOff != nil {
-			return receipt, fmt.Errorf("%w: %w", ErrNotCommanded, o.IfAlreadyOff)
+			return receipt, NotCommandedError{Why: o.IfAlreadyOff}
 		}
 		// A slow device proves the host's end without a second session. A reading of On only shows that the command needs time.
 		if err == nil && powerStates[receipt.After.Power].OffOrGone() {
@@ -106,7 +109,7 @@ func (d *Devices) checkInSession(call context.Context, dev Device, identity stri
 		return err
 	}
 	if !d.leads() {
-		return fmt.Errorf("%w: %w", ErrNotCommanded, errNotLeader)
+		return NotCommandedError{Why: errNotLeader}
 	}
 	return last(call)
 }
@@ -154,13 +157,13 @@ func (d *Devices) commandAsLeader(ctx context.Context, dev Device, what string, 
 	defer cancel()
 	out, err := d.command(ctx, dev, what, func(call context.Context) (fencing.Receipt, error) {
 		if !d.leads() {
-			return fencing.Receipt{}, fmt.Errorf("%w: %w", ErrNotCommanded, errNotLeader)
+			return fencing.Receipt{}, NotCommandedError{Why: errNotLeader}
 		}
 		return do(call)
 	})
-	if errors.Is(err, ErrNotCommanded) {
+	if refused, is := errors.AsType[NotCommandedError](err); is {
 		out.Called = false
-		out.Message = Withdrawn + strings.TrimPrefix(dev.cut(err.Error()), ErrNotCommanded.Error()+": ")
+		out.Message = Withdrawn + dev.cut(refused.Why.Error())
 	}
 	return out
 }
@@ -177,7 +180,7 @@ func (d *Devices) command(ctx context.Context, dev Device, what string, do func(
 	defer cancel()
 	logf.FromContext(ctx).Info(what, "method", dev.Method, "host", dev.target.Node, "boot", dev.bootID)
 	receipt, err := do(call)
-	failed = err != nil && !errors.Is(err, ErrNotCommanded)
+	failed = err != nil && !errors.As(err, new(NotCommandedError))
 	switch {
 	case err == nil:
 		return Answered(evidence.AttemptAccepted, dev.cut(fmt.Sprintf("accepted in %s; %s", receipt.Took.Round(time.Millisecond), receipt.Detail))), nil
