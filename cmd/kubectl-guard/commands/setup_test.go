@@ -35,7 +35,7 @@ func TestSetupSaysTheGravestFirst(t *testing.T) {
 func TestSetupGivesATypicalTimeAndTheDarkCase(t *testing.T) {
 	s := newSite(t, "", "")
 	s.setUp(s.file(threeBMCs))
-	s.says("no: What prevents", "after 10s if the node loses power, and after 30s if it hangs", "within 3m29s",
+	s.says("no: What prevents", "after 13s if the node loses power, and after 30s if it hangs", "within 3m29s",
 		"together with its BMC", "stays held", "To change that, if the node is a physical machine",
 		`node from "Host", address from "BMC IP", username from "User", password from "Password"`, "For 3 BMCs, the driver is redfish, because that is the default")
 }
