@@ -25,6 +25,8 @@ type Forecast struct {
 	Outcome Outcome `json:"outcome"`
 	// OnlyIfHung is true if the outcome is StaysHeld only for a node that hangs, and is better for one that loses its power.
 	OnlyIfHung bool `json:"onlyIfHung,omitempty"`
+	// MovesOnceGone is true if a pod that stays held moves once its cloud provider reports the machine as gone.
+	MovesOnceGone bool `json:"movesOnceGone,omitempty"`
 	// Host is the node that the forecast is about.
 	Host string `json:"host"`
 	// Reason names what decides the outcome, such as Fenced or NoFencingMethod.

@@ -10,7 +10,6 @@ package forecast
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -167,6 +166,8 @@ type Result struct {
 	Reason  string
 	// OnlyIfHung is true if the pod stays held after a hang, and not after a loss of power. Only Worst sets it.
 	OnlyIfHung bool
+	// MovesOnceGone is true if the report of a trusted provider would move a pod that stays held.
+	MovesOnceGone bool
 	// Message says it in a sentence about "the pod" and "the node". It names no other app.
 	Message string
 	// Neighbours are the other apps whose settings keep the pod from moving.
@@ -355,18 +356,14 @@ func (h Host) refused(d *plan.Decision, p Pod) Result {
 	}
 }
 
-// anotherApp keeps its words, because the plugin looks for them in statuses that older managers have written.
 const anotherApp = "another app on the node"
 
-// namedApps also matches the messages that managers before 0.4.0 have stored.
-var namedApps = regexp.MustCompile(`another app on the (node|host)( \([^)]*\))?`)
-
-// NameNeighbours puts names into a message about another app, in place of those that it has.
+// NameNeighbours adds the names to a message about another app.
 func NameNeighbours(message, names string) string {
 	if names == "" {
 		return message
 	}
-	return namedApps.ReplaceAllLiteralString(message, anotherApp+" ("+names+")")
+	return message + ". The cause is " + names
 }
 
 // prevented finds the apps that have the setting for which a fence is refused.
@@ -386,9 +383,6 @@ func (h Host) prevented(reason string) Result {
 	r.Neighbours = slices.Sorted(slices.Values(by))
 	return r
 }
-
-// MovesOnceGone ends the message for a held pod on a machine whose provider is trusted.
-const MovesOnceGone = "It moves once the instance is terminated"
 
 // withoutMethod explains why no method can be used.
 func (h Host) withoutMethod(p Pod) Result {
@@ -418,7 +412,7 @@ func (h Host) withoutMethod(p Pod) Result {
 	}
 	r.Neighbours = o.Neighbours
 	if host := (evidence.Host{ProviderID: h.ProviderID}); h.Policy.Trusts(host) {
-		r.Message += ". " + MovesOnceGone
+		r.Message, r.MovesOnceGone = r.Message+". It moves once the instance is terminated", true
 	} else if host.Provider() == "hrobot" {
 		r.Message += ". The provider's report is no proof for a dedicated server, so give it a fence device or a watchdog"
 	}

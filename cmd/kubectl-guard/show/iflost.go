@@ -80,21 +80,25 @@ func describeForecast(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1a
 	if f == nil {
 		return "the manager has made no forecast"
 	}
-	message := forecast.NameNeighbours(f.Message, strings.Join(vetoingNeighbours(s, app, f), ", "))
+	message := f.Message
+	if names := vetoingNeighbours(s, app, f); len(names) > 0 {
+		message += " (" + strings.Join(names, ", ") + ")"
+	}
 	if app.Spec.Mode == v1alpha1.ModeObserve {
 		return "only observed; in mode Enforce, " + message
 	}
 	return message
 }
 
-// vetoingNeighbours returns the other apps that keep the host of a forecast from being switched off.
+// vetoingNeighbours returns the apps of other namespaces that keep the host of a forecast from being switched off. The manager
+// does not name them.
 func vetoingNeighbours(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) (names []string) {
 	if f.Reason != v1alpha1.ReasonNeighbour {
 		return nil
 	}
 	for _, other := range s.AppsOn(f.Host) {
 		own := inventory.SettingsOf(other)
-		if veto, _ := forecast.Veto(own); other != app && other.Spec.Mode != v1alpha1.ModeObserve && (veto != "" || own.ManualApproval) {
+		if veto, _ := forecast.Veto(own); other.Namespace != app.Namespace && other.Spec.Mode != v1alpha1.ModeObserve && (veto != "" || own.ManualApproval) {
 			names = append(names, nameOf(other))
 		}
 	}

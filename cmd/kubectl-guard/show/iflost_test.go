@@ -18,7 +18,7 @@ import (
 func withNeighbour(t *testing.T) *cluster.State {
 	s := recorded.HealthyState(t)
 	*s.Apps[0].Status.IfHostDies = v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Host: recorded.Host, Reason: v1alpha1.ReasonNeighbour,
-		Message: "the pod stays held, because another app on the host (an app of another namespace) has mode Shadow"}
+		Message: "the pod stays held, because another app on the node has mode Shadow. The cause is an app of another namespace"}
 	other := v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "trial"}, Spec: v1alpha1.GuardedStatefulAppSpec{Mode: v1alpha1.ModeShadow}}
 	other.Status.Members = []v1alpha1.Member{{Pod: "trial-0", Host: recorded.Host, IfHostDies: &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeStaysHeld, Message: "its own words"}}}
 	s.Apps = append(s.Apps, other)
@@ -27,12 +27,12 @@ func withNeighbour(t *testing.T) *cluster.State {
 
 func TestIfLostRepeatsEveryForecastAndNamesNeighbours(t *testing.T) {
 	s := withNeighbour(t)
-	want := "shop/orders-db-0: the pod stays held, because another app on the node (team/trial) has mode Shadow. team/trial-0: its own words"
+	want := "shop/orders-db-0: the pod stays held, because another app on the node has mode Shadow. The cause is an app of another namespace (team/trial). team/trial-0: its own words"
 	if got := IfLost(s, recorded.Host); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	s.Apps = s.Apps[:1] // the caller may not see the neighbour
-	if got := IfLost(s, recorded.Host); !strings.Contains(got, "(an app of another namespace)") {
+	if got := IfLost(s, recorded.Host); !strings.Contains(got, "an app of another namespace") {
 		t.Error(got)
 	}
 }

@@ -79,9 +79,9 @@ func TestFaults(t *testing.T) {
 		{"hang", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Status.Members[0].Healthy = "Unknown" }, []string{"would serve elsewhere"}, "needs you"},
 		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "3h" }, []string{"the pod stays held"}, off},
 		{"power", neighbourInShadow, []string{"shop/orders-db-0: the pod serves on another node. team/orders-db-0: the pod stays held"}, "team/orders-db-0 is released"},
-		{"hang", neighbourInShadow, []string{"another app on the node (team/orders-db-0) has mode Shadow"}, off},
+		{"hang", neighbourInShadow, []string{"another app on the node has mode Shadow. The cause is team/orders-db-0"}, off},
 		{"power", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			s.Profiles, app.Status.Members[0].IfHostDies.Message = nil, forecast.MovesOnceGone
+			s.Profiles, app.Status.Members[0].IfHostDies.MovesOnceGone = nil, true
 		}, []string{"the pod stays held", "moves once the provider reports"}, off},
 		{"hang", detachOnly, []string{"would serve elsewhere after", "volumes detached, and leaves the node on", "is released"}, "switches the node"},
 		{"kubelet", detachOnly, []string{"would stay on node-3 and go on serving"}, "volumes detached"},

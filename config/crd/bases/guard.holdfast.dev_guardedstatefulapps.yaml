@@ -1149,6 +1149,10 @@ spec:
                   message:
                     description: Message explains the outcome.
                     type: string
+                  movesOnceGone:
+                    description: MovesOnceGone is true if a pod that stays held moves
+                      once its cloud provider reports the machine as gone.
+                    type: boolean
                   noOtherHost:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
@@ -1199,6 +1203,10 @@ spec:
                   message:
                     description: Message explains the outcome.
                     type: string
+                  movesOnceGone:
+                    description: MovesOnceGone is true if a pod that stays held moves
+                      once its cloud provider reports the machine as gone.
+                    type: boolean
                   noOtherHost:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
@@ -1321,6 +1329,10 @@ spec:
                         message:
                           description: Message explains the outcome.
                           type: string
+                        movesOnceGone:
+                          description: MovesOnceGone is true if a pod that stays held
+                            moves once its cloud provider reports the machine as gone.
+                          type: boolean
                         noOtherHost:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
@@ -1370,6 +1382,10 @@ spec:
                         message:
                           description: Message explains the outcome.
                           type: string
+                        movesOnceGone:
+                          description: MovesOnceGone is true if a pod that stays held
+                            moves once its cloud provider reports the machine as gone.
+                          type: boolean
                         noOtherHost:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.

@@ -23,7 +23,8 @@ var outcomes = map[forecast.Outcome]v1alpha1.Outcome{
 // Status returns the forecasts for the app's status. They name only neighbours of the app's own namespace.
 func (f Pod) Status(namespace string) (ifDies, ifDark *v1alpha1.Forecast) {
 	status := func(r forecast.Result) *v1alpha1.Forecast {
-		return &v1alpha1.Forecast{Outcome: outcomes[r.Outcome], OnlyIfHung: r.OnlyIfHung, Host: f.Host, Reason: r.Reason, NoOtherHost: f.noOtherHost,
+		return &v1alpha1.Forecast{Outcome: outcomes[r.Outcome], OnlyIfHung: r.OnlyIfHung, MovesOnceGone: r.MovesOnceGone,
+			Host: f.Host, Reason: r.Reason, NoOtherHost: f.noOtherHost,
 			WithinSeconds: InSeconds(r.Within()), Step: string(r.Step), Remedy: r.Remedy,
 			Message: forecast.NameNeighbours(r.Message, NameNeighbours(r.Neighbours, namespace))}
 	}
