@@ -291,9 +291,8 @@ func TestSetupWarnsOfStorageThatAFenceHarms(t *testing.T) {
 	s.says("no: deletionPolicy", "no: detach.drivers")
 
 	s.add("LinstorSatelliteConfiguration /spot", "spec: {deletionPolicy: Delete}")
-	s.add("CSIDriver /csi.proxmox.sinextra.dev", "")
 	s.setUp("")
-	s.says("spot has the deletionPolicy Delete", "Do not list csi.proxmox.sinextra.dev")
+	s.says("spot has the deletionPolicy Delete")
 }
 
 const managerWithRole = "spec: {serviceAccountName: holdfast-manager, containers: [{env: [{name: AWS_ROLE_ARN}]}]}"

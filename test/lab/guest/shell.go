@@ -102,8 +102,9 @@ func (g Guest) Diagnose(ctx context.Context) string {
 		g.Dir, console[max(0, len(console)-4000):], journal, errors.Join(consoleErr, journalErr))
 }
 
-// ConfigureSystemd is a script that sets options of systemd-system.conf(5), as docs/guides/without-device.md#hardware-watchdog says.
+// ConfigureSystemd is a script that sets options of systemd-system.conf(5) and forbids sleep, as
+// docs/guides/without-device.md#hardware-watchdog says.
 func ConfigureSystemd(options ...string) string {
 	return "mkdir -p /etc/systemd/system.conf.d\nprintf '%s\\n' [Manager] " + strings.Join(options, " ") +
-		" >/etc/systemd/system.conf.d/holdfast.conf\nsystemctl daemon-reexec"
+		" >/etc/systemd/system.conf.d/holdfast.conf\nsystemctl mask sleep.target\nsystemctl daemon-reexec"
 }
