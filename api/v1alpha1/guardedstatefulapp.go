@@ -770,6 +770,9 @@ type GuardedStatefulAppStatus struct {
 	Owners []Owner `json:"owners,omitempty"`
 	// Healthy counts the pods that pass their probes, as "passing/total".
 	Healthy string `json:"healthy,omitempty"`
+	// UsuallyServing is how many pods were Ready and did not fail their probes when all pods last ran. After a failover, the app
+	// has recovered when as many do so again.
+	UsuallyServing int32 `json:"usuallyServing,omitempty"`
 	// Verdict is what Holdfast concludes about the node of the app's open incident. Without an incident it is Healthy,
 	// AppDown, or Unknown if no pod has passed its probes since it started.
 	Verdict string `json:"verdict,omitempty"`

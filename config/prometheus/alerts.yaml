@@ -184,12 +184,12 @@ spec:
     # Is an application affected now? No, but a node is missing.
     - alert: HoldfastHostOutOfService
       # Nodes that come back by themselves do so within minutes.
-      expr: max(holdfast_open_incidents{step="Resolved"}) > 0
+      expr: max(holdfast_vacated_nodes) > 0
       for: 15m
       labels: {severity: warning}
       annotations:
         summary: 'Fenced nodes that have not come back: {{ $value }}.'
-        description: Holdfast has switched them off and moved their applications. They take no new pods. To see what to do, run kubectl get hi -o wide
+        description: Holdfast has switched them off and released their pods. They take no new pods. To see what to do, run kubectl get hi -o wide
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostoutofservice
     # Is an application affected now? Only if the node hangs.
     - alert: HoldfastHostNotObservable

@@ -65,11 +65,14 @@ func (r *Reconciler) describeOutage(ctx context.Context, s *state, h *v1alpha1.H
 			cause += ", and is in maintenance " + e.Reading
 		}
 	}
-	released := journal.AwaitedPods(h, s.Guarded.Key())
-	if len(released) == 0 {
+	loss, awaited := journal.AwaitedLoss(h, s.Guarded.Key())
+	released, down := loss.Pods, "a pod is down: "
+	if !awaited || len(released) == 0 && len(s.HeldVolumes) > 0 {
 		return s.describePodsOn(h) + cause, true
 	}
-	down := "pod " + released[0] + " is down: "
+	if len(released) > 0 {
+		down = "pod " + released[0] + " is down: "
+	}
 	if attached := s.Guarded.StillAttachedTo(ctx, r.Client, node); attached != "" {
 		return down + attached, true
 	}

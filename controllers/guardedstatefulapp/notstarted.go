@@ -4,7 +4,14 @@
 package guardedstatefulapp
 
 import (
+	"cmp"
 	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -21,11 +28,11 @@ func (r *Reconciler) whyNotStarted(ctx context.Context, s *state) string {
 	var lost []string
 	for i := range s.allIncidents {
 		h := &s.allIncidents[i]
-		awaited := journal.AwaitedPods(h, s.Guarded.Key())
-		if len(awaited) > 0 && report.ClosedUnrecovered(&h.Status) {
-			return s.Guarded.SuccessorObstacle(ctx, r.Client, awaited, failed)
+		loss, awaited := journal.AwaitedLoss(h, s.Guarded.Key())
+		if awaited && report.ClosedUnrecovered(&h.Status) {
+			return cmp.Or(s.Guarded.SuccessorObstacle(ctx, r.Client, loss.Pods, failed), s.Guarded.NotServing(inventory.AnyHost, anyAnswer))
 		}
-		lost = append(lost, awaited...)
+		lost = append(lost, loss.Pods...)
 	}
 	return s.Guarded.StartFailure(ctx, r.Client, lost, failed)
 }
@@ -34,4 +41,40 @@ func (r *Reconciler) recentFailedCreates(ctx context.Context, namespace string) 
 	return r.failedCreates.Get(namespace, r.Clock.Instant(), inventory.FailedCreatesMaxAge, func() inventory.FailedCreates {
 		return inventory.ReadFailedCreates(ctx, r.Live, namespace)
 	})
+}
+
+// anyAnswer leaves the probes to the condition's own words.
+func anyAnswer(*corev1.Pod) evidence.Serving { return evidence.ServingYes }
+
+// awaitsRecovery reports whether an incident has released a pod of the app, which has not recovered since.
+func (s *state) awaitsRecovery() bool {
+	for i := range s.allIncidents {
+		h := &s.allIncidents[i]
+		if h.InForce() || report.ClosedUnrecovered(&h.Status) {
+			if _, awaited := journal.AwaitedLoss(h, s.Guarded.Key()); awaited {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// noteUsuallyServing counts the members that serve, while all run and no incident concerns one. An incident finds the last count.
+func (s *state) noteUsuallyServing() {
+	members, serving := s.App.Status.Members, int32(0)
+	if len(members) < s.wantedPods() || s.awaitsRecovery() {
+		return
+	}
+	for i := range s.Guarded.Pods {
+		p := &s.Guarded.Pods[i]
+		at := slices.IndexFunc(members, func(m v1alpha1.Member) bool { return m.PodUID == string(p.UID) })
+		switch {
+		case at < 0:
+		case p.Status.Phase != corev1.PodRunning || p.DeletionTimestamp != nil || members[at].Held != "" || s.Incidents[p.Spec.NodeName] != nil:
+			return
+		case inventory.PodConditionTrue(p, corev1.PodReady) && members[at].Healthy != evidence.ServingNo.String():
+			serving++
+		}
+	}
+	s.App.Status.UsuallyServing = serving
 }

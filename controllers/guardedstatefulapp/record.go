@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/journal"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -45,6 +47,7 @@ func (r *Reconciler) record(ctx context.Context, s *state, acted error) error {
 	s.updateJournal(r.Clock.Now())
 	r.setRoundProgress(s)
 	maps.DeleteFunc(s.Incidents, s.hasRecovered)
+	s.noteUsuallyServing()
 	r.setVerdict(s)
 	r.setConditions(ctx, s, acted)
 	fitStatus(st)
@@ -74,7 +77,7 @@ func (r *Reconciler) setMembers(s *state) {
 		before[m.PodUID] = m
 	}
 	var members []v1alpha1.Member
-	answering := 0
+	answering, awaited := 0, s.awaitsRecovery()
 	for i := range s.Guarded.Pods {
 		p := &s.Guarded.Pods[i]
 		if placement.Finished(p) && p.Labels[v1alpha1.LabelHold] == "" {
@@ -92,6 +95,9 @@ func (r *Reconciler) setMembers(s *state) {
 			missedOnce := a.Serving == evidence.ServingYes && a.Answer.State == wire.ServerSilent
 			if a.Unproven && m.Held == "" && inventory.PodConditionTrue(p, corev1.PodReady) {
 				a.Serving = evidence.ServingYes // a wrong guess of ours must not keep the app from being Ready
+			}
+			if a.Serving == evidence.ServingYes && awaited && m.Held == "" && !inventory.PodConditionTrue(p, corev1.PodReady) {
+				a.Serving = evidence.ServingUnread // it answers, and no client gets there
 			}
 			m.Healthy, m.Answer = a.Serving.String(), a.Answer.Summary()
 			if missedOnce { // on a full node that fails, this would be one more write for each app
@@ -181,13 +187,7 @@ func (s *state) hasRecovered(host string, h *v1alpha1.HostIncident) bool {
 	if hasPod || hasVolume {
 		return false
 	}
-	var lost []string
-	for _, p := range h.Status.Pods {
-		if p.Namespace == s.App.Namespace && p.App == s.App.Name {
-			lost = append(lost, p.Name)
-		}
-	}
-	return s.Guarded.ServesAgain(lost, s.servingShown)
+	return s.Guarded.ServesAgain(journal.Losses(&h.Status)[s.Guarded.Key()], s.servingShown)
 }
 
 // servingShown returns ServingYes if the status shows a pod as healthy.

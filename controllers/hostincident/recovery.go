@@ -4,6 +4,7 @@
 package hostincident
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -16,22 +17,26 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/manager/liveread"
 )
 
-// nextRecovery is how often a closed incident is looked at while one of its applications does not serve.
-const nextRecovery = 10 * time.Second
+// A closed incident is looked at so often while one of its applications does not serve: at first, so that the outage ends on time,
+// and later.
+const nextRecoverySoon, nextRecovery = time.Second, 10 * time.Second
 
-// followRecoveries keeps the host's closed incidents up to date until their applications serve. It reports whether there is one.
-func (r *round) followRecoveries(ctx context.Context) (following bool) {
+// followRecoveries keeps the host's closed incidents up to date until their applications serve. It returns the time until
+// the next look, or zero if there is no such incident.
+func (r *round) followRecoveries(ctx context.Context) (next time.Duration) {
 	for i := range r.Incidents {
 		h := &r.Incidents[i]
-		if h.Spec.NodeName != r.Seen.Host.Node || !report.ClosedUnrecovered(&h.Status) {
+		if h.Spec.NodeName != r.Seen.Host.Node || !report.FollowsApps(&h.Status) {
 			continue
 		}
-		following = true
+		if next = cmp.Or(next, nextRecovery); r.Hosts.Clock.Now().Sub(journal.EndedAt(h)) < evidence.RecoveryWithin {
+			next = nextRecoverySoon
+		}
 		if err := r.recordRecovery(ctx, h); err != nil {
 			logf.FromContext(ctx).Info("Cannot update a closed incident, retrying", "incident", h.Name, "because", err.Error())
 		}
 	}
-	return following
+	return next
 }
 
 func (r *round) recordRecovery(ctx context.Context, closed *v1alpha1.HostIncident) error {
@@ -41,7 +46,7 @@ func (r *round) recordRecovery(ctx context.Context, closed *v1alpha1.HostInciden
 	if err != nil {
 		return err
 	}
-	changed := journal.WithRecovery(closed, found.Apps, found.Obstacle, r.Hosts.Now())
+	changed := r.Hosts.WithRecovery(closed, found, r.Hosts.Now())
 	if changed == nil {
 		return nil
 	}

@@ -94,7 +94,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, hosts <-chan event.Gener
 var incidentComesOrVanishes = predicate.Funcs{
 	CreateFunc: func(e event.CreateEvent) bool {
 		status := &e.Object.(*v1alpha1.HostIncident).Status
-		return !status.Step.Over() || report.ClosedUnrecovered(status)
+		return !status.Step.Over() || report.FollowsApps(status)
 	},
 	UpdateFunc: func(event.UpdateEvent) bool { return false },
 	DeleteFunc: func(e event.DeleteEvent) bool { return !e.Object.(*v1alpha1.HostIncident).Status.Step.Over() },

@@ -6,6 +6,9 @@ package remediation
 import (
 	"cmp"
 	"context"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/engine/journal"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -37,12 +40,12 @@ type state struct {
 // responsible reports whether Holdfast decides what becomes of the host.
 func (s state) responsible() bool { return s.node != nil && (s.incident != nil || s.guarded) }
 
-// keepsOthersAway reports whether another remediator could harm a guarded pod. It cannot once the pods serve elsewhere, and may be
+// keepsOthersAway reports whether another remediator could harm a guarded pod. It cannot once the pods have left, and may be
 // the only one who can repair or replace the machine.
-func (s state) keepsOthersAway() bool { return s.responsible() && (s.guarded || !s.resolved()) }
+func (s state) keepsOthersAway() bool { return s.responsible() && (s.guarded || !s.vacated()) }
 
-func (s state) resolved() bool {
-	return s.incident != nil && s.incident.Status.Step == v1alpha1.StepResolved
+func (s state) vacated() bool {
+	return s.incident != nil && journal.Vacated(&s.incident.Status, time.Now())
 }
 
 // hostOf returns the name of the Node. That of the HostRemediation is not always the same.
@@ -81,7 +84,7 @@ func (r *Reconciler) isGuarded(ctx context.Context, s state) (bool, error) {
 	if node == nil {
 		return false, nil
 	}
-	if _, marked := node.Labels[v1alpha1.LabelCarries]; marked && !s.resolved() {
+	if _, marked := node.Labels[v1alpha1.LabelCarries]; marked && !s.vacated() {
 		return true, nil
 	}
 	var pods corev1.PodList

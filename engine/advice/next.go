@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/engine/plan"
+
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
@@ -138,7 +140,7 @@ func (f *facts) outage() (words string, serves bool) {
 		return subjectOf(unsure, "may", "may") + " be down", false
 	case len(up) > 0:
 		return subjectOf(up, "serves", "serve"), true
-	case j.ProofRecorded:
+	case j.ProofRecorded && f.seen.Listed:
 		return "the applications serve again", true
 	case !f.seen.Listed:
 		return "the node's applications may be down", false
@@ -162,6 +164,41 @@ func (f *facts) serving(w evidence.Writer) evidence.Serving {
 	default:
 		return evidence.ServingUnread
 	}
+}
+
+// Members counts the pods of one app on the host.
+type Members struct {
+	// Serving are in their Services and serve, Down are not or do not, and Unsure are the rest.
+	Serving, Down, Unsure int
+	// Heard is true if a probe of this observer was answered. LastAnswer is the last one of a pod that fails them now.
+	Heard      bool
+	LastAnswer evidence.Instant
+}
+
+// MembersHere returns them by app.
+func MembersHere(d *plan.Decision) map[string]Members {
+	f, all := factsOf(d), map[string]Members{}
+	for _, w := range f.seen.Unreleased() {
+		if !w.IsPod() {
+			continue
+		}
+		m, probes, state := all[w.App], f.appOf(w.UID), f.serving(w)
+		reported := f.found.Class == verdict.Healthy && probes.Serving == evidence.ServingUnread // where probes cannot reach, Ready counts
+		switch {
+		case state == evidence.ServingNo || !w.InService:
+			m.Down++
+			if probes.FailingFor > 0 {
+				m.LastAnswer = max(m.LastAnswer, probes.LastAnswer)
+			}
+		case state == evidence.ServingYes || reported:
+			m.Serving++
+		default:
+			m.Unsure++
+		}
+		m.Heard = m.Heard || probes.HasAnswer
+		all[w.App] = m
+	}
+	return all
 }
 
 func nameOf(w evidence.Writer) string {

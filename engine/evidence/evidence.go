@@ -91,6 +91,8 @@ type Snapshot struct {
 	UncutPods []string
 	// Successors are guarded pods of the incident's apps on other hosts.
 	Successors []Successor
+	// Services has an entry for each app of the open incident.
+	Services []Service
 	// SuccessorObstacle says what keeps a successor from serving, such as the scheduler's message. It is empty if
 	// nothing is known.
 	SuccessorObstacle string

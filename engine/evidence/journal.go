@@ -22,7 +22,8 @@ type Repairs struct {
 	OtherHostAgo time.Duration
 }
 
-// Successor is a guarded pod of one of the incident's apps on another host.
+// Successor is a guarded pod of one of the incident's apps on another host. Serving is ServingYes if it runs, and its app serves as
+// before.
 type Successor struct {
 	App     string
 	Pod     string

@@ -51,7 +51,7 @@ func Settled(h *v1alpha1.HostIncident, window time.Duration, now time.Time) bool
 	if len(s.Attempts) > 0 || s.Reboot != nil || len(s.Repairs) > 0 {
 		after = max(window, evidence.RepeatedFenceWindow)
 	}
-	return s.Step.Over() && s.JournalVersion <= v1alpha1.JournalVersionNewest && !report.ClosedUnrecovered(s) && now.Sub(EndedAt(h)) >= after
+	return s.Step.Over() && s.JournalVersion <= v1alpha1.JournalVersionNewest && !report.FollowsApps(s) && now.Sub(EndedAt(h)) >= after
 }
 
 // EndedAt returns when an incident that is over was last observed.

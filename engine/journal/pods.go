@@ -19,16 +19,6 @@ func (j *Journal) pod(uid string) *v1alpha1.IncidentPod {
 // AppOf returns the app of a pod in a journal, as "namespace/name".
 func AppOf(p v1alpha1.IncidentPod) string { return p.Namespace + "/" + p.App }
 
-// LostPods returns the names of an app's pods in the journal.
-func (j *Journal) LostPods(app string) (names []string) {
-	for _, p := range j.status.Pods {
-		if AppOf(p) == app {
-			names = append(names, p.Name)
-		}
-	}
-	return names
-}
-
 // notePods adds the pods of the incident's boot, with their addresses, which nothing else records once a pod is deleted.
 func (j *Journal) notePods(seen *evidence.Snapshot) {
 	if !seen.SameBoot() {
@@ -67,11 +57,15 @@ func isGone(uid string, seen *evidence.Snapshot) bool {
 	return seen.Listed && find(seen.Writers, func(w *evidence.Writer) bool { return w.UID == uid }) == nil
 }
 
-// NoteRecovered notes which released pods belong to these apps, which serve elsewhere.
+// NoteRecovered notes that these apps have recovered.
 func (j *Journal) NoteRecovered(apps []string, now Moment) {
 	for i := range j.status.Pods {
 		if p := &j.status.Pods[i]; report.AwaitsSuccessor(*p) && slices.Contains(apps, AppOf(*p)) {
 			p.RecoveredAt = now.stamp()
 		}
+	}
+	for i := range j.status.Outages {
+		o := &j.status.Outages[i]
+		o.EndedPods = o.EndedPods && !slices.Contains(apps, o.App)
 	}
 }

@@ -113,7 +113,8 @@ func (c Case) replacedSince(by evidence.Source, stated evidence.Instant) error {
 func (c Case) nodeIsRetired() error {
 	nodeDeleted := c.Node.Read && c.Node.Missing
 	return all(
-		need(c.Journal.Step == evidence.StepResolved, "the incident is not resolved"),
+		need(c.Journal.Step == evidence.StepResolved || c.Journal.Step == evidence.StepRecovering && c.Listed && len(c.Unreleased()) == 0,
+			"the incident has not released everything"),
 		need(c.Journal.ProofRecorded, "the incident has no proof"),
 		need(nodeDeleted || c.deviceReadsGone(), "the Node and its machine still exist"),
 	)

@@ -185,7 +185,9 @@ func (p *planner) followRecovery() {
 	}
 	switch p.seen.Journal.Step {
 	case evidence.StepRecovering:
-		p.awaitSuccessors()
+		if p.awaitSuccessors(); p.seen.Vacated() && !p.seen.Recovered() {
+			p.retireIfGone()
+		}
 	case evidence.StepResolved:
 		p.awaitHost()
 	default:
@@ -214,8 +216,19 @@ func (p *planner) awaitSuccessors() {
 	p.advance(evidence.StepResolved, AllServe)
 }
 
-// awaitHost waits for the host of a resolved incident, and retires the incident if the host will not return.
+// awaitHost waits for the host of a resolved incident.
 func (p *planner) awaitHost() {
+	if p.retireIfGone() {
+		return
+	}
+	p.out.Next = nextReturn
+	if p.ProvenHostMayRun() && p.seen.SameBoot() && p.KubeletHealthy() {
+		p.meet(Obstacle{Kind: CutOffBootRuns})
+	}
+}
+
+// retireIfGone ends the incident of a host that will not return, or says what keeps it from that. It reports whether it did either.
+func (p *planner) retireIfGone() bool {
 	willNotReturn := p.seen.Node.Missing || p.deviceReadsGone()
 	switch no := beforeRetired.ask(p.Facts); {
 	case willNotReturn && no != nil:
@@ -225,11 +238,9 @@ func (p *planner) awaitHost() {
 	case p.deviceReadsGone() && !p.Attempts.unsettled():
 		p.advance(evidence.StepRetired, MachineGone)
 	default:
-		p.out.Next = nextReturn
-		if p.ProvenHostMayRun() && p.seen.SameBoot() && p.KubeletHealthy() {
-			p.meet(Obstacle{Kind: CutOffBootRuns})
-		}
+		return false
 	}
+	return true
 }
 
 // deviceReadsGone reports whether a trusted device says that the machine does not exist any more.

@@ -61,7 +61,9 @@ func updateStatus(status *v1alpha1.HostIncidentStatus, d *plan.Decision, told ad
 	status.Apps = int32(len(distinctApps(status.Pods))) //nolint:gosec // bounded by pods on one host
 	status.ProofSummary = proofSummary(status, found)
 	conditions(status, found, told, wall(seen.At))
-	if status.Step == v1alpha1.StepClosed && status.Proof != nil && !seen.Recovered() {
+	noteCause(status, d)
+	if status.Step.Over() {
+		status.Outcome = outcomeWithoutProof(d)
 		UpdateRecovery(status, seen.SuccessorObstacle, wall(seen.At))
 	}
 }
@@ -148,7 +150,7 @@ func conditions(status *v1alpha1.HostIncidentStatus, found verdict.Result, told 
 	}
 	set(v1alpha1.ConditionReleased, status.Proof != nil && all > 0 && released == all,
 		[2]string{v1alpha1.ReasonPodsReleased, v1alpha1.ReasonNotReleased}, fmt.Sprintf("%d of %d pods released", released, all))
-	recovered := status.Step == v1alpha1.StepResolved || (status.Proof != nil && status.Step == v1alpha1.StepClosed)
+	recovered := status.Step == v1alpha1.StepResolved || status.Step.Over() && status.Proof != nil // UpdateRecovery has the last word
 	set(v1alpha1.ConditionRecovered, recovered, [2]string{v1alpha1.ReasonApplicationsUp, v1alpha1.ReasonNotRecovered}, "step "+string(status.Step))
 	set(v1alpha1.ConditionReturnCleared, status.Step == v1alpha1.StepClosed, [2]string{v1alpha1.ReasonNewBoot, v1alpha1.ReasonNotReturned}, "step "+string(status.Step))
 	set(v1alpha1.ConditionBlocked, told.Blocked != "",
@@ -204,10 +206,12 @@ var blockedReasons = map[advice.BlockReason]string{
 	advice.BlockHostStaysOff:       v1alpha1.ReasonHostStaysOff,
 }
 
+const nothingBlocks = "nothing blocks the incident"
+
 // describeBlock is status.next, with the value for confirmsOff, which released programs take from there.
 func describeBlock(told advice.Advice) string {
 	if told.Blocked == "" {
-		return "nothing blocks the incident"
+		return nothingBlocks
 	}
 	for _, r := range told.Remedies {
 		if r.Kind == advice.DoConfirmOff {

@@ -19,6 +19,9 @@ func TenantsOf(s *v1alpha1.HostIncidentStatus) Tenants {
 	for _, p := range s.Pods {
 		all[p.Namespace] = true
 	}
+	for _, o := range s.Outages {
+		all.Add(o.App)
+	}
 	for _, v := range s.HeldVolumes {
 		all.Add(v.Claim)
 	}

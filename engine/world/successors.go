@@ -21,7 +21,14 @@ var successorPhrases = []Phrase{
 	{"app <pod> names its node", onPod(func(_ *World, p *Pod) { p.tie(true) })},
 	{"app <pod> is given its node by an operator", onPod(func(_ *World, p *Pod) { p.tie(false) })},
 	{"app <pod> may run anywhere", onPod(func(_ *World, p *Pod) { p.ComesBack, p.NamesHost, p.NoOtherHost = false, false, "" })},
+	{"successors are never Ready", noArgs(func(w *World) { w.NeverReady = true })},
 	{"successors can start", noArgs(func(w *World) {
+		if w.NeverReady {
+			w.NeverReady = false
+			for n := range w.Successors {
+				w.successorServes(n)
+			}
+		}
 		for _, p := range w.Workloads {
 			p.SuccessorRefusal = ""
 			p.creationRefused = false

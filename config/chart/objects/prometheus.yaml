@@ -237,11 +237,11 @@ spec:
         severity: warning
     - alert: HoldfastHostOutOfService
       annotations:
-        description: Holdfast has switched them off and moved their applications.
-          They take no new pods. To see what to do, run kubectl get hi -o wide
+        description: Holdfast has switched them off and released their pods. They
+          take no new pods. To see what to do, run kubectl get hi -o wide
         runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/alerts.md#holdfasthostoutofservice
         summary: 'Fenced nodes that have not come back: {{ $value }}.'
-      expr: max(holdfast_open_incidents{step="Resolved"}) > 0
+      expr: max(holdfast_vacated_nodes) > 0
       for: 15m
       labels:
         severity: warning

@@ -1617,6 +1617,12 @@ spec:
                 description: Since is when the verdict of the open incident began.
                 format: date-time
                 type: string
+              usuallyServing:
+                description: |-
+                  UsuallyServing is how many pods were Ready and did not fail their probes when all pods last ran. After a failover, the app
+                  has recovered when as many do so again.
+                format: int32
+                type: integer
               verdict:
                 description: |-
                   Verdict is what Holdfast concludes about the node of the app's open incident. Without an incident it is Healthy,

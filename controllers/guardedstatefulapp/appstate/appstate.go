@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/engine/journal"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/labels"
@@ -112,6 +114,11 @@ func (s *State) CurrentIncident() *v1alpha1.HostIncident {
 	for _, v := range s.HeldVolumes {
 		if h := s.Incidents[v.NodeName]; h != nil {
 			return h
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(s.Incidents)) {
+		if loss, _ := journal.AwaitedLoss(s.Incidents[node], s.Guarded.Key()); loss.EndedPods {
+			return s.Incidents[node]
 		}
 	}
 	return s.incidentWithPod(func(h *v1alpha1.HostIncident, p v1alpha1.IncidentPod) bool {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -42,7 +44,7 @@ func TestWaitingCopyIsNotExpected(t *testing.T) {
 		app := inventory.App{Workload: &inventory.Workload{Kind: c.kind, Name: "db", Replicas: 2}, Pods: c.pods}
 		app.Spec.WorkloadRef = &v1alpha1.WorkloadReference{Kind: c.kind, Name: "db"}
 		lost := []string{"db-0", "db-1"}
-		if got := app.ExpectedPods(lost); len(got) != c.expected {
+		if got := app.ExpectedPods(evidence.Loss{Pods: lost}); len(got) != c.expected {
 			t.Errorf("%s: the expected pods are %v, want %d", name, got, c.expected)
 		}
 		if got := app.SuccessorObstacle(t.Context(), nil, lost, nil); (got != "") != c.obstacle {

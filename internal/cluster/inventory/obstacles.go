@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -27,6 +29,29 @@ import (
 func (a App) SuccessorObstacle(ctx context.Context, cache client.Reader, lost []string, failed FailedCreates) string {
 	_, awaited := a.unattachedVolume(ctx, cache)
 	return cmp.Or(a.gatedPod(), a.StartFailure(ctx, cache, lost, failed), a.awaitedOrdinal(lost), awaited, a.waitingContainer(isUsualWait), a.missingPod())
+}
+
+// NotServing names a pod that has a host, and is not Ready or does not serve. It is empty if there is none.
+func (a App) NotServing(lostHost string, serving Serving) string {
+	for i := range a.Pods {
+		switch p := &a.Pods[i]; {
+		case p.Spec.NodeName == "" || p.Spec.NodeName == lostHost || placement.TerminalPhase(p):
+		case !PodConditionTrue(p, corev1.PodReady):
+			return fmt.Sprintf("pod %s/%s is on node %s and is not Ready: see its events and logs", p.Namespace, p.Name, p.Spec.NodeName) + a.lockFileHint(p)
+		case serving(p) != evidence.ServingYes:
+			return fmt.Sprintf("pod %s/%s is on node %s and does not pass its probes yet: see its events and logs", p.Namespace, p.Name, p.Spec.NodeName)
+		}
+	}
+	return ""
+}
+
+// lockFileHint is for a Deployment's pod that crashes. Some programs refuse a lock file with the host name of the pod before them.
+func (a App) lockFileHint(p *corev1.Pod) string {
+	crashes := slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 })
+	if !crashes || p.Spec.Hostname != "" || a.Workload == nil || a.Workload.Kind != KindDeployment {
+		return ""
+	}
+	return ". If it refuses the lock file of the old pod, delete that file, and set spec.hostname in the pod template"
 }
 
 // StartFailure says what Kubernetes has tried in vain to start a pod of the app. It is empty if nothing is known to have failed.

@@ -201,7 +201,7 @@ func TestExpectedPods(t *testing.T) {
 			if test.deleted {
 				a.DeletionTimestamp = &now
 			}
-			if got := a.ExpectedPods(test.lost); !slices.Equal(got, test.want) {
+			if got := a.ExpectedPods(evidence.Loss{Pods: test.lost}); !slices.Equal(got, test.want) {
 				t.Errorf("got %v, want %v", got, test.want)
 			}
 		})
@@ -218,14 +218,9 @@ func TestSuccessorsOfDeployment(t *testing.T) {
 	ended.Status.Phase = corev1.PodFailed
 	a := inventory.App{GuardedStatefulApp: appOfKind(kindDeployment), Workload: &inventory.Workload{Kind: inventory.KindDeployment, Name: "db", Replicas: 2},
 		Pods: []corev1.Pod{on("db-5c-lost", "a"), on("db-5c-u", "b"), on("db-5c-v", "b"), on("db-5c-w", ""), ended}}
-	serves := func(p *corev1.Pod) evidence.Serving {
-		if p.Name == "db-5c-v" {
-			return evidence.ServingYes
-		}
-		return evidence.ServingNo
-	}
-	want := []evidence.Successor{{App: "shop/app/1", Pod: "shop/db-5c-v", Host: "b", Serving: evidence.ServingYes}, {App: "shop/app/2", Pod: "shop/db-5c-u", Host: "b", Serving: evidence.ServingNo}}
-	if got := a.Successors("a", serves); !slices.Equal(got, want) {
+	a.Pods[2].Status.Phase = corev1.PodRunning
+	want := []evidence.Successor{{App: "shop/app/1", Pod: "shop/db-5c-v", Host: "b", Serving: evidence.ServingYes}, {App: "shop/app/2", Pod: "shop/db-5c-u", Host: "b"}}
+	if got := a.Successors("a", evidence.Service{Serving: 1, Wanted: 1}); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/journal"
+
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -93,7 +95,7 @@ func (r Recorder) record(ctx context.Context, testChanged *atomic.Bool) error {
 	failing, quiet, others := map[string]bool{}, true, othersAmong(fences)
 	for i := range incidents.Items {
 		if h := &incidents.Items[i]; h.InForce() {
-			failing[h.Spec.NodeName], quiet = true, quiet && h.Status.Step == v1alpha1.StepResolved
+			failing[h.Spec.NodeName], quiet = true, quiet && journal.Vacated(&h.Status, time.Now())
 		}
 	}
 	var reported map[string]Record

@@ -4,43 +4,41 @@
 package hoststate
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 
-	"k8s.io/apimachinery/pkg/types"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
 )
 
-// Recovery is the state of the apps that a closed incident still waits for.
-type Recovery struct {
-	// Apps serve again, or want no successor any more.
-	Apps []string
-	// Obstacle says what keeps one of the others from serving. It is empty if nothing is known.
-	Obstacle string
-}
-
-// RecoveryAfter looks at the successors of the pods that a closed incident has released. They may be on its own host.
-func (r *Reader) RecoveryAfter(ctx context.Context, closed *v1alpha1.HostIncident) (Recovery, error) {
-	var found Recovery
+// RecoveryAfter looks at the apps that an incident follows after its end. Their pods may be on its own host.
+func (r *Reader) RecoveryAfter(ctx context.Context, closed *v1alpha1.HostIncident) (journal.Recovery, error) {
+	var found journal.Recovery
 	l := r.newLook(closed.Spec.NodeName, fromCache, r.Cache)
-	asked := map[types.NamespacedName]bool{}
-	for _, p := range closed.Status.Pods {
-		key := types.NamespacedName{Namespace: p.Namespace, Name: p.App}
-		if !report.AwaitsSuccessor(p) || asked[key] {
+	for _, name := range slices.Sorted(maps.Keys(journal.Losses(&closed.Status))) {
+		loss, awaited := journal.AwaitedLoss(closed, name)
+		if !awaited && !slices.ContainsFunc(closed.Status.Outages, func(o v1alpha1.Outage) bool { return o.App == name && report.Lasts(o) }) {
 			continue
 		}
-		asked[key] = true
-		app, err := l.lostApp(ctx, key, nil)
+		app, err := l.lostApp(ctx, keyOf(name), nil)
 		if err != nil {
-			return Recovery{}, err
+			return journal.Recovery{}, err
 		}
-		lost := journal.AwaitedPods(closed, key.String())
-		if app == nil || app.ServesAgain(lost, r.successorServes) {
-			found.Apps = append(found.Apps, key.String())
-		} else if found.Obstacle == "" {
-			found.Obstacle = app.SuccessorObstacle(ctx, r.Cache, lost, r.failedCreatesOf(ctx, app))
+		service := evidence.Service{App: name}
+		if app != nil {
+			service = app.Service(loss, inventory.AnyHost, r.successorServes)
+		}
+		found.Services = append(found.Services, service)
+		if service.Serving >= service.Wanted && (app == nil || !awaited || app.ServesAgain(loss, r.successorServes)) {
+			found.Apps = append(found.Apps, name)
+		} else if found.Obstacle == "" && closed.Status.Proof != nil {
+			found.Obstacle = cmp.Or(app.SuccessorObstacle(ctx, r.Cache, loss.Pods, r.failedCreatesOf(ctx, app)), app.NotServing(inventory.AnyHost, r.successorServes))
 		}
 	}
 	return found, nil

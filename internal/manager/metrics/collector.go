@@ -62,7 +62,9 @@ var (
 		"namespace", "app", "mode", "outcome", "reason", "step")
 
 	openIncidents = describe("open_incidents", "The number of open incidents at each step.", "step")
-	hostVerdict   = describe("host_verdict",
+	vacatedNodes  = describe("vacated_nodes",
+		"The number of fenced nodes whose pods are released, and whose applications have recovered or had five minutes for that.")
+	hostVerdict = describe("host_verdict",
 		"1 for each open incident. The verdict is Holdfast's current conclusion about the node.", "node", "verdict", "incident")
 	incidentBlocked = describe("incident_blocked", "1 for each open incident that needs a person.", "incident", "node", "reason")
 	proofRefuted    = describe("proof_refuted",
@@ -164,7 +166,7 @@ func (c *Collector) Collect(to chan<- prometheus.Metric) {
 	seen.config(send, c.clock.Now())
 	seen.apps(send)
 	seen.hosts(send, c.unreachable)
-	seen.incidents(send)
+	seen.incidents(send, c.clock.Now())
 }
 
 // sender sends one value of a gauge.

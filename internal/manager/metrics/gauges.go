@@ -6,6 +6,8 @@ package metrics
 import (
 	"time"
 
+	"github.com/holdfast-dev/holdfast/engine/report"
+
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -123,12 +125,19 @@ func (o *objects) hosts(send sender, unreachable UnreachableHosts) {
 	}
 }
 
-func (o *objects) incidents(send sender) {
-	open := map[v1alpha1.IncidentStep]int{}
+func (o *objects) incidents(send sender, now time.Time) {
+	open, vacated := map[v1alpha1.IncidentStep]int{}, 0
 	for i := range o.hostIncidents.Items {
 		h := &o.hostIncidents.Items[i]
+		blocked := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
+		if blocked != nil && blocked.Status == metav1.ConditionTrue && (h.InForce() || report.ClosedUnrecovered(&h.Status)) {
+			send(incidentBlocked, 1, h.Name, h.Spec.NodeName, blocked.Reason)
+		}
 		if !h.InForce() {
 			continue
+		}
+		if journal.Vacated(&h.Status, now) {
+			vacated++
 		}
 		step := h.Status.Step
 		if step == "" { // no status yet
@@ -138,14 +147,11 @@ func (o *objects) incidents(send sender) {
 		if h.Status.Verdict != "" {
 			send(hostVerdict, 1, h.Spec.NodeName, h.Status.Verdict, h.Name)
 		}
-		blocked := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
-		if blocked != nil && blocked.Status == metav1.ConditionTrue {
-			send(incidentBlocked, 1, h.Name, h.Spec.NodeName, blocked.Reason)
-		}
 		if meta.IsStatusConditionTrue(h.Status.Conditions, v1alpha1.ConditionProofRefuted) {
 			send(proofRefuted, 1, h.Name, h.Spec.NodeName)
 		}
 	}
+	send(vacatedNodes, float64(vacated))
 	for _, step := range openSteps {
 		send(openIncidents, float64(open[step]), string(step))
 	}

@@ -4,6 +4,7 @@
 package reconcilers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -33,7 +34,7 @@ func (s sensors) App(uid string) (evidence.App, bool) {
 	}
 	for i, x := range s.Successors {
 		if successorPath(i, x) == uid {
-			return evidence.App{Serving: x.Serving}, true
+			return evidence.App{Serving: cmp.Or(x.Serving, when(s.NeverReady, evidence.ServingYes))}, true
 		}
 	}
 	return evidence.App{}, false
