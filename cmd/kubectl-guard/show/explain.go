@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -29,6 +30,8 @@ type Explanation struct {
 type Incident struct {
 	IncidentSummary `json:",inline"`
 	Step            string `json:"step"`
+	// Summary says what has failed, and for how long the apps were down.
+	Summary string `json:"summary,omitempty"`
 	// Means takes the place of the usual meaning of the verdict. Proof is what shows that the host cannot write.
 	Means string `json:"-"`
 	Proof string `json:"proof,omitempty"`
@@ -55,6 +58,8 @@ type AppState struct {
 	// IfDark is the same for a host that dies together with its BMC or hypervisor.
 	IfDark   string                    `json:"ifDark,omitempty"`
 	Evidence []v1alpha1.EvidenceRecord `json:"evidence"`
+	// Past are its last incidents, the newest first. It is nil if the caller may not read them.
+	Past []Past `json:"past"`
 }
 
 // HostState is what is known of a host.
@@ -118,7 +123,7 @@ func explainSummary(s *cluster.State, summary IncidentSummary) Incident {
 
 func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
 	out := Incident{IncidentSummary: *summarize(s, h), Step: string(h.Status.Step), Doing: h.Status.Doing, Help: Advice(h), Steps: stepsOf(h), Evidence: h.Status.Evidence, Settings: h.Status.Settings,
-		InEnforce: h.Status.InEnforce}
+		InEnforce: h.Status.InEnforce, Summary: Summary(s.Now, h)}
 	if p := h.Status.Proof; p != nil {
 		out.Proof = describeProof(p)
 		if out.Verdict == "Lost" {
@@ -141,6 +146,9 @@ func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
 
 func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
 	out := &AppState{App: describeApp(s, app), Problems: []Problem{}, Findings: app.Status.Findings, Evidence: app.Status.Evidence}
+	if s.MayRead("HostIncidents") {
+		out.Past = pastOf(s, app)
+	}
 	if f := app.Status.IfHostDies; f != nil {
 		out.Forecast = f.Host + ": " + describeForecast(s, app, f)
 	}
@@ -187,7 +195,7 @@ func (i Incident) print(p *Page, s *cluster.State) {
 	p.Title(head)
 	rows := [][2]string{{"held", strings.Join(i.Held, ", ")}, {"why", i.Why}, {"rule", i.Rule}, {"proof", i.Proof}, {"doing", i.Doing}, {"next", i.Next}, {"step", i.Step}, {"incident", i.Incident}}
 	if over {
-		rows = [][2]string{{"ended", i.Why}, {"rule", i.Rule}, {"next", i.Next}, {"incident", i.Incident}, {"history", "kubectl guard timeline " + i.Incident}}
+		rows = [][2]string{{"what", i.Summary}, {"ended", i.Why}, {"rule", i.Rule}, {"next", i.Next}, {"incident", i.Incident}, {"history", "kubectl guard timeline " + i.Incident}}
 	}
 	if i.Since != nil {
 		rows = slices.Insert(rows, 1, [2]string{"since", s.Age(*i.Since) + " ago"})
@@ -266,6 +274,15 @@ func (a AppState) print(p *Page, s *cluster.State, alone bool) {
 	}
 	if alone { // otherwise the incident has it
 		printEvidence(p, s, a.Evidence)
+	}
+	if a.Past == nil || len(a.Past) > 0 {
+		p.Title("Last incidents")
+	}
+	if a.Past == nil {
+		p.Line("  You may not read incidents. Ask an administrator for the ClusterRole holdfast-view in the whole cluster.")
+	}
+	for _, past := range a.Past {
+		p.Line("  - %s UTC, %s: %s", past.Began.UTC().Format(time.DateTime), past.Incident, past.Summary)
 	}
 }
 

@@ -20,13 +20,18 @@ import (
 
 // Timeline is what `kubectl guard timeline` shows of an incident.
 type Timeline struct {
-	Incident string      `json:"incident"`
-	Host     string      `json:"host"`
-	Step     string      `json:"step"`
-	Began    metav1.Time `json:"began"`
-	Pods     []string    `json:"pods"`
-	Phases   []Phase     `json:"phases"`
-	Events   []Event     `json:"events"`
+	Incident string `json:"incident"`
+	// Summary is one sentence for a post-mortem.
+	Summary string                   `json:"summary"`
+	Cause   v1alpha1.IncidentCause   `json:"cause,omitempty"`
+	Outcome v1alpha1.IncidentOutcome `json:"outcome,omitempty"`
+	Outages []v1alpha1.Outage        `json:"outages,omitempty"`
+	Host    string                   `json:"host"`
+	Step    string                   `json:"step"`
+	Began   metav1.Time              `json:"began"`
+	Pods    []string                 `json:"pods"`
+	Phases  []Phase                  `json:"phases"`
+	Events  []Event                  `json:"events"`
 	// StaleFor is the age of all this if the incident is open and no manager updates it.
 	StaleFor string `json:"old,omitempty"`
 }
@@ -52,6 +57,7 @@ type Event struct {
 // NewTimeline describes an incident.
 func NewTimeline(s *cluster.State, h *v1alpha1.HostIncident) Timeline {
 	out := Timeline{Incident: h.Name, Host: h.Spec.NodeName, Step: string(h.Status.Step), Began: h.CreationTimestamp, Pods: []string{}, Phases: phases(s.Now, h.Status.Phases, wordingOf(s, h)), Events: events(&h.Status), StaleFor: s.OldIncident(h)}
+	out.Summary, out.Cause, out.Outcome, out.Outages = Summary(s.Now, h), h.Status.Cause, h.Status.Outcome, h.Status.Outages
 	if len(out.Phases) > 0 {
 		out.Began = out.Phases[0].StartedAt
 	}
@@ -108,8 +114,11 @@ func inWords(d time.Duration) string {
 	}
 }
 
-// Recovered says after what time replacements served. It is empty if they do not yet, or were not needed.
+// Recovered says how long after its opening an incident without outages was resolved. It is empty for any other.
 func (t Timeline) Recovered() string {
+	if len(t.Outages) > 0 {
+		return ""
+	}
 	var took time.Duration
 	for _, p := range t.Phases {
 		if p.Name == string(v1alpha1.StepResolved) {
@@ -182,8 +191,9 @@ func (t Timeline) Print(p *Page) {
 	if t.StaleFor != "" {
 		p.Warn("no manager has updated this incident for " + t.StaleFor)
 	}
+	p.Title(t.Summary)
 	p.Title(t.Head())
-	p.pairs([][2]string{{"step", t.Step}, {"pods", strings.Join(t.Pods, ", ")}, {"recovered", t.Recovered()}})
+	p.pairs([][2]string{{"step", t.Step}, {"outcome", string(t.Outcome)}, {"pods", strings.Join(t.Pods, ", ")}, {"recovered", t.Recovered()}})
 	p.Title("Phases")
 	var rows [][]string
 	for _, phase := range t.Phases {
