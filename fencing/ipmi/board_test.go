@@ -9,6 +9,8 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -197,6 +199,20 @@ func TestBoardWithoutSystemGUIDIsReadWithoutIdentity(t *testing.T) {
 func TestBusyBoardIsNotTakenForOneWithoutIdentity(t *testing.T) {
 	if r, err := New().Observe(within(t), (&board{privilege: ofRAKP1, busy: true}).serve(t)); err == nil {
 		t.Errorf("got %+v, want an error", r)
+	}
+}
+
+func TestInvalidRoleBeforeTheUserIsNamedBlamesTheCipherSuite(t *testing.T) {
+	refuses := func(_ []byte, honest func() []byte) []byte {
+		answer := honest()
+		if len(answer) > 17 && answer[5] == payloadOpenResponse {
+			answer[17] = 0x09
+		}
+		return answer
+	}
+	_, err := New().Observe(within(t), (&board{privilege: ofRAKP1, tamper: refuses}).serve(t))
+	if errors.Is(err, fencing.ErrDenied) || !strings.Contains(fmt.Sprint(err), OptionCipherSuite) {
+		t.Errorf("the error is %v, want one about option %s", err, OptionCipherSuite)
 	}
 }
 
