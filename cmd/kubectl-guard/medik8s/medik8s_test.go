@@ -139,3 +139,17 @@ func TestSecretData(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsInSecretsAreNotLostInSilence(t *testing.T) {
+	for key, field := range map[string]string{"--ip": "address", "--ipport": "port", "--action": "afterRelease"} {
+		_, err := Secret{Own: "bmc"}.Data(func(string) (map[string][]byte, error) { return map[string][]byte{key: []byte("off")}, nil })
+		if err == nil || !strings.Contains(err.Error(), "set "+field) {
+			t.Errorf("%s: the error is %v, want one that names %s", key, err, field)
+		}
+	}
+	template := &Template{}
+	template.Spec.Template.Spec = Remediation{Agent: "fence_redfish", NodeSecretNames: map[string]string{"node-1": "bmc"}}
+	if imported, err := Convert(template); err != nil || !strings.Contains(strings.Join(imported.Missing, ""), "--ip") {
+		t.Errorf("a template without an address gives %+v, %v", imported, err)
+	}
+}

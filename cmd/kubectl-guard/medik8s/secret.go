@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/agents"
 )
 
@@ -36,7 +37,10 @@ func (s Secret) Data(read func(name string) (map[string][]byte, error)) (map[str
 		}
 		for _, key := range slices.Sorted(maps.Keys(found)) {
 			name, value := parameterName(key), found[key]
-			switch {
+			switch field := profileField(name, value); {
+			case field != "":
+				return nil, fmt.Errorf("key %s of Secret %s would be lost, because it belongs in the FencingProfile: set %s there, and create Secret %s yourself, with the keys username and password",
+					key, from, field, s.Name)
 			case agents.ReasonAgainst(name) != "":
 			case agents.IsFile(name):
 				return nil, fmt.Errorf("key %s of Secret %s names a file of another container: create Secret %s yourself, with the file's content under the key %s",
@@ -50,4 +54,18 @@ func (s Secret) Data(read func(name string) (map[string][]byte, error)) (map[str
 		}
 	}
 	return data, nil
+}
+
+// profileField names the field of a FencingProfile that takes the place of a parameter. It is empty for any other parameter.
+func profileField(parameter string, value []byte) string {
+	switch {
+	case parameter == "ip":
+		return "address"
+	case parameter == "ipport":
+		return "port"
+	case parameter == "action" && fencing.SecretText(value) == agents.ActionOff:
+		return "afterRelease: StayOff"
+	default:
+		return ""
+	}
 }
