@@ -154,11 +154,17 @@ const (
 
 	// As a finding: A volume exists on one node only, and the app has no replica on another node. This is also reported
 	// for a `hostPath` volume that is not tied to a node, because the pod would start elsewhere without its data,
-	// and for a Longhorn volume that was created with one replica. Holdfast does not see replicas that were added later.
+	// and for a Longhorn or Mayastor volume that was created with one replica. Holdfast does not see replicas that were added later.
 	//
 	// Remedy: Run a replica on another node, or use storage that other nodes can reach. Copy the data of a `hostPath`
 	// volume to a `local` volume, which names its node.
 	ReasonVolumeOnOneHost = "VolumeOnOneHost"
+
+	// As a finding: A pod mounts a serial device, such as a USB stick, by its path. Holdfast takes the pod for one that can run on
+	// no other node. If it is replaced nevertheless, the scheduler may choose a node without the device.
+	//
+	// Remedy: Label the nodes that have the device, and select them with a `nodeSelector` in the pod template.
+	ReasonDeviceOnOneHost = "DeviceOnOneHost"
 
 	// As a finding: The PersistentVolume of a claim is marked for deletion. If its CSI driver attaches volumes, no node
 	// can attach it again, so the application stays down after its next drain or failover.

@@ -137,7 +137,15 @@ func TestStorageFindings(t *testing.T) {
 		"an attachment that a driver has made":  {attachedWith("external-attacher/truenas-iscsi"), "", ""},
 		"an attachment that no driver has made": {attachedWith(), v1alpha1.ReasonVolumeNotAttached, "driver truenas-iscsi enforces nothing"},
 
-		"Longhorn with one replica":  {withReplicas("1"), v1alpha1.ReasonVolumeOnOneHost, "one replica"},
+		"Longhorn with one replica": {withReplicas("1"), v1alpha1.ReasonVolumeOnOneHost, "one replica"},
+		"Mayastor with one replica": {func(s *apptest.Cluster) {
+			s.UseDriver("io.openebs.csi-mayastor")
+			s.Volume.Spec.CSI.VolumeAttributes = map[string]string{"repl": "1"}
+		}, v1alpha1.ReasonVolumeOnOneHost, "Mayastor"},
+		"a stick": {func(s *apptest.Cluster) {
+			stick := corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/dev/serial/by-id/usb-zigbee"}}
+			s.Pod.Spec.Volumes = append(s.Pod.Spec.Volumes, corev1.Volume{Name: "stick", VolumeSource: stick})
+		}, v1alpha1.ReasonDeviceOnOneHost, "nodeSelector"},
 		"Longhorn with two replicas": {withReplicas("2"), "", ""},
 
 		"Longhorn as it is installed":        {onLonghorn(tolerate(unreachable, limit), tolerate(notReady, limit)), "", ""},

@@ -61,7 +61,7 @@ func TestDetachingInStatus(t *testing.T) {
 		}, notCovered, "several nodes"},
 		"a neighbour": {func(s *apptest.Cluster, _ *attachment) {
 			s.AddNeighbour("team", v1alpha1.ModeEnforce)
-		}, v1alpha1.ReasonNeighbour, "(an app of another namespace) does not accept"},
+		}, v1alpha1.ReasonNeighbour, "does not cover. The cause is an app of another namespace"},
 		"a neighbour's volume": {func(s *apptest.Cluster, _ *attachment) {
 			s.AddNeighbour("team", v1alpha1.ModeEnforce)
 			s.Others[0].Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofDetached

@@ -65,7 +65,7 @@ type Pod struct {
 func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1alpha1.HostIncident) map[types.UID]Pod {
 	out := map[types.UID]Pod{}
 	cluster := r.Cluster.view(ctx, r)
-	others := inventory.OtherHosts{Cache: r.Cache, Live: r.Live, Nodes: cluster.nodes, Rooms: cluster.rooms,
+	others := inventory.OtherHosts{Cache: r.Cache, Live: r.Live, Nodes: cluster.nodes, Rooms: cluster.rooms, CountsVolumes: true,
 		HasIncident: journal.Incidents(incidents).KeepsPodsAway}
 	byHost, byUID := map[string][]forecast.Pod{}, map[string]*corev1.Pod{}
 	for i := range s.Guarded.Pods {
@@ -101,6 +101,9 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1
 				Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
 			if f.Outcome == forecast.Moves && r.needsAttacher(ctx, p.Volumes) {
 				f.Message += "; that leaves out the wait for another CSI attacher, if this node runs the active one"
+			}
+			if f.Outcome == forecast.Moves && len(byUID[p.Name].Spec.ResourceClaims) > 0 {
+				f.Message += "; whether another node has the device of its ResourceClaim was not checked"
 			}
 			if host.OnlyDetaches() {
 				f.Detaching = ptr.To(host.WhyNotDetach(p))

@@ -42,6 +42,9 @@ func TestForecastInStatus(t *testing.T) {
 		"a local volume": {func(s *apptest.Cluster) {
 			s.RestrictVolume("rack", corev1.NodeSelectorOpIn, "a")
 		}, inPlace, "NoOtherHost", "node-2 cannot use its volume"},
+		"a ResourceClaim": {func(s *apptest.Cluster) {
+			s.Pod.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "gpu"}}
+		}, moves, "Fenced", "device of its ResourceClaim was not checked"},
 		"no profile": {func(s *apptest.Cluster) { s.Profile = nil }, held, "NoFencingMethod", "no FencingProfile"},
 		"an unready device": {func(s *apptest.Cluster) {
 			s.Profile.Status.Readiness[0].Ready, s.Profile.Status.Readiness[0].Reason = "False", "DeviceDenied"
@@ -54,10 +57,10 @@ func TestForecastInStatus(t *testing.T) {
 		"its own mode": {func(s *apptest.Cluster) { s.App.Spec.Mode = v1alpha1.ModeShadow }, held, "ModeShadow", ""},
 		"a neighbour": {func(s *apptest.Cluster) {
 			s.AddNeighbour("shop", v1alpha1.ModeShadow)
-		}, held, v1alpha1.ReasonNeighbour, "(shop/trial) has mode Shadow; if it loses power, the pod serves on another node"},
+		}, held, v1alpha1.ReasonNeighbour, "has mode Shadow; if it loses power, the pod serves on another node within 1m59s. The cause is shop/trial"},
 		"another team": {func(s *apptest.Cluster) {
 			s.AddNeighbour("team", v1alpha1.ModePaused)
-		}, held, v1alpha1.ReasonNeighbour, "(an app of another namespace"},
+		}, held, v1alpha1.ReasonNeighbour, "The cause is an app of another namespace"},
 		"one that observes": {func(s *apptest.Cluster) { s.AddNeighbour("team", v1alpha1.ModeObserve) }, moves, "Fenced", ""},
 		"one without a veto": {func(s *apptest.Cluster) {
 			s.AddNeighbour("team", v1alpha1.ModeShadow)

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"testing"
 
+	storagev1 "k8s.io/api/storage/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -49,6 +52,7 @@ func TestWhyNoOtherHost(t *testing.T) {
 		volume         *corev1.PersistentVolume
 		set            *appsv1.StatefulSet
 		incident       bool
+		more           []client.Object
 	}
 	onlyA := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{
 		{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{"a"}}}}}}
@@ -58,6 +62,15 @@ func TestWhyNoOtherHost(t *testing.T) {
 	names := func(c *cluster, host string) { c.set.Spec.Template.Spec.NodeName = host }
 	wants := func(c *cluster, device corev1.ResourceName) {
 		c.pod.Spec.Containers[0].Resources.Requests[device] = resource.MustParse("2")
+	}
+	mounts := func(c *cluster, path string) {
+		c.pod.Spec.Volumes = append(c.pod.Spec.Volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path}}})
+	}
+	hasOneOf := func(c *cluster, slots int32) {
+		c.volume.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "disks"}
+		c.more = []client.Object{&storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "other"}, Spec: storagev1.VolumeAttachmentSpec{Attacher: "disks", NodeName: "b"}},
+			&storagev1.CSINode{ObjectMeta: metav1.ObjectMeta{Name: "b"},
+				Spec: storagev1.CSINodeSpec{Drivers: []storagev1.CSINodeDriver{{Name: "disks", Allocatable: &storagev1.VolumeNodeResources{Count: &slots}}}}}}
 	}
 	gpuByClass := func(c *cluster) {
 		wants(c, "example.org/gpu")
@@ -98,6 +111,14 @@ func TestWhyNoOtherHost(t *testing.T) {
 			gpuByClass(c)
 			c.b.Status.Allocatable["example.org/gpu"] = resource.MustParse("1")
 		}, "b has too little example.org/gpu"},
+		"a stick":                {func(c *cluster) { mounts(c, "/dev/ttyACM0") }, "it mounts the device /dev/ttyACM0 of this one"},
+		"a device of every node": {func(c *cluster) { mounts(c, "/dev/fuse") }, ""},
+		"a stick, and a label for it": {func(c *cluster) {
+			mounts(c, "/dev/ttyACM0")
+			c.b, c.pod.Spec.NodeSelector = readyNode("b", "zigbee"), map[string]string{"zigbee": ""}
+		}, ""},
+		"room for a volume":    {func(c *cluster) { hasOneOf(c, 2) }, ""},
+		"no room for a volume": {func(c *cluster) { hasOneOf(c, 1) }, "b is at its limit of 1 for volumes of driver disks"},
 		"a replica that it shuns": {func(c *cluster) {
 			c.pod.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{
 				{TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: c.pod.Labels}}}}}
@@ -115,8 +136,8 @@ func TestWhyNoOtherHost(t *testing.T) {
 			if err := errors.Join(scheme.AddToScheme(kinds), v1alpha1.AddToScheme(kinds)); err != nil {
 				t.Fatal(err)
 			}
-			api := inventorytest.WithIndexes(fake.NewClientBuilder().WithScheme(kinds)).WithObjects(readyNode("a"), c.b, c.pod, c.neighbour, c.volume, c.set, claim).Build()
-			got, err := inventory.OtherHosts{Cache: api, Live: api, HasIncident: func(string) bool { return c.incident }}.WhyNone(t.Context(), c.pod, nil)
+			api := inventorytest.WithIndexes(fake.NewClientBuilder().WithScheme(kinds)).WithObjects(readyNode("a"), c.b, c.pod, c.neighbour, c.volume, c.set, claim).WithObjects(c.more...).Build()
+			got, err := inventory.OtherHosts{Cache: api, Live: api, CountsVolumes: true, HasIncident: func(string) bool { return c.incident }}.WhyNone(t.Context(), c.pod, nil)
 			if got != test.want || err != nil {
 				t.Errorf("%q, %v; want %q", got, err, test.want)
 			}
