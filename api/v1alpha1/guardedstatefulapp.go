@@ -601,6 +601,8 @@ type Member struct {
 	Host string `json:"host,omitempty"`
 	// Healthy is True if the pod passes its probes, False if it fails them, and Unknown while they have no result.
 	Healthy string `json:"healthy"`
+	// Warning quotes the pod's newest Event of that type, while the pod is late after a failover.
+	Warning string `json:"warning,omitempty"`
 	// Answer is the worst of the probes' latest answers, with the server's own code, such as "Recovering 57P03".
 	// Silence shows only once the pod fails its probes.
 	Answer string `json:"answer,omitempty"`

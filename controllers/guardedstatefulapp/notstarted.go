@@ -7,11 +7,15 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
@@ -43,6 +47,28 @@ func (r *Reconciler) recentFailedCreates(ctx context.Context, namespace string) 
 	})
 }
 
+// lateAfter is how long a successor may take before its Events are read.
+const lateAfter = 20 * time.Second
+
+// lateWarnings returns the newest Warning of each successor that is not Ready. They stand in a field of their own and in no
+// sentence, so that they reach neither the incident nor a support bundle.
+func (r *Reconciler) lateWarnings(ctx context.Context, s *state) map[types.UID]string {
+	if !s.awaitsRecovery() {
+		return nil
+	}
+	warnings := map[types.UID]string{}
+	for i := range s.Guarded.Pods {
+		p := &s.Guarded.Pods[i]
+		if p.Spec.NodeName == "" || placement.TerminalPhase(p) || inventory.PodConditionTrue(p, corev1.PodReady) {
+			continue
+		}
+		if warnings[p.UID] = ""; r.Clock.Now().Sub(p.CreationTimestamp.Time) >= lateAfter {
+			warnings[p.UID] = r.warnings.Get(string(p.UID), r.Clock.Instant(), inventory.WarningMaxAge, func() string { return inventory.NewestWarning(ctx, r.Live, p) })
+		}
+	}
+	return warnings
+}
+
 // anyAnswer leaves the probes to the condition's own words.
 func anyAnswer(*corev1.Pod) evidence.Serving { return evidence.ServingYes }
 
@@ -59,10 +85,11 @@ func (s *state) awaitsRecovery() bool {
 	return false
 }
 
-// noteUsuallyServing counts the members that serve, while all run and no incident concerns one. An incident finds the last count.
-func (s *state) noteUsuallyServing() {
-	members, serving := s.App.Status.Members, int32(0)
-	if len(members) < s.wantedPods() || s.awaitsRecovery() {
+// noteUsuallyServing counts the members that serve, while no incident concerns one, and each either runs or has long waited for its
+// start. An incident finds the last count.
+func (s *state) noteUsuallyServing(now time.Time) {
+	members, serving, complete := s.App.Status.Members, int32(0), len(s.App.Status.Members) >= s.wantedPods()
+	if s.awaitsRecovery() {
 		return
 	}
 	for i := range s.Guarded.Pods {
@@ -70,11 +97,15 @@ func (s *state) noteUsuallyServing() {
 		at := slices.IndexFunc(members, func(m v1alpha1.Member) bool { return m.PodUID == string(p.UID) })
 		switch {
 		case at < 0:
+		case p.Status.Phase == corev1.PodPending && now.Sub(p.CreationTimestamp.Time) > evidence.RecoveryWithin:
+			complete = true // a StatefulSet may create no further pods
 		case p.Status.Phase != corev1.PodRunning || p.DeletionTimestamp != nil || members[at].Held != "" || s.Incidents[p.Spec.NodeName] != nil:
 			return
 		case inventory.PodConditionTrue(p, corev1.PodReady) && members[at].Healthy != evidence.ServingNo.String():
 			serving++
 		}
 	}
-	s.App.Status.UsuallyServing = serving
+	if complete {
+		s.App.Status.UsuallyServing = serving
+	}
 }

@@ -47,7 +47,7 @@ func (r *Reconciler) record(ctx context.Context, s *state, acted error) error {
 	s.updateJournal(r.Clock.Now())
 	r.setRoundProgress(s)
 	maps.DeleteFunc(s.Incidents, s.hasRecovered)
-	s.noteUsuallyServing()
+	s.noteUsuallyServing(r.Clock.Now())
 	r.setVerdict(s)
 	r.setConditions(ctx, s, acted)
 	fitStatus(st)
@@ -87,7 +87,7 @@ func (r *Reconciler) setMembers(s *state) {
 			continue // it may wait for ever, and tells nothing about the application
 		}
 		m := v1alpha1.Member{Pod: p.Name, PodUID: string(p.UID), Host: p.Spec.NodeName, Healthy: "Unknown", Held: p.Labels[v1alpha1.LabelHold],
-			Claims: inventory.ClaimsOf(p), Verdict: verdict.Healthy.String(), DerivedProbe: s.Facts[p.UID].Derived}
+			Claims: inventory.ClaimsOf(p), Verdict: verdict.Healthy.String(), DerivedProbe: s.Facts[p.UID].Derived, Warning: s.warnings[p.UID]}
 		if a, ok := s.Health[string(p.UID)]; ok {
 			if s.OnlyKernelAnswers(p) {
 				a.Serving, a.Answer = evidence.ServingNo, wire.ServerAnswer{State: wire.ServerSilent}
@@ -288,7 +288,7 @@ func (s *state) requeueAfter() time.Duration {
 	if !meta.IsStatusConditionTrue(s.App.Status.Conditions, v1alpha1.ConditionObservable) {
 		return unclearEvery
 	}
-	if s.Guarded.LacksPods() {
+	if s.Guarded.LacksPods() || len(s.warnings) > 0 {
 		return unclearEvery // the Event that says why is not watched
 	}
 	return reconcileEvery

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -26,14 +28,14 @@ func TestAppThatServesAgainDoesNotShowTheLostNode(t *testing.T) {
 	}{
 		"the only pod serves": {func(*apptest.Cluster, *incident) {}, false},
 		"a pod is missing that was not on the node": {func(s *apptest.Cluster, _ *incident) {
-			s.StatefulSet().Spec.Replicas = new(int32(2))
+			s.StatefulSet().Spec.Replicas, s.App.Status.UsuallyServing = new(int32(2)), 1
 		}, false},
 		"a second lost pod has no successor": {func(s *apptest.Cluster, h *incident) {
 			s.StatefulSet().Spec.Replicas = new(int32(2))
 			h.Pods = append(h.Pods, v1alpha1.IncidentPod{Namespace: "shop", App: "app", Name: "db-1", UID: "old-1"})
 		}, true},
 		"another app's pod has no successor": {func(s *apptest.Cluster, h *incident) {
-			s.StatefulSet().Spec.Replicas = new(int32(2))
+			s.StatefulSet().Spec.Replicas, s.App.Status.UsuallyServing = new(int32(2)), 1
 			h.Pods = append(h.Pods, v1alpha1.IncidentPod{Namespace: "bank", App: "app", Name: "db-1", UID: "other"})
 		}, false},
 		"a pod is still on the node": {func(s *apptest.Cluster, _ *incident) {
@@ -50,6 +52,7 @@ func TestAppThatServesAgainDoesNotShowTheLostNode(t *testing.T) {
 				s := apptest.NewCluster()
 				s.App.Spec.Health.Probes = []v1alpha1.Probe{apptest.TCPProbe}
 				s.StartPod()
+				s.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 				h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "lost"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "node-2"},
 					Status: incident{Step: v1alpha1.StepRecovering, Verdict: "Lost", Proof: &v1alpha1.Proof{}, ProofSummary: "PowerOff by bmc",
 						Pods: []v1alpha1.IncidentPod{{Namespace: "shop", App: "app", Name: "db-0", UID: "old-0"}}}}
@@ -81,6 +84,23 @@ func TestAppThatServesAgainDoesNotShowTheLostNode(t *testing.T) {
 					expect("Healthy node-1")
 				}
 			})
+		})
+	}
+}
+
+// A member that has not started for long is none that a failover would have to bring back.
+func TestUsuallyServingLeavesOutAMemberThatNeverStarts(t *testing.T) {
+	for waited, want := range map[time.Duration]int32{time.Minute: 2, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			s := apptest.NewCluster()
+			s.StartPod()
+			s.RunReplicas("node-1", "node-2")
+			s.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+			s.MorePods[0].Status, s.MorePods[0].CreationTimestamp = corev1.PodStatus{Phase: corev1.PodPending}, metav1.NewTime(apptest.Now.Add(-waited))
+			s.App.Status.UsuallyServing = 2
+			if got := s.Reconcile(t).App.Status.UsuallyServing; got != want {
+				t.Errorf("after %s, %d members usually serve, want %d", waited, got, want)
+			}
 		})
 	}
 }

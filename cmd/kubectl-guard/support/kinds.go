@@ -107,7 +107,7 @@ func (k kind) trim(o *unstructured.Unstructured) map[string]any {
 
 // blanked are fields whose texts people write freely, or that may have a secret in them.
 var blanked = map[string]bool{"send": true, "expect": true, "path": true, "options": true, "nodeSelector": true,
-	"httpHeaders": true, "image": true, "imageID": true, v1alpha1.AnnotationOverride: true}
+	"httpHeaders": true, "image": true, "imageID": true, "warning": true, v1alpha1.AnnotationOverride: true}
 
 // blank replaces the texts in the fields that are blanked.
 func blank(v any) any {
