@@ -34,6 +34,8 @@ const (
 	CauseMachineGone IncidentCause = "MachineGone"
 	// CauseShutdown means that the node announced its shutdown or reboot.
 	CauseShutdown IncidentCause = "Shutdown"
+	// CauseKubeletCrashes means that the kubelet probably crashed at each start.
+	CauseKubeletCrashes IncidentCause = "KubeletCrashes"
 	// CauseSleep means that the node was suspended, or hibernated.
 	CauseSleep IncidentCause = "Sleep"
 )

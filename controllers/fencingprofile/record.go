@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
@@ -128,7 +127,7 @@ func (r *Reconciler) setObservable(s *state, set func(kind string, yes bool, rea
 		message = fmt.Sprintf("port 10250 of %d of %d nodes answers the manager; the others do not report to the API server either, or were not asked yet", known, len(names))
 	}
 	if len(unreachable) > 0 {
-		message = observation.UnreachableMessage(unreachable, known)
+		message = r.Prober.UnreachableMessage(unreachable, known)
 	}
 	if before := meta.FindStatusCondition(s.profile.Status.Conditions, v1alpha1.ConditionObservable); len(unreachable) > 0 && (before == nil || before.Status == metav1.ConditionTrue) {
 		warning = message

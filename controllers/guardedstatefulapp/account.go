@@ -60,6 +60,9 @@ func (r *Reconciler) describeOutage(ctx context.Context, s *state, h *v1alpha1.H
 		return "two pods may write to one volume: " + node + advice.LivesAfterProof, true
 	}
 	cause := advice.StateOf(node, h.Status.Verdict)
+	if h.Status.Proof == nil && r.Prober.CrashingKubelet(node) != "" {
+		cause = node + advice.KubeletCrashes
+	}
 	for _, e := range h.Status.Evidence {
 		if e.Source == report.SourceMaintenance {
 			cause += ", and is in maintenance " + e.Reading
@@ -77,6 +80,9 @@ func (r *Reconciler) describeOutage(ctx context.Context, s *state, h *v1alpha1.H
 		return down + attached, true
 	}
 	obstacle := cmp.Or(s.notStarted, s.Guarded.SuccessorObstacle(ctx, r.Client, released, nil), "its replacement does not serve yet")
+	if slices.ContainsFunc(s.App.Status.Members, func(m v1alpha1.Member) bool { return m.Warning != "" }) {
+		obstacle += ". Its newest Warning is in status.members"
+	}
 	return down + cause + ", and " + obstacle, h.Status.Step != v1alpha1.StepReleasing
 }
 

@@ -205,6 +205,9 @@ func (r *Reconciler) setHealthy(s *state, set setter) {
 	switch {
 	case no > 0:
 		message := s.App.Status.Healthy + " pods pass their probes"
+		if crashes := r.Prober.CrashingKubelet(s.hosts()...); crashes != "" {
+			message = crashes + "; " + message
+		}
 		if words := s.probeFailures(false, func(h observation.Health) []observation.ProbeFailure { return h.Failing }); words != "" {
 			message += ": " + words
 		}

@@ -42,7 +42,7 @@ func (r *Reconciler) setObservable(ctx context.Context, s *state, set setter) {
 		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonNodeAddressShared,
 			shared+", so the other node may answer in its place, and its loss may go unnoticed: give each Node an InternalIP of its own, as with the kubelet's --node-ip")
 	case len(unreachable) > 0 && !inventory.AgentsAnswer(&s.Config):
-		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonPortsUnheard, observation.UnreachableMessage(unreachable, known))
+		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonPortsUnheard, r.Prober.UnreachableMessage(unreachable, known))
 	case hosts == 2: // also with agents: no agent runs on a third host
 		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonTooFewHosts,
 			"the cluster has two nodes: if one hangs with its power on, there is no third node to compare with, so its pods are held and it is not fenced; add a node. A node that loses its power is recovered")
@@ -147,4 +147,13 @@ func (s *state) probeFailures(ofHeld bool, of func(observation.Health) []observa
 		}
 	}
 	return strings.Join(words, "; ")
+}
+
+func (s *state) hosts() (hosts []string) {
+	for _, m := range s.App.Status.Members {
+		if m.Host != "" {
+			hosts = append(hosts, m.Host)
+		}
+	}
+	return hosts
 }

@@ -107,7 +107,7 @@ func (f *facts) keepsBeingRefused() bool {
 	next := f.todo.LastAction()
 	triesAnother := next.Kind.Irreversible() && next.Target != method
 	_, refused := f.refusalBy(method)
-	return refused && f.Attempts.Count(method, evidence.AttemptFailed) >= 2 && !f.Devices.State(method).OffOrGone() && !triesAnother
+	return refused && f.Attempts.Count(method, evidence.AttemptFailed) >= 2 && f.Devices.State(method) != evidence.PowerGone && !triesAnother
 }
 
 // waitsForWrite reports whether a failing write is what keeps the incident at its step. One to a pod that is only held does not.
@@ -282,6 +282,8 @@ func (f *facts) volumesAwaitKubelet() bool {
 func helpWithLivingHost(f *facts) block {
 	b := blocked(BlockHostNeedsRepair, f.state(), f.bringBack())
 	switch class, doubt := f.found.Class, f.seen.DoubtOfFailure(); {
+	case f.seen.KubeletMayCrash():
+		b.remedies = slices.Concat(b.remedies, f.giveUp().onlyIf(!f.anyServes()))
 	case f.volumesAwaitKubelet():
 		b.situation, b.namesRemedy = VolumesAwaitKubelet+"reboot the node", true
 		b.remedies = slices.Concat(restartKubelet, reboot, f.giveUp())

@@ -107,7 +107,15 @@ var states = map[string]string{
 	verdict.Unknown.String():     "is in doubt and may still write",
 }
 
-func (f *facts) state() string { return StateOf(f.seen.Host.Node, f.found.Class.String()) }
+// KubeletCrashes follows the name of a node with [evidence.Snapshot.KubeletMayCrash].
+const KubeletCrashes = " has a kubelet that probably crashes at its start"
+
+func (f *facts) state() string {
+	if f.seen.KubeletMayCrash() && f.found.Class != verdict.Lost {
+		return f.seen.Host.Node + KubeletCrashes
+	}
+	return StateOf(f.seen.Host.Node, f.found.Class.String())
+}
 
 // stateAnd adds a clause to the state, which is left out if the node is well.
 func (f *facts) stateAnd(clause string) string {

@@ -128,6 +128,7 @@ var (
 	justWait       = do(DoWait, "Wait, because Holdfast goes on by itself.")
 	repairDevice   = do(DoRepairDevice, "Repair the fence device or its power, or have an administrator correct its Secret or profile.")
 	restartKubelet = do(DoRestartKubelet, "Restart the node's kubelet, which leaves the containers running.")
+	repairKubelet  = do(DoRestartKubelet, "Read the kubelet's log, and remove what ends it, such as a damaged state file.")
 	repairNetwork  = do(DoRepairNetwork, "Repair the node's network, and check the kubelet's certificate.")
 	reboot         = do(DoBoot, "Reboot the node, and its pods restart there.")
 	rebootOldBoot  = do(DoBoot, "Reboot the node, because it takes pods again only in a new boot.")
@@ -163,6 +164,8 @@ func (f *facts) bringBack() remedies {
 	switch class := f.found.Class; {
 	case !f.showsLife():
 		return slices.Concat(do(DoBoot, "Unless the node is booting, switch it on or reboot it. Its pods restart there."), do(DoRepairNetwork, "If it runs, repair its network."))
+	case f.seen.KubeletMayCrash() && class != verdict.Lost:
+		return slices.Concat(repairKubelet, do(DoRepairNetwork, "If the kubelet runs, remove the firewall rule that rejects port 10250 and the probes."))
 	case class == verdict.Hung, class == verdict.Lost, class == verdict.AppDown:
 		return reboot
 	case class == verdict.Isolated:
@@ -234,11 +237,15 @@ func (f *facts) attest() remedies {
 	words := "To move the pods, cut the power of the failed machine and keep it off. Only then run this command, with your reason." +
 		reasonIf(f.seen.Sleep().Announced, " Before it gets power again, see that it boots anew and does not resume.") + f.costOfGivingUp() + twoWriters
 	for _, a := range j.Attempts {
-		if a.Accepted() && !a.Detach && f.Devices.State(a.Method) == evidence.PowerUnread && !j.Distrusts(a.Method) {
+		if a.Accepted() && !a.Detach && !f.cutsOnlyVolumes(a.Method) && f.Devices.State(a.Method) == evidence.PowerUnread && !j.Distrusts(a.Method) {
 			return doFor(DoConfirmOff, words, j.Name+"/"+a.ID)
 		}
 	}
 	return do(DoAttest, words)
+}
+
+func (f *facts) cutsOnlyVolumes(method string) bool {
+	return slices.ContainsFunc(f.seen.Power, func(device evidence.Power) bool { return device.Method == method && !device.CoversHost })
 }
 
 // leaveProfile clears the way for an attestation, which does not count while a device reads On. A device that refuses is alive, so

@@ -3,7 +3,10 @@
 
 package evidence
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // This file says what the answers at the host's own addresses mean. Package memory judges whose answers they are.
 
@@ -76,6 +79,17 @@ type Port struct {
 
 // Silent reports whether the port was probed and did not answer.
 func (p Port) Silent() bool { return p.Answer.Silent() }
+
+// KubeletMayCrash reports whether the kubelet's port has answered before and is refused now, while its Lease still moves. A kubelet
+// that crashes at its start renews the Lease each time. Only words depend on this.
+func (s *Snapshot) KubeletMayCrash() bool {
+	p, lease := s.Port, s.Lease
+	refused := p.Answer == AnswerReset || p.Answer == AnswerRejected
+	return (p.HasAnswer || p.Recorded) && refused && p.Failing && lease.RenewedAfter(p.FailingSince) && lease.Age < time.Minute
+}
+
+// CrashesAtStart follows "the kubelet" in such a case.
+const CrashesAtStart = "probably crashes at its start, because its Lease moves while its port is refused: read the kubelet's log"
 
 // rankOf is the rank of a port's answer after discountRefusal. No firewall shows a certificate.
 func (s *Snapshot) rankOf(a Answer) Rank {

@@ -21,7 +21,7 @@ import (
 // causes are ordered by how much they explain.
 var causes = []v1alpha1.IncidentCause{v1alpha1.CauseUnknown, v1alpha1.CauseKubeletDown, v1alpha1.CauseRuntimeDown, v1alpha1.CausePodCannotEnd,
 	v1alpha1.CauseHung, v1alpha1.CauseSilent, v1alpha1.CauseUnresponsive, v1alpha1.CauseIsolated, v1alpha1.CauseReboot, v1alpha1.CausePowerLoss,
-	v1alpha1.CauseMachineGone, v1alpha1.CauseShutdown, v1alpha1.CauseSleep}
+	v1alpha1.CauseMachineGone, v1alpha1.CauseShutdown, v1alpha1.CauseSleep, v1alpha1.CauseKubeletCrashes}
 
 // causeSettlesIn is for how long a better explanation replaces the first. What follows later is probably somebody's repair.
 const causeSettlesIn = 2 * time.Minute
@@ -49,6 +49,8 @@ func presentCause(d *plan.Decision) v1alpha1.IncidentCause {
 	}
 	isOn := func(p evidence.Power) bool { return p.CoversHost && !p.Detaches && p.SaysOn() }
 	switch {
+	case seen.KubeletMayCrash() && found.Class != verdict.Healthy:
+		return v1alpha1.CauseKubeletCrashes
 	case seen.Sleep().Announced:
 		return v1alpha1.CauseSleep
 	case seen.Shutdown().Announced:

@@ -25,7 +25,8 @@ const maxSteps = 10
 
 func steps(seen *evidence.Snapshot, policy verdict.Policy, remedies []advice.Remedy) (out []v1alpha1.HelpStep) {
 	for _, r := range remedies[:min(len(remedies), maxSteps)] {
-		out = append(out, v1alpha1.HelpStep{Kind: v1alpha1.HelpKind(r.Kind), Text: foreign.Cut(r.Text, foreign.MaxMessage), Command: command(seen, policy, r)})
+		out = append(out, v1alpha1.HelpStep{Kind: v1alpha1.HelpKind(r.Kind), Text: foreign.Cut(r.Text, foreign.MaxMessage), Command: command(seen, policy, r),
+			Target: foreign.Text(r.Target)})
 	}
 	return out
 }
@@ -42,25 +43,25 @@ func command(seen *evidence.Snapshot, policy verdict.Policy, r advice.Remedy) st
 	case advice.DoAttestRemoval:
 		return attestation(seen, verdict.Policy{}, field(" machineRemoved", host.SystemUUID))
 	case advice.DoApprove:
-		return "kubectl annotate --overwrite hostincident " + word(seen.Journal.Name) + " " + word(v1alpha1.AnnotationApproved+"="+host.BootID)
+		return "kubectl annotate --overwrite hostincident " + Word(seen.Journal.Name) + " " + Word(v1alpha1.AnnotationApproved+"="+host.BootID)
 	case advice.DoCreateNode:
-		return create(word("apiVersion: v1"), word("kind: Node"), word("metadata:"), field(" name", host.Node))
+		return create(Word("apiVersion: v1"), Word("kind: Node"), Word("metadata:"), field(" name", host.Node))
 	case advice.DoDeleteNode:
-		return "kubectl delete node " + word(host.Node)
+		return "kubectl delete node " + Word(host.Node)
 	case advice.DoEndMaintenance:
-		return "kubectl annotate node " + word(host.Node) + " " + v1alpha1.AnnotationMaintenance + "-"
+		return "kubectl annotate node " + Word(host.Node) + " " + v1alpha1.AnnotationMaintenance + "-"
 	case advice.DoRaiseBudget:
 		return patchConfig(`"fenceBudget":{"count":` + r.Target + `}`)
 	case advice.DoRaiseBlindness:
 		return patchConfig(`"blindness":{"staleHostsPercent":` + r.Target + `}`)
 	case advice.DoDeletePod:
 		namespace, name, _ := strings.Cut(r.Target, "/")
-		return "kubectl delete pod --force -n " + word(namespace) + " " + word(name)
+		return "kubectl delete pod --force -n " + Word(namespace) + " " + Word(name)
 	case advice.DoRepairStorage:
 		if r.Target == "" {
 			return ""
 		}
-		return "kubectl describe volumeattachment " + word(r.Target)
+		return "kubectl describe volumeattachment " + Word(r.Target)
 	default:
 		return ""
 	}
@@ -70,10 +71,10 @@ func command(seen *evidence.Snapshot, policy verdict.Policy, r advice.Remedy) st
 // the user are block scalars, so that they may have any character.
 func attestation(seen *evidence.Snapshot, policy verdict.Policy, more ...string) string {
 	incident := seen.Journal.Name
-	lines := slices.Concat([]string{word("apiVersion: " + v1alpha1.GroupVersion.String()), word("kind: HostAttestation"), word("metadata:"), field(" generateName", incident+"-"),
-		word("spec:"), field(" nodeName", seen.Host.Node), field(" bootID", seen.Host.BootID), word(" reason: |-"), `"  $REASON"`}, more)
+	lines := slices.Concat([]string{Word("apiVersion: " + v1alpha1.GroupVersion.String()), Word("kind: HostAttestation"), Word("metadata:"), field(" generateName", incident+"-"),
+		Word("spec:"), field(" nodeName", seen.Host.Node), field(" bootID", seen.Host.BootID), Word(" reason: |-"), `"  $REASON"`}, more)
 	if policy.Any(func(s verdict.Settings) bool { return s.MinimumProof > evidence.StrengthAttested }) {
-		lines = append(lines, word(" override:"), field("  incident", incident), word("  user: |-"), `"   $(kubectl auth whoami -o 'jsonpath={.status.userInfo.username}')"`)
+		lines = append(lines, Word(" override:"), field("  incident", incident), Word("  user: |-"), `"   $(kubectl auth whoami -o 'jsonpath={.status.userInfo.username}')"`)
 	}
 	return `REASON="` + ReasonPlaceholder + `"; ` + create(lines...)
 }
@@ -84,16 +85,16 @@ func create(lines ...string) string {
 }
 
 func patchConfig(setting string) string {
-	return "kubectl patch guardconfig " + v1alpha1.GuardConfigName + " --type merge -p " + word(`{"spec":{`+setting+`}}`)
+	return "kubectl patch guardconfig " + v1alpha1.GuardConfigName + " --type merge -p " + Word(`{"spec":{`+setting+`}}`)
 }
 
 // field returns a line of YAML as a word of the shell. A kubelet may report any text as its boot ID or system UUID.
 func field(key, value string) string {
 	quoted, _ := json.Marshal(value) // a string always has that form
-	return word(key + ": " + string(quoted))
+	return Word(key + ": " + string(quoted))
 }
 
-// word quotes a text for the shell, on one line.
-func word(text string) string {
+// Word quotes a text for the shell, on one line.
+func Word(text string) string {
 	return "'" + strings.NewReplacer("'", `'\''`, "\n", " ").Replace(text) + "'"
 }

@@ -503,6 +503,9 @@ func onlyLeaseMoves(in *input) (string, bool) {
 	if !in.renewedWhileFailing() || !in.isUnreachable() {
 		return "", false
 	}
+	if in.KubeletMayCrash() {
+		return "the node lives, and the kubelet " + evidence.CrashesAtStart, true
+	}
 	if len(in.failing) == 0 {
 		return "the lease was renewed after the other agents had reported the node dead, and port 10250 does not answer: the node lives and cannot be reached", true
 	}
@@ -555,6 +558,9 @@ func podCannotEnd(in *input) (string, bool) {
 	if in.leaseLate || !in.Lease.Moved || in.Node.Ready != evidence.ReadyTrue || in.Stuck.For < max(StuckAfter, in.policy.ConfirmAfter) {
 		return "", false
 	}
+	if in.KubeletMayCrash() {
+		return in.Stuck.What + ", and the kubelet " + evidence.CrashesAtStart, true
+	}
 	return in.Stuck.What + ", although the kubelet reports: a process probably waits for its storage", true
 }
 
@@ -566,6 +572,9 @@ func appFails(in *input) (string, bool) {
 	}
 	if in.portRank != evidence.RankUserspace && !in.renewedWhileFailing() {
 		return "", false
+	}
+	if in.KubeletMayCrash() {
+		return strings.Join(in.failing, ", ") + " fails its probes, and the kubelet " + evidence.CrashesAtStart, true
 	}
 	words := strings.Join(in.failing, ", ") + " fails its probes, but the node is healthy"
 	if report, ok := in.CurrentReport(); ok && report.Problems() != "" {

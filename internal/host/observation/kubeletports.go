@@ -354,8 +354,23 @@ func FormatHosts(hosts []string, of int) string {
 	return fmt.Sprintf("%d of %d nodes (%s)", len(hosts), of, names)
 }
 
+// CrashingKubelet names the first of these hosts whose kubelet probably crashes at its start, with what to do. It is empty if there
+// is none.
+func (b *Prober) CrashingKubelet(hosts ...string) string {
+	for _, host := range hosts {
+		if seen := (evidence.Snapshot{Port: b.KubeletPort(host), Lease: b.LeaseOf(host)}); seen.KubeletMayCrash() {
+			return "the kubelet of " + host + " " + evidence.CrashesAtStart
+		}
+	}
+	return ""
+}
+
 // UnreachableMessage says which kubelet ports do not answer, how to correct it, and what happens otherwise.
-func UnreachableMessage(unreachable []string, known int) string {
-	return "port 10250 of " + FormatHosts(unreachable, known) + " does not answer the manager: open it, or enable agents (spec.witness.enabled of the GuardConfig); " +
+func (b *Prober) UnreachableMessage(unreachable []string, known int) string {
+	words := "port 10250 of " + FormatHosts(unreachable, known) + " does not answer the manager: open it, or enable agents (spec.witness.enabled of the GuardConfig); " +
 		"if one of them hangs, it may be held instead of fenced, and one without a kubelet is switched off if the probes of its pods stop getting through"
+	if crashes := b.CrashingKubelet(unreachable[:min(len(unreachable), maxNamedHosts)]...); crashes != "" {
+		return crashes + ". If it runs, " + words
+	}
+	return words
 }
