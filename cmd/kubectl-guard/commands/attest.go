@@ -45,7 +45,7 @@ The command also succeeds if the attestation cannot count, for example because o
 		ValidArgsFunction: sh.complete((*cluster.State).Hosts),
 	}
 	cmd.Flags().StringVar(&a.reason, "reason", "", "how you know, in 20 to 1024 characters")
-	cmd.Flags().StringVar(&a.confirmsOff, "confirms-off", "", "an Off command after which you saw the machine off, as kubectl guard explain shows it after confirmsOff")
+	cmd.Flags().StringVar(&a.confirmsOff, "confirms-off", "", "an Off command after which you saw the machine off, as kubectl guard explain shows it")
 	cmd.Flags().BoolVar(&a.machineRemoved, "machine-removed", false, "the machine will never run again: it is scrapped, stolen, or has another mainboard")
 	cmd.Flags().StringVar(&a.returnedAs, "returned-as", "", "the Node as which the same machine has registered after a reboot; the machine then stays on")
 	cmd.Flags().BoolVar(&a.override, "override", false, "count for this incident whatever minimumProof says; needs the verb override, as in the ClusterRole holdfast-on-call")
@@ -76,7 +76,7 @@ func (a attestation) check(h *v1alpha1.HostIncident) error {
 	case a.returnedAs == h.Spec.NodeName:
 		return cluster.Problemf(cluster.CodeUsage, "--returned-as has the old name: give the new one, which kubectl guard explain %s shows", h.Name)
 	case a.confirmsOff != "" && !slices.ContainsFunc(h.Status.Attempts, func(t v1alpha1.Attempt) bool { return h.Name+"/"+t.ID == a.confirmsOff }):
-		return cluster.Problemf(cluster.CodeNotFound, "there is no Off command %q: kubectl guard explain %s shows it after confirmsOff", a.confirmsOff, h.Name)
+		return cluster.Problemf(cluster.CodeNotFound, "there is no Off command %q: kubectl guard explain %s shows it", a.confirmsOff, h.Name)
 	}
 	return nil
 }

@@ -4,7 +4,12 @@
 package show
 
 import (
+	"cmp"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/engine/advice"
+	"github.com/holdfast-dev/holdfast/engine/report"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 )
@@ -28,7 +33,38 @@ func stepsOf(h *v1alpha1.HostIncident) []v1alpha1.HelpStep {
 	if h.InForce() && len(h.Status.Steps) == 0 && h.Status.Next != "" {
 		return []v1alpha1.HelpStep{{Text: h.Status.Next}}
 	}
-	return h.Status.Steps
+	var steps []v1alpha1.HelpStep
+	for _, step := range h.Status.Steps {
+		step.Command = cmp.Or(attestCommand(h, step), step.Command)
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+// attestCommand returns the plugin's own form of an attesting step. It is empty for any other, and if an older manager has left
+// out its target.
+func attestCommand(h *v1alpha1.HostIncident, step v1alpha1.HelpStep) string {
+	var flags string
+	switch kind := advice.RemedyKind(step.Kind); {
+	case kind == advice.DoAttestRemoval:
+		flags = " --machine-removed"
+	case kind == advice.DoConfirmOff && step.Target != "":
+		flags = " --confirms-off " + report.Word(step.Target)
+	case kind == advice.DoAttestReturn && step.Target != "":
+		flags = " --returned-as " + report.Word(step.Target) + overrideFlag(h)
+	case kind == advice.DoAttest:
+		flags = overrideFlag(h)
+	default:
+		return ""
+	}
+	return "kubectl guard attest " + report.Word(h.Spec.NodeName) + flags + ` --reason "` + report.ReasonPlaceholder + `"`
+}
+
+func overrideFlag(h *v1alpha1.HostIncident) string {
+	if cluster.RefusesAttestations(h) == nil {
+		return ""
+	}
+	return " --override"
 }
 
 // Advice returns one line for each of those steps.

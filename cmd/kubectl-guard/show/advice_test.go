@@ -40,3 +40,13 @@ func TestHelpIsWhatTheManagerSays(t *testing.T) {
 		}
 	}
 }
+
+func TestAttestingStepsUseThePlugin(t *testing.T) {
+	h := &v1alpha1.HostIncident{Spec: v1alpha1.HostIncidentSpec{NodeName: "node-3"}}
+	h.Status.Settings = []v1alpha1.DecidedSetting{{Setting: "onHostLoss.minimumProof", Value: "PowerOff"}}
+	h.Status.Steps = []v1alpha1.HelpStep{{Kind: "Attest", Command: "printf"}, {Kind: "ConfirmOff", Command: "printf", Target: "node-3-1/off-1"}, {Kind: "ConfirmOff", Command: "printf"}}
+	want := []string{`kubectl guard attest 'node-3' --override --reason "HOW YOU KNOW"`, `kubectl guard attest 'node-3' --confirms-off 'node-3-1/off-1' --reason "HOW YOU KNOW"`, "printf"}
+	if got := Advice(h); !slices.Equal(got, want) || h.Status.Steps[0].Command != "printf" {
+		t.Errorf("the steps are %q", got)
+	}
+}

@@ -10,6 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/holdfast-dev/holdfast/engine/journal"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -40,8 +44,10 @@ type Incident struct {
 	Others []v1alpha1.RuleFinding `json:"otherRules"`
 	Doing  string                 `json:"doing"`
 	// Help says what a person can do, with one line for each of Steps.
-	Help     []string                  `json:"help"`
-	Steps    []v1alpha1.HelpStep       `json:"-"`
+	Help  []string            `json:"help"`
+	Steps []v1alpha1.HelpStep `json:"-"`
+	// Warnings are those of the successors that are late, if the caller may read their apps.
+	Warnings []Problem                 `json:"warnings,omitempty"`
 	Evidence []v1alpha1.EvidenceRecord `json:"evidence"`
 	Settings []v1alpha1.DecidedSetting `json:"settings"`
 	// InEnforce is what mode Enforce would have done, if the apps are only observed.
@@ -69,6 +75,8 @@ type HostState struct {
 	IfDark string `json:"ifDark,omitempty"`
 	// Past are the incidents that are over, the newest first.
 	Past []string `json:"past"`
+	// Problems say why apps with a pod there are not healthy.
+	Problems []Problem `json:"problems,omitempty"`
 	// Drill is how far the last drill of the host is.
 	Drill string `json:"drill,omitempty"`
 }
@@ -92,6 +100,11 @@ func Explain(s *cluster.State, of cluster.Subject) Explanation {
 		}
 	default:
 		out.Host = &HostState{IfDark: ifDark(s, of.Host), Host: describeHost(s, of.Host), Past: []string{}, Drill: drillOf(s, of.Host)}
+		for _, app := range s.AppsOn(of.Host) {
+			if c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionApplicationHealthy); c != nil && c.Status == metav1.ConditionFalse {
+				out.Host.Problems = append(out.Host.Problems, Problem{nameOf(app), c.Reason, c.Message})
+			}
+		}
 		for _, h := range s.IncidentsOf(of.Host) {
 			if h.Status.Step.Over() {
 				out.Host.Past = append(out.Host.Past, h.Name)
@@ -130,6 +143,11 @@ func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
 			out.Means = wordingOf(s, h).lost
 		}
 	}
+	for i := range s.Apps {
+		if _, awaited := journal.AwaitedLoss(h, nameOf(&s.Apps[i])); awaited {
+			out.Warnings = append(out.Warnings, lateWarnings(&s.Apps[i])...)
+		}
+	}
 	if len(h.Status.Findings) > 0 {
 		out.Rule, out.Others = h.Status.Findings[0].Rule, h.Status.Findings[1:]
 	}
@@ -144,8 +162,19 @@ func explainIncident(s *cluster.State, h *v1alpha1.HostIncident) Incident {
 	return out
 }
 
+func lateWarnings(app *v1alpha1.GuardedStatefulApp) []Problem {
+	warnings := []Problem{}
+	for _, m := range app.Status.Members {
+		if m.Warning != "" {
+			warnings = append(warnings, Problem{"pod " + app.Namespace + "/" + m.Pod, "Warning", m.Warning})
+		}
+	}
+	return warnings
+}
+
 func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
-	out := &AppState{App: describeApp(s, app), Problems: []Problem{}, Findings: app.Status.Findings, Evidence: app.Status.Evidence}
+	out := &AppState{App: describeApp(s, app), Findings: app.Status.Findings, Evidence: app.Status.Evidence}
+	out.Problems = lateWarnings(app)
 	if s.MayRead("HostIncidents") {
 		out.Past = pastOf(s, app)
 	}
@@ -204,6 +233,7 @@ func (i Incident) print(p *Page, s *cluster.State) {
 		rows = append(rows, [2]string{"old", "not updated for " + i.StaleFor})
 	}
 	p.pairs(rows)
+	printProblems(p, i.Warnings)
 	if len(i.Help) > 0 {
 		p.Title("What you can do")
 	}
@@ -263,9 +293,7 @@ func (a AppState) print(p *Page, s *cluster.State, alone bool) {
 	p.Title("App " + a.Name)
 	p.pairs([][2]string{{"verdict", cmp.Or(a.Verdict, "none")}, {"healthy", a.Healthy}, {"held", Plural(a.Held, "pod")}, {"mode", a.Mode}, {"if it died", a.Forecast},
 		{withItsDevice, a.IfDark}, {"old", a.StaleFor}})
-	for _, problem := range a.Problems {
-		p.Line("  - %s: %s: %s", problem.Object, problem.Reason, problem.Message)
-	}
+	printProblems(p, a.Problems)
 	for _, f := range a.Findings {
 		p.Line("  - %s: %s", f.Reason, f.Message)
 		if f.Fix != "" {
@@ -290,4 +318,11 @@ func (h HostState) print(p *Page) {
 	p.Title("Node " + h.Name)
 	p.pairs([][2]string{{"verdict", h.Verdict}, {"guarded", Plural(h.Pods, "pod")}, {"if it died", h.IfLost},
 		{withItsDevice, h.IfDark}, {"drill", h.Drill}, {"past", strings.Join(h.Past, ", ")}})
+	printProblems(p, h.Problems)
+}
+
+func printProblems(p *Page, problems []Problem) {
+	for _, problem := range problems {
+		p.Line("  - %s: %s: %s", problem.Object, problem.Reason, problem.Message)
+	}
 }

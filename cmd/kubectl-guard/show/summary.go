@@ -21,18 +21,19 @@ import (
 
 // failures begin the sentence. Their arguments are the node, "was" or "has been", and for how long its kubelet did not report.
 var failures = map[v1alpha1.IncidentCause]string{
-	v1alpha1.CauseKubeletDown:  "The kubelet of %[1]s %[2]s down for %[3]s",
-	v1alpha1.CauseIsolated:     "Node %[1]s %[2]s cut off",
-	v1alpha1.CauseRuntimeDown:  "The container runtime of %[1]s %[2]s down",
-	v1alpha1.CausePodCannotEnd: "A pod on %[1]s could not end",
-	v1alpha1.CauseHung:         "Node %[1]s hung",
-	v1alpha1.CauseSilent:       "Node %[1]s fell silent",
-	v1alpha1.CauseUnresponsive: "Node %[1]s hung or lost its network while it had power",
-	v1alpha1.CauseReboot:       "Node %[1]s rebooted without an announcement",
-	v1alpha1.CausePowerLoss:    "Node %[1]s lost its power",
-	v1alpha1.CauseMachineGone:  "The machine of %[1]s was destroyed",
-	v1alpha1.CauseShutdown:     "Node %[1]s was shut down",
-	v1alpha1.CauseSleep:        "Node %[1]s went to sleep",
+	v1alpha1.CauseKubeletDown:    "The kubelet of %[1]s %[2]s down for %[3]s",
+	v1alpha1.CauseKubeletCrashes: "The kubelet of %[1]s probably crashed at each start",
+	v1alpha1.CauseIsolated:       "Node %[1]s %[2]s cut off",
+	v1alpha1.CauseRuntimeDown:    "The container runtime of %[1]s %[2]s down",
+	v1alpha1.CausePodCannotEnd:   "A pod on %[1]s could not end",
+	v1alpha1.CauseHung:           "Node %[1]s hung",
+	v1alpha1.CauseSilent:         "Node %[1]s fell silent",
+	v1alpha1.CauseUnresponsive:   "Node %[1]s hung or lost its network while it had power",
+	v1alpha1.CauseReboot:         "Node %[1]s rebooted without an announcement",
+	v1alpha1.CausePowerLoss:      "Node %[1]s lost its power",
+	v1alpha1.CauseMachineGone:    "The machine of %[1]s was destroyed",
+	v1alpha1.CauseShutdown:       "Node %[1]s was shut down",
+	v1alpha1.CauseSleep:          "Node %[1]s went to sleep",
 }
 
 // namedOutages is how many apps the sentence names, the longest outage first.

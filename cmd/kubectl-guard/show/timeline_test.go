@@ -39,7 +39,9 @@ func TestTimelineOfStoredIncident(t *testing.T) {
 	timeline := NewTimeline(&cluster.State{Now: h.Status.LastObserved.Add(time.Hour)}, h)
 	var p Page
 	timeline.Print(&p)
-	const want = `Incident host-1-b642a246-1-s6 of node host-1, from 2026-12-20 23:22:02 (times are UTC)
+	const want = `What has failed on host-1 is not known, and for how long its apps were down is not recorded.
+
+Incident host-1-b642a246-1-s6 of node host-1, from 2026-12-20 23:22:02 (times are UTC)
   step       Closed
   pods       shop/ledger-0
   recovered  after 23.1s
