@@ -142,13 +142,19 @@ func TestLostHostGoesToOthersOnceItsPodsServeElsewhere(t *testing.T) {
 		return &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "node-1-a-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "node-1"},
 			Status: v1alpha1.HostIncidentStatus{Step: step}}
 	}
+	neverReady := func(waited time.Duration) *v1alpha1.HostIncident {
+		h := at(v1alpha1.StepRecovering)
+		h.Status.Phases = []v1alpha1.Phase{{Name: string(v1alpha1.StepRecovering), DurationMillis: -1, StartedAt: metav1.NewTime(time.Now().Add(-waited))}}
+		return h
+	}
 	stays := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "paused-0", Labels: map[string]string{v1alpha1.LabelApp: "paused"}},
 		Spec: corev1.PodSpec{NodeName: "node-1"}}
 	for name, c := range map[string]struct {
 		objects  []client.Object
 		excluded string
 	}{
-		"not serving yet":     {[]client.Object{at(v1alpha1.StepRecovering)}, "true"},
+		"not serving yet":     {[]client.Object{neverReady(time.Minute)}, "true"},
+		"never serving":       {[]client.Object{neverReady(6 * time.Minute)}, ""},
 		"serving":             {[]client.Object{at(v1alpha1.StepResolved)}, ""},
 		"another pod is left": {[]client.Object{at(v1alpha1.StepResolved), stays}, "true"},
 	} {

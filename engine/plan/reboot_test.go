@@ -22,6 +22,10 @@ import (
 func TestFenceWaitsForAnnouncedReboot(t *testing.T) {
 	spared, over := 0, 0
 	checkProperty(t, func(t *rapid.T, s situation) {
+		if oneIn(t, 20, "only the shutdown") {
+			s = fenceable()
+			s.seen.Journal.Shutdown, s.policy.AwaitReboot = evidence.Shutdown{Announced: true, Ago: span(t, "announced")}, time.Minute
+		}
 		found, p := s.decide()
 		n, j, a := s.seen.Node, s.seen.Journal, s.seen.AgentLease
 		without := s

@@ -148,7 +148,7 @@ func TestVolumesOfUnresolvedClaimHasNoDriver(t *testing.T) {
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-1"}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: corev1.PersistentVolumeSource{
 		CSI: &corev1.CSIPersistentVolumeSource{Driver: "csi.example.com", VolumeHandle: "h-1"}}}}
 	got := inventory.VolumesOf(t.Context(), newClient(t, bound, pending, pv), podWithClaims("data", "pending", "missing"))
-	want := []evidence.Volume{{Claim: "data", Driver: "csi.example.com", Handle: "h-1", Name: "pv-1", OneHost: true}, {Claim: "pending"}, {Claim: "missing"}}
+	want := []evidence.Volume{{Claim: "data", Driver: "csi.example.com", Handle: "h-1", Name: "pv-1", OneHost: true}, {Claim: "pending", Unattached: true}, {Claim: "missing", Unattached: true}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

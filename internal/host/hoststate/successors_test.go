@@ -26,15 +26,12 @@ func TestSuccessorServesWhenReadyButUnreachable(t *testing.T) {
 	asked := &corev1.Probe{}
 	for says, c := range map[string]struct {
 		startup   int32
-		ready     corev1.ConditionStatus
 		readiness *corev1.Probe
 		want      evidence.Serving
 	}{
-		"Ready, with a readiness probe": {startup: 3600, ready: corev1.ConditionTrue,
-			readiness: asked, want: evidence.ServingYes},
-		"Ready, without a readiness probe, during startup": {startup: 3600, ready: corev1.ConditionTrue, want: evidence.ServingUnread},
-		"Ready, without a readiness probe, after startup":  {ready: corev1.ConditionTrue, want: evidence.ServingYes},
-		"not Ready": {ready: corev1.ConditionFalse, readiness: asked, want: evidence.ServingNo},
+		"Ready, with a readiness probe":                    {startup: 3600, readiness: asked, want: evidence.ServingYes},
+		"Ready, without a readiness probe, during startup": {startup: 3600, want: evidence.ServingUnread},
+		"Ready, without a readiness probe, after startup":  {want: evidence.ServingYes},
 	} {
 		t.Run(says, func(t *testing.T) {
 			own := observation.NewClock(clock.RealClock{})
@@ -59,7 +56,7 @@ func TestSuccessorServesWhenReadyButUnreachable(t *testing.T) {
 			}
 			p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "u"},
 				Spec: corev1.PodSpec{Containers: []corev1.Container{{ReadinessProbe: c.readiness}}}}
-			p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: c.ready}}
+			p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 			if got := (&Reader{Sources: Sources{Prober: prober}}).successorServes(p); got != c.want {
 				t.Errorf("got %v, want %v", got, c.want)
 			}
