@@ -388,6 +388,10 @@ test-networks: check-root deps components ### Lose hosts on networks that answer
 	@$(alone) $(extended) -timeout 1h -run 'TestHeldPodLosesNoRequest|TestPinLeavesNeighbourReady' $(TESTFLAGS) ./test/e2e/failover -args -timings default
 	@$(alone) $(extended) -timeout 1h -run TestDualStack $(TESTFLAGS) ./test/e2e/failover -args -dual-stack -agents
 
+.PHONY: test-status
+test-status: check-root deps components ### Compare what incidents say with what a client has seen, also if the successor is late or the kubelet crashes (root; 25 minutes).
+	@$(alone) $(extended) -timeout 1h -run 'TestDayAfter|TestLateSuccessor|TestCrashingKubelet' $(TESTFLAGS) ./test/e2e/failover
+
 .PHONY: test-successors
 test-successors: check-root deps components ### Lose the host of a pod whose successor is refused or names that host, and one whose BMC was caught reading Off (root; 15 minutes).
 	@$(alone) $(extended) -timeout 1h -run 'TestRefusedSuccessor|TestBootingNode|TestCaughtDevice' $(TESTFLAGS) ./test/e2e/failover
