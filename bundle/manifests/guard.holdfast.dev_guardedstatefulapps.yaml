@@ -1151,6 +1151,10 @@ spec:
                   message:
                     description: Message explains the outcome.
                     type: string
+                  movesOnceGone:
+                    description: MovesOnceGone is true if a pod that stays held moves
+                      once its cloud provider reports the machine as gone.
+                    type: boolean
                   noOtherHost:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
@@ -1201,6 +1205,10 @@ spec:
                   message:
                     description: Message explains the outcome.
                     type: string
+                  movesOnceGone:
+                    description: MovesOnceGone is true if a pod that stays held moves
+                      once its cloud provider reports the machine as gone.
+                    type: boolean
                   noOtherHost:
                     description: NoOtherHost says why the pod can run on no other
                       node. It is absent if the pod can.
@@ -1323,6 +1331,10 @@ spec:
                         message:
                           description: Message explains the outcome.
                           type: string
+                        movesOnceGone:
+                          description: MovesOnceGone is true if a pod that stays held
+                            moves once its cloud provider reports the machine as gone.
+                          type: boolean
                         noOtherHost:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
@@ -1372,6 +1384,10 @@ spec:
                         message:
                           description: Message explains the outcome.
                           type: string
+                        movesOnceGone:
+                          description: MovesOnceGone is true if a pod that stays held
+                            moves once its cloud provider reports the machine as gone.
+                          type: boolean
                         noOtherHost:
                           description: NoOtherHost says why the pod can run on no
                             other node. It is absent if the pod can.
@@ -1425,6 +1441,10 @@ spec:
                     verdict:
                       description: Verdict is what Holdfast concludes about the pod
                         and its node, such as Healthy, AppDown or KubeletDown.
+                      type: string
+                    warning:
+                      description: Warning quotes the pod's newest Event of that type,
+                        while the pod is late after a failover.
                       type: string
                   required:
                   - healthy
@@ -1603,6 +1623,12 @@ spec:
                 description: Since is when the verdict of the open incident began.
                 format: date-time
                 type: string
+              usuallyServing:
+                description: |-
+                  UsuallyServing is how many pods were Ready and did not fail their probes when all pods last ran. After a failover, the app
+                  has recovered when as many do so again.
+                format: int32
+                type: integer
               verdict:
                 description: |-
                   Verdict is what Holdfast concludes about the node of the app's open incident. Without an incident it is Healthy,

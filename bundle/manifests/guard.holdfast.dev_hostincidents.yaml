@@ -51,6 +51,9 @@ spec:
     - jsonPath: .spec.observeOnly
       name: Observe-Only
       type: boolean
+    - jsonPath: .status.cause
+      name: Cause
+      type: string
     - jsonPath: .status.next
       name: Next
       priority: 1
@@ -346,6 +349,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - id
                 x-kubernetes-list-type: map
+              cause:
+                description: Cause names what has failed, such as KubeletDown or PowerLoss.
+                  It stays when the incident ends.
+                type: string
               conditions:
                 description: Conditions show the progress. Blocked is True when a
                   person has to help.
@@ -569,6 +576,11 @@ spec:
                 description: LastObserved is when the leader last wrote this status.
                 format: date-time
                 type: string
+              lastReportAt:
+                description: LastReportAt is when the kubelet last renewed its Lease
+                  before the incident.
+                format: date-time
+                type: string
               lossReports:
                 description: |-
                   LossReports lists the fence devices that have read Off, and the other reports of the node's loss that something has
@@ -618,6 +630,51 @@ spec:
                 type: string
               observedBy:
                 description: ObservedBy names the leader that wrote this status.
+                type: string
+              outages:
+                description: Outages says for each app how long it was down.
+                items:
+                  description: Outage is what an incident has meant for one app.
+                  properties:
+                    app:
+                      description: App names the GuardedStatefulApp, as "namespace/name".
+                      type: string
+                    downMillis:
+                      description: DownMillis is for how long the app was down before
+                        the present state, counted from its last sign of life.
+                      format: int64
+                      type: integer
+                    endedPods:
+                      description: EndedPods is true if its pods on the node had ended
+                        by themselves, until their replacements have recovered.
+                      type: boolean
+                    servedBefore:
+                      description: |-
+                        ServedBefore is how many of its members were Ready and served before the failure. It is absent if none did, or if that is
+                        not known.
+                      format: int32
+                      type: integer
+                    since:
+                      description: Since is when that state began. It is absent for
+                        an app that has served all the time.
+                      format: date-time
+                      type: string
+                    state:
+                      description: State is Serving, Down or Unknown.
+                      type: string
+                    unknownMillis:
+                      description: UnknownMillis is for how long nobody could tell
+                        before the present state, as during a change of the leader.
+                      format: int64
+                      type: integer
+                  required:
+                  - app
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
+              outcome:
+                description: 'Outcome says how the incident has ended: NodeReturned,
+                  PodsLeft, FailedOver or NotRecovered.'
                 type: string
               phases:
                 description: Phases records how long each step took.
@@ -1104,6 +1161,10 @@ spec:
                     kind:
                       description: Kind says what the step asks for, such as Boot
                         or Attest.
+                      type: string
+                    target:
+                      description: Target is the value that the command needs beside
+                        the node, such as the Off command to confirm.
                       type: string
                     text:
                       description: Text says what to do, and when. It names an administrator

@@ -938,6 +938,12 @@ spec:
           - watch
           - patch
         - apiGroups:
+          - storage.k8s.io
+          resources:
+          - csinodes
+          verbs:
+          - get
+        - apiGroups:
           - ""
           resourceNames:
           - node-controller

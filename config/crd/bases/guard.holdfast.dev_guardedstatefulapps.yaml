@@ -1440,6 +1440,10 @@ spec:
                       description: Verdict is what Holdfast concludes about the pod
                         and its node, such as Healthy, AppDown or KubeletDown.
                       type: string
+                    warning:
+                      description: Warning quotes the pod's newest Event of that type,
+                        while the pod is late after a failover.
+                      type: string
                   required:
                   - healthy
                   - pod
