@@ -59,16 +59,20 @@ func (c Case) rebooted() error {
 
 // machineEmptied requires a recorded proof, and that every pod and held volume of that machine is released.
 func (c Case) machineEmptied() error {
-	left := slices.ContainsFunc(c.Unreleased(), func(writer evidence.Writer) bool {
+	return all(
+		c.nameIsTaken(),
+		need(c.Journal.ProofRecorded, "the first machine was not proven lost"),
+		need(c.allReleased(), "a writer of the first machine may be left"),
+	)
+}
+
+// allReleased leaves out the pods that came to the node later.
+func (c Case) allReleased() bool {
+	return c.Listed && !slices.ContainsFunc(c.Unreleased(), func(writer evidence.Writer) bool {
 		heldVolume := !writer.IsPod() && writer.Labelled
 		cameLater := c.Journal.PodsKnown && !slices.Contains(c.Journal.UnreleasedPods, writer.UID)
 		return heldVolume || !cameLater
 	})
-	return all(
-		c.nameIsTaken(),
-		need(c.Journal.ProofRecorded, "the first machine was not proven lost"),
-		need(c.Listed && !left, "a writer of the first machine may be left"),
-	)
 }
 
 // machineReplaced requires a statement that the first machine is gone, now that another has its name: a person's, or the rule of a
@@ -113,7 +117,7 @@ func (c Case) replacedSince(by evidence.Source, stated evidence.Instant) error {
 func (c Case) nodeIsRetired() error {
 	nodeDeleted := c.Node.Read && c.Node.Missing
 	return all(
-		need(c.Journal.Step == evidence.StepResolved || c.Journal.Step == evidence.StepRecovering && c.Listed && len(c.Unreleased()) == 0,
+		need(c.Journal.Step == evidence.StepResolved || c.Journal.Step == evidence.StepRecovering && c.allReleased(),
 			"the incident has not released everything"),
 		need(c.Journal.ProofRecorded, "the incident has no proof"),
 		need(nodeDeleted || c.deviceReadsGone(), "the Node and its machine still exist"),

@@ -60,6 +60,7 @@ func UpdateRecovery(status *v1alpha1.HostIncidentStatus, obstacle string, at tim
 			status.Steps = []v1alpha1.HelpStep{{Kind: v1alpha1.HelpKind(advice.DoStartSuccessor), Text: "Correct what keeps the new pod from serving, or have an administrator do so."}}
 		}
 	}
+	tellWritesAtRisk(status)
 	SetCondition(&status.Conditions, recovered)
 	SetCondition(&status.Conditions, blocked)
 }

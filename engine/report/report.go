@@ -79,6 +79,10 @@ func noteWritesAtRisk(status *v1alpha1.HostIncidentStatus, seen *evidence.Snapsh
 	case risk == nil && seen.Node.Read && !seen.Node.FencedTaint && status.Proof == nil && !slices.ContainsFunc(status.Attempts, mayHaveWorked):
 		status.WritesAtRiskSince = nil
 	}
+	tellWritesAtRisk(status)
+}
+
+func tellWritesAtRisk(status *v1alpha1.HostIncidentStatus) {
 	if status.WritesAtRiskSince != nil {
 		status.Next = strings.TrimSuffix(status.Next, ".") + ". " + DescribeWritesAtRisk(status)
 	}

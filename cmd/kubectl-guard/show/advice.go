@@ -35,8 +35,7 @@ func stepsOf(h *v1alpha1.HostIncident) []v1alpha1.HelpStep {
 	}
 	var steps []v1alpha1.HelpStep
 	for _, step := range h.Status.Steps {
-		step.Command = cmp.Or(attestCommand(h, step), step.Command)
-		steps = append(steps, step)
+		steps = append(steps, v1alpha1.HelpStep{Kind: step.Kind, Target: step.Target, Text: step.Text, Command: cmp.Or(attestCommand(h, step), step.Command)})
 	}
 	return steps
 }

@@ -140,6 +140,7 @@ func TestCrashingKubelet(t *testing.T) {
 		s.Must(command.Run())
 	}
 	onHost("echo x >/var/lib/kubelet/cpu_manager_state")
+	s.extraWait = 2 * time.Minute
 	s.markFault()
 	s.Must(s.host.Reset(s.ctx))
 	s.letPass(2 * time.Minute)
