@@ -194,7 +194,7 @@ func TestStatusSubresource(t *testing.T) {
 var columns = map[string]string{
 	"guardedstatefulapps": "Name Workload Mode Protected Healthy Held Verdict Host Since Age If-Host-Dies proof fencing reason message",
 	"fencingprofiles":     "Name Hosts Ready Unready Last-Drill Age",
-	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked Host-Back Observe-Only next",
+	"hostincidents":       "Name Node Verdict Step Proof Apps Since Age Blocked Host-Back Observe-Only Cause next",
 	"hostattestations":    "Name Node Boot Expires-In Age reason",
 	"guardconfigs":        "Name Policies Proven Leader Age Observed Budget-Used",
 	"hostremediations":    "Name Processing Succeeded Reason Age",
