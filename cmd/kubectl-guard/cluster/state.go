@@ -47,21 +47,20 @@ func (c *Cluster) Read(ctx context.Context) (*State, error) {
 	if err := c.readApps(ctx, s); err != nil {
 		return nil, Explain("list GuardedStatefulApps", err)
 	}
-	var incidents v1alpha1.HostIncidentList
 	var profiles v1alpha1.FencingProfileList
 	var configs v1alpha1.GuardConfigList
 	nodes := metav1.PartialObjectMetadataList{}
 	nodes.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("NodeList"))
 	for _, kind := range []struct {
 		name, lost string
-		list       client.ObjectList
+		read       func() error
 	}{
-		{"HostIncidents", "details of incidents are missing", &incidents},
-		{"FencingProfiles", "it is not known which nodes can be switched off", &profiles},
-		{"GuardConfigs", "it is not known whether a manager runs", &configs},
-		{"Nodes", "maintenance of nodes is not shown", &nodes},
+		{"HostIncidents", "details of incidents are missing", func() error { return Each(ctx, c, &v1alpha1.HostIncidentList{}, s.addIncident) }},
+		{"FencingProfiles", "it is not known which nodes can be switched off", func() error { return c.List(ctx, &profiles) }},
+		{"GuardConfigs", "it is not known whether a manager runs", func() error { return c.List(ctx, &configs) }},
+		{"Nodes", "maintenance of nodes is not shown", func() error { return c.List(ctx, &nodes) }},
 	} {
-		err := c.List(ctx, kind.list)
+		err := kind.read()
 		if apierrors.IsForbidden(err) {
 			s.Unread = append(s.Unread, Unread{kind.name, fmt.Sprintf("you may not list %s, so %s", kind.name, kind.lost)})
 			continue
@@ -71,13 +70,6 @@ func (c *Cluster) Read(ctx context.Context) (*State, error) {
 		}
 	}
 	s.Profiles = profiles.Items
-	for _, h := range incidents.Items {
-		if h.Spec.ObserveOnly {
-			s.Observed = append(s.Observed, h)
-		} else {
-			s.Incidents = append(s.Incidents, h)
-		}
-	}
 	if len(configs.Items) > 0 {
 		s.Config = &configs.Items[0]
 	}
@@ -90,6 +82,14 @@ func (c *Cluster) Read(ctx context.Context) (*State, error) {
 	s.NoLeader, s.Now = c.nobodyLeads(ctx), c.Now()
 	slices.SortFunc(s.Incidents, func(a, b v1alpha1.HostIncident) int { return cmp.Compare(a.Name, b.Name) })
 	return s, nil
+}
+
+func (s *State) addIncident(h *v1alpha1.HostIncident) {
+	if h.Spec.ObserveOnly {
+		s.Observed = append(s.Observed, *h)
+	} else {
+		s.Incidents = append(s.Incidents, *h)
+	}
 }
 
 // readApps reads the apps of all namespaces, or of the context's if the caller may not do that.
