@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
@@ -80,12 +81,8 @@ func (r *reader) readSharing(ctx context.Context) error {
 
 // nodesOfPods stands in for the Nodes that a tenant may not list. Only a rule that names a host matches these.
 func (r *reader) nodesOfPods() (nodes []corev1.Node) {
-	known := map[string]bool{"": true}
-	for i := range r.pods.Items {
-		if name := r.pods.Items[i].Spec.NodeName; !known[name] {
-			known[name] = true
-			nodes = append(nodes, corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}})
-		}
+	for _, name := range sets.List(r.hosts) {
+		nodes = append(nodes, corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}})
 	}
 	return nodes
 }

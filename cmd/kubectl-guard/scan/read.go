@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -46,12 +47,14 @@ type object struct {
 // reader has the objects of one scan.
 type reader struct {
 	client.Client
-	found       Found
-	pods        corev1.PodList
-	sets        appsv1.StatefulSetList
-	deployments appsv1.DeploymentList
-	claims      map[client.ObjectKey]*corev1.PersistentVolumeClaim
-	volumes     map[string]*corev1.PersistentVolume
+	found Found
+	// pods have claims, and hosts are those of all pods.
+	pods         corev1.PodList
+	hosts        sets.Set[string]
+	statefulSets appsv1.StatefulSetList
+	deployments  appsv1.DeploymentList
+	claims       map[client.ObjectKey]*corev1.PersistentVolumeClaim
+	volumes      map[string]*corev1.PersistentVolume
 	// unattached has the CSI drivers that attach nothing.
 	unattached map[string]bool
 	// controllers has the controller of each object that was read, or nil.
@@ -61,7 +64,7 @@ type reader struct {
 
 // Read returns the workloads of a namespace, or of all if it is empty.
 func Read(ctx context.Context, c client.Client, namespace string) (*Found, error) {
-	r := &reader{Client: c, found: Found{Namespace: namespace}, claims: map[client.ObjectKey]*corev1.PersistentVolumeClaim{}, volumes: map[string]*corev1.PersistentVolume{},
+	r := &reader{Client: c, found: Found{Namespace: namespace}, hosts: sets.New[string](), claims: map[client.ObjectKey]*corev1.PersistentVolumeClaim{}, volumes: map[string]*corev1.PersistentVolume{},
 		unattached: map[string]bool{}, controllers: map[object]*metav1.OwnerReference{}, workloads: map[object]*Workload{}}
 	for _, step := range []func(context.Context) error{r.readWorkloads, r.readStorage, r.addParts, r.readSharing} {
 		if err := step(ctx); err != nil {
@@ -79,11 +82,18 @@ func (r *reader) readWorkloads(ctx context.Context) error {
 	var claims corev1.PersistentVolumeClaimList
 	var replicaSets metav1.PartialObjectMetadataList
 	replicaSets.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("ReplicaSetList"))
+	within := client.InNamespace(r.found.Namespace)
 	for _, kind := range []struct {
 		name string
-		list client.ObjectList
-	}{{"pods", &r.pods}, {"PersistentVolumeClaims", &claims}, {"StatefulSets", &r.sets}, {"Deployments", &r.deployments}, {"ReplicaSets", &replicaSets}} {
-		err := r.List(ctx, kind.list, client.InNamespace(r.found.Namespace))
+		read func() error
+	}{
+		{"pods", func() error { return cluster.Each(ctx, r, &corev1.PodList{}, r.addPod, within) }},
+		{"PersistentVolumeClaims", func() error { return r.List(ctx, &claims, within) }},
+		{"StatefulSets", func() error { return r.List(ctx, &r.statefulSets, within) }},
+		{"Deployments", func() error { return r.List(ctx, &r.deployments, within) }},
+		{"ReplicaSets", func() error { return r.List(ctx, &replicaSets, within) }},
+	} {
+		err := kind.read()
 		if apierrors.IsForbidden(err) {
 			return cluster.Problemf(cluster.CodeForbidden, "you may not list %s in %s: choose a namespace of yours with -n, or ask an administrator for the ClusterRole view", kind.name, r.found.Where())
 		}
@@ -98,6 +108,15 @@ func (r *reader) readWorkloads(ctx context.Context) error {
 		r.note(&replicaSets.Items[i], "apps/v1", "ReplicaSet")
 	}
 	return nil
+}
+
+func (r *reader) addPod(p *corev1.Pod) {
+	if p.Spec.NodeName != "" {
+		r.hosts.Insert(p.Spec.NodeName)
+	}
+	if len(inventory.ClaimsOf(p)) > 0 {
+		r.pods.Items = append(r.pods.Items, *p)
+	}
 }
 
 // Where names the namespaces that were read.
@@ -151,8 +170,8 @@ func (r *reader) addParts(ctx context.Context) error {
 		replicas       *int32
 	}
 	var sources []source
-	for i := range r.sets.Items {
-		s := &r.sets.Items[i]
+	for i := range r.statefulSets.Items {
+		s := &r.statefulSets.Items[i]
 		sources = append(sources, source{r.note(s, "apps/v1", "StatefulSet"), s.Spec.Template, s.Spec.VolumeClaimTemplates, nil, s.Spec.Replicas})
 	}
 	for i := range r.deployments.Items {
