@@ -26,15 +26,21 @@ func (b *Bundle) Write(w io.Writer, now time.Time) error {
 	if len(b.Missing) == 0 {
 		text = readme
 	}
-	files := append([]File{{"README.txt", []byte(text + strings.Join(b.Missing, "\n"))}}, b.Files...)
+	files := append([]File{fileOf("README.txt", text+strings.Join(b.Missing, "\n"))}, b.Files...)
 	compressed := gzip.NewWriter(w)
 	archive := tar.NewWriter(compressed)
 	for _, f := range files {
-		if err := archive.WriteHeader(&tar.Header{Name: "holdfast-support/" + f.Name, Mode: 0o600, Size: int64(len(f.Content)), ModTime: now}); err != nil {
+		header := &tar.Header{Name: "holdfast-support/" + f.Name, Mode: 0o600, ModTime: now}
+		for _, part := range f.Parts {
+			header.Size += int64(len(part))
+		}
+		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}
-		if _, err := archive.Write(f.Content); err != nil {
-			return err
+		for _, part := range f.Parts {
+			if _, err := archive.Write(part); err != nil {
+				return err
+			}
 		}
 	}
 	return errors.Join(archive.Close(), compressed.Close())

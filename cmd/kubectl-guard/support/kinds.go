@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -35,34 +35,31 @@ type kind struct {
 	keeps []string
 	// wants says which objects are needed. Nil means all.
 	wants func(*unstructured.Unstructured) bool
+	// among are the selections that the API server is asked for. Nil means one of all objects.
+	among []client.ListOption
 }
 
 func ofHoldfast(k, called string, keeps ...string) kind {
-	return kind{v1alpha1.GroupVersion.WithKind(k), called, append(keeps, "status"), nil}
+	return kind{v1alpha1.GroupVersion.WithKind(k), called, append(keeps, "status"), nil, nil}
 }
 
 var kinds = []kind{
 	{schema.GroupVersionKind{Version: "v1", Kind: "Node"}, kindNode,
-		[]string{"spec.taints", "spec.unschedulable", "status.conditions", "status.nodeInfo", "status.volumesAttached"}, nil},
+		[]string{"spec.taints", "spec.unschedulable", "status.conditions", "status.nodeInfo", "status.volumesAttached"}, nil, nil},
 	ofHoldfast("GuardConfig", "", "spec"),
 	ofHoldfast("GuardedStatefulApp", kindApp, "spec"),
 	ofHoldfast("FencingProfile", "profile", "spec"),
 	ofHoldfast("HostIncident", "", "spec"),
 	ofHoldfast("HostAttestation", "", "spec.nodeName", "spec.bootID", "spec.confirmsOff", "spec.machineRemoved", "spec.expiresInSeconds"),
 	{schema.GroupVersionKind{Version: "v1", Kind: "Pod"}, kindPod,
-		[]string{"spec.nodeName", "spec.schedulingGates", "spec.terminationGracePeriodSeconds", "spec.hostNetwork", "status"}, concernsHoldfast},
-	{schema.GroupVersionKind{Group: "storage.k8s.io", Version: "v1", Kind: "VolumeAttachment"}, "", []string{"spec", "status.attached", "status.attachError", "status.detachError"}, nil},
+		[]string{"spec.nodeName", "spec.schedulingGates", "spec.terminationGracePeriodSeconds", "spec.hostNetwork", "status"}, nil,
+		[]client.ListOption{client.InNamespace(admission.DefaultNamespace), client.HasLabels{v1alpha1.LabelApp}, managerLabels}},
+	{schema.GroupVersionKind{Group: "storage.k8s.io", Version: "v1", Kind: "VolumeAttachment"}, "", []string{"spec", "status.attached", "status.attachError", "status.detachError"}, nil, nil},
 	{schema.GroupVersionKind{Group: "coordination.k8s.io", Version: "v1", Kind: "Lease"}, "", []string{"spec"}, func(o *unstructured.Unstructured) bool {
 		return o.GetNamespace() == admission.DefaultNamespace || o.GetNamespace() == "kube-node-lease" || o.GetName() == admission.ManagersLease
-	}},
+	}, nil},
 	{schema.GroupVersionKind{Version: "v1", Kind: "Event"}, "",
-		[]string{"involvedObject", "reason", "message", "type", "count", "firstTimestamp", "lastTimestamp", "eventTime"}, fromHoldfast},
-}
-
-// concernsHoldfast reports whether an object is guarded, or part of Holdfast.
-func concernsHoldfast(o *unstructured.Unstructured) bool {
-	return o.GetNamespace() == admission.DefaultNamespace || o.GetLabels()[v1alpha1.LabelApp] != "" ||
-		labels.Set(managerLabels).AsSelector().Matches(labels.Set(o.GetLabels()))
+		[]string{"involvedObject", "reason", "message", "type", "count", "firstTimestamp", "lastTimestamp", "eventTime"}, fromHoldfast, nil},
 }
 
 // fromHoldfast reports whether Holdfast wrote an event.
@@ -78,7 +75,7 @@ var fields = map[string]string{
 }
 
 // file returns the name of the file with the objects of a kind.
-func (k kind) file() string { return strings.ToLower(k.Kind) + "s.yaml" }
+func (k kind) file() string { return strings.ToLower(k.Kind) + "s.json" }
 
 // trim returns an object with the fields that are kept. Of labels and annotations, it keeps those of Holdfast.
 func (k kind) trim(o *unstructured.Unstructured) map[string]any {
@@ -98,7 +95,7 @@ func (k kind) trim(o *unstructured.Unstructured) map[string]any {
 	out := map[string]any{"apiVersion": o.GetAPIVersion(), "kind": o.GetKind(), "metadata": metadata}
 	for _, path := range k.keeps {
 		fields := strings.Split(path, ".")
-		if v, ok, _ := unstructured.NestedFieldCopy(o.Object, fields...); ok {
+		if v, ok, _ := unstructured.NestedFieldNoCopy(o.Object, fields...); ok {
 			_ = unstructured.SetNestedField(out, v, fields...) // it fails only where a parent is no object, and here none is set yet
 		}
 	}
