@@ -122,6 +122,7 @@ func TestListsAreLimited(t *testing.T) {
 		"many elements":      {foreign.ReadXML, "<a>" + times("<b><c/><c/></b>", 40_000) + "</a>", false},
 		"no XML":             {foreign.ReadXML, "<<", false},
 		"too many elements":  {foreign.ReadXML, "<a>" + times("<b/>", 60_000), true},
+		"many attributes":    {foreign.ReadXML, "<a" + times(` b=">"`, 60_000) + "/>", true},
 		"nested elements":    {foreign.ReadXML, times("<a>", 101), true},
 	} {
 		got, err := c.read(strings.NewReader(c.text), 2<<20)
