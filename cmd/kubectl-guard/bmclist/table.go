@@ -61,7 +61,9 @@ var punctuation = regexp.MustCompile(`[^a-z0-9]`)
 
 // table is a list after its line of headings.
 type table struct {
-	reader  *csv.Reader
+	reader *csv.Reader
+	// left is what reader may take for one row, because it allocates a hundred bytes for each cell.
+	left    *io.LimitedReader
 	columns map[column]int
 	// taken has the headings of those columns.
 	taken []Heading
@@ -79,11 +81,15 @@ const headingsWithin = 10
 func openTable(text string) (*table, error) {
 	missing := errors.New("no line names a column for the node and one for its BMC: begin with a line such as node,address,username,password")
 	for _, separator := range ",;\t|" {
-		t := &table{reader: csv.NewReader(strings.NewReader(text))}
+		t := &table{left: &io.LimitedReader{R: strings.NewReader(text)}}
+		t.reader = csv.NewReader(t.left)
 		t.reader.Comma, t.reader.FieldsPerRecord = separator, -1
 		for range headingsWithin {
-			cells, err := t.reader.Read()
-			if errors.Is(err, io.EOF) {
+			cells, err := t.read()
+			if errors.Is(err, errLongRow) {
+				missing = err
+			}
+			if errors.Is(err, io.EOF) || errors.Is(err, errLongRow) {
 				break
 			}
 			if len(cells) > maxColumns {
@@ -141,9 +147,22 @@ type row struct {
 	cells []string
 }
 
+const maxRow = 256 << 10
+
+var errLongRow = fmt.Errorf("a row has more than %d KiB: remove the columns that are not about BMCs, and close each quotation mark", maxRow>>10)
+
+func (t *table) read() ([]string, error) {
+	t.left.N = maxRow
+	cells, err := t.reader.Read()
+	if t.left.N == 0 {
+		return nil, errLongRow
+	}
+	return cells, err
+}
+
 // next returns io.EOF after the last row.
 func (t *table) next() (row, error) {
-	cells, err := t.reader.Read()
+	cells, err := t.read()
 	if bad, is := errors.AsType[*csv.ParseError](err); is {
 		return row{}, fmt.Errorf("line %d has a quotation mark in a wrong place: enclose the cell in quotation marks, and double those inside it", bad.StartLine)
 	} else if err != nil {
