@@ -57,7 +57,7 @@ func (s Sweeper) liveApps(ctx context.Context, claims []string) ([]string, error
 		return nil, err
 	}
 	for _, namespace := range namespacesOf(claims) {
-		all, err := inventory.ListApps(ctx, s.Live, client.InNamespace(namespace))
+		all, err := s.listApps(ctx, namespace)
 		if err != nil {
 			return nil, fmt.Errorf("list the apps of namespace %s: %w", namespace, err)
 		}
@@ -75,6 +75,17 @@ func (s Sweeper) liveApps(ctx context.Context, claims []string) ([]string, error
 		}
 	}
 	return apps, nil
+}
+
+func (s Sweeper) listApps(ctx context.Context, namespace string) (*v1alpha1.GuardedStatefulAppList, error) {
+	if all := s.neighbours[namespace]; all != nil {
+		return all, nil
+	}
+	all, err := inventory.ListApps(ctx, s.Live, client.InNamespace(namespace))
+	if err == nil && s.neighbours != nil {
+		s.neighbours[namespace] = all
+	}
+	return all, err
 }
 
 func keyOf(claim string) client.ObjectKey {

@@ -35,6 +35,8 @@ type Sweeper struct {
 	leaving client.ObjectKey
 	// unlabelled has the PersistentVolumes whose label the cache may still show.
 	unlabelled map[string]bool
+	// neighbours has the apps of each namespace that TakeBack has listed. Elsewhere it is nil.
+	neighbours map[string]*v1alpha1.GuardedStatefulAppList
 }
 
 // outcome says whether an object has to be looked at again without an event.
@@ -50,7 +52,7 @@ const (
 // TakeBack removes the keys of an app that is about to lose its finalizer from its pods, and from its PersistentVolumes
 // with their attachments and drivers. What another app guards stays guarded.
 func (s Sweeper) TakeBack(ctx context.Context, app *v1alpha1.GuardedStatefulApp, pods []*corev1.Pod, volumes []string) error {
-	s.leaving, s.unlabelled = client.ObjectKeyFromObject(app), map[string]bool{}
+	s.leaving, s.unlabelled, s.neighbours = client.ObjectKeyFromObject(app), map[string]bool{}, map[string]*v1alpha1.GuardedStatefulAppList{}
 	var failed []error
 	note := func(_ outcome, err error) { failed = append(failed, client.IgnoreNotFound(err)) }
 	drivers := map[string]bool{}
