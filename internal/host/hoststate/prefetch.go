@@ -5,6 +5,7 @@ package hoststate
 
 import (
 	"context"
+	"sync"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/manager/liveread"
 )
 
 // prefetch requests all that gather reads before the devices.
@@ -30,8 +32,31 @@ func (r *Reader) prefetch(ctx context.Context, host string, allLeases bool) clie
 		batch.WillList(ctx, &coordinationv1.LeaseList{}, func() {}, client.InNamespace(corev1.NamespaceNodeLease), client.UnsafeDisableDeepCopy)
 	}
 	batch.WillListShared(ctx, &v1alpha1.HostIncidentList{})
-	batch.WillListShared(ctx, &storagev1.VolumeAttachmentList{})
+	batch.WillListShared(ctx, &storagev1.VolumeAttachmentList{}, liveread.OnHosts(r.lookedAt.has))
 	batch.WillListShared(ctx, &v1alpha1.FencingProfileList{})
 	batch.WillGetShared(ctx, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &v1alpha1.GuardConfig{})
 	return batch
+}
+
+// liveLooks counts the live looks at each host that are under way. Each begins before it asks for a shared list.
+type liveLooks struct {
+	mu     sync.Mutex
+	byHost map[string]int
+}
+
+func (l *liveLooks) add(host string, n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byHost == nil {
+		l.byHost = map[string]int{}
+	}
+	if l.byHost[host] += n; l.byHost[host] == 0 {
+		delete(l.byHost, host)
+	}
+}
+
+func (l *liveLooks) has(host string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.byHost[host] > 0
 }

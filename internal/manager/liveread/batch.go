@@ -56,10 +56,10 @@ func (b *Batch) WillGetShared(ctx context.Context, key client.ObjectKey, empty c
 	b.pending[what] = b.shared.request(ctx, what, func() any { return empty.DeepCopyObject() }, func(c context.Context, o any) error { return b.Reader.Get(c, key, o.(client.Object)) })
 }
 
-// WillListShared is the same for all objects of a kind.
-func (b *Batch) WillListShared(ctx context.Context, empty client.ObjectList) {
+// WillListShared is the same for all objects of a kind. The options of any one of those who share the list are used.
+func (b *Batch) WillListShared(ctx context.Context, empty client.ObjectList, opts ...client.ListOption) {
 	what := listKey(empty, nil)
-	b.pending[what] = b.shared.request(ctx, what, func() any { return empty.DeepCopyObject() }, func(c context.Context, o any) error { return b.Reader.List(c, o.(client.ObjectList)) })
+	b.pending[what] = b.shared.request(ctx, what, func() any { return empty.DeepCopyObject() }, func(c context.Context, o any) error { return b.Reader.List(c, o.(client.ObjectList), opts...) })
 }
 
 func (b *Batch) start(ctx context.Context, what string, object any, do func(context.Context) error) {
