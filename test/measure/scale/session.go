@@ -68,7 +68,7 @@ func run(ctx context.Context, o sessionOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Stop()) }()
-	if err := c.Fill(ctx); err != nil {
+	if err := errors.Join(cluster.PreferEtcd(), c.Fill(ctx)); err != nil {
 		return err
 	}
 	c.LateRenewals.Store(0) // the API server was busy while the cluster was filled
