@@ -39,6 +39,7 @@ func (g Guest) Command(id string) []string {
 		"qemu-system-x86_64", "-accel", "tcg", "-nodefaults", "-display", "none", "-m", "2048",
 		// The agent refuses the watchdog of a machine that admits to be virtual. By default, this watchdog resets nothing.
 		"-machine", "q35", "-cpu", "qemu64,-hypervisor", "-global", "ICH9-LPC.noreboot=false",
+		"-smbios", "type=1,manufacturer=Holdfast,product=Lab",
 		"-uuid", strings.Join([]string{id[:8], id[8:12], id[12:16], id[16:20], id[20:]}, "-"),
 		"-kernel", filepath.Join(g.Disk, "kernel"), "-initrd", filepath.Join(g.Disk, "initrd"), "-append", kernelArgs,
 		"-drive", disk, "-device", "virtio-rng-pci",
