@@ -58,7 +58,7 @@ func (w *watchedLeases) takeLate(leases *observation.Leases) (late []string) {
 	return late
 }
 
-// enqueueLate enqueues hosts whose leases are late. It implements source.Func.
+// enqueueLate enqueues hosts whose leases are late, or are renewed during a rest. It implements source.Func.
 func (r *Reconciler) enqueueLate(ctx context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 	go func() {
 		tick := r.Hosts.Clock.NewTicker(lateLeaseInterval)
@@ -66,7 +66,7 @@ func (r *Reconciler) enqueueLate(ctx context.Context, queue workqueue.TypedRateL
 		for {
 			select {
 			case <-tick.C():
-				for _, host := range r.watchedLeases.takeLate(r.Hosts.Leases) {
+				for _, host := range append(r.watchedLeases.takeLate(r.Hosts.Leases), r.renewedAtRest()...) {
 					queue.Add(request(host)[0])
 				}
 			case <-ctx.Done():

@@ -4,43 +4,63 @@
 package hostincident
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 )
 
-// A fenced node may await its repair for weeks. Between two live readings it is watched through the cache, which costs no request.
+// An incident that only waits rests: between two live looks it is watched by peeks, which cost the API server nothing.
 
-// restPoll is the time between two such looks.
-const restPoll = time.Second
+const (
+	// restPeriod is the time between two live looks. All rests end at its multiples, so that those looks share their lists. It is
+	// longer than the interval of the status, so each of them writes that.
+	restPeriod = evidence.Instant(35 * time.Second)
+	// peekInterval is the longest time between two peeks. Events and renewals of the host's Lease cause one at once.
+	peekInterval = 2500 * time.Millisecond
+)
 
-// rest is the time after a live reading that has found nothing to do.
+// rest is the time after a live look that has found nothing to do.
 type rest struct {
-	since evidence.Instant
-	// node is the fingerprint that the Node had.
-	node string
+	kept  *hoststate.Kept
+	until evidence.Instant
+	// node is the fingerprint that the Node had, and renewal when its Lease was last seen to be renewed.
+	node    string
+	renewal evidence.Instant
 }
 
-// beginRest notes that a host awaits its repair.
-func (r *Reconciler) beginRest(ctx context.Context, host string) {
-	if cached := r.Hosts.Cached(ctx, host); cached.Node != nil {
-		r.rests.Store(host, rest{since: cached.Seen.At, node: nodeFingerprint(cached.Node)})
+// mayRest begins a rest if the live look allows that.
+func (r *round) mayRest() {
+	if r.Node != nil && len(r.done) == 0 && r.OnlyWaits() {
+		r.rests.Store(r.Seen.Host.Node, rest{kept: r.Keep(), until: (r.Seen.At/restPeriod + 1) * restPeriod,
+			node: nodeFingerprint(r.Node), renewal: r.Seen.Lease.RenewalSeen()})
 	}
 }
 
-// restsOn reports whether a host needs no live reading yet. Otherwise its rest is over.
-func (r *Reconciler) restsOn(ctx context.Context, host string) bool {
+// restsFor returns the time until the next peek. It is zero if the host needs a live look.
+func (r *Reconciler) restsFor(ctx context.Context, host string) time.Duration {
 	stored, has := r.rests.Load(host)
 	if !has {
-		return false
+		return 0
 	}
-	begun, cached := stored.(rest), r.Hosts.Cached(ctx, host)
-	unchanged := cached.Node != nil && nodeFingerprint(cached.Node) == begun.node
-	if unchanged && cached.StaysSilent() && cached.Seen.At.Sub(begun.since) < plan.RestFor {
-		return true
+	begun := stored.(rest)
+	if left := begun.until.Sub(r.Hosts.Clock.Instant()); left > 0 {
+		if node, next := r.Hosts.Peek(ctx, begun.kept); node != nil && nodeFingerprint(node) == begun.node {
+			return min(left, peekInterval, cmp.Or(next, left))
+		}
 	}
 	r.rests.Delete(host)
-	return false
+	return 0
+}
+
+// renewedAtRest returns the hosts whose kubelet has renewed its Lease since their rest began.
+func (r *Reconciler) renewedAtRest() (hosts []string) {
+	for host, begun := range r.rests.Range {
+		if r.Hosts.Leases.Lease(host.(string), true, false).RenewalSeen() != begun.(rest).renewal {
+			hosts = append(hosts, host.(string))
+		}
+	}
+	return hosts
 }

@@ -19,7 +19,7 @@ import (
 // This file records for how long each app of an incident is down.
 
 // unobservedAfter is the longest pause between two writes of an open incident that a leader at work makes.
-const unobservedAfter = 2 * statusInterval
+const unobservedAfter = 3 * statusInterval
 
 func (j *Journal) outage(app string) *v1alpha1.Outage {
 	return find(j.status.Outages, func(o *v1alpha1.Outage) bool { return o.App == app })

@@ -1,0 +1,88 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package hoststate
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/internal/host/power"
+)
+
+// A peek tells without a request to the API server whether a live look would find anything new. It takes the objects from the
+// cache, reads the devices as often as a live look does, and repeats the rest of the last live look. Nothing is done on its word.
+
+// Kept is what a peek needs of a live look.
+type Kept struct {
+	seen    evidence.Snapshot
+	gist    plan.Gist
+	devices []power.Device
+	// attestations counts those for the host, and profile is the generation of its FencingProfile.
+	attestations int
+	profile      int64
+}
+
+// Keep returns what peeks need of a live look.
+func (s *State) Keep() *Kept {
+	return &Kept{seen: *s.Seen.Whole(), gist: s.Gist(), devices: s.devices, attestations: len(s.Seen.Attestations), profile: s.profileGeneration()}
+}
+
+func (s *State) profileGeneration() int64 {
+	if s.profile == nil {
+		return 0
+	}
+	return s.profile.Generation
+}
+
+// Peek returns the host's Node if the incident still only waits, for the same reasons. Otherwise it returns nil. next is the
+// longest time until the next peek, or zero.
+func (r *Reader) Peek(ctx context.Context, kept *Kept) (unchanged *corev1.Node, next time.Duration) {
+	l := r.newLook(kept.seen.Host.Node, fromCache, r.Cache)
+	l.kept = kept
+	s := l.gatherAll(ctx)
+	if !s.OnlyWaits() || s.Gist() != kept.gist || s.profileGeneration() != kept.profile || l.countAttestations(ctx) != kept.attestations {
+		return nil, 0
+	}
+	return s.Node, s.RereadIn
+}
+
+func (l *look) countAttestations(ctx context.Context) (n int) {
+	var list v1alpha1.HostAttestationList
+	if err := l.Cache.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
+		return -1
+	}
+	for i := range list.Items {
+		if list.Items[i].Spec.NodeName == l.Seen.Host.Node {
+			n++
+		}
+	}
+	return n
+}
+
+// repeatKept takes the place of gatherForIncident.
+func (l *look) repeatKept(ctx context.Context) {
+	seen, was := &l.Seen, &l.kept.seen
+	seen.Asked, seen.Attestations, seen.Machine, seen.Longhorn = was.Asked, was.Attestations, was.Machine, was.Longhorn
+	seen.Storage, seen.RestorePoints, l.devices = was.Storage, was.RestorePoints, l.kept.devices
+	for i := range seen.Writers {
+		w := &seen.Writers[i]
+		if at := slices.IndexFunc(was.Writers, func(old evidence.Writer) bool { return old.UID == w.UID }); at >= 0 {
+			old := &was.Writers[at]
+			w.FitsElsewhere, w.NoOtherHost, w.SuccessorRefusal, w.AttachedOnly = old.FitsElsewhere, old.NoOtherHost, old.SuccessorRefusal, old.AttachedOnly
+		}
+	}
+	if l.Agents.On() {
+		seen.AgentLease = l.Leases.AgentLease(seen.Host.Node, was.AgentLease.Read, was.AgentLease.Missing, was.AgentLease.Asked)
+	}
+	l.gatherTwins(ctx)
+	l.gatherPower(ctx)
+	l.gatherDetach(ctx)
+}
