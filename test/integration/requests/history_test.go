@@ -12,7 +12,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -23,7 +22,7 @@ import (
 // TestLongHistory fills the history with copies of a real failover's incident. Each failover is the first of a new leader.
 func TestLongHistory(t *testing.T) {
 	s := start(t, cluster.Size{Hosts: 20, Apps: 20})
-	s.patchConfig(t, `{"spec":{"fenceBudget":{"count":10}}}`)
+	must(t, s.Configure(t.Context(), `{"spec":{"fenceBudget":{"count":10}}}`))
 	must(t, s.AddBMCs(t.Context(), s.Hosts...))
 	must(t, s.GuardAll(t.Context()))
 	awaitApps(t, s.Cluster, v1alpha1.ConditionReady)
@@ -53,7 +52,7 @@ func TestLongHistory(t *testing.T) {
 
 	s.awaitConfig(t, v1alpha1.ConditionHistoryFits, metav1.ConditionFalse)
 	began := time.Now()
-	s.patchConfig(t, `{"spec":{"incidentRetention":{"maxAgeSeconds":86400}}}`)
+	must(t, s.Configure(t.Context(), `{"spec":{"incidentRetention":{"maxAgeSeconds":86400}}}`))
 	waitUntil(t, "the settled incidents to be deleted", func() (bool, error) {
 		var list v1alpha1.HostIncidentList
 		err := s.Admin.List(t.Context(), &list, client.HasLabels{v1alpha1.LabelSettled}, client.Limit(1))
@@ -103,12 +102,6 @@ func (s *site) awaitRenewals(t *testing.T, app int) {
 		last := host.Renewed()
 		waitUntil(t, "a renewal", func() (bool, error) { return host.Renewed().After(last), nil })
 	}
-}
-
-func (s *site) patchConfig(t *testing.T, patch string) {
-	t.Helper()
-	config := &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}}
-	must(t, s.Admin.Patch(t.Context(), config, client.RawPatch(types.MergePatchType, []byte(patch))))
 }
 
 func (s *site) listIncidents(t *testing.T) []v1alpha1.HostIncident {

@@ -54,6 +54,8 @@ const (
 	maxRequestsPerHost = 70
 	// maxRequestsPerDevice adds the reads of its Secret, and the reading of the host that its first answer causes.
 	maxRequestsPerDevice = 15
+	// maxRequestsWhileLost allows for one live look at a host whose incident only waits, with the lists that it shares.
+	maxRequestsWhileLost = 12
 	// maxLists limits how often all objects of a kind are listed when hosts are lost. Reconciles of several hosts share
 	// a list, which is read twice per second.
 	maxLists  = 20
@@ -123,6 +125,28 @@ func TestRequests(t *testing.T) {
 		}
 		if err := excessLists(got, maxLists+lostHosts); err != nil {
 			t.Error(err)
+		}
+	})
+
+	t.Run("while they stay lost", func(t *testing.T) {
+		var got cluster.Requests
+		for range restAttempts {
+			count(t, c)
+			time.Sleep(restTime)
+			got = count(t, c)
+			if t.Log(got); got.Sum()-got.DryRuns() <= maxRequests+lostHosts*maxRequestsWhileLost {
+				return
+			}
+		}
+		t.Errorf("each of %d periods had more than %d requests for each lost host", restAttempts, maxRequestsWhileLost)
+	})
+
+	t.Run("when an app is deleted", func(t *testing.T) {
+		count(t, c)
+		must(t, c.Unguard(t.Context(), 0))
+		const pages = 2
+		if got := countUntilQuiet(t, c, 3*time.Second); got["list all guardedstatefulapps"] != pages {
+			t.Errorf("its neighbours were not listed once, in %d pages: %s", pages, got)
 		}
 	})
 

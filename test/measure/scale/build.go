@@ -32,7 +32,10 @@ func (o *options) build(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	o.controllerManager = found["kube-controller-manager"]
+	o.controllerManager, o.plugin, o.witness = found["kube-controller-manager"], filepath.Join(dir, "kubectl-guard"), filepath.Join(dir, "witness")
+	if err := errors.Join(gobuild.Program(ctx, "", "./cmd/kubectl-guard", o.plugin), gobuild.Program(ctx, "", "./cmd/witness", o.witness)); err != nil {
+		return err
+	}
 	switch {
 	case o.profiles != "":
 		if o.profiles, err = filepath.Abs(o.profiles); err != nil {
@@ -50,8 +53,8 @@ func (o *options) build(ctx context.Context, dir string) error {
 	return err
 }
 
-// builtManager is a manager's binary, with the commit that the rows name.
-type builtManager struct{ commit, binary string }
+// builtManager is a manager's binary and its plugin's, with the commit that the rows name.
+type builtManager struct{ commit, binary, plugin string }
 
 // buildEarlier builds the manager of an earlier commit.
 func buildEarlier(ctx context.Context, revision, dir string) (builtManager, error) {
@@ -60,12 +63,12 @@ func buildEarlier(ctx context.Context, revision, dir string) (builtManager, erro
 		return builtManager{}, fmt.Errorf("-beside %s: this checkout has no such commit; git log lists them", revision)
 	}
 	source := filepath.Join(dir, "earlier")
-	m := builtManager{commit: strings.TrimSpace(string(hash)), binary: filepath.Join(source, "manager")}
+	m := builtManager{commit: strings.TrimSpace(string(hash)), binary: filepath.Join(source, "manager"), plugin: filepath.Join(source, "kubectl-guard")}
 	unpack := exec.CommandContext(ctx, "sh", "-c", `mkdir "$1" && git archive "$2" | tar -x -C "$1"`, "sh", source, m.commit)
 	if text, err := unpack.CombinedOutput(); err != nil {
 		return m, fmt.Errorf("unpack %s: %w: %s", m.commit, err, text)
 	}
-	return m, gobuild.Program(ctx, source, "./cmd/manager", m.binary)
+	return m, errors.Join(gobuild.Program(ctx, source, "./cmd/manager", m.binary), gobuild.Program(ctx, source, "./cmd/kubectl-guard", m.plugin))
 }
 
 // profiled is a file that is added to cmd/manager for a build that writes profiles.

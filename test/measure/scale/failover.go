@@ -28,9 +28,6 @@ type cost struct{ requests, cpuMillis float64 }
 // measureFailover loses a host with few apps and then one with many, and follows each through the fence and the release to
 // its return. Only the crowded cluster has this step.
 func (s *session) measureFailover(ctx context.Context) error {
-	if s.Size != cluster.Crowded {
-		return nil
-	}
 	few, err := s.failOver(ctx, 0, cluster.FewApps)
 	if err != nil {
 		return err

@@ -37,6 +37,26 @@ const (
 	fewCPU       measure = "failover_11_cpu_ms_per_app"
 	manyCPU      measure = "failover_110_cpu_ms_per_app"
 
+	anonymousMemory measure = "resident_anonymous_mib"
+
+	outageRequests measure = "outage_requests_per_second"
+	outageCPU      measure = "outage_cpu_cores"
+	agentsRequests measure = "outage_agents_requests_per_second"
+	agentsCPU      measure = "outage_agents_cpu_cores"
+	darkRequests   measure = "outage_dead_bmcs_requests_per_second"
+	darkCPU        measure = "outage_dead_bmcs_cpu_cores"
+	outageReturn   measure = "outage_return_s"
+
+	plainFailoverCPU measure = "failover_cpu_ms"
+	tenthFailoverCPU measure = "failover_1000_attachments_cpu_ms"
+	fullFailoverCPU  measure = "failover_10000_attachments_cpu_ms"
+	deletionLists    measure = "deletion_list_requests"
+
+	bundleCPU    measure = "bundle_cpu_s"
+	bundleMemory measure = "bundle_memory_mib"
+	scanCPU      measure = "scan_cpu_s"
+	scanMemory   measure = "scan_memory_mib"
+
 	kcmMemory measure = "kcm_memory_mib"
 	kcmCPU    measure = "kcm_cpu_cores"
 )
@@ -52,6 +72,7 @@ var tableRows = []tableRow{
 	{leaderMemory, "memory of the leader at its peak, MiB", []float64{80, 120, 350}},
 	{idleMemory, "memory at rest, MiB", nil},
 	{fileMemory, "of that, pages of the program's file, MiB", nil},
+	{anonymousMemory, "of that, anonymous memory, MiB", nil},
 	{idleCPU, "processor at rest, cores", []float64{0.03, 0.08, 0.3}},
 	{probeCPU, "of that, the probes of applications", nil},
 	{idleWrites, "writes at rest beside the leader's lease, a second", []float64{0.1, 0.1, 0.5}},
@@ -64,6 +85,21 @@ var tableRows = []tableRow{
 	{manyRequests, "the same with 110 apps, at most 1.5 times as many", nil},
 	{fewCPU, "a host with 11 apps fails over: processor time for each app, ms", nil},
 	{manyCPU, "the same with 110 apps", nil},
+	{outageRequests, "a third of the hosts stays lost: requests a second", nil},
+	{outageCPU, "processor meanwhile, cores", nil},
+	{agentsRequests, "the same beside witness agents: requests a second", nil},
+	{agentsCPU, "processor meanwhile, cores", nil},
+	{darkRequests, "the same with dead BMCs too: requests a second", nil},
+	{darkCPU, "processor meanwhile, cores", nil},
+	{outageReturn, "those hosts return: until the last hold ends, s", nil},
+	{plainFailoverCPU, "one app fails over: processor time, ms", nil},
+	{tenthFailoverCPU, "the same beside 1,000 attachments that no app guards", nil},
+	{fullFailoverCPU, "the same beside 10,000", nil},
+	{deletionLists, "an app is deleted: requests that list its neighbours", nil},
+	{bundleCPU, "kubectl guard support-bundle: processor time, s", nil},
+	{bundleMemory, "its memory at the peak, MiB", nil},
+	{scanCPU, "kubectl guard scan: processor time, s", nil},
+	{scanMemory, "its memory at the peak, MiB", nil},
 	{kcmMemory, "kube-controller-manager beside it: memory at its peak, MiB", nil},
 	{kcmCPU, "kube-controller-manager beside it: processor at rest, cores", nil},
 	{otherCPU, "processor that others on this machine used at rest, cores", nil},

@@ -35,7 +35,7 @@ var sameApps = cluster.Size{Hosts: 1000, Pods: 10000, Apps: 20}
 
 // options are the flags.
 type options struct {
-	hosts, steps, manager, controllerManager, profiles, out, beside string
+	hosts, steps, manager, plugin, witness, controllerManager, profiles, out, beside string
 
 	rest time.Duration
 	peer int
@@ -88,7 +88,7 @@ func runSessions(ctx context.Context, o options) error {
 	if err := o.build(ctx, dir); err != nil {
 		return err
 	}
-	managers := []builtManager{{commit: commit, binary: o.manager}}
+	managers := []builtManager{{commit: commit, binary: o.manager, plugin: o.plugin}}
 	if o.beside != "" {
 		earlier, err := buildEarlier(ctx, o.beside, dir)
 		if err != nil {
@@ -97,14 +97,16 @@ func runSessions(ctx context.Context, o options) error {
 		managers = slices.Insert(managers, 0, earlier)
 	}
 	session := sessionOptions{
-		Steps: chosen, Rest: o.rest, Peer: o.peer, ControllerManager: o.controllerManager, Profiles: o.profiles,
+		Rest: o.rest, Peer: o.peer, Witness: o.witness, ControllerManager: o.controllerManager, Profiles: o.profiles,
 		Rows: rows, Run: time.Now().UTC().Format(time.RFC3339),
 	}
-	if slices.Contains(chosen, "failover") {
-		all = append(all, cluster.Crowded)
+	if session.Steps = slices.DeleteFunc(slices.Clone(chosen), hasOwnCluster); len(session.Steps) == 0 {
+		all = nil
 	}
-	if o.steps == "failover" {
-		all = []cluster.Size{cluster.Crowded}
+	for _, size := range loadSizes {
+		if slices.Contains(chosen, size.Load) {
+			all = append(all, size)
+		}
 	}
 	return session.runAll(ctx, withComparison(all), managers, dir)
 }
@@ -113,14 +115,14 @@ func runSessions(ctx context.Context, o options) error {
 func (o sessionOptions) runAll(ctx context.Context, sizes []cluster.Size, managers []builtManager, dir string) (failed error) {
 	for _, size := range sizes {
 		one := o
-		switch one.Size = size; size {
-		case sameApps:
+		switch one.Size = size; {
+		case size == sameApps:
 			one.Steps = []string{"guard", "rest"}
-		case cluster.Crowded:
-			one.Steps = []string{"guard", "failover"}
+		case size.Load != "":
+			one.Steps = []string{"guard", size.Load}
 		}
 		for _, m := range managers {
-			one.Commit, one.Manager = m.commit, m.binary
+			one.Commit, one.Manager, one.Plugin = m.commit, m.binary, m.plugin
 			failed = errors.Join(failed, isolate(ctx, one, dir))
 		}
 	}

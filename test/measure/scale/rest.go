@@ -19,10 +19,10 @@ const stablePeriod = 30 * time.Second
 
 // usage is the manager's use of resources and the API while nothing happens.
 type usage struct {
-	span          time.Duration
-	cores, others float64
-	writes        float64
-	memory        cluster.Memory
+	span             time.Duration
+	cores, others    float64
+	writes, requests float64
+	memory           cluster.Memory
 }
 
 // measureIdle measures the manager while nothing happens.
@@ -31,7 +31,7 @@ func (s *session) measureIdle(ctx context.Context) (err error) {
 		return err
 	}
 	return s.recordAll(map[measure]float64{idleCPU: s.atRest.cores, otherCPU: s.atRest.others, idleMemory: s.atRest.memory.Now,
-		fileMemory: s.atRest.memory.Files, idleWrites: s.atRest.writes})
+		fileMemory: s.atRest.memory.Files, anonymousMemory: s.atRest.memory.Anonymous, idleWrites: s.atRest.writes})
 }
 
 // measureProbes measures the part of the processor time at rest that applications' probes use. It makes them ten times
@@ -83,7 +83,7 @@ func (s *session) observeIdle(ctx context.Context, span time.Duration) (u usage,
 	}
 	campaign.Logf("requests in %.0f s: %s", u.span.Seconds(), asked)
 	u.cores, u.others = float64(mineNow-mine)/float64(u.span), float64(theirsNow-theirs)/float64(u.span)
-	u.writes = float64(asked.Writes()) / u.span.Seconds()
+	u.writes, u.requests = float64(asked.Writes())/u.span.Seconds(), float64(asked.Sum())/u.span.Seconds()
 	u.memory, err = s.manager.Memory()
 	return u, err
 }

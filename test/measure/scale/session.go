@@ -23,8 +23,8 @@ type sessionOptions struct {
 	Rest  time.Duration
 	// Peer is the size at which kube-controller-manager is measured too.
 	Peer int
-	// Manager and ControllerManager are paths of binaries. Profiles is a directory, or empty.
-	Manager, ControllerManager, Profiles string
+	// All but Profiles are paths of binaries. That is a directory, or empty.
+	Manager, Plugin, Witness, ControllerManager, Profiles string
 	// Dir is the directory for the programs' files. Rows is the table. Commit and Run are columns of it.
 	Dir, Rows, Commit, Run string
 }
@@ -51,6 +51,10 @@ var steps = []struct {
 	{"gate", (*session).measureGate},
 	{"loss", (*session).measureLoss},
 	{"failover", (*session).measureFailover},
+	{"outage", (*session).measureOutage},
+	{"attachments", (*session).measureAttachments},
+	{"deletion", (*session).measureDeletion},
+	{"plugin", (*session).measurePlugin},
 }
 
 func stepNames() (names []string) {

@@ -68,7 +68,7 @@ func (v values) table(columns []cluster.Size) string {
 
 // cell returns a value with its target.
 func (v values) cell(l tableRow, size cluster.Size) string {
-	got, measured := v[size][l.measure]
+	got, measured := v[cluster.Size{Hosts: size.Hosts, Pods: size.Pods, Apps: size.Apps}][l.measure]
 	most, wanted := l.target(size)
 	switch {
 	case !measured && wanted:

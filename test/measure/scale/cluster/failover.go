@@ -28,7 +28,7 @@ const (
 )
 
 // Crowded is a small cluster that has all its apps on two hosts.
-var Crowded = Size{Hosts: 20, Pods: 200, Apps: FewApps + ManyApps}
+var Crowded = Size{Load: "failover", Hosts: 20, Pods: 200, Apps: FewApps + ManyApps}
 
 // The hosts of [Crowded]: those with apps, and the first of the others, to which the apps move. The manager runs on host 1.
 const (

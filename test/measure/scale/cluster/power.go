@@ -50,6 +50,7 @@ func (c *Cluster) AddBMCs(ctx context.Context, hosts ...*Host) error {
 	for _, h := range hosts {
 		server := httptest.NewTLSServer(&redfish.Service{UUID: uuid(3, h.number), User: user, Password: password, Machine: &h.power})
 		context.AfterFunc(c.ctx, server.Close)
+		h.bmc = server
 		authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}) // the same for all
 		device.Options = map[string]string{driver.OptionCertificateAuthority: string(authority)}
 		device.Hosts = append(device.Hosts, v1alpha1.HostDevice{NodeName: h.Name, Address: server.URL})
@@ -87,3 +88,9 @@ func (h *Host) Boot(ctx context.Context) error {
 	h.mu.Unlock()
 	return h.renewLease(ctx, true)
 }
+
+// LoseBMC makes the host's BMC refuse every connection.
+func (h *Host) LoseBMC() { h.bmc.Close() }
+
+// CutPower makes the host's BMC read Off.
+func (h *Host) CutPower() { h.power.off.Store(true) }

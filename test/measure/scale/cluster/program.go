@@ -6,6 +6,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 )
 
@@ -119,4 +121,29 @@ func (c *Cluster) startComponent(name, binary string, flags ...string) (*Program
 		return nil, err
 	}
 	return run(filepath.Join(c.dir, name+".log"), binary, append(flags, "--kubeconfig", kubeconfig, "--secure-port=0"), nil)
+}
+
+// RunPlugin runs kubectl guard as an administrator, and returns its processor time and the peak of its memory in MiB.
+func (c *Cluster) RunPlugin(ctx context.Context, binary string, args ...string) (time.Duration, float64, error) {
+	kubeconfig, err := c.kubeconfig("plugin", administrator)
+	if err != nil {
+		return 0, 0, err
+	}
+	command := exec.CommandContext(ctx, binary, args...)
+	command.Dir, command.Env = c.dir, []string{"KUBECONFIG=" + kubeconfig, "HOME=" + c.dir}
+	var complaints bytes.Buffer
+	command.Stderr = &complaints
+	if err := command.Start(); err != nil {
+		return 0, 0, err
+	}
+	// The peak that the kernel reports at the end includes that of this process before the exec.
+	peak := 0.0
+	for memory := (Memory{Peak: 1}); memory.Peak > 0; memory, _ = Process(command.Process.Pid).Memory() {
+		peak = max(peak, memory.Peak)
+		_ = await.Pause(ctx, 20*time.Millisecond) // the command ends with ctx
+	}
+	if err := command.Wait(); err != nil {
+		return 0, 0, fmt.Errorf("kubectl guard %s: %w: %s", args[0], err, &complaints)
+	}
+	return command.ProcessState.UserTime() + command.ProcessState.SystemTime(), peak, nil
 }
