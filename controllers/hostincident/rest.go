@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 )
 
@@ -17,9 +18,9 @@ import (
 const (
 	// restPeriod is the time between two live looks. All rests end at its multiples, so that those looks share their lists. It is
 	// longer than the interval of the status, so each of them writes that.
-	restPeriod = evidence.Instant(35 * time.Second)
+	restPeriod = evidence.Instant(40 * time.Second)
 	// peekInterval is the longest time between two peeks. Events and renewals of the host's Lease cause one at once.
-	peekInterval = 2500 * time.Millisecond
+	peekInterval = plan.MaxAgeSuspected
 )
 
 // rest is the time after a live look that has found nothing to do.
@@ -46,10 +47,9 @@ func (r *Reconciler) restsFor(ctx context.Context, host string) time.Duration {
 		return 0
 	}
 	begun := stored.(rest)
-	if left := begun.until.Sub(r.Hosts.Clock.Instant()); left > 0 {
-		if node, next := r.Hosts.Peek(ctx, begun.kept); node != nil && nodeFingerprint(node) == begun.node {
-			return min(left, peekInterval, cmp.Or(next, left))
-		}
+	node, next := r.Hosts.Peek(ctx, begun.kept)
+	if left := begun.until.Sub(r.Hosts.Clock.Instant()); left > 0 && node != nil && nodeFingerprint(node) == begun.node {
+		return min(left, peekInterval, cmp.Or(next, left))
 	}
 	r.rests.Delete(host)
 	return 0

@@ -6,7 +6,6 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -28,22 +27,30 @@ func (d *Decision) OnlyWaits() bool {
 	return j.Open() && s.SameBoot() && j.StepFor >= RestsAfter && idle && !commandPending && !proofNear && !appsAreDue
 }
 
-// Gist is equal for two decisions that only wait, if they do so for the same reasons.
-type Gist string
+// Gist is what a decision that only waits rests on, and what it concludes.
+type Gist struct{ facts, reasons string }
 
 // Gist returns that of the decision.
 func (d *Decision) Gist() Gist {
-	var gist strings.Builder
 	s := &d.Seen
-	fmt.Fprint(&gist, d.Found.Class, d.Found.Rule(), d.Plan.Obstacle.Kind, len(s.Writers), s.Services, s.Lease.RenewalSeen(), s.AgentLease.NotAfter)
-	for _, r := range d.Plan.Refusals {
-		fmt.Fprint(&gist, r.What, r.Target, r.By)
-	}
+	facts := fmt.Append(nil, d.Found.Class, d.Found.Rule(), len(s.Writers), s.Services, s.Lease.RenewalSeen(), s.AgentLease.NotAfter)
 	for i := range s.Power {
-		fmt.Fprint(&gist, s.Power[i].LastState)
+		facts = fmt.Append(facts, s.Power[i].LastState)
 	}
 	for i := range s.Apps {
-		fmt.Fprint(&gist, s.Apps[i].Serving)
+		facts = fmt.Append(facts, s.Apps[i].Serving)
 	}
-	return Gist(gist.String())
+	reasons := fmt.Append(nil, d.Plan.Obstacle.Kind)
+	for _, r := range d.Plan.Refusals {
+		reasons = fmt.Append(reasons, r.What, r.Target, r.By)
+	}
+	return Gist{string(facts), string(reasons)}
+}
+
+// StillWaits reports whether the decision only waits, and for the same reasons as before. It is no news that the witness agents'
+// answers are old, because beside many lost hosts they come round to each only now and then.
+func (d *Decision) StillWaits(before Gist) bool {
+	now := d.Gist()
+	awaitsAgents := slices.ContainsFunc(d.Plan.Refusals, func(r Refusal) bool { return r.By == CheckNoQuorum })
+	return d.OnlyWaits() && now.facts == before.facts && (now.reasons == before.reasons || awaitsAgents)
 }

@@ -24,6 +24,7 @@ import (
 type Kept struct {
 	seen    evidence.Snapshot
 	gist    plan.Gist
+	blind   bool
 	devices []power.Device
 	// attestations counts those for the host, and profile is the generation of its FencingProfile.
 	attestations int
@@ -32,7 +33,7 @@ type Kept struct {
 
 // Keep returns what peeks need of a live look.
 func (s *State) Keep() *Kept {
-	return &Kept{seen: *s.Seen.Whole(), gist: s.Gist(), devices: s.devices, attestations: len(s.Seen.Attestations), profile: s.profileGeneration()}
+	return &Kept{seen: *s.Seen.Whole(), gist: s.Gist(), blind: s.Found.Blind(), devices: s.devices, attestations: len(s.Seen.Attestations), profile: s.profileGeneration()}
 }
 
 func (s *State) profileGeneration() int64 {
@@ -48,7 +49,10 @@ func (r *Reader) Peek(ctx context.Context, kept *Kept) (unchanged *corev1.Node, 
 	l := r.newLook(kept.seen.Host.Node, fromCache, r.Cache)
 	l.kept = kept
 	s := l.gatherAll(ctx)
-	if !s.OnlyWaits() || s.Gist() != kept.gist || s.profileGeneration() != kept.profile || l.countAttestations(ctx) != kept.attestations {
+	if kept.blind && !s.Found.Blind() {
+		r.StartObserving() // the view may have been bad until just now
+	}
+	if !s.StillWaits(kept.gist) || s.profileGeneration() != kept.profile || l.countAttestations(ctx) != kept.attestations {
 		return nil, 0
 	}
 	return s.Node, s.RereadIn

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -103,6 +104,7 @@ func TestRequests(t *testing.T) {
 	})
 
 	t.Run("when hosts are lost", func(t *testing.T) {
+		must(t, c.Configure(t.Context(), `{"spec":{"fenceBudget":{"count":0}}}`))
 		var hosts []*cluster.Host
 		var namespace string
 		for i := range lostHosts {
@@ -139,6 +141,15 @@ func TestRequests(t *testing.T) {
 			}
 		}
 		t.Errorf("each of %d periods had more than %d requests for each lost host", restAttempts, maxRequestsWhileLost)
+	})
+
+	t.Run("when one of them reads Off", func(t *testing.T) {
+		namespace, name, host := c.App(10 + lostHosts - 1)
+		host.CutPower()
+		waitUntil(t, "its pod to be released", func() (bool, error) {
+			err := c.Admin.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: name + "-0"}, &corev1.Pod{})
+			return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
+		})
 	})
 
 	t.Run("when an app is deleted", func(t *testing.T) {

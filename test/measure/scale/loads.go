@@ -39,7 +39,7 @@ func hasOwnCluster(step string) bool {
 }
 
 // outageSpan is the period of the live looks at an incident that waits, so the counts do not depend on when it begins.
-const outageSpan = 35 * time.Second
+const outageSpan = 40 * time.Second
 
 // measureOutage loses the last third of the hosts, whose BMCs read On, with no budget to fence them. It watches them so, then beside witness agents, and then with
 // dead BMCs too.
