@@ -33,7 +33,7 @@ type Gist struct{ facts, reasons string }
 // Gist returns that of the decision.
 func (d *Decision) Gist() Gist {
 	s := &d.Seen
-	facts := fmt.Append(nil, d.Found.Class, d.Found.Rule(), len(s.Writers), s.Services, s.Lease.RenewalSeen(), s.AgentLease.NotAfter)
+	facts := fmt.Append(nil, d.Found.Class, len(s.Writers), s.Services, s.Lease.RenewalSeen(), s.AgentLease.NotAfter)
 	for i := range s.Power {
 		facts = fmt.Append(facts, s.Power[i].LastState)
 	}
