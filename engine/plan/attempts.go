@@ -129,6 +129,7 @@ func (all Attempts) failedRecently(method string) bool {
 	return row >= 2 && rests
 }
 
+// Count returns how many attempts by a method are in one of the states.
 func (all Attempts) Count(method string, states ...evidence.AttemptState) int {
 	n := 0
 	for _, a := range all {
@@ -144,6 +145,7 @@ func (all Attempts) unsettled() bool {
 	return yes
 }
 
+// FirstUnsettled returns the oldest attempt that may still take effect.
 func (all Attempts) FirstUnsettled() (evidence.Attempt, bool) {
 	for _, a := range all {
 		if a.Unsettled() {

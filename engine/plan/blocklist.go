@@ -35,6 +35,7 @@ func (p *planner) taintWhileBanned() {
 // Kubernetes has replaced it by then.
 const ConfirmBanWithin = 8 * time.Minute
 
+// IsPending reports whether the first request for a ban has no result yet.
 func IsPending(b evidence.Ban) bool { return b.Request == evidence.RequestPending && b.First }
 
 // AwaitsCSIAddons reports whether the fence only waits for csi-addons, and for no longer than the loss of its leader explains.

@@ -16,6 +16,7 @@ func (d Devices) KeepsHostOff() (method, failure string) {
 	return "", ""
 }
 
+// KeepsOffAdvice returns what a method's driver says about whoever keeps the host off.
 func (d Devices) KeepsOffAdvice(method string) string {
 	for _, device := range d.readings {
 		if device.Method == method {
