@@ -6,7 +6,6 @@ package remediation
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/journal"
 
@@ -35,6 +34,8 @@ type state struct {
 	incident *v1alpha1.HostIncident
 	// guarded means that the host has a guarded pod.
 	guarded bool
+	// vacated means that its incident has released everything, and waits for no application any more.
+	vacated bool
 }
 
 // responsible reports whether Holdfast decides what becomes of the host.
@@ -42,11 +43,7 @@ func (s state) responsible() bool { return s.node != nil && (s.incident != nil |
 
 // keepsOthersAway reports whether another remediator could harm a guarded pod. It cannot once the pods have left, and may be
 // the only one who can repair or replace the machine.
-func (s state) keepsOthersAway() bool { return s.responsible() && (s.guarded || !s.vacated()) }
-
-func (s state) vacated() bool {
-	return s.incident != nil && journal.Vacated(&s.incident.Status, time.Now())
-}
+func (s state) keepsOthersAway() bool { return s.responsible() && (s.guarded || !s.vacated) }
 
 // hostOf returns the name of the Node. That of the HostRemediation is not always the same.
 func hostOf(request client.Object) string {
@@ -70,7 +67,7 @@ func (r *Reconciler) gather(ctx context.Context, request *v1alpha1.HostRemediati
 	}
 	for i := range incidents.Items {
 		if h := &incidents.Items[i]; h.Spec.NodeName == s.host && h.InForce() {
-			s.incident = h
+			s.incident, s.vacated = h, journal.Vacated(&h.Status, r.Clock.Now())
 		}
 	}
 	s.guarded, err = r.isGuarded(ctx, s)
@@ -84,7 +81,7 @@ func (r *Reconciler) isGuarded(ctx context.Context, s state) (bool, error) {
 	if node == nil {
 		return false, nil
 	}
-	if _, marked := node.Labels[v1alpha1.LabelCarries]; marked && !s.vacated() {
+	if _, marked := node.Labels[v1alpha1.LabelCarries]; marked && !s.vacated {
 		return true, nil
 	}
 	var pods corev1.PodList

@@ -28,6 +28,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
+var now = time.Date(2026, 12, 21, 17, 30, 0, 0, time.UTC)
+
 func TestAnswer(t *testing.T) {
 	at := func(step v1alpha1.IncidentStep) *v1alpha1.HostIncident {
 		return &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "node-1-a-1"}, Status: v1alpha1.HostIncidentStatus{Step: step, Verdict: "KubeletDown"}}
@@ -73,7 +75,7 @@ func newHostTest(t *testing.T, node *corev1.Node, objects ...client.Object) host
 	request := &v1alpha1.HostRemediation{ObjectMeta: metav1.ObjectMeta{Namespace: "medik8s", Name: "node-1-x7f", Annotations: map[string]string{annotationNode: "node-1"}}}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(request).WithObjects(append(objects, node, request)...).
 		WithIndex(&corev1.Pod{}, inventory.IndexPodNode, func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).Build()
-	clock := clocktesting.NewFakeClock(time.Date(2026, 12, 21, 17, 30, 0, 0, time.UTC))
+	clock := clocktesting.NewFakeClock(now)
 	return hostTest{t, &Reconciler{Client: c, Live: c, Clock: observation.NewClock(clock)}}
 }
 
@@ -144,7 +146,7 @@ func TestLostHostGoesToOthersOnceItsPodsServeElsewhere(t *testing.T) {
 	}
 	neverReady := func(waited time.Duration) *v1alpha1.HostIncident {
 		h := at(v1alpha1.StepRecovering)
-		h.Status.Phases = []v1alpha1.Phase{{Name: string(v1alpha1.StepRecovering), DurationMillis: -1, StartedAt: metav1.NewTime(time.Now().Add(-waited))}}
+		h.Status.Phases = []v1alpha1.Phase{{Name: string(v1alpha1.StepRecovering), DurationMillis: -1, StartedAt: metav1.NewTime(now.Add(-waited))}}
 		return h
 	}
 	stays := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "paused-0", Labels: map[string]string{v1alpha1.LabelApp: "paused"}},

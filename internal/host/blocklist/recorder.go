@@ -95,7 +95,7 @@ func (r Recorder) record(ctx context.Context, testChanged *atomic.Bool) error {
 	failing, quiet, others := map[string]bool{}, true, othersAmong(fences)
 	for i := range incidents.Items {
 		if h := &incidents.Items[i]; h.InForce() {
-			failing[h.Spec.NodeName], quiet = true, quiet && journal.Vacated(&h.Status, time.Now())
+			failing[h.Spec.NodeName], quiet = true, quiet && journal.Vacated(&h.Status, r.Clock.Now())
 		}
 	}
 	var reported map[string]Record
