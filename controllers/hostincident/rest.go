@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 )
 
-// An incident that only waits rests: between two live looks it is watched by peeks, which cost the API server nothing.
+// An incident that only waits rests: between two live looks it is watched by peeks, which make no request of their own.
 
 const (
 	// restPeriod is the time between two live looks. All rests end at its multiples, so that those looks share their lists. It is

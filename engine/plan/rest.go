@@ -22,7 +22,7 @@ func (d *Decision) OnlyWaits() bool {
 	commandPending := slices.ContainsFunc(j.Attempts, evidence.Attempt.Unsettled) ||
 		j.PowerBack.Underway || j.PowerBack.Commands > 0 && j.PowerBack.Ago < RetryOnAfter
 	idle := len(d.Plan.Actions) == 0 && len(d.Plan.Failing) == 0 && len(s.Writes) == 0
-	proofNear := len(s.Attestations) > 0 && !j.ProofRecorded || d.Found.WatchdogProofAt != 0
+	proofNear := (len(s.Attestations) > 0 || s.Machine.Gone.By != "") && !j.ProofRecorded || d.Found.WatchdogProofAt != 0
 	appsAreDue := j.Step == evidence.StepReleasing && len(s.RestorePoints) > 0 || j.Step == evidence.StepRecovering && !s.Vacated()
 	return j.Open() && s.SameBoot() && j.StepFor >= RestsAfter && idle && !commandPending && !proofNear && !appsAreDue
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
-// A peek tells without a request to the API server whether a live look would find anything new. It takes the objects from the
-// cache, reads the devices as often as a live look does, and repeats the rest of the last live look. Nothing is done on its word.
+// A peek tells whether a live look would find anything new. It takes the objects from the cache, reads the devices and the providers'
+// reports as often as a live look does, and repeats the rest of the last live look. Nothing is done on its word.
 
 // Kept is what a peek needs of a live look.
 type Kept struct {
@@ -86,6 +86,8 @@ func (l *look) repeatKept(ctx context.Context) {
 	if l.Agents.On() {
 		seen.AgentLease = l.Leases.AgentLease(seen.Host.Node, was.AgentLease.Read, was.AgentLease.Missing, was.AgentLease.Asked)
 	}
+	seen.Machine.Gone = evidence.ProviderReport{}
+	l.gatherMachine(ctx, seen.Guarded())
 	l.gatherTwins(ctx)
 	l.gatherPower(ctx)
 	l.gatherDetach(ctx)

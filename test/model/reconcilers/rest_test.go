@@ -61,6 +61,7 @@ func TestIncidentThatWaitsRestsUntilSomethingChanges(t *testing.T) {
 	for _, c := range []struct{ cluster, fault, change string }{
 		{"device ipmi; policy approval=Manual", "host hangs", "host loses power"},
 		{"device ipmi; policy approval=Manual", "host hangs", "human approves"},
+		{"host is an instance of gce", "host hangs", "machine is destroyed"},
 		{"3 witnesses watch", "host hangs", "host thaws"},
 		{"policy minimumProof=Attested", "host loses power", "human attests the death of boot b1 for 1h"},
 		{"device ipmi", "kubelet dies", "kubelet returns"},
