@@ -24,6 +24,7 @@ func TestEqualStatusAndEqualDecision(t *testing.T) {
 		change      func(*v1alpha1.HostIncidentStatus)
 		alike, same bool
 	}{
+		"an empty list for none":  {func(s *v1alpha1.HostIncidentStatus) { s.Pods = []v1alpha1.IncidentPod{} }, true, true},
 		"the reason of a finding": {func(s *v1alpha1.HostIncidentStatus) { s.Findings[0].Because = "4s" }, true, true},
 		"another finding is gone": {func(s *v1alpha1.HostIncidentStatus) { s.Findings = s.Findings[:1] }, false, true},
 		"the deciding rule":       {func(s *v1alpha1.HostIncidentStatus) { s.Findings[0].Rule = "PowerReadsOff" }, false, false},

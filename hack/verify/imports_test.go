@@ -142,7 +142,8 @@ func TestImportsOfEngine(t *testing.T) {
 		case within(path, module+"engine/report", module+"engine/journal", module+"engine/placement",
 			module+"engine/world", module+"engine/scenario"):
 			for _, direct := range p.Imports {
-				if !packages[direct].Standard && !within(direct, module+"engine", module+"api", module+"internal/foreign", "k8s.io/api/core/v1$", "k8s.io/apimachinery/pkg/apis/meta/v1$", "k8s.io/apimachinery/pkg/types$") {
+				if !packages[direct].Standard && !within(direct, module+"engine", module+"api", module+"internal/foreign", "k8s.io/api/core/v1$", "k8s.io/apimachinery/pkg/apis/meta/v1$", "k8s.io/apimachinery/pkg/types$",
+					"k8s.io/apimachinery/pkg/api/equality$") {
 					t.Errorf("%s imports %s; only the API may stand between it and Kubernetes", path, direct)
 				}
 			}
