@@ -135,6 +135,8 @@ type Power struct {
 	Awaited bool
 	// NotAsked is true if the API server has not given the device's credentials.
 	NotAsked bool
+	// Unlisted is true if the method names no device for the host.
+	Unlisted bool
 }
 
 // MayAnswerOn reports whether a reading is under way that may contradict a proof. The method's timeout ends it.

@@ -104,7 +104,8 @@ func (s *Snapshot) Caught(device Power) bool {
 	return device.FalseOff.Stands || s.stillCounts(device.FalseOff.Last, device) || r.OutlivedBy != "" && s.stillCounts(r.Last, device)
 }
 
-// WasOnSince reports whether the device has read On since the instant, or an earlier leader has seen it do so after the report.
+// WasOnSince reports whether the device has read On since the instant, or an earlier leader has seen it do so after the report. A
+// device that somebody has taken out of the profile counts no more.
 func (p Power) WasOnSince(since Instant, r LossReport) bool {
-	return p.HasOn && p.LastOn >= since || slices.Contains(r.OnDevices, p.Method)
+	return p.HasOn && p.LastOn >= since || slices.Contains(r.OnDevices, p.Method) && !p.Unlisted
 }
