@@ -79,7 +79,10 @@ func TestDeploymentRecoversWithNewPodName(t *testing.T) {
 	w.cutPower()
 	l.waitFor("the pod is released", func() bool { return w.originalPod() == nil })
 	l.waitFor("every volume is detached", stepIs(w, v1alpha1.StepRecovering))
-	w.runPod("db-5c-successor", "b", nextIP, owned)
+	w.runPod("db-5c-successor", "b", nextIP, func(p *corev1.Pod) {
+		owned(p)
+		p.Status.Phase, p.Status.Conditions = corev1.PodRunning, []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	})
 	l.reconcileApps()
 	l.waitFor("the successor serves", stepIs(w, v1alpha1.StepResolved))
 }

@@ -95,7 +95,7 @@ func TestCommandsOfTheStepsWork(t *testing.T) {
 			}
 			described, err := onCall("kubectl describe hi " + h.Name)
 			must(t, err)
-			found := regexp.MustCompile(`Command: +(.*)\n +Kind: +` + string(kind) + `\n +Text: +(.*)`).FindStringSubmatch(string(described))
+			found := regexp.MustCompile(`Command: +(.*)\n +Kind: +` + string(kind) + `\n(?: +Target: .*\n)? +Text: +(.*)`).FindStringSubmatch(string(described))
 			if found == nil {
 				t.Fatalf("there is no such command in:\n%s", described)
 			}
