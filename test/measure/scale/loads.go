@@ -97,8 +97,12 @@ func (s *session) awaitEvents(ctx context.Context) error {
 	if err := await.Pause(ctx, 20*time.Second); err != nil {
 		return err
 	}
-	_, err := s.requestsUntilQuiet(ctx)
-	return err
+	enough, cancel := context.WithTimeout(ctx, 130*time.Second) // a manager that is overloaded may never stop
+	defer cancel()
+	if _, err := s.requestsUntilQuiet(enough); enough.Err() == nil {
+		return err
+	}
+	return ctx.Err()
 }
 
 // measureAttachments fails over one app after the other, beside more and more attachments that no app guards.
