@@ -89,7 +89,7 @@ var tableRows = []tableRow{
 	{outageCPU, "processor meanwhile, cores", nil},
 	{agentsRequests, "the same beside witness agents: requests a second", nil},
 	{agentsCPU, "processor meanwhile, cores", nil},
-	{darkRequests, "the same with dead BMCs too: requests a second", nil},
+	{darkRequests, "the same with dead BMCs and no agents: requests a second", nil},
 	{darkCPU, "processor meanwhile, cores", nil},
 	{outageReturn, "those hosts return: until the last hold ends, s", nil},
 	{plainFailoverCPU, "one app fails over: processor time, ms", nil},

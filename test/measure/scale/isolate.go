@@ -19,13 +19,15 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-dev/holdfast/test/measure/scale/cluster"
 )
 
 // sessionVariable is the environment variable with the options of a session as JSON, for the process that runs it.
 const sessionVariable = "HOLDFAST_SCALE_SESSION"
 
 // isolate runs a session in a separate process with its own network, process and mount namespaces. There the hosts can
-// use every address of 127.0.0.0/8, and every started process ends with the session.
+// use every address of 10.0.0.0/8, and every started process ends with the session.
 func isolate(ctx context.Context, o sessionOptions, dir string) error {
 	o.Dir = filepath.Join(dir, fmt.Sprintf("%d-%d", o.Size.Hosts, o.Apps))
 	if err := os.Mkdir(o.Dir, 0o700); err != nil {
@@ -63,7 +65,7 @@ func runIsolated(ctx context.Context, options string) error {
 	if err != nil {
 		return err
 	}
-	if err := netlink.LinkSetUp(loopback); err != nil {
+	if err := errors.Join(netlink.LinkSetUp(loopback), cluster.LeaveLoopback(loopback)); err != nil {
 		return err
 	}
 	return run(ctx, o)

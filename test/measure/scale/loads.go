@@ -30,6 +30,7 @@ import (
 var loadSizes = []cluster.Size{
 	cluster.Crowded,
 	{Load: "outage", Hosts: 30, Apps: 30, Tenants: 3}, {Load: "outage", Hosts: 300, Apps: 300, Tenants: 30},
+	{Load: "agents", Hosts: 30, Apps: 30, Tenants: 3}, {Load: "agents", Hosts: 300, Apps: 300, Tenants: 30},
 	{Load: "attachments", Hosts: 20, Apps: 10},
 	{Load: "deletion", Hosts: 20, Apps: 30}, {Load: "deletion", Hosts: 20, Apps: 300},
 }
@@ -41,9 +42,34 @@ func hasOwnCluster(step string) bool {
 // outageSpan is the period of the live looks at an incident that waits, so the counts do not depend on when it begins.
 const outageSpan = 40 * time.Second
 
-// measureOutage loses the last third of the hosts, whose BMCs read On, with no budget to fence them. It watches them so, then beside witness agents, and then with
-// dead BMCs too.
+// outageStage is a change during an outage, and what is measured after it.
+type outageStage struct {
+	begin         func(lost []*cluster.Host) error
+	requests, cpu measure
+}
+
+// measureOutage watches the lost hosts while their BMCs read On, and when those are dead too.
 func (s *session) measureOutage(ctx context.Context) error {
+	loseBMCs := func(lost []*cluster.Host) error {
+		for _, h := range lost {
+			h.LoseBMC()
+		}
+		return s.awaitEvents(ctx)
+	}
+	return s.watchOutage(ctx, outageStage{func([]*cluster.Host) error { return s.awaitEvents(ctx) }, outageRequests, outageCPU},
+		outageStage{loseBMCs, darkRequests, darkCPU})
+}
+
+// measureAgents watches them beside the agents that the manager asks. The other hosts have none.
+func (s *session) measureAgents(ctx context.Context) error {
+	if err := s.StartAgents(ctx, s.o.Witness, 7); err != nil {
+		return err
+	}
+	return s.watchOutage(ctx, outageStage{func([]*cluster.Host) error { return s.awaitEvents(ctx) }, agentsRequests, agentsCPU})
+}
+
+// watchOutage loses the last third of the hosts, with no budget to fence them, and lets them return after the stages.
+func (s *session) watchOutage(ctx context.Context, stages ...outageStage) error {
 	if err := errors.Join(s.Configure(ctx, `{"spec":{"fenceBudget":{"count":0}}}`), s.AddBMCs(ctx, s.Hosts...)); err != nil {
 		return err
 	}
@@ -58,20 +84,8 @@ func (s *session) measureOutage(ctx context.Context) error {
 		return err
 	}
 	lost := s.Hosts[apps[0]:]
-	for _, stage := range []struct {
-		requests, cpu measure
-		begin         func() error
-	}{
-		{outageRequests, outageCPU, func() error { return s.awaitEvents(ctx) }},
-		{agentsRequests, agentsCPU, func() error { return s.StartAgents(ctx, s.o.Witness, 7) }},
-		{darkRequests, darkCPU, func() error {
-			for _, h := range lost {
-				h.LoseBMC()
-			}
-			return nil
-		}},
-	} {
-		if err := stage.begin(); err != nil {
+	for _, stage := range stages {
+		if err := stage.begin(lost); err != nil {
 			return err
 		}
 		used, err := s.observeIdle(ctx, outageSpan)

@@ -52,6 +52,7 @@ var steps = []struct {
 	{"loss", (*session).measureLoss},
 	{"failover", (*session).measureFailover},
 	{"outage", (*session).measureOutage},
+	{"agents", (*session).measureAgents},
 	{"attachments", (*session).measureAttachments},
 	{"deletion", (*session).measureDeletion},
 	{"plugin", (*session).measurePlugin},
