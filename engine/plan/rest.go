@@ -24,7 +24,7 @@ func (d *Decision) OnlyWaits() bool {
 	idle := len(d.Plan.Actions) == 0 && len(d.Plan.Failing) == 0 && len(s.Writes) == 0
 	proofNear := (len(s.Attestations) > 0 || s.Machine.Gone.By != "") && !j.ProofRecorded || d.Found.WatchdogProofAt != 0
 	appsAreDue := j.Step == evidence.StepReleasing && len(s.RestorePoints) > 0 || j.Step == evidence.StepRecovering && !s.Vacated()
-	return j.Open() && s.SameBoot() && j.StepFor >= RestsAfter && idle && !commandPending && !proofNear && !appsAreDue && !d.refusedBy(CheckConfirmAfter)
+	return j.Open() && s.SameBoot() && j.StepFor >= RestsAfter && idle && !commandPending && !proofNear && !appsAreDue && !d.Plan.RefusedBy(CheckConfirmAfter)
 }
 
 // Gist is what a decision that only waits rests on, and what it concludes.
@@ -51,9 +51,5 @@ func (d *Decision) Gist() Gist {
 // answers are old, because beside many lost hosts they come round to each only now and then.
 func (d *Decision) StillWaits(before Gist) bool {
 	now := d.Gist()
-	return d.OnlyWaits() && now.facts == before.facts && (now.reasons == before.reasons || d.refusedBy(CheckNoQuorum))
-}
-
-func (d *Decision) refusedBy(check CheckName) bool {
-	return slices.ContainsFunc(d.Plan.Refusals, func(r Refusal) bool { return r.By == check })
+	return d.OnlyWaits() && now.facts == before.facts && (now.reasons == before.reasons || d.Plan.RefusedBy(CheckNoQuorum))
 }

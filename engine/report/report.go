@@ -47,7 +47,7 @@ func updateStatus(status *v1alpha1.HostIncidentStatus, d *plan.Decision, told ad
 		told.SituationFirst = true
 		told.Situation = fmt.Sprintf("%s at %s; if the node stays silent, Holdfast then releases its pods", advice.WatchdogDue, wall(found.WatchdogProofAt).UTC().Format(time.RFC3339))
 	}
-	if told.Blocked == "" && slices.ContainsFunc(todo.Refusals, func(r plan.Refusal) bool { return r.By == plan.ShutdownAnnounced }) {
+	if told.Blocked == "" && todo.RefusedBy(plan.ShutdownAnnounced) {
 		told.Situation, told.SituationFirst = describeReboot(seen, found.Policy, wall), false
 	}
 	status.Doing, status.Next, status.Steps = describeAction(d), Next(d, told), steps(&seen, found.Policy, told.Remedies)
