@@ -134,8 +134,7 @@ func TestRequests(t *testing.T) {
 		var got cluster.Requests
 		for range restAttempts {
 			count(t, c)
-			time.Sleep(restTime)
-			got = count(t, c)
+			got = countPeriod(t, c)
 			if t.Log(got); got.Sum()-got.DryRuns() <= maxRequests+lostHosts*maxRequestsWhileLost {
 				return
 			}
@@ -180,8 +179,7 @@ func excessAtRest(t *testing.T, c *cluster.Cluster) (excess error) {
 	if err := c.BackdateStatus(t.Context(), time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(restTime)
-	got := count(t, c)
+	got := countPeriod(t, c)
 	got["patch guardedstatefulapps/status"] -= c.Apps // updates of Age
 	t.Logf("%d at rest, apart from dry runs and leader election: %s", got.Sum()-got.DryRuns(), got)
 	if n, most := got.DryRuns(), int(time.Since(began).Seconds())+maxUnderway; n > most {
@@ -226,6 +224,13 @@ func countUntilQuiet(t *testing.T, c *cluster.Cluster, quiet time.Duration) clus
 		t.Fatal(err)
 	}
 	return all
+}
+
+// countPeriod is count after restTime. That time is what is measured, so there is no event to await.
+func countPeriod(t *testing.T, c *cluster.Cluster) cluster.Requests {
+	t.Helper()
+	time.Sleep(restTime)
+	return count(t, c)
 }
 
 // count returns the requests since the last count.
