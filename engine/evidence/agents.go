@@ -57,6 +57,8 @@ type PeerView struct {
 	Heir string
 	// Apps holds this peer's probes of the applications on the host.
 	Apps []RemoteProbe
+	// Backlog is how much longer than usual the peer may take to repeat a probe, because many hosts and pods are suspect.
+	Backlog time.Duration
 }
 
 // Gossip is the state of a host's agent in gossip.
@@ -234,6 +236,11 @@ const (
 	maxAgentLeaseInterval = time.Minute
 )
 
+// isCurrent reports whether a probe that the peer began at that instant still counts. It does until the next one is overdue.
+func (s *Snapshot) isCurrent(v *PeerView, asked Instant) bool {
+	return s.At.Sub(asked) <= PeerAnswerMaxAge+v.Backlog
+}
+
 // sawBoot reports whether the agent that answered the peer was of the given boot.
 func (v PeerView) sawBoot(boot string) bool { return v.AgentBoot != "" && v.AgentBoot == boot }
 
@@ -296,11 +303,11 @@ func (s *Snapshot) heardBy(v PeerView) string {
 		return "gossip: " + v.State.String()
 	case s.agentAnsweredRecently(v):
 		return "its agent answers"
-	case s.rankOf(v.Port) != RankNone && s.At.Sub(v.PortAsked) <= PeerAnswerMaxAge:
+	case s.rankOf(v.Port) != RankNone && s.isCurrent(&v, v.PortAsked):
 		return "port 10250: " + v.Port.String()
 	}
 	for _, a := range s.exclusiveProbes(v) {
-		if s.remoteRank(a.PodUID, a.Answer) != RankNone && s.At.Sub(a.Asked) <= PeerAnswerMaxAge {
+		if s.remoteRank(a.PodUID, a.Answer) != RankNone && s.isCurrent(&v, a.Asked) {
 			return "application: " + a.Answer.String()
 		}
 	}
@@ -406,7 +413,7 @@ func (s *Snapshot) lastAgentLeaseSign() (LifeSign, bool) {
 func (s *Snapshot) PeerProbesUnanswered() int {
 	n := 0
 	for _, v := range s.answeringPeers() {
-		if v.Port.Silent() && s.At.Sub(v.PortAsked) <= PeerAnswerMaxAge && v.PortAsked >= s.LastLife() {
+		if v.Port.Silent() && s.isCurrent(&v, v.PortAsked) && v.PortAsked >= s.LastLife() {
 			n++
 		}
 	}
@@ -422,23 +429,16 @@ func (s *Snapshot) PeerQuorum() bool {
 // PeerLife is the strongest current sign of life of this boot that a peer has, with a description. The state in gossip
 // does not count.
 func (s *Snapshot) PeerLife() (best Rank, words string) {
-	isBetter := func(r Rank, at Instant) bool {
-		if s.At.Sub(at) > PeerAnswerMaxAge || r <= best {
-			return false
-		}
-		best = r
-		return true
-	}
 	for _, v := range s.answeringPeers() {
 		if s.agentAnsweredRecently(v) && v.sawBoot(s.Host.BootID) && best < RankUserspace {
 			best, words = RankUserspace, "its agent answers "+v.Node
 		}
-		if isBetter(s.rankOf(v.Port), v.PortAsked) {
-			words = "port 10250 from " + v.Node + ": " + v.Port.String()
+		if rank := s.rankOf(v.Port); rank > best && s.isCurrent(&v, v.PortAsked) {
+			best, words = rank, "port 10250 from "+v.Node+": "+v.Port.String()
 		}
 		for _, a := range s.exclusiveProbes(v) {
-			if isBetter(s.remoteRank(a.PodUID, a.Answer), a.Asked) {
-				words = "application from " + v.Node + ": " + a.Answer.String()
+			if rank := s.remoteRank(a.PodUID, a.Answer); rank > best && s.isCurrent(&v, a.Asked) {
+				best, words = rank, "application from "+v.Node+": "+a.Answer.String()
 			}
 		}
 	}
@@ -449,7 +449,7 @@ func (s *Snapshot) PeerLife() (best Rank, words string) {
 func (s *Snapshot) AppAnswersPeer(podUID string) (peer string, ok bool) {
 	for _, v := range s.answeringPeers() {
 		for _, a := range s.exclusiveProbes(v) {
-			if a.PodUID == podUID && a.Answer == RemoteAnswered && s.At.Sub(a.Asked) <= PeerAnswerMaxAge {
+			if a.PodUID == podUID && a.Answer == RemoteAnswered && s.isCurrent(&v, a.Asked) {
 				return v.Node, true
 			}
 		}
@@ -466,7 +466,7 @@ func (s *Snapshot) AppFailsForPeers(podUID string) bool {
 	failed := 0
 	for _, v := range s.answeringPeers() {
 		for _, a := range s.exclusiveProbes(v) {
-			if a.PodUID == podUID && a.Answer != RemoteUnread && s.At.Sub(a.Asked) <= PeerAnswerMaxAge {
+			if a.PodUID == podUID && a.Answer != RemoteUnread && s.isCurrent(&v, a.Asked) {
 				failed++
 			}
 		}

@@ -106,7 +106,7 @@ func (s *Snapshot) Heir() string {
 		return s.Port.Heir
 	}
 	for i := range s.AgentReports.Peers {
-		if v := &s.AgentReports.Peers[i]; v.Heir != "" && s.At.Sub(v.PortAsked) <= PeerAnswerMaxAge {
+		if v := &s.AgentReports.Peers[i]; v.Heir != "" && s.isCurrent(v, v.PortAsked) {
 			return v.Heir
 		}
 	}

@@ -28,7 +28,7 @@ func (d *Decision) OnlyWaits() bool {
 }
 
 // Gist is what a decision that only waits rests on, and what it concludes.
-type Gist struct{ facts, reasons string }
+type Gist string
 
 // Gist returns that of the decision.
 func (d *Decision) Gist() Gist {
@@ -40,16 +40,12 @@ func (d *Decision) Gist() Gist {
 	for i := range s.Apps {
 		facts = fmt.Append(facts, s.Apps[i].Serving)
 	}
-	reasons := fmt.Append(nil, d.Plan.Obstacle.Kind)
+	facts = fmt.Append(facts, d.Plan.Obstacle.Kind)
 	for _, r := range d.Plan.Refusals {
-		reasons = fmt.Append(reasons, r.What, r.Target, r.By)
+		facts = fmt.Append(facts, r.What, r.Target, r.By)
 	}
-	return Gist{string(facts), string(reasons)}
+	return Gist(facts)
 }
 
-// StillWaits reports whether the decision only waits, and for the same reasons as before. It is no news that the witness agents'
-// answers are old, because beside many lost hosts they come round to each only now and then.
-func (d *Decision) StillWaits(before Gist) bool {
-	now := d.Gist()
-	return d.OnlyWaits() && now.facts == before.facts && (now.reasons == before.reasons || d.Plan.RefusedBy(CheckNoQuorum))
-}
+// StillWaits reports whether the decision only waits, and for the same reasons as before.
+func (d *Decision) StillWaits(before Gist) bool { return d.OnlyWaits() && d.Gist() == before }

@@ -42,6 +42,8 @@ type peer struct {
 	failingSince evidence.Instant
 	fails        bool
 	views        map[string]*hostView
+	// backlog is evidence.PeerView.Backlog.
+	backlog time.Duration
 }
 
 // hostView is what one peer has reported about one host.
@@ -94,7 +96,7 @@ func (v *peer) peerView(s *hostView) evidence.PeerView {
 		out = s.PeerView
 		out.Apps = slices.Clone(s.Apps)
 	}
-	out.Node, out.Zone, out.Answered, out.At = v.host.Node, v.host.Zone, v.answered, v.lastView
+	out.Node, out.Zone, out.Answered, out.At, out.Backlog = v.host.Node, v.host.Zone, v.answered, v.lastView, v.backlog
 	return out
 }
 

@@ -306,7 +306,16 @@ func (a *agentPoller) probeRequests() (ofHosts, ofPods [][]probeTask) {
 			}
 		}
 	}
-	return packRequests(hosts), packRequests(pods)
+	ofHosts, ofPods = packRequests(hosts), packRequests(pods)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.peer.backlog = backlogOf(len(ofHosts) + len(ofPods))
+	return ofHosts, ofPods
+}
+
+// backlogOf returns how long one of so many requests may wait for its turn. At the worst, it shares one slot with all that are not sent at once.
+func backlogOf(requests int) time.Duration {
+	return time.Duration(max(0, requests-maxProbeRequests)) * wire.ProbeTimeoutMillis * time.Millisecond
 }
 
 // podTasks returns the questions for all probes of a pod, or none if any of them is not supported.

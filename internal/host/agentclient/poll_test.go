@@ -4,7 +4,12 @@
 package agentclient
 
 import (
+	"context"
+	"fmt"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -24,5 +29,47 @@ func TestPeerTakesAgentPortForKernelOnly(t *testing.T) {
 		if got := v.viewOf("a").Port; got != c.want {
 			t.Errorf("port 10250 %s, the agent's port %s: %s, want %s", c.kubelet, c.agent, got, c.want)
 		}
+	}
+}
+
+// slowAgent takes as long over silent hosts as a real agent does.
+type slowAgent struct{ fakeAgent }
+
+func (a slowAgent) Probe(ctx context.Context, address string, questions []wire.Question) (wire.ProbeAnswer, error) {
+	timeout := a.clock.NewTimer(wire.ProbeTimeoutMillis * time.Millisecond)
+	select {
+	case <-timeout.C():
+	case <-ctx.Done():
+	}
+	return a.fakeAgent.Probe(ctx, address, questions)
+}
+
+// TestAnswersLastInLostZone: the agents need 20 s to probe 100 hosts. Meanwhile the quorum stands, and so does the answer of a
+// single agent that still reaches the host.
+func TestAnswersLastInLostZone(t *testing.T) {
+	for name, reached := range map[string]bool{"by no agent": false, "by one agent": true} {
+		t.Run("the host is reached "+name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := prepareAgentsFixture(t, "a", "b", "c")
+				c.cluster.agent, c.cluster.serves, c.cluster.cut = false, false, map[string]bool{"a": !reached, "b": true, "c": true}
+				c.NewClient = func(node string) Agent { return slowAgent{fakeAgent{c.cluster, node}} }
+				for i := range 100 {
+					lost := Host{Node: fmt.Sprint("lost-", i), Address: fmt.Sprint("203.0.113.", i+1), NoAgent: true}
+					c.hostList.Hosts, c.suspects[lost.Node] = append(c.hostList.Hosts, lost), lost
+				}
+				c.begin()
+				c.pass(time.Second)
+				c.suspect()
+				c.pass(30 * time.Second)
+				for range 60 {
+					c.pass(time.Second)
+					s := c.snapshot()
+					_, life := s.PeerLife()
+					if heard := strings.HasPrefix(life, "port"); heard != reached || !reached && (!s.PeerQuorum() || !s.AppFailsForPeers(podUID)) {
+						t.Fatalf("the agents' answers have lapsed: %+v", s.AgentReports)
+					}
+				}
+			})
+		})
 	}
 }
