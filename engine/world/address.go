@@ -95,7 +95,7 @@ const resetOverrun = 5 * time.Second
 
 // CheckResets records addresses whose connections are reset for too long. It runs after a plan that should have ended that.
 func (w *World) CheckResets() {
-	if w.Fails("update", "HostIncident/status", "") {
+	if w.Cluster.APISilent || w.Fails("update", "HostIncident/status", "") {
 		return // the plans come late, and the manager's resetter ends them by its own timer
 	}
 	for _, a := range w.Addresses {
