@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/world"
 )
 
@@ -92,4 +94,12 @@ func (w *run) failureInDoubt(p *world.Pod) bool {
 // hasMoved reports whether an app has a successor on another host.
 func (w *run) hasMoved(app string) bool {
 	return slices.ContainsFunc(w.Successors, func(s evidence.Successor) bool { return s.App == app })
+}
+
+// heldPastEviction reports whether an earlier incident has kept the host's pods for so long that Kubernetes alone evicts them.
+func (w *run) heldPastEviction() bool {
+	return slices.ContainsFunc(w.Incidents, func(h v1alpha1.HostIncident) bool {
+		keptPods := h.Spec.NodeName == w.Host.Name && h.Status.Step.Over() && h.Status.Proof == nil
+		return keptPods && journal.EndedAt(&h).Sub(h.CreationTimestamp.Time) >= world.EvictAfter
+	})
 }
