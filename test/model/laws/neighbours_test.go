@@ -15,8 +15,12 @@ import (
 func TestOddNeighbourCostsNothing(t *testing.T) {
 	reported := 0
 	for number := range sequenceCount() / 20 {
-		if told, _, broken := Neighbourly(scenario.Direct, seed.Value(), number); broken != "" {
-			t.Errorf("sequence %d of seed %d: %s\n\n%s", number, seed.Value(), broken, told)
+		got := Neighbourly(scenario.Direct, seed.Value(), number)
+		if got.Noted != "" {
+			t.Log(got.Noted)
+		}
+		if got.Broken != "" {
+			t.Errorf("%s\n\nThe whole sequence %d:\n%s", got.Broken, number, got.Story)
 			if reported++; reported == maxReported {
 				return
 			}

@@ -31,15 +31,14 @@ func kindOf(s sequence, choice int) string {
 	return particulars.ReplaceAllString(kind, "")
 }
 
-// shrink drops every sentence without which the sequence still breaks the law in the same way.
-func shrink(s sequence, choice int) sequence {
-	want := kindOf(s, choice)
+// shrink drops every sentence without which the sequence still fails.
+func (s sequence) shrink(fails func(sequence) bool) sequence {
 	for before := 0; before != len(s.sentences); {
 		before = len(s.sentences)
 		for i := len(s.sentences) - 1; i >= 0; i-- {
 			shorter := s
 			shorter.sentences = slices.Delete(slices.Clone(s.sentences), i, i+1)
-			if kindOf(shorter, choice) == want {
+			if fails(shorter) {
 				s = shorter
 			}
 		}
@@ -47,8 +46,9 @@ func shrink(s sequence, choice int) sequence {
 	return s
 }
 
-// tell returns a violation with the shortest story that has it.
-func tell(s sequence, choice int) string {
-	short := shrink(s, choice)
-	return fmt.Sprintf("%s: %s\n\n%s", s.name, play(short, choice).broken, short)
+// shortest returns the shortest sequence that breaks the law in the same way, and the violation with its story.
+func shortest(s sequence, choice int) (short sequence, told string) {
+	want := kindOf(s, choice)
+	short = s.shrink(func(shorter sequence) bool { return kindOf(shorter, choice) == want })
+	return short, fmt.Sprintf("%s: %s\n\n%s", s.name, play(short, choice).broken, short)
 }
