@@ -18,7 +18,7 @@ const (
 	CodeUsage
 	CodeNotFound
 	CodeNoHoldfast
-	CodeOldManager
+	CodeOldManager // stays reserved
 	CodeForbidden
 	CodeNotConfirmed
 	CodeUnreachable
