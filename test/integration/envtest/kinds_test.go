@@ -258,7 +258,7 @@ func TestShortNamesAndScopes(t *testing.T) {
 		namespaced bool
 	}{
 		"guardedstatefulapps": {"gsa", true}, "fencingprofiles": {"fp", false},
-		"hostincidents": {"hi", false}, "hostattestations": {"ha", false}, "guardconfigs": {"gc", false},
+		"hostincidents": {"hi", false}, "hostattestations": {"ha", false}, "guardconfigs": {"", false},
 		"hostremediations": {"hrem", true}, "hostremediationtemplates": {"hremt", true},
 	}
 	for _, resource := range found.APIResources {
@@ -270,7 +270,7 @@ func TestShortNamesAndScopes(t *testing.T) {
 			t.Errorf("unexpected resource %s", resource.Name)
 		}
 		delete(want, resource.Name)
-		if !slices.Equal(resource.ShortNames, []string{expected.short}) || resource.Namespaced != expected.namespaced {
+		if !slices.Equal(resource.ShortNames, strings.Fields(expected.short)) || resource.Namespaced != expected.namespaced {
 			t.Errorf("%s: short names %v, namespaced %v", resource.Name, resource.ShortNames, resource.Namespaced)
 		}
 		if !slices.Contains(resource.Categories, "holdfast") {
