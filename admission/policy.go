@@ -139,7 +139,7 @@ func (r rule) object() admissionv1.Validation {
 	return admissionv1.Validation{
 		Expression:        fmt.Sprintf("!(request.operation in [%s]) || (%s)", strings.Join(operations, ", "), r.allow),
 		MessageExpression: fmt.Sprintf("%s + %s + variables.stamp", quote(r.messagePrefix()), r.message),
-		Message:           r.messagePrefix() + "refused by Holdfast; the message could not be made, see docs/spec/admission.md",
+		Message:           r.messagePrefix() + "refused by Holdfast; the message could not be made, see docs/reference/names.md#admission-rules",
 		Reason:            &forbidden,
 	}
 }

@@ -9,9 +9,8 @@ from mkdocs.utils import get_relative_url
 
 LINK = re.compile(r"\]\(([^):#\s]+)(#[^)]*)?\)")
 
-# How much a search prefers the pages below a path. Those in docs/spec only forward released addresses.
+# How much a search prefers the pages below a path.
 SEARCH = {
-    "docs/spec/": {"exclude": True},
     "docs/README.md": {"exclude": True},
     "docs/adr/": {"boost": 0.3},
     "docs/contributing/": {"boost": 0.3},

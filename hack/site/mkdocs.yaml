@@ -30,4 +30,3 @@ validation:
 not_in_nav: |
   /docs/adr/
   /docs/contributing/
-  /docs/spec/
