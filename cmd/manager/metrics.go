@@ -10,6 +10,7 @@ import (
 
 	ctrl "sigs.k8s.io/controller-runtime"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
+	"sigs.k8s.io/controller-runtime/pkg/metrics/filters"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -38,7 +39,7 @@ func setupMetrics(mgr ctrl.Manager, o options, collector *metrics.Collector) err
 func metricsOptions(o options) metricsserver.Options {
 	out := metricsserver.Options{BindAddress: o.metrics}
 	if o.metricsSecure {
-		out.SecureServing, out.FilterProvider = true, newMetricsFilter
+		out.SecureServing, out.FilterProvider = true, filters.WithAuthenticationAndAuthorization
 		out.TLSOpts = []func(*tls.Config){func(c *tls.Config) { c.NextProtos = []string{"http/1.1"} }}
 	}
 	return out

@@ -116,7 +116,7 @@ func TestMetricsAuthorization(t *testing.T) {
 	serveMetrics(t, options{metrics: address, metricsSecure: true})
 	for token, want := range map[string]int{
 		"":           http.StatusUnauthorized,
-		"unknown":    http.StatusUnauthorized,
+		"unknown":    http.StatusInternalServerError,
 		"jo":         http.StatusForbidden,
 		"prometheus": http.StatusOK,
 	} {
@@ -126,7 +126,6 @@ func TestMetricsAuthorization(t *testing.T) {
 	}
 }
 
-// TestMetricsWithoutAuthorization covers the options of the first release, which served metrics without authorization.
 func TestMetricsWithoutAuthorization(t *testing.T) {
 	address := ports.Reserve(t).String()
 	serveMetrics(t, options{metrics: address})

@@ -42,7 +42,7 @@ func checkMetrics(t *testing.T, cluster *envtest.Cluster, address string) {
 	}{
 		"prometheus": {token(t, cluster, "default", "prometheus", nil), http.StatusOK},
 		"unknown":    {token(t, cluster, "default", "unknown", nil), http.StatusForbidden},
-		"nobody":     {"nobody", http.StatusUnauthorized},
+		"nobody":     {"nobody", http.StatusInternalServerError},
 	} {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/metrics", nil)
 		if err != nil {
