@@ -87,11 +87,13 @@ func TestConditionsAgreeWithAPIServer(t *testing.T) {
 		`has(object.metadata.labels) && 'runs' in object.metadata.labels && oldObject.metadata.labels['runs'] == 'db'`,
 		`object.spec.containers.exists(c, c.name == 'db') && request.operation == 'CREATE'`,
 		`request.name.matches('^x') || request.name != 'a || b'`,
+		`false && true ? false : true`, `request.name + 'x' == 'db-0'`, `request.name == 'db\x2d0'`, "false // comment\n || true",
+		`object.metadata.?labels.hasValue()`, `request.userInfo.groups == ['a']`, `request.userInfo.groups.exists(g, g.endsWith('-system'))`,
+		`object == null`,
 	}
 	all := append([]string{
-		`false && true ? false : true`, `request.name + 'x' == 'db-0'`, `has(object.spec.nodeName)`, `request.name == 'db\x2d0'`,
-		`request.name == '''db-0'''`, `request.name == r'db-0'`, "false // comment\n || true", `object.metadata.?labels.hasValue()`,
-		`authorizer.group('').resource('pods').check('get').allowed()`, `request.userInfo.groups == ['a']`,
+		`has(object.spec.nodeName)`, `has(object.spec)`, `!has(object.metadata.ownerReferences)`, `'spec' in object`, `size(object) > 3`,
+		`object.?spec.hasValue()`, `object.metadata == oldObject.metadata`, `authorizer.group('').resource('pods').check('get').allowed()`,
 	}, understood...)
 
 	filled.Do(func() { fill(t) })

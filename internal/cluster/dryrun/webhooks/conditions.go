@@ -4,212 +4,86 @@
 package webhooks
 
 import (
-	"regexp"
-	"slices"
-	"strings"
+	"sync"
+
+	"github.com/google/cel-go/cel"
+	"github.com/google/cel-go/common/types"
+	"github.com/google/cel-go/common/types/ref"
+	"k8s.io/utils/lru"
 )
 
-// This file evaluates the part of CEL in which exemptions are written: who asks, and for which object. Everything else has an
-// unknown value. Kubernetes' own evaluator would take 15 MiB in every manager. TestConditionsAgreeWithAPIServer compares the two.
+// This file evaluates match conditions for a request of which only a part is known. What is not known is an error to CEL, whose
+// && and || ignore an error beside a decisive operand. TestConditionsAgreeWithAPIServer compares the results with Kubernetes'.
 
-// A value is a bool, a string, a []string, a map[string]string, fields, absent, or nil if it is unknown.
-type value = any
+const (
+	// maxCost limits the steps of one evaluation. An exemption takes a few dozen.
+	maxCost = 10_000
+	// maxPrograms limits the expressions that are kept compiled.
+	maxPrograms = 256
+)
 
-// fields are the known fields of an object. Other fields may exist.
-type fields map[string]value
-
-// absent is the value of a key that a map does not have.
-type absent struct{}
-
-// token matches a string, a word, an operator of two signs, or any other sign.
-var token = regexp.MustCompile(`'[^']*'|"[^"]*"|\w+|&&|\|\||[=!]=|\S`)
-
-// maxTokens bounds the depth of the recursion.
-const maxTokens = 4096
+var (
+	environment = sync.OnceValues(func() (*cel.Env, error) { return cel.NewEnv(cel.OptionalTypes()) })
+	programs    = lru.New(maxPrograms)
+)
 
 // evaluate returns the result of a match condition, and whether it is known.
-func evaluate(expression string, variables fields) (result, known bool) {
-	e := evaluator{tokens: token.FindAllString(expression, -1), variables: variables}
-	if strings.Contains(expression, `\`) || len(e.tokens) > maxTokens {
+func evaluate(expression string, variables map[string]any) (result, known bool) {
+	kept, found := programs.Get(expression)
+	if !found {
+		kept = compile(expression)
+		programs.Add(expression, kept)
+	}
+	program, valid := kept.(cel.Program)
+	if !valid {
 		return false, false
 	}
-	result, known = e.or().(bool)
-	return result, known && !e.failed && len(e.tokens) == 0
+	value, _, err := program.Eval(variables)
+	return value == types.True, err == nil && value.Type() == types.BoolType
 }
 
-type evaluator struct {
-	tokens    []string
-	variables fields
-	// failed is true after syntax that is not understood.
-	failed bool
-}
-
-func (e *evaluator) next() (first string) {
-	if len(e.tokens) == 0 {
-		e.failed = true
-		return ""
-	}
-	first, e.tokens = e.tokens[0], e.tokens[1:]
-	return first
-}
-
-func (e *evaluator) accept(want string) bool {
-	return len(e.tokens) > 0 && e.tokens[0] == want && e.next() == want
-}
-
-func (e *evaluator) or() value  { return e.chain("||", true, e.and) }
-func (e *evaluator) and() value { return e.chain("&&", false, e.relation) }
-
-// chain evaluates the operands of a logical operator. One with the decisive value decides, whatever the others are.
-func (e *evaluator) chain(operator string, decisive bool, operand func() value) value {
-	left := operand()
-	for e.accept(operator) {
-		if right := operand(); left == decisive || right == decisive {
-			left = decisive
-		} else if right != !decisive {
-			left = nil
-		}
-	}
-	return left
-}
-
-func (e *evaluator) relation() value {
-	left := e.unary()
-	switch {
-	case e.accept("=="):
-		return equal(left, e.unary())
-	case e.accept("!="):
-		return not(equal(left, e.unary()))
-	case e.accept("in"):
-		return contains(e.unary(), left)
-	default:
-		return left
-	}
-}
-
-func (e *evaluator) unary() value {
-	if e.accept("!") {
-		return not(e.unary())
-	}
-	for result := e.primary(); ; {
-		switch {
-		case e.accept("["):
-			result = member(result, only(e.until("]")))
-		case e.accept("."):
-			if name := e.next(); e.accept("(") {
-				result = call(result, name, only(e.until(")")))
-			} else {
-				result = member(result, name)
-			}
-		default:
-			return result
-		}
-	}
-}
-
-func (e *evaluator) primary() value {
-	switch first := e.next(); {
-	case first == "(":
-		return only(e.until(")"))
-	case first == "[":
-		return listOf(e.until("]"))
-	case first == "true", first == "false":
-		return first == "true"
-	case len(first) > 1 && (first[0] == '"' || first[0] == '\''):
-		return first[1 : len(first)-1]
-	case e.accept("("):
-		if argument := only(e.until(")")); first == "has" && argument != nil {
-			return argument != absent{}
-		}
-		return nil
-	default:
-		return e.variables[first]
-	}
-}
-
-// until evaluates expressions that commas separate, up to a closing bracket.
-func (e *evaluator) until(closing string) (values []value) {
-	for !e.failed && !e.accept(closing) {
-		e.failed = len(values) > 0 && !e.accept(",")
-		values = append(values, e.or())
-	}
-	return values
-}
-
-func only(values []value) value {
-	if len(values) != 1 {
+// compile returns nil for an expression that cannot be compiled.
+func compile(expression string) cel.Program {
+	env, err := environment()
+	if err != nil {
 		return nil
 	}
-	return values[0]
-}
-
-func listOf(values []value) value {
-	var list []string
-	for _, v := range values {
-		text, known := v.(string)
-		if !known {
-			return nil
-		}
-		list = append(list, text)
-	}
-	return list
-}
-
-func not(v value) value {
-	if is, known := v.(bool); known {
-		return !is
-	}
-	return nil
-}
-
-func equal(left, right value) value {
-	for _, side := range []value{left, right} {
-		switch side.(type) {
-		case string, bool:
-		default:
-			return nil
-		}
-	}
-	return left == right
-}
-
-func contains(collection, element value) value {
-	text, known := element.(string)
-	if list, isList := collection.([]string); isList && known {
-		return slices.Contains(list, text)
-	}
-	if found := member(collection, element); found != nil {
-		return found != absent{}
-	}
-	return nil
-}
-
-func member(of, key value) value {
-	name, known := key.(string)
-	if !known {
+	parsed, issues := env.Parse(expression)
+	if issues.Err() != nil {
 		return nil
 	}
-	switch of := of.(type) {
-	case fields:
-		return of[name]
-	case map[string]string:
-		if text, found := of[name]; found {
-			return text
-		}
-		return absent{}
-	default:
+	program, err := env.Program(parsed, cel.CostLimit(maxCost))
+	if err != nil {
 		return nil
 	}
+	return program
 }
 
-var methods = map[string]func(text, part string) bool{
-	"startsWith": strings.HasPrefix, "endsWith": strings.HasSuffix, "contains": strings.Contains,
+// fields are the known fields of an object. One that is known to be unset is nil.
+type fields map[string]any
+
+// partial is an object of which only some fields are known. Every other question about it gives the embedded error, also has().
+type partial struct {
+	ref.Val
+	known fields
 }
 
-func call(receiver value, method string, argument value) value {
-	text, isText := receiver.(string)
-	if part, known := argument.(string); isText && known && methods[method] != nil {
-		return methods[method](text, part)
+func partly(known fields) partial { return partial{types.NewErr("only partly known"), known} }
+
+// IsSet implements traits.FieldTester.
+func (p partial) IsSet(field ref.Val) ref.Val {
+	name, _ := field.Value().(string)
+	if value, known := p.known[name]; known {
+		return types.Bool(value != nil)
 	}
-	return nil
+	return types.NewErr("%v is not known", field)
+}
+
+// Get implements traits.Indexer.
+func (p partial) Get(field ref.Val) ref.Val {
+	name, _ := field.Value().(string)
+	if value := p.known[name]; value != nil {
+		return types.DefaultTypeAdapter.NativeToValue(value)
+	}
+	return types.NewErr("%v has no known value", field)
 }

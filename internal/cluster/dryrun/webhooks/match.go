@@ -96,35 +96,35 @@ func isAmong[T ~string](name T, entries ...T) bool {
 }
 
 // variables returns what a match condition sees of the real request, which is no dry run.
-func (r Request) variables() fields {
+func (r Request) variables() map[string]any {
 	namespace := r.Object().GetNamespace()
 	if r.Kind == "Namespace" {
 		namespace = r.Object().GetName()
 	}
-	return fields{"object": r.fieldsOf(r.New), "oldObject": r.fieldsOf(r.Old), "request": fields{
+	return map[string]any{"object": r.fieldsOf(r.New), "oldObject": r.fieldsOf(r.Old), "request": partly(fields{
 		"operation": string(r.Operation), "dryRun": false,
 		"name": r.Object().GetName(), "namespace": omitEmpty(namespace), "subResource": omitEmpty(r.Subresource),
-		"kind":     fields{"group": r.Group, "version": r.Version, "kind": r.Kind},
-		"resource": fields{"group": r.Group, "version": r.Version, "resource": r.Resource},
-		"userInfo": fields{
+		"kind":     map[string]string{"group": r.Group, "version": r.Version, "kind": r.Kind},
+		"resource": map[string]string{"group": r.Group, "version": r.Version, "resource": r.Resource},
+		"userInfo": partly(fields{
 			"username": serviceaccount.MakeUsername(r.Account.Namespace, r.Account.Name),
 			"groups":   append(serviceaccount.MakeGroupNames(r.Account.Namespace), user.AllAuthenticated),
-		},
-	}}
+		}),
+	})}
 }
 
 // fieldsOf returns only the type and metadata, because the cache trims the rest of an object.
-func (v Verb) fieldsOf(o client.Object) value {
+func (v Verb) fieldsOf(o client.Object) any {
 	if o == nil {
 		return nil
 	}
-	return fields{"apiVersion": v.GroupVersion().String(), "kind": v.Kind, "metadata": fields{"name": o.GetName(),
-		"namespace": omitEmpty(o.GetNamespace()), "labels": omitEmpty(o.GetLabels()), "annotations": omitEmpty(o.GetAnnotations())}}
+	return partly(fields{"apiVersion": v.GroupVersion().String(), "kind": v.Kind, "metadata": partly(fields{"name": o.GetName(),
+		"namespace": omitEmpty(o.GetNamespace()), "labels": omitEmpty(o.GetLabels()), "annotations": omitEmpty(o.GetAnnotations())})})
 }
 
-func omitEmpty[T string | map[string]string](field T) value {
+func omitEmpty[T string | map[string]string](field T) any {
 	if len(field) == 0 {
-		return absent{}
+		return nil
 	}
 	return field
 }
