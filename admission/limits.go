@@ -15,7 +15,7 @@ import (
 )
 
 // The schemas of released fields cannot be narrowed, because OLM checks every stored object against a new CRD. So the
-// fields without a limit in their schema get one here. See docs/install.md#sizes-and-counts.
+// fields without a limit in their schema get one here. See docs/reference/sizes.md.
 
 // Limits in bytes that other packages need too.
 const (

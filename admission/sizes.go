@@ -12,7 +12,7 @@ import (
 // limit.
 //
 // Remedy: Shorten the field that the message names. An object that was stored earlier can still be edited, shrunk and deleted.
-// See docs/install.md#sizes-and-counts.
+// See docs/reference/sizes.md.
 var tooLarge = rule{name: "TooLarge", operations: on(create, update)}
 
 // sizes returns the policy for the limits. It fails open, because the manager copes with an object that exceeds them.

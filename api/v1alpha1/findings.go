@@ -15,7 +15,7 @@ const (
 	// As a finding: A field of the app exceeds its limit. The app was stored before Holdfast refused that, and stays guarded.
 	//
 	// Remedy: Shorten the field that the message names, because the app could not be created again or restored from a backup.
-	// See docs/install.md#sizes-and-counts.
+	// See docs/reference/sizes.md.
 	ReasonTooLarge = "TooLarge"
 
 	// As a finding: Neither a scheduling rule nor local volumes keep the replicas of a StatefulSet or Deployment on

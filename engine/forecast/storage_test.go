@@ -25,7 +25,7 @@ func TestStorageOf(t *testing.T) {
 
 // TestManualListsKnownStorage compares the table in the manual with that in the code.
 func TestManualListsKnownStorage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/guides/storage.md")
+	page, err := os.ReadFile("../../docs/reference/drivers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func TestManualListsTableOfTrust(t *testing.T) {
 		want[heading] = append(want[heading], name)
 	}
 	for heading, names := range want {
-		_, section, _ := strings.Cut(readFile(t, "docs/guides/fence-agents.md"), "\n### "+heading+"\n")
+		_, section, _ := strings.Cut(readFile(t, "docs/reference/drivers.md"), "\n### "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n#")
 		column := strings.Join(regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(section, -1), "")
 		got := regexp.MustCompile(`fence_\w+`).FindAllString(column, -1)
@@ -56,7 +56,7 @@ func TestDockerfileInstallsTableOfTrust(t *testing.T) {
 		t.Errorf("the Dockerfile names the packages\n%v, want\n%v", got, want)
 	}
 	version := regexp.MustCompile(`fence-agents-common=([\d.]+)-`).FindStringSubmatch(dockerfile)
-	if version == nil || !strings.Contains(readFile(t, "docs/guides/fence-agents.md"), "version "+version[1]+" ") {
+	if version == nil || !strings.Contains(readFile(t, "docs/reference/drivers.md"), "version "+version[1]+" ") {
 		t.Errorf("the manual does not name the Dockerfile's version %q: read the source of that version, and correct the table of trust and the manual", version)
 	}
 }

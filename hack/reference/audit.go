@@ -19,7 +19,7 @@ import (
 )
 
 // auditPage is written by hand, but for its parts between marks.
-const auditPage = "docs/concepts/audit.md"
+const auditPage = "docs/contributing/audit.md"
 
 // writeAuditParts puts the table of permits, and the length of the files to read, into the auditor's page.
 func writeAuditParts() error {

@@ -67,7 +67,7 @@
     meaning: The node was fenced twice within 24 hours, and gets its power back. Find the cause, and cordon the node if its fault may last.
   - reason: PermitRefused
     type: Warning
-    meaning: Holdfast's [second check](../concepts/audit.md) has refused a planned action, which was therefore not taken. This is a defect of Holdfast, so follow [the runbook](../runbooks/blocked.md#permitrefused).
+    meaning: Holdfast's [second check](../contributing/audit.md) has refused a planned action, which was therefore not taken. This is a defect of Holdfast, so follow [the runbook](../runbooks/blocked.md#permitrefused).
   - reason: JournalTooNew
     type: Warning
     meaning: A newer version of Holdfast has written the incident, so this one only holds its pods. [Run the newer version again](../upgrade.md#stored-formats).

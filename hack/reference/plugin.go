@@ -12,7 +12,7 @@ import (
 
 const pluginIntroduction = `# Commands of kubectl guard
 
-This page has the help of every command of the plugin. [Using kubectl guard](../runbooks/kubectl-guard.md) explains how to install it, which command to use when, and the exit codes.
+This page has the help of every command of the plugin. [Using kubectl guard](plugin.md) explains how to install it, which command to use when, and the exit codes.
 
 All commands also take kubectl's flags for choosing a cluster and a namespace, such as ` + "`--context` and `-n`" + `.
 `

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 )
 
-// Exit codes of the plugin; docs/runbooks/kubectl-guard.md lists them.
+// Exit codes of the plugin; docs/reference/plugin.md lists them.
 const (
 	CodeOther = iota + 1
 	CodeUsage

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestSpecListsExitCodes checks that docs/runbooks/kubectl-guard.md has a row for each exit code.
+// TestSpecListsExitCodes checks that docs/reference/plugin.md has a row for each exit code.
 func TestSpecListsExitCodes(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/runbooks/kubectl-guard.md")
+	page, err := os.ReadFile("../../../docs/reference/plugin.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 
 // Holdfast refuses no object of Kubernetes' own kinds for its size, although a tenant can fill each with 1.5 MiB. Of a large one it
 // keeps what decides about guarding, holding and releasing, and gives up what serves only advice and forecasts.
-// See docs/install.md#sizes-and-counts.
+// See docs/reference/sizes.md.
 
 const (
 	// largeObject is the size from which an object is shrunk, in bytes of protobuf. A usual pod has a tenth of that.

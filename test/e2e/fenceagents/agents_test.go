@@ -33,7 +33,7 @@ var imports string
 
 // TestListedAgentsStart takes the names from the manual, which a test of package agents compares with the table of trust.
 func TestListedAgentsStart(t *testing.T) {
-	manual, err := os.ReadFile(checkout + "/docs/guides/fence-agents.md")
+	manual, err := os.ReadFile(checkout + "/docs/reference/drivers.md")
 	must(t, err)
 	names := slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(`fence_\w+`).FindAllString(string(manual), -1))))
 	names = slices.DeleteFunc(names, func(name string) bool { return agents.Check(name, false) != nil })

@@ -66,7 +66,7 @@ func TestEveryFieldOfASpecHasALimit(t *testing.T) {
 }
 
 func TestManualHasEveryLimit(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/install.md")
+	text, err := os.ReadFile("../../../docs/reference/sizes.md")
 	must(t, err)
 	rows := strings.Split(strings.NewReplacer("`", "", ",", "").Replace(strings.ToLower(string(text))), "\n")
 	for _, l := range admission.Limits() {
@@ -77,7 +77,7 @@ func TestManualHasEveryLimit(t *testing.T) {
 		if !slices.ContainsFunc(rows, func(row string) bool {
 			return strings.HasPrefix(row, "|") && strings.Contains(row, strings.ToLower(strings.TrimPrefix(l.Field, "a port in "))) && strings.Contains(row, "| "+size)
 		}) {
-			t.Errorf("docs/install.md lacks a row with %s and %s", l.Field, size)
+			t.Errorf("docs/reference/sizes.md lacks a row with %s and %s", l.Field, size)
 		}
 	}
 }
