@@ -97,6 +97,6 @@ const (
 	// installation with OLM.
 	//
 	// Remedy: Apply `config/witness` of this version. The message has the command. See
-	// docs/install.md#with-the-operator-lifecycle-manager.
+	// docs/guides/olm.md#install.
 	ReasonNamespaceMissing = "NamespaceMissing"
 )
