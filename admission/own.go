@@ -12,7 +12,7 @@ import (
 // openIncident: An open HostIncident cannot be deleted, because Holdfast acts on what the incident has recorded.
 //
 // Remedy: Wait until the incident is `Closed` or `Retired`. An observe-only incident, which is for apps in mode
-// `Observe`, may be deleted at any time. See docs/concepts/incident.md#incidents-that-only-observe.
+// `Observe`, may be deleted at any time. See docs/concepts/overview.md#incidents-that-only-observe.
 var openIncident = rule{
 	name:       "OpenIncident",
 	operations: on(remove),

@@ -27,7 +27,7 @@ const (
 
 	// On an app: True if Holdfast would notice that one of the nodes hangs. While the condition is False, Holdfast
 	// might hold the pods of a hanging node and never fence the node. The condition is only a warning, and does not
-	// affect `Ready`. See docs/concepts/how-it-decides.md#when-silence-counts.
+	// affect `Ready`. See docs/concepts/overview.md#when-silence-counts.
 	//
 	// On a FencingProfile: True if the manager reaches the kubelet's port 10250 on the selected nodes. Otherwise
 	// Holdfast might fence too late or not at all.

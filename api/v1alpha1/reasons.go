@@ -60,14 +60,14 @@ const (
 	// On a FencingProfile, with Observable=False: The manager cannot reach port 10250 on some nodes. If such a node
 	// hangs, Holdfast might hold its pods and never fence the node.
 	//
-	// Remedy: Open port 10250 of the nodes to the manager. See docs/concepts/how-it-decides.md#when-silence-counts.
+	// Remedy: Open port 10250 of the nodes to the manager. See docs/concepts/overview.md#when-silence-counts.
 	ReasonPortsUnheard = "PortsUnheard"
 
 	// On an app, with Observable=False: Other Nodes list every address of a node that runs a pod of the app.
 	// One of them may answer in that node's place, so Holdfast may take a dead node for a living one, and hold its pods.
 	//
 	// Remedy: Give each Node an `InternalIP` of its own, for example with the kubelet's flag `--node-ip`. See
-	// docs/concepts/how-it-decides.md#whose-answer-it-is.
+	// docs/concepts/overview.md#whose-answer-it-is.
 	ReasonNodeAddressShared = "NodeAddressShared"
 
 	// On a FencingProfile, with Ready=True: `FencingReady` is True. The other conditions do not affect `Ready`.

@@ -20,7 +20,7 @@ import (
 )
 
 // annotationHeard lists, in the Lease heard-from-HOST, which sources have answered the manager on that host: see
-// docs/concepts/how-it-decides.md#where-the-answers-are-stored.
+// docs/concepts/overview.md#when-silence-counts.
 const annotationHeard = "guard.holdfast.dev/heard"
 
 // setupProber configures and starts the prober, on standbys too, and keeps records of the answers in a Lease.

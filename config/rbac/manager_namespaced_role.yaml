@@ -6,7 +6,7 @@ metadata:
   namespace: holdfast-system
 rules:
 # The manager's replicas elect their leader, and store which nodes have answered them. See
-# docs/concepts/how-it-decides.md#where-the-answers-are-stored. The leader deletes the record of a removed node.
+# docs/concepts/overview.md#when-silence-counts. The leader deletes the record of a removed node.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [create, update, patch, delete]

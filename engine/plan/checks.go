@@ -73,14 +73,14 @@ var beforeSilentFence = checks[*Facts]{
 	}},
 	// The kubelet's last renewal of its Lease is too recent to show a failure.
 	//
-	// What ends it: The Lease becomes late, or the kubelet renews it. See docs/concepts/how-it-decides.md#when-a-lease-is-late.
+	// What ends it: The Lease becomes late, or the kubelet renews it. See docs/concepts/overview.md#when-a-lease-is-late.
 	{name: CheckLeaseNotLate, when: func(f *Facts) bool {
 		return !f.LeaseLate()
 	}},
 	// No other node has renewed its Lease since this node's renewal was due, so the manager itself may be cut off.
 	//
 	// What ends it: Another node renews its Lease. A renewal by the leader's own node is not enough. See
-	// docs/concepts/how-it-decides.md#when-silence-is-confirmed.
+	// docs/concepts/overview.md#when-silence-is-confirmed.
 	{name: CheckNoContrast, when: func(f *Facts) bool {
 		return !f.policy.HasContrast(f.seen)
 	}},

@@ -112,7 +112,7 @@ var rules = []rule{
 	// The Lease is late and a fence device reads Off, but the node has shown a sign of life since that reading.
 	{RuleDeviceContradicted, Unknown, deviceContradicted},
 	// The Leases of many nodes are late at once, so the fault may lie with the manager or the API server. See
-	// docs/concepts/how-it-decides.md#when-many-nodes-are-late.
+	// docs/concepts/overview.md#when-many-nodes-are-late.
 	{RuleManyHostsLate, Blind, manyHostsLate},
 	// The Lease is fresh, and the kubelet reports `Ready=False` because its container runtime does not answer.
 	{"KubeletSaysRuntimeDown", RuntimeDown, runtimeDown},
@@ -141,7 +141,7 @@ var rules = []rule{
 	{"NothingAnswers", Silent, nothingAnswers},
 	// The Lease is late, and the other sources did not answer even while the node was healthy. Holdfast therefore
 	// cannot conclude anything from their silence. The same holds if they are silent only because another node has taken
-	// over the node's address. See docs/concepts/how-it-decides.md#when-silence-counts.
+	// over the node's address. See docs/concepts/overview.md#when-silence-counts.
 	{RuleNotObservable, Unknown, notObservable},
 	// The Lease is fresh, but a guarded pod is still terminating a minute after its grace period, or a volume is still
 	// mounted a minute after its pod ended. Usually a process waits for its storage.

@@ -51,7 +51,7 @@ const (
 	// pods. With `onIsolation.whenNotServing: Fence`, Holdfast fences the node once no application answers there.
 	Isolated
 	// Silent: The node shows no sign of life, but there is no proof yet that it is down. Holdfast holds the pods,
-	// confirms the loss, and then fences the node. See docs/concepts/how-it-decides.md#when-silence-is-confirmed.
+	// confirms the loss, and then fences the node. See docs/concepts/overview.md#when-silence-is-confirmed.
 	Silent
 	// Lost: There is a proof that the node cannot write any more. Holdfast releases the pods.
 	Lost

@@ -9,7 +9,7 @@
     kubectl get events -A --field-selector reason=WriteRefused
     ```
 
-    Kubernetes keeps an Event for an hour by default, and Holdfast drops Events if too many wait to be sent. So build alerts on [the metrics](metrics.md), and read a past failure from its [HostIncident](../concepts/incident.md).
+    Kubernetes keeps an Event for an hour by default, and Holdfast drops Events if too many wait to be sent. So build alerts on [the metrics](metrics.md), and read a past failure from its [HostIncident](../concepts/overview.md#incidents).
 
 - heading: The steps of an incident
   text: |

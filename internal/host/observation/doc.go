@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package observation remembers the observations of this process, each with its time by the process's own monotonic
-// clock. A restart loses them, and every proof that rests on them starts anew (docs/concepts/how-it-decides.md#the-verdict). The package
+// clock. A restart loses them, and every proof that rests on them starts anew (docs/concepts/overview.md#the-verdict). The package
 // decides nothing.
 //
 // # The record of answers
 //
-// Each replica stores which nodes have answered it (docs/concepts/how-it-decides.md#where-the-answers-are-stored) in
+// Each replica stores which nodes have answered it (docs/concepts/overview.md#when-silence-counts) in
 // the annotation guard.holdfast.dev/heard. The value is a JSON object with one entry for each observed node. Above 16
 // KiB, the JSON is compressed with gzip and encoded in base64.
 //
