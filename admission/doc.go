@@ -12,7 +12,7 @@
 //
 // # The list of guarded claims
 //
-// The policies learn which pods have to wait (docs/concepts/hold.md#pods-that-have-to-wait) from the namespace's
+// The policies learn which pods have to wait (docs/workloads/shared-volumes.md) from the namespace's
 // annotation guard.holdfast.dev/claims:
 //
 //	orders-db=data-orders-db-*@orders-db-*

@@ -179,7 +179,7 @@ var bornHeld = rule{
 // `guard.holdfast.dev/`, except for those that are dropped or tolerated. Only Holdfast decides which pods are guarded
 // and held.
 //
-// Remedy: Remove the keys from the pod template. See docs/concepts/hold.md#copies-of-guarded-objects.
+// Remedy: Remove the keys from the pod template. See docs/concepts/hold.md#labels-annotations-and-finalizers-that-holdfast-writes.
 //
 // Implementation: A new pod may have the app label that follows from its claims, the gate, and the keys of a copy. If
 // none of its claims is guarded yet, as during a restore, the label may name any app, and the manager corrects it. The

@@ -154,7 +154,7 @@ var beforeOff = checks[*Facts]{
 	// Holdfast does not know yet whether an earlier Off command has worked.
 	//
 	// What ends it: A reading of the fence device shows the result, or a person confirms the Off command. See
-	// docs/concepts/fencing.md#one-attempt and docs/runbooks/blocked.md#confirming-an-off-command.
+	// docs/concepts/fencing.md#limits-on-fencing and docs/runbooks/blocked.md#confirming-an-off-command.
 	{name: CheckUnsettledAttempt, when: func(f *Facts) bool {
 		return f.Attempts.unsettled() && !f.canPassUnsettled()
 	}, next: nextFencing, obstacleOf: obstacleOfAttempt},
@@ -302,7 +302,7 @@ var beforeReturn = checks[*Facts]{
 	// Pods from before the reboot still exist. Pods that go on in the new boot do not count.
 	//
 	// What ends it: Holdfast has deleted those pods. See
-	// docs/concepts/fencing.md#pods-that-tolerate-the-taint.
+	// docs/concepts/fencing.md#pods-that-come-back-to-the-fenced-node.
 	{name: CheckOldPods, when: func(f *Facts) bool {
 		return newBootIsShut(&f.seen) && len(f.OldWriters()) > 0
 	}, next: nextRelease},
