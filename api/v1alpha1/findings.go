@@ -313,7 +313,7 @@ const (
 	//
 	// Remedy: Take the step that `status.ifHostGoesDark` names, or leave the failover to the storage with the mode
 	// `Observe`. Remove the annotation `drbd.linbit.com/ignore-fail-over`. See
-	// docs/limits.md#a-storages-own-failover-is-refused.
+	// docs/guides/storage.md#storage-with-a-failover-of-its-own.
 	ReasonStorageFailoverRefused = "StorageFailoverRefused"
 
 	// As a finding: The app asks for restore points, but a volume has no VolumeSnapshotClass, or has several default
