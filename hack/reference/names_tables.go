@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"go/ast"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -162,9 +163,13 @@ func (x *nameIndex) Reasons(place, column string) string {
 	return namesTable(rows, columns...)
 }
 
-// BlockReasons returns the table of the reasons of Blocked, which the API explains with that place. The runbook has a
-// section with the remedy for each.
+// BlockReasons returns the table of the reasons of Blocked, which the API explains with that place. It links those
+// for which the runbook has a section.
 func (x *nameIndex) BlockReasons(place string) (string, error) {
+	runbook, err := os.ReadFile("docs/runbooks/blocked.md")
+	if err != nil {
+		return "", err
+	}
 	reasons := x.takeReasons(place)
 	var rows [][]string
 	for _, reason := range slices.Sorted(slices.Values(advice.BlockReasons())) {
@@ -173,7 +178,10 @@ func (x *nameIndex) BlockReasons(place string) (string, error) {
 		if i < 0 {
 			return "", fmt.Errorf("explain %s at its constant in api/v1alpha1, in a paragraph that begins with %q", name, place+":")
 		}
-		remedy := fmt.Sprintf("[Remedy for %s](../runbooks/blocked.md#%s)", name, strings.ToLower(name))
+		remedy := "Follow `status.steps` of the incident."
+		if strings.Contains(string(runbook), "\n### `"+name+"`\n") {
+			remedy = fmt.Sprintf("[Remedy for %s](../runbooks/blocked.md#%s)", name, strings.ToLower(name))
+		}
 		rows = append(rows, []string{name, explanationCell(reasons[i].paragraphs), remedy})
 		reasons = slices.Delete(reasons, i, i+1)
 	}
