@@ -32,7 +32,7 @@ metadata:
   namespace: holdfast-witness
 rules:
 # A witness agent renews its Lease to show that its node is still running. See
-# docs/guides/witness-agents.md#the-lease-of-a-witness-agent.
+# docs/guides/witness-agents.md#witness-agents-and-a-faulty-fence-device.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [create, patch]
