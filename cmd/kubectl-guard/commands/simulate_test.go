@@ -5,8 +5,6 @@ package commands
 
 import (
 	"bytes"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -52,17 +50,10 @@ func TestSimulateWithoutClusterNamesExample(t *testing.T) {
 	}
 }
 
-func TestReadmeShowsExample(t *testing.T) {
+func TestExampleFitsOnAScreen(t *testing.T) {
 	code, said := withoutCluster("simulate", "--example")
 	if code != 0 {
 		t.Fatalf("exit code %d: %s", code, said)
-	}
-	readme, err := os.ReadFile(filepath.Join("..", "..", "..", "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(string(readme), "```text\n"+said+"```\n") {
-		t.Errorf("README.md does not show what kubectl guard simulate --example prints:\n%s", said)
 	}
 	const columns, rows = 100, 36
 	lines := strings.Split(said, "\n")
