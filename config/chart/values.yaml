@@ -13,7 +13,7 @@ replicas: 2
 
 # The CPU and memory of each manager.
 resources:
-  requests: {cpu: 50m, memory: 128Mi}
+  requests: {cpu: 50m, memory: 144Mi}
   limits: {memory: 512Mi}
 # The manager's GOMEMLIMIT. Set it to about nine tenths of resources.limits.memory.
 goMemLimit: 450MiB

@@ -93,7 +93,7 @@ spec:
           initialDelaySeconds: 10
           periodSeconds: 10
         resources:
-          requests: {cpu: 50m, memory: 128Mi}
+          requests: {cpu: 50m, memory: 144Mi}
           limits: {memory: 512Mi}
         securityContext:
           allowPrivilegeEscalation: false

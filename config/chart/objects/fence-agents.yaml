@@ -108,7 +108,7 @@ spec:
             memory: 512Mi
           requests:
             cpu: 50m
-            memory: 128Mi
+            memory: 144Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
