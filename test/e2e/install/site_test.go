@@ -22,12 +22,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/lab"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
+	"github.com/holdfast-dev/holdfast/test/lab/gobuild"
 	"github.com/holdfast-dev/holdfast/test/lab/process"
 )
 
 const (
 	lastVersion = "0.9.0"
-	lastCommit  = "69e5ab5a"
 	newVersion  = "0.10.0"
 )
 
@@ -66,7 +66,7 @@ func newSite(t *testing.T, programs ...pinned.Spec) *site {
 	s.Must(err)
 	s.Must(os.Mkdir(s.checkout, 0o700))
 	s.shell(fmt.Sprintf("cd %s\ngit ls-files --cached --others --exclude-standard | tar -c -T - | tar -x -C %s\n"+
-		"git archive --prefix released/ %s | tar -x -C %s", root, s.checkout, lastCommit, s.dir))
+		"git archive --prefix released/ %s | tar -x -C %s", root, s.checkout, gobuild.LastRelease, s.dir))
 	s.loadReleasedImages()
 	address, err := s.Lab.Registry(t.Context())
 	s.Must(err)

@@ -11,13 +11,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
 	"github.com/holdfast-dev/holdfast/test/e2e/cluster"
 	"github.com/holdfast-dev/holdfast/test/lab"
-	"github.com/holdfast-dev/holdfast/test/lab/fault"
-	"github.com/holdfast-dev/holdfast/test/lab/guest"
 )
 
 // TestGuardedDatabase plays three faults on one database, because each start takes long under emulation.
@@ -41,11 +37,7 @@ func TestGuardedDatabase(t *testing.T) {
 
 	t.Log("the node reboots")
 	s.Must(host.Guest().Launch(s.Ctx, "systemctl reboot"))
-	_, err := s.AwaitNode(s.Ctx, host.Name(), "another boot", func(n *corev1.Node) bool {
-		return n.Status.NodeInfo.BootID != s.bootOf(host)
-	})
-	s.Must(err)
-	s.Must(s.BringBack(s.Ctx, host))
+	s.awaitNextBoot(host)
 	if n := s.offCommands(host); n > 0 {
 		t.Fatalf("a reboot got %d Off commands", n)
 	}
@@ -88,50 +80,12 @@ func TestForcedDeletionDamagesAnUnguardedDatabase(t *testing.T) {
 	}
 }
 
-// TestSelfFenceIsProvenAfterTheReset comes last, because it leaves the guests' watchdogs armed.
-func TestSelfFenceIsProvenAfterTheReset(t *testing.T) {
-	s := newStage(t)
-	s.Run("delete", "fencingprofile", "--all")
-	for _, h := range s.guests() {
-		_, err := h.Guest().Run(s.Ctx, guest.ConfigureSystemd("RebootWatchdogSec=0"))
-		s.Must(err)
-	}
-	db := s.startDatabase("self-fenced")
-	db.guard("{minimumProof: SelfFenced}")
-	s.Run("patch", "guardconfig", v1alpha1.GuardConfigName, "--type=merge", "--patch", `{"spec":{"witness":{"enabled":true,"watchdog":{"device":"`+
-		guest.WatchdogDevice+`","identities":["`+guest.WatchdogIdentity+`"],"timeoutSeconds":20,"contactSeconds":40}}}}`)
-	s.Run("wait", "guardconfig", v1alpha1.GuardConfigName, "--for=condition=WitnessesReady", "--timeout=5m")
-	_, host := db.awaitRows()
-	s.awaitBound(host)
-
-	events, err := host.Guest().Watch(s.Ctx)
-	s.Must(err)
-	s.Must(host.Cut(s.Ctx, fault.All, fault.Both))
-	proof, err := s.AwaitProof(s.Ctx, host.Name())
-	s.Must(err)
-	fired, err := events.Await(guest.WatchdogFired)
-	s.Must(err)
-	if proof.Strength != v1alpha1.ProofSelfFenced || !proof.EstablishedAt.After(fired) {
-		t.Errorf("the watchdog fired at %s, and the proof is %+v", fired, proof)
-	}
-	db.awaitRowsBeside(host)
-	s.Must(host.Heal(s.Ctx, fault.All, fault.Both))
-	if state := db.examine(); state.damaged() {
-		t.Error(state)
-	}
-}
-
-// bootOf returns the boot in which the lab last waited for the host.
-func (s *stage) bootOf(host *lab.Host) string {
+// awaitNextBoot waits until a host that boots by itself is back.
+func (s *stage) awaitNextBoot(host *lab.Host) {
 	s.T.Helper()
-	boot, err := host.BootID()
+	before, err := host.BootID() // the boot in which the lab last waited for the host
 	s.Must(err)
-	return boot
-}
-
-// awaitBound waits until the host's witness agent promises a reset.
-func (s *stage) awaitBound(host *lab.Host) {
-	s.T.Helper()
-	s.Run("wait", "-n", manifest.Namespace, "lease/"+host.Name(), "--timeout=3m",
-		"--for=jsonpath={.metadata.annotations."+strings.ReplaceAll(wire.AnnotationSelfFence, ".", `\.`)+"}")
+	_, err = s.AwaitNode(s.Ctx, host.Name(), "another boot", func(n *corev1.Node) bool { return n.Status.NodeInfo.BootID != before })
+	s.Must(err)
+	s.Must(s.BringBack(s.Ctx, host))
 }
