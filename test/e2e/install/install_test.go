@@ -121,7 +121,7 @@ func TestOLMV1(t *testing.T) {
 func (s *site) checkInstaller(i installer) {
 	i.install()
 	s.guardLedger()
-	s.manual("docs/guides/witness-agents.md", "WitnessesReady")
+	s.manual(witnessPage, "WitnessesReady")
 	if i.undeploy == "" {
 		s.removeAll(i)
 	} else {
@@ -131,6 +131,9 @@ func (s *site) checkInstaller(i installer) {
 
 	i.installReleased()
 	s.guardLedger()
+	if i.goBack != nil {
+		s.manual(witnessPage, "WitnessesReady")
+	}
 	host, pod := s.holdLedger()
 	i.upgrade()
 	s.awaitNewLeader()
@@ -146,6 +149,7 @@ func (s *site) checkInstaller(i installer) {
 	s.checkRightsToPolicies()
 	s.checkFailover(host)
 	if i.goBack != nil {
+		s.checkAgents(s.registry)
 		s.checkGoingBack(i)
 	}
 	s.removeAll(i)
@@ -168,8 +172,17 @@ func (s *site) checkRightsToPolicies() {
 	}
 }
 
-// checkGoingBack checks that the manager of the last release keeps the policies of this checkout, and proves them.
+// checkAgents waits until all witness agents have an image with that text, and the check that the changelog asks for passes.
+func (s *site) checkAgents(image string) {
+	s.eventually("kubectl -n holdfast-witness get daemonset holdfast-witness -o wide | grep -F " + image)
+	s.shell("kubectl -n holdfast-witness rollout status daemonset/holdfast-witness --timeout 5m")
+	s.eventually("kubectl wait guardconfig cluster --for condition=WitnessesReady --timeout 0\nkubectl guard status --check")
+}
+
+// checkGoingBack checks that the manager of the last release continues an open incident, and keeps and proves the policies of
+// this checkout.
 func (s *site) checkGoingBack(i installer) {
+	host, pod := s.holdLedger()
 	i.goBack()
 	// With no manager in between, the next proof cannot be that of a newer one.
 	const scale = "kubectl -n holdfast-system scale deployment/holdfast-manager --replicas "
@@ -178,7 +191,11 @@ func (s *site) checkGoingBack(i installer) {
 	s.shell(scale + strconv.Itoa(cluster.Replicas))
 	s.awaitProof(since)
 	s.shell("kubectl -n holdfast-system get deployment holdfast-manager -o wide | grep -F manager:v" + lastVersion)
-	s.Must(s.AwaitReady(s.Wait()))
+	s.checkHeld(pod)
+	s.Must(host.StartKubelet(s.Wait()))
+	s.Must(s.AwaitNoOpenIncident(s.Wait()))
+	s.checkAgents("witness:v" + lastVersion)
+	s.checkFailover(host)
 }
 
 // checkDevelopment runs the targets that kubebuilder's users know for a manager on their own machine.
@@ -268,7 +285,10 @@ func (s *site) checkLedger() {
 	s.Must(report.Violation())
 }
 
-const removalPage = "docs/runbooks/remove.md"
+const (
+	removalPage = "docs/runbooks/remove.md"
+	witnessPage = "docs/guides/witness-agents.md"
+)
 
 // removeAll follows the page on removal.
 func (s *site) removeAll(i installer) {
