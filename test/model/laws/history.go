@@ -138,10 +138,13 @@ func (h *history) randomSentence(sentences []string) string {
 }
 
 // runFor lets Holdfast act for a while, and checks every round.
-func (h *history) runFor(d time.Duration) {
+func (h *history) runFor(d time.Duration) { h.runWithLags(d, 0, 0, 0, 0, 1, 4, 30) }
+
+// runWithLags is runFor with the seconds that may pass between two rounds.
+func (h *history) runWithLags(d time.Duration, lags ...int) {
 	for end := h.Now + d; h.Now < end; {
 		h.round()
-		next := max(world.Tick, time.Duration(rapid.SampledFrom([]int{0, 0, 0, 0, 1, 4, 30}).Draw(h.t, "lag"))*time.Second)
+		next := max(world.Tick, time.Duration(rapid.SampledFrom(lags).Draw(h.t, "lag"))*time.Second)
 		h.pass(min(next, end-h.Now))
 	}
 }
