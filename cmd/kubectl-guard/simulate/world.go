@@ -96,9 +96,6 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 				driver = "its driver"
 			}
 			w.AddPod(name, driver)
-			if m.IfHostDies == nil && slices.ContainsFunc(app.Status.Findings, func(f v1alpha1.Finding) bool { return f.Reason == v1alpha1.ReasonVolumeOnOneHost }) {
-				f.NoOtherHost = "its volume is on one node" // an older manager makes no forecasts
-			}
 			w.Confine(name, f.NoOtherHost)
 			if f.Reason == v1alpha1.ReasonSuccessorRefused {
 				sentences = append(sentences, "app "+name+" violates Pod Security")
