@@ -56,7 +56,7 @@ func TestWebhookOnOneHost(t *testing.T) {
 		{"for other pods", pods + ", objectSelector: {matchLabels: {runs: web}}", alone, nothing},
 		{"for every status", rule("UPDATE", `"*/status"`), alone, []string{found, "status of a HostIncident, nor set the pod's readiness"}},
 		{"for new pods", rule("CREATE", "pods"), alone, nothing},
-		{"with an elaborate condition", pods + ", " + onlyIf("size(request.name) > 1"), alone, []string{found, "cannot evaluate"}},
+		{"with an elaborate condition", pods + ", " + onlyIf("size(object.spec.containers) > 0"), alone, []string{found, "cannot evaluate"}},
 		{"that exempts Holdfast", pods + ", " + onlyIf(exemption(t)), alone, nothing},
 	} {
 		t.Run(c.name, func(t *testing.T) {
