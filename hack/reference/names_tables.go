@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/hack/pages"
 )
 
 // Steps returns the table of the steps, with their bounds.
@@ -179,7 +180,7 @@ func (x *nameIndex) BlockReasons(place string) (string, error) {
 			return "", fmt.Errorf("explain %s at its constant in api/v1alpha1, in a paragraph that begins with %q", name, place+":")
 		}
 		remedy := "Follow `status.steps` of the incident."
-		if strings.Contains(string(runbook), "\n### `"+name+"`\n") {
+		if _, found := pages.Heading(string(runbook), strings.ToLower(name)); found {
 			remedy = fmt.Sprintf("[Remedy for %s](../runbooks/blocked.md#%s)", name, strings.ToLower(name))
 		}
 		rows = append(rows, []string{name, explanationCell(reasons[i].paragraphs), remedy})
