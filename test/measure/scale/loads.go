@@ -42,22 +42,15 @@ func hasOwnCluster(step string) bool {
 // outageSpan is the period of the live looks at an incident that waits, so the counts do not depend on when it begins.
 const outageSpan = 40 * time.Second
 
-// outageStage is a change during an outage, and what is measured after it.
+// outageStage is a state of an outage, and what is measured in it.
 type outageStage struct {
-	begin         func(lost []*cluster.Host) error
+	loseBMCs      bool
 	requests, cpu measure
 }
 
 // measureOutage watches the lost hosts while their BMCs read On, and when those are dead too.
 func (s *session) measureOutage(ctx context.Context) error {
-	loseBMCs := func(lost []*cluster.Host) error {
-		for _, h := range lost {
-			h.LoseBMC()
-		}
-		return s.awaitEvents(ctx)
-	}
-	return s.watchOutage(ctx, outageStage{func([]*cluster.Host) error { return s.awaitEvents(ctx) }, outageRequests, outageCPU},
-		outageStage{loseBMCs, darkRequests, darkCPU})
+	return s.watchOutage(ctx, outageStage{false, outageRequests, outageCPU}, outageStage{true, darkRequests, darkCPU})
 }
 
 // measureAgents watches them beside the agents that the manager asks. The other hosts have none.
@@ -65,7 +58,7 @@ func (s *session) measureAgents(ctx context.Context) error {
 	if err := s.StartAgents(ctx, s.o.Witness, 7); err != nil {
 		return err
 	}
-	return s.watchOutage(ctx, outageStage{func([]*cluster.Host) error { return s.awaitEvents(ctx) }, agentsRequests, agentsCPU})
+	return s.watchOutage(ctx, outageStage{false, agentsRequests, agentsCPU})
 }
 
 // watchOutage loses the last third of the hosts, with no budget to fence them, and lets them return after the stages.
@@ -85,7 +78,12 @@ func (s *session) watchOutage(ctx context.Context, stages ...outageStage) error 
 	}
 	lost := s.Hosts[apps[0]:]
 	for _, stage := range stages {
-		if err := stage.begin(lost); err != nil {
+		if stage.loseBMCs {
+			for _, h := range lost {
+				h.LoseBMC()
+			}
+		}
+		if err := s.awaitEvents(ctx); err != nil {
 			return err
 		}
 		used, err := s.observeIdle(ctx, outageSpan)
