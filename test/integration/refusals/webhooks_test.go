@@ -93,7 +93,8 @@ func TestConditionsAgreeWithAPIServer(t *testing.T) {
 	}
 	all := append([]string{
 		`has(object.spec.nodeName)`, `has(object.spec)`, `!has(object.metadata.ownerReferences)`, `'spec' in object`, `size(object) > 3`,
-		`object.?spec.hasValue()`, `object.metadata == oldObject.metadata`, `authorizer.group('').resource('pods').check('get').allowed()`,
+		`object.?spec.hasValue()`, `object.metadata == oldObject.metadata`, `object != oldObject`,
+		`authorizer.group('').resource('pods').check('get').allowed()`,
 	}, understood...)
 
 	filled.Do(func() { fill(t) })

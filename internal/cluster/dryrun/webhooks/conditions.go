@@ -9,6 +9,7 @@ import (
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common/types"
 	"github.com/google/cel-go/common/types/ref"
+	"github.com/google/cel-go/interpreter"
 	"k8s.io/utils/lru"
 )
 
@@ -69,6 +70,11 @@ type partial struct {
 }
 
 func partly(known fields) partial { return partial{types.NewErr("only partly known"), known} }
+
+// Equal ends the evaluation, because != would take an error for "not equal".
+func (partial) Equal(ref.Val) ref.Val {
+	panic(interpreter.EvalCancelledError{Message: "an object is only partly known"})
+}
 
 // IsSet implements traits.FieldTester.
 func (p partial) IsSet(field ref.Val) ref.Val {
