@@ -41,6 +41,8 @@ func (c *comparison) checkRecovery() {
 		}
 		c.recovered[h.Name] = c.recovered[h.Name] || says
 		waitsForApps := h.Status.Step == v1alpha1.StepRecovering && len(w.Pods) == 0 || report.ClosedUnrecovered(&h.Status) && !w.Journal.Open()
+		// Only the Node shows that the proof still stands, so without it the step waits, and the outages have to tell.
+		says = says || w.Host.NodeUnread && len(h.Status.Outages) > 0 && !slices.ContainsFunc(h.Status.Outages, report.Lasts)
 		untold = untold || !says && waitsForApps && down == "" && w.ListsReadable() && len(w.Last.Plan.Failing) == 0
 	}
 	if !untold {
