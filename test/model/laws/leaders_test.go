@@ -28,7 +28,7 @@ var (
 	// repeated matches those that a source can take back.
 	repeated = regexp.MustCompile(`device \S+ says (Off|Gone)|provider does not find the machine`)
 	// leaderChanges are the ways in which a new leader comes.
-	leaderChanges = []string{"leader changes", "standby takes over", "managers start on other nodes"}
+	leaderChanges = []string{"leader changes", "standby takes over", managersMove}
 )
 
 // TestNewLeaderReleasesNothingThatTheOldOneRefuses changes the leader at every point of the stories that have a faulty source.
@@ -69,14 +69,15 @@ func changeLeaderEverywhere(t *testing.T, boot string, sentences []world.TimedSe
 		changesLeader := slices.Contains(leaderChanges, strings.TrimSpace(s.Sentence)) || strings.Contains(s.Sentence, "leader dies")
 		return changesLeader && s.At >= world.WarmUp
 	})
-	waits := leaderWaits
-	if strings.Contains(asStory(sentences), "does not find") {
-		waits += providerWaits
-	}
 	for _, before := range playUntil(max(sentences[len(sentences)-1].At, world.WarmUp)+time.Minute, boot, sentences).points {
 		at, change := before.at+time.Millisecond, leaderChanges[random.IntN(len(leaderChanges))]
 		if leftOut(fmt.Sprint(sentences, at)) {
 			continue
+		}
+		waits := leaderWaits
+		recordIsLost := !before.hasIncident && change == managersMove // docs/guides/clouds.md says what then follows
+		if strings.Contains(asStory(sentences), "does not find") && !recordIsLost {
+			waits += providerWaits
 		}
 		old := slices.Concat(before.sentences, sentencesAt(at, strings.Join(append([]string{cut}, repeated.FindAllString(asStory(before.sentences), -1)...), "; ")))
 		if playUntil(at+waits+time.Minute, boot, old).proven {
@@ -108,7 +109,8 @@ type course struct {
 type point struct {
 	at time.Duration
 	// sentences are those that the round has seen.
-	sentences []world.TimedSentence
+	sentences   []world.TimedSentence
+	hasIncident bool
 }
 
 func playUntil(end time.Duration, boot string, sentences []world.TimedSentence) (c course) {
@@ -117,7 +119,7 @@ func playUntil(end time.Duration, boot string, sentences []world.TimedSentence) 
 		c.proven = slices.ContainsFunc(r.Done, func(a plan.Action) bool { return a.Kind == plan.RecordProof })
 		now := fmt.Sprint(len(s.Executed), r.Found.Rule(), digits.ReplaceAllString(r.Found.MissingForProof, ""), len(r.Done))
 		if now != last && !s.Cluster.APISilent && !c.proven {
-			last, c.points = now, append(c.points, point{s.Now, s.Executed})
+			last, c.points = now, append(c.points, point{s.Now, s.Executed, s.Journal.Open()})
 		}
 		return c.proven
 	}
