@@ -16,7 +16,7 @@ import (
 const maxComparedFaults = 2
 
 // partsOfCluster begin the sentences of faults that are not the host's.
-var partsOfCluster = []string{"managers", "leader", "device", "API", "drill", "witnesses ", "Node "}
+var partsOfCluster = []string{"managers", "leader", "device", "API", "drill", "witnesses ", "Node ", "replicas "}
 
 // faults counts the faults of a sequence, without their ends. What happens to one part at one moment is one fault.
 // A sentence that ends any fault never counts, because the shortest form of a sequence may end one fault with the end of another.
