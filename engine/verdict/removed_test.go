@@ -41,6 +41,7 @@ func TestDecideMachineRemoved(t *testing.T) {
 		"devices of the node are":    func(s *evidence.Snapshot) { s.NoMethodReason = "two profiles select it" },
 		"minimumProof is":            func(s *evidence.Snapshot) { s.Attestations[0].MachineRemoved = "" },
 		"ipmi is being read":         func(s *evidence.Snapshot) { s.Power[0].BeingRead = true },
+		"read, and may read On":      func(s *evidence.Snapshot) { s.Power[0].BeingRead, s.Power[0].LastState = true, evidence.PowerOff },
 		"its Secret cannot be read":  func(s *evidence.Snapshot) { s.Power[0].NotAsked = true },
 		"ipmi reads On":              func(s *evidence.Snapshot) { s.Power[0].LastOn = s.At },
 		"showed life since":          func(s *evidence.Snapshot) { s.Node.StatusSeen, s.Node.StatusNotBefore = true, s.At },
