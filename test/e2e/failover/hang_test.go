@@ -230,11 +230,16 @@ func blockedFor(reason string) func(*v1alpha1.HostIncident) bool {
 	}
 }
 
-// forgetFalseReadings restarts the managers. Unless the host boots again, they hold a false reading of Off against its
-// device for five minutes, and would not fence with it in the next case.
+// forgetFalseReadings resets the host. Within one boot, a false reading of Off counts against its device for five minutes,
+// so Holdfast would not fence with it in the next case.
 func (s *scenario) forgetFalseReadings() {
 	s.Helper()
-	s.Must(s.Scale(s.waitContext(), 0))
+	s.Must(s.host.Reset(s.ctx))
+	_, err := s.AwaitNode(s.waitContext(), s.host.Name(), "another boot", func(n *corev1.Node) bool { return n.Status.NodeInfo.BootID != s.boot })
+	s.Must(err)
+	s.Must(s.AwaitNoOpenIncident(s.waitContext()))
+	_, err = s.AwaitProfile(s.waitContext(), "the BMC to count again", func(p *v1alpha1.FencingProfile) bool { return len(p.Status.Contradicted) == 0 })
+	s.Must(err)
 	s.awaitHealthy()
 }
 
