@@ -162,7 +162,7 @@ func deviceLiesAppAnswers(t *testing.T) {
 	s.Must(s.host.StartKubelet(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	s.markTime("recovered")
-	s.checkSameContainers()
+	s.checkSameContainersAreFree()
 	until := mono.Nanoseconds()
 	s.checkWroteThroughout(until)
 	s.checkEndpointGaps(until)
@@ -183,7 +183,7 @@ func deviceLiesKernelAnswers(t *testing.T) {
 	s.Must(s.host.EndHang(s.ctx))
 	s.awaitIncident("Closed", stepIs(v1alpha1.StepClosed))
 	s.markTime("recovered")
-	s.checkSameContainers()
+	s.checkSameContainersAreFree()
 	s.checkOnlyWriter()
 	s.checkLedgers()
 	s.forgetFalseReadings()
@@ -206,7 +206,7 @@ func deviceLiesLeaseRenewed(t *testing.T) {
 	s.checkOnlyWriter()
 	s.checkLedgers()
 	if stepIs(v1alpha1.StepClosed)(end) {
-		s.checkSameContainers()
+		s.checkSameContainersAreFree()
 		s.forgetFalseReadings()
 		return
 	}

@@ -250,8 +250,17 @@ func (s *scenario) checkStaysHeld() {
 	s.markTime("held")
 }
 
-// checkSameContainers checks that the kubelet's return restarted no container and that the holds are removed.
+// checkSameContainers checks that the kubelet's return restarted no container, that the holds are removed, and that the apps are Ready.
 func (s *scenario) checkSameContainers() {
+	s.Helper()
+	s.checkSameContainersAreFree()
+	for _, p := range s.guardedApps() {
+		s.Must(p.AwaitReady(s.waitContext()))
+	}
+}
+
+// checkSameContainersAreFree does not wait for Ready, which an app is not while a false reading counts against its node's device.
+func (s *scenario) checkSameContainersAreFree() {
 	s.Helper()
 	s.checkPodsUnchanged("the kubelet's return")
 	for _, p := range s.guardedApps() {
@@ -265,8 +274,8 @@ func (s *scenario) checkSameContainers() {
 			s.Errorf("the container of %s was %s (%d restarts) and is %s (%d restarts)",
 				p.Name, before.ContainerID, before.RestartCount, after.ContainerID, after.RestartCount)
 		}
-		_, err = p.AwaitGuard(s.waitContext(), p.Name+" to be Ready and not Held", func(g *v1alpha1.GuardedStatefulApp) bool {
-			return (cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionReady) || !s.CanProbeApps()) && !cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionHeld)
+		_, err = p.AwaitGuard(s.waitContext(), p.Name+" not to be Held", func(g *v1alpha1.GuardedStatefulApp) bool {
+			return !cluster.ConditionTrue(g.Status.Conditions, v1alpha1.ConditionHeld)
 		})
 		s.Must(err)
 	}
