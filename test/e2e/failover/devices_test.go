@@ -101,9 +101,7 @@ func byFenceAgent(usual v1alpha1.FencingMethod, agent string, options map[string
 func (s *scenario) useLevels(change func(usual v1alpha1.FencingMethod) []v1alpha1.FencingLevel) {
 	s.Helper()
 	s.setLevels(change)
-	for _, p := range s.guardedApps() {
-		s.Must(p.AwaitReady(s.waitContext()))
-	}
+	s.awaitAppsReady()
 }
 
 // setLevels replaces the fence levels until the end of the scenario. change gets the lab's usual method.

@@ -128,9 +128,7 @@ func (s *scenario) setWhenNotServing(choice v1alpha1.WhenNotServing) {
 			s.Error(err)
 		}
 	})
-	for _, p := range s.guardedApps() {
-		s.Must(p.AwaitReady(s.waitContext()))
-	}
+	s.awaitAppsReady()
 }
 
 // deviceIgnoresOff: the device accepts every Off, does nothing and reports On. The incident is Blocked until the host

@@ -254,9 +254,7 @@ func (s *scenario) checkStaysHeld() {
 func (s *scenario) checkSameContainers() {
 	s.Helper()
 	s.checkSameContainersAreFree()
-	for _, p := range s.guardedApps() {
-		s.Must(p.AwaitReady(s.waitContext()))
-	}
+	s.awaitAppsReady()
 }
 
 // checkSameContainersAreFree does not wait for Ready, which an app is not while a false reading counts against its node's device.

@@ -222,6 +222,14 @@ func (s *scenario) awaitHealthy() {
 	s.Must(s.AwaitServed(s.waitContext()))
 }
 
+// awaitAppsReady waits until every guarded app of the scenario is Ready.
+func (s *scenario) awaitAppsReady() {
+	s.Helper()
+	for _, p := range s.guardedApps() {
+		s.Must(p.AwaitReady(s.waitContext()))
+	}
+}
+
 // awaitHostsReady waits until every host is Ready and accepts pods.
 func (s *scenario) awaitHostsReady() {
 	s.Helper()
