@@ -239,6 +239,7 @@ func (s *scenario) forgetFalseReadings() {
 	_, err = s.AwaitProfile(s.waitContext(), "the BMC to count again", func(p *v1alpha1.FencingProfile) bool { return len(p.Status.Contradicted) == 0 })
 	s.Must(err)
 	s.awaitHealthy()
+	s.awaitAppsReady()
 }
 
 // checkDeviceDistrusted checks that the device is no longer trusted, that nothing is released for longer than proof and
