@@ -50,12 +50,36 @@ func TestNothingIsLeft(t *testing.T) {
 	}
 }
 
-func play(w *world) {
-	defer w.stopManager()
+// TestDeletedClaimsLeaveNothing keeps its manager and its apps. In a random sequence, a new manager or a deleted app often
+// makes up for a missed deletion of a claim.
+func TestDeletedClaimsLeaveNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, rand.New(rand.NewPCG(1, 0)))
+		defer w.stopManager()
+		w.startWithApps()
+		w.settle()
+		for _, namespace := range namespaces {
+			w.removeWorkload(namespace, statefulSet)
+		}
+		w.settle()
+		for _, namespace := range namespaces {
+			w.removeClaim(namespace, claimOf[statefulSet])
+		}
+		w.settle()
+		w.check("without claims", (*census).checkAll)
+	})
+}
+
+func (w *world) startWithApps() {
 	w.startManager()
 	for range len(namespaces) * len(workloads) {
 		w.createApp()
 	}
+}
+
+func play(w *world) {
+	defer w.stopManager()
+	w.startWithApps()
 	for range steps {
 		w.step()
 	}

@@ -115,8 +115,9 @@ func (w *world) addWorkload() {
 	w.createWorkload(namespace, workload)
 }
 
-func (w *world) deleteWorkload() {
-	namespace, workload := pick(w, namespaces), pick(w, workloads)
+func (w *world) deleteWorkload() { w.removeWorkload(pick(w, namespaces), pick(w, workloads)) }
+
+func (w *world) removeWorkload(namespace, workload string) {
 	if !w.removePods(func(p *corev1.Pod) bool { return p.Namespace == namespace && workloadOf(p.Name) == workload }) {
 		return
 	}
@@ -163,8 +164,9 @@ func (w *world) liftGate() {
 
 func (w *world) addClaim() { w.createClaim(pick(w, namespaces), claimOf[pick(w, workloads)]) }
 
-func (w *world) deleteClaim() {
-	namespace, claim := pick(w, namespaces), claimOf[pick(w, workloads)]
+func (w *world) deleteClaim() { w.removeClaim(pick(w, namespaces), claimOf[pick(w, workloads)]) }
+
+func (w *world) removeClaim(namespace, claim string) {
 	if w.removePods(func(p *corev1.Pod) bool { return p.Namespace == namespace && claimOfPod(p) == claim }) {
 		w.note("claim %s/%s is deleted with its pods", namespace, claim)
 		w.remove(&corev1.PersistentVolumeClaim{ObjectMeta: named(namespace, claim)})
