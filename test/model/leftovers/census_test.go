@@ -156,11 +156,22 @@ func (c *census) checkNamespaces() {
 				// Only the list remembers the claims of a StatefulSet that is gone.
 				known := exists || slices.Contains(entries(ns.Annotations[v1alpha1.AnnotationClaims]), template)
 				needs[template] = needs[entry]
-				needs[entry] = max(when(known, c.otherUsers(ns.Name, claimOf[statefulSet], "db-0")), when(!exists, allowed))
+				needs[entry] = max(when(known, c.otherUsers(ns.Name, claimOf[statefulSet], "db-0")), when(!exists || c.hasRival(ns.Name, claimOf[statefulSet]), allowed))
 			}
 		}
 		c.expect(&ns, needs, entries(ns.Annotations[v1alpha1.AnnotationClaims])...)
 	}
+}
+
+// hasRival says whether the storage of a claim has a PersistentVolume that names another claim, which an app guards.
+func (c *census) hasRival(namespace, claim string) bool {
+	return slices.ContainsFunc(c.volumes, func(pv corev1.PersistentVolume) bool {
+		other := pv.Spec.ClaimRef
+		guarded := slices.ContainsFunc(c.apps, func(g v1alpha1.GuardedStatefulApp) bool {
+			return guarding(&g) && g.Namespace == other.Namespace && claimOf[workloadOf(g.Name)] == other.Name
+		})
+		return guarded && (other.Namespace != namespace || other.Name != claim) && c.storageOf(namespace, claim)[pv.Spec.CSI.VolumeHandle] != forbidden
+	})
 }
 
 // shares says whether a pod uses a claim, or its storage.

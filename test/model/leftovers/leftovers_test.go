@@ -1,8 +1,8 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package leftovers checks that Holdfast takes back what it has written. It runs the real controllers, with their watches
-// and caches, on an API server in memory and in simulated time.
+// Package leftovers checks that Holdfast writes its keys where they are needed, and takes them back. It runs the real controllers,
+// with their watches and caches, on an API server in memory and in simulated time.
 package leftovers
 
 import (

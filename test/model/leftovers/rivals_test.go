@@ -1,0 +1,54 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package leftovers
+
+import (
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+)
+
+// TestRivalsStartOnOneHost guards a StatefulSet in each namespace, whose PersistentVolumes are for the same storage. Their pods
+// are created at the same moment, so neither can have been seen when the other is admitted by the API server.
+func TestRivalsStartOnOneHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, rand.New(rand.NewPCG(1, 0)))
+		defer w.stopManager()
+		for _, pv := range list(w, &corev1.PersistentVolumeList{}).Items {
+			w.change(&pv, func() { pv.Spec.CSI.Driver, pv.Spec.CSI.VolumeHandle = drivers[0], pv.Spec.ClaimRef.Name })
+		}
+		w.startManager()
+		for _, namespace := range namespaces {
+			w.create(&v1alpha1.GuardedStatefulApp{ObjectMeta: named(namespace, statefulSet+"-0"), Spec: v1alpha1.GuardedStatefulAppSpec{
+				Mode: v1alpha1.ModeEnforce, WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: "StatefulSet", Name: statefulSet}}})
+		}
+		for _, change := range []func(namespace, workload string){w.removeWorkload, w.createWorkload} {
+			w.settle()
+			for _, namespace := range namespaces {
+				change(namespace, statefulSet)
+			}
+		}
+		w.settle()
+		writers := sets.New[string]()
+		for _, p := range list(w, &corev1.PodList{}).Items {
+			if workloadOf(p.Name) == statefulSet && p.Spec.NodeName != "" {
+				writers.Insert(p.Spec.NodeName)
+			}
+		}
+		if writers.Len() != 1 {
+			t.Errorf("the storage is used on %v, want one host", sets.List(writers))
+		}
+		w.removeWorkload(namespaces[0], statefulSet)
+		w.settle()
+		w.check("with one StatefulSet", (*census).checkAll)
+		w.remove(&v1alpha1.GuardedStatefulApp{ObjectMeta: named(namespaces[0], statefulSet+"-0")})
+		w.settle()
+		w.check("with one app", (*census).checkAll)
+	})
+}
