@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -35,11 +34,11 @@ func (s Sweeper) appGuards(ctx context.Context, from client.Reader, app client.O
 // "namespace/claim". An entry counts as long as it is there: that of an app that is gone stays while a pod of it is held.
 func (s Sweeper) listedApps(ctx context.Context, from client.Reader, claims []string) (apps []string, err error) {
 	for _, namespace := range namespacesOf(claims) {
-		var ns corev1.Namespace
-		if err := from.Get(ctx, client.ObjectKey{Name: namespace}, &ns, client.UnsafeDisableDeepCopy); client.IgnoreNotFound(err) != nil {
-			return nil, fmt.Errorf("get namespace %s: %w", namespace, err)
+		list, err := inventory.ReadClaimList(ctx, from, namespace)
+		if err != nil {
+			return nil, err
 		}
-		for _, e := range admission.ParseClaims(ns.Annotations[v1alpha1.AnnotationClaims]) {
+		for _, e := range admission.ParseClaims(list) {
 			covered := func(claim string) bool { return keyOf(claim).Namespace == namespace && e.Covers(keyOf(claim).Name) }
 			if slices.ContainsFunc(claims, covered) && (client.ObjectKey{Namespace: namespace, Name: e.App}) != s.leaving {
 				apps = append(apps, e.App)

@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -234,12 +233,12 @@ func (a App) owns(p *corev1.Pod) bool {
 // addClaims adds the existing claims that the template or the namespace's list names. A claim whose last pod is deleted
 // still belongs to the app.
 func (a App) addClaims(ctx context.Context, c client.Reader) error {
-	var ns corev1.Namespace
-	if err := c.Get(ctx, types.NamespacedName{Name: a.Namespace}, &ns, client.UnsafeDisableDeepCopy); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("get namespace of %s: %w", a.Key(), err)
+	list, err := ReadClaimList(ctx, c, a.Namespace)
+	if err != nil {
+		return err
 	}
 	entries := a.workloadEntries()
-	for _, e := range admission.ParseClaimsOf(a.Name, ns.Annotations[v1alpha1.AnnotationClaims]) {
+	for _, e := range admission.ParseClaimsOf(a.Name, list) {
 		if !Excludes(&a.GuardedStatefulApp, e.Name) {
 			entries = append(entries, e)
 		}

@@ -54,6 +54,15 @@ func FindGuardingApps(ctx context.Context, c, specs client.Reader, pods []corev1
 	return s.found, nil
 }
 
+// ReadClaimList returns a Namespace's list of guarded claims, for [admission.ParseClaims]. It is empty if the Namespace is gone.
+func ReadClaimList(ctx context.Context, c client.Reader, namespace string) (string, error) {
+	var ns corev1.Namespace
+	if err := c.Get(ctx, types.NamespacedName{Name: namespace}, &ns, client.UnsafeDisableDeepCopy); client.IgnoreNotFound(err) != nil {
+		return "", fmt.Errorf("get namespace %s: %w", namespace, err)
+	}
+	return ns.Annotations[v1alpha1.AnnotationClaims], nil
+}
+
 // guardSearch has what FindGuardingApps has read so far.
 type guardSearch struct {
 	cache, specs client.Reader
@@ -67,11 +76,11 @@ func (s *guardSearch) addListed(ctx context.Context, claim string) error {
 	namespace, name, _ := strings.Cut(claim, "/")
 	list, read := s.claimLists[namespace]
 	if !read {
-		var ns corev1.Namespace
-		if err := s.cache.Get(ctx, types.NamespacedName{Name: namespace}, &ns, client.UnsafeDisableDeepCopy); client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("get namespace %s: %w", namespace, err)
+		text, err := ReadClaimList(ctx, s.cache, namespace)
+		if err != nil {
+			return err
 		}
-		list = admission.ParseClaims(ns.Annotations[v1alpha1.AnnotationClaims])
+		list = admission.ParseClaims(text)
 		s.claimLists[namespace] = list
 	}
 	for _, e := range list {
