@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 )
 
@@ -156,14 +157,14 @@ func (d *leaderSelfCheck) problemByAgents(o agentclient.OwnHostReport) string {
 // otherHostInRecovery reports whether another host is being fenced or released. A new leader would first have to
 // observe that host itself, which delays the recovery.
 func (d *leaderSelfCheck) otherHostInRecovery(ctx context.Context) (bool, error) {
-	var incidents v1alpha1.HostIncidentList
-	if err := d.cache.List(ctx, &incidents); err != nil {
+	incidents, err := history.List(ctx, d.cache)
+	if err != nil {
 		return false, fmt.Errorf("list HostIncidents: %w", err)
 	}
-	for i := range incidents.Items {
-		switch incidents.Items[i].Status.Step {
+	for _, h := range incidents {
+		switch h.Status.Step {
 		case v1alpha1.StepConfirmed, v1alpha1.StepFencing, v1alpha1.StepReleasing:
-			if incidents.Items[i].Spec.NodeName != d.host {
+			if h.Spec.NodeName != d.host {
 				return true, nil
 			}
 		}

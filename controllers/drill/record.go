@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/drill"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 )
 
 // journal puts a plan into the profile's status.
@@ -189,12 +190,12 @@ func (r *Reconciler) forgetDeletedHosts(ctx context.Context, p *v1alpha1.Fencing
 	if gone.Len() == 0 {
 		return nil
 	}
-	var incidents v1alpha1.HostIncidentList
-	if err := r.Live.List(ctx, &incidents); err != nil {
+	incidents, err := history.List(ctx, r.Live)
+	if err != nil {
 		return fmt.Errorf("list incidents: %w", err)
 	}
-	for i := range incidents.Items {
-		if h := &incidents.Items[i]; h.InForce() {
+	for _, h := range incidents {
+		if h.InForce() {
 			gone.Delete(h.Spec.NodeName)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 )
 
 // writesAtOnce lets a lower retention take effect soon, even while the lists of a long history keep the API server busy.
@@ -26,12 +27,12 @@ func (r *Reconciler) tidyHistory(ctx context.Context, spec v1alpha1.GuardConfigS
 	if keep.PerNode == 0 || keep.MaxAgeSeconds == 0 || window == 0 {
 		return nil // defaults are missing: the retention is unknown
 	}
-	var list v1alpha1.HostIncidentList
-	if err := r.Client.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
+	incidents, err := history.List(ctx, r.Client)
+	if err != nil {
 		return err
 	}
 	now := r.Clock.Now()
-	slices.SortFunc(list.Items, func(a, b v1alpha1.HostIncident) int { return journal.EndedAt(&b).Compare(journal.EndedAt(&a)) })
+	slices.SortFunc(incidents, func(a, b *v1alpha1.HostIncident) int { return journal.EndedAt(b).Compare(journal.EndedAt(a)) })
 	var writes errgroup.Group
 	writes.SetLimit(writesAtOnce)
 	type series struct {
@@ -39,15 +40,15 @@ func (r *Reconciler) tidyHistory(ctx context.Context, spec v1alpha1.GuardConfigS
 		observeOnly bool
 	}
 	newer := map[series]int32{}
-	for i := range list.Items {
-		h, surplus := &list.Items[i], false
+	for _, h := range incidents {
+		surplus := false
 		if h.Status.Step.Over() {
 			its := series{h.Spec.NodeName, h.Spec.ObserveOnly}
 			newer[its]++
 			surplus = newer[its] > keep.PerNode || now.Sub(journal.EndedAt(h)) > time.Duration(keep.MaxAgeSeconds)*time.Second
 		}
 		switch settled := journal.Settled(h, window, now); {
-		case surplus && !journal.Incidents(list.Items).StillNeed(h, spec.FenceBudget, now):
+		case surplus && !incidents.StillNeed(h, spec.FenceBudget, now):
 			writes.Go(func() error { return r.deleteIncident(ctx, h) })
 		case settled != metav1.HasLabel(h.ObjectMeta, v1alpha1.LabelSettled):
 			writes.Go(func() error { return r.labelIncident(ctx, h, settled) })

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 	"github.com/holdfast-dev/holdfast/internal/version"
 )
@@ -44,18 +45,18 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 // countIncidents sets the used part of the fence budget, as in "1/2", and the condition HistoryFits.
 func (r *Reconciler) countIncidents(ctx context.Context, s *state) {
 	config := &s.config
-	var incidents v1alpha1.HostIncidentList
-	if err := r.Client.List(ctx, &incidents, client.UnsafeDisableDeepCopy); err != nil {
+	incidents, err := history.List(ctx, r.Client)
+	if err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot count the fence budget, retrying")
 		config.Status.BudgetUsed = ""
 		return
 	}
-	used, allowed := journal.Budget(config.Spec.FenceBudget, incidents.Items, r.Clock.Now())
+	used, allowed := journal.Budget(config.Spec.FenceBudget, incidents, r.Clock.Now())
 	config.Status.BudgetUsed = fmt.Sprintf("%d/%d", used, allowed)
 	c := metav1.Condition{Type: v1alpha1.ConditionHistoryFits, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonHistoryShort,
 		Message: "few closed incidents are kept", ObservedGeneration: config.Generation, LastTransitionTime: metav1.NewTime(r.Clock.Now())}
 	recentServers := s.capability.capabilities().MutatingPolicies // the only sign of their version
-	if size := journal.HistorySize(incidents.Items, recentServers); size > journal.LongHistory {
+	if size := journal.HistorySize(incidents, recentServers); size > journal.LongHistory {
 		c.Status, c.Reason = metav1.ConditionFalse, v1alpha1.ReasonHistoryLong
 		c.Message = fmt.Sprintf("the closed incidents count as %d small, recent ones. Above %d, listing them may take so long that no node is fenced "+
 			"and no hold ends: lower perNode or maxAgeSeconds in spec.incidentRetention of the GuardConfig", size, journal.SafeHistory)

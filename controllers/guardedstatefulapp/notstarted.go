@@ -30,8 +30,7 @@ func (r *Reconciler) whyNotStarted(ctx context.Context, s *state) string {
 		failed = r.recentFailedCreates(ctx, s.App.Namespace)
 	}
 	var lost []string
-	for i := range s.allIncidents {
-		h := &s.allIncidents[i]
+	for _, h := range s.allIncidents {
 		loss, awaited := journal.AwaitedLoss(h, s.Guarded.Key())
 		if awaited && report.ClosedUnrecovered(&h.Status) {
 			return cmp.Or(s.Guarded.SuccessorObstacle(ctx, r.Client, loss.Pods, failed), s.Guarded.NotServing(inventory.AnyHost, anyAnswer))
@@ -74,8 +73,7 @@ func anyAnswer(*corev1.Pod) evidence.Serving { return evidence.ServingYes }
 
 // awaitsRecovery reports whether an incident has released a pod of the app, which has not recovered since.
 func (s *state) awaitsRecovery() bool {
-	for i := range s.allIncidents {
-		h := &s.allIncidents[i]
+	for _, h := range s.allIncidents {
 		if h.InForce() || report.ClosedUnrecovered(&h.Status) {
 			if _, awaited := journal.AwaitedLoss(h, s.Guarded.Key()); awaited {
 				return true

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -67,8 +68,8 @@ func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error
 		}
 		pods = append(pods, list.Items...)
 	}
-	var incidents v1alpha1.HostIncidentList
-	if err := r.Live.List(ctx, &incidents); err != nil {
+	incidents, err := history.List(ctx, r.Live)
+	if err != nil {
 		return false, err
 	}
 	ofApp := func(v v1alpha1.HeldVolume) bool { return slices.Contains(s.Guarded.ClaimKeys(), v.Claim) }
@@ -82,8 +83,7 @@ func (r *Reconciler) hasOpenIncident(ctx context.Context, s *state) (bool, error
 		}
 		on[p.Spec.NodeName] = true
 	}
-	for i := range incidents.Items {
-		h := &incidents.Items[i]
+	for _, h := range incidents {
 		if !h.InForce() {
 			continue
 		}

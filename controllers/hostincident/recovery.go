@@ -24,8 +24,7 @@ const nextRecoverySoon, nextRecovery = time.Second, 10 * time.Second
 // followRecoveries keeps the host's closed incidents up to date until their applications serve. It returns the time until
 // the next look, or zero if there is no such incident.
 func (r *round) followRecoveries(ctx context.Context) (next time.Duration) {
-	for i := range r.Incidents {
-		h := &r.Incidents[i]
+	for _, h := range r.Incidents {
 		if h.Spec.NodeName != r.Seen.Host.Node || !report.FollowsApps(&h.Status) {
 			continue
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -254,8 +255,8 @@ func (r *Reconciler) gatherHosts(ctx context.Context, pods []*corev1.Pod) (place
 	if err != nil || len(names) == 0 {
 		return placement.Hosts{}, err
 	}
-	var incidents v1alpha1.HostIncidentList
-	if err := r.Live.List(ctx, &incidents); err != nil {
+	incidents, err := history.List(ctx, r.Live)
+	if err != nil {
 		return nil, fmt.Errorf("list incidents: %w", err)
 	}
 	out := placement.Hosts{}
@@ -268,7 +269,7 @@ func (r *Reconciler) gatherHosts(ctx context.Context, pods []*corev1.Pod) (place
 		if err != nil {
 			return nil, fmt.Errorf("get node %s: %w", name, err)
 		}
-		out[name] = inventory.PlacementHost(&n, incidents.Items)
+		out[name] = inventory.PlacementHost(&n, incidents)
 	}
 	return out, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -28,12 +29,12 @@ func (r *Reconciler) heldVolumes(ctx context.Context, s *state, w *gatedPod) (he
 		if len(nodes) == 0 {
 			continue
 		}
-		var incidents v1alpha1.HostIncidentList
-		if err := r.Client.List(ctx, &incidents, client.UnsafeDisableDeepCopy); err != nil {
+		incidents, err := history.List(ctx, r.Client)
+		if err != nil {
 			return nil, fmt.Errorf("list incidents: %w", err)
 		}
-		for i := range incidents.Items {
-			if h := &incidents.Items[i]; h.InForce() && slices.Contains(nodes, h.Spec.NodeName) {
+		for _, h := range incidents {
+			if h.InForce() && slices.Contains(nodes, h.Spec.NodeName) {
 				held = append(held, placement.HeldVolume{Claim: claim, Node: h.Spec.NodeName, Incident: h.Name})
 			}
 		}

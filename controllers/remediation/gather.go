@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -61,12 +62,12 @@ func (r *Reconciler) gather(ctx context.Context, request *v1alpha1.HostRemediati
 	if err == nil {
 		s.node = &node
 	}
-	var incidents v1alpha1.HostIncidentList
-	if err := r.Client.List(ctx, &incidents); err != nil {
+	incidents, err := history.List(ctx, r.Client)
+	if err != nil {
 		return s, err
 	}
-	for i := range incidents.Items {
-		if h := &incidents.Items[i]; h.Spec.NodeName == s.host && h.InForce() {
+	for _, h := range incidents {
+		if h.Spec.NodeName == s.host && h.InForce() {
 			s.incident, s.vacated = h, journal.Vacated(&h.Status, r.Clock.Now())
 		}
 	}

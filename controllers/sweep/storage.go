@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -167,11 +168,11 @@ func (s Sweeper) volumeGuardedNow(ctx context.Context, name string) (bool, error
 }
 
 func hasIncident(ctx context.Context, from client.Reader, host string) (bool, error) {
-	var incidents v1alpha1.HostIncidentList
-	if err := from.List(ctx, &incidents, client.UnsafeDisableDeepCopy); err != nil {
+	incidents, err := history.List(ctx, from)
+	if err != nil {
 		return false, fmt.Errorf("list incidents: %w", err)
 	}
-	return slices.ContainsFunc(incidents.Items, func(h v1alpha1.HostIncident) bool { return h.Spec.NodeName == host && h.InForce() }), nil
+	return slices.ContainsFunc(incidents, func(h *v1alpha1.HostIncident) bool { return h.Spec.NodeName == host && h.InForce() }), nil
 }
 
 // sweepDriver removes the label of a CSIDriver once none of its PersistentVolumes has the label.

@@ -15,10 +15,9 @@ import (
 // countFencedHosts counts the hosts, without the one named except, that got an Off command or a reboot since begin which changed the
 // power state or may have. Times in the future count too. The number is not known if a newer version has written a
 // journal since begin, because that version may count differently.
-func countFencedHosts(journals []v1alpha1.HostIncident, begin time.Time, except string) (n int, known bool) {
+func countFencedHosts(journals Incidents, begin time.Time, except string) (n int, known bool) {
 	commanded := hostsOfDeletedIncidents(journals, begin)
-	for i := range journals {
-		h := &journals[i]
+	for _, h := range journals {
 		if h.Status.JournalVersion > v1alpha1.JournalVersionNewest && (h.Status.LastObserved == nil || h.Status.LastObserved.After(begin)) {
 			return 0, false
 		}
@@ -36,21 +35,22 @@ func countFencedHosts(journals []v1alpha1.HostIncident, begin time.Time, except 
 
 // hostsOfDeletedIncidents returns the hosts of the incidents since begin whose previous episode was deleted. The deleted
 // incident may have had an Off command.
-func hostsOfDeletedIncidents(journals []v1alpha1.HostIncident, begin time.Time) (hosts []string) {
+func hostsOfDeletedIncidents(journals Incidents, begin time.Time) (hosts []string) {
 	type episode struct {
 		node, boot string
 		number     int32
 	}
-	there := map[episode]bool{}
-	for i := range journals {
-		s := &journals[i].Spec
-		there[episode{s.NodeName, s.BootID, s.Episode}] = true
-	}
-	for i := range journals {
-		s := &journals[i].Spec
-		if s.Episode > 1 && journals[i].CreationTimestamp.After(begin) && !there[episode{s.NodeName, s.BootID, s.Episode - 1}] {
-			hosts = append(hosts, s.NodeName)
+	missing := map[episode]bool{} // few, however long the history is
+	for _, h := range journals {
+		if h.Spec.Episode > 1 && h.CreationTimestamp.After(begin) {
+			missing[episode{h.Spec.NodeName, h.Spec.BootID, h.Spec.Episode - 1}] = true
 		}
+	}
+	for _, h := range journals {
+		delete(missing, episode{h.Spec.NodeName, h.Spec.BootID, h.Spec.Episode})
+	}
+	for deleted := range missing {
+		hosts = append(hosts, deleted.node)
 	}
 	return hosts
 }
@@ -64,9 +64,9 @@ func (all Incidents) StillNeed(h *v1alpha1.HostIncident, b v1alpha1.FenceBudget,
 	if h.Status.JournalVersion > v1alpha1.JournalVersionNewest || rebooted || slices.ContainsFunc(h.Status.Attempts, inWindow) {
 		return true
 	}
-	for i := range all {
-		next := &all[i].Spec
-		if next.NodeName == h.Spec.NodeName && next.BootID == h.Spec.BootID && next.Episode == h.Spec.Episode+1 && now.Sub(all[i].CreationTimestamp.Time) < window {
+	for _, later := range all {
+		next := &later.Spec
+		if next.NodeName == h.Spec.NodeName && next.BootID == h.Spec.BootID && next.Episode == h.Spec.Episode+1 && now.Sub(later.CreationTimestamp.Time) < window {
 			return true
 		}
 	}
@@ -75,13 +75,13 @@ func (all Incidents) StillNeed(h *v1alpha1.HostIncident, b v1alpha1.FenceBudget,
 
 // Budget returns how much of the fence budget is used, and its size. All of it is used if the number of fenced hosts is
 // unknown.
-func Budget(b v1alpha1.FenceBudget, incidents []v1alpha1.HostIncident, now time.Time) (used, allowed int) {
+func Budget(b v1alpha1.FenceBudget, incidents Incidents, now time.Time) (used, allowed int) {
 	all := BudgetFor("", b, incidents, now)
 	return all.Used, all.Max
 }
 
 // BudgetFor returns the fence budget for one host, which does not count against itself.
-func BudgetFor(host string, b v1alpha1.FenceBudget, incidents []v1alpha1.HostIncident, now time.Time) plan.Budget {
+func BudgetFor(host string, b v1alpha1.FenceBudget, incidents Incidents, now time.Time) plan.Budget {
 	used, known := countFencedHosts(incidents, now.Add(-time.Duration(b.WindowSeconds)*time.Second), host)
 	if !known {
 		used = int(b.Count)

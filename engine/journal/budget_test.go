@@ -40,7 +40,7 @@ func TestBudget(t *testing.T) {
 		{"a journal of a newer version", []v1alpha1.HostIncident{newer}, 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			used, allowed := journal.Budget(v1alpha1.FenceBudget{Count: 3, WindowSeconds: 3600}, c.incidents, now)
+			used, allowed := journal.Budget(v1alpha1.FenceBudget{Count: 3, WindowSeconds: 3600}, journal.IncidentsIn(c.incidents), now)
 			if used != c.used || allowed != 3 {
 				t.Errorf("%d of %d, want %d of 3", used, allowed, c.used)
 			}

@@ -29,10 +29,9 @@ const (
 
 // HistorySize counts the incidents that are over. One with many pods counts several times. One with the label of settled incidents
 // counts less if the API servers are known to filter a list in memory, and not by reading every object from etcd.
-func HistorySize(all []v1alpha1.HostIncident, filterInMemory bool) int {
+func HistorySize(all Incidents, filterInMemory bool) int {
 	var listed, skipped int
-	for i := range all {
-		h := &all[i]
+	for _, h := range all {
 		switch size := 1 + len(h.Status.Pods)/podsPerUnit; {
 		case !h.Status.Step.Over():
 		case filterInMemory && metav1.HasLabel(h.ObjectMeta, v1alpha1.LabelSettled):

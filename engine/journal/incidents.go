@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,12 +19,29 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
-// Incidents are those of all hosts, including the ones that are over. Nobody changes them.
-type Incidents []v1alpha1.HostIncident
+// Incidents are those of all hosts, including the ones that are over. Nobody changes them. They are pointers, because hundreds
+// of hosts may be reconciled at once beside thousands of incidents.
+type Incidents []*v1alpha1.HostIncident
+
+// IncidentsIn returns the items of a list without copying them.
+func IncidentsIn(items []v1alpha1.HostIncident) Incidents {
+	all := make(Incidents, len(items))
+	for i := range items {
+		all[i] = &items[i]
+	}
+	return all
+}
+
+func (all Incidents) find(test func(*v1alpha1.HostIncident) bool) *v1alpha1.HostIncident {
+	if i := slices.IndexFunc(all, test); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
 
 // Open returns the host's incident that is not over, or nil. Apps in mode Observe have incidents of their own.
 func (all Incidents) Open(host string, observeOnly bool) *v1alpha1.HostIncident {
-	return find(all, func(h *v1alpha1.HostIncident) bool {
+	return all.find(func(h *v1alpha1.HostIncident) bool {
 		return h.Spec.NodeName == host && h.Spec.ObserveOnly == observeOnly && !h.Status.Step.Over()
 	})
 }
@@ -40,12 +58,12 @@ func (all Incidents) KeepsPodsAway(host string) bool {
 
 // AnyOfBoot reports whether Holdfast has acted on an incident of this boot.
 func (all Incidents) AnyOfBoot(host evidence.Host) bool {
-	return find(all, func(h *v1alpha1.HostIncident) bool { return isOfBoot(h, host.Node, host.BootID) && !h.Spec.ObserveOnly }) != nil
+	return all.find(func(h *v1alpha1.HostIncident) bool { return isOfBoot(h, host.Node, host.BootID) && !h.Spec.ObserveOnly }) != nil
 }
 
 // CausedReboot reports whether Holdfast had switched off the boot that ended with a reboot.
 func (all Incidents) CausedReboot(b evidence.Reboot) bool {
-	return find(all, func(h *v1alpha1.HostIncident) bool {
+	return all.find(func(h *v1alpha1.HostIncident) bool {
 		return isOfBoot(h, b.Host, b.OldBoot) && h.Status.PowerBack != nil
 	}) != nil
 }
@@ -63,8 +81,8 @@ func (all Incidents) Next(seen *evidence.Snapshot, fencedBy string, observeOnly 
 	for _, w := range seen.Writers {
 		last = max(last, episodeOf(w.HeldBy, host))
 	}
-	for i := range all {
-		if h := &all[i]; isOfBoot(h, host.Node, host.BootID) && h.Spec.ObserveOnly == observeOnly {
+	for _, h := range all {
+		if isOfBoot(h, host.Node, host.BootID) && h.Spec.ObserveOnly == observeOnly {
 			last = max(last, h.Spec.Episode)
 		}
 	}

@@ -58,8 +58,7 @@ func (j *Journal) inheritPower(a v1alpha1.Attempt, earlier Earlier, now Moment) 
 // previous returns the latest other incident of this incident's machine, or nil.
 func (j *Journal) previous(all Incidents) (last *v1alpha1.HostIncident) {
 	own := &j.incident.Spec
-	for i := range all {
-		h := &all[i]
+	for _, h := range all {
 		sameMachine := h.Spec.NodeName == own.NodeName && h.Spec.NodeUID == own.NodeUID && h.Spec.SystemUUID == own.SystemUUID
 		if sameMachine && h.Name != j.Name() && !h.Spec.ObserveOnly && (last == nil || last.CreationTimestamp.Before(&h.CreationTimestamp)) {
 			last = h

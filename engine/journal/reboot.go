@@ -39,8 +39,7 @@ func (j *Journal) reboot(around Surroundings, now Moment) evidence.RebootCommand
 // earlierReboot returns the name of another incident in which this machine was or may have been rebooted within the last day.
 func (j *Journal) earlierReboot(all Incidents, now Moment) string {
 	ours := &j.incident.Spec
-	for i := range all {
-		h := &all[i]
+	for _, h := range all {
 		if r := h.Status.Reboot; r != nil && r.State != v1alpha1.AttemptFailed && now.since(r.IntendedAt) < evidence.RepeatedFenceWindow &&
 			h.Name != j.Name() && h.Spec.NodeName == ours.NodeName && h.Spec.SystemUUID == ours.SystemUUID {
 			return h.Name

@@ -51,7 +51,7 @@ func (j *Journal) reports(around Surroundings, now Moment) (all []evidence.LossR
 // earlierOfBoot returns the closed incidents of the same boot, newest first.
 func (all Incidents) earlierOfBoot(open *v1alpha1.HostIncident) (earlier []*v1alpha1.HostIncident) {
 	for i := 0; i < len(all) && open.Spec.Episode > 1; i++ {
-		if h := &all[i]; isOfBoot(h, open.Spec.NodeName, open.Spec.BootID) && h.Status.Step == v1alpha1.StepClosed && !h.Spec.ObserveOnly {
+		if h := all[i]; isOfBoot(h, open.Spec.NodeName, open.Spec.BootID) && h.Status.Step == v1alpha1.StepClosed && !h.Spec.ObserveOnly {
 			earlier = append(earlier, h)
 		}
 	}

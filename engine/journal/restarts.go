@@ -43,8 +43,7 @@ func (j *Journal) AnswerRestart(id memory.Command, state v1alpha1.RepairState, w
 // counts.
 func (around Surroundings) Restarts(host string, now Moment) evidence.Repairs {
 	out, open := evidence.Repairs{Read: true}, around.Incidents.Open(host, false)
-	for i := range around.Incidents {
-		h := &around.Incidents[i]
+	for _, h := range around.Incidents {
 		for _, restart := range h.Status.Repairs {
 			switch ago := now.since(restart.IntendedAt); {
 			case h == open && memory.Command(restart.ID) == around.Unsent, restart.State == v1alpha1.RepairWithdrawn:

@@ -56,7 +56,7 @@ func TestRepairsCountAllIncidents(t *testing.T) {
 			incident("c-1", "c", one("restart-1", v1alpha1.RepairDone, time.Second))},
 			evidence.Repairs{Read: true, OtherHost: "c", OtherHostAgo: time.Second}},
 	} {
-		around := Surroundings{Incidents: c.list, Unsent: "restart-9"}
+		around := Surroundings{Incidents: IncidentsIn(c.list), Unsent: "restart-9"}
 		if got := around.Restarts("a", Moment{Wall: now}); got != c.want {
 			t.Errorf("%s: %+v, want %+v", says, got, c.want)
 		}

@@ -88,7 +88,7 @@ func (w *World) CommandOn(d *Device) evidence.AttemptState {
 
 // retiredDuringOnCommand reports whether the Node was deleted after the command had been journalled and sent to a slow device.
 func (w *World) retiredDuringOnCommand() bool {
-	return w.Host.Node.Missing && slices.ContainsFunc(w.Incidents, func(h v1alpha1.HostIncident) bool {
+	return w.Host.Node.Missing && slices.ContainsFunc(w.Incidents, func(h *v1alpha1.HostIncident) bool {
 		return h.Status.Step == v1alpha1.StepRetired && h.Status.PowerBack != nil && h.Status.PowerBack.State == v1alpha1.PowerBackIntended
 	})
 }

@@ -42,11 +42,11 @@ func (w *World) Store(h *v1alpha1.HostIncident) {
 	w.writes++
 	h.ResourceVersion = strconv.Itoa(w.writes)
 	w.Incidents = slices.Clone(w.Incidents)
-	if i := slices.IndexFunc(w.Incidents, func(stored v1alpha1.HostIncident) bool { return stored.Name == h.Name }); i >= 0 {
-		w.Incidents[i] = *h
+	if i := slices.IndexFunc(w.Incidents, func(stored *v1alpha1.HostIncident) bool { return stored.Name == h.Name }); i >= 0 {
+		w.Incidents[i] = new(*h)
 	} else {
 		h.UID, h.CreationTimestamp = types.UID(h.ResourceVersion), metav1.NewTime(w.Moment().Wall)
-		w.Incidents = append(w.Incidents, *h)
+		w.Incidents = append(w.Incidents, new(*h))
 	}
 	if h.Spec.NodeName == w.Host.Name {
 		w.readJournal(h)
@@ -116,7 +116,7 @@ func (w *World) fenceOther(n int) {
 // SpendBudget sets the size of the fence budget, and has other hosts switched off or forgotten until so many count.
 func (w *World) SpendBudget(used, size int) {
 	w.Budget.Count, w.Cluster.FencedAt = int32(size), nil //nolint:gosec // a few hosts
-	w.Incidents = slices.DeleteFunc(slices.Clone(w.Incidents), func(h v1alpha1.HostIncident) bool {
+	w.Incidents = slices.DeleteFunc(slices.Clone(w.Incidents), func(h *v1alpha1.HostIncident) bool {
 		return strings.HasPrefix(h.Name, "fenced-")
 	})
 	for range used {

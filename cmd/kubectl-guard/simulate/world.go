@@ -43,7 +43,7 @@ func addSettings(w *scenario.Simulation, s *cluster.State, host string) error {
 	var config v1alpha1.GuardConfigSpec
 	if s.Config != nil {
 		config = s.Config.Spec
-		budget := journal.BudgetFor(host, config.FenceBudget, s.Incidents, s.Now)
+		budget := journal.BudgetFor(host, config.FenceBudget, journal.IncidentsIn(s.Incidents), s.Now)
 		w.SpendBudget(budget.Used, budget.Max)
 	}
 	var apps []inventory.App

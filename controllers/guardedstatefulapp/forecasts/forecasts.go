@@ -62,11 +62,11 @@ type Pod struct {
 }
 
 // Forecast asks the engine about each pod of the app that has a host.
-func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents []v1alpha1.HostIncident) map[types.UID]Pod {
+func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents journal.Incidents) map[types.UID]Pod {
 	out := map[types.UID]Pod{}
 	cluster := r.Cluster.view(ctx, r)
 	others := inventory.OtherHosts{Cache: r.Cache, Live: r.Live, Nodes: cluster.nodes, Rooms: cluster.rooms, CountsVolumes: true,
-		HasIncident: journal.Incidents(incidents).KeepsPodsAway}
+		HasIncident: incidents.KeepsPodsAway}
 	byHost, byUID := map[string][]forecast.Pod{}, map[string]*corev1.Pod{}
 	for i := range s.Guarded.Pods {
 		if p := &s.Guarded.Pods[i]; p.Spec.NodeName != "" && !placement.Finished(p) {
@@ -141,7 +141,7 @@ func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulA
 
 // hostNow completes a host that has its name and the app's own pods, also with the pods of the other apps that guard there. It
 // returns false if the host cannot be read.
-func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.Host, incidents []v1alpha1.HostIncident) (forecast.Host, bool) {
+func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.Host, incidents journal.Incidents) (forecast.Host, bool) {
 	name := host.Name
 	var node corev1.Node
 	apps, err := inventory.AppsOn(ctx, r.Cache, name, func(app *v1alpha1.GuardedStatefulApp) bool {

@@ -8,8 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
@@ -19,7 +19,7 @@ type gate struct {
 	app       *appstate.State
 	cluster   clusterView
 	others    inventory.OtherHosts
-	incidents []v1alpha1.HostIncident
+	incidents journal.Incidents
 }
 
 // successorWaits returns [forecast.Pod.SuccessorWaits].

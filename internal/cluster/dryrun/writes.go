@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun/webhooks"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -113,11 +114,11 @@ func (t *Tester) objectOf(ctx context.Context, of target) (client.Object, error)
 
 // anyIncident returns the oldest incident. If there is none, it makes one up, which tests only the permission.
 func (t *Tester) anyIncident(ctx context.Context) (client.Object, error) {
-	var list v1alpha1.HostIncidentList
-	if err := t.cache.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil || len(list.Items) == 0 {
+	incidents, err := history.List(ctx, t.cache)
+	if err != nil || len(incidents) == 0 {
 		return &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: placeholder}}, err
 	}
-	oldest := slices.MinFunc(list.Items, func(a, b v1alpha1.HostIncident) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	oldest := slices.MinFunc(incidents, func(a, b *v1alpha1.HostIncident) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
 	return oldest.DeepCopy(), nil
 }
 

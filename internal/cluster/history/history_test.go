@@ -49,11 +49,11 @@ func store(t *testing.T, objects ...client.Object) client.WithWatch {
 
 func steps(t *testing.T, from client.Reader) (found []string) {
 	t.Helper()
-	var list v1alpha1.HostIncidentList
-	if err := from.List(t.Context(), &list); err != nil {
+	all, err := history.List(t.Context(), from)
+	if err != nil {
 		t.Fatal(err)
 	}
-	for _, h := range list.Items {
+	for _, h := range all {
 		found = append(found, h.Name+" "+string(h.Status.Step))
 	}
 	return found
@@ -109,7 +109,7 @@ func TestOnlyTheCacheMayFail(t *testing.T) {
 	if got := steps(t, history.Reader{Reader: works, Cache: fails, Clock: clock}); len(got) != 1 {
 		t.Errorf("without a cache, the list has %q", got)
 	}
-	if err := (history.Reader{Reader: fails, Cache: works, Clock: clock}).List(t.Context(), &v1alpha1.HostIncidentList{}); !errors.Is(err, down) {
+	if _, err := history.List(t.Context(), history.Reader{Reader: fails, Cache: works, Clock: clock}); !errors.Is(err, down) {
 		t.Errorf("without an API server, the error is %v", err)
 	}
 }

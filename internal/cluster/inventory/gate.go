@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 )
 
@@ -56,11 +57,11 @@ func (c *ClaimIndex) UserOf(namespace string, claims []string, other *corev1.Pod
 }
 
 // PlacementHost says whether a pod may join others on a Node.
-func PlacementHost(n *corev1.Node, incidents []v1alpha1.HostIncident) placement.Host {
+func PlacementHost(n *corev1.Node, incidents journal.Incidents) placement.Host {
 	host := placement.Host{Label: n.Labels[corev1.LabelHostname], Problem: nodeProblem(n)}
 	host.SelectedBy = func(p *corev1.Pod) bool { return NeedsOf(p, nil).Selects(n) }
-	for i := range incidents {
-		if h := &incidents[i]; h.Spec.NodeName == n.Name && h.InForce() {
+	for _, h := range incidents {
+		if h.Spec.NodeName == n.Name && h.InForce() {
 			host.Problem = "has the open incident " + h.Name
 		}
 	}

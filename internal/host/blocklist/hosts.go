@@ -23,7 +23,7 @@ import (
 // Hosts says which host has which address. Nobody changes its objects.
 type Hosts struct {
 	Nodes     []corev1.Node
-	Incidents []v1alpha1.HostIncident
+	Incidents journal.Incidents
 	// Unread is true if a list has failed. Every address may then be another host's.
 	Unread bool
 	agents []coordinationv1.Lease
@@ -44,8 +44,8 @@ func (h Hosts) shared(address, host string) bool {
 	reports := func(l coordinationv1.Lease) bool {
 		return l.Name != host && strings.Contains(l.Annotations[wire.AnnotationMappings], quoted)
 	}
-	fences := func(incident v1alpha1.HostIncident) bool {
-		return incident.Spec.NodeName != host && slices.Contains(FencedAddresses(&incident), address)
+	fences := func(incident *v1alpha1.HostIncident) bool {
+		return incident.Spec.NodeName != host && slices.Contains(FencedAddresses(incident), address)
 	}
 	return h.Unread || OtherUser(address, host, h.Nodes) != "" || slices.ContainsFunc(h.agents, reports) || slices.ContainsFunc(h.Incidents, fences)
 }

@@ -25,6 +25,7 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
@@ -88,13 +89,13 @@ func (r Recorder) record(ctx context.Context, testChanged *atomic.Bool) error {
 		return err
 	}
 	var nodes corev1.NodeList
-	var incidents v1alpha1.HostIncidentList
-	if err := errors.Join(r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy), r.Client.List(ctx, &incidents, client.UnsafeDisableDeepCopy)); err != nil {
+	incidents, err := history.List(ctx, r.Client)
+	if err := errors.Join(err, r.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy)); err != nil {
 		return err
 	}
 	failing, quiet, others := map[string]bool{}, true, othersAmong(fences)
-	for i := range incidents.Items {
-		if h := &incidents.Items[i]; h.InForce() {
+	for _, h := range incidents {
+		if h.InForce() {
 			failing[h.Spec.NodeName], quiet = true, quiet && journal.Vacated(&h.Status, r.Clock.Now())
 		}
 	}

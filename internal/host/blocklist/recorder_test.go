@@ -139,13 +139,13 @@ func TestMappingCountsOnlyInItsBootAndForOneHost(t *testing.T) {
 	for name, x := range map[string]struct {
 		boot      string
 		other     string
-		incidents []v1alpha1.HostIncident
+		incidents []*v1alpha1.HostIncident
 		want      []bool
 	}{
 		"it is the host's alone":            {boot: "b1", other: "10.0.0.11", want: []bool{true}},
 		"it is of an earlier boot":          {boot: "b0", other: "10.0.0.11"},
 		"another agent reports the address": {boot: "b1", other: "10.0.0.1", want: []bool{false}},
-		"it is another host's fence":        {boot: "b1", other: "10.0.0.11", incidents: []v1alpha1.HostIncident{fenced}, want: []bool{false}},
+		"it is another host's fence":        {boot: "b1", other: "10.0.0.11", incidents: []*v1alpha1.HostIncident{&fenced}, want: []bool{false}},
 	} {
 		c := newCluster(t, agentLease("a", x.boot, "10.0.0.1"), agentLease("b", "b1", x.other))
 		var exclusive []bool

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -133,11 +134,11 @@ func (r *Reader) updateClusterHosts(ctx context.Context, late func(evidence.Leas
 
 // provenLost returns the hosts that are proven to be off.
 func (r *Reader) provenLost(ctx context.Context) map[string]bool {
-	var list v1alpha1.HostIncidentList
-	if err := r.Cache.List(ctx, &list, client.UnsafeDisableDeepCopy); err != nil {
+	incidents, err := history.List(ctx, r.Cache)
+	if err != nil {
 		return nil // the hosts then count as late, which is the safe error
 	}
-	return inventory.ProvenOff(list.Items)
+	return inventory.ProvenOff(incidents)
 }
 
 // readAllLeases reads the Leases of all hosts live, unless that was just done. Whether other hosts renew theirs is

@@ -31,7 +31,7 @@ func (r *Reader) prefetch(ctx context.Context, host string, allLeases bool) clie
 	if allLeases {
 		batch.WillList(ctx, &coordinationv1.LeaseList{}, func() {}, client.InNamespace(corev1.NamespaceNodeLease), client.UnsafeDisableDeepCopy)
 	}
-	batch.WillListShared(ctx, &v1alpha1.HostIncidentList{})
+	batch.WillListIncidents(ctx)
 	batch.WillListShared(ctx, &storagev1.VolumeAttachmentList{}, liveread.OnHosts(r.lookedAt.has))
 	batch.WillListShared(ctx, &v1alpha1.FencingProfileList{})
 	batch.WillGetShared(ctx, types.NamespacedName{Name: v1alpha1.GuardConfigName}, &v1alpha1.GuardConfig{})

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
@@ -72,9 +73,8 @@ func TestPrefetchReadsConcurrently(t *testing.T) {
 		lease.Name != "h" {
 		t.Errorf("the lease is %q: %v", lease.Name, err)
 	}
-	var incidents v1alpha1.HostIncidentList
-	if err := batch.List(t.Context(), &incidents, client.UnsafeDisableDeepCopy); err != nil || len(incidents.Items) != 1 {
-		t.Errorf("the incidents are %v: %v", incidents.Items, err)
+	if incidents, err := history.List(t.Context(), batch); err != nil || len(incidents) != 1 || live.remaining.Load() != 0 {
+		t.Errorf("the incidents are %v, after %d further requests: %v", incidents, -live.remaining.Load(), err)
 	}
 	if err := batch.List(t.Context(), &corev1.PodList{}, client.MatchingFields{inventory.IndexPodNode: "h"}); err != nil {
 		t.Error(err)

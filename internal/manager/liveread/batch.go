@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 )
 
 // Timeout is the longest time for one read.
@@ -60,6 +63,25 @@ func (b *Batch) WillGetShared(ctx context.Context, key client.ObjectKey, empty c
 func (b *Batch) WillListShared(ctx context.Context, empty client.ObjectList, opts ...client.ListOption) {
 	what := listKey(empty, nil)
 	b.pending[what] = b.shared.request(ctx, what, func() any { return empty.DeepCopyObject() }, func(c context.Context, o any) error { return b.Reader.List(c, o.(client.ObjectList), opts...) })
+}
+
+// incidentsKey names the read of all incidents.
+const incidentsKey = "incidents"
+
+// WillListIncidents is the same for [history.List].
+func (b *Batch) WillListIncidents(ctx context.Context) {
+	b.pending[incidentsKey] = b.shared.request(ctx, incidentsKey, func() any { return new(journal.Incidents) }, func(c context.Context, into any) (err error) {
+		*into.(*journal.Incidents), err = history.List(c, b.Reader)
+		return err
+	})
+}
+
+// Incidents implements [history.Lister].
+func (b *Batch) Incidents(ctx context.Context) (all journal.Incidents, err error) {
+	if asked, err := b.take(ctx, incidentsKey, &all); asked {
+		return all, err
+	}
+	return history.List(ctx, b.Reader)
 }
 
 func (b *Batch) start(ctx context.Context, what string, object any, do func(context.Context) error) {

@@ -15,6 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 )
 
 // readTimeout bounds reads from the cache. They only block while the cache is being filled.
@@ -177,18 +179,20 @@ type objects struct {
 	configs       v1alpha1.GuardConfigList
 	guardedApps   v1alpha1.GuardedStatefulAppList
 	profiles      v1alpha1.FencingProfileList
-	hostIncidents v1alpha1.HostIncidentList
+	hostIncidents journal.Incidents
 }
 
 // read lists the objects without copying them. They must not be changed.
 func (c *Collector) read(ctx context.Context) (*objects, error) {
 	var o objects
-	for _, list := range []client.ObjectList{&o.configs, &o.guardedApps, &o.profiles, &o.hostIncidents} {
+	for _, list := range []client.ObjectList{&o.configs, &o.guardedApps, &o.profiles} {
 		if err := c.cluster.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
 			return nil, err
 		}
 	}
-	return &o, nil
+	var err error
+	o.hostIncidents, err = history.List(ctx, c.cluster)
+	return &o, err
 }
 
 func boolValue(yes bool) float64 {

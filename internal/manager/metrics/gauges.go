@@ -26,11 +26,11 @@ func (o *objects) config(send sender, now time.Time) {
 	var config v1alpha1.GuardConfig
 	if len(o.configs.Items) > 0 { // there is at most one
 		config = o.configs.Items[0]
-		used, allowed := journal.Budget(config.Spec.FenceBudget, o.hostIncidents.Items, now)
+		used, allowed := journal.Budget(config.Spec.FenceBudget, o.hostIncidents, now)
 		send(fenceBudgetUsed, float64(used))
 		send(fenceBudgetAllowed, float64(allowed))
 	}
-	for node, fences := range journal.Incidents(o.hostIncidents.Items).RecentFences(now) {
+	for node, fences := range o.hostIncidents.RecentFences(now) {
 		send(recentFences, float64(fences), node)
 	}
 	for _, c := range config.Status.Conditions {
@@ -127,8 +127,7 @@ func (o *objects) hosts(send sender, unreachable UnreachableHosts) {
 
 func (o *objects) incidents(send sender, now time.Time) {
 	open, vacated := map[v1alpha1.IncidentStep]int{}, 0
-	for i := range o.hostIncidents.Items {
-		h := &o.hostIncidents.Items[i]
+	for _, h := range o.hostIncidents {
 		blocked := meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionBlocked)
 		if blocked != nil && blocked.Status == metav1.ConditionTrue && (h.InForce() || report.ClosedUnrecovered(&h.Status)) {
 			send(incidentBlocked, 1, h.Name, h.Spec.NodeName, blocked.Reason)

@@ -23,7 +23,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
@@ -82,13 +84,13 @@ func (c *Cleaner) Start(ctx context.Context) error {
 }
 
 func (c *Cleaner) clean(ctx context.Context) error {
-	var incidents v1alpha1.HostIncidentList
-	if err := c.Client.List(ctx, &incidents, client.UnsafeDisableDeepCopy); err != nil {
+	incidents, err := history.List(ctx, c.Client)
+	if err != nil {
 		return fmt.Errorf("list incidents: %w", err)
 	}
 	for _, m := range c.Memories {
 		for _, host := range m.Hosts() {
-			if c.removed(ctx, host, incidents.Items) {
+			if c.removed(ctx, host, incidents) {
 				m.Forget(host)
 			}
 		}
@@ -98,16 +100,15 @@ func (c *Cleaner) clean(ctx context.Context) error {
 	default:
 		return nil
 	}
-	incidents = v1alpha1.HostIncidentList{} // the first list shares its memory with the cache
-	if err := c.Live.List(ctx, &incidents); err != nil {
+	if incidents, err = history.List(ctx, c.Live); err != nil {
 		return fmt.Errorf("list incidents: %w", err)
 	}
-	return errors.Join(c.deleteLeases(ctx, incidents.Items), c.deleteAttestations(ctx, incidents.Items))
+	return errors.Join(c.deleteLeases(ctx, incidents), c.deleteAttestations(ctx, incidents))
 }
 
 // removed reports whether the cache shows nothing of a host for which Holdfast might still need a proof. The Lease of its
 // agent may carry the deadline of its watchdog, and the memory may know that the watchdog has failed.
-func (c *Cleaner) removed(ctx context.Context, host string, incidents []v1alpha1.HostIncident) bool {
+func (c *Cleaner) removed(ctx context.Context, host string, incidents journal.Incidents) bool {
 	var pods corev1.PodList
 	var attachments storagev1.VolumeAttachmentList
 	return apierrors.IsNotFound(c.Client.Get(ctx, client.ObjectKey{Name: host}, &corev1.Node{}, client.UnsafeDisableDeepCopy)) &&
@@ -117,13 +118,13 @@ func (c *Cleaner) removed(ctx context.Context, host string, incidents []v1alpha1
 		len(attachments.Items) == 0
 }
 
-func hasOpenIncident(host string, incidents []v1alpha1.HostIncident) bool {
-	return slices.ContainsFunc(incidents, func(h v1alpha1.HostIncident) bool { return h.Spec.NodeName == host && !h.Status.Step.Over() })
+func hasOpenIncident(host string, incidents journal.Incidents) bool {
+	return slices.ContainsFunc(incidents, func(h *v1alpha1.HostIncident) bool { return h.Spec.NodeName == host && !h.Status.Step.Over() })
 }
 
 // deleteLeases deletes the Leases of the agents and of the managers on removed nodes. A Lease that is missing proves nothing,
 // so its deletion cannot release a pod.
-func (c *Cleaner) deleteLeases(ctx context.Context, incidents []v1alpha1.HostIncident) error {
+func (c *Cleaner) deleteLeases(ctx context.Context, incidents journal.Incidents) error {
 	var ofAgents, ofManagers coordinationv1.LeaseList
 	if err := errors.Join(c.Client.List(ctx, &ofAgents, client.InNamespace(wire.Namespace)), c.Live.List(ctx, &ofManagers, client.InNamespace(c.Namespace))); err != nil {
 		return fmt.Errorf("list Leases: %w", err)
@@ -151,7 +152,7 @@ func (c *Cleaner) deleteLeases(ctx context.Context, incidents []v1alpha1.HostInc
 
 // deleteAttestations keeps an attestation for as long as a closed incident, and for as long as its Node shows the boot that it
 // names: a tool that applies it again would make it valid anew.
-func (c *Cleaner) deleteAttestations(ctx context.Context, incidents []v1alpha1.HostIncident) error {
+func (c *Cleaner) deleteAttestations(ctx context.Context, incidents journal.Incidents) error {
 	var config v1alpha1.GuardConfig
 	var list v1alpha1.HostAttestationList
 	if err := c.Client.Get(ctx, client.ObjectKey{Name: v1alpha1.GuardConfigName}, &config); err != nil || config.Spec.IncidentRetention.MaxAgeSeconds == 0 {

@@ -23,8 +23,7 @@ const recoveryToldWithin = allowance
 func (c *comparison) checkRecovery() {
 	w := c.with
 	untold := false
-	for i := range w.Incidents {
-		h := &w.Incidents[i]
+	for _, h := range w.Incidents {
 		if h.Spec.NodeName != w.Host.Name {
 			continue
 		}

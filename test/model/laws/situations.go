@@ -98,8 +98,8 @@ func (w *run) hasMoved(app string) bool {
 
 // heldPastEviction reports whether an earlier incident has kept the host's pods for so long that Kubernetes alone evicts them.
 func (w *run) heldPastEviction() bool {
-	return slices.ContainsFunc(w.Incidents, func(h v1alpha1.HostIncident) bool {
+	return slices.ContainsFunc(w.Incidents, func(h *v1alpha1.HostIncident) bool {
 		keptPods := h.Spec.NodeName == w.Host.Name && h.Status.Step.Over() && h.Status.Proof == nil
-		return keptPods && journal.EndedAt(&h).Sub(h.CreationTimestamp.Time) >= world.EvictAfter
+		return keptPods && journal.EndedAt(h).Sub(h.CreationTimestamp.Time) >= world.EvictAfter
 	})
 }

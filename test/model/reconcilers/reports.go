@@ -28,7 +28,11 @@ func (s *store) renderReports() {
 	}
 	s.group("incidents", func() {
 		for _, h := range s.Incidents {
-			put(s, &v1alpha1.HostIncident{}, h.Name, func(o *v1alpha1.HostIncident) { h.ResourceVersion = o.ResourceVersion; *o = h })
+			put(s, &v1alpha1.HostIncident{}, h.Name, func(o *v1alpha1.HostIncident) {
+				stored := *h
+				stored.ResourceVersion = o.ResourceVersion
+				*o = stored
+			})
 		}
 	}, versions)
 	s.group("attestations", func() {
