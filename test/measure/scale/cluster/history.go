@@ -8,6 +8,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -22,7 +23,7 @@ func (c *Cluster) AddHistory(ctx context.Context, like *v1alpha1.HostIncident, f
 		return err
 	}
 	return forEach(ctx, n, func(ctx context.Context, i int) error {
-		h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("past-", first+i)}, Spec: *like.Spec.DeepCopy()}
+		h := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("past-", first+i), Labels: maps.Clone(like.Labels)}, Spec: *like.Spec.DeepCopy()}
 		h.Spec.NodeName, h.Spec.BootID = fmt.Sprint("former-", (first+i)/10), uuid(6, first+i)
 		if err := manager.Create(ctx, h); err != nil {
 			return err

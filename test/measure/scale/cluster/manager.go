@@ -27,6 +27,8 @@ type Manager struct {
 	*Program
 	// Metrics is the address of its metrics on this machine.
 	Metrics string
+	// MemoryLimit is that of its container in MiB. Nothing enforces it here.
+	MemoryLimit float64
 }
 
 // managerUser and managerGroups are the identity of the manager's service account.
@@ -52,7 +54,7 @@ func (c *Cluster) StartManager(binary string, flags ...string) (*Manager, error)
 	}
 	flags = append(append(args, "--health-probe-bind-address", health, "--metrics-bind-address", metrics), flags...)
 	p, err := run(c.managerLog(), binary, flags, append(environment(container), "KUBECONFIG="+kubeconfig))
-	return &Manager{Program: p, Metrics: metrics}, err
+	return &Manager{Program: p, Metrics: metrics, MemoryLimit: container.Resources.Limits.Memory().AsApproximateFloat64() / (1 << 20)}, err
 }
 
 // managerLog is the log file of all managers.
