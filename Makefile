@@ -1,7 +1,7 @@
 # Copyright The Holdfast Authors.
 # SPDX-License-Identifier: Apache-2.0
 
-VERSION ?= 0.10.0
+VERSION ?= 0.11.0
 # Where images are pushed, such as REGISTRY=registry.example.com/holdfast. They are named REGISTRY/manager:TAG and REGISTRY/witness:TAG.
 REGISTRY ?=
 TAG ?= dev

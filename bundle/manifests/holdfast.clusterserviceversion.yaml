@@ -172,7 +172,7 @@ metadata:
       ]
     capabilities: Seamless Upgrades
     categories: Storage, Database
-    containerImage: holdfast.dev/manager:v0.10.0
+    containerImage: holdfast.dev/manager:v0.11.0
     createdAt: "2026-01-01T00:00:00Z"
     description: Moves stateful applications off failed hosts, only when the host
       is proven unable to write.
@@ -186,7 +186,7 @@ metadata:
     features.operators.openshift.io/token-auth-aws: "false"
     features.operators.openshift.io/token-auth-azure: "false"
     features.operators.openshift.io/token-auth-gcp: "false"
-    olm.skipRange: <0.10.0
+    olm.skipRange: <0.11.0
     operator.openshift.io/uninstall-message: Do not begin the removal of Holdfast
       here. Without its manager, held pods stay held, and new pods of guarded Deployments
       never start. Follow the order in https://github.com/holdfast-dev/holdfast/blob/main/docs/runbooks/remove.md
@@ -205,7 +205,7 @@ metadata:
     operatorframework.io/arch.amd64: supported
     operatorframework.io/arch.arm64: supported
     operatorframework.io/os.linux: supported
-  name: holdfast.v0.10.0
+  name: holdfast.v0.11.0
   namespace: placeholder
 spec:
   apiservicedefinitions: {}
@@ -1155,12 +1155,12 @@ spec:
                     fieldRef:
                       fieldPath: spec.nodeName
                 - name: RELATED_IMAGE_WITNESS
-                  value: holdfast.dev/witness:v0.10.0
+                  value: holdfast.dev/witness:v0.11.0
                 - name: GOGC
                   value: "30"
                 - name: GOMEMLIMIT
                   value: 450MiB
-                image: holdfast.dev/manager:v0.10.0
+                image: holdfast.dev/manager:v0.11.0
                 imagePullPolicy: IfNotPresent
                 livenessProbe:
                   httpGet:
@@ -1246,8 +1246,8 @@ spec:
     name: The Holdfast Authors
     url: https://github.com/holdfast-dev/holdfast
   relatedImages:
-  - image: holdfast.dev/manager:v0.10.0
+  - image: holdfast.dev/manager:v0.11.0
     name: manager
-  - image: holdfast.dev/witness:v0.10.0
+  - image: holdfast.dev/witness:v0.11.0
     name: witness
-  version: 0.10.0
+  version: 0.11.0

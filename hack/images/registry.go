@@ -35,7 +35,7 @@ func newRegistry(path, tag string) (registry, error) {
 	}
 	r.path = strings.TrimRight(strings.TrimPrefix(strings.TrimPrefix(rest, "https://"), "oci://"), "/")
 	if !validTag.MatchString(r.tag) {
-		return r, fmt.Errorf("TAG is %q: use letters, digits, dots and dashes, such as TAG=v0.10.0", tag)
+		return r, fmt.Errorf("TAG is %q: use letters, digits, dots and dashes, such as TAG=v0.11.0", tag)
 	}
 	if _, err := name.NewRepository(r.path + "/manager"); err != nil || r.path == "" {
 		return r, fmt.Errorf("REGISTRY is %q: name a registry and a path in lower case and without a tag, such as REGISTRY=registry.example.com/holdfast", path)

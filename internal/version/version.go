@@ -10,7 +10,7 @@ import (
 )
 
 // Number is the Makefile's VERSION. It stands here so that go install gets it too, and hack/stamp overrides it.
-var Number = "0.10.0"
+var Number = "0.11.0"
 
 // commit is set by hack/stamp, in releases alone. Other images do not change with a commit that leaves their code alone.
 var commit string

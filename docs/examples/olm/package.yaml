@@ -7,4 +7,4 @@ schema: olm.channel
 package: holdfast
 name: candidate-v0
 entries:
-- {name: holdfast.v0.10.0}
+- {name: holdfast.v0.11.0}

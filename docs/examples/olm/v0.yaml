@@ -8,7 +8,7 @@ kind: CatalogSource
 metadata: {name: holdfast, namespace: holdfast-system}
 spec:
   sourceType: grpc
-  image: REGISTRY/catalog:v0.10.0
+  image: REGISTRY/catalog:v0.11.0
   grpcPodConfig: {securityContextConfig: restricted}
 ---
 apiVersion: operators.coreos.com/v1

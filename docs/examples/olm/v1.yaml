@@ -3,7 +3,7 @@ apiVersion: olm.operatorframework.io/v1
 kind: ClusterCatalog
 metadata: {name: holdfast}
 spec:
-  source: {type: Image, image: {ref: "REGISTRY/catalog:v0.10.0"}}
+  source: {type: Image, image: {ref: "REGISTRY/catalog:v0.11.0"}}
 ---
 apiVersion: v1
 kind: Namespace

@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	lastVersion = "0.9.0"
-	newVersion  = "0.10.0"
+	lastVersion = "0.10.0"
+	newVersion  = "0.11.0"
 )
 
 var helm = components.HelmSpec()

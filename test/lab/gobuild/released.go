@@ -9,8 +9,8 @@ import (
 	"os/exec"
 )
 
-// LastRelease is the commit of 0.9.0.
-const LastRelease = "69e5ab5a"
+// LastRelease is the commit of 0.10.0.
+const LastRelease = "d131625f"
 
 // Released is [Program] for the last release, which it takes from the history of the checkout at root.
 func Released(ctx context.Context, root, pkg, output string) error {
