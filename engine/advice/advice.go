@@ -290,6 +290,9 @@ func helpWithLivingHost(f *facts) block {
 	case class == verdict.KubeletDown && f.seen.PortRank() == evidence.RankUserspace:
 		b.situation, b.namesRemedy = KubeletCutOff, true
 		b.remedies = slices.Concat(repairNetwork, restartKubelet)
+	case class == verdict.KubeletDown && f.anyKeptFromClients():
+		b.situation += ", and " + LonghornEndsTraffic
+		b.remedies = slices.Concat(b.remedies, allowRestart.onlyIf(!f.policy.RestartKubelet))
 	case class == verdict.KubeletDown:
 	case class == verdict.RuntimeDown:
 		b.situation += f.seen.DoubtWithoutRuntime()

@@ -165,7 +165,7 @@ func (f *facts) serving(w evidence.Writer) evidence.Serving {
 	failed := a.Serving == evidence.ServingNo && !mayBeBlocked && !unreachable
 	onlyKernel := a.TCPOnly && f.found.Class == verdict.Hung
 	switch {
-	case !w.IsPod() || f.found.Class == verdict.Lost || failed:
+	case !w.IsPod() || f.found.Class == verdict.Lost || failed, f.KeptFromClients(w):
 		return evidence.ServingNo
 	case f.OfApp(a).Serves() && !onlyKernel:
 		return evidence.ServingYes

@@ -94,3 +94,12 @@ func (f *facts) costOfGivingUp() string {
 		return reasonIf(alone, " Longhorn may then lose the writes since the node fell silent.")
 	}
 }
+
+// LonghornEndsTraffic says why a held pod on Longhorn is out of its Services.
+const LonghornEndsTraffic = "a pod on Longhorn gets no traffic while its Node is not Ready, because Longhorn then does not notice which replicas miss a write"
+
+var allowRestart = do(DoCheck, "For the next time, enable witness agents and set onKubeletFailure.repair: RestartKubelet in the app.")
+
+func (f *facts) anyKeptFromClients() bool {
+	return slices.ContainsFunc(f.seen.Writers, f.KeptFromClients)
+}

@@ -27,7 +27,8 @@ func StepTimeouts() []StepTimeout {
 		// `onHostLoss.confirmAfterSeconds`.
 		{evidence.StepSuspected, time.Minute},
 		// The step lasts until the node is repaired, usually by a restart of its kubelet. The bound is two minutes if the
-		// guarded pods have ended and only their volumes are held, because their applications are down meanwhile.
+		// guarded pods have ended and only their volumes are held, or if a pod on Longhorn has left its Services, because those
+		// applications are down meanwhile.
 		{evidence.StepHolding, 10 * time.Minute},
 		// The step takes about a second.
 		{evidence.StepConfirmed, time.Minute},
@@ -72,7 +73,8 @@ func stalled(f *facts) string {
 	if j.Step == evidence.StepReleasing && j.Proof == evidence.ProofProviderGone {
 		bound += verdict.DeletionTakes(f.seen.Host)
 	}
-	appsAreDown := j.Step == evidence.StepHolding && f.volumesAwaitKubelet()
+	clientsAwaitKubelet := f.found.Class == verdict.KubeletDown && f.anyKeptFromClients()
+	appsAreDown := j.Step == evidence.StepHolding && (f.volumesAwaitKubelet() || clientsAwaitKubelet)
 	if appsAreDown {
 		bound = kubeletFollowsKernel
 	}

@@ -218,6 +218,9 @@ type Node struct {
 // Exists reports whether the Node was read, and is there.
 func (n *Node) Exists() bool { return n.Read && !n.Missing }
 
+// NotReady reports whether the Node is known not to be Ready.
+func (n *Node) NotReady() bool { return n.Ready == ReadyFalse || n.Ready == ReadyUnknown }
+
 // OwnOutOfService reports whether the Node has an out-of-service taint that Holdfast has set.
 func (n Node) OwnOutOfService() bool { return n.OutOfService && !n.ForeignOutOfService }
 

@@ -40,6 +40,8 @@ type ReplicatedVolume struct {
 	// Here is true if the host has a good replica. Others names the other hosts that have one.
 	Here   bool
 	Others []string
+	// Single is true if it has one replica, and no further one that has failed or is being built.
+	Single bool
 	// StaleSince is when the newest of its failed replicas has failed. Longhorn goes back to that one if no good one is left. It is
 	// zero without such a replica.
 	StaleSince time.Time
@@ -93,6 +95,16 @@ type StoragePod struct {
 // host's replicas as soon as an instance manager is terminating, and nobody tells the volumes that still write to them.
 func (l *Longhorn) ServersStay() bool {
 	return len(l.Servers) > 0 && !slices.ContainsFunc(l.Servers, func(p StoragePod) bool { return !p.Stays || p.Terminating })
+}
+
+// MayDropReplica reports whether a volume of the pod is Longhorn's, and is not known to have a single replica. Its engine then goes on
+// without a replica that it loses, and Longhorn records that only while the Node is Ready.
+func (r Replicas) MayDropReplica(of []Volume) bool {
+	return slices.ContainsFunc(of, func(v Volume) bool { return v.Driver == LonghornDriver && !r.isSingle(v.Handle) })
+}
+
+func (r Replicas) isSingle(volume string) bool {
+	return slices.ContainsFunc(r.Volumes, func(v ReplicatedVolume) bool { return v.Name == volume && v.Single })
 }
 
 // OnLonghorn reports whether the pod has a volume of Longhorn.

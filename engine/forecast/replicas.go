@@ -49,3 +49,14 @@ func (h Host) replicaWait(death Death, silence time.Duration, byWatchdog bool) T
 		return Term{}
 	}
 }
+
+// LeavesServices is in the message of a pod that a dead kubelet takes out of its Services. The plugin looks for it there.
+const LeavesServices = "if only the kubelet dies, the pod leaves its Services after about 50 s"
+
+// IfKubeletDies says what a dead kubelet costs a pod on Longhorn, as a clause that follows another. It is empty for other pods.
+func (h Host) IfKubeletDies(p Pod) string {
+	if !h.Replicas.MayDropReplica(p.Volumes) {
+		return ""
+	}
+	return "; " + LeavesServices + ", because Longhorn stops watching its replicas, unless onKubeletFailure.repair: RestartKubelet has brought the kubelet back"
+}

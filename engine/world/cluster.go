@@ -35,6 +35,8 @@ type Cluster struct {
 	TolerantSince, collectedAt time.Duration
 	// marksPodsAt is when the node controller repeats its writes to the host's pods, or zero.
 	marksPodsAt time.Duration
+	// markedPods: it has sent those writes since the Node was last Ready.
+	markedPods bool
 }
 
 // Other is another host.

@@ -5,12 +5,14 @@ package scan
 
 import (
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -149,10 +151,13 @@ func (p part) guarded(app *v1alpha1.GuardedStatefulApp, s *cluster.State) (host,
 		return host, kubelet
 	}
 	member := app.Status.Members[i]
-	if member.IfHostDies != nil {
-		host = Outcome(member.IfHostDies.Outcome)
+	own := inventory.SettingsOf(app)
+	keepsTraffic := own.Enforced() && own.KeepTraffic
+	if f := member.IfHostDies; f != nil {
+		host = Outcome(f.Outcome)
+		keepsTraffic = keepsTraffic && !strings.Contains(f.Message, forecast.LeavesServices)
 	}
-	if own := inventory.SettingsOf(app); own.Enforced() && own.KeepTraffic && member.Healthy == "True" {
+	if keepsTraffic && member.Healthy == "True" {
 		kubelet = KeepsServing
 	}
 	return host, kubelet

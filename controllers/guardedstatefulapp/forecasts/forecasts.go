@@ -105,6 +105,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 			if f.Outcome == forecast.Moves && len(byUID[p.Name].Spec.ResourceClaims) > 0 {
 				f.Message += "; whether another node has the device of its ResourceClaim was not checked"
 			}
+			f.Message += host.IfKubeletDies(p)
 			if host.OnlyDetaches() {
 				f.Detaching = ptr.To(host.WhyNotDetach(p))
 			}

@@ -83,11 +83,12 @@ func (r Reader) Replicas(ctx context.Context, host string, attached []storagev1.
 	case err != nil:
 		found.Unread = foreign.Text(err.Error())
 	}
-	engines := map[string]string{}
+	engines, counts := map[string]string{}, map[string]int{}
 	for _, one := range all {
 		name := one.Spec.VolumeName
 		volumes[name] = cmp.Or(volumes[name], &evidence.ReplicatedVolume{Name: name})
 		one.addTo(volumes[name], host)
+		counts[name]++
 		found.Namespace, engines[name] = one.Namespace, one.Spec.DataEngine
 	}
 	var timeout *Timeout
@@ -100,6 +101,7 @@ func (r Reader) Replicas(ctx context.Context, host string, attached []storagev1.
 			v.Patience = timeout.Of(engines[name], attachedAt[name])
 		}
 		v.Guarded = r.isGuarded(ctx, name)
+		v.Single = counts[name] == 1
 		found.Volumes = append(found.Volumes, *v)
 	}
 	return found

@@ -88,7 +88,7 @@ func TestReplicas(t *testing.T) {
 		"it has a number for each engine":   {objects{replicas: healthy, timeout: `{"v1":"30","v2":"8"}`, setAgo: time.Hour}, evidence.ReplicatedVolume{Here: true, Others: b, Patience: long}},
 		"it was raised after the attach":    {objects{replicas: healthy, timeout: "30", setAgo: -time.Hour}, evidence.ReplicatedVolume{Here: true, Others: b, Patience: short}},
 		"it is no number":                   {objects{replicas: healthy, timeout: "-1", setAgo: time.Hour}, evidence.ReplicatedVolume{Here: true, Others: b, Patience: short}},
-		"the host has no replica":           {objects{replicas: "b:good"}, evidence.ReplicatedVolume{Others: b, Patience: short}},
+		"the host has no replica":           {objects{replicas: "b:good"}, evidence.ReplicatedVolume{Others: b, Single: true, Patience: short}},
 		"the newest failed replica counts":  {objects{replicas: "a:good b:failed c:failed-early"}, evidence.ReplicatedVolume{Here: true, StaleSince: attachedAt, Patience: short}},
 		"no other has data that would last": {objects{replicas: "a:good b:rebuilding c:deleted d:inactive"}, evidence.ReplicatedVolume{Here: true, Patience: short}},
 	} {

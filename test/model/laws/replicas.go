@@ -22,7 +22,7 @@ func replicaSequence(seed, number uint64) sequence {
 		chooseOne(r, "app db-0"+onLonghorn, "app db-0"+onLonghorn+"; app db-1", "app db-0; unguarded app web-0"+onLonghorn,
 			"app db-0"+onLonghorn+"; app db-1 on driver "+world.FileShareDriver+"; app db-1 belongs to a Deployment"),
 		chooseOne(r, "", "host has a replica of its volumes", "host has a replica of its volumes", "host has a replica of its volumes"),
-		chooseOne(r, "", "", "", "replicas on other hosts have failed", "one replica on another host has failed"),
+		chooseOne(r, "", "", "", "replicas on other hosts have failed", "one replica on another host has failed", "volumes have a single replica"),
 		chooseOne(r, "", "writes wait 30s for a replica"),
 		chooseOne(r, "device ipmi", "device ipmi", "device ipmi; device pdu", awsBySetup+"; device ipmi; device ipmi says Unreadable"),
 		chooseOne(r, "", "", "", "", "host has the only replica of a detached volume"),
@@ -41,5 +41,6 @@ func replicaSequence(seed, number uint64) sequence {
 			chooseOne(r, "leader changes", "leader changes", "replicas cannot be read", "host loses power", "host reboots", "kubelet dies",
 				"host cannot be reached; host is cut from the witnesses", "device ipmi refuses commands")...)
 	}
+	s.add(begin+time.Minute+time.Duration(r.IntN(300))*time.Second, 0, chooseOne(r, "", "engine drops a replica on another host")...)
 	return s
 }
