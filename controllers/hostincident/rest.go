@@ -34,6 +34,9 @@ type rest struct {
 
 // mayRest begins a rest if the live look allows that.
 func (r *round) mayRest() {
+	if r.Journal == nil || r.SourceJustFailed() {
+		return
+	}
 	if r.Node != nil && len(r.done) == 0 && r.OnlyWaits() {
 		r.rests.Store(r.Seen.Host.Node, rest{kept: r.Keep(), until: (r.Seen.At/restPeriod + 1) * restPeriod,
 			node: nodeFingerprint(r.Node), renewal: r.Seen.Lease.RenewalSeen()})

@@ -31,6 +31,17 @@ type Replicas struct {
 	Volumes []ReplicatedVolume
 }
 
+// WithLastingOf returns a reading that has failed, with what does not change during an incident from an earlier one. The failure then
+// takes no pod out of its Services.
+func (r Replicas) WithLastingOf(earlier Replicas) Replicas {
+	r.Namespace = earlier.Namespace
+	r.Volumes = slices.Clone(r.Volumes)
+	for i := range r.Volumes {
+		r.Volumes[i].Single = earlier.isSingle(r.Volumes[i].Name)
+	}
+	return r
+}
+
 // ReplicatedVolume is one volume of Longhorn, as seen from the host.
 type ReplicatedVolume struct {
 	// Name is that of Longhorn's Volume.

@@ -50,8 +50,10 @@ type Incident struct {
 	// ReportedGone has the Node whose machine the provider reports as gone. Its timer lasts even if the report does not,
 	// because a sign of life after the first report refutes all later ones.
 	ReportedGone Timers[UID]
-	Calls        Calls
-	Replicas     Replicas
+	// FailedReads has the sources that a rest would not read again, while they fail.
+	FailedReads Timers[string]
+	Calls       Calls
+	Replicas    Replicas
 }
 
 // Answer is how a call to a device has ended.

@@ -31,6 +31,9 @@ func (r *Replicas) Get(now evidence.Instant, unsent Command, read func() evidenc
 	reading := read()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if reading.Unread != "" && last != nil {
+		reading = reading.WithLastingOf(*last)
+	}
 	r.last, r.at = &reading, now
 	return reading
 }

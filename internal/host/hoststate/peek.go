@@ -36,6 +36,28 @@ func (s *State) Keep() *Kept {
 	return &Kept{seen: *s.Seen.Whole(), gist: s.Gist(), blind: s.Found.Blind(), devices: s.devices, attestations: len(s.Seen.Attestations), profile: s.profileGeneration()}
 }
 
+// SourceJustFailed reports whether a source that peeks only repeats has failed for less than [plan.RestsAfter]. A rest would
+// prolong a passing fault.
+func (s *State) SourceJustFailed() bool {
+	var failed []string
+	if s.Seen.Longhorn.Unread != "" {
+		failed = append(failed, evidence.LonghornDriver)
+	}
+	for _, d := range s.devices {
+		if d.Err != nil {
+			failed = append(failed, d.Method)
+		}
+	}
+	timers, recent := &s.Journal.Memory().FailedReads, false
+	timers.Keep(func(source string) bool { return slices.Contains(failed, source) })
+	for _, source := range failed {
+		if timers.For(source, s.Seen.At) < plan.RestsAfter {
+			recent = true
+		}
+	}
+	return recent
+}
+
 func (s *State) profileGeneration() int64 {
 	if s.profile == nil {
 		return 0

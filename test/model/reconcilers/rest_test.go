@@ -101,3 +101,21 @@ func TestFalseOffShowsAfterALongRest(t *testing.T) {
 		})
 	}
 }
+
+func TestNoRestProlongsAFailedReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, leader := atRest(t, withReplica+"; volumes have a single replica", "kubelet dies")
+		s.mustExecute("replicas cannot be read")
+		leader.awaitReading()
+		if !s.Serves("shop/db-0") {
+			t.Error("a failed list has taken the pod out of its Services")
+		}
+		if readings := leader.reconcileFor(10 * time.Second); readings < 2 {
+			t.Errorf("%d readings have followed the first failure", readings)
+		}
+		leader.reconcileFor(plan.RestsAfter)
+		if readings := leader.reconcileFor(5 * time.Minute); readings > 10 {
+			t.Errorf("a lasting failure has cost %d readings in five minutes", readings)
+		}
+	})
+}
