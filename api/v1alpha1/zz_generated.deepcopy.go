@@ -1470,6 +1470,10 @@ func (in *HostIncidentStatus) DeepCopyInto(out *HostIncidentStatus) {
 		in, out := &in.WritesAtRiskSince, &out.WritesAtRiskSince
 		*out = (*in).DeepCopy()
 	}
+	if in.WritesUnwatchedSince != nil {
+		in, out := &in.WritesUnwatchedSince, &out.WritesUnwatchedSince
+		*out = (*in).DeepCopy()
+	}
 	if in.Distrusted != nil {
 		in, out := &in.Distrusted, &out.Distrusted
 		*out = make([]string, len(*in))

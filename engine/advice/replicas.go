@@ -20,10 +20,14 @@ func whyWritesAreAwaited(f *facts) string {
 		return f.whySetBack(plan.GuardedVolumes)
 	}
 	stake, left := f.WritesAwaited()
-	if stake.SetBack {
+	switch volume := f.seen.Longhorn.Describe(stake.ReplicatedVolume); stake.Risk {
+	case plan.SetBack:
 		return getsAnother(f.whySetBack(plan.UnguardedVolumes), left)
+	case plan.Unwatched:
+		return getsAnother("the node has run while Longhorn did not watch the replicas of "+volume, left)
+	default:
+		return getsAnother("the node may have writes to "+volume+" that no other replica has", left)
 	}
-	return getsAnother("the node may have writes to "+f.seen.Longhorn.Describe(stake.ReplicatedVolume)+" that no other replica has", left)
 }
 
 // whySetBack says why a fence may set such a volume back to an old replica. It is empty if it would not.
@@ -44,7 +48,7 @@ func helpWithWrites(f *facts) block {
 	case f.whySetBack(plan.UnguardedVolumes) != "":
 		return blocked("", "", f.bringReplicaBack(), f.giveUp())
 	default:
-		return blocked("", "", justWait, do(DoRepairNetwork, "If the node runs, repair its network, which keeps those writes."), f.giveUp())
+		return blocked("", "", justWait, do(DoRepairNetwork, "If the node runs, repair its network or its kubelet, which keeps those writes."), f.giveUp())
 	}
 }
 
@@ -89,6 +93,8 @@ func (f *facts) costOfGivingUp() string {
 		return " Longhorn then goes back to an old replica, and loses the writes since " + since.UTC().Format(time.RFC3339) + "."
 	case l.Unread != "" && len(l.Volumes) > 0:
 		return " Longhorn may then go back to an old replica. Its Replicas have the time since which writes are lost, in spec.failedAt."
+	case !f.seen.UnwatchedSince().IsZero():
+		return " Longhorn may then lose the writes since " + f.seen.UnwatchedSince().UTC().Format(time.RFC3339) + "."
 	default:
 		_, alone := f.MayWriteAlone()
 		return reasonIf(alone, " Longhorn may then lose the writes since the node fell silent.")

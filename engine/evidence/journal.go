@@ -152,6 +152,8 @@ type Journal struct {
 	Shutdown Shutdown
 	// Sleep is the same for a sleep.
 	Sleep Shutdown
+	// UnwatchedSince is what an earlier look has found for [Snapshot.UnwatchedSince].
+	UnwatchedSince time.Time
 }
 
 // Open reports whether there is an incident that has not ended.

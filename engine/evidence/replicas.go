@@ -82,6 +82,28 @@ func (r Replicas) OnlyHere(isOnly func(ReplicatedVolume) bool) string {
 // HasNoOther reports whether the host has the volume's only good replica, while all other hosts are well.
 func (v ReplicatedVolume) HasNoOther() bool { return v.Here && len(v.Others) == 0 }
 
+// MayLagUnseen reports whether the volume's engine runs on the host, and can go on without a replica that is recorded as good.
+func (r Replicas) MayLagUnseen(v ReplicatedVolume) bool {
+	several := len(v.Others) > 1 || v.Here && len(v.Others) > 0
+	return v.Attached && (several || r.Unread != "" && !v.Single)
+}
+
+// UnwatchedSince returns since when the records of such a volume are frozen, if the host may have written to it since. Longhorn
+// does not watch the engines of a Node that is not Ready. The time is by the kubelet's clock, and zero if there is no such volume.
+func (s *Snapshot) UnwatchedSince() time.Time {
+	if !slices.ContainsFunc(s.Longhorn.Volumes, s.Longhorn.MayLagUnseen) {
+		return time.Time{}
+	}
+	if !s.Journal.UnwatchedSince.IsZero() {
+		return s.Journal.UnwatchedSince
+	}
+	runs := s.Journal.Step == StepHolding || slices.ContainsFunc(s.Apps, s.AppServes)
+	if runs && s.Node.NotReady() && s.SameBoot() {
+		return s.Lease.RenewedAt
+	}
+	return time.Time{}
+}
+
 // AddLeases sets Leases.
 func (l *Longhorn) AddLeases(of func(host string) Lease) {
 	for _, v := range l.Volumes {

@@ -58,8 +58,9 @@ type Host struct {
 	OnlyControlPlane bool
 	// LocalVolumes are the PersistentVolumes on its own disks. They are needed only if a method erases.
 	LocalVolumes []string
-	// Replicas are those of Longhorn.
+	// Replicas are those of Longhorn. NotReady is true while the Node is not Ready, so that Longhorn does not watch them.
 	Replicas evidence.Replicas
+	NotReady bool
 	// Plans may be shared by any forecasts, and may be nil.
 	Plans *Plans
 }

@@ -40,11 +40,14 @@ func (h Host) replicaWait(death Death, silence time.Duration, byWatchdog bool) T
 	writesAlone := func(v evidence.ReplicatedVolume) bool {
 		return v.Attached && v.Here && !v.HasNoOther() && plan.OutlastsPatience(silence, v)
 	}
+	mayComeBack := death != PowerLoss && !byWatchdog
 	switch volumes := h.Replicas.Volumes; {
 	case slices.ContainsFunc(volumes, setsBack), h.Replicas.Unread != "" && len(volumes) > 0:
 		return Term{Setting: "the only good replica of an unguarded Longhorn volume", Takes: plan.UnguardedReplicaWait(h.Policy)}
-	case death != PowerLoss && !byWatchdog && slices.ContainsFunc(volumes, writesAlone):
+	case mayComeBack && slices.ContainsFunc(volumes, writesAlone):
 		return Term{Setting: "writes that only the node's Longhorn replica may have", Takes: plan.KeptByKubernetes}
+	case mayComeBack && h.NotReady && slices.ContainsFunc(volumes, h.Replicas.MayLagUnseen):
+		return Term{Setting: "writes that Longhorn has not watched", Takes: plan.KeptByKubernetes}
 	default:
 		return Term{}
 	}

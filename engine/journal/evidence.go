@@ -50,5 +50,8 @@ func (j *Journal) Evidence(around Surroundings, now Moment) evidence.Journal {
 	if at := j.status.SleepAnnouncedAt; at != nil {
 		out.Sleep = evidence.Shutdown{Announced: true, Ago: now.since(*at)}
 	}
+	if since := j.status.WritesUnwatchedSince; since != nil {
+		out.UnwatchedSince = since.Time
+	}
 	return out
 }

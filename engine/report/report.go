@@ -72,10 +72,8 @@ func updateStatus(status *v1alpha1.HostIncidentStatus, d *plan.Decision, told ad
 func noteWritesAtRisk(status *v1alpha1.HostIncidentStatus, seen *evidence.Snapshot, risk *plan.WritesAtRisk, wall WallClock) {
 	mayHaveWorked := func(a v1alpha1.Attempt) bool { return a.State != v1alpha1.AttemptFailed }
 	switch {
-	case risk != nil && status.WritesAtRiskSince == nil && risk.Since.IsZero():
-		status.WritesAtRiskSince = new(metav1.NewTime(wall(risk.SinceReached)).Rfc3339Copy())
 	case risk != nil && status.WritesAtRiskSince == nil:
-		status.WritesAtRiskSince = new(metav1.NewTime(risk.Since).Rfc3339Copy())
+		status.WritesAtRiskSince = new(metav1.NewTime(risk.Earliest(wall)).Rfc3339Copy())
 	case risk == nil && seen.Node.Read && !seen.Node.FencedTaint && status.Proof == nil && !slices.ContainsFunc(status.Attempts, mayHaveWorked):
 		status.WritesAtRiskSince = nil
 	}

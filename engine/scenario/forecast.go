@@ -27,6 +27,7 @@ func (s *Simulation) Forecast() forecast.Host {
 		Unobservable: len(s.Peers) == 0 && !seen.WasReachable(seen.Port.ProbeHistory) && !heard,
 	}
 	h.Replicas = s.ReadReplicas()
+	h.NotReady = seen.Node.NotReady()
 	if local := s.LocalVolume(); local != "" {
 		h.LocalVolumes = []string{local}
 	}

@@ -152,6 +152,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 		return forecast.Host{}, false
 	}
 	host.BootID, host.ProviderID, host.Architecture = observation.BootID(&node), node.Spec.ProviderID, node.Labels[corev1.LabelArchStable]
+	host.NotReady = !inventory.NodeReady(&node)
 	host.Leaders = leaders.Longest(r.leaderWaits(ctx, &node))
 	host.Budget = journal.BudgetFor(name, s.Config.Spec.FenceBudget, incidents, r.Clock.Now())
 	profile, err := inventory.ProfileOf(ctx, r.Cache, &node)

@@ -59,6 +59,19 @@ func TestIncidentKeepsSinceWhenWritesMayBeLost(t *testing.T) {
 	}
 }
 
+func TestFailoverAfterAHoldSaysThatWritesWereNotWatched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := playOnLonghorn(t, withReplica, "kubelet dies", 2*time.Minute)
+		lastReport := world.Epoch.Add(s.Host.Renewed)
+		s.mustExecute("host loses power; leader changes")
+		s.run(time.Minute)
+		status := s.OpenIncident().Status
+		if since := status.WritesAtRiskSince; status.Step != v1alpha1.StepResolved || since == nil || lastReport.Sub(since.Time).Abs() > time.Second {
+			t.Errorf("at the step %s, writes are at risk since %v, and the kubelet last reported at %s", status.Step, since, lastReport)
+		}
+	})
+}
+
 func TestAttestingStepSaysWhichWritesAreLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := playOnLonghorn(t, withReplica+"; replicas on other hosts have failed", "host loses power", 11*time.Minute)

@@ -4,12 +4,12 @@
 package story
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/advice"
+	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/world"
@@ -94,7 +94,7 @@ func refusals(d *plan.Decision) []string {
 		lines = append(lines, "  stalled: "+told.Stalled)
 	}
 	if risk := p.WritesAtRisk; risk != nil {
-		since := cmp.Or(risk.Since, world.Epoch.Add(risk.SinceReached.Sub(0)))
+		since := risk.Earliest(func(i evidence.Instant) time.Time { return world.Epoch.Add(i.Sub(0)) })
 		lines = append(lines, fmt.Sprintf("  writes at risk since %s", since.Sub(world.Epoch.Add(world.WarmUp))))
 	}
 	for _, action := range p.ShadowActions {
