@@ -1474,6 +1474,11 @@ func (in *HostIncidentStatus) DeepCopyInto(out *HostIncidentStatus) {
 		in, out := &in.WritesUnwatchedSince, &out.WritesUnwatchedSince
 		*out = (*in).DeepCopy()
 	}
+	if in.StaleReplicas != nil {
+		in, out := &in.StaleReplicas, &out.StaleReplicas
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Distrusted != nil {
 		in, out := &in.Distrusted, &out.Distrusted
 		*out = make([]string, len(*in))

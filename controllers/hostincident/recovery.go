@@ -49,5 +49,12 @@ func (r *round) recordRecovery(ctx context.Context, closed *v1alpha1.HostInciden
 	if changed == nil {
 		return nil
 	}
-	return r.Client.Status().Update(ctx, changed)
+	if err := r.Client.Status().Update(ctx, changed); err != nil {
+		return err
+	}
+	if changed.Status.VolumeSetBack && !closed.Status.VolumeSetBack {
+		tell := r.tellerTo(append(r.allApps(), changed))
+		tell("Warning", "WritesAtRisk", "node %s: %s", closed.Spec.NodeName, report.DescribeWritesAtRisk(&changed.Status))
+	}
+	return nil
 }

@@ -26,7 +26,7 @@ func For(d *plan.Decision) Advice {
 	var b block
 	if a.Stalled, b = advise(f, a.Stalled, a.Failures); b.remedies != nil {
 		a.Outage, a.Serves = f.outage()
-		a.Situation, a.NamesRemedy, a.Remedies = b.situation, b.namesRemedy, b.remedies
+		a.Situation, a.NamesRemedy, a.Remedies = b.situation, b.namesRemedy, withoutSalvage(f, b.remedies)
 	}
 	a.Blocked = b.reason
 	return a

@@ -39,7 +39,8 @@ const (
 	DoRestartRuntime RemedyKind = "RestartRuntime"
 	// DoRepairNetwork: Restore the node's connection to the API server and to the other nodes.
 	DoRepairNetwork RemedyKind = "RepairNetwork"
-	// DoBoot: Repair the machine if it needs that, and give it a new boot under the Node's name.
+	// DoBoot: Repair the machine if it needs that, and give it a new boot under the Node's name. If the step has a command, run
+	// that first: it keeps Longhorn from going back to an old replica.
 	DoBoot RemedyKind = "Boot"
 	// DoPowerOn: Power on a machine that Holdfast leaves off.
 	DoPowerOn RemedyKind = "PowerOn"

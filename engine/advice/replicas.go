@@ -4,6 +4,7 @@
 package advice
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -80,7 +81,26 @@ func (f *facts) bringReplicaBack() remedies {
 	if f.found.MachineGone {
 		return do(DoCheck, "The machine no longer exists. Check whether its disk or a backup has newer data than the other replicas.")
 	}
-	return do(DoBoot, "Reboot the node, or switch it on. Its replicas keep their writes, and its pods restart there.")
+	return do(DoBoot, "Reboot the node, or switch it on, and its pods restart there.")
+}
+
+// withoutSalvage adds to each step that boots the host what keeps Longhorn from going back to an old replica. After a boot, Longhorn
+// fails the host's replicas and salvages at once, but leaves out those on a disk that is not schedulable yet.
+func withoutSalvage(f *facts, all remedies) remedies {
+	_, guarded := f.MaySetBack(plan.GuardedVolumes)
+	_, unguarded := f.MaySetBack(plan.UnguardedVolumes)
+	if !guarded && !unguarded || !f.seen.SameBoot() {
+		return all
+	}
+	all = slices.Clone(all)
+	for i := range all {
+		if r := &all[i]; r.Kind == DoBoot {
+			r.Text = "Before the node boots, set Longhorn's auto-salvage to false, or a volume goes back to an old replica. " + r.Text +
+				" Set auto-salvage to true again when Longhorn shows the node's disk as Schedulable."
+			r.Target = cmp.Or(f.seen.Longhorn.Namespace, "longhorn-system")
+		}
+	}
+	return all
 }
 
 // costOfGivingUp says which writes a failover would lose, as a sentence that follows another. It is empty if none.

@@ -56,6 +56,8 @@ type ReplicatedVolume struct {
 	// StaleSince is when the newest of its failed replicas has failed. Longhorn goes back to that one if no good one is left. It is
 	// zero without such a replica.
 	StaleSince time.Time
+	// Stale has the names of all those replicas.
+	Stale []string
 	// Patience is how long a write waits for the other replicas, before the one on the host acknowledges it alone.
 	Patience time.Duration
 }

@@ -53,7 +53,13 @@ type Recovery struct {
 	Apps []string
 	// Obstacle says what keeps one of the others from serving. It is empty if nothing is known.
 	Obstacle string
+	// SetBackTo is when a stale replica had failed that Longhorn has gone back to. It is zero if none is known.
+	SetBackTo time.Time
 }
+
+// salvagedWithin is how long after the end of an incident Longhorn has chosen among the replicas. It does so when its manager
+// has started on the node.
+const salvagedWithin = 10 * time.Minute
 
 // AwaitedPods returns the names of an app's pods that an incident has released, unless the app has served since.
 func AwaitedPods(h *v1alpha1.HostIncident, app string) (names []string) {
@@ -75,6 +81,9 @@ func (l Leader) WithRecovery(closed *v1alpha1.HostIncident, found Recovery, now 
 		if o := j.outage(s.App); o != nil && o.State != v1alpha1.OutageServing {
 			j.observe(o, stateOf(s), now.Wall, now)
 		}
+	}
+	if !found.SetBackTo.IsZero() || now.Wall.Sub(EndedAt(closed)) >= salvagedWithin {
+		report.EndStaleReplicas(j.status, found.SetBackTo)
 	}
 	report.UpdateRecovery(j.status, found.Obstacle, now.Wall)
 	j.status.ObservedBy = l.Self

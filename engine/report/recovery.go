@@ -29,9 +29,10 @@ func ClosedUnrecovered(status *v1alpha1.HostIncidentStatus) bool {
 	})
 }
 
-// FollowsApps reports whether an incident that is over still waits for an application to serve.
+// FollowsApps reports whether an incident that is over still waits for an application to serve, or for the replica that Longhorn chooses.
 func FollowsApps(status *v1alpha1.HostIncidentStatus) bool {
-	return ClosedUnrecovered(status) || status.Step.Over() && slices.ContainsFunc(status.Outages, Lasts)
+	awaits := slices.ContainsFunc(status.Outages, Lasts) || len(status.StaleReplicas) > 0
+	return ClosedUnrecovered(status) || status.Step.Over() && awaits
 }
 
 // Lasts reports whether an app is not known to serve.

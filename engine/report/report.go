@@ -7,7 +7,6 @@ package report
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -55,6 +54,7 @@ func updateStatus(status *v1alpha1.HostIncidentStatus, d *plan.Decision, told ad
 		status.Next, status.Steps = nothingToWaitFor, nil
 	}
 	noteWritesAtRisk(status, &seen, todo.WritesAtRisk, wall)
+	noteStaleReplicas(status, d)
 	if seen.InMaintenance() {
 		status.Doing += "; the node is in maintenance until " + maintenanceEnd(seen, wall)
 	}
@@ -66,29 +66,6 @@ func updateStatus(status *v1alpha1.HostIncidentStatus, d *plan.Decision, told ad
 		status.Outcome = outcomeWithoutProof(d)
 		UpdateRecovery(status, seen.SuccessorObstacle, wall(seen.At))
 	}
-}
-
-// noteWritesAtRisk keeps the first time that a plan has named, unless no fence has followed from that plan.
-func noteWritesAtRisk(status *v1alpha1.HostIncidentStatus, seen *evidence.Snapshot, risk *plan.WritesAtRisk, wall WallClock) {
-	mayHaveWorked := func(a v1alpha1.Attempt) bool { return a.State != v1alpha1.AttemptFailed }
-	switch {
-	case risk != nil && status.WritesAtRiskSince == nil:
-		status.WritesAtRiskSince = new(metav1.NewTime(risk.Earliest(wall)).Rfc3339Copy())
-	case risk == nil && seen.Node.Read && !seen.Node.FencedTaint && status.Proof == nil && !slices.ContainsFunc(status.Attempts, mayHaveWorked):
-		status.WritesAtRiskSince = nil
-	}
-	tellWritesAtRisk(status)
-}
-
-func tellWritesAtRisk(status *v1alpha1.HostIncidentStatus) {
-	if status.WritesAtRiskSince != nil {
-		status.Next = strings.TrimSuffix(status.Next, ".") + ". " + DescribeWritesAtRisk(status)
-	}
-}
-
-// DescribeWritesAtRisk is the sentence for status.writesAtRiskSince, which must be set.
-func DescribeWritesAtRisk(status *v1alpha1.HostIncidentStatus) string {
-	return "The writes to the node's Longhorn volumes since " + status.WritesAtRiskSince.UTC().Format(time.RFC3339) + " may be lost."
 }
 
 // AwaitsWatchdog reports whether the proof is to come from the host's watchdog, at found.WatchdogProofAt.

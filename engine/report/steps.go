@@ -44,6 +44,11 @@ func command(seen *evidence.Snapshot, policy verdict.Policy, r advice.Remedy) st
 		return attestation(seen, verdict.Policy{}, field(" machineRemoved", host.SystemUUID))
 	case advice.DoApprove:
 		return "kubectl annotate --overwrite hostincident " + Word(seen.Journal.Name) + " " + Word(v1alpha1.AnnotationApproved+"="+host.BootID)
+	case advice.DoBoot:
+		if r.Target == "" {
+			return ""
+		}
+		return "kubectl patch settings.longhorn.io auto-salvage -n " + Word(r.Target) + " --type merge -p " + Word(`{"value":"false"}`)
 	case advice.DoCreateNode:
 		return create(Word("apiVersion: v1"), Word("kind: Node"), Word("metadata:"), field(" name", host.Node))
 	case advice.DoDeleteNode:

@@ -61,7 +61,7 @@
     meaning: A step takes longer than [its bound](names.md#steps). Holdfast goes on trying, and the incident's `status.next` says what it waits for.
   - reason: WritesAtRisk
     type: Warning
-    meaning: The fence may discard writes that only the node's replica of a Longhorn volume has. The message says since when, so check the data of that time.
+    meaning: The fence may discard writes that not every replica of a Longhorn volume has, or Longhorn has set a volume back after the node's boot. The message says since when, so check the data of that time.
   - reason: FencedAgain
     type: Warning
     meaning: The node was fenced twice within 24 hours, and gets its power back. Find the cause, and cordon the node if its fault may last.

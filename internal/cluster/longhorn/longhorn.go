@@ -56,6 +56,8 @@ type replica struct {
 		// HealthyAt is empty until the replica has all data. Longhorn clears both times when it begins to rebuild it.
 		HealthyAt string `json:"healthyAt"`
 		FailedAt  string `json:"failedAt"`
+		// LastFailedAt stays when Longhorn takes the replica into use again.
+		LastFailedAt string `json:"lastFailedAt"`
 	} `json:"spec"`
 }
 
@@ -112,8 +114,12 @@ func (r replica) addTo(v *evidence.ReplicatedVolume, host string) {
 	switch {
 	case r.Spec.HealthyAt == "" || r.DeletionTimestamp != nil:
 	case r.Spec.FailedAt != "":
-		// Longhorn does not go back to a replica whose time it cannot parse either.
-		if failed, _ := time.Parse(time.RFC3339, r.Spec.FailedAt); r.Spec.NodeID != host && failed.After(v.StaleSince) {
+		failed := timeOf(r.Spec.FailedAt)
+		if r.Spec.NodeID == host || failed.IsZero() { // Longhorn does not go back to a replica whose time it cannot parse either
+			return
+		}
+		v.Stale = append(v.Stale, r.Name)
+		if failed.After(v.StaleSince) {
 			v.StaleSince = failed
 		}
 	case !r.Spec.Active:
@@ -122,6 +128,34 @@ func (r replica) addTo(v *evidence.ReplicatedVolume, host string) {
 	default:
 		v.Others = append(v.Others, r.Spec.NodeID)
 	}
+}
+
+// timeOf returns zero for a text that is no time.
+func timeOf(text string) time.Time {
+	parsed, _ := time.Parse(time.RFC3339, text)
+	return parsed
+}
+
+// SetBackTo returns the time of the failure of a stale replica that is in use again without a rebuild, and without the data of the
+// host's replica beside it. Of several it returns the earliest, and zero if there is none.
+func (r Reader) SetBackTo(ctx context.Context, host string, stale []string) (earliest time.Time, err error) {
+	all, err := r.list(ctx, host, nil)
+	for _, one := range all {
+		failed := timeOf(one.Spec.LastFailedAt)
+		isOriginal := func(other replica) bool {
+			return other.Spec.VolumeName == one.Spec.VolumeName && other.Spec.NodeID == host && other.isGoodSince(failed)
+		}
+		revived := slices.Contains(stale, one.Name) && one.isGoodSince(failed) && !slices.ContainsFunc(all, isOriginal)
+		if revived && (earliest.IsZero() || failed.Before(earliest)) {
+			earliest = failed
+		}
+	}
+	return earliest, err
+}
+
+// isGoodSince reports whether the replica is good, and has not been rebuilt after a time.
+func (r replica) isGoodSince(at time.Time) bool {
+	return r.Spec.FailedAt == "" && r.Spec.HealthyAt != "" && !timeOf(r.Spec.HealthyAt).After(at)
 }
 
 // list returns all replicas of these volumes, and of those that have a replica on the host.

@@ -43,6 +43,7 @@ func (o objects) List(_ context.Context, to client.ObjectList, opts ...client.Li
 		spec := map[string]any{"volumeName": "v", "nodeID": node, "active": state != "inactive", "healthyAt": "2025-01-01T00:00:00Z", "dataEngine": "v1"}
 		r := unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 		r.SetNamespace("storage")
+		r.SetName(node)
 		switch state {
 		case "rebuilding":
 			spec["healthyAt"] = ""
@@ -50,6 +51,11 @@ func (o objects) List(_ context.Context, to client.ObjectList, opts ...client.Li
 			r.SetDeletionTimestamp(new(metav1.NewTime(attachedAt)))
 		case "failed-early":
 			spec["failedAt"] = attachedAt.Add(-time.Hour).Format(time.RFC3339)
+		case "rebuilt":
+			spec["healthyAt"] = attachedAt.Add(time.Hour).Format(time.RFC3339)
+			fallthrough
+		case "revived":
+			spec["lastFailedAt"] = attachedAt.Format(time.RFC3339)
 		case "failed":
 			spec["failedAt"] = attachedAt.Format(time.RFC3339)
 		}
@@ -89,7 +95,7 @@ func TestReplicas(t *testing.T) {
 		"it was raised after the attach":    {objects{replicas: healthy, timeout: "30", setAgo: -time.Hour}, evidence.ReplicatedVolume{Here: true, Others: b, Patience: short}},
 		"it is no number":                   {objects{replicas: healthy, timeout: "-1", setAgo: time.Hour}, evidence.ReplicatedVolume{Here: true, Others: b, Patience: short}},
 		"the host has no replica":           {objects{replicas: "b:good"}, evidence.ReplicatedVolume{Others: b, Single: true, Patience: short}},
-		"the newest failed replica counts":  {objects{replicas: "a:good b:failed c:failed-early"}, evidence.ReplicatedVolume{Here: true, StaleSince: attachedAt, Patience: short}},
+		"the newest failed replica counts":  {objects{replicas: "a:good b:failed c:failed-early"}, evidence.ReplicatedVolume{Here: true, StaleSince: attachedAt, Stale: []string{"b", "c"}, Patience: short}},
 		"no other has data that would last": {objects{replicas: "a:good b:rebuilding c:deleted d:inactive"}, evidence.ReplicatedVolume{Here: true, Patience: short}},
 	} {
 		c.want.Name, c.want.Guarded, c.want.Attached, c.want.InUse = "v", true, true, true
@@ -105,5 +111,21 @@ func TestReplicas(t *testing.T) {
 	}
 	if got := read(objects{err: errors.New("forbidden")}, attachment); got.Unread != "forbidden" || len(got.Volumes) != 1 || !got.Volumes[0].Guarded {
 		t.Errorf("without the right: %+v", got)
+	}
+}
+
+func TestSetBackTo(t *testing.T) {
+	for replicas, want := range map[string]time.Time{
+		"a:failed b:revived":          attachedAt,
+		"a:rebuilt b:revived":         attachedAt,
+		"a:good b:failed":             {},
+		"a:good b:revived":            {},
+		"a:failed b:rebuilt":          {},
+		"a:failed b:failed c:revived": {},
+	} {
+		got, err := longhorn.Reader{Live: objects{replicas: replicas}}.SetBackTo(t.Context(), "a", []string{"b"})
+		if err != nil || !got.Equal(want) {
+			t.Errorf("%s: %s, want %s (%v)", replicas, got, want, err)
+		}
 	}
 }

@@ -5,7 +5,11 @@ package hoststate
 
 import (
 	"context"
+	"time"
 
+	logf "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
@@ -32,4 +36,21 @@ func (l *look) gatherLonghorn(ctx context.Context) {
 				Stays: !storagepods.EvictedWithoutKubelet(p), Terminating: p.DeletionTimestamp != nil})
 		}
 	}
+}
+
+// setBackMaxAge is the time between two readings of Longhorn for an incident that is over.
+const setBackMaxAge = 5 * time.Second
+
+// setBackTo returns [journal.Recovery.SetBackTo].
+func (r *Reader) setBackTo(ctx context.Context, closed *v1alpha1.HostIncident) time.Time {
+	if len(closed.Status.StaleReplicas) == 0 {
+		return time.Time{}
+	}
+	return r.setBacks.Get(closed.Name, r.Clock.Instant(), setBackMaxAge, func() time.Time {
+		at, err := longhorn.Reader{Cache: r.Cache, Live: r.Live}.SetBackTo(ctx, closed.Spec.NodeName, closed.Status.StaleReplicas)
+		if err != nil {
+			logf.FromContext(ctx).Error(err, "Cannot tell whether Longhorn has set a volume back, retrying", "incident", closed.Name)
+		}
+		return at
+	})
 }

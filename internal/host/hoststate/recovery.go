@@ -19,7 +19,7 @@ import (
 
 // RecoveryAfter looks at the apps that an incident follows after its end. Their pods may be on its own host.
 func (r *Reader) RecoveryAfter(ctx context.Context, closed *v1alpha1.HostIncident) (journal.Recovery, error) {
-	var found journal.Recovery
+	found := journal.Recovery{SetBackTo: r.setBackTo(ctx, closed)}
 	l := r.newLook(closed.Spec.NodeName, fromCache, r.Cache)
 	for _, name := range slices.Sorted(maps.Keys(journal.Losses(&closed.Status))) {
 		loss, awaited := journal.AwaitedLoss(closed, name)

@@ -21,7 +21,7 @@ var remedies = map[advice.RemedyKind]func(*run){
 	advice.DoRestartKubelet: restartKubeletByHand,
 	advice.DoRestartRuntime: say("runtime returns"),
 	advice.DoRepairNetwork:  repairNetwork,
-	advice.DoBoot:           func(w *run) { w.Host.Node.Missing = false; bootRepaired(w) },
+	advice.DoBoot:           boot,
 	advice.DoPowerOn:        say("host is switched on by hand"),
 	advice.DoPowerOff:       say("host loses power"),
 	advice.DoTerminate:      say("machine is destroyed"),
@@ -162,6 +162,16 @@ func repairNetwork(w *run) {
 		x.Unaware = false
 	}
 	say("host reaches the API", "host can be reached", "host reaches the witnesses")(w)
+}
+
+// boot runs the step's command first, if it has one.
+func boot(w *run) {
+	if w.targetOf(advice.DoBoot) != "" {
+		say("auto-salvage is off")(w)
+	}
+	w.CheckBootKeepsReplicas()
+	w.Host.Node.Missing = false
+	bootRepaired(w)
 }
 
 func bootRepaired(w *run) {

@@ -76,11 +76,30 @@ func TestAttestingStepSaysWhichWritesAreLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := playOnLonghorn(t, withReplica+"; replicas on other hosts have failed", "host loses power", 11*time.Minute)
 		steps := s.OpenIncident().Status.Steps
-		if len(steps) != 2 || steps[0].Kind != "Boot" || steps[1].Kind != "Attest" ||
+		if len(steps) != 2 || steps[0].Kind != "Boot" || !strings.Contains(steps[0].Command, "auto-salvage") || steps[1].Kind != "Attest" ||
 			!strings.Contains(steps[1].Text, "writes since "+world.ReplicasFailedAt.Format(time.RFC3339)) {
 			t.Errorf("the steps are %+v", steps)
 		}
 	})
+}
+
+func TestIncidentSaysThatTheBootHasSetAVolumeBack(t *testing.T) {
+	for boot, setBack := range map[string]bool{"host reboots": true, "auto-salvage is off; host reboots": false} {
+		synctest.Test(t, func(t *testing.T) {
+			s, objects := playOnLonghorn(t, withReplica+"; replicas on other hosts have failed", "host loses power", time.Minute)
+			s.mustExecute(boot)
+			s.run(11 * time.Minute)
+			status := s.Incidents[0].Status
+			said := strings.Contains(status.Next, "back to an old replica, which lacks the writes since "+world.ReplicasFailedAt.Format(time.RFC3339))
+			told := slices.Contains(objects.toldApps, "WritesAtRisk")
+			if status.VolumeSetBack != setBack || said != setBack || told != setBack {
+				t.Errorf("%s: set back %v, the app was told %v, and the incident says: %s", boot, status.VolumeSetBack, told, status.Next)
+			}
+			if status.Step != v1alpha1.StepClosed || len(status.StaleReplicas) > 0 {
+				t.Errorf("%s: the incident is %s, and follows %v", boot, status.Step, status.StaleReplicas)
+			}
+		})
+	}
 }
 
 func TestClusterWithoutLonghornAsksNothingOfIt(t *testing.T) {
