@@ -57,7 +57,7 @@ var knownStorage = []Storage{
 	{Name: "NFS", drivers: regexp.MustCompile(`(^|[.-])nfs\.csi\.(k8s\.io|ceph\.com)$|democratic-csi.*nfs`), Wait: 90 * time.Second, WaitsFor: "the lease of the old locks", EnforcesNothing: true},
 	{Name: "democratic-csi", drivers: regexp.MustCompile(`democratic-csi`), EnforcesNothing: true},
 	{Name: "Synology", drivers: named("csi.san.synology.com"), EnforcesNothing: true},
-	{Name: Longhorn, drivers: named("driver.longhorn.io"), Wait: 90 * time.Second, WaitsFor: "the change of owner"},
+	{Name: Longhorn, drivers: named("driver.longhorn.io"), Wait: 35 * time.Second, WaitsFor: "the new engine"},
 	{Name: LINSTOR, drivers: named("linstor.csi.linbit.com"), Wait: 20 * time.Second, WaitsFor: "the quorum"},
 	{Name: Mayastor, drivers: named("io.openebs.csi-mayastor")},
 	{Name: Trident, drivers: named("csi.trident.netapp.io"), Wait: 20 * time.Second, WaitsFor: detach, DetachesDarkHost: true},

@@ -25,7 +25,7 @@ func TestForecastOnLonghorn(t *testing.T) {
 		outcome       v1alpha1.Outcome
 		words         string
 	}{
-		"a healthy volume":  {"", nil, v1alpha1.OutcomeMoves, "after 1m43s if the node loses power, and after 7m55s if it hangs; a hang takes that long"},
+		"a healthy volume":  {"", nil, v1alpha1.OutcomeMoves, "after 48s if the node loses power, and after 7m0s if it hangs; a hang takes that long"},
 		"a dead kubelet":    {"", nil, v1alpha1.OutcomeMoves, "leaves its Services after about 50 s, because Longhorn stops watching its replicas, unless onKubeletFailure.repair: RestartKubelet"},
 		"a degraded volume": {"2026-01-01T00:00:00Z", nil, v1alpha1.OutcomeStaysHeld, "let Longhorn rebuild"},
 		"no right to read":  {"", errors.New("forbidden"), v1alpha1.OutcomeStaysHeld, "(forbidden): let the ServiceAccount holdfast-manager list replicas.longhorn.io"},
