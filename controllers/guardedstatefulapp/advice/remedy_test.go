@@ -152,6 +152,14 @@ func killPod(s *apptest.Cluster, early time.Duration) {
 func TestStopsInOrder(t *testing.T) {
 	for name, change := range map[string]func(*apptest.Cluster){
 		"a container that kills itself early": func(s *apptest.Cluster) { killPod(s, 20*time.Second) },
+		"a pod that Longhorn deleted as it started": func(s *apptest.Cluster) {
+			killPod(s, 0)
+			s.Pod.Status.ContainerStatuses[0].State.Terminated.StartedAt = metav1.NewTime(s.Pod.DeletionTimestamp.Add(-31 * time.Second))
+		},
+		"a pod that was deleted with less time than it asks for": func(s *apptest.Cluster) {
+			killPod(s, 0)
+			s.Pod.DeletionGracePeriodSeconds = ptr.To[int64](5)
+		},
 		"a pod that hung and was evicted": func(s *apptest.Cluster) {
 			killPod(s, 0)
 			s.App.Status.Repairs = []v1alpha1.AppRepair{{Number: 1, Action: "Restart", State: "Verified", Pod: "db-0", PodUID: "db-0",
