@@ -23,7 +23,7 @@ type Cluster struct {
 	// OwnHostNotBefore is the same instant for the observer's own host. It is zero if no write of that host was seen,
 	// or if it is the host in question.
 	OwnHostNotBefore Instant
-	// ObservedFor is how long the observer's own view has been good: since its start, or since the last check that
+	// ObservedFor is how long the observer's own view has been good: since its start, or since the last check of this host that
 	// found the view bad. Silence before that says nothing about the host.
 	ObservedFor time.Duration
 	// ConnectedFor is like ObservedFor, but only an API that did not answer makes it start anew.

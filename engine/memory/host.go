@@ -24,6 +24,8 @@ type Host struct {
 	tolerations  Timers[Toleration]
 	overdue      Timers[string]
 	mounts       Timers[string]
+	// blindAt is when a verdict on it last found the observer's view bad. The observer's lock guards it.
+	blindAt evidence.Instant
 
 	mu      sync.Mutex
 	taint   streak[taintState]

@@ -15,40 +15,46 @@ import (
 // Observer is what one observer remembers of its own view, and of each host.
 type Observer struct {
 	mu sync.Mutex
-	// observingSince is when it became the leader, or when its own view was last found bad. connectedSince starts anew
-	// only when the API has not answered.
-	observingSince, connectedSince evidence.Instant
-	hosts                          map[string]*Host
+	// connectedSince is when it became the leader, or when the API last failed to answer.
+	connectedSince evidence.Instant
+	hosts          map[string]*Host
 }
 
 // Start lets the silence of hosts count from now.
 func (o *Observer) Start(now evidence.Instant) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.observingSince, o.connectedSince = now, now
+	o.connectedSince = now
 }
 
-// Decide returns the verdict on a snapshot, and takes the pods out of it that the incident leaves alone. If the verdict finds
-// the observer cut off, silence counts anew for every host. Hosts answer again one by one when the network recovers, and the
-// first that answers must not make the silence of the others count.
+// Decide returns the verdict on a snapshot, and takes the pods out of it that the incident leaves alone.
 func (o *Observer) Decide(seen *evidence.Snapshot, policy verdict.Policy) verdict.Result {
 	found := verdict.DecideLeavingAlone(seen, policy)
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if found.Blind() {
-		o.observingSince = seen.At
-	}
-	if found.Deaf() {
-		o.connectedSince = seen.At
-	}
+	o.Doubt(seen.Host.Node, found, seen.At)
 	return found
 }
 
-// View returns the fields of [evidence.Cluster] that say for how long the observer's view has been good.
-func (o *Observer) View(now evidence.Instant) evidence.Cluster {
+// Doubt lets the silence of a host count anew if its verdict has found the observer cut off. Hosts answer again one by one when
+// the network recovers, and the first that answers must not make the silence of the others count.
+//
+// Only a silent API concerns all hosts. Each has its own count of the late ones, so its verdict says nothing about another.
+func (o *Observer) Doubt(host string, found verdict.Result, now evidence.Instant) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return evidence.Cluster{ObservedFor: now.Sub(o.observingSince), ConnectedFor: now.Sub(o.connectedSince)}
+	if found.Blind() {
+		entry(&o.hosts, host).blindAt = now
+	}
+	if found.Deaf() {
+		o.connectedSince = now
+	}
+}
+
+// View returns the fields of [evidence.Cluster] that say for how long the observer's view of a host has been good.
+func (o *Observer) View(host string, now evidence.Instant) evidence.Cluster {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	observingSince := max(o.connectedSince, entry(&o.hosts, host).blindAt)
+	return evidence.Cluster{ObservedFor: now.Sub(observingSince), ConnectedFor: now.Sub(o.connectedSince)}
 }
 
 // Host returns the memory of the host with this Node name.

@@ -111,12 +111,13 @@ func (r *round) gatherCluster() {
 			cordoned[other.Name] = true
 		}
 	}
-	c, summary, nodes := r.memory.View(r.now()), r.leases.Summarize(names, r.Policy.LeaseLate, r.now()), len(names)
-	if !r.Host.Node.Missing || s.Journal.ProofRecorded {
+	c, summary, nodes := r.memory.View(s.Host.Node, r.now()), r.leases.Summarize(names, r.Policy.LeaseLate, r.now()), len(names)
+	if !r.Host.Node.Missing && !s.Journal.ProofRecorded {
 		nodes++
 	}
 	r.late = r.leases.LateBeside(s.Host.Node, summary, cordoned, r.now())
-	c.CountLate(nodes, r.late, r.hasNode() && r.Policy.LeaseLate(r.leases.LeaseAt(s.Host.Node, r.now())))
+	counts := r.hasNode() && !s.Journal.ProofRecorded
+	c.CountLate(nodes, r.late, counts && r.Policy.LeaseLate(r.leases.LeaseAt(s.Host.Node, r.now())))
 	c.APISilent, c.ObserverAge = r.Now-r.apiAnswered, r.Now-r.startedAt
 	c.OtherHostSeen, c.OtherHostNotBefore = summary.OtherHostWrote(s.Host.Node, world.OwnHost)
 	c.OwnHostNotBefore = r.leases.LeaseAt(world.OwnHost, r.now()).NotBefore

@@ -53,7 +53,7 @@ func (c *clusterHosts) due(read, now evidence.Instant, every time.Duration) bool
 
 func (l *look) gatherCluster(ctx context.Context) {
 	now, host := l.Clock.Instant(), l.Seen.Host.Node
-	l.Seen.Cluster = l.memory.View(now)
+	l.Seen.Cluster = l.memory.View(host, now)
 	c := &l.Seen.Cluster
 	c.APISilent, c.ObserverAge = l.api.SilentFor(), now.Sub(l.createdAt)
 	l.gatherOtherLeases(ctx)
@@ -81,12 +81,9 @@ func (l *look) gatherOtherLeases(ctx context.Context) {
 		return
 	}
 	l.Seen.Asked.Cluster = true
-	nodes := shared.hostCount
-	if shared.provenOff[host] {
-		nodes++
-	}
 	others := l.Leases.LateBeside(host, shared.leaseSummary, shared.offOnPurpose, l.Clock.Instant())
-	cluster.CountLate(nodes, others, l.Node != nil && l.Policy.LeaseLate(l.Leases.Lease(host, true, false)))
+	counts := l.Node != nil && !shared.provenOff[host]
+	cluster.CountLate(shared.hostCount, others, counts && l.Policy.LeaseLate(l.Leases.Lease(host, true, false)))
 	cluster.OtherHostSeen, cluster.OtherHostNotBefore = shared.leaseSummary.OtherHostWrote(host, l.OwnHost)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
@@ -24,7 +25,7 @@ import (
 type Kept struct {
 	seen    evidence.Snapshot
 	gist    plan.Gist
-	blind   bool
+	found   verdict.Result
 	devices []power.Device
 	// attestations counts those for the host, and profile is the generation of its FencingProfile.
 	attestations int
@@ -33,7 +34,7 @@ type Kept struct {
 
 // Keep returns what peeks need of a live look.
 func (s *State) Keep() *Kept {
-	return &Kept{seen: *s.Seen.Whole(), gist: s.Gist(), blind: s.Found.Blind(), devices: s.devices, attestations: len(s.Seen.Attestations), profile: s.profileGeneration()}
+	return &Kept{seen: *s.Seen.Whole(), gist: s.Gist(), found: s.Found, devices: s.devices, attestations: len(s.Seen.Attestations), profile: s.profileGeneration()}
 }
 
 // SourceJustFailed reports whether a source that peeks only repeats has failed for less than [plan.RestsAfter]. A rest would
@@ -71,8 +72,8 @@ func (r *Reader) Peek(ctx context.Context, kept *Kept) (unchanged *corev1.Node, 
 	l := r.newLook(kept.seen.Host.Node, fromCache, r.Cache)
 	l.kept = kept
 	s := l.gatherAll(ctx)
-	if kept.blind && !s.Found.Blind() {
-		r.StartObserving() // the view may have been bad until just now
+	if !s.Found.Blind() {
+		r.memory.Doubt(kept.seen.Host.Node, kept.found, r.Clock.Instant()) // the view may have been bad until just now
 	}
 	if !s.StillWaits(kept.gist) || s.profileGeneration() != kept.profile || l.countAttestations(ctx) != kept.attestations {
 		return nil, 0
