@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/engine/plan"
-
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 )
 
 // This file has the advice for the states that only a person can end.
@@ -31,6 +31,8 @@ func helpWith(f *facts, o plan.Obstacle) block {
 		return blocked(BlockDeviceContradicted, node+" shows life, although its fence device reads Off", reboot, repairDevice)
 	case plan.NodeRenamed:
 		return helpWithRenaming(f)
+	case plan.OtherHostAbsent:
+		return helpWithAbsent(f)
 	case plan.Asleep:
 		return helpWithSleep(f)
 	case plan.LastReplica:
@@ -124,6 +126,19 @@ func helpWithIgnoredOff(f *facts, otherwise block) block {
 		}
 	}
 	return otherwise
+}
+
+// helpWithAbsent is for a host whose silence counts only once another host reports again.
+func helpWithAbsent(f *facts) block {
+	absent := strings.Join(f.seen.Cluster.Absent, " or ")
+	switchOn := do(DoRepairCluster, "Switch "+absent+" on, or repair its connection to the API server.")
+	if f.found.Class == verdict.Blind {
+		b := helpWithBlindness(f)
+		b.remedies = slices.Concat(switchOn, b.remedies[1:])
+		return b
+	}
+	return blocked(BlockLossNotConfirmed, f.state()+", and no third node reports, so the manager itself may be cut off"+f.whyNoProof(),
+		switchOn, f.bringBack(), f.giveUp())
 }
 
 func helpWithSleep(f *facts) block {

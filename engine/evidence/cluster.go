@@ -3,7 +3,10 @@
 
 package evidence
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Cluster is the observer's view of the other hosts, by which it checks itself.
 type Cluster struct {
@@ -13,6 +16,9 @@ type Cluster struct {
 	// observer. [Cluster.CountLate] sets both.
 	Hosts      int
 	StaleHosts int
+	// Absent names the other hosts that do not report, also those that are in neither count. It is set only while the lease of
+	// the host in question is late, and only if they are few.
+	Absent []string
 	// APISilent is how long no live read of the observer was answered.
 	APISilent time.Duration
 	// OtherHostSeen is true when the observer has seen another host write through the API: its kubelet renewed its
@@ -44,6 +50,7 @@ type Cluster struct {
 
 // LateHost is another host whose lease is late.
 type LateHost struct {
+	Name string
 	// Earlier is how long before the host in question it last renewed its lease. It is negative if it did so later.
 	Earlier time.Duration
 	// Explained is true if the reason is known: the host is proven off, in maintenance, or cordoned as for a drill.
@@ -68,6 +75,22 @@ func (c *Cluster) CountLate(nodes int, others []LateHost, late bool) {
 	if late {
 		c.StaleHosts++
 	}
+}
+
+// namedAbsent limits [Cluster.Absent]. If more hosts are absent, the cause is likely one that they share.
+const namedAbsent = 2
+
+// NameAbsent sets Absent from the other hosts that are late, and those that are proven off.
+func (c *Cluster) NameAbsent(late []LateHost, provenOff ...string) {
+	if len(late)+len(provenOff) > namedAbsent {
+		return
+	}
+	names := slices.Clone(provenOff)
+	for _, h := range late {
+		names = append(names, h.Name)
+	}
+	slices.Sort(names)
+	c.Absent = names
 }
 
 // Reboot is the reboot of another host, as the observer saw it.

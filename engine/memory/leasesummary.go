@@ -79,7 +79,7 @@ func (l *Leases) LateBeside(host string, s LeaseSummary, explained map[string]bo
 	}
 	own, renewed := l.LeaseAt(host, now), l.RenewedAt(host)
 	for _, other := range s.late {
-		h := evidence.LateHost{Explained: explained[other.host]}
+		h := evidence.LateHost{Name: other.host, Explained: explained[other.host]}
 		switch {
 		case other.host == host:
 			continue

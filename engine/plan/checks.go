@@ -36,7 +36,7 @@ var beforeFence = checks[*Facts]{
 	// or report.
 	{name: CheckBlind, when: func(f *Facts) bool {
 		return f.found.Class == verdict.Blind && !f.found.Attested && !f.found.MachineGone
-	}},
+	}, obstacleOf: obstacleOfBlindness},
 	// The verdict is `Unknown`. The first rule in `status.findings` says why.
 	//
 	// What ends it: The source of evidence that could not be read answers again, or a person applies the remedy in the
@@ -83,7 +83,7 @@ var beforeSilentFence = checks[*Facts]{
 	// docs/concepts/overview.md#when-silence-is-confirmed.
 	{name: CheckNoContrast, when: func(f *Facts) bool {
 		return !f.policy.HasContrast(f.seen)
-	}},
+	}, obstacleOf: obstacleOfContrast},
 	// Too few witness agents have probed the node so far.
 	//
 	// What ends it: More than half of the witness agents on other nodes have probed the node without an answer.

@@ -34,6 +34,7 @@ const (
 	NodeRenamed
 
 	// The host cannot be fenced, or may not be.
+	OtherHostAbsent
 	Asleep
 	LastReplica
 	ActionHold
@@ -74,6 +75,25 @@ var obstaclesByRule = map[string]ObstacleKind{
 
 // obstacleOfUnknown depends on the rule that has left the verdict open.
 func obstacleOfUnknown(f *Facts) ObstacleKind { return obstaclesByRule[f.found.Rule()] }
+
+// obstacleOfBlindness is for a host that makes two late ones, which are half of a small cluster.
+func obstacleOfBlindness(f *Facts) ObstacleKind {
+	second := f.found.Rule() == verdict.RuleManyHostsLate && f.seen.Cluster.StaleHosts == 2
+	return onlyIf(second && len(f.seen.Cluster.Absent) > 0 && f.longUnheard(), OtherHostAbsent)
+}
+
+// obstacleOfContrast is for a cluster whose third host is absent.
+func obstacleOfContrast(f *Facts) ObstacleKind {
+	c := &f.seen.Cluster
+	noThird := c.Hosts-c.StaleHosts < 2
+	return onlyIf(noThird && len(c.Absent) > 0 && f.longUnheard(), OtherHostAbsent)
+}
+
+// longUnheard reports whether the host would have been fenced by now beside others that report.
+func (f *Facts) longUnheard() bool {
+	unheard := min(f.seen.Journal.OpenFor, f.seen.At.Sub(f.seen.LastLifeNotBefore()))
+	return unheard >= max(3*f.policy.Contrast(f.seen.Lease), f.policy.ConfirmAfter)
+}
 
 // obstacleOfFinalizer gives the owner of a finalizer time to remove it, as the Job controller does.
 func obstacleOfFinalizer(f *Facts) ObstacleKind {

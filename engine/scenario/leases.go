@@ -116,8 +116,11 @@ func (r *round) gatherCluster() {
 		nodes++
 	}
 	r.late = r.leases.LateBeside(s.Host.Node, summary, cordoned, r.now())
-	counts := r.hasNode() && !s.Journal.ProofRecorded
-	c.CountLate(nodes, r.late, counts && r.Policy.LeaseLate(r.leases.LeaseAt(s.Host.Node, r.now())))
+	isLate := r.hasNode() && !s.Journal.ProofRecorded && r.Policy.LeaseLate(r.leases.LeaseAt(s.Host.Node, r.now()))
+	c.CountLate(nodes, r.late, isLate)
+	if isLate {
+		c.NameAbsent(r.late)
+	}
 	c.APISilent, c.ObserverAge = r.Now-r.apiAnswered, r.Now-r.startedAt
 	c.OtherHostSeen, c.OtherHostNotBefore = summary.OtherHostWrote(s.Host.Node, world.OwnHost)
 	c.OwnHostNotBefore = r.leases.LeaseAt(world.OwnHost, r.now()).NotBefore

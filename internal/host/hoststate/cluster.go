@@ -5,6 +5,7 @@ package hoststate
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -82,8 +83,11 @@ func (l *look) gatherOtherLeases(ctx context.Context) {
 	}
 	l.Seen.Asked.Cluster = true
 	others := l.Leases.LateBeside(host, shared.leaseSummary, shared.offOnPurpose, l.Clock.Instant())
-	counts := l.Node != nil && !shared.provenOff[host]
-	cluster.CountLate(shared.hostCount, others, counts && l.Policy.LeaseLate(l.Leases.Lease(host, true, false)))
+	isLate := l.Node != nil && !shared.provenOff[host] && l.Policy.LeaseLate(l.Leases.Lease(host, true, false))
+	cluster.CountLate(shared.hostCount, others, isLate)
+	if isLate {
+		cluster.NameAbsent(others, slices.Collect(maps.Keys(shared.provenOff))...)
+	}
 	cluster.OtherHostSeen, cluster.OtherHostNotBefore = shared.leaseSummary.OtherHostWrote(host, l.OwnHost)
 }
 

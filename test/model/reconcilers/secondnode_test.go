@@ -4,10 +4,12 @@
 package reconcilers
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -48,6 +50,23 @@ func TestFirstFailureDoesNotBlindToTheSecond(t *testing.T) {
 			leader.runBeside(s, first, time.Minute)
 			if fenced := s.Host.Interruptions > 0; fenced != c.fenced || s.Serves("shop/db-0") != c.fenced {
 				t.Errorf("%s: the second is fenced: %v, and its application serves: %v", name, fenced, s.Serves("shop/db-0"))
+			}
+		})
+	}
+}
+
+func TestIncidentNamesTheThirdNodeThatIsOff(t *testing.T) {
+	for _, proven := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			s, leader := atRest(t, "app db-0; device ipmi", "1 other hosts fall silent")
+			if proven {
+				leader.proveOff("other-1")
+			}
+			s.mustExecute("host hangs")
+			s.run(time.Minute)
+			status := s.OpenIncident().Status
+			if !meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionBlocked) || !strings.Contains(status.Next, "Switch other-1 on") {
+				t.Errorf("with a proof for the other node (%v), the incident is not blocked, or says: %s", proven, status.Next)
 			}
 		})
 	}
