@@ -219,8 +219,9 @@ const (
 	// As a finding: A pod cannot end, probably because it waits for its storage.
 	//
 	// Remedy: Repair the path to the storage, or power the node off, and Holdfast then moves the pod safely. Do not
-	// delete the pod by force. With `onApplicationFailure.whenPodCannotEnd: Fence` in all apps on the node, Holdfast
-	// powers the node off itself. See docs/workloads/failures.md#when-a-pod-cannot-end.
+	// delete the pod by force. With `onApplicationFailure.whenPodCannotEnd: Fence` in all apps on the node, and
+	// `apps.fenceLivingHost: Allow` in its FencingProfile, Holdfast powers the node off itself. See
+	// docs/workloads/failures.md#when-a-pod-cannot-end.
 	ReasonPodCannotEnd = "PodCannotEnd"
 
 	// As a finding: A pod of a StatefulSet has ended for good, and has not been replaced for a minute. The StatefulSet has
@@ -286,9 +287,17 @@ const (
 	// Kubernetes alone would start a Deployment on a share elsewhere. And on k3s and RKE2 the container runtime ends
 	// with the kubelet, after which an application that logs freezes.
 	//
-	// Remedy: Set `whenNotServing` to `Fence` in all apps on the node. Holdfast then also powers off a node whose
-	// kubelet's unit somebody has stopped, once no application on it serves, so announce maintenance before such work.
+	// Remedy: Set `whenNotServing` to `Fence` in all apps on the node, and `apps.fenceLivingHost` to `Allow` in the
+	// FencingProfile. Holdfast then also powers off a node whose kubelet's unit somebody has stopped, once no application
+	// on it serves, so announce maintenance before such work.
 	ReasonHeldWhenNotServing = "HeldWhenNotServing"
+
+	// As a finding: The app has `whenNotServing: Fence` or `whenPodCannotEnd: Fence`, and the FencingProfile of one of its
+	// nodes does not let apps ask for the power of a living node. `kubectl guard status --check` fails for such an app.
+	//
+	// Remedy: Have an administrator set `apps.fenceLivingHost` to `Allow` in that FencingProfile, or remove the setting
+	// from the app.
+	ReasonFenceSettingIgnored = "FenceSettingIgnored"
 
 	// As a finding: A fence of one of the app's nodes may erase local PersistentVolumes.
 	//

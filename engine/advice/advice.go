@@ -315,6 +315,7 @@ func helpWithHang(f *facts) block {
 	if canFence && f.policy.OnNotServing == verdict.Act {
 		return blocked(BlockHostNeedsRepair, fmt.Sprintf("%s, and is switched off when nothing on it has served for %s", f.state(), f.policy.ConfirmAfter), f.bringBack(), f.giveUp())
 	}
-	allowFence := do(DoAllowFence, "To leave that to Holdfast, have an administrator set onKubeletFailure.whenNotServing of all the node's apps to Fence.")
+	allowFence := do(DoAllowFence, "To leave that to Holdfast, have an administrator set onKubeletFailure.whenNotServing of all the node's apps to Fence, "+
+		"and apps.fenceLivingHost of its FencingProfile to Allow.")
 	return blocked(BlockHostNeedsRepair, f.state()+", and Holdfast leaves it on", f.bringBack(), f.giveUp(), allowFence.onlyIf(canFence))
 }

@@ -81,7 +81,8 @@ const (
 	DoEnforce RemedyKind = "Enforce"
 	// DoAllowMigration: Set `onHostLoss.action` of the node's apps to `FenceAndMigrate`.
 	DoAllowMigration RemedyKind = "AllowMigration"
-	// DoAllowFence: Set `onKubeletFailure.whenNotServing` of the node's apps to `Fence`.
+	// DoAllowFence: Set `onKubeletFailure.whenNotServing` of the node's apps to `Fence`, and `apps.fenceLivingHost` of
+	// its FencingProfile to `Allow`.
 	DoAllowFence RemedyKind = "AllowFence"
 	// DoRepairCluster: Repair the other nodes, or their connection to the API server.
 	DoRepairCluster RemedyKind = "RepairCluster"

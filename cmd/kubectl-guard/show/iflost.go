@@ -105,8 +105,12 @@ func vetoingNeighbours(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1
 	return names
 }
 
+// findingsThatFail say that an app goes without a failover that its owner counts on.
+var findingsThatFail = []string{v1alpha1.ReasonFenceSettingIgnored}
+
 // Check returns why the cluster is not safe: no manager works, or an app in mode Enforce would not come back after the death
-// of a host, only on that host although it could move, or not by the watchdog that it counts on. It returns nothing otherwise.
+// of a host, only on that host although it could move, or not by the watchdog or the setting that it counts on. It returns
+// nothing otherwise.
 func Check(s *cluster.State) (problems []string) {
 	if old := s.Old(); old != "" {
 		return []string{old}
@@ -130,6 +134,11 @@ func Check(s *cluster.State) (problems []string) {
 				problems = append(problems, nameOf(app)+": "+describeForecast(s, app, app.Status.Members[i].IfHostDies))
 			} else if dark := app.Status.IfHostGoesDark; dark != nil && dark.Reason == forecast.ReasonWatchdogGivesNoProof {
 				problems = append(problems, nameOf(app)+": if its node dies with its BMC, "+describeForecast(s, app, dark))
+			}
+			for _, finding := range app.Status.Findings {
+				if slices.Contains(findingsThatFail, finding.Reason) {
+					problems = append(problems, nameOf(app)+": "+finding.Message)
+				}
 			}
 		}
 	}

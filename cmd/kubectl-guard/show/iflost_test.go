@@ -49,6 +49,11 @@ func TestCheck(t *testing.T) {
 			app.Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeRestartsInPlace, Reason: "FenceWouldErase", Message: "set eraseLocalVolumes"}
 			app.Status.Members[0].IfHostDies = app.Status.IfHostDies
 		},
+		"set spec.apps.fenceLivingHost": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			app.Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeMoves}
+			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonAlertsOnOnePod},
+				{Reason: v1alpha1.ReasonFenceSettingIgnored, Message: "set spec.apps.fenceLivingHost"}}
+		},
 		"no manager leads": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.NoLeader = true },
 		"may not list GuardConfigs": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
 			s.Config, s.Unread = nil, []cluster.Unread{{Kind: "GuardConfigs"}}

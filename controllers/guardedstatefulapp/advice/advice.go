@@ -98,6 +98,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		a.machineFindings(ctx, s),
 		a.deviceFindings(ctx, s),
 		a.notServingFindings(ctx, s),
+		a.ignoredFenceFindings(ctx, s),
 	)
 	usable := slices.Clone(s.App.Spec.Health.Probes)
 	for i := range s.Guarded.Pods {

@@ -47,12 +47,8 @@ func (a *Adviser) deviceFindings(ctx context.Context, s *subject) (out []v1alpha
 // deviceWarnings returns the warnings of all methods of a host, as the last check of its profile has found them. The
 // condition FencingReady tells of a host without a Node or a profile.
 func (a *Adviser) deviceWarnings(ctx context.Context, host string) (out []deviceWarning) {
-	var node corev1.Node
-	if a.Cache.Get(ctx, client.ObjectKey{Name: host}, &node, client.UnsafeDisableDeepCopy) != nil {
-		return nil
-	}
-	profile, err := inventory.ProfileOf(ctx, a.Cache, &node)
-	if err != nil {
+	profile := a.profileOf(ctx, host)
+	if profile == nil {
 		return nil
 	}
 	for _, list := range [][]v1alpha1.HostReadiness{profile.Status.Readiness, profile.Status.OtherMethods} {
@@ -63,4 +59,17 @@ func (a *Adviser) deviceWarnings(ctx context.Context, host string) (out []device
 		}
 	}
 	return out
+}
+
+// profileOf returns nil for a host without a Node, or without exactly one profile.
+func (a *Adviser) profileOf(ctx context.Context, host string) *v1alpha1.FencingProfile {
+	var node corev1.Node
+	if a.Cache.Get(ctx, client.ObjectKey{Name: host}, &node, client.UnsafeDisableDeepCopy) != nil {
+		return nil
+	}
+	profile, err := inventory.ProfileOf(ctx, a.Cache, &node)
+	if err != nil {
+		return nil
+	}
+	return profile
 }

@@ -39,8 +39,34 @@ func (a *Adviser) notServingFindings(ctx context.Context, s *subject) []v1alpha1
 	fence := s.setInApp("onKubeletFailure", "whenNotServing", v1alpha1.NotServingFence)
 	return []v1alpha1.Finding{fence.finding(v1alpha1.ReasonHeldWhenNotServing,
 		"if a node lives and neither its kubelet nor the application works, the pod stays held until somebody repairs the node; %s. "+
-			"With onKubeletFailure.whenNotServing: Fence in all its apps, Holdfast powers such a node off and moves the pod, "+
-			"also if somebody has stopped the kubelet's unit on purpose without announcing maintenance", strings.Join(costs, "; "))}
+			"With onKubeletFailure.whenNotServing: Fence in all its apps, and apps.fenceLivingHost: Allow in its FencingProfile, "+
+			"Holdfast powers such a node off and moves the pod, also if somebody has stopped the kubelet's unit on purpose without announcing maintenance", strings.Join(costs, "; "))}
+}
+
+// ignoredFenceFindings tells an app that asks for the power of a living node which profiles do not grant that.
+func (a *Adviser) ignoredFenceFindings(ctx context.Context, s *subject) (out []v1alpha1.Finding) {
+	own := inventory.SettingsOf(&s.App)
+	var asked []string
+	if own.OnNotServing == verdict.Act {
+		asked = append(asked, "onKubeletFailure.whenNotServing")
+	}
+	if own.OnIsolation == verdict.Act {
+		asked = append(asked, "onIsolation.whenNotServing")
+	}
+	if own.FenceIfStuck {
+		asked = append(asked, "onApplicationFailure.whenPodCannotEnd")
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	for _, p := range s.LivePods() {
+		if profile := a.profileOf(ctx, p.Spec.NodeName); inventory.LimitsOf(profile).NoLivingFence {
+			out = append(out, finding(v1alpha1.ReasonFenceSettingIgnored, "",
+				"the value Fence of %s is ignored, because FencingProfile %s does not let apps have a living node powered off: "+
+					"have an administrator set spec.apps.fenceLivingHost to Allow there, or remove the setting", strings.Join(asked, " and "), profile.Name))
+		}
+	}
+	return out
 }
 
 // shareOfDeployment returns a claim of a Deployment that another node could mount at once, or "".

@@ -75,3 +75,26 @@ func TestFenceIsProposedWhereAHoldCostsMost(t *testing.T) {
 		})
 	}
 }
+
+func TestAppSaysThatItsFenceSettingIsIgnored(t *testing.T) {
+	for setting, set := range map[string]func(*v1alpha1.GuardedStatefulAppSpec){
+		"onKubeletFailure.whenNotServing": func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnKubeletFailure.WhenNotServing = v1alpha1.NotServingFence },
+		"onIsolation.whenNotServing":      func(s *v1alpha1.GuardedStatefulAppSpec) { s.OnIsolation.WhenNotServing = v1alpha1.NotServingFence },
+		"onApplicationFailure.whenPodCannotEnd": func(s *v1alpha1.GuardedStatefulAppSpec) {
+			s.OnApplicationFailure.WhenPodCannotEnd = v1alpha1.PodCannotEndFence
+		},
+		"": func(*v1alpha1.GuardedStatefulAppSpec) {},
+	} {
+		for _, right := range []v1alpha1.Right{v1alpha1.RightAllow, v1alpha1.RightDeny} {
+			f := adviceFor(t, v1alpha1.ReasonFenceSettingIgnored, func(s *apptest.Cluster) {
+				s.AimFor(300)
+				set(&s.App.Spec)
+				s.Profile.Spec.Apps.FenceLivingHost = right
+			})
+			told := strings.Contains(f.Message, setting) && strings.Contains(f.Message, "spec.apps.fenceLivingHost to Allow")
+			if ignored := setting != "" && right == v1alpha1.RightDeny; told != ignored {
+				t.Errorf("with the setting %q and the right %s, the finding is %+v", setting, right, f)
+			}
+		}
+	}
+}

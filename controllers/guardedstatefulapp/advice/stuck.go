@@ -31,7 +31,8 @@ func (a *Adviser) stuckFindings(ctx context.Context, s *subject) (out []v1alpha1
 		}
 		if is && s.Incidents[stuck.Host] == nil {
 			out = append(out, finding(v1alpha1.ReasonPodCannotEnd, "",
-				"%s: %s. With spec.onApplicationFailure.whenPodCannotEnd: Fence in all apps on the node, Holdfast switches it off itself",
+				"%s: %s. With spec.onApplicationFailure.whenPodCannotEnd: Fence in all apps on the node, "+
+					"and spec.apps.fenceLivingHost: Allow in its FencingProfile, Holdfast switches it off itself",
 				stuck.What, apprepair.StuckAdvice(stuck.Host)))
 		}
 	}

@@ -3,6 +3,7 @@ kind: FencingProfile
 metadata: {name: lab}
 spec:
   checkEverySeconds: 5
+  apps: {fenceLivingHost: Allow} # some scenarios ask for the fence of a living host
   afterRelease: StayOff # scenarios switch hosts on themselves
   nodeSelector: {matchLabels: {kubernetes.io/os: linux}}
   levels:

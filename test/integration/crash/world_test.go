@@ -239,6 +239,7 @@ func (w *testCluster) createProfile() {
 	w.t.Helper()
 	w.create(&v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: w.name + "-rack"}, Spec: v1alpha1.FencingProfileSpec{
 		NodeSelector: metav1.LabelSelector{MatchLabels: map[string]string{"world": w.name}}, Floors: v1alpha1.Floors{ConfirmAfterSeconds: 1},
+		Apps: v1alpha1.AppRights{FenceLivingHost: v1alpha1.RightAllow},
 		Levels: []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "power", TimeoutSeconds: 4, SettleSeconds: 4, IPMI: &v1alpha1.IPMIMethod{
 			CredentialsSecretRef: &v1alpha1.SecretReference{Name: "bmc"}, Hosts: []v1alpha1.HostDevice{{NodeName: w.nodeName("a"), Address: "bmc-a"}}}}}}},
 	}})

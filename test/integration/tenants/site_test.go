@@ -88,7 +88,7 @@ func startSite(t *testing.T, failing int) *site {
 	}))
 	must(t, c.Admin.Patch(ctx, config, merge(`{"spec":{"fenceBudget":{"count":%d},"blindness":{"staleHostsPercent":100}}}`, failing)))
 	profile := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: c.Hosts[0].Name}}
-	must(t, c.Admin.Patch(ctx, profile, merge(`{"spec":{"apps":{"preventFence":"Deny","fenceLivingHost":"Deny"}}}`)))
+	must(t, c.Admin.Patch(ctx, profile, merge(`{"spec":{"apps":{"preventFence":"Deny"}}}`)))
 	return &site{c}
 }
 
