@@ -25,14 +25,14 @@ const Nobody = "nobody"
 // claimHasWriter: Before Kubernetes 1.36, a pod that would write to a guarded `ReadWriteOnce` claim cannot be created beside
 // another writer, if no attachment would keep it from another node. Workloads that shared the claim before are exempt.
 //
-// Remedy: Mount the claim read-only, or give the pod the scheduling gate `guard.holdfast.dev/newcomer`. See
-// docs/workloads/shared-volumes.md#before-kubernetes-136.
+// Remedy: Mount the claim read-only, or give the workloads of both pods the scheduling gate
+// `guard.holdfast.dev/newcomer`. See docs/workloads/shared-volumes.md#before-kubernetes-136.
 var claimHasWriter = rule{
 	name:       "ClaimHasWriter",
 	operations: on(create),
 	allow:      "variables.mayStart || !variables.mayRun || variables.written.size() == 0 || variables.overriddenAtBirth",
 	message: "'creating ' + variables.pod + ' is refused: " + wouldWrite + "' + variables.written[0] + ' beside pod ' + params.metadata.name + ', and nothing would keep " +
-		"it from another node. Mount the claim read-only, or give the pod the scheduling gate " + v1alpha1.GateNewcomer + ", with which it starts on the node of that pod. " +
+		"it from another node. Mount the claim read-only, or give the workloads of both pods the scheduling gate " + v1alpha1.GateNewcomer + ", which keeps them on one node. " +
 		"Controllers try again by themselves. ' + " + birthOverride,
 }
 

@@ -80,7 +80,7 @@ func (r *Reconciler) sparedWorkloads(ctx context.Context, s *state, claims []str
 	var spared []string
 	if before.Listed {
 		listed := slices.Compact(slices.Sorted(slices.Values(before.Spared)))
-		spared = slices.DeleteFunc(slices.Clone(listed), func(key string) bool { return !writers[key].ungated && isGoneUnlessSeen(key) })
+		spared = slices.DeleteFunc(slices.Clone(listed), func(key string) bool { return !maySpare(key, writers) })
 		if len(spared) == len(listed) {
 			return spared, nil
 		}
@@ -93,15 +93,24 @@ func (r *Reconciler) sparedWorkloads(ctx context.Context, s *state, claims []str
 	return spared, nil
 }
 
-// isGoneUnlessSeen reports whether the cache would show a workload that can still create a pod. It has no CronJobs, DaemonSets or
-// custom resources.
-func isGoneUnlessSeen(key string) bool {
+// maySpare reports whether a listed workload may still create a pod without the gate. A Deployment or a StatefulSet that is missing
+// may be about to be created again, and the cache has no CronJobs, DaemonSets or custom resources.
+func maySpare(key string, writers map[string]writer) bool {
 	kind, _, _ := strings.Cut(key, ".")
-	return slices.Contains([]string{"deployment", "statefulset", "job", "pod"}, kind)
+	w := writers[key]
+	switch kind {
+	case "deployment", "statefulset":
+		return w.ungated || !w.exists
+	case "job", "pod":
+		return w.ungated
+	}
+	return true
 }
 
 // writer is what the pods and the template of one workload show.
 type writer struct {
+	// exists is true if the cache has its template.
+	exists bool
 	// writes is true if it is seen to write to one of the claims.
 	writes bool
 	// ungated is true if it may do so without the gate. A cached template does not tell a read-only mount from none.
@@ -119,10 +128,13 @@ func (r *Reconciler) findWriters(ctx context.Context, s *state, claims []string)
 	writers := map[string]writer{}
 	note := func(key string, seen writer) {
 		w := writers[key]
-		writers[key] = writer{writes: w.writes || seen.writes, ungated: w.ungated || seen.ungated, pods: max(w.pods, seen.pods)}
+		writers[key] = writer{exists: w.exists || seen.exists, writes: w.writes || seen.writes, ungated: w.ungated || seen.ungated, pods: max(w.pods, seen.pods)}
 	}
 	if w := s.Guarded.Workload; w != nil && w.Kind != inventory.KindPods {
 		note(admission.WorkloadKey(w.Kind, w.Name), writer{writes: true, ungated: !placement.Gated(&corev1.Pod{Spec: w.Template.Spec})})
+	}
+	for _, t := range templates {
+		note(t.key, writer{exists: true})
 	}
 	pods := s.AllPods()
 	for _, claim := range claims {

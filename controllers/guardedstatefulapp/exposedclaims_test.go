@@ -146,13 +146,14 @@ func TestExposedClaims(t *testing.T) {
 		"an owner whose name would spoil the entry is not":             {[]change{podOf("Odd", "A,b")}, alone},
 		"a claim with too many writers is not listed":                  {crowd, ""},
 
-		"a workload that comes later is not spared":        {[]change{listed(alone), deploymentWeb(), podOf("ReplicaSet", webSet)}, alone},
-		"nor is it beside others that are":                 {[]change{listed(withBackups), deploymentWeb()}, withBackups},
-		"nor is it by getting an app of its own":           {[]change{listed("first=data@nobody"), deploymentWeb()}, alone + ",first=data@nobody"},
-		"a Deployment stays spared while it has no pod":    {[]change{listed(withWeb), deploymentWeb()}, withWeb},
-		"a CronJob stays spared while it has no pod":       {[]change{listed(withBackups)}, withBackups},
-		"nobody is spared once the other workload goes":    {[]change{listed(withWeb)}, alone},
-		"nobody is spared once the other one has the gate": {[]change{listed(withWeb), deploymentWeb(gated), podOf("ReplicaSet", webSet, letIn)}, alone},
+		"a workload that comes later is not spared":           {[]change{listed(alone), deploymentWeb(), podOf("ReplicaSet", webSet)}, alone},
+		"nor is it beside others that are":                    {[]change{listed(withBackups), deploymentWeb()}, withBackups},
+		"nor is it by getting an app of its own":              {[]change{listed("first=data@nobody"), deploymentWeb()}, alone + ",first=data@nobody"},
+		"a Deployment stays spared while it has no pod":       {[]change{listed(withWeb), deploymentWeb()}, withWeb},
+		"a CronJob stays spared while it has no pod":          {[]change{listed(withBackups)}, withBackups},
+		"a Deployment stays spared while it is created again": {[]change{listed(withWeb)}, withWeb},
+		"nobody is spared once the other one drops the claim": {[]change{listed(withWeb), deploymentWeb(func(p *corev1.Pod) { p.Spec.Volumes = nil })}, alone},
+		"nobody is spared once the other one has the gate":    {[]change{listed(withWeb), deploymentWeb(gated), podOf("ReplicaSet", webSet, letIn)}, alone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, got := reconcileExposed(t, test.changes); got != test.want {
@@ -186,15 +187,16 @@ func TestFindingsOnWriters(t *testing.T) {
 		// The app must have no finding with the reason if words is empty.
 		reason, words string
 	}{
-		"a refused CronJob is named":          {[]change{reported(backupJob, refusal("data"), later)}, refused, "a pod of cronjob/backup was refused"},
-		"also if it has run before":           {[]change{listed(alone), reported(backupJob, refusal("data"), later), podOf("Job", "backup-29120000", completed)}, refused, "cronjob/backup"},
-		"but not once it has got a pod":       {[]change{listed(alone), reported(backupJob, refusal("data"), apptest.Now), podOf("Job", backupJob, completed)}, refused, ""},
-		"a refusal on another claim is not":   {[]change{reported(backupJob, refusal("files"), later)}, refused, ""},
-		"a refusal by a quota is not":         {[]change{reported(backupJob, "exceeded quota", later)}, refused, ""},
-		"an Event about no workload is not":   {[]change{reported("a; b", refusal("data"), later)}, refused, ""},
-		"the app's next pod would be refused": {[]change{listed(alone), podOf("ReplicaSet", webSet, letIn)}, refused, "would not start again while deployment/web writes"},
-		"but not for long beside a Job":       {[]change{listed(alone), podOf("Job", backupJob, letIn, ending)}, refused, ""},
-		"and not if it is spared":             {[]change{podOf("ReplicaSet", webSet)}, refused, ""},
+		"a refused CronJob is named":                 {[]change{reported(backupJob, refusal("data"), later)}, refused, "a pod of cronjob/backup was refused"},
+		"so is the workload that needs the gate too": {[]change{reported(backupJob, refusal("data"), later)}, refused, "templates of both cronjob/backup and statefulset/db"},
+		"also if it has run before":                  {[]change{listed(alone), reported(backupJob, refusal("data"), later), podOf("Job", "backup-29120000", completed)}, refused, "cronjob/backup"},
+		"but not once it has got a pod":              {[]change{listed(alone), reported(backupJob, refusal("data"), apptest.Now), podOf("Job", backupJob, completed)}, refused, ""},
+		"a refusal on another claim is not":          {[]change{reported(backupJob, refusal("files"), later)}, refused, ""},
+		"a refusal by a quota is not":                {[]change{reported(backupJob, "exceeded quota", later)}, refused, ""},
+		"an Event about no workload is not":          {[]change{reported("a; b", refusal("data"), later)}, refused, ""},
+		"the app's next pod would be refused":        {[]change{listed(alone), podOf("ReplicaSet", webSet, letIn)}, refused, "would not start again while deployment/web writes"},
+		"but not for long beside a Job":              {[]change{listed(alone), podOf("Job", backupJob, letIn, ending)}, refused, ""},
+		"and not if it is spared":                    {[]change{podOf("ReplicaSet", webSet)}, refused, ""},
 		"and not if it has the gate": {[]change{listed(alone), podOf("ReplicaSet", webSet, letIn), func(c *apptest.Cluster) {
 			c.Template().Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
 		}}, refused, ""},

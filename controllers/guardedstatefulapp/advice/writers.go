@@ -50,11 +50,22 @@ func (a *Adviser) writerFindings(s *subject) (out []v1alpha1.Finding) {
 		if ours && !gotPod {
 			out = append(out, finding(v1alpha1.ReasonWriterRefused, "",
 				"a pod of %s was refused, because it would write to claim %s beside another pod, and might get another node. "+
-					"Mount the claim read-only, or add the scheduling gate %s to its pod template",
-				workloadName(refused.Workload), refused.Claim, v1alpha1.GateNewcomer))
+					"Mount the claim read-only, or add the scheduling gate %s to the pod %s",
+				workloadName(refused.Workload), refused.Claim, v1alpha1.GateNewcomer, s.templatesToGate(refused)))
 		}
 	}
 	return out
+}
+
+// templatesToGate names the refused workload and the others on its claim, whose next pods would be refused in turn.
+func (s *subject) templatesToGate(refused inventory.RefusedWriter) string {
+	others := slices.DeleteFunc(s.writersOf(refused.Claim), func(p *corev1.Pod) bool {
+		return placement.TerminalPhase(p) || admission.WorkloadOf(p) == refused.Workload
+	})
+	if len(others) == 0 {
+		return "template of " + workloadName(refused.Workload)
+	}
+	return "templates of both " + workloadName(refused.Workload) + " and " + workloadsOf(others)
 }
 
 // writersOf returns the pods that have written to a claim, or may.
