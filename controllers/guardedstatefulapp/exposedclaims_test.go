@@ -131,6 +131,7 @@ func TestExposedClaims(t *testing.T) {
 		"an attached volume is not listed":             {[]change{attached}, ""},
 		"nor does it stay listed":                      {[]change{attached, listed(alone)}, ""},
 		"a volume of one node is not listed":           {[]change{func(c *apptest.Cluster) { c.RestrictVolume("rack", corev1.NodeSelectorOpIn, "a") }}, ""},
+		"nothing is listed in a cluster of one node":   {[]change{func(c *apptest.Cluster) { c.Hosts = c.Hosts[:1] }}, ""},
 		"a claim for many nodes is not listed":         {[]change{mode(corev1.ReadWriteMany)}, ""},
 		"a claim for one pod is not listed":            {[]change{mode(corev1.ReadWriteOncePod)}, ""},
 		"a driver without a CSIDriver attaches":        {[]change{noDriver}, ""},

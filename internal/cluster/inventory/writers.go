@@ -29,7 +29,7 @@ func (c *ClaimIndex) IsExposed(ctx context.Context, cache client.Reader, claim c
 		driver := IDOf(pv).Driver
 		return otherwise && driver != "" && cache.Get(ctx, client.ObjectKey{Name: driver}, &storagev1.CSIDriver{}, client.UnsafeDisableDeepCopy) != nil
 	}
-	return !OnOneNode(ctx, cache, pv)
+	return HasSeveralNodes(ctx, cache) && !OnOneNode(ctx, cache, pv)
 }
 
 // MayWrite reports whether a pod names a claim, and does not only mount it read-only. The policies compute the same.
