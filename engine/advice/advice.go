@@ -114,7 +114,7 @@ func (f *facts) keepsBeingRefused() bool {
 func (f *facts) waitsForWrite() bool {
 	return slices.ContainsFunc(f.todo.Failing, func(failure plan.Failure) bool {
 		return !isOneOf(failure.WriteKey, plan.ArmHold, plan.HoldAttachment, plan.KeepServing, plan.StopServing, plan.PinEndpoint, plan.UnpinEndpoint,
-			plan.AllowEviction, plan.RefuseEviction, plan.EvictPod, plan.KeepStoragePod, plan.KeepUncutPod)
+			plan.AllowEviction, plan.RefuseEviction, plan.EvictPod, plan.KeepStoragePod)
 	})
 }
 

@@ -97,6 +97,8 @@ func (f *facts) whyNotFence(r plan.Refusal) string {
 		return f.describeUnsettled()
 	case plan.WritesAtStake:
 		return whyWritesAreAwaited(f)
+	case plan.CheckPodNotKept:
+		return fmt.Sprintf("a pod cannot be made to tolerate Holdfast's taints, and Kubernetes alone leaves it for another %s", f.EvictionLeft().Round(time.Second))
 	case plan.CheckOffNotSettled:
 		return r.Method + " was commanded off, and has to read Off for a moment longer"
 	case plan.CheckBudget:

@@ -35,19 +35,6 @@ func (f *Facts) RefusesDetach(w evidence.Writer) bool {
 	return f.policy.Of(w.App).MinimumProof > evidence.ProofDetached.Strength()
 }
 
-// keepUncutPods keeps Holdfast's taint from evicting the unguarded pods whose replacements would start beside them. Kubernetes then
-// evicts them at its own time. It reports whether the taint may follow: a pod that cannot be changed does not stop the fence.
-func (p *planner) keepUncutPods() (done bool) {
-	done = true
-	for _, pod := range p.seen.UncutPods {
-		keep := Action{Kind: KeepUncutPod, Target: pod}
-		write, _ := p.seen.WriteOf(keep.Key())
-		done = done && write.Message != "" && !p.seen.PassingConflict(write)
-		p.add(keep)
-	}
-	return done
-}
-
 // ProvenHostMayRun reports whether the best proof only keeps the volumes from a host that may still run.
 func (f *Facts) ProvenHostMayRun() bool {
 	if f.found.Proof.Fresh {

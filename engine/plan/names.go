@@ -74,6 +74,7 @@ const (
 	CheckOldPods               CheckName = "OldPods"
 	CheckOneAtATime            CheckName = "OneAtATime"
 	CheckOwnerRemoves          CheckName = "OwnerRemoves"
+	CheckPodNotKept            CheckName = "PodNotKept"
 	CheckProofNotAccepted      CheckName = "ProofNotAccepted"
 	CheckRepairFirst           CheckName = "RepairFirst"
 	CheckResettingConnections  CheckName = "ResettingConnections"

@@ -55,6 +55,7 @@ var checkGroups = []struct {
 	{IntentFence, &beforeLosingWrites},
 	{IntentFence, &aroundReboot},
 	{IntentFence, &beforeOffByMethod},
+	{IntentFence, &beforeEviction},
 	// These checks keep a pod on its node although there is a proof. Holdfast runs them for each pod, with the settings
 	// of the pod's own app.
 	{IntentRelease, &byOwnSettings},
