@@ -153,12 +153,17 @@ const (
 	ReasonProbeOnlyConnects = "ProbeOnlyConnects"
 
 	// As a finding: A volume exists on one node only, and the app has no replica on another node. This is also reported
-	// for a `hostPath` volume that is not tied to a node, because the pod would start elsewhere without its data,
-	// and for a Longhorn or Mayastor volume that was created with one replica. Holdfast does not see replicas that were added later.
+	// for a Longhorn or Mayastor volume that was created with one replica. Holdfast does not see replicas that were added later.
 	//
-	// Remedy: Run a replica on another node, or use storage that other nodes can reach. Copy the data of a `hostPath`
-	// volume to a `local` volume, which names its node.
+	// Remedy: Run a replica on another node, or use storage that other nodes can reach.
 	ReasonVolumeOnOneHost = "VolumeOnOneHost"
+
+	// As a finding: A `hostPath` PersistentVolume has no `nodeAffinity`, and is not `ReadWriteMany`. Holdfast takes it for a
+	// directory of the pod's node, and leaves the pod there. `kubectl guard status --check` fails for such an app.
+	//
+	// Remedy: Give the volume a `nodeAffinity` for that node, or for all nodes that share the directory. See
+	// docs/concepts/fencing.md#pods-on-hostpath-volumes.
+	ReasonVolumeNamesNoNode = "VolumeNamesNoNode"
 
 	// As a finding: A pod mounts a serial device, such as a USB stick, by its path. Holdfast takes the pod for one that can run on
 	// no other node. If it is replaced nevertheless, the scheduler may choose a node without the device.

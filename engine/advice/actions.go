@@ -40,6 +40,8 @@ var byKind = map[plan.Kind]string{
 	plan.CleanUp:          "the node no longer has to stay off",
 	plan.ResetConnections: "its pod was released, and no other pod uses the address",
 	plan.KeepUncutPod:     "its replacement would start while it may still write",
+	plan.KeepBoundPod:     "its files are on the node, and it would start without them elsewhere",
+	plan.FreeBoundPod:     "the node is given up, and its files with it",
 	plan.LetAttachmentEnd: "no proof needs the attachment any more",
 	plan.HoldAttachment:   "its pod has ended, and the volume may still be mounted",
 	plan.FreeAttachment:   "the volume needs no hold any more",

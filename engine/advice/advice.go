@@ -173,6 +173,8 @@ func remedy(f *facts) block {
 		return blocked(BlockNoSuccessor, "pods come back to "+f.seen.Host.Node+", and Holdfast deletes each, because the node may still run", awaitedByPod).mayPass()
 	case r.By == plan.CheckStillAttached:
 		return helpWithAttached(f, r)
+	case r.By == plan.CheckFilesOnNode:
+		return helpWithBoundPods(f)
 	case r.By == plan.CheckNotServingYet:
 		return helpWithSuccessor(f, r)
 	case f.found.Class == verdict.Lost:

@@ -45,7 +45,7 @@ func objectOf(seen *evidence.Snapshot, key evidence.WriteKey) string {
 		return "a new HostIncident"
 	case isOneOf(key, plan.Detach, plan.LetAttachmentEnd, plan.HoldAttachment, plan.FreeAttachment):
 		return "VolumeAttachment " + key.Target
-	case isOneOf(key, plan.KeepStoragePod, plan.KeepUncutPod):
+	case isOneOf(key, plan.KeepStoragePod, plan.KeepUncutPod, plan.KeepBoundPod, plan.FreeBoundPod):
 		return "pod " + key.Target
 	case isOneOf(key, plan.SwitchOff):
 		return "Node " + seen.Host.Node + " or its pods"

@@ -60,6 +60,8 @@ func helpWith(f *facts, o plan.Obstacle) block {
 			return blocked(BlockSameBoot, node+" runs on in the boot that is on Ceph's blocklist", rebootOldBoot)
 		}
 		return blocked(BlockSameBoot, node+" runs on in the boot from which its volumes were detached", rebootOldBoot)
+	case plan.BoundPodAwaitsBoot:
+		return blocked(BlockSameBoot, node+" was fenced by its storage, and "+f.awaitsBoot(), rebootOldBoot, f.attest())
 	case plan.BanMustStay:
 		return helpWithLastingBan(f)
 	case plan.BanNotLifted:
@@ -139,6 +141,20 @@ func helpWithAbsent(f *facts) block {
 	}
 	return blocked(BlockLossNotConfirmed, f.state()+", and no third node reports, so the manager itself may be cut off"+f.whyNoProof(),
 		switchOn, f.bringBack(), f.giveUp())
+}
+
+// helpWithBoundPods is for a host that is proven off, and has to start some pods itself.
+func helpWithBoundPods(f *facts) block {
+	return blocked(BlockHostNeedsRepair, f.seen.Host.Node+" is fenced, and "+f.awaitsBoot(),
+		do(DoBoot, "Unless the node is booting, switch it on, and repair it if need be."), f.attest()).mayPass()
+}
+
+func (f *facts) awaitsBoot() string {
+	var pods []string
+	for _, w := range f.Bound() {
+		pods = append(pods, nameOf(w))
+	}
+	return subjectOf(pods, "has its", "have their") + " files in a hostPath volume there"
 }
 
 func helpWithSleep(f *facts) block {

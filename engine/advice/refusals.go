@@ -146,6 +146,8 @@ func (f *facts) whyNotRelease(by plan.CheckName, w evidence.Writer) string {
 		return "app " + w.App + " is in mode Shadow"
 	case plan.CheckActionHold:
 		return "onHostLoss.action of app " + w.App + " is Hold"
+	case plan.CheckFilesOnNode:
+		return "its files are in a hostPath volume on the node, so it starts there after the boot"
 	case plan.CheckProofNotAccepted:
 		return fmt.Sprintf("the proof is %s, and app %s asks for %s and %s of silence", f.found.Proof.Strength, w.App, own.MinimumProof, own.ConfirmAfter)
 	case plan.CheckNotCoveredByBan:

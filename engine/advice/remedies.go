@@ -237,7 +237,8 @@ func (f *facts) attest() remedies {
 		return nil
 	}
 	words := "To move the pods, cut the power of the failed machine and keep it off. Only then run this command, with your reason." +
-		reasonIf(f.seen.Sleep().Announced, " Before it gets power again, see that it boots anew and does not resume.") + f.costOfGivingUp() + twoWriters
+		reasonIf(f.seen.Sleep().Announced, " Before it gets power again, see that it boots anew and does not resume.") + f.costOfGivingUp() +
+		reasonIf(len(f.seen.BoundPods) > 0, " Pods on hostPath volumes then start without their files.") + twoWriters
 	for _, a := range j.Attempts {
 		if a.Accepted() && !a.Detach && !f.cutsOnlyVolumes(a.Method) && f.Devices.State(a.Method) == evidence.PowerUnread && !j.Distrusts(a.Method) {
 			return doFor(DoConfirmOff, words, j.Name+"/"+a.ID)

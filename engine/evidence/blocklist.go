@@ -58,6 +58,7 @@ func (s *Snapshot) ReadBlocklist(method string, level int, at Instant) Power {
 			p.State = PowerOn
 		}
 	}
+	p.Spares = append(p.Spares, s.boundUIDs()...)
 	return p
 }
 

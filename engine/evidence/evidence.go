@@ -89,6 +89,8 @@ type Snapshot struct {
 	// UncutPods are those of these pods, as "namespace/name", that Holdfast's taint would evict, and that have a volume from which no
 	// attachment keeps another host.
 	UncutPods []string
+	// BoundPods are read together with Writers, while an incident is open.
+	BoundPods []BoundPod
 	// Successors are guarded pods of the incident's apps on other hosts.
 	Successors []Successor
 	// Services has an entry for each app of the open incident.
@@ -398,6 +400,8 @@ type Writer struct {
 	// FitsElsewhere says whether the pod's successor could run on another host, and NoOtherHost why not.
 	FitsElsewhere Fact
 	NoOtherHost   string
+	// LooseClaim is a claim of the pod on a directory of whichever host the pod has. It is empty if there is none.
+	LooseClaim string
 	// SuccessorRefusal says why the API server would probably refuse to create the pod's successor. It is empty if nothing is
 	// foreseen. It may be wrong, so it only delays a fence, and rules out no method.
 	SuccessorRefusal string

@@ -85,7 +85,7 @@ type Power struct {
 	// from [Snapshot.ReadDetach], and say nothing about the host. Blocklists is true as well if it bans the host instead of
 	// deleting attachments. Its readings then come from [Snapshot.ReadBlocklist].
 	Detaches, Blocklists bool
-	// Spares has the UIDs of the pods that a ban does not cut off, although it covers their driver. They stay held, and keep
+	// Spares has the UIDs of the pods that stay bound, or that a ban does not cut off although it covers their driver. They stay held, and keep
 	// no other pod from moving.
 	Spares []string
 	// KeepsOff is empty unless an Off command leaves something behind that keeps the host off. It then follows the words

@@ -84,6 +84,9 @@ func (h Host) obstacleOf(p Pod) Obstacle {
 		return Obstacle{Reason: ReasonProofNotAccepted,
 			Message: h.storageFence() + " is not accepted as proof: set both onHostLoss.minimumProof of the app and minimumProof of the FencingProfile to Detached"}
 	}
+	if p.LooseClaim != "" {
+		return Obstacle{} // it stays, and need not be cut off
+	}
 	drivers := h.detachDrivers()
 	for _, v := range evidence.VolumesToCut(p.Volumes) {
 		switch {

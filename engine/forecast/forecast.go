@@ -72,6 +72,8 @@ type Pod struct {
 	// NoOtherHost says why the pod can run on no other host. Orphan is true if nobody would create it again.
 	NoOtherHost string
 	Orphan      bool
+	// LooseClaim is that of [evidence.Writer].
+	LooseClaim string
 	// SuccessorRefusal says why the API server would refuse to create it again.
 	SuccessorRefusal string
 	// SuccessorWaits says what Holdfast's gate would keep the next pod waiting for. It begins with "for".
@@ -218,6 +220,9 @@ func (h Host) Worst(p Pod) Result {
 
 // ifWritesSucceed returns the forecast if every write succeeds sooner or later.
 func (h Host) ifWritesSucceed(death Death, p Pod) Result {
+	if p.LooseClaim != "" { // it is not replaced
+		p = Pod{App: p.App, Name: p.Name, NoOtherHost: p.NoOtherHost, LooseClaim: p.LooseClaim, StartsWithin: p.StartsWithin, Volumes: p.Volumes}
+	}
 	seen := h.afterDeath(death)
 	decided := h.Plans.planFor(&planInput{seen: seen, policy: h.Policy, budget: h.Budget})
 	todo := decided.Plan
@@ -238,7 +243,7 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 		return held(veto, "its app has "+setting)
 	case proof == evidence.ProofNone:
 		return h.refused(decided, p)
-	case proof.ByBan() && (evidence.Writer{UID: p.Name}).SparedBy(seen.Power):
+	case proof.ByBan() && p.LooseClaim == "" && (evidence.Writer{UID: p.Name}).SparedBy(seen.Power):
 		return held(advice.BlockNoMethod, "the node's witness agent has reported no RBD mapping of it, so a ban would not cover it")
 	case proof == evidence.ProofSelfFenced && own.MinimumProof > proof.Strength():
 		return held(advice.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")

@@ -51,7 +51,8 @@ func (h Host) afterDeath(death Death) evidence.Snapshot {
 			p.Volumes = nil
 		}
 		s.Writers = append(s.Writers, evidence.Writer{App: p.App, Name: p.Name, UID: p.Name, Held: true,
-			FitsElsewhere: evidence.FactOf(p.NoOtherHost == ""), NoOtherHost: p.NoOtherHost, SuccessorRefusal: p.SuccessorRefusal, Volumes: p.Volumes})
+			FitsElsewhere: evidence.FactOf(p.NoOtherHost == ""), NoOtherHost: p.NoOtherHost, LooseClaim: p.LooseClaim,
+			SuccessorRefusal: p.SuccessorRefusal, Volumes: p.Volumes})
 	}
 	for i, m := range h.Methods {
 		if m.Blocklists {

@@ -36,7 +36,7 @@ func needs(seen *evidence.Snapshot, action Action) Kinds {
 }
 
 // sideBySide are the actions that change only their own pod or attachment, and not the journal.
-var sideBySide = kinds(ArmHold, HoldAttachment, KeepServing, StopServing, PinEndpoint, UnpinEndpoint, Detach, KeepUncutPod)
+var sideBySide = kinds(ArmHold, HoldAttachment, KeepServing, StopServing, PinEndpoint, UnpinEndpoint, Detach, KeepUncutPod, KeepBoundPod)
 
 // Run calls do for the actions in order, except those that need one which was not done. One call gets up to MaxReleases neighbours
 // of one kind if they may run side by side, and otherwise one action. do reports whether all of them are done.

@@ -57,6 +57,7 @@ const (
 	CheckLeaseNotLate          CheckName = "LeaseNotLate"
 	CheckNotCoveredByReset     CheckName = "NotCoveredByReset"
 	CheckNotCoveredByBan       CheckName = "NotCoveredByBan"
+	CheckFilesOnNode           CheckName = "FilesOnNode"
 	CheckMachineBeingDeleted   CheckName = "MachineBeingDeleted"
 	CheckMaintenance           CheckName = "Maintenance"
 	CheckModePaused            CheckName = "ModePaused"

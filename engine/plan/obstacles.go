@@ -48,6 +48,7 @@ const (
 	UndeletablePods
 	CommandedBootRuns
 	CutOffBootRuns
+	BoundPodAwaitsBoot
 	BanMustStay
 	BanNotLifted
 )

@@ -35,6 +35,7 @@ const (
 	PodEnded
 	OperatorWaits
 	TaintNotTolerated
+	TaintFollows
 
 	// RefuseEviction and AllowEviction.
 	NotHeldOrNotRunning

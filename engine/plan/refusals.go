@@ -59,6 +59,7 @@ var checkGroups = []struct {
 	// These checks keep a pod on its node although there is a proof. Holdfast runs them for each pod, with the settings
 	// of the pod's own app.
 	{IntentRelease, &byOwnSettings},
+	{IntentRelease, &byFiles},
 	{IntentRelease, &byProof},
 	{IntentRelease, &byFinalizer},
 	{IntentRelease, &byRestorePoint},

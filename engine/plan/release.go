@@ -103,7 +103,9 @@ func (f writerFacts) objectionToRelease() *objection {
 }
 
 // objectionOfApp says why the writer's own app does not let it go on this proof.
-func (f writerFacts) objectionOfApp() *objection { return cmp.Or(byOwnSettings.ask(f), byProof.ask(f)) }
+func (f writerFacts) objectionOfApp() *objection {
+	return cmp.Or(byOwnSettings.ask(f), byFiles.ask(f), byProof.ask(f))
+}
 
 // mustWait reports whether the writer's own app does not let it go now. A finalizer is no wish of the app.
 func (f writerFacts) mustWait() bool {
@@ -148,7 +150,11 @@ func (p *planner) detach(turn releaseTurn) {
 }
 
 // ToDetach returns the attachments that have to end before the applications that move can recover.
-func (f *Facts) ToDetach() []evidence.Attachment { return attachmentsExcept(&f.seen, f.policy.Stays) }
+func (f *Facts) ToDetach() []evidence.Attachment {
+	return slices.DeleteFunc(attachmentsExcept(&f.seen, f.policy.Stays), func(a evidence.Attachment) bool {
+		return slices.ContainsFunc(f.seen.Writers, func(w evidence.Writer) bool { return w.LooseClaim != "" && w.Uses(a) && f.seen.StaysBound(w) })
+	})
+}
 
 // attachmentsExcept leaves out the volumes that are not being detached, of the apps that pass the test and still have a
 // writer on the host.
@@ -200,8 +206,8 @@ func (p *planner) followRecovery() {
 func (p *planner) awaitSuccessors() {
 	p.out.Next = nextSuspect
 	someStay := false
-	for _, w := range p.seen.UnreleasedOf(p.policy.Stays) {
-		if no := byOwnSettings.ask(p.ofWriter(w)); no != nil {
+	for _, w := range slices.Concat(p.seen.UnreleasedOf(p.policy.Stays), p.Bound()) {
+		if no := cmp.Or(byOwnSettings.ask(p.ofWriter(w)), byFiles.ask(p.ofWriter(w))); no != nil {
 			p.refuseRelease(w, no)
 			someStay = true
 		}
@@ -261,5 +267,12 @@ func (p *planner) tellUndeletable() {
 
 // toMove returns the unreleased writers whose apps want them to move, also those that could not be deleted so far.
 func (f *Facts) toMove() []evidence.Writer {
-	return f.seen.UnreleasedOf(func(app string) bool { return !f.policy.Stays(app) })
+	return slices.DeleteFunc(f.seen.UnreleasedOf(f.wantsToMove), f.seen.StaysBound)
 }
+
+// Bound returns the pods that stay with their files, although their apps want them to move.
+func (f *Facts) Bound() []evidence.Writer {
+	return slices.DeleteFunc(f.seen.UnreleasedOf(f.wantsToMove), func(w evidence.Writer) bool { return !f.seen.StaysBound(w) })
+}
+
+func (f *Facts) wantsToMove(app string) bool { return !f.policy.Stays(app) }

@@ -35,7 +35,8 @@ func (s *Simulation) Forecast() forecast.Host {
 		h.CSIAddons = forecast.SidecarWait(world.DefaultDriver, world.SidecarLease)
 	}
 	for _, p := range s.Pods {
-		h.Pods = append(h.Pods, forecast.Pod{App: p.App, Name: p.Name, NoOtherHost: p.NoOtherHost, SuccessorRefusal: p.SuccessorRefusal, Volumes: p.Volumes,
+		h.Pods = append(h.Pods, forecast.Pod{App: p.App, Name: p.Name, NoOtherHost: p.WhyNoOtherHost(), LooseClaim: p.LooseClaim,
+			SuccessorRefusal: p.SuccessorRefusal, Volumes: p.Volumes,
 			SnapshotWithin: p.RestorePointWithin, StartsWithin: world.DetachTime + world.StartTime + world.ProbeEvery})
 	}
 	for _, d := range s.Devices {

@@ -181,6 +181,9 @@ func (p Policy) Stays(app string) bool { return !p.Of(app).Moves() && p.AnyMoves
 // got its power back. They are no reason to switch it off again: they wait for its next boot, for AwaitReboot.
 func (p Policy) ToRelease(s evidence.Snapshot) []evidence.Writer {
 	writers := s.UnreleasedOf(func(app string) bool { return !p.Stays(app) })
+	if s.Journal.ProofRecorded {
+		writers = slices.DeleteFunc(writers, s.StaysBound)
+	}
 	gotPowerBack := s.Journal.PowerBack.Commands != 0 || slices.ContainsFunc(s.Power, evidence.Power.SaysOn)
 	if !s.Journal.ProofRecorded || !gotPowerBack {
 		return writers

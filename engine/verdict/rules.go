@@ -180,9 +180,12 @@ func proofRefuted(in *input) (string, bool) {
 	}
 	off, seen := in.latestOff(lastOff)
 	for _, a := range in.Apps {
-		// While the Node has the fenced taint, a new boot cannot have started the pod. No other sign of life names its
-		// boot.
-		if seen && in.Node.FencedTaint && a.Exclusive && a.HasAnswer && a.LastAnswer >= off+evidence.Instant(offGrace) {
+		// While the Node has the fenced taint, a new boot cannot have started the pod, unless that was left to it. No other
+		// sign of life names its boot.
+		answersSince := seen && a.HasAnswer && a.LastAnswer >= off+evidence.Instant(offGrace)
+		leftToNextBoot := func(w evidence.Writer) bool { return w.UID == a.PodUID && in.StaysBound(w) }
+		ofThisBoot := in.Node.FencedTaint && a.Exclusive && !slices.ContainsFunc(in.Writers, leftToNextBoot)
+		if answersSince && ofThisBoot {
 			return a.Pod + " answers from a boot that was declared lost", true
 		}
 	}

@@ -97,7 +97,8 @@ func (w *World) retiredDuringOnCommand() bool {
 func (w *World) checkOnCommand(d *Device) {
 	back, policy := w.Journal.PowerBack, w.PolicyNow()
 	unreleased := slices.ContainsFunc(w.Pods, func(p *Pod) bool {
-		return !p.Finished && !policy.Stays(p.App) && !p.Forced && !w.deletionHasFailed(p) && !p.waitsHere()
+		stays := policy.Stays(p.App) || p.LooseClaim != ""
+		return !p.Finished && !stays && !p.Forced && !w.deletionHasFailed(p) && !p.waitsHere()
 	})
 	w.never(back.State != evidence.PowerBackIntended, "switched on without an entry in the journal")
 	w.never(w.hadPowerBack, "switched on although it has had its power back")

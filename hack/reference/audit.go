@@ -43,6 +43,7 @@ func writeAuditParts() error {
 }
 
 var exemptions = map[plan.Exemption]string{
+	plan.UnderTaint:      "It only leaves an unguarded pod to the out-of-service taint, which has had its permit.",
 	plan.OnlyProtects:    "It only adds protection, and doubt has to hold.",
 	plan.OnlyTraffic:     "It changes only which pods get traffic, and can be taken back.",
 	plan.OnlyJournal:     "It writes only to the journal, and nothing that counts towards a proof.",

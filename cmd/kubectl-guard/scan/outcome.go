@@ -22,6 +22,7 @@ type Outcome string
 // Outcomes. Meanings explains them.
 const (
 	MayWriteTwice   Outcome = "MayWriteTwice"
+	LosesFiles      Outcome = "LosesFiles"
 	StaysDown       Outcome = "StaysDown"
 	WaitsForVolume  Outcome = "WaitsForVolume"
 	WaitsForHost    Outcome = "WaitsForHost"
@@ -42,6 +43,7 @@ type Meaning struct {
 // Meanings has all outcomes, the worst first. Times are those of Kubernetes' defaults.
 var Meanings = []Meaning{
 	{MayWriteTwice, "after about 6 minutes another pod starts on the volume, although the first may still write"},
+	{LosesFiles, "after about 6 minutes another pod starts on another node, without the files of its hostPath volume"},
 	{StaysDown, "the pod is not replaced until its node is back or a person steps in"},
 	{WaitsForVolume, "after about 6 minutes there is a new pod, but it cannot get the volume until the node is back or a person steps in"},
 	{WaitsForHost, "the volume is on the node's own disk, so the pod can run nowhere else"},
@@ -113,10 +115,13 @@ func (w *Workload) Judge(s *cluster.State) Row {
 // unguarded returns what Kubernetes alone does if the pod's host or only its kubelet dies. It marks the pod as deleted in
 // both cases, and cannot end it. Only a ReplicaSet replaces a pod that has not ended.
 func (p part) unguarded() (host, kubelet Outcome) {
+	ofReplicaSet := len(p.chain) > 1 && p.chain[1].APIVersion == "apps/v1" && p.chain[1].Kind == "ReplicaSet"
 	switch {
+	case ofReplicaSet && slices.ContainsFunc(p.claims, claim.isLoose):
+		return LosesFiles, LosesFiles
 	case slices.ContainsFunc(p.claims, func(c claim) bool { return c.isLocalTo(p.pod.Spec.NodeName) }):
 		return WaitsForHost, LosesTraffic
-	case len(p.chain) < 2 || p.chain[1].APIVersion != "apps/v1" || p.chain[1].Kind != "ReplicaSet":
+	case !ofReplicaSet:
 		return StaysDown, LosesTraffic
 	case slices.ContainsFunc(p.claims, func(c claim) bool { return c.onePod || !c.unattached }):
 		return WaitsForVolume, LosesTraffic
@@ -125,13 +130,15 @@ func (p part) unguarded() (host, kubelet Outcome) {
 	}
 }
 
+func (c claim) isLoose() bool { return c.volume != nil && inventory.IsLoose(c.volume) }
+
 // isLocalTo reports whether only this host can use the volume. Drivers of local disks name the host by labels of their own.
 func (c claim) isLocalTo(host string) bool {
 	if c.volume == nil {
 		return false
 	}
 	spec := c.volume.Spec
-	if spec.Local != nil || spec.HostPath != nil {
+	if spec.Local != nil || c.isLoose() {
 		return true
 	}
 	if spec.NodeAffinity == nil || spec.NodeAffinity.Required == nil || len(spec.NodeAffinity.Required.NodeSelectorTerms) != 1 {

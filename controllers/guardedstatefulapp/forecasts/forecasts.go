@@ -73,6 +73,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 			why, _ := others.WhyNone(ctx, p, s.Guarded.Workload) // a read that fails now says nothing about an incident
 			pod := podOf(&s.App, string(p.UID), why)
 			pod.Orphan, pod.Volumes = metav1.GetControllerOfNoCopy(p) == nil, inventory.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
+			pod.LooseClaim = inventory.LooseClaim(ctx, r.Cache, p)
 			pod.SuccessorWaits = gate{s, cluster, others, incidents}.successorWaits(ctx, p)
 			if volume := inventory.VolumeNeverAttachedAgain(ctx, r.Cache, p); volume != "" {
 				pod.SuccessorWaits = "for volume " + volume + ", which is marked for deletion, so that no node can attach it again"
@@ -136,6 +137,7 @@ func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulA
 	key := types.NamespacedName{Namespace: app.Namespace, Name: m.Pod}
 	if withVolumes && r.Cache.Get(ctx, key, &p, client.UnsafeDisableDeepCopy) == nil && !placement.Finished(&p) {
 		out.Volumes = inventory.GuardedVolumesOf(ctx, r.Cache, &p, app)
+		out.LooseClaim = inventory.LooseClaim(ctx, r.Cache, &p)
 	}
 	return out
 }

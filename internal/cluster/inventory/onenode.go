@@ -15,10 +15,10 @@ import (
 
 // OnOneNode reports whether only one of the cluster's Nodes can use a volume.
 func OnOneNode(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) bool {
-	if pv.Spec.Local != nil || pv.Spec.HostPath != nil {
+	if pv.Spec.Local != nil || IsLoose(pv) {
 		return true
 	}
-	if pv.Spec.NodeAffinity == nil || pv.Spec.NodeAffinity.Required == nil {
+	if !selectsNodes(pv) {
 		return false
 	}
 	fits := map[string]bool{}
@@ -27,7 +27,27 @@ func OnOneNode(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume
 			fits[name] = true
 		}
 	}
-	return len(fits) < 2 && HasSeveralNodes(ctx, c)
+	return len(fits) < 2 && (pv.Spec.HostPath != nil || HasSeveralNodes(ctx, c))
+}
+
+func selectsNodes(pv *corev1.PersistentVolume) bool {
+	return pv.Spec.NodeAffinity != nil && pv.Spec.NodeAffinity.Required != nil
+}
+
+// IsLoose reports whether a volume is a directory of whichever node its pod has. The scheduler does not know that its files are on
+// one node. The access mode ReadWriteMany, or a nodeAffinity that fits several nodes, declares a directory that they share.
+func IsLoose(pv *corev1.PersistentVolume) bool {
+	return pv.Spec.HostPath != nil && !selectsNodes(pv) && !slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany)
+}
+
+// LooseClaim returns the first claim of a pod that has such a volume, or "".
+func LooseClaim(ctx context.Context, c client.Reader, p *corev1.Pod) string {
+	for _, claim := range ClaimsOf(p) {
+		if pv, err := VolumeOf(ctx, c, p.Namespace, claim); err == nil && IsLoose(pv) {
+			return claim
+		}
+	}
+	return ""
 }
 
 // HasSeveralNodes reports whether the cluster has more than one Node.

@@ -58,6 +58,17 @@ func LocalVolumesOn(ctx context.Context, c client.Reader, n *corev1.Node) (names
 			names = append(names, list.Items[i].Name)
 		}
 	}
+	var pods corev1.PodList
+	if err := c.List(ctx, &pods, client.MatchingFields{IndexPodNode: n.Name}, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, fmt.Errorf("list the pods on %s: %w", n.Name, err)
+	}
+	for i := range pods.Items {
+		for _, claim := range ClaimsOf(&pods.Items[i]) {
+			if pv, err := VolumeOf(ctx, c, pods.Items[i].Namespace, claim); err == nil && IsLoose(pv) {
+				names = append(names, pv.Name)
+			}
+		}
+	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
 }

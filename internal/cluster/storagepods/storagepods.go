@@ -192,3 +192,14 @@ func hasFlag(c corev1.Container, name string) bool {
 		return arg == name || arg == name+"=true"
 	})
 }
+
+// BelongsToNode reports whether a pod is a static one, a DaemonSet's or the storage's. No other node would run it.
+func BelongsToNode(p *corev1.Pod) bool {
+	for _, kind := range daemons {
+		if p.Labels[kind.label] == kind.value {
+			return true
+		}
+	}
+	d, _ := daemonOf(p)
+	return d.OnEveryHost || p.Annotations[corev1.MirrorPodAnnotationKey] != ""
+}

@@ -43,6 +43,7 @@ func (l *look) gatherGuarded(ctx context.Context) {
 	l.Attached, l.allPods, l.guards = attached, pods.Items, guards
 	l.gatherAttachments(ctx, guards, concerned)
 	l.gatherStuck(ctx)
+	l.gatherBoundPods(ctx)
 	l.gatherSuccessors(ctx, concerned)
 	for _, key := range slices.Sorted(maps.Keys(concerned)) {
 		l.Apps = append(l.Apps, concerned[key])
@@ -100,6 +101,7 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string, volumes
 			!slices.Contains(p.Finalizers, v1alpha1.FinalizerHold) && placement.TerminalPhase(p),
 		Labelled:       p.Labels[v1alpha1.LabelApp] != "" || p.Labels[v1alpha1.LabelHold] != "",
 		NamesHost:      l.Journal != nil && inventory.NodeOfTemplate(ctx, l.Cache, p) == l.Seen.Host.Node,
+		LooseClaim:     inventory.LooseClaim(ctx, l.Cache, p),
 		KeptOutByTaint: !inventory.ToleratesFence(p),
 		Finished:       placement.Finished(p),
 		StillMounted:   l.stillMounted(ctx, p),

@@ -4,6 +4,7 @@
 package hoststate
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -78,7 +79,7 @@ func (s *State) HasFailedProbe() bool {
 func (s *State) PodNamed(key string) *corev1.Pod {
 	for i := range s.allPods {
 		if p := &s.allPods[i]; p.Namespace+"/"+p.Name == key {
-			return p.DeepCopy()
+			return cmp.Or(s.Pods[string(p.UID)], p).DeepCopy() // a guarded pod may have been written in this round
 		}
 	}
 	return nil

@@ -56,6 +56,10 @@ spec:
   storageClassName: standard
   claimRef: {namespace: tutorial, name: data-diary-0}
   hostPath: {path: ` + storage + `/diary, type: DirectoryOrCreate}
+  nodeAffinity: # all nodes share that directory
+    required:
+      nodeSelectorTerms:
+      - matchExpressions: [{key: kubernetes.io/os, operator: In, values: [linux]}]
 `
 
 // checkNameIsFree keeps the demo from removing a cluster that it has not created.
