@@ -165,8 +165,9 @@ const (
 	// docs/concepts/fencing.md#pods-on-hostpath-volumes.
 	ReasonVolumeNamesNoNode = "VolumeNamesNoNode"
 
-	// As a finding: A pod mounts a serial device, such as a USB stick, by its path. Holdfast takes the pod for one that can run on
-	// no other node. If it is replaced nevertheless, the scheduler may choose a node without the device.
+	// As a finding: A pod mounts a device that not every node has, such as a USB stick or a GPU, by its path below `/dev`, and
+	// does not select its nodes. Holdfast takes the pod for one that can run on no other node, and `kubectl guard status --check`
+	// fails. If the pod is replaced nevertheless, the scheduler may choose a node without the device.
 	//
 	// Remedy: Label the nodes that have the device, and select them with a `nodeSelector` in the pod template.
 	ReasonDeviceOnOneHost = "DeviceOnOneHost"

@@ -106,7 +106,7 @@ func vetoingNeighbours(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1
 }
 
 // findingsThatFail say that an app goes without a failover that its owner counts on.
-var findingsThatFail = []string{v1alpha1.ReasonFenceSettingIgnored, v1alpha1.ReasonVolumeNamesNoNode}
+var findingsThatFail = []string{v1alpha1.ReasonFenceSettingIgnored, v1alpha1.ReasonVolumeNamesNoNode, v1alpha1.ReasonDeviceOnOneHost}
 
 // Check returns why the cluster is not safe: no manager works, or an app in mode Enforce would not come back after the death
 // of a host, only on that host although it could move, or not by the watchdog or the setting that it counts on. It returns

@@ -54,6 +54,10 @@ func TestCheck(t *testing.T) {
 			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonAlertsOnOnePod},
 				{Reason: v1alpha1.ReasonFenceSettingIgnored, Message: "set spec.apps.fenceLivingHost"}}
 		},
+		"select them with a nodeSelector": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			app.Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeRestartsInPlace}
+			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonDeviceOnOneHost, Message: "select them with a nodeSelector"}}
+		},
 		"no manager leads": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.NoLeader = true },
 		"may not list GuardConfigs": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
 			s.Config, s.Unread = nil, []cluster.Unread{{Kind: "GuardConfigs"}}

@@ -76,7 +76,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		a.endedPodFindings(s),
 		a.successorFindings(ctx, s),
 		s.claimFindings(),
-		s.serialDeviceFindings(),
+		a.ownDeviceFindings(ctx, s),
 		s.gateFindings(),
 		s.overrideFindings(),
 		a.rolloutFindings(ctx, s),

@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -22,18 +23,25 @@ import (
 
 // This file has the devices and slots of a host that a pod needs, and that its resources do not show.
 
-// serialDevices begin the paths of sticks that are plugged into one host. Other devices, such as /dev/fuse, are on every host.
-var serialDevices = []string{"/dev/ttyACM", "/dev/ttyUSB", "/dev/serial/by-"}
+// commonDevices are the entries of /dev that every host has, with all that is below them.
+var commonDevices = []string{"console", "fd", "full", "fuse", "hugepages", "kmsg", "log", "loop-control", "mqueue", "net", "null", "ptmx", "pts",
+	"random", "shm", "stderr", "stdin", "stdout", "tty", "urandom", "zero"}
 
-// SerialDevice returns the path of such a device that the pod mounts, unless the pod says itself which hosts suit it.
-func SerialDevice(pod *corev1.Pod, workload *Workload) string {
+// OwnDevice returns the path of a device that the pod mounts and that not every host has, unless the pod says itself which hosts
+// suit it.
+func OwnDevice(pod *corev1.Pod, workload *Workload) string {
 	for _, v := range pod.Spec.Volumes {
-		isBelow := func(prefix string) bool { return strings.HasPrefix(v.HostPath.Path, prefix) }
-		if v.HostPath != nil && slices.ContainsFunc(serialDevices, isBelow) && !choosesHosts(withoutGateRules(pod, workload)) {
+		if v.HostPath != nil && isOwnDevice(v.HostPath.Path) && !choosesHosts(withoutGateRules(pod, workload)) {
 			return foreign.Text(v.HostPath.Path)
 		}
 	}
 	return ""
+}
+
+func isOwnDevice(hostPath string) bool {
+	below, isDevice := strings.CutPrefix(path.Clean(hostPath), "/dev/")
+	entry, _, _ := strings.Cut(below, "/")
+	return isDevice && !slices.Contains(commonDevices, entry)
 }
 
 func choosesHosts(pod *corev1.Pod) bool {

@@ -1,0 +1,24 @@
+// Copyright The Holdfast Authors.
+// SPDX-License-Identifier: Apache-2.0
+
+package advice
+
+import (
+	"context"
+
+	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+)
+
+// ownDeviceFindings leaves out a pod whose template names its node, because that pod has no failover to lose.
+func (a *Adviser) ownDeviceFindings(ctx context.Context, s *subject) (out []v1alpha1.Finding) {
+	for _, p := range s.LivePods() {
+		device := inventory.OwnDevice(p, s.Guarded.Workload)
+		if device != "" && inventory.NodeOfTemplate(ctx, a.Cache, p) == "" {
+			out = append(out, finding(v1alpha1.ReasonDeviceOnOneHost, "",
+				"a pod mounts the device %s, which other nodes may lack, so Holdfast does not count on another node for it: "+
+					"label the nodes that have the device, and select them with a nodeSelector in the pod template", device))
+		}
+	}
+	return out
+}
