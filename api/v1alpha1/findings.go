@@ -197,11 +197,11 @@ const (
 	// docs/workloads/guard.md#the-forecast-if-a-node-died-now.
 	ReasonRecoveryTooSlow = "RecoveryTooSlow"
 
-	// As a finding: A pod violates the Pod Security level that its namespace enforces, so the API server would refuse its
-	// replacement.
+	// As a finding: A pod would get no replacement. Either nobody would create it again, or it violates the Pod Security level that
+	// its namespace enforces, so that the API server would refuse its replacement.
 	//
-	// Remedy: Correct the pod template, or lower the namespace's level. See
-	// docs/concepts/fencing.md#pods-whose-replacement-would-be-refused.
+	// Remedy: Give the pod an owner that creates it again. For Pod Security, correct the pod template, or lower the namespace's level.
+	// See docs/concepts/fencing.md#pods-that-would-get-no-replacement.
 	ReasonSuccessorRefused = "SuccessorRefused"
 
 	// As a finding: `onApplicationFailure.action` is `Migrate`, but the cluster is older than Kubernetes 1.36. Holdfast

@@ -120,7 +120,7 @@ func (f *facts) whyAwaited(wait plan.CheckName) string {
 		return fmt.Sprintf("the node has not been heard since an outage after which %s has rebooted; it probably boots too", other)
 	case plan.SuccessorRefused:
 		w := first(writers, func(w evidence.Writer) bool { return w.SuccessorRefusal != "" })
-		return fmt.Sprintf("the API server would refuse the replacement of pod %s/%s (%s). The node is silent", w.Namespace, w.Name, w.SuccessorRefusal)
+		return fmt.Sprintf("pod %s/%s would get no replacement (%s). The node is silent", w.Namespace, w.Name, w.SuccessorRefusal)
 	case plan.NoOtherHost:
 		w := writers[0]
 		if w.FitsElsewhere == evidence.NotKnown {

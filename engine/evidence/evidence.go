@@ -402,8 +402,8 @@ type Writer struct {
 	NoOtherHost   string
 	// LooseClaim is a claim of the pod on a directory of whichever host the pod has. It is empty if there is none.
 	LooseClaim string
-	// SuccessorRefusal says why the API server would probably refuse to create the pod's successor. It is empty if nothing is
-	// foreseen. It may be wrong, so it only delays a fence, and rules out no method.
+	// SuccessorRefusal says why the pod would probably get no successor: nobody would create one, or the API server would refuse it. It is
+	// empty if nothing is foreseen. It may be wrong, so it only delays a fence, and rules out no method.
 	SuccessorRefusal string
 	// AttachedOnly is true if the storage is known to let only the attached host write to each of its volumes. It is read only
 	// if the provider reports the machine as gone.

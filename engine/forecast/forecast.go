@@ -69,13 +69,13 @@ type Host struct {
 type Pod struct {
 	// App is "namespace/name", and Name is unique on the host.
 	App, Name string
-	// NoOtherHost says why the pod can run on no other host. Orphan is true if nobody would create it again.
+	// NoOtherHost says why the pod can run on no other host.
 	NoOtherHost string
-	Orphan      bool
 	// LooseClaim is that of [evidence.Writer].
 	LooseClaim string
-	// SuccessorRefusal says why the API server would refuse to create it again.
+	// SuccessorRefusal says why it would not be created again. Orphan is true if nobody would try, and false if the API server would refuse.
 	SuccessorRefusal string
+	Orphan           bool
 	// SuccessorWaits says what Holdfast's gate would keep the next pod waiting for. It begins with "for".
 	SuccessorWaits string
 	// SnapshotWithin and StartsWithin are how long its restore point and its start may take.
@@ -153,6 +153,9 @@ const (
 	ReasonOnlyControlPlane = "OnlyControlPlane"
 )
 
+// NotCreatedAgain is in the message for an orphan. It shares its reason with a pod that has no other host.
+const NotCreatedAgain = "nobody creates it again"
+
 // Outcome is what becomes of a pod. The API has the same values, and describes them.
 type Outcome string
 
@@ -229,6 +232,9 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	own, proof := h.Policy.Of(p.App), proofAfter(todo.LastAction())
 	reboots := todo.LastAction().Kind == plan.Reboot
 	switch veto, setting := Veto(own); {
+	case p.Orphan && proof != evidence.ProofNone:
+		return Result{Outcome: StaysHeld, Reason: string(advice.BlockNoSuccessor),
+			Message: "the pod is deleted unless the node is back in time, and " + NotCreatedAgain + ", because " + p.SuccessorRefusal}
 	case p.SuccessorRefusal != "" && proof != evidence.ProofNone:
 		return Result{Outcome: StaysHeld, Reason: string(plan.SuccessorRefused),
 			Message: "the pod is deleted unless the node is back in time, and the API server refuses its replacement, because " + p.SuccessorRefusal}
@@ -249,8 +255,6 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 		return held(advice.BlockNoMethod, "no fence device can be used, and onHostLoss.minimumProof of its app does not accept the node's watchdog")
 	case proof == evidence.ProofSelfFenced && h.whyNoResetFor(p) != "":
 		return held(ReasonWatchdogGivesNoProof, "no fence device can be used, and "+h.whyNoResetFor(p))
-	case p.Orphan:
-		return Result{Outcome: StaysHeld, Reason: string(advice.BlockNoSuccessor), Message: "the pod is deleted and not created again, because it has no controller"}
 	case p.SuccessorWaits != "":
 		return Result{Outcome: StaysHeld, Reason: ReasonSuccessorWaits, Message: "the pod's replacement waits " + p.SuccessorWaits}
 	}

@@ -86,7 +86,7 @@ var obstacles = map[string]string{
 	string(advice.BlockBudgetSpent):      "raise fenceBudget.count of the GuardConfig",
 	string(advice.BlockWriteRefused):     "let the ServiceAccount holdfast-manager make the writes that are refused",
 	string(plan.SuccessorRefused):        "make the pod meet the Pod Security level of its namespace",
-	string(advice.BlockNoSuccessor):      "give the pod a controller, and another node on which it and its volumes can run",
+	string(advice.BlockNoSuccessor):      "give the pod a controller that creates it again, and another node on which it and its volumes can run",
 }
 
 // stepInTheDark returns the first step after which the forecast says Moves. If there is none, it names what else holds the pod.

@@ -37,7 +37,7 @@ func (s *Simulation) Forecast() forecast.Host {
 	for _, p := range s.Pods {
 		h.Pods = append(h.Pods, forecast.Pod{App: p.App, Name: p.Name, NoOtherHost: p.WhyNoOtherHost(), LooseClaim: p.LooseClaim,
 			SuccessorRefusal: p.SuccessorRefusal, Volumes: p.Volumes,
-			SnapshotWithin: p.RestorePointWithin, StartsWithin: world.DetachTime + world.StartTime + world.ProbeEvery})
+			Orphan: p.IsOrphan(), SnapshotWithin: p.RestorePointWithin, StartsWithin: world.DetachTime + world.StartTime + world.ProbeEvery})
 	}
 	for _, d := range s.Devices {
 		m := forecast.Method{Name: d.Method, Timeout: d.Timeout(), Settle: d.Settle(), Erases: d.Erases, Reboots: d.Reboots}

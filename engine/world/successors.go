@@ -10,6 +10,10 @@ var successorPhrases = []Phrase{
 		p.SuccessorRefusal = violatesPodSecurity
 		p.creationRefused = true
 	})},
+	{"app <pod> is not created again", onPod(func(_ *World, p *Pod) {
+		p.SuccessorRefusal = notCreatedAgain
+		p.creationRefused = true
+	})},
 	{"app <pod> is exempt from Pod Security", onPod(func(_ *World, p *Pod) { p.creationRefused = false })},
 	{"app <pod> exceeds a quota", onPod(func(_ *World, p *Pod) { p.creationRefused = true })},
 	{"image of <pod> is only on this host", onPod(func(_ *World, p *Pod) { p.imageVanished = true })},
@@ -52,11 +56,19 @@ func (p *Pod) tie(byTemplate bool) {
 // waitsHere reports whether the pod has come back to the fenced host, and has neither started nor been held.
 func (p *Pod) waitsHere() bool { return p.ComesBack && p.Boot == "" && p.HeldBy == "" }
 
-const violatesPodSecurity = `it violates PodSecurity "baseline:latest": privileged`
+const (
+	violatesPodSecurity = `it violates PodSecurity "baseline:latest": privileged`
+	notCreatedAgain     = "no owner would replace it"
+)
+
+// IsOrphan reports whether nobody would create the pod again.
+func (p *Pod) IsOrphan() bool { return p.SuccessorRefusal == notCreatedAgain }
 
 // StartFailure returns Kubernetes' word for why the pod's successor does not start, or "".
 func (p *Pod) StartFailure() string {
 	switch {
+	case p.IsOrphan():
+		return "nobody creates it"
 	case p.creationRefused:
 		return "FailedCreate"
 	case p.VolumeDeleted:

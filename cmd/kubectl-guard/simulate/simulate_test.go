@@ -89,6 +89,9 @@ func TestFaults(t *testing.T) {
 			detachOnly(s, app)
 			app.Status.Members[0].IfHostDies.Reason = v1alpha1.ReasonVolumeNotCovered
 		}, []string{"the pod stays held", "does not cover claim"}, "is released"},
+		{"hang", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			app.Status.Members[0].IfHostDies.Message = "the pod is deleted, and " + forecast.NotCreatedAgain
+		}, []string{"unless the node is back in time, and nobody creates it again"}, "would serve"},
 		{"power", localVolume, []string{"can run on no other node (node-4 cannot use its volume)", "needs you", "switch it on by hand"}, "would serve"},
 		{"hang", localVolume, []string{"starts again when the node has booted", off, "switches the node on again"}, "needs you"},
 	} {

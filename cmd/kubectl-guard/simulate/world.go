@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -99,6 +100,9 @@ func addPods(w *scenario.Simulation, s *cluster.State, host string) error {
 			w.Confine(name, f.NoOtherHost)
 			if f.Reason == v1alpha1.ReasonSuccessorRefused {
 				sentences = append(sentences, "app "+name+" violates Pod Security")
+			}
+			if strings.Contains(f.Message, forecast.NotCreatedAgain) {
+				sentences = append(sentences, "app "+name+" is not created again")
 			}
 			if f.Reason == string(advice.BlockNotObservable) {
 				sentences = append(sentences, "firewall drops port 10250", "app "+name+" lets no probe in")

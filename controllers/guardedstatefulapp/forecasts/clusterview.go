@@ -36,6 +36,8 @@ type SharedCluster struct {
 	sidecars  observation.Recent[forecast.Term]
 	// replicas are by host.
 	replicas observation.Recent[evidence.Replicas]
+	// orphans are by the UID of a pod.
+	orphans observation.Recent[string]
 	// addonsHosts run the controller of csi-addons.
 	addonsHosts observation.Recent[[]string]
 }

@@ -51,6 +51,8 @@ type Pod struct {
 	// IfDark is the result if the host's BMC or hypervisor dies with it.
 	IfDark            forecast.Result
 	Host, noOtherHost string
+	// NotCreatedAgain says why nobody would create a successor. It is empty if somebody would.
+	NotCreatedAgain string
 	// Detaching is set if the host can be fenced only by detaching its volumes, or by a ban.
 	Detaching *forecast.Obstacle
 	Refusals  []forecast.Refusal
@@ -72,13 +74,17 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 		if p := &s.Guarded.Pods[i]; p.Spec.NodeName != "" && !placement.Finished(p) {
 			why, _ := others.WhyNone(ctx, p, s.Guarded.Workload) // a read that fails now says nothing about an incident
 			pod := podOf(&s.App, string(p.UID), why)
-			pod.Orphan, pod.Volumes = metav1.GetControllerOfNoCopy(p) == nil, inventory.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
 			pod.LooseClaim = inventory.LooseClaim(ctx, r.Cache, p)
+			pod.Volumes = inventory.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
 			pod.SuccessorWaits = gate{s, cluster, others, incidents}.successorWaits(ctx, p)
 			if volume := inventory.VolumeNeverAttachedAgain(ctx, r.Cache, p); volume != "" {
 				pod.SuccessorWaits = "for volume " + volume + ", which is marked for deletion, so that no node can attach it again"
 			}
-			pod.SuccessorRefusal = inventory.SuccessorRefusal(ctx, r.Cache, p)
+			pod.SuccessorRefusal = r.whyNotCreatedAgain(ctx, p)
+			pod.Orphan = pod.SuccessorRefusal != ""
+			if !pod.Orphan {
+				pod.SuccessorRefusal = inventory.SuccessorRefusal(ctx, r.Cache, p)
+			}
 			byHost[p.Spec.NodeName], byUID[pod.Name] = append(byHost[p.Spec.NodeName], pod), p
 		}
 	}
@@ -107,6 +113,9 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 				f.Message += "; whether another node has the device of its ResourceClaim was not checked"
 			}
 			f.Message += host.IfKubeletDies(p)
+			if p.Orphan {
+				f.NotCreatedAgain = p.SuccessorRefusal
+			}
 			if host.OnlyDetaches() {
 				f.Detaching = ptr.To(host.WhyNotDetach(p))
 			}
@@ -117,6 +126,17 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 		}
 	}
 	return out
+}
+
+// ownerMaxAge is how long the forecasts use an answer for which a pod's owners may have been read past the cache.
+const ownerMaxAge = time.Minute
+
+func (r *Reader) whyNotCreatedAgain(ctx context.Context, p *corev1.Pod) string {
+	ask := func() string { return inventory.WhyNotCreatedAgain(ctx, r.Live, p) }
+	if !inventory.AsksOwner(p) {
+		return ask()
+	}
+	return r.Cluster.orphans.Get(string(p.UID), r.Clock.Instant(), ownerMaxAge, ask)
 }
 
 func podOf(app *v1alpha1.GuardedStatefulApp, uid, noOtherHost string) forecast.Pod {
@@ -130,7 +150,7 @@ func podOf(app *v1alpha1.GuardedStatefulApp, uid, noOtherHost string) forecast.P
 // neighbourOf returns a pod of another app. Its volumes matter only where they may be detached.
 func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member, withVolumes bool) forecast.Pod {
 	out := podOf(app, m.PodUID, ptr.Deref(m.IfHostDies, v1alpha1.Forecast{}).NoOtherHost)
-	if f := m.IfHostDies; f != nil && f.Reason == v1alpha1.ReasonSuccessorRefused {
+	if f := m.IfHostDies; f != nil && (f.Reason == v1alpha1.ReasonSuccessorRefused || strings.Contains(f.Message, forecast.NotCreatedAgain)) {
 		out.SuccessorRefusal = f.Message
 	}
 	var p corev1.Pod

@@ -106,7 +106,7 @@ func TestDarkForecastInStatus(t *testing.T) {
 		"a disk that a cloud detaches": {func(s *apptest.Cluster) { s.UseDriver("pd.csi.storage.gke.io"); attach(s) }, "AddDetach", "Detached"},
 		"a local volume": {func(s *apptest.Cluster) {
 			s.RestrictVolume("rack", corev1.NodeSelectorOpIn, "a")
-		}, "RemoveObstacle", "no single step is enough; first give the pod a controller, and another node"},
+		}, "RemoveObstacle", "no single step is enough; first give the pod a controller that creates it again, and another node"},
 		"outlets that need an approval": {func(s *apptest.Cluster) {
 			s.AddDevice("fence_apc_snmp")
 			s.App.Spec.OnHostLoss.Approval = "Manual"

@@ -91,11 +91,34 @@ func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 		}
 		found := l.placeOf(ctx, others, l.Pods[writer.UID], writer.App)
 		writer.FitsElsewhere, writer.NoOtherHost = found.fits, found.whyNot
-		writer.SuccessorRefusal = inventory.SuccessorRefusal(ctx, l.Cache, l.Pods[writer.UID])
+		writer.SuccessorRefusal = l.whyNoSuccessor(ctx, l.Pods[writer.UID])
 		if writer.WouldMove() && !l.observeOnly { // the observer records for each pod whether it would move
 			return
 		}
 	}
+}
+
+// whyNoSuccessor returns [evidence.Writer.SuccessorRefusal]. It does not ask who would create a foreign pod again, such as that of a
+// backup: to wait for it would keep the app from its volume.
+func (l *look) whyNoSuccessor(ctx context.Context, pod *corev1.Pod) string {
+	refusal := inventory.SuccessorRefusal(ctx, l.Cache, pod)
+	if l.isForeign(pod) {
+		return refusal
+	}
+	ask := func() string { return inventory.WhyNotCreatedAgain(ctx, l.Live, pod) }
+	return cmp.Or(l.orphans.Get(string(pod.UID), l.Clock.Instant(), placeMaxAge, ask), refusal)
+}
+
+// isForeign reports whether a pod uses the volume of an app, and is known to be no app's own.
+func (s *State) isForeign(pod *corev1.Pod) (foreign bool) {
+	isIt := func(p corev1.Pod) bool { return p.UID == pod.UID }
+	for i := range s.Apps {
+		if slices.ContainsFunc(s.Apps[i].Pods, isIt) {
+			return false
+		}
+		foreign = foreign || slices.ContainsFunc(s.Apps[i].ForeignPods, isIt)
+	}
+	return foreign
 }
 
 func (l *look) otherHosts() inventory.OtherHosts {
