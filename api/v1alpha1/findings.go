@@ -172,6 +172,13 @@ const (
 	// Remedy: Label the nodes that have the device, and select them with a `nodeSelector` in the pod template.
 	ReasonDeviceOnOneHost = "DeviceOnOneHost"
 
+	// As a finding: A pod has a writable `hostPath` directory in its own spec, and can run on another node. Holdfast moves the
+	// pod, which then finds other files in that directory. The directories of the system, such as `/etc` and `/var/log`, are not reported.
+	//
+	// Remedy: Move the data to a claim, mount the directory read-only, or select that one node with a `nodeSelector`. If all nodes
+	// share the directory, or the pod can do without its files, nothing needs to change.
+	ReasonDirectoryOnOneHost = "DirectoryOnOneHost"
+
 	// As a finding: The PersistentVolume of a claim is marked for deletion. If its CSI driver attaches volumes, no node
 	// can attach it again, so the application stays down after its next drain or failover.
 	//

@@ -77,6 +77,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		a.successorFindings(ctx, s),
 		s.claimFindings(),
 		a.ownDeviceFindings(ctx, s),
+		s.directoryFindings(),
 		s.gateFindings(),
 		s.overrideFindings(),
 		a.rolloutFindings(ctx, s),

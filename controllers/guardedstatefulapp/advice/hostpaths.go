@@ -22,3 +22,16 @@ func (a *Adviser) ownDeviceFindings(ctx context.Context, s *subject) (out []v1al
 	}
 	return out
 }
+
+// directoryFindings leaves out a pod that can run on no other node, because it keeps its directory.
+func (s *subject) directoryFindings() (out []v1alpha1.Finding) {
+	for _, p := range s.LivePods() {
+		f, hasForecast := s.forecasts[p.UID]
+		if directory := inventory.WrittenDirectory(p); directory != "" && hasForecast && f.HasOtherHost() {
+			out = append(out, finding(v1alpha1.ReasonDirectoryOnOneHost, "",
+				"a pod may write to the directory %s of its node, and finds other files there after a failover: "+
+					"move the data to a claim, mount the directory read-only, or select that one node with a nodeSelector", directory))
+		}
+	}
+	return out
+}

@@ -72,3 +72,37 @@ func TestDeviceTiesPodToItsNode(t *testing.T) {
 		})
 	}
 }
+
+func TestPodThatWritesToDirectoryOfItsNodeMovesWithFinding(t *testing.T) {
+	const moves, inPlace = v1alpha1.OutcomeMoves, v1alpha1.OutcomeRestartsInPlace
+	data := mounting("/srv/uploads")
+	ofType := func(kind corev1.HostPathType) func(*apptest.Cluster) {
+		return func(s *apptest.Cluster) { s.Pod.Spec.Volumes[1].HostPath.Type = &kind }
+	}
+	readOnly := func(s *apptest.Cluster) { s.Pod.Spec.Containers[0].VolumeMounts[0].ReadOnly = true }
+	unmounted := func(s *apptest.Cluster) { s.Pod.Spec.Containers[0].VolumeMounts = nil }
+	pinned := func(s *apptest.Cluster) { s.Pod.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "node-1"} }
+	for name, test := range map[string]struct {
+		made    podChanges
+		outcome v1alpha1.Outcome
+		isFound bool
+	}{
+		"a directory":                   {podChanges{data}, moves, true},
+		"a directory that is created":   {podChanges{data, ofType(corev1.HostPathDirectoryOrCreate)}, moves, true},
+		"a name like one of the system": {podChanges{mounting("/library")}, moves, true},
+		"it is read-only":               {podChanges{data, readOnly}, moves, false},
+		"no container mounts it":        {podChanges{data, unmounted}, moves, false},
+		"the pod selects its node":      {podChanges{data, pinned}, inPlace, false},
+		"a file":                        {podChanges{data, ofType(corev1.HostPathFile)}, moves, false},
+		"a socket":                      {podChanges{data, ofType(corev1.HostPathSocket)}, moves, false},
+		"a socket without a type":       {podChanges{mounting("/opt/agent/agent.sock")}, moves, false},
+		"the time zone":                 {podChanges{mounting("/etc/localtime")}, moves, false},
+		"the socket of an agent":        {podChanges{mounting("/var/run/datadog/")}, moves, false},
+		"the kernel's modules":          {podChanges{mounting("/lib/modules")}, moves, false},
+		"a device":                      {podChanges{mounting("/dev/fuse")}, moves, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			expectOutcome(t, test.made, test.outcome, "DirectoryOnOneHost", test.isFound)
+		})
+	}
+}

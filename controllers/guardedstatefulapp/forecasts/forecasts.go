@@ -63,6 +63,9 @@ type Pod struct {
 	IfAttacherIsLost []forecast.Term
 }
 
+// HasOtherHost reports whether the pod could run on another host.
+func (f Pod) HasOtherHost() bool { return f.noOtherHost == "" }
+
 // Forecast asks the engine about each pod of the app that has a host.
 func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents journal.Incidents) map[types.UID]Pod {
 	out := map[types.UID]Pod{}
