@@ -152,7 +152,7 @@ func (p *planner) detach(turn releaseTurn) {
 // ToDetach returns the attachments that have to end before the applications that move can recover.
 func (f *Facts) ToDetach() []evidence.Attachment {
 	return slices.DeleteFunc(attachmentsExcept(&f.seen, f.policy.Stays), func(a evidence.Attachment) bool {
-		return slices.ContainsFunc(f.seen.Writers, func(w evidence.Writer) bool { return w.LooseClaim != "" && w.Uses(a) && f.seen.StaysBound(w) })
+		return slices.ContainsFunc(f.seen.Writers, func(w evidence.Writer) bool { return f.staysBound(w) && w.Uses(a) })
 	})
 }
 
@@ -267,12 +267,12 @@ func (p *planner) tellUndeletable() {
 
 // toMove returns the unreleased writers whose apps want them to move, also those that could not be deleted so far.
 func (f *Facts) toMove() []evidence.Writer {
-	return slices.DeleteFunc(f.seen.UnreleasedOf(f.wantsToMove), f.seen.StaysBound)
+	return slices.DeleteFunc(f.seen.UnreleasedOf(f.wantsToMove), f.staysBound)
 }
 
 // Bound returns the pods that stay with their files, although their apps want them to move.
 func (f *Facts) Bound() []evidence.Writer {
-	return slices.DeleteFunc(f.seen.UnreleasedOf(f.wantsToMove), func(w evidence.Writer) bool { return !f.seen.StaysBound(w) })
+	return slices.DeleteFunc(f.seen.UnreleasedOf(f.wantsToMove), func(w evidence.Writer) bool { return !f.staysBound(w) })
 }
 
 func (f *Facts) wantsToMove(app string) bool { return !f.policy.Stays(app) }

@@ -34,6 +34,10 @@ var byFiles = checks[writerFacts]{
 	}, next: nextHeld, obstacleOf: func(f writerFacts) ObstacleKind { return onlyIf(f.ProvenHostMayRun(), BoundPodAwaitsBoot) }},
 }
 
+func (f *Facts) staysBound(w evidence.Writer) bool {
+	return w.LooseClaim != "" && byFiles.ask(f.ofWriter(w)) != nil
+}
+
 // EvictionLeft returns for how much longer Kubernetes alone leaves the pods on the host.
 func (f *Facts) EvictionLeft() time.Duration {
 	return KeptByKubernetes - max(f.seen.Journal.OpenFor, f.seen.Journal.Age)

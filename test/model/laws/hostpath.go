@@ -17,6 +17,7 @@ func hostPathSequence(seed, number uint64) sequence {
 	lasts := func() time.Duration { return time.Duration([]int{0, 0, 17, 50, 240, 720}[r.IntN(6)]) * time.Second }
 	s.add(0, 0, slices.Concat(
 		chooseOne(r, "app db-0; app db-0 is on a hostPath volume"),
+		chooseOne(r, "", "", "app db-0 belongs to a Deployment"),
 		chooseOne(r, "", "app db-1", "app db-1"),
 		chooseOne(r, "", "unguarded app web-0; app web-0 is on a hostPath volume"),
 		chooseOne(r, "", "device ipmi", "device ipmi", "device ipmi; 3 witnesses watch", byStorage+"profile detaches volumes of driver csi.example.org"),
