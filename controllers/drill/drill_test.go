@@ -429,11 +429,17 @@ func TestDrillsThatAreRefused(t *testing.T) {
 		pod.Labels = map[string]string{v1alpha1.LabelApp: "db"}
 		return []client.Object{pod, &v1alpha1.GuardedStatefulApp{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"}, Spec: v1alpha1.GuardedStatefulAppSpec{Mode: mode}}}
 	}
+	bound := newPod("db-0", "a", "StatefulSet")
+	bound.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "files"}}
+	files := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "files"}}
+	files.Spec.HostPath = &corev1.HostPathVolumeSource{Path: "/data"}
 	inMaintenance := controlPlane("a")
 	inMaintenance.Annotations = map[string]string{v1alpha1.AnnotationMaintenance: "4h"}
 	other := &v1alpha1.FencingProfile{ObjectMeta: metav1.ObjectMeta{Name: "other"}, Status: v1alpha1.FencingProfileStatus{Drill: &v1alpha1.Drill{NodeName: "c", Step: v1alpha1.DrillDraining}}}
 	for says, objects := range map[string][]client.Object{
 		"has no controller":                     {newPod("db-0", "a", "")},
+		"without its files":                     {bound, claim, files},
 		"incident b-1":                          {&v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "b-1"}, Spec: v1alpha1.HostIncidentSpec{NodeName: "b"}, Status: v1alpha1.HostIncidentStatus{Step: v1alpha1.StepHolding}}},
 		"quorum":                                {controlPlane("a"), controlPlane("b")},
 		"budget is used up":                     {newConfig(0)},

@@ -175,6 +175,21 @@ func TestHungAppRestartedOnce(t *testing.T) {
 	}
 }
 
+func TestPodOnHostPathIsNotRestarted(t *testing.T) {
+	t.Parallel()
+	c := newSilenceTest(t, "Restart", func(s *apptest.Cluster) {
+		s.SetVolumeSource(corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/data"}})
+	})
+	c.await("the app to be healthy", healthy)
+	c.hung.Store(true)
+	c.await("a repair or the reason against it", func(s *v1alpha1.GuardedStatefulAppStatus) bool {
+		return len(s.Repairs) > 0 || strings.Contains(apptest.MessageOf(s, v1alpha1.ConditionApplicationHealthy), "without the files of claim data")
+	})
+	if len(c.App.Status.Repairs) > 0 {
+		t.Errorf("the pod is replaced: %+v", c.App.Status.Repairs)
+	}
+}
+
 // restartedBefore journals a restart half an hour ago, so that the next repair is a move. Another host is ready for it.
 func restartedBefore(s *apptest.Cluster) {
 	ago := metav1.NewTime(time.Now().Add(-30 * time.Minute))

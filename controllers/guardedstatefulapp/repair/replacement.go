@@ -34,6 +34,9 @@ func (r *Repairer) checkReplacement(ctx context.Context, s *state, pod *corev1.P
 	if lower := s.Guarded.LowerPodNotReady(pod.Name); lower != "" {
 		blocked = fmt.Sprintf("the StatefulSet starts no new one before pod %s is ready (podManagementPolicy OrderedReady)", lower)
 	}
+	if claim := inventory.LooseClaim(ctx, r.Client, pod); claim != "" && inventory.HasSeveralNodes(ctx, r.Client) {
+		blocked = "a new one might start on another node, without the files of claim " + claim + ": give its hostPath volume a nodeAffinity"
+	}
 	for i := range a.Pods {
 		if a.Pods[i].UID == string(pod.UID) && a.Pods[i].Blocked == "" {
 			a.Pods[i].Blocked = blocked
