@@ -27,6 +27,8 @@ func TestScanWithoutHoldfast(t *testing.T) {
 	b.deployment("files", "ReadWriteOnce", "csi: {driver: files}")
 	b.deployment("files-for-one", "ReadWriteOncePod", "csi: {driver: files}")
 	b.deployment("local", "ReadWriteOnce", "local: {path: /data}")
+	b.deployment("loose", "ReadWriteOnce", "hostPath: {path: /data}")
+	b.deployment("mounted", "ReadWriteOnce", "hostPath: {path: /data}, nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: zone, operator: In, values: [a]}]}]}}")
 	b.deployment("lvm", "ReadWriteOnce", "csi: {driver: files}, nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: lvm/node, operator: In, values: [node-1]}]}]}}")
 	b.deployment("nfs", "ReadWriteOnce", "nfs: {path: /}")
 	b.deployment("share", "ReadWriteMany", "nfs: {path: /}")
@@ -44,7 +46,9 @@ func TestScanWithoutHoldfast(t *testing.T) {
 		"deployment/files-for-one 1 1 WaitsForVolume LosesTraffic none",
 		"deployment/idle 0 0 - - none",
 		"deployment/local 1 1 WaitsForHost LosesTraffic none",
+		"deployment/loose 1 1 LosesFiles LosesFiles none",
 		"deployment/lvm 1 1 WaitsForHost LosesTraffic none",
+		"deployment/mounted 1 1 MayWriteTwice MayWriteTwice none",
 		"deployment/nfs 1 1 MayWriteTwice MayWriteTwice none",
 		"statefulset/orders-db 1 1 StaysDown LosesTraffic none",
 		"cluster.db.example.com/pg 2 2 StaysDown LosesTraffic none",

@@ -252,7 +252,7 @@ func (r *reader) claimsForOneHost(namespace string, names []string, templates []
 		}
 		c := claim{name: all[i].Name, onePod: slices.Contains(modes, corev1.ReadWriteOncePod), volume: r.volumeOf(&all[i])}
 		if v := c.volume; v != nil {
-			c.unattached = v.Spec.NFS != nil || r.unattached[inventory.IDOf(v).Driver]
+			c.unattached = v.Spec.NFS != nil || v.Spec.HostPath != nil || r.unattached[inventory.IDOf(v).Driver]
 		}
 		out = append(out, c)
 	}

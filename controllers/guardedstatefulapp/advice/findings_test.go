@@ -38,8 +38,8 @@ var findingCases = map[string]struct {
 	}, []string{oneHost}},
 	"a directory of the host": {func(s *apptest.Cluster) {
 		s.SetVolumeSource(corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{}})
-	}, []string{"claim data is on a directory of whichever node the pod has (pv-1): on another node it starts without its data; " +
-		"copy its data to a local volume, which names its node"}},
+	}, []string{"claim data is on a directory of whichever node the pod has (pv-1): Holdfast leaves the pod on a lost node, and a rollout or a drain " +
+		"may start it without its data; give the PersistentVolume a nodeAffinity for that node, or for all nodes that share the directory"}},
 	"a volume of one host, by its name": {func(s *apptest.Cluster) {
 		s.RestrictVolume(corev1.LabelHostname, corev1.NodeSelectorOpIn, "node-1")
 	}, []string{oneHost}},

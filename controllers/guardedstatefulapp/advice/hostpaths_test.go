@@ -106,3 +106,24 @@ func TestPodThatWritesToDirectoryOfItsNodeMovesWithFinding(t *testing.T) {
 		})
 	}
 }
+
+func TestHostPathVolumeBelongsToTheNodeOfItsPod(t *testing.T) {
+	const moves, inPlace = v1alpha1.OutcomeMoves, v1alpha1.OutcomeRestartsInPlace
+	on := func(nodes ...string) func(*apptest.Cluster) {
+		return func(s *apptest.Cluster) { s.RestrictVolume(corev1.LabelHostname, corev1.NodeSelectorOpIn, nodes...) }
+	}
+	for name, test := range map[string]struct {
+		made    podChanges
+		outcome v1alpha1.Outcome
+		isFound bool
+	}{
+		"it names no node":       {podChanges{onHostPath}, inPlace, true},
+		"it names one node":      {podChanges{onHostPath, on("node-1")}, inPlace, false},
+		"it names several nodes": {podChanges{onHostPath, on("node-1", "node-2")}, moves, false},
+		"it is ReadWriteMany":    {podChanges{onHostPath, forManyHosts}, moves, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			expectOutcome(t, test.made, test.outcome, v1alpha1.ReasonVolumeNamesNoNode, test.isFound)
+		})
+	}
+}
