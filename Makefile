@@ -388,6 +388,10 @@ test-networks: check-root deps components ### Lose hosts on networks that answer
 	@$(alone) $(extended) -timeout 1h -run 'TestHeldPodLosesNoRequest|TestPinLeavesNeighbourReady' $(TESTFLAGS) ./test/e2e/failover -args -timings default
 	@$(alone) $(extended) -timeout 1h -run TestDualStack $(TESTFLAGS) ./test/e2e/failover -args -dual-stack -agents
 
+.PHONY: test-hostpath
+test-hostpath: check-root deps components ### Cut the power of a host with pods on hostPath volumes for 50 s, and for longer than their tolerations last (root; 11 minutes).
+	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/hostpath
+
 .PHONY: test-status
 test-status: check-root deps components ### Compare what incidents say with what a client has seen, also if the successor is late or the kubelet crashes (root; 25 minutes).
 	@$(alone) $(extended) -timeout 1h -run 'TestDayAfter|TestLateSuccessor|TestCrashingKubelet' $(TESTFLAGS) ./test/e2e/failover
