@@ -95,8 +95,8 @@ func withoutSalvage(f *facts, all remedies) remedies {
 	all = slices.Clone(all)
 	for i := range all {
 		if r := &all[i]; r.Kind == DoBoot {
-			r.Text = "Before the node boots, set Longhorn's auto-salvage to false, or a volume goes back to an old replica. " + r.Text +
-				" Set auto-salvage to true again when Longhorn shows the node's disk as Schedulable."
+			r.Text = "Before the node boots, have an administrator set Longhorn's auto-salvage to false, or a volume goes back to an old replica. " +
+				r.Text + " Set auto-salvage to true again when Longhorn shows the node's disk as Schedulable."
 			r.Target = cmp.Or(f.seen.Longhorn.Namespace, "longhorn-system")
 		}
 	}
