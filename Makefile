@@ -400,6 +400,10 @@ test-status: check-root deps components ### Compare what incidents say with what
 test-successors: check-root deps components ### Lose the host of a pod whose successor is refused or names that host, and one whose BMC was caught reading Off (root; 15 minutes).
 	@$(alone) $(extended) -timeout 1h -run 'TestRefusedSuccessor|TestBootingNode|TestCaughtDevice' $(TESTFLAGS) ./test/e2e/failover
 
+.PHONY: test-second-node
+test-second-node: check-root deps components ### Hang a second host of four 20 s, a minute and five minutes after the first has lost its power (root; 15 minutes).
+	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/secondnode
+
 .PHONY: test-ec2
 test-ec2: check-root deps components ### Test the EC2 driver against moto, and move volumes with the real controller of the EBS CSI driver (root; needs micromamba, or MOTO=PATH of moto_server; 8 minutes).
 	@test -x "$(MOTO)" || $(call from_conda,$(CURDIR)/out/moto,moto=5.1.22)
