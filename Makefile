@@ -377,7 +377,7 @@ test-hypervisors: check-root deps components ### Move an application off a hung 
 	@$(alone) $(extended) -timeout 40m -run TestHypervisors $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-mounts
-test-mounts: check-root deps components ### Hang a host on which a volume has outlived its pod, and try migrated volumes, a played Longhorn, common shares and affinities (root; 25 minutes).
+test-mounts: check-root deps components ### Hang a host on which a volume has outlived its pod, and try migrated volumes, a played Longhorn, common shares and affinities (root; 30 minutes).
 	@$(alone) $(extended) -timeout 1h -run TestMountedVolume $(TESTFLAGS) ./test/e2e/failover
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/volumes
 
