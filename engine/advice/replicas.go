@@ -81,7 +81,7 @@ func (f *facts) bringReplicaBack() remedies {
 	if f.found.MachineGone {
 		return do(DoCheck, "The machine no longer exists. Check whether its disk or a backup has newer data than the other replicas.")
 	}
-	return do(DoBoot, "Reboot the node, or switch it on, and its pods restart there.")
+	return do(DoBoot, "Reboot the node, or switch it on.")
 }
 
 // withoutSalvage adds to each step that boots the host what keeps Longhorn from going back to an old replica. After a boot, Longhorn
@@ -95,8 +95,8 @@ func withoutSalvage(f *facts, all remedies) remedies {
 	all = slices.Clone(all)
 	for i := range all {
 		if r := &all[i]; r.Kind == DoBoot {
-			r.Text = "Before the node boots, have an administrator set Longhorn's auto-salvage to false, or a volume goes back to an old replica. " +
-				r.Text + " Set auto-salvage to true again when Longhorn shows the node's disk as Schedulable."
+			r.Text = "First have an administrator set Longhorn's auto-salvage to false, or writes are lost. " +
+				r.Text + " Undo the setting once its disk is Schedulable."
 			r.Target = cmp.Or(f.seen.Longhorn.Namespace, "longhorn-system")
 		}
 	}
