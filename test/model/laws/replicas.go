@@ -41,6 +41,9 @@ func replicaSequence(seed, number uint64) sequence {
 			chooseOne(r, "leader changes", "leader changes", "replicas cannot be read", "host loses power", "host reboots", "kubelet dies",
 				"host cannot be reached; host is cut from the witnesses", "device ipmi refuses commands")...)
 	}
-	s.add(begin+time.Minute+time.Duration(r.IntN(300))*time.Second, 0, chooseOne(r, "", "engine drops a replica on another host")...)
+	if dropAt := begin + time.Minute + time.Duration(r.IntN(300))*time.Second; r.IntN(2) == 1 {
+		s.add(dropAt, 0, "engine drops a replica on another host")
+		s.add(dropAt+20*time.Second, 0, chooseOne(r, "", "host reboots", "host loses power")...) // only the next engine shows the loss
+	}
 	return s
 }
