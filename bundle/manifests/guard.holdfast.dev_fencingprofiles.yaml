@@ -79,10 +79,10 @@ spec:
                   other apps on its node.
                 properties:
                   fenceLivingHost:
-                    default: Allow
+                    default: Deny
                     description: |-
                       FenceLivingHost says whether apps can have a node powered off that still shows signs of life. With Deny, Holdfast
-                      ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps.
+                      ignores whenNotServing: Fence and whenPodCannotEnd: Fence of all apps, and each of them has a finding that says so.
                     enum:
                     - Allow
                     - Deny

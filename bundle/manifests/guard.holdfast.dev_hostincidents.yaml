@@ -1132,6 +1132,15 @@ spec:
                   or hibernates.
                 format: date-time
                 type: string
+              staleReplicas:
+                description: |-
+                  StaleReplicas names failed Replicas of Longhorn, to which it may go back because the node has the only good one. The
+                  list ends some minutes after the incident.
+                items:
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: set
               step:
                 description: Step is how far the incident has got. Closed and Retired
                   are final.
@@ -1181,10 +1190,20 @@ spec:
                 description: Verdict is what Holdfast concludes about the node, such
                   as KubeletDown, Silent or Lost.
                 type: string
+              volumeSetBack:
+                description: VolumeSetBack is true if Longhorn has gone back to one
+                  of them. WritesAtRiskSince then says since when its writes are lost.
+                type: boolean
               writesAtRiskSince:
                 description: |-
-                  WritesAtRiskSince says that the fence may have discarded the writes to Longhorn volumes from this time on, because no
-                  other node had them.
+                  WritesAtRiskSince says that the writes to Longhorn volumes from this time on may be lost, because not every replica
+                  from which Longhorn goes on had them.
+                format: date-time
+                type: string
+              writesUnwatchedSince:
+                description: |-
+                  WritesUnwatchedSince says that the node has run while its Node was not Ready, from about this time on. Longhorn does
+                  not record which replicas miss the writes of such a node.
                 format: date-time
                 type: string
             type: object

@@ -865,6 +865,18 @@ spec:
           verbs:
           - get
         - apiGroups:
+          - kubevirt.io
+          resources:
+          - virtualmachines
+          verbs:
+          - get
+        - apiGroups:
+          - batch
+          resources:
+          - jobs
+          verbs:
+          - get
+        - apiGroups:
           - ""
           resources:
           - services
