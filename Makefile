@@ -401,7 +401,7 @@ test-successors: check-root deps components ### Lose the host of a pod whose suc
 	@$(alone) $(extended) -timeout 1h -run 'TestRefusedSuccessor|TestBootingNode|TestCaughtDevice' $(TESTFLAGS) ./test/e2e/failover
 
 .PHONY: test-second-node
-test-second-node: check-root deps components ### Hang a second host of four 20 s, a minute and five minutes after the first has lost its power (root; 15 minutes).
+test-second-node: check-root deps components ### Hang a second host of four 20 s, a minute and five minutes after the first has lost its power (root; 10 minutes).
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/secondnode
 
 .PHONY: test-ec2
