@@ -110,7 +110,7 @@ func (f *facts) costOfGivingUp() string {
 	case f.WasFenced():
 		return ""
 	case !since.IsZero():
-		return " Longhorn then goes back to an old replica, and loses the writes since " + since.UTC().Format(time.RFC3339) + "."
+		return " Longhorn then goes back to an old replica, and may lose all writes since " + since.UTC().Format(time.RFC3339) + "."
 	case l.Unread != "" && len(l.Volumes) > 0:
 		return " Longhorn may then go back to an old replica. Its Replicas have the time since which writes are lost, in spec.failedAt."
 	case !f.seen.UnwatchedSince().IsZero():

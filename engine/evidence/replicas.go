@@ -42,6 +42,10 @@ func (r Replicas) WithLastingOf(earlier Replicas) Replicas {
 	return r
 }
 
+// FailureRecordedWithin is how much later than the first write that a replica has missed Longhorn may record its failure. That took
+// 11 s on a busy machine.
+const FailureRecordedWithin = time.Minute
+
 // ReplicatedVolume is one volume of Longhorn, as seen from the host.
 type ReplicatedVolume struct {
 	// Name is that of Longhorn's Volume.

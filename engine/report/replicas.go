@@ -39,7 +39,7 @@ func tellWritesAtRisk(status *v1alpha1.HostIncidentStatus) {
 func DescribeWritesAtRisk(status *v1alpha1.HostIncidentStatus) string {
 	since := status.WritesAtRiskSince.UTC().Format(time.RFC3339)
 	if status.VolumeSetBack {
-		return "Longhorn has set a volume of the node back to an old replica, which lacks the writes since " + since + "."
+		return "Longhorn has set a volume of the node back to an old replica, which may lack all writes since " + since + "."
 	}
 	return "The writes to the node's Longhorn volumes since " + since + " may be lost."
 }
@@ -59,12 +59,14 @@ func noteStaleReplicas(status *v1alpha1.HostIncidentStatus, d *plan.Decision) {
 	}
 }
 
-// EndStaleReplicas says in an incident that is over to which time Longhorn has set a volume back. That is zero if it has not.
-func EndStaleReplicas(status *v1alpha1.HostIncidentStatus, setBackTo time.Time) {
+// EndStaleReplicas says in an incident that is over whether Longhorn has set a volume back. failedAt is Longhorn's record of the
+// replica that it has revived, and zero if there is none.
+func EndStaleReplicas(status *v1alpha1.HostIncidentStatus, failedAt time.Time) {
 	status.StaleReplicas = nil
-	if setBackTo.IsZero() {
+	if failedAt.IsZero() {
 		return
 	}
+	setBackTo := failedAt.Add(-evidence.FailureRecordedWithin)
 	status.VolumeSetBack = true
 	if status.WritesAtRiskSince == nil || setBackTo.Before(status.WritesAtRiskSince.Time) {
 		status.WritesAtRiskSince = new(metav1.NewTime(setBackTo))

@@ -77,7 +77,7 @@ func TestAttestingStepSaysWhichWritesAreLost(t *testing.T) {
 		s, _ := playOnLonghorn(t, withReplica+"; replicas on other hosts have failed", "host loses power", 11*time.Minute)
 		steps := s.OpenIncident().Status.Steps
 		if len(steps) != 2 || steps[0].Kind != "Boot" || !strings.Contains(steps[0].Command, "auto-salvage") || steps[1].Kind != "Attest" ||
-			!strings.Contains(steps[1].Text, "writes since "+world.ReplicasFailedAt.Format(time.RFC3339)) {
+			!strings.Contains(steps[1].Text, "writes since "+world.ReplicasFailedAt.Add(-time.Minute).Format(time.RFC3339)) {
 			t.Errorf("the steps are %+v", steps)
 		}
 	})
@@ -90,7 +90,7 @@ func TestIncidentSaysThatTheBootHasSetAVolumeBack(t *testing.T) {
 			s.mustExecute(boot)
 			s.run(11 * time.Minute)
 			status := s.Incidents[0].Status
-			said := strings.Contains(status.Next, "back to an old replica, which lacks the writes since "+world.ReplicasFailedAt.Format(time.RFC3339))
+			said := strings.Contains(status.Next, "back to an old replica, which may lack all writes since "+world.ReplicasFailedAt.Add(-time.Minute).Format(time.RFC3339))
 			told := slices.Contains(objects.toldApps, "WritesAtRisk")
 			if status.VolumeSetBack != setBack || said != setBack || told != setBack {
 				t.Errorf("%s: set back %v, the app was told %v, and the incident says: %s", boot, status.VolumeSetBack, told, status.Next)
