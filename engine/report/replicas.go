@@ -48,7 +48,12 @@ func DescribeWritesAtRisk(status *v1alpha1.HostIncidentStatus) string {
 const maxStaleReplicas = 64
 
 // noteStaleReplicas adds to the list and takes nothing off it, because a replica that Longhorn revives no longer looks stale.
+// Longhorn revives none after an incident that the node has come through without a boot.
 func noteStaleReplicas(status *v1alpha1.HostIncidentStatus, d *plan.Decision) {
+	if status.Step == v1alpha1.StepClosed && d.Seen.SameBoot() {
+		status.StaleReplicas = nil
+		return
+	}
 	if len(d.Seen.Longhorn.Volumes) == 0 || !d.Seen.SameBoot() {
 		return
 	}

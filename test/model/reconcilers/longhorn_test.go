@@ -102,6 +102,23 @@ func TestIncidentSaysThatTheBootHasSetAVolumeBack(t *testing.T) {
 	}
 }
 
+func TestOnlyTheIncidentOfTheBootSaysThatAVolumeWasSetBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := playOnLonghorn(t, withReplica+"; replicas on other hosts have failed", "kubelet dies", 30*time.Second)
+		for _, sentence := range []string{"kubelet returns", "host loses power", "host reboots"} {
+			s.mustExecute(sentence)
+			s.run(time.Minute)
+		}
+		var setBack []bool
+		for _, h := range s.Incidents {
+			setBack = append(setBack, h.Status.VolumeSetBack)
+		}
+		if !slices.Equal(setBack, []bool{false, true}) {
+			t.Errorf("the incidents say that a volume was set back: %v", setBack)
+		}
+	})
+}
+
 func TestClusterWithoutLonghornAsksNothingOfIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, objects := playOnLonghorn(t, "app db-0; device ipmi", "host hangs", time.Minute)
