@@ -96,7 +96,7 @@ func withoutSalvage(f *facts, all remedies) remedies {
 	for i := range all {
 		if r := &all[i]; r.Kind == DoBoot {
 			r.Text = "First have an administrator set Longhorn's auto-salvage to false, or writes are lost. " +
-				r.Text + " Undo the setting once its disk is Schedulable."
+				r.Text + " Undo that once its disk is Schedulable anew."
 			r.Target = cmp.Or(f.seen.Longhorn.Namespace, "longhorn-system")
 		}
 	}
