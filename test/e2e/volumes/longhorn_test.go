@@ -181,8 +181,10 @@ func TestIncidentSaysThatLonghornHasSetAVolumeBack(t *testing.T) {
 	closed, err := s.AwaitIncident(s.Wait(), s.home.Name(), "the news", func(i *v1alpha1.HostIncident) bool { return i.Name == open.Name && i.Status.VolumeSetBack })
 	s.Must(err)
 	t.Log(closed.Status.Next)
-	if !strings.Contains(closed.Status.Next, strings.TrimSpace(failedAt)) {
-		t.Error("the incident does not name the time at which the replicas failed, ", failedAt)
+	failed, err := time.Parse(time.RFC3339, strings.TrimSpace(failedAt))
+	s.Must(err)
+	if !strings.Contains(closed.Status.Next, failed.Add(-time.Minute).Format(time.RFC3339)) {
+		t.Error("the incident does not name the minute before the replicas failed at", failedAt)
 	}
 }
 
