@@ -22,6 +22,7 @@ func (l *look) gatherBoundPods(ctx context.Context) {
 	if l.Journal == nil {
 		return
 	}
+	l.Seen.Asked.BoundPods = true
 	for i := range l.allPods {
 		p := &l.allPods[i]
 		if placement.TerminalPhase(p) || storagepods.BelongsToNode(p) || inventory.LooseClaim(ctx, l.Cache, p) == "" {
