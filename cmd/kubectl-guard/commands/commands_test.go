@@ -25,7 +25,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
-	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
+	"github.com/holdfast-dev/holdfast/test/doubles/recorded"
 )
 
 // bench is a cluster with recorded objects, and what a command wrote.

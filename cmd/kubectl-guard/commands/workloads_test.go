@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
+	"github.com/holdfast-dev/holdfast/test/doubles/recorded"
 )
 
 // served are the types that the cluster of newWorkloadBench tells its clients of.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
-	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
+	"github.com/holdfast-dev/holdfast/test/doubles/recorded"
 )
 
 // withNeighbour returns a state in which an app of another namespace keeps the recorded one from moving.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
-	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/test/doubles/recorded"
 )
 
 // tellOf returns everything that a simulation says, a line each.

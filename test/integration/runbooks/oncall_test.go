@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/recorded"
 	"github.com/holdfast-dev/holdfast/hack/pages"
+	"github.com/holdfast-dev/holdfast/test/doubles/recorded"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
