@@ -13,7 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 func TestOddClaimNameStaysOutOfTheList(t *testing.T) {

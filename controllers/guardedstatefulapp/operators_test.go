@@ -25,8 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 const operatorAPI = "db.example.com/v1"

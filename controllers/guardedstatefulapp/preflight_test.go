@@ -24,10 +24,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 // appLabel returns the app that the pod's label names.

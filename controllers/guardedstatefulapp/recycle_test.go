@@ -28,9 +28,9 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 

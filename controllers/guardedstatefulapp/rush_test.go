@@ -15,10 +15,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/internal/manager/rush"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 // With witness agents, a pod is held before its probe has reached the failure threshold.

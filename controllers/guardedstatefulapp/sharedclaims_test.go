@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 // TestSharedClaims checks for which claims the policies of older API servers accept several pods at the same time.

@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 // newSnapshotTest returns an app that keeps one restore point.

@@ -16,9 +16,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 // TestHealthyCluster checks both laws for any shape of application, while all nodes are healthy and every unmount succeeds:

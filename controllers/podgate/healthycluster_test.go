@@ -26,7 +26,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/engine/journal"
@@ -36,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 // The label app of the pods without claims that an affinity may ask for.

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 // adviceFor returns the finding with this reason, or the zero value.

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 const cephWaits = "+ the timeout of the old client in driver cephfs.csi.ceph.com 70 +"

@@ -17,8 +17,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 // addStoragePod puts a pod of the storage on a host.

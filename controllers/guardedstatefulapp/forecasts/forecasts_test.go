@@ -14,9 +14,9 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 func TestForecastSaysThatItLeavesOutTheAttacher(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
 func container(name string, mounts bool, ports ...int32) corev1.Container {

@@ -25,8 +25,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/apptest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
