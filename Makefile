@@ -63,7 +63,7 @@ tagged = selection=$$(hack/tagged $(1)) && $(gotestsum) -count 1 $(2) $$selectio
 # The manager polls, so the counts of this test hold only if no other test slows it down.
 quiet_tests = test/integration/requests/fullnode_test.go test/integration/requests/history_test.go
 # The packages in which goroutines share memory, and the stories that the real reconcilers play under the race detector.
-concurrent = ./agent/... ./cmd/manager ./cmd/witness ./internal/host/... ./internal/manager/... ./internal/cluster/dryrun \
+concurrent = ./agent/... ./test/doubles/systembus ./cmd/manager ./cmd/witness ./internal/host/... ./internal/manager/... ./internal/cluster/dryrun \
 	./fencing $(addprefix ./fencing/,agents/runner conformance ec2 fake internal/hypervisor names proxmox redfish) \
 	$(addprefix ./controllers/,drill fencingprofile guardconfig guardedstatefulapp hostincident podgate)
 raced_stories = TestStories/^(after-proof|drills|power-lost|witnesses)$$

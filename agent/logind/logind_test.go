@@ -18,29 +18,29 @@ import (
 
 	"github.com/go-logr/logr"
 
-	"github.com/holdfast-dev/holdfast/agent/unit/fake"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/test/doubles/systembus"
 )
 
 // longTimeout is longer than any test waits.
 const longTimeout = time.Hour
 
 // host has no units. It has a logind unless that is nil.
-type host struct{ logind *fake.Logind }
+type host struct{ logind *systembus.Logind }
 
-func (host) State(string) fake.State { return fake.NotFound() }
-func (host) Restart(string) string   { return "failed" }
-func (h host) Logind() *fake.Logind  { return h.logind }
+func (host) State(string) systembus.State { return systembus.NotFound() }
+func (host) Restart(string) string        { return "failed" }
+func (h host) Logind() *systembus.Logind  { return h.logind }
 
 // serve serves the host's bus at the socket until the returned function is called.
-func serve(t *testing.T, socket string, logind *fake.Logind) (end func()) {
+func serve(t *testing.T, socket string, logind *systembus.Logind) (end func()) {
 	t.Helper()
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	over := make(chan error)
-	go func() { over <- fake.Serve(l, host{logind}) }()
+	go func() { over <- systembus.Serve(l, host{logind}) }()
 	return sync.OnceFunc(func() {
 		_ = l.Close()
 		if err := <-over; !errors.Is(err, net.ErrClosed) {
@@ -100,7 +100,7 @@ func (a agent) await(t *testing.T, want wire.Health) {
 }
 
 func TestShutdownDelayedUntilReported(t *testing.T) {
-	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(100*time.Millisecond)
+	socket, logind := filepath.Join(t.TempDir(), "bus"), systembus.NewLogind(100*time.Millisecond)
 	defer serve(t, socket, logind)()
 	a := listen(t, socket, longTimeout)
 	a.await(t, wire.Alive)
@@ -112,7 +112,7 @@ func TestShutdownDelayedUntilReported(t *testing.T) {
 }
 
 func TestShutdownContinuesOnceReported(t *testing.T) {
-	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(longTimeout)
+	socket, logind := filepath.Join(t.TempDir(), "bus"), systembus.NewLogind(longTimeout)
 	defer serve(t, socket, logind)()
 	a := listen(t, socket, longTimeout)
 	for range 2 { // the second time with a new lock
@@ -136,7 +136,7 @@ func TestShutdownContinuesOnceReported(t *testing.T) {
 }
 
 func TestShutdownDelayIsLimited(t *testing.T) {
-	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(10*time.Second)
+	socket, logind := filepath.Join(t.TempDir(), "bus"), systembus.NewLogind(10*time.Second)
 	defer serve(t, socket, logind)()
 	a := listen(t, socket, 10*time.Millisecond)
 	a.await(t, wire.Alive)
@@ -147,7 +147,7 @@ func TestShutdownDelayIsLimited(t *testing.T) {
 
 // An agent that starts during a shutdown gets no lock, and must report the shutdown.
 func TestListenDuringShutdownReportsIt(t *testing.T) {
-	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(longTimeout)
+	socket, logind := filepath.Join(t.TempDir(), "bus"), systembus.NewLogind(longTimeout)
 	defer serve(t, socket, logind)()
 	logind.PrepareForShutdown("reboot")
 	a := listen(t, socket, longTimeout)
@@ -170,7 +170,7 @@ func TestListenWithoutLogind(t *testing.T) {
 				t.Errorf("the status is %q", got)
 			}
 			end()
-			defer serve(t, socket, fake.NewLogind(longTimeout))()
+			defer serve(t, socket, systembus.NewLogind(longTimeout))()
 			a.await(t, wire.Alive)
 			if len(a.told) != 0 {
 				t.Errorf("a shutdown was reported: %v", <-a.told)
@@ -181,7 +181,7 @@ func TestListenWithoutLogind(t *testing.T) {
 
 // The pauses grow while there is no bus. After a restart of the bus, the lock is taken again after the shortest one.
 func TestLockIsRetakenSoonAfterRestartOfBus(t *testing.T) {
-	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(time.Millisecond)
+	socket, logind := filepath.Join(t.TempDir(), "bus"), systembus.NewLogind(time.Millisecond)
 	a := agent{status: make(chan wire.Health, 100)}
 	pauses, over := make(chan time.Duration, 1), make(chan time.Time)
 	var listening sync.WaitGroup
@@ -194,7 +194,7 @@ func TestLockIsRetakenSoonAfterRestartOfBus(t *testing.T) {
 	for <-pauses != retryPeriod {
 		over <- time.Time{}
 	}
-	end := serve(t, socket, fake.NewLogind(longTimeout))
+	end := serve(t, socket, systembus.NewLogind(longTimeout))
 	over <- time.Time{}
 	a.await(t, wire.Alive)
 	end()
@@ -210,7 +210,7 @@ func TestLockIsRetakenSoonAfterRestartOfBus(t *testing.T) {
 }
 
 func TestSleepWaitsUntilItIsAnnounced(t *testing.T) {
-	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(10*time.Minute)
+	socket, logind := filepath.Join(t.TempDir(), "bus"), systembus.NewLogind(10*time.Minute)
 	defer serve(t, socket, logind)()
 	a := listen(t, socket, longTimeout)
 	for range 2 { // the agent takes its lock again
@@ -233,7 +233,7 @@ func TestSleepWaitsUntilItIsAnnounced(t *testing.T) {
 }
 
 func TestAgentThatStartsReportsASleepInProgress(t *testing.T) {
-	socket, logind := filepath.Join(t.TempDir(), "bus"), fake.NewLogind(time.Minute)
+	socket, logind := filepath.Join(t.TempDir(), "bus"), systembus.NewLogind(time.Minute)
 	defer serve(t, socket, logind)()
 	logind.PrepareForSleep()
 	if delay := <-listen(t, socket, time.Millisecond).sleeps; delay != time.Minute {

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/agent/unit/fake"
+	"github.com/holdfast-dev/holdfast/test/doubles/systembus"
 )
 
 func TestPowerOff(t *testing.T) {
@@ -20,7 +20,7 @@ func TestPowerOff(t *testing.T) {
 	if err := (Host{Socket: socket}).PowerOff(t.Context()); !errors.Is(err, errNoLogind) {
 		t.Errorf("without a bus: %v", err)
 	}
-	logind, orders := fake.NewLogind(longTimeout), new(atomic.Int32)
+	logind, orders := systembus.NewLogind(longTimeout), new(atomic.Int32)
 	logind.PowerOff = func() error {
 		if orders.Add(1) > 1 {
 			return errors.New("there is already an operation in progress")

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/agent/unit"
-	"github.com/holdfast-dev/holdfast/agent/unit/fake"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/test/doubles/systembus"
 )
 
 // service is the state and the unit file of one unit.
@@ -28,14 +28,14 @@ type host struct {
 	restarted []string
 }
 
-func (h *host) State(name string) fake.State {
+func (h *host) State(name string) systembus.State {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s, there := h.units[name]
 	if !there {
-		return fake.NotFound()
+		return systembus.NotFound()
 	}
-	state := map[string]fake.State{"active": running, "failed": crashed, "inactive": stoppedCleanly}[s.active]
+	state := map[string]systembus.State{"active": running, "failed": crashed, "inactive": stoppedCleanly}[s.active]
 	state.Command, state.KillMode = strings.Split(s.command, "|"), s.killMode
 	return state
 }

@@ -16,33 +16,33 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/agent/unit"
-	"github.com/holdfast-dev/holdfast/agent/unit/fake"
 	"github.com/holdfast-dev/holdfast/agent/wire"
+	"github.com/holdfast-dev/holdfast/test/doubles/systembus"
 )
 
 // States in which systemd shows a service.
 var (
-	running        = fake.State{Load: "loaded", Active: "active", Sub: "running", Result: "success", MainStarted: 10}
+	running        = systembus.State{Load: "loaded", Active: "active", Sub: "running", Result: "success", MainStarted: 10}
 	crashed        = failed("signal", 20, 21)
-	stoppedCleanly = fake.State{Load: "loaded", Active: "inactive", Sub: "dead", Result: "success", MainStarted: 10, ActiveExited: 20, MainExited: 21}
-	awaitsRestart  = fake.State{Load: "loaded", Active: "activating", Sub: "auto-restart", Result: "exit-code", MainStarted: 10, MainExited: 20, ActiveExited: 21}
+	stoppedCleanly = systembus.State{Load: "loaded", Active: "inactive", Sub: "dead", Result: "success", MainStarted: 10, ActiveExited: 20, MainExited: 21}
+	awaitsRestart  = systembus.State{Load: "loaded", Active: "activating", Sub: "auto-restart", Result: "exit-code", MainStarted: 10, MainExited: 20, ActiveExited: 21}
 )
 
 // failed returns the state of a failed service whose main process started at 10.
-func failed(result string, mainExited, activeExited uint64) fake.State {
-	return fake.State{Load: "loaded", Active: "failed", Sub: "failed", Result: result, MainStarted: 10, MainExited: mainExited, ActiveExited: activeExited}
+func failed(result string, mainExited, activeExited uint64) systembus.State {
+	return systembus.State{Load: "loaded", Active: "failed", Sub: "failed", Result: result, MainStarted: 10, MainExited: mainExited, ActiveExited: activeExited}
 }
 
-func changed(s fake.State, change func(*fake.State)) fake.State {
+func changed(s systembus.State, change func(*systembus.State)) systembus.State {
 	change(&s)
 	return s
 }
 
 // kubelet is a fake systemd with one unit.
 type kubelet struct {
-	before fake.State
+	before systembus.State
 	// after returns the state after a restart.
-	after     func() fake.State
+	after     func() systembus.State
 	result    string
 	restarted chan string
 	release   chan struct{} // nil: restarts end at once
@@ -50,14 +50,14 @@ type kubelet struct {
 }
 
 // newKubelet returns a unit in that state, which runs after a restart.
-func newKubelet(before fake.State) *kubelet {
-	return &kubelet{before: before, after: func() fake.State { return running }, result: "done", restarted: make(chan string, 10)}
+func newKubelet(before systembus.State) *kubelet {
+	return &kubelet{before: before, after: func() systembus.State { return running }, result: "done", restarted: make(chan string, 10)}
 }
 
-func (k *kubelet) State(name string) fake.State {
+func (k *kubelet) State(name string) systembus.State {
 	switch {
 	case name != "kubelet.service":
-		return fake.NotFound()
+		return systembus.NotFound()
 	case k.done.Load():
 		return k.after()
 	default:
@@ -74,7 +74,7 @@ func (k *kubelet) Restart(name string) string {
 	return k.result
 }
 
-func serve(t *testing.T, units fake.Units) (socket string) {
+func serve(t *testing.T, units systembus.Units) (socket string) {
 	t.Helper()
 	socket = filepath.Join(t.TempDir(), "bus")
 	l, err := net.Listen("unix", socket)
@@ -82,7 +82,7 @@ func serve(t *testing.T, units fake.Units) (socket string) {
 		t.Fatal(err)
 	}
 	over := make(chan error)
-	go func() { over <- fake.Serve(l, units) }()
+	go func() { over <- systembus.Serve(l, units) }()
 	t.Cleanup(func() {
 		_ = l.Close()
 		if err := <-over; !errors.Is(err, net.ErrClosed) {
@@ -102,7 +102,7 @@ func newUnit(t *testing.T, name, socket string) unit.Unit {
 }
 
 func TestRestart(t *testing.T) {
-	for name, state := range map[string]fake.State{
+	for name, state := range map[string]systembus.State{
 		"it hangs":                        running,
 		"it crashed":                      crashed,
 		"it crashed too often":            failed("start-limit-hit", 20, 21),
@@ -126,7 +126,7 @@ func TestRestart(t *testing.T) {
 
 func TestRestartRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
-		state fake.State
+		state systembus.State
 		want  error
 	}{
 		"a stopped unit":                           {stoppedCleanly, unit.ErrStopped},
@@ -135,13 +135,13 @@ func TestRestartRefuses(t *testing.T) {
 		"a stop during the start that timed out":   {failed("timeout", 21, 0), unit.ErrStopped},
 		"a stop at which the process returned 1":   {failed("exit-code", 21, 20), unit.ErrStopped},
 		"a stop that somebody sped up with a kill": {failed("signal", 21, 20), unit.ErrStopped},
-		"a stop that is under way":                 {changed(running, func(s *fake.State) { s.Active, s.Sub = "deactivating", "stop-sigterm" }), unit.ErrStopping},
-		"a stop that waits for other units":        {changed(running, func(s *fake.State) { s.StopQueued = true }), unit.ErrStopping},
-		"a stop that waits, of a unit that failed": {changed(crashed, func(s *fake.State) { s.StopQueued = true }), unit.ErrStopping},
-		"a masked unit":                            {changed(stoppedCleanly, func(s *fake.State) { s.Load = "masked" }), unit.ErrMasked},
-		"a masked unit that still runs":            {changed(running, func(s *fake.State) { s.Load = "masked" }), unit.ErrMasked},
-		"a unit with a wrong file":                 {changed(crashed, func(s *fake.State) { s.Load = "bad-setting" }), unit.ErrUnloadable},
-		"an unknown unit":                          {fake.NotFound(), unit.ErrUnknown},
+		"a stop that is under way":                 {changed(running, func(s *systembus.State) { s.Active, s.Sub = "deactivating", "stop-sigterm" }), unit.ErrStopping},
+		"a stop that waits for other units":        {changed(running, func(s *systembus.State) { s.StopQueued = true }), unit.ErrStopping},
+		"a stop that waits, of a unit that failed": {changed(crashed, func(s *systembus.State) { s.StopQueued = true }), unit.ErrStopping},
+		"a masked unit":                            {changed(stoppedCleanly, func(s *systembus.State) { s.Load = "masked" }), unit.ErrMasked},
+		"a masked unit that still runs":            {changed(running, func(s *systembus.State) { s.Load = "masked" }), unit.ErrMasked},
+		"a unit with a wrong file":                 {changed(crashed, func(s *systembus.State) { s.Load = "bad-setting" }), unit.ErrUnloadable},
+		"an unknown unit":                          {systembus.NotFound(), unit.ErrUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := newKubelet(c.state)
@@ -159,12 +159,14 @@ func TestRestartRefuses(t *testing.T) {
 // systemd reports the job as done in all these cases.
 func TestRestartNotDoneUnlessUnitKeepsRunning(t *testing.T) {
 	var starts atomic.Uint64
-	for name, after := range map[string]func() fake.State{
-		"its program is missing":            func() fake.State { return failed("exit-code", 20, 21) },
-		"it exits without an error":         func() fake.State { return stoppedCleanly },
-		"it exits, and will start again":    func() fake.State { return awaitsRestart },
-		"it exits, and has RemainAfterExit": func() fake.State { return changed(running, func(s *fake.State) { s.Sub = "exited" }) },
-		"it exits, and has started again":   func() fake.State { return changed(running, func(s *fake.State) { s.MainStarted = starts.Add(1) }) },
+	for name, after := range map[string]func() systembus.State{
+		"its program is missing":            func() systembus.State { return failed("exit-code", 20, 21) },
+		"it exits without an error":         func() systembus.State { return stoppedCleanly },
+		"it exits, and will start again":    func() systembus.State { return awaitsRestart },
+		"it exits, and has RemainAfterExit": func() systembus.State { return changed(running, func(s *systembus.State) { s.Sub = "exited" }) },
+		"it exits, and has started again": func() systembus.State {
+			return changed(running, func(s *systembus.State) { s.MainStarted = starts.Add(1) })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := newKubelet(crashed)
@@ -180,7 +182,7 @@ func TestRestartNotDoneUnlessUnitKeepsRunning(t *testing.T) {
 func TestRestartNotDoneWhenContextEndsAfterJob(t *testing.T) {
 	ctx, leave := context.WithCancel(t.Context())
 	k := newKubelet(crashed)
-	k.after = func() fake.State { leave(); return running }
+	k.after = func() systembus.State { leave(); return running }
 	if done, err := newUnit(t, "kubelet.service", serve(t, k)).Restart(ctx); done || err != nil {
 		t.Errorf("done %v, %v", done, err)
 	}

@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/agent/unit/fake"
+	"github.com/holdfast-dev/holdfast/test/doubles/systembus"
 )
 
 // importsDir has the records on the host's disk of the image tars that containerd has imported.
@@ -35,7 +35,7 @@ func Run(configFile string) error {
 	if err := mountAll(c); err != nil {
 		return err
 	}
-	h := &host{config: c, supervisor: newSupervisor(c), logind: fake.NewLogind(inhibitDelay), containerd: make(chan struct{}), imported: make(chan struct{})}
+	h := &host{config: c, supervisor: newSupervisor(c), logind: systembus.NewLogind(inhibitDelay), containerd: make(chan struct{}), imported: make(chan struct{})}
 	listener, err := listen(c.Socket)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func Run(configFile string) error {
 type host struct {
 	config       Config
 	supervisor   *supervisor
-	logind       *fake.Logind
+	logind       *systembus.Logind
 	shuttingDown atomic.Bool   // the host is shutting down
 	containerd   chan struct{} // closed when containerd answers for the first time
 	imported     chan struct{} // closed when all images are imported

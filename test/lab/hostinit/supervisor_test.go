@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/unit"
-	"github.com/holdfast-dev/holdfast/agent/unit/fake"
+	"github.com/holdfast-dev/holdfast/test/doubles/systembus"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
@@ -112,7 +112,7 @@ func TestSupervisor(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		go func() { _ = fake.Serve(l, systemd{supervisor: s}) }() // it ends with the listener
+		go func() { _ = systembus.Serve(l, systemd{supervisor: s}) }() // it ends with the listener
 		u, err := unit.New("kubelet.service", socket)
 		if err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/unit"
-	"github.com/holdfast-dev/holdfast/agent/unit/fake"
+	"github.com/holdfast-dev/holdfast/test/doubles/systembus"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
@@ -28,15 +28,15 @@ const inhibitDelay = 30 * time.Second
 // systemd implements the D-Bus interfaces of systemd and logind for the host's services.
 type systemd struct {
 	*supervisor
-	logind *fake.Logind
+	logind *systembus.Logind
 }
 
-// Logind implements fake.Logins.
-func (s systemd) Logind() *fake.Logind { return s.logind }
+// Logind implements systembus.Logins.
+func (s systemd) Logind() *systembus.Logind { return s.logind }
 
 // listenAsSystemd listens on the path of the system bus. A host without it works, but its kubelet is not told of a
 // shutdown, and no agent can restart the kubelet.
-func (s *supervisor) listenAsSystemd(logind *fake.Logind) {
+func (s *supervisor) listenAsSystemd(logind *systembus.Logind) {
 	if err := os.MkdirAll(filepath.Dir(unit.Socket), 0o755); err != nil {
 		fmt.Fprintf(os.Stderr, "bus: %v\n", err)
 		return
@@ -46,19 +46,19 @@ func (s *supervisor) listenAsSystemd(logind *fake.Logind) {
 		fmt.Fprintf(os.Stderr, "bus: %v\n", err)
 		return
 	}
-	go func() { fmt.Fprintf(os.Stderr, "bus: %v\n", fake.Serve(l, systemd{s, logind})) }()
+	go func() { fmt.Fprintf(os.Stderr, "bus: %v\n", systembus.Serve(l, systemd{s, logind})) }()
 }
 
-// State implements fake.Units. A killed service has failed, and a stopped one is inactive.
-func (s systemd) State(name string) fake.State {
+// State implements systembus.Units. A killed service has failed, and a stopped one is inactive.
+func (s systemd) State(name string) systembus.State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r, found := s.services[strings.TrimSuffix(name, ".service")]
 	if !found {
-		return fake.NotFound()
+		return systembus.NotFound()
 	}
 	// Each start has its own time, and the number of starts serves as the clock.
-	state := fake.State{Load: "loaded", Result: "success", MainStarted: r.starts}
+	state := systembus.State{Load: "loaded", Result: "success", MainStarted: r.starts}
 	switch {
 	case r.stopped:
 		state.Active, state.Sub, state.StopQueued = "deactivating", "stop-sigkill", !r.wanted
@@ -75,7 +75,7 @@ func (s systemd) State(name string) fake.State {
 	return state
 }
 
-// Restart implements fake.Units.
+// Restart implements systembus.Units.
 func (s systemd) Restart(name string) (result string) {
 	name = strings.TrimSuffix(name, ".service")
 	ctx, cancel := context.WithTimeout(context.Background(), restartTimeout)

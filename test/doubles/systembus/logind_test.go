@@ -4,7 +4,7 @@
 // The paths of these tests' sockets are too long for macOS.
 //go:build linux
 
-package fake_test
+package systembus_test
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
-	"github.com/holdfast-dev/holdfast/agent/unit/fake"
+	"github.com/holdfast-dev/holdfast/test/doubles/systembus"
 )
 
 const (
@@ -27,11 +27,11 @@ const (
 )
 
 // host has a logind and no units.
-type host struct{ logind *fake.Logind }
+type host struct{ logind *systembus.Logind }
 
-func (host) State(string) fake.State { return fake.NotFound() }
-func (host) Restart(string) string   { return "failed" }
-func (h host) Logind() *fake.Logind  { return h.logind }
+func (host) State(string) systembus.State { return systembus.NotFound() }
+func (host) Restart(string) string        { return "failed" }
+func (h host) Logind() *systembus.Logind  { return h.logind }
 
 // client connects to the bus like a kubelet, with support for file descriptors.
 func client(t *testing.T, socket string) *dbus.Conn {
@@ -47,7 +47,7 @@ func client(t *testing.T, socket string) *dbus.Conn {
 	return conn
 }
 
-func serve(t *testing.T, delay time.Duration) (*fake.Logind, string) {
+func serve(t *testing.T, delay time.Duration) (*systembus.Logind, string) {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "bus")
 	l, err := net.Listen("unix", socket)
@@ -55,8 +55,8 @@ func serve(t *testing.T, delay time.Duration) (*fake.Logind, string) {
 		t.Fatal(err)
 	}
 	over := make(chan error)
-	logind := fake.NewLogind(delay)
-	go func() { over <- fake.Serve(l, host{logind}) }()
+	logind := systembus.NewLogind(delay)
+	go func() { over <- systembus.Serve(l, host{logind}) }()
 	t.Cleanup(func() {
 		_ = l.Close()
 		if err := <-over; !errors.Is(err, net.ErrClosed) {

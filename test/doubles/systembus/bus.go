@@ -1,9 +1,9 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fake is a D-Bus system bus with a systemd and a logind, as far as agents and kubelets use them. It is for
+// Package systembus is a D-Bus system bus with a systemd and a logind, as far as agents and kubelets use them. It is for
 // tests, and for hosts of the lab, which have no systemd.
-package fake
+package systembus
 
 import (
 	"bufio"
