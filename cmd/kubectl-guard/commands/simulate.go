@@ -30,8 +30,9 @@ func newSimulate(sh *shell) *cobra.Command {
 		Short: "Show what would happen if a node failed now",
 		Long: `Show what would happen if a node failed now, without changing anything.
 
-The rules that decide in the manager are run here, on the present state of the cluster.
-With --example, they are run on a built-in example, which needs no cluster.
+For a node that dies, this quotes the manager's forecast from the status of each app.
+For a dead kubelet and a partition, it also says what follows from the apps' settings.
+With --example, it plays a built-in example, which needs no cluster.
 
 Faults:
 ` + strings.Join(means, "\n"),
@@ -65,7 +66,7 @@ Faults:
 		if err != nil {
 			return err
 		}
-		return out.print(sh, result, func(p *show.Page) { show.Simulation(p, state, result) })
+		return out.print(sh, result, func(p *show.Page) { result.Write(p, state) })
 	}
 	cmd.Flags().BoolVar(&example, "example", false, "play three failures on a built-in example, with and without Holdfast; needs no cluster")
 	cmd.Flags().StringVar(&fault, "fault", names[0], "what fails: "+strings.Join(names, ", "))
@@ -92,7 +93,7 @@ func simulated(s *cluster.State, name, fault string) (*simulate.Result, error) {
 	}
 	for _, kind := range []string{"HostIncidents", "FencingProfiles", "GuardConfigs"} {
 		if !s.MayRead(kind) {
-			return nil, cluster.Problemf(cluster.CodeForbidden, "you may not list %s, which a simulation needs: ask an administrator for the ClusterRole holdfast-view in the whole cluster", kind)
+			return nil, cluster.Problemf(cluster.CodeForbidden, "you may not list %s, which this command needs: ask an administrator for the ClusterRole holdfast-view in the whole cluster", kind)
 		}
 	}
 	subject, err := s.Find("node/" + strings.TrimPrefix(name, "node/"))
@@ -102,5 +103,5 @@ func simulated(s *cluster.State, name, fault string) (*simulate.Result, error) {
 	if h := show.OpenIncident(s, subject.Host); h != nil {
 		return nil, cluster.Problemf(cluster.CodeNotNeeded, "%s has failed already: kubectl guard explain %s shows what happens", subject.Host, h.Name)
 	}
-	return simulate.Run(s, subject.Host, simulate.Faults[i])
+	return simulate.Run(s, subject.Host, simulate.Faults[i]), nil
 }

@@ -16,8 +16,8 @@ import (
 
 func TestSimulate(t *testing.T) {
 	b := newBench(t)
-	b.expect(0, "simulate node-3", "would serve elsewhere after", "AFTER", "0.0 s", "the node loses power", "assumed: ")
-	b.expect(0, "simulate node-3 --fault kubelet -o json", `"outcome": "its pod would stay on node-3`, `"afterSeconds": 0,`)
+	b.expect(0, "simulate node-3", "shop/orders-db-0: the pod serves on another node within 2m49s", "assumed: ")
+	b.expect(0, "simulate node-3 --fault kubelet -o json", `"outcome": "shop/orders-db-0: the pod is held, and stays in its Services`, `"events": [],`)
 	b.expect(0, "simulate node-3 --fault dark", "stays held", "To change that: add switched power outlets")
 	b.expect(0, "simulate --example -o json", `"fault": "kubelet"`, `"kubernetesAlone"`, `"serves": false`, `"withHoldfast"`, `"serves": true`)
 	b.expect(cluster.CodeUsage, "simulate", "name a node, or use --example")
@@ -26,7 +26,7 @@ func TestSimulate(t *testing.T) {
 	b.expect(cluster.CodeUsage, "simulate node-3 --fault fire", `there is no fault "fire"`)
 	b.expect(cluster.CodeNotFound, "simulate node-9", "knows no")
 	b.forbid("fencingprofile")
-	b.expect(cluster.CodeForbidden, "simulate node-3", "you may not list FencingProfiles, which a simulation needs")
+	b.expect(cluster.CodeForbidden, "simulate node-3", "you may not list FencingProfiles, which this command needs")
 }
 
 func TestSimulateFailedHost(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
@@ -158,14 +159,27 @@ func (p part) guarded(app *v1alpha1.GuardedStatefulApp, s *cluster.State) (host,
 		return host, kubelet
 	}
 	member := app.Status.Members[i]
-	own := inventory.SettingsOf(app)
-	keepsTraffic := own.Enforced() && own.KeepTraffic
 	if f := member.IfHostDies; f != nil {
 		host = Outcome(f.Outcome)
-		keepsTraffic = keepsTraffic && !strings.Contains(f.Message, forecast.LeavesServices)
 	}
-	if keepsTraffic && member.Healthy == "True" {
+	if WhyTrafficEnds(inventory.SettingsOf(app), member) == "" {
 		kubelet = KeepsServing
 	}
 	return host, kubelet
+}
+
+// WhyTrafficEnds says why a manager would not keep a guarded pod in its Services if only its kubelet died. It is empty if one would.
+func WhyTrafficEnds(own verdict.Settings, m v1alpha1.Member) string {
+	switch {
+	case !own.Enforced():
+		_, mode := forecast.Veto(own)
+		return "its app has " + mode
+	case !own.KeepTraffic:
+		return "its app has onKubeletFailure.traffic: Follow"
+	case m.IfHostDies != nil && strings.Contains(m.IfHostDies.Message, forecast.LeavesServices):
+		return "Longhorn stops watching its replicas"
+	case m.Healthy != "True":
+		return "it does not pass its probes"
+	}
+	return ""
 }

@@ -83,7 +83,7 @@ type HostState struct {
 
 // Explain describes what a name stands for.
 func Explain(s *cluster.State, of cluster.Subject) Explanation {
-	out := Explanation{Warnings: warnings(s), Incidents: []Incident{}}
+	out := Explanation{Warnings: Warnings(s), Incidents: []Incident{}}
 	switch {
 	case of.Incident != nil:
 		out.Incidents = append(out.Incidents, explainIncident(s, of.Incident))
@@ -179,7 +179,7 @@ func explainApp(s *cluster.State, app *v1alpha1.GuardedStatefulApp) *AppState {
 		out.Past = pastOf(s, app)
 	}
 	if f := app.Status.IfHostDies; f != nil {
-		out.Forecast = f.Host + ": " + describeForecast(s, app, f)
+		out.Forecast = f.Host + ": " + DescribeForecast(s, app, f)
 	}
 	if f := app.Status.IfHostGoesDark; f != nil {
 		out.IfDark = f.Host + ": " + describeDark(s, app, f)

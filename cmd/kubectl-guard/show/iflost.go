@@ -28,8 +28,8 @@ func IfLost(s *cluster.State, host string) string {
 	case h != nil && h.Status.Step != v1alpha1.StepHolding:
 		return "it may be dead already: see incident " + h.Name
 	}
-	return cmp.Or(describePods(s, host, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
-		return describeForecast(s, app, m.IfHostDies)
+	return cmp.Or(DescribePods(s, host, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
+		return DescribeForecast(s, app, m.IfHostDies)
 	}), "nothing moves, as no guarded pod is known on it")
 }
 
@@ -39,22 +39,22 @@ func ifDark(s *cluster.State, host string) string {
 	if s.Old() != "" || OpenIncident(s, host) != nil {
 		return ""
 	}
-	return describePods(s, host, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
+	return DescribePods(s, host, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
 		return describeDark(s, app, m.IfHostGoesDark)
 	})
 }
 
 // describeDark returns the message of a forecast for a dark host, and its step.
 func describeDark(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) string {
-	words := describeForecast(s, app, f)
+	words := DescribeForecast(s, app, f)
 	if f != nil && f.Remedy != "" {
 		words += ". To change that: " + f.Remedy
 	}
 	return words
 }
 
-// describePods says something about each pod on a host. Pods with the same words share a sentence.
-func describePods(s *cluster.State, host string, describe func(*v1alpha1.GuardedStatefulApp, v1alpha1.Member) string) string {
+// DescribePods says something about each pod on a host. Pods with the same words share a sentence.
+func DescribePods(s *cluster.State, host string, describe func(*v1alpha1.GuardedStatefulApp, v1alpha1.Member) string) string {
 	var messages []string
 	pods := map[string][]string{}
 	for _, app := range s.AppsOn(host) {
@@ -75,8 +75,8 @@ func describePods(s *cluster.State, host string, describe func(*v1alpha1.Guarded
 	return strings.Join(messages, ". ")
 }
 
-// describeForecast returns the message of a forecast, with the names of the neighbours that the caller may see.
-func describeForecast(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) string {
+// DescribeForecast returns the message of a forecast, with the names of the neighbours that the caller may see.
+func DescribeForecast(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1alpha1.Forecast) string {
 	if f == nil {
 		return "the manager has made no forecast"
 	}
@@ -84,6 +84,11 @@ func describeForecast(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1a
 	if names := vetoingNeighbours(s, app, f); len(names) > 0 {
 		message += " (" + strings.Join(names, ", ") + ")"
 	}
+	return InMode(app, message)
+}
+
+// InMode returns what is said about a pod, with the reservation that an app in mode Observe needs.
+func InMode(app *v1alpha1.GuardedStatefulApp, message string) string {
 	if app.Spec.Mode == v1alpha1.ModeObserve {
 		return "only observed; in mode Enforce, " + message
 	}
@@ -128,12 +133,12 @@ func Check(s *cluster.State) (problems []string) {
 		case protected.Status != metav1.ConditionTrue:
 			problems = append(problems, nameOf(app)+" is not protected: "+protected.Message)
 		case f == nil && len(inventory.HostsOf(app)) > 0, f != nil && f.Outcome == v1alpha1.OutcomeStaysHeld:
-			problems = append(problems, nameOf(app)+": "+describeForecast(s, app, f))
+			problems = append(problems, nameOf(app)+": "+DescribeForecast(s, app, f))
 		default:
 			if i := slices.IndexFunc(app.Status.Members, staysForLocalVolumes); i >= 0 {
-				problems = append(problems, nameOf(app)+": "+describeForecast(s, app, app.Status.Members[i].IfHostDies))
+				problems = append(problems, nameOf(app)+": "+DescribeForecast(s, app, app.Status.Members[i].IfHostDies))
 			} else if dark := app.Status.IfHostGoesDark; dark != nil && dark.Reason == forecast.ReasonWatchdogGivesNoProof {
-				problems = append(problems, nameOf(app)+": if its node dies with its BMC, "+describeForecast(s, app, dark))
+				problems = append(problems, nameOf(app)+": if its node dies with its BMC, "+DescribeForecast(s, app, dark))
 			}
 			for _, finding := range app.Status.Findings {
 				if slices.Contains(findingsThatFail, finding.Reason) {

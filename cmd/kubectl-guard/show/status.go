@@ -87,7 +87,7 @@ type Problem struct {
 
 // NewStatus describes a state.
 func NewStatus(s *cluster.State) Status {
-	out := Status{Warnings: warnings(s), Incidents: summarizeIncidents(s), Apps: []App{}, Hosts: []Host{}, Problems: problems(s),
+	out := Status{Warnings: Warnings(s), Incidents: summarizeIncidents(s), Apps: []App{}, Hosts: []Host{}, Problems: problems(s),
 		Observed: observations(s), HeldVolumes: heldVolumes(s)}
 	if s.Config != nil {
 		out.ManagerVersion = s.Config.Status.ManagerVersion
@@ -101,7 +101,8 @@ func NewStatus(s *cluster.State) Status {
 	return out
 }
 
-func warnings(s *cluster.State) []string {
+// Warnings says why the state may be old or incomplete.
+func Warnings(s *cluster.State) []string {
 	out := []string{}
 	for _, w := range []string{s.Old(), s.OldManager()} {
 		if w != "" {

@@ -4,151 +4,157 @@
 package simulate
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/test/doubles/recorded"
 )
 
-// tellOf returns everything that a simulation says, a line each.
-func tellOf(t *testing.T, s *cluster.State, host, fault string) string {
+// pageOf returns everything that the command writes.
+func pageOf(t *testing.T, s *cluster.State, host, fault string) string {
 	t.Helper()
-	for _, f := range Faults {
-		if f.Name != fault {
-			continue
-		}
-		r, err := Run(s, host, f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines := append([]string{r.Outcome}, r.Remedies...)
-		for _, e := range r.Events {
-			lines = append(lines, e.What)
-		}
-		return strings.Join(append(lines, r.Notes...), "\n")
+	i := slices.IndexFunc(Faults, func(f Fault) bool { return f.Name == fault })
+	var page show.Page
+	Run(s, host, Faults[i]).Write(&page, s)
+	var text strings.Builder
+	if _, err := page.WriteTo(&text); err != nil {
+		t.Fatal(err)
 	}
-	t.Fatalf("no fault %q", fault)
-	return ""
+	return text.String()
 }
+
+type change func(*cluster.State)
+
+func inSpec(set func(*v1alpha1.GuardedStatefulAppSpec)) change {
+	return func(s *cluster.State) { set(&s.Apps[0].Spec) }
+}
+
+func inMember(set func(*v1alpha1.Member)) change {
+	return func(s *cluster.State) { set(&s.Apps[0].Status.Members[0]) }
+}
+
+// neighbour adds an app of the same namespace to the node, with the settings that the first has so far, and then changes it.
+func neighbour(set func(*v1alpha1.GuardedStatefulAppSpec)) change {
+	return func(s *cluster.State) {
+		other := s.Apps[0].DeepCopy()
+		other.Name = "cache"
+		other.Status.Members[0].Pod = "cache-0"
+		set(&other.Spec)
+		s.Apps = append(s.Apps, *other)
+	}
+}
+
+func shadow(s *v1alpha1.GuardedStatefulAppSpec)  { s.Mode = v1alpha1.ModeShadow }
+func observe(s *v1alpha1.GuardedStatefulAppSpec) { s.Mode = v1alpha1.ModeObserve }
+func follow(s *v1alpha1.GuardedStatefulAppSpec)  { s.OnKubeletFailure.Traffic = v1alpha1.TrafficFollow }
+
+func restart(s *v1alpha1.GuardedStatefulAppSpec) {
+	s.OnKubeletFailure.Repair = v1alpha1.RepairRestartKubelet
+}
+
+func fenceWithoutKubelet(s *v1alpha1.GuardedStatefulAppSpec) {
+	s.OnKubeletFailure.WhenNotServing = v1alpha1.NotServingFence
+}
+
+func fenceIfIsolated(s *v1alpha1.GuardedStatefulAppSpec) {
+	s.OnIsolation.WhenNotServing = v1alpha1.NotServingFence
+}
+
+func holdIfIsolated(s *v1alpha1.GuardedStatefulAppSpec) { s.OnIsolation = v1alpha1.OnIsolation{} }
+
+func withAgents(s *cluster.State) {
+	s.Config.Spec.Witness = v1alpha1.Witness{Enabled: true, KubeletUnit: "kubelet.service"}
+}
+
+func inMaintenance(s *cluster.State)   { s.Maintenance[recorded.Host] = "3h" }
+func withoutManager(s *cluster.State)  { s.NoLeader = true }
+func denyLivingFence(s *cluster.State) { s.Profiles[0].Spec.Apps.FenceLivingHost = v1alpha1.RightDeny }
+func denyVeto(s *cluster.State)        { s.Profiles[0].Spec.Apps.PreventFence = v1alpha1.RightDeny }
 
 func TestFaults(t *testing.T) {
-	const off = "switches the node off"
-	for _, c := range []struct {
-		fault  string
-		change func(*cluster.State, *v1alpha1.GuardedStatefulApp)
-		want   []string
-		never  string
-	}{
-		{"power", nil, []string{"would serve elsewhere after", "the node loses power", "orders-db-0 is held", off, "the loss of the node is proven", "is released"}, "needs you"},
-		{"power", nil, []string{"fence devices still answer. --fault dark"}, "outlets"},
-		{"dark", nil, []string{"the pod stays held", "dies with the node", "needs you", "add switched power outlets"}, "is released"},
-		{"dark", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Status.Members[0].IfHostGoesDark = nil }, []string{"hardware watchdog"}, "is released"},
-		{"dark", withOutlets, []string{"would serve elsewhere after", off + " by outlets"}, "add switched"},
-		{"dark", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			s.Config.Spec.Witness = v1alpha1.Witness{Enabled: true, Watchdog: &v1alpha1.WitnessWatchdog{TimeoutSeconds: 240}}
-			s.Profiles[0].Spec.MinimumProof, app.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofSelfFenced, v1alpha1.MinimumProofSelfFenced
-		}, []string{"would serve elsewhere after 13m", "watchdog is due in 13m"}, "needs you"},
-		{"dark", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			detachOnly(s, app)
-			app.Status.Members[0].IfHostGoesDark = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeMoves}
-		}, []string{"would serve elsewhere after", "volumes detached"}, "needs you"},
-		{"dark", detachOnly, []string{"the pod stays held"}, "volumes detached"}, // the manager knows that the detach needs the machine
-		{"dark", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			detachOnly(s, app)
-			app.Status.Members[0].IfHostGoesDark.Step = string(forecast.UsePlatformHA)
-		}, []string{"the pod stays held"}, "volumes detached"},
-		{"kubelet", nil, []string{"would stay on node-3 and go on serving", "orders-db-0 is held"}, off},
-		{"hang", nil, []string{"would serve elsewhere after", off, "switches the node on again"}, "needs you"},
-		{"partition", nil, []string{"would serve elsewhere after", off}, "needs you"},
-		{"power", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			app.Status.Members[0].IfHostDies = &v1alpha1.Forecast{Reason: v1alpha1.ReasonWriteRefused, Message: "the pod stays held"}
-			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonWriteRefused, Message: "a policy refuses"}}
-		}, []string{"orders-db-0: the pod stays held. If the API server accepted", "not simulated for shop/orders-db: a policy"}, "needs you"},
-		{"kubelet", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			app.Spec.OnKubeletFailure.Repair = v1alpha1.RepairRestartKubelet
-			s.Config.Spec.Witness = v1alpha1.Witness{Enabled: true, KubeletUnit: "kubelet.service"}
-		}, []string{"would stay on node-3 and go on, and nothing would be switched off", "restarts the kubelet"}, off},
-		{"power", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Profiles = nil }, []string{"the pod stays held", "needs you"}, off},
-		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
-			s.Profiles[0].Status.Readiness[0].Ready = "False"
-		},
-			[]string{"the pod stays held"}, "proven"},
-		{"hang", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) { app.Status.Members[0].Healthy = "Unknown" }, []string{"would serve elsewhere"}, "needs you"},
-		{"hang", func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.Maintenance[recorded.Host] = "3h" }, []string{"the pod stays held"}, off},
-		{"power", neighbourInShadow, []string{"shop/orders-db-0: the pod serves on another node. team/orders-db-0: the pod stays held"}, "team/orders-db-0 is released"},
-		{"hang", neighbourInShadow, []string{"another app on the node has mode Shadow. The cause is team/orders-db-0"}, off},
-		{"power", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			s.Profiles, app.Status.Members[0].IfHostDies.MovesOnceGone = nil, true
-		}, []string{"the pod stays held", "moves once the provider reports"}, off},
-		{"hang", detachOnly, []string{"would serve elsewhere after", "volumes detached, and leaves the node on", "is released"}, "switches the node"},
-		{"kubelet", detachOnly, []string{"would stay on node-3 and go on serving"}, "volumes detached"},
-		{"hang", func(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			detachOnly(s, app)
-			app.Status.Members[0].IfHostDies.Reason = v1alpha1.ReasonVolumeNotCovered
-		}, []string{"the pod stays held", "does not cover claim"}, "is released"},
-		{"hang", func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-			app.Status.Members[0].IfHostDies.Message = "the pod is deleted, and " + forecast.NotCreatedAgain
-		}, []string{"unless the node is back in time, and nobody creates it again"}, "would serve"},
-		{"power", localVolume, []string{"can run on no other node (node-4 cannot use its volume)", "needs you", "switch it on by hand"}, "would serve"},
-		{"hang", localVolume, []string{"starts again when the node has booted", off, "switches the node on again"}, "needs you"},
-	} {
-		s := recorded.HealthyState(t)
-		if c.change != nil {
-			c.change(s, &s.Apps[0])
-		}
-		got := tellOf(t, s, recorded.Host, c.fault)
-		for _, want := range c.want {
-			if !strings.Contains(got, want) {
-				t.Errorf("%s: %q is missing in\n%s", c.fault, want, got)
-			}
-		}
-		if strings.Contains(got, c.never) {
-			t.Errorf("%s: %q is in\n%s", c.fault, c.never, got)
-		}
+	const (
+		moves    = "serves on another node"
+		keeps    = "stays in its Services"
+		fences   = "lets Holdfast fence"
+		restarts = "agent restarts the kubelet"
+	)
+	withClaim := inMember(func(m *v1alpha1.Member) { m.Claims = []string{"data"} })
+	excludes := inSpec(func(s *v1alpha1.GuardedStatefulAppSpec) { s.ExcludeClaims = []string{"data"} })
+	onLonghorn := inMember(func(m *v1alpha1.Member) { m.IfHostDies.Message += "; " + forecast.LeavesServices })
+	ignored := func(s *cluster.State) {
+		s.Apps[0].Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonFenceSettingIgnored, Message: "the value Fence is ignored"}}
 	}
-}
+	for name, c := range map[string]struct {
+		changes     []change
+		want, never string
+	}{
+		"power/the status is quoted":     {nil, "shop/orders-db-0: the pod serves on another node within 2m49s\n", "held"},
+		"power/the devices still answer": {nil, "--fault dark shows", "outlets"},
+		"dark/the remedy is quoted once": {[]change{neighbour(follow)}, "dies with the node\n  To change that: add switched power outlets\n", "outlets\n  To change"},
+		"dark/there is no forecast":      {[]change{inMember(func(m *v1alpha1.Member) { m.IfHostGoesDark = nil })}, "has made no forecast", moves},
+		"hang/the app is observed":       {[]change{inSpec(observe)}, "only observed; in mode Enforce, the pod serves", "held"},
+		"hang/no manager runs":           {[]change{withoutManager}, "until a manager runs", moves},
+		"hang/the status is behind":      {[]change{func(s *cluster.State) { s.Apps[0].Generation++ }}, "has not checked its latest change", "held"},
+		"hang/a message is not markup": {[]change{inMember(func(m *v1alpha1.Member) { m.IfHostDies.Message = "%s\x1b[2J\nfine" })},
+			`%s\u001b[2J fine`, "\x1b"},
 
-func detachOnly(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-	p := &s.Profiles[0]
-	p.Spec.MinimumProof, app.Spec.OnHostLoss.MinimumProof = v1alpha1.MinimumProofDetached, v1alpha1.MinimumProofDetached
-	p.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{{Name: "volumes", Detach: &v1alpha1.DetachMethod{Drivers: []string{"disk"}}}}}}
-	p.Status.Readiness[0].Method = "volumes"
-}
+		"kubelet/the pod keeps its traffic":     {nil, keeps, "leaves its Services"},
+		"kubelet/no manager runs":               {[]change{withoutManager}, "until a manager runs", keeps},
+		"kubelet/one namespace was read":        {[]change{func(s *cluster.State) { s.Namespace = "shop" }}, "only the apps of namespace shop", fences},
+		"kubelet/the pod is on Longhorn":        {[]change{onLonghorn}, "leaves its Services after about 50 s, because Longhorn", keeps},
+		"kubelet/traffic follows Kubernetes":    {[]change{inSpec(follow)}, "onKubeletFailure.traffic: Follow", keeps},
+		"kubelet/the app is in mode Shadow":     {[]change{inSpec(shadow)}, "50 s, because its app has mode Shadow", keeps},
+		"kubelet/the app is observed":           {[]change{inSpec(observe)}, "only observed; in mode Enforce, the pod is held, and stays", fences},
+		"kubelet/the probes have no result":     {[]change{inMember(func(m *v1alpha1.Member) { m.Healthy = "Unknown" })}, "does not pass its probes", keeps},
+		"kubelet/a neighbour has its own claim": {[]change{neighbour(follow)}, "orders-db-0: the pod is held, and " + keeps, fences},
+		"kubelet/a neighbour shares the claim":  {[]change{withClaim, neighbour(follow)}, "orders-db-0, shop/cache-0: the pod is held and runs on, but leaves", keeps},
+		"kubelet/the shared claim is excluded":  {[]change{withClaim, neighbour(follow), excludes}, keeps, fences},
 
-func withOutlets(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
-	p, device := &s.Profiles[0], &v1alpha1.DeviceMethod{Driver: "agent", Options: map[string]string{"agent": "fence_apc_snmp"}}
-	p.Spec.Levels = append(p.Spec.Levels, v1alpha1.FencingLevel{Methods: []v1alpha1.FencingMethod{{Name: "outlets", Device: device}}})
-	p.Status.OtherMethods = []v1alpha1.HostReadiness{{NodeName: recorded.Host, Method: "outlets", Ready: "True"}}
-}
+		"kubelet/no app asks for a restart":      {[]change{withAgents}, "no app on the node in mode Enforce has onKubeletFailure.repair", restarts},
+		"kubelet/a neighbour asks for a restart": {[]change{withAgents, neighbour(restart)}, restarts, "a person has to"},
+		"kubelet/an app in Shadow asks for it":   {[]change{withAgents, inSpec(restart), inSpec(shadow)}, "a person has to", restarts},
+		"kubelet/there are no agents":            {[]change{inSpec(restart)}, "witness.kubeletUnit", restarts},
+		"kubelet/the node is in maintenance":     {[]change{withAgents, inSpec(restart), inMaintenance}, "because the node is in maintenance", restarts},
 
-func localVolume(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-	app.Status.Members[0].IfHostDies.NoOtherHost = "node-4 cannot use its volume"
-}
-
-func neighbourInShadow(s *cluster.State, app *v1alpha1.GuardedStatefulApp) {
-	other := app.DeepCopy()
-	other.Namespace, other.Spec.Mode = "team", v1alpha1.ModeShadow
-	s.Apps = append(s.Apps, *other)
+		"kubelet/the default is to hold":    {[]change{inSpec(fenceIfIsolated)}, "its app has onKubeletFailure.whenNotServing: Hold", fences},
+		"kubelet/the app asks for a fence":  {[]change{inSpec(fenceWithoutKubelet)}, fences + " the node after 15s", moves},
+		"kubelet/the profile denies that":   {[]change{inSpec(fenceWithoutKubelet), denyLivingFence}, "rack-a has apps.fenceLivingHost: Deny", fences},
+		"kubelet/the finding is quoted":     {[]change{ignored}, "shop/orders-db: the value Fence is ignored", fences},
+		"partition/it looks like a hang":    {nil, "one that hangs. shop/orders-db-0: the pod " + moves, fences},
+		"partition/the default is to hold":  {[]change{inSpec(fenceWithoutKubelet)}, "its app has onIsolation.whenNotServing: Hold", fences},
+		"partition/the app asks for it":     {[]change{inSpec(fenceIfIsolated)}, "onIsolation.whenNotServing: Fence " + fences, "repairs the node"},
+		"partition/the profile denies it":   {[]change{inSpec(fenceIfIsolated), denyLivingFence}, "apps.fenceLivingHost: Deny", fences},
+		"partition/it is in maintenance":    {[]change{inSpec(fenceIfIsolated), inMaintenance}, "neither powers it off", fences},
+		"partition/a neighbour holds":       {[]change{inSpec(fenceIfIsolated), neighbour(holdIfIsolated)}, "another app on the node has onIsolation", fences},
+		"partition/a neighbour is a Shadow": {[]change{inSpec(fenceIfIsolated), neighbour(shadow)}, "another app on the node has mode Shadow", fences},
+		"partition/neighbours have no veto": {[]change{inSpec(fenceIfIsolated), neighbour(holdIfIsolated), denyVeto}, fences, "repairs the node"},
+		"partition/an observed neighbour has no say": {[]change{neighbour(observe), inSpec(fenceIfIsolated)},
+			"orders-db-0: onIsolation.whenNotServing: Fence", "another app"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := recorded.HealthyState(t)
+			for _, apply := range c.changes {
+				apply(s)
+			}
+			fault, _, _ := strings.Cut(name, "/")
+			got := pageOf(t, s, recorded.Host, fault)
+			if !strings.Contains(got, c.want) || strings.Contains(got, c.never) {
+				t.Errorf("the page should have %q, and not %q:\n%s", c.want, c.never, got)
+			}
+		})
+	}
 }
 
 func TestHostWithoutGuardedPods(t *testing.T) {
-	if got := tellOf(t, recorded.HealthyState(t), recorded.Other, "power"); !strings.Contains(got, "no guarded pod is on node-4") {
-		t.Error(got)
-	}
-}
-
-// TestSlowDevice checks that a device takes as long as it took when it was tested.
-func TestSlowDevice(t *testing.T) {
-	s := recorded.HealthyState(t)
-	s.Profiles[0].Status.Verified = []v1alpha1.VerifiedDevice{{NodeName: recorded.Host, OffMilliseconds: 30_000}}
-	r, err := Run(s, recorded.Host, Faults[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	if last := r.Events[len(r.Events)-1]; last.After < 30 {
-		t.Errorf("over after %g s", last.After)
+	got, err := json.Marshal(Run(recorded.HealthyState(t), recorded.Other, Faults[0]))
+	const want = `{"host":"node-4","fault":"power","outcome":"no guarded pod is known on node-4, so Holdfast does nothing","events":[],"notes":[]}`
+	if err != nil || string(got) != want {
+		t.Errorf("the result is %s (%v)", got, err)
 	}
 }

@@ -18,6 +18,23 @@ import (
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
+// useLonghorn gives the app's volume a good replica on its node, and one on another node that may have failed.
+func useLonghorn(s *apptest.Cluster, otherFailedAt string) {
+	s.UseDriver(evidence.LonghornDriver)
+	s.Volume.Labels = map[string]string{v1alpha1.LabelGuardedVolume: "true"}
+	s.More = append(s.More, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "csi-1"}, Spec: storagev1.VolumeAttachmentSpec{
+		Attacher: evidence.LonghornDriver, NodeName: "node-1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &s.Volume.Name}}})
+	volume := s.Volume.Spec.CSI.VolumeHandle
+	for node, failedAt := range map[string]string{"node-1": "", "node-2": otherFailedAt} {
+		r := &unstructured.Unstructured{Object: map[string]any{"apiVersion": longhorn.APIVersion, "kind": "Replica",
+			"spec": map[string]any{"volumeName": volume, "nodeID": node, "active": true, "healthyAt": "once", "failedAt": failedAt}}}
+		r.SetNamespace("storage")
+		r.SetName(node)
+		r.SetLabels(map[string]string{longhorn.LabelNode: node, longhorn.LabelVolume: volume})
+		s.More = append(s.More, r)
+	}
+}
+
 func TestForecastOnLonghorn(t *testing.T) {
 	for name, test := range map[string]struct {
 		otherFailedAt string
@@ -32,19 +49,8 @@ func TestForecastOnLonghorn(t *testing.T) {
 	} {
 		s := apptest.NewCluster()
 		s.AimFor(3600)
-		s.UseDriver(evidence.LonghornDriver)
-		s.ReplicasError, s.Volume.Labels = test.unread, map[string]string{v1alpha1.LabelGuardedVolume: "true"}
-		s.More = append(s.More, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "csi-1"}, Spec: storagev1.VolumeAttachmentSpec{
-			Attacher: evidence.LonghornDriver, NodeName: "node-1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &s.Volume.Name}}})
-		volume := s.Volume.Spec.CSI.VolumeHandle
-		for node, failedAt := range map[string]string{"node-1": "", "node-2": test.otherFailedAt} {
-			r := &unstructured.Unstructured{Object: map[string]any{"apiVersion": longhorn.APIVersion, "kind": "Replica",
-				"spec": map[string]any{"volumeName": volume, "nodeID": node, "active": true, "healthyAt": "once", "failedAt": failedAt}}}
-			r.SetNamespace("storage")
-			r.SetName(node)
-			r.SetLabels(map[string]string{longhorn.LabelNode: node, longhorn.LabelVolume: volume})
-			s.More = append(s.More, r)
-		}
+		useLonghorn(s, test.otherFailedAt)
+		s.ReplicasError = test.unread
 		saw := s.Reconcile(t)
 		if f := saw.App.Status.IfHostDies; f == nil || f.Outcome != test.outcome || !strings.Contains(f.Message, test.words) {
 			t.Errorf("%s: the forecast is %+v (%v)", name, f, saw.Err)
