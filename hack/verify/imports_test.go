@@ -157,10 +157,10 @@ func TestImportsOfEngine(t *testing.T) {
 	}
 }
 
-// TestImportsOfExample keeps the README's simulation quick to compile.
+// TestImportsOfExample keeps the README's example quick to compile.
 func TestImportsOfExample(t *testing.T) {
-	for path := range list(t, "./cmd/example") {
-		if within(path, "k8s.io/client-go", "sigs.k8s.io/controller-runtime", "k8s.io/api") && path != "k8s.io/api/core/v1" {
+	for path, p := range list(t, "./cmd/example") {
+		if !p.Standard && !within(path, module+"cmd/example") {
 			t.Errorf("the example reaches %s", path)
 		}
 	}

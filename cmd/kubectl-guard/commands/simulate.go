@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/cmd/example/play"
+	"github.com/holdfast-dev/holdfast/cmd/example/recording"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/simulate"
@@ -32,7 +32,7 @@ func newSimulate(sh *shell) *cobra.Command {
 
 For a node that dies, this quotes the manager's forecast from the status of each app.
 For a dead kubelet and a partition, it also says what follows from the apps' settings.
-With --example, it plays a built-in example, which needs no cluster.
+With --example, it prints a recording of three failures, which needs no cluster.
 
 Faults:
 ` + strings.Join(means, "\n"),
@@ -68,19 +68,19 @@ Faults:
 		}
 		return out.print(sh, result, func(p *show.Page) { result.Write(p, state) })
 	}
-	cmd.Flags().BoolVar(&example, "example", false, "play three failures on a built-in example, with and without Holdfast; needs no cluster")
+	cmd.Flags().BoolVar(&example, "example", false, "print a recording of three failures, with and without Holdfast; needs no cluster")
 	cmd.Flags().StringVar(&fault, "fault", names[0], "what fails: "+strings.Join(names, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("fault", cobra.FixedCompletions(names, cobra.ShellCompDirectiveNoFileComp)) // it fails only without the flag
 	return cmd
 }
 
 func (sh *shell) simulateExample(out *output) error {
-	played, err := play.Failures()
+	example, err := recording.Read()
 	if err != nil {
 		return err
 	}
-	return out.print(sh, played, func(p *show.Page) {
-		for line := range strings.Lines(played.String()) {
+	return out.print(sh, example, func(p *show.Page) {
+		for line := range strings.Lines(example.String()) {
 			p.Line("%s", strings.TrimSuffix(line, "\n"))
 		}
 	})

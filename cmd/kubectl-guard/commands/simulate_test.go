@@ -20,6 +20,7 @@ func TestSimulate(t *testing.T) {
 	b.expect(0, "simulate node-3 --fault kubelet -o json", `"outcome": "shop/orders-db-0: the pod is held, and stays in its Services`, `"events": [],`)
 	b.expect(0, "simulate node-3 --fault dark", "stays held", "To change that: add switched power outlets")
 	b.expect(0, "simulate --example -o json", `"fault": "kubelet"`, `"kubernetesAlone"`, `"serves": false`, `"withHoldfast"`, `"serves": true`)
+	b.expect(0, "simulate --example", "A recording: ", "go test ./test/model/example")
 	b.expect(cluster.CodeUsage, "simulate", "name a node, or use --example")
 	b.expect(cluster.CodeUsage, "simulate --example node-3", "takes neither NODE nor --fault")
 	b.expect(cluster.CodeUsage, "simulate --example --fault hang", "takes neither NODE nor --fault")
