@@ -202,11 +202,11 @@ func TestImportsKeepReadersFromActing(t *testing.T) {
 	}
 }
 
-// TestImportsKeepSimulationOutOfManager: no decision about a real host may rest on a simulated one.
-func TestImportsKeepSimulationOutOfManager(t *testing.T) {
-	for path := range list(t, "./cmd/manager") {
-		if within(path, module+"engine/world", module+"engine/scenario") {
-			t.Errorf("the manager reaches %s, which is for tests and kubectl guard simulate", path)
+// TestImportsKeepModelOutOfPrograms: nothing that is decided or said about a real host may rest on a simulated one.
+func TestImportsKeepModelOutOfPrograms(t *testing.T) {
+	for path := range list(t, "./cmd/...") {
+		if within(path, module+"test", module+"engine/world", module+"engine/scenario") {
+			t.Errorf("a package in cmd reaches %s, which is only for tests", path)
 		}
 	}
 }
