@@ -28,7 +28,7 @@ type Example struct {
 	// Setting says that this is a recording, and of what.
 	Setting  []string     `json:"setting"`
 	Failures []Comparison `json:"failures"`
-	// Notes say what the simulation assumes.
+	// Notes say what the times leave out, and how to run the example.
 	Notes []string `json:"notes"`
 }
 

@@ -31,9 +31,7 @@ type State struct {
 	NoLeader bool
 	// Maintenance has for each Node the value of its annotation, where there is one.
 	Maintenance map[string]string
-	// Nodes is how many Nodes the cluster has. It is zero if they could not be read.
-	Nodes  int
-	Unread []Unread
+	Unread      []Unread
 	// Namespace is the only one whose apps were read. It is empty for all.
 	Namespace string
 }
@@ -73,7 +71,6 @@ func (c *Cluster) Read(ctx context.Context) (*State, error) {
 	if len(configs.Items) > 0 {
 		s.Config = &configs.Items[0]
 	}
-	s.Nodes = len(nodes.Items)
 	for _, node := range nodes.Items {
 		if value := node.Annotations[v1alpha1.AnnotationMaintenance]; value != "" {
 			s.Maintenance[node.Name] = value

@@ -27,7 +27,7 @@ func stateAfterReconcile(t *testing.T, s *apptest.Cluster) *cluster.State {
 	apptest.Must(t, saw.Err)
 	config := &v1alpha1.GuardConfig{Spec: v1alpha1.GuardConfigSpec{FenceBudget: s.Budget}}
 	config.Status.LastObserved = &metav1.Time{Time: apptest.Now}
-	return &cluster.State{Now: apptest.Now, Nodes: len(s.Hosts), Config: config,
+	return &cluster.State{Now: apptest.Now, Config: config,
 		Apps: []v1alpha1.GuardedStatefulApp{saw.App}, Profiles: []v1alpha1.FencingProfile{*s.Profile}}
 }
 

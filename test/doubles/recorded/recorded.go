@@ -78,14 +78,14 @@ func Play(lasted time.Duration, sentences ...string) (Objects, error) {
 	return o, nil
 }
 
-// HealthyState returns the state of a cluster with three hosts in which nothing is wrong.
+// HealthyState returns the state of a cluster in which nothing is wrong.
 func HealthyState(t testing.TB) *cluster.State {
 	t.Helper()
 	o, err := Play(time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &cluster.State{Now: o.Now, Nodes: 3, Apps: []v1alpha1.GuardedStatefulApp{*o.App}, Profiles: []v1alpha1.FencingProfile{*o.Profile}, Config: o.Config, Maintenance: map[string]string{}}
+	return &cluster.State{Now: o.Now, Apps: []v1alpha1.GuardedStatefulApp{*o.App}, Profiles: []v1alpha1.FencingProfile{*o.Profile}, Config: o.Config, Maintenance: map[string]string{}}
 }
 
 // healthy returns a cluster in which nothing is wrong, with an empty incident.
