@@ -9,8 +9,8 @@
 //	# kills: go test ./test/model/scenario
 //	# kills: go test ./engine/...
 //
-// At least one of the commands has to fail. They run in order, so the fastest comes first. They include the tests with
-// the build tags servers, integration and lab.
+// At least one of the commands has to fail, and to pass without the mutant. They run in order, so the fastest comes first. They
+// include the tests with the build tags servers, integration and lab.
 //
 // The patches are applied to copies of the tree, one for each processor. A mutant that survives, does not apply or does
 // not compile is a failure. With arguments, only the named mutants run.
@@ -190,10 +190,23 @@ var failed = regexp.MustCompile(`(?m)^(?:--- FAIL: .*\n )?\s*--- FAIL: (\S+)`)
 // refused matches the panic with which the model answers a refusal by the permit. From a reconciler's goroutine, it names no test.
 var refused = regexp.MustCompile(`(?m)^panic: .* is planned, but the permit refuses`)
 
-// run applies the mutant to the copy, runs its tests, and reverts it.
+// run tests the mutant in the copy. A command that has killed it must pass without it, which go test answers from its cache when
+// several mutants name that command.
 func (m mutant) run(dir string) (verdict, said string) {
+	verdict, said, killer := m.runApplied(dir)
+	if killer == nil {
+		return verdict, said
+	}
+	if without, err := goTest(dir, killer); err != nil {
+		return "BROKEN: the test fails without the mutant too", without
+	}
+	return verdict + ", which passes without it", said
+}
+
+// runApplied applies the mutant, runs its tests, and reverts it. killer is the command that has failed, or nil.
+func (m mutant) runApplied(dir string) (verdict, said string, killer []string) {
 	if said, err := output(dir, "git", "apply", "--whitespace=nowarn", m.patch); err != nil {
-		return "DOES NOT APPLY", said
+		return "DOES NOT APPLY", said, nil
 	}
 	defer func() {
 		if said, err := output(dir, "git", "apply", "--whitespace=nowarn", "-R", m.patch); err != nil {
@@ -201,20 +214,24 @@ func (m mutant) run(dir string) (verdict, said string) {
 		}
 	}()
 	for _, kill := range m.kills {
-		said, err := output(dir, "go", append([]string{"test", "-trimpath", "-vet=off", "-failfast", "-tags=servers,integration,lab"}, kill[2:]...)...)
+		said, err := goTest(dir, kill)
 		hit := failed.FindStringSubmatch(said)
 		switch {
 		case strings.Contains(said, "[build failed]") || strings.Contains(said, "[setup failed]"):
-			return "BROKEN: does not compile", said
+			return "BROKEN: does not compile", said, nil
 		case err != nil && hit == nil && refused.MatchString(said):
-			return "killed by a refusal of the permit", said
+			return "killed by a refusal of the permit", said, kill
 		case err != nil && hit == nil:
-			return "BROKEN: the tests did not run", said
+			return "BROKEN: the tests did not run", said, nil
 		case err != nil:
-			return "killed by " + hit[1], said
+			return "killed by " + hit[1], said, kill
 		}
 	}
-	return "SURVIVED: " + m.takesAway, ""
+	return "SURVIVED: " + m.takesAway, "", nil
+}
+
+func goTest(dir string, kill []string) (string, error) {
+	return output(dir, "go", append([]string{"test", "-trimpath", "-vet=off", "-failfast", "-tags=servers,integration,lab"}, kill[2:]...)...)
 }
 
 func output(dir, name string, args ...string) (string, error) {
