@@ -24,7 +24,18 @@ func (d *Decision) OnlyWaits() bool {
 	idle := len(d.Plan.Actions) == 0 && len(d.Plan.Failing) == 0 && len(s.Writes) == 0
 	proofNear := (len(s.Attestations) > 0 || s.Machine.Gone.By != "") && !j.ProofRecorded || d.Found.WatchdogProofAt != 0
 	appsAreDue := j.Step == evidence.StepReleasing && len(s.RestorePoints) > 0 || j.Step == evidence.StepRecovering && !s.Vacated()
-	return j.Open() && s.SameBoot() && j.StepFor >= RestsAfter && idle && !commandPending && !proofNear && !appsAreDue && !d.Plan.RefusedBy(CheckConfirmAfter)
+	settled := j.Open() && s.SameBoot() && j.StepFor >= RestsAfter
+	somethingIsDue := commandPending || proofNear || appsAreDue
+	goesOn := d.awaitsReading() || d.Plan.RefusedBy(CheckConfirmAfter)
+	return settled && idle && !somethingIsDue && !goesOn
+}
+
+// awaitsReading reports whether nothing speaks against the fence or the release, so that only a device's answer is missing. A slow
+// device's answer would be too old by the time that a rest has ended.
+func (d *Decision) awaitsReading() bool {
+	steps := []evidence.IncidentStep{evidence.StepConfirmed, evidence.StepFencing, evidence.StepReleasing}
+	_, refused := d.Plan.RefusalOf(IntentFence, IntentRelease)
+	return slices.Contains(steps, d.Seen.Journal.Step) && !refused && d.Plan.Obstacle.Kind == NoObstacle
 }
 
 // Gist is what a decision that only waits rests on, and what it concludes.
