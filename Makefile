@@ -359,7 +359,7 @@ test-lab: check-root deps bin/gotestsum ### Test the lab, and holds and failover
 test-race: bin/gotestsum ### Run the concurrent packages and some stories under the race detector (needs gcc).
 	@command -v "$$(go env CC)" >/dev/null || hack/debian-packages gcc libc6-dev
 	@CGO_ENABLED=1 $(gotestsum) -race -short -p 2 $(TESTFLAGS) $(concurrent)
-	@CGO_ENABLED=1 $(gotestsum) -race -run '$(raced_stories)' $(TESTFLAGS) ./test/model/reconcilers
+	@CGO_ENABLED=1 $(gotestsum) -race -run '$(raced_stories)' $(TESTFLAGS) ./test/model/scenario
 
 .PHONY: test-install
 test-install: check-root deps components ### Install, upgrade and remove Holdfast by the manual's commands, with kubectl, Helm, OLM v0 and v1, and restore etcd (root; 20 minutes).

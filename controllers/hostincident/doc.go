@@ -4,7 +4,7 @@
 // Package hostincident handles failures of hosts that carry guarded pods. Package hoststate gathers and has the engine decide.
 // This package carries out the plan, and stores the journal that engine/journal keeps.
 //
-// test/model/reconcilers runs the stories through it, and test/integration/crash tests it against a real API server.
+// test/model/scenario runs the stories through it, and test/integration/crash tests it against a real API server.
 // docs/contributing/invariants.md lists the invariants that comments refer to.
 //
 // # Corners of an incident

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/engine/plan"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
 	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 
@@ -27,8 +28,8 @@ func TestEveryRefusalIsNeeded(t *testing.T) {
 		}
 		t.Run(string(r.What)+" "+string(r.By), func(t *testing.T) {
 			plan.WithoutRefusal(r, func() {
-				if file := story.FindChanged(stories, string(r.By), actionsOf); file != "" {
-					t.Logf("needed by %s", file)
+				if changed := reconcilers.FindChanged(t, stories, string(r.By), actionsOf); changed != "" {
+					t.Logf("needed by:\n%s", changed)
 					return
 				}
 				t.Errorf("no scenario in test/model/scenario acts differently without the refusal of %s by %s: write one that does", r.What, r.By)

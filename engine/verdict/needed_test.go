@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
 	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 
@@ -20,8 +21,8 @@ func TestEveryRuleIsNeeded(t *testing.T) {
 	for _, r := range verdict.Rules() {
 		t.Run(r.Rule, func(t *testing.T) {
 			verdict.WithoutRule(r.Rule, func() {
-				if file := story.FindChanged(scenarios, r.Rule, all); file != "" {
-					t.Logf("needed by %s", file)
+				if changed := reconcilers.FindChanged(t, scenarios, r.Rule, all); changed != "" {
+					t.Logf("needed by:\n%s", changed)
 					return
 				}
 				t.Errorf("no scenario in test/model/scenario changes without rule %s: add one that needs it", r.Rule)

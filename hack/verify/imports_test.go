@@ -87,8 +87,6 @@ var importRules = []struct {
 	{"engine/placement", []string{"engine/placement", "api"}},
 	{"engine/forecast", []string{"engine/evidence", "engine/permit", "engine/verdict", "engine/plan", "engine/advice", "engine/forecast", "api"}},
 	{"engine/report", []string{"engine", "api", "internal/foreign"}},
-	{"engine/world", []string{"engine/evidence", "engine/permit", "engine/verdict", "engine/plan", "engine/advice", "engine/memory", "engine/report", "engine/journal", "engine/drill", "engine/placement", "engine/world", "api", "internal/foreign"}},
-	{"engine/scenario", []string{"engine", "api", "internal/foreign"}},
 	{"fencing", []string{"fencing", "internal/foreign"}},
 	{"admission", []string{"admission", "api"}},
 	{"agent/wire", []string{"agent/wire"}},
@@ -139,8 +137,7 @@ func TestImportsOfEngine(t *testing.T) {
 			if within(path, "sigs.k8s.io/controller-runtime") {
 				t.Errorf("the engine reaches %s", path)
 			}
-		case within(path, module+"engine/report", module+"engine/journal", module+"engine/placement",
-			module+"engine/world", module+"engine/scenario"):
+		case within(path, module+"engine/report", module+"engine/journal", module+"engine/placement"):
 			for _, direct := range p.Imports {
 				if !packages[direct].Standard && !within(direct, module+"engine", module+"api", module+"internal/foreign", "k8s.io/api/core/v1$", "k8s.io/apimachinery/pkg/apis/meta/v1$", "k8s.io/apimachinery/pkg/types$",
 					"k8s.io/apimachinery/pkg/api/equality$") {
@@ -205,7 +202,7 @@ func TestImportsKeepReadersFromActing(t *testing.T) {
 // TestImportsKeepModelOutOfPrograms: nothing that is decided or said about a real host may rest on a simulated one.
 func TestImportsKeepModelOutOfPrograms(t *testing.T) {
 	for path := range list(t, "./cmd/...") {
-		if within(path, module+"test", module+"engine/world", module+"engine/scenario") {
+		if within(path, module+"test") {
 			t.Errorf("a package in cmd reaches %s, which is only for tests", path)
 		}
 	}

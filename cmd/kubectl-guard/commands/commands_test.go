@@ -43,7 +43,7 @@ type bench struct {
 
 func newBench(t *testing.T, sentences ...string) *bench {
 	t.Helper()
-	objects, err := recorded.Play(5*time.Minute, sentences...)
+	objects, err := recorded.Play(t, 5*time.Minute, sentences...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func imports(packages ...string) string {
 var violations = []lintCase{
 	{"evidence takes a context", "engine/evidence", imports("context"), "depguard", "no context"},
 	{"verdict logs", "engine/verdict", imports("log/slog"), "depguard", "does not log"},
-	{"scenario reads files", "engine/scenario", imports("os"), "depguard", "reaches nothing"},
+	{"the journal reads files", "engine/journal", imports("os"), "depguard", "reaches nothing"},
 	{"the API imports a client", "api", imports("k8s.io/client-go/rest"), "depguard", "k8s.io/client-go"},
 	{"a driver imports Kubernetes", "fencing/ipmi", imports("k8s.io/api/core/v1"), "depguard", "not Kubernetes"},
 	{"the agent imports controller-runtime", "agent/gossip", imports("sigs.k8s.io/controller-runtime/pkg/client"), "depguard", "no controller"},

@@ -215,9 +215,8 @@ type agentsFixture struct {
 	changes  chan string
 	hostList HostList
 	pod      string
-	// stride is how far the clock moves in one step, and each is called after every step.
+	// stride is how far the clock moves in one step.
 	stride time.Duration
-	each   func()
 }
 
 // newAgentsFixture runs the given agents and one on host "h", and waits until all have answered.
@@ -247,7 +246,7 @@ func prepareAgentsFixture(t *testing.T, names ...string) *agentsFixture {
 	t.Helper()
 	source, clock := newFakeClock()
 	source.Step(time.Minute) // so that no sign of life is dated before the clock's start
-	c := &agentsFixture{T: t, source: source, cluster: newFakeCluster(clock), names: names, changes: make(chan string, 10000), pod: podUID, stride: 100 * time.Millisecond, each: func() {}}
+	c := &agentsFixture{T: t, source: source, cluster: newFakeCluster(clock), names: names, changes: make(chan string, 10000), pod: podUID, stride: 100 * time.Millisecond}
 	c.cluster.gossipOnce(names)
 	c.hostList = HostList{On: true, Port: wire.Port}
 	for i, name := range append([]string{"h"}, names...) {
@@ -305,7 +304,6 @@ func (c *agentsFixture) step() {
 	synctest.Wait()
 	c.source.Step(c.stride)
 	c.cluster.gossipOnce(c.names)
-	c.each()
 	synctest.Wait()
 }
 

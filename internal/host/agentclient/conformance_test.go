@@ -4,6 +4,7 @@
 package agentclient
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -11,8 +12,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 )
 
 // simulation runs the same events in a fakeCluster, whose agents are polled, and in a scenario.Simulation, for which
@@ -28,15 +29,19 @@ const simulationWarmUp = 64 * time.Second
 
 func newSimulation(t *testing.T) *simulation {
 	t.Helper()
-	th := &simulation{agentsFixture: newAgentsFixtureWithPod(t, "uid-db-0", "w1", "w2", "w3"), world: scenario.New("h", "b1")}
+	th := &simulation{agentsFixture: newAgentsFixtureWithPod(t, "uid-db-0", "w1", "w2", "w3"), world: scenario.New(StartManager(t.Context()), "h", "b1")}
 	th.world.AddPod("db-0", "csi.example.org")
 	th.world.AddDevice("ipmi")
 	th.world.AddPeers(3)
 	th.pass(simulationWarmUp - time.Duration(th.clock.Instant()))
 	th.world.Advance(simulationWarmUp)
 	th.stride = 250 * time.Millisecond
-	th.each = func() { th.world.Advance(th.stride) }
 	return th
+}
+
+func (th *simulation) passInBoth(span time.Duration) {
+	th.pass(span)
+	th.world.Advance(th.clock.Instant().Sub(0) - th.world.Now)
 }
 
 // apply makes the same event happen in both.
@@ -115,7 +120,7 @@ func TestAgentsMatchSimulation(t *testing.T) {
 				th.apply(c.sentences, c.change)
 				failed := th.clock.Instant()
 				th.suspect() // as the manager does at the first sign of trouble
-				th.pass(25 * time.Second)
+				th.passInBoth(25 * time.Second)
 				var want, got string
 				var asked evidence.Snapshot
 				for range 20 { // a round may be in progress
@@ -126,7 +131,7 @@ func TestAgentsMatchSimulation(t *testing.T) {
 					if want == got {
 						break
 					}
-					th.pass(th.stride)
+					th.passInBoth(th.stride)
 				}
 				if want != got {
 					t.Errorf("simulated: %s\n   polled: %s", want, got)
@@ -153,3 +158,6 @@ func checkNoRelease(t *testing.T, s evidence.Snapshot, p verdict.Policy) {
 		t.Errorf("verdict %s with proof %+v, want no proof", found.Class, found.Proof)
 	}
 }
+
+// StartManager starts the simulation's manager. The external tests set it, because that manager imports this package.
+var StartManager func(context.Context) scenario.Start

@@ -26,9 +26,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 )
 
 // TestGatherMatchesSimulation lets a host fail in the simulation, with which the rules are tested, and in front of the
@@ -52,7 +52,7 @@ func TestGatherMatchesSimulation(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const span = 24 * time.Second // before and after the fault
-				simulated := scenario.New("h", "b1")
+				simulated := scenario.New(StartManager(t.Context()), "h", "b1")
 				simulated.AddPod("db-0", "csi.example.org")
 				simulated.Pods[0].Unlabelled = true // no controller labels it here
 				simulated.Advance(span)
@@ -78,6 +78,7 @@ var sameSnapshot = cmp.Options{
 	cmpopts.IgnoreFields(evidence.Cluster{}, "OwnHostNotBefore"),    // this manager runs on no Node
 	cmpopts.IgnoreFields(evidence.Lease{}, "RenewedAt", "StoredAt"), // the two worlds have different calendars
 	cmpopts.IgnoreFields(evidence.Writer{}, "Running"),              // this test's pod has no statuses of containers
+	cmpopts.IgnoreFields(evidence.Repairs{}, "Read"),                // only this test's app asks for restarts
 	cmp.Comparer(func(a, b time.Duration) bool { return (a - b).Abs() <= 2*time.Second }),
 	cmp.Comparer(func(a, b evidence.Instant) bool { return a.Sub(b).Abs() <= 2*time.Second }),
 }
@@ -210,3 +211,6 @@ func simulatedObjects() []client.Object {
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop",
 			Annotations: map[string]string{v1alpha1.AnnotationClaims: "db-0=" + claim.Name}}}}
 }
+
+// StartManager starts the simulation's manager. The external tests set it, because that manager imports this package.
+var StartManager func(context.Context) scenario.Start

@@ -6,6 +6,7 @@ package recorded
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,7 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 )
 
 // Names of the objects. The app has one pod, on Host. Other is a host without guarded pods.
@@ -43,8 +45,27 @@ type Objects struct {
 }
 
 // Play returns the objects some time after sentences of the scenario language came true, such as "kubelet dies". If nothing is wrong then, the incident is closed.
-func Play(lasted time.Duration, sentences ...string) (Objects, error) {
-	w := scenario.New(Host, Boot)
+func Play(t *testing.T, lasted time.Duration, sentences ...string) (o Objects, err error) {
+	t.Helper()
+	key := fmt.Sprint(lasted, sentences)
+	if known, found := played.Load(key); found {
+		return known.(Objects).deepCopy(), nil
+	}
+	reconcilers.Play(t, func(start scenario.Start) { o, err = play(scenario.New(start, Host, Boot), lasted, sentences) })
+	if err == nil {
+		played.Store(key, o.deepCopy())
+	}
+	return o, err
+}
+
+// played has the Objects of each story, because hundreds of tests begin with the same few.
+var played sync.Map
+
+func (o Objects) deepCopy() Objects {
+	return Objects{App: o.App.DeepCopy(), Incident: o.Incident.DeepCopy(), Profile: o.Profile.DeepCopy(), Config: o.Config.DeepCopy(), Now: o.Now}
+}
+
+func play(w *scenario.Simulation, lasted time.Duration, sentences []string) (Objects, error) {
 	w.AddPod(Pod, "csi.example.com")
 	w.AddDevice("bmc")
 	forever := func(time.Duration, scenario.Round) bool { return false }
@@ -79,9 +100,9 @@ func Play(lasted time.Duration, sentences ...string) (Objects, error) {
 }
 
 // HealthyState returns the state of a cluster in which nothing is wrong.
-func HealthyState(t testing.TB) *cluster.State {
+func HealthyState(t *testing.T) *cluster.State {
 	t.Helper()
-	o, err := Play(time.Minute)
+	o, err := Play(t, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}

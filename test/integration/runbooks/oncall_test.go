@@ -99,7 +99,7 @@ func TestOnCallRoleAllowsTheIncidentRunbooks(t *testing.T) {
 // storeIncident stores a Node, and an incident of it that waits for approval and has an Off command to confirm.
 func storeIncident(t *testing.T, holdfast client.Client) {
 	t.Helper()
-	o, err := recorded.Play(time.Minute, "policy approval=Manual", "host hangs")
+	o, err := recorded.Play(t, time.Minute, "policy approval=Manual", "host hangs")
 	must(t, err)
 	status := o.Incident.Status
 	status.Attempts = []v1alpha1.Attempt{{ID: "a1", Method: "bmc", State: v1alpha1.AttemptSettled, IntendedAt: metav1.Now()}}

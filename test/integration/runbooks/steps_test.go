@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,7 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 )
 
 const (
@@ -133,15 +135,19 @@ func TestCommandsOfTheStepsWork(t *testing.T) {
 // storeIncidentAfter plays sentences and durations, and stores the incident that the engine then reports.
 func storeIncidentAfter(t *testing.T, holdfast client.Client, node string, c commandCase) *v1alpha1.HostIncident {
 	t.Helper()
-	w := scenario.New(node, oddBoot)
-	for part := range strings.SplitSeq("app db-0; 1m; "+c.story, "; ") {
-		if span, err := time.ParseDuration(part); err == nil {
-			w.Watch(span, func(time.Duration, scenario.Round) bool { return false })
-		} else {
-			must(t, w.Execute(part))
+	var w *scenario.Simulation
+	var d plan.Decision
+	synctest.Test(t, func(t *testing.T) {
+		w = scenario.New(reconcilers.Start(t.Context()), node, oddBoot)
+		for part := range strings.SplitSeq("app db-0; 1m; "+c.story, "; ") {
+			if span, err := time.ParseDuration(part); err == nil {
+				w.Watch(span, func(time.Duration, scenario.Round) bool { return false })
+			} else {
+				must(t, w.Execute(part))
+			}
 		}
-	}
-	d := w.Look()
+		d = w.Look()
+	})
 	if c.change != nil {
 		c.change(&d.Seen)
 		d.Plan = plan.Make(d.Found, d.Seen, d.Budget)

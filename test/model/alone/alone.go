@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package alone has the recording of what Kubernetes does without Holdfast when a node fails. The model in engine/world
+// Package alone has the recording of what Kubernetes does without Holdfast when a node fails. The model in test/model/world
 // is compared with it. docs/results/kubernetes-alone/README.md has the method and the format.
 package alone
 
@@ -30,7 +30,7 @@ type Fault struct {
 type Step struct {
 	// At counts from the beginning of the fault, with the default timings of Kubernetes.
 	At time.Duration
-	// Sentences say what happens, in the language of engine/world where that has words for it.
+	// Sentences say what happens, in the language of test/model/world where that has words for it.
 	Sentences []string
 	// Moment is the name of an observation, and empty if the step has sentences.
 	Moment string

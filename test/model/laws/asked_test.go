@@ -11,8 +11,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 

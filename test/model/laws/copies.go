@@ -6,7 +6,7 @@ package laws
 import (
 	"time"
 
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // copyEvents make further pods with an application's program, and change what they are copies of.

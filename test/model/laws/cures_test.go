@@ -9,9 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // TestEveryRemedyEndsItsHarm plays the remedies that docs/reference/exceptions.md names. Without its remedy, a story must reach
@@ -30,7 +31,7 @@ func TestEveryRemedyEndsItsHarm(t *testing.T) {
 				if c.unplayed != "" {
 					continue
 				}
-				if flaw := flawOfCure(e, sequenceOf(t, files, c.story), c.by); flaw != "" {
+				if flaw := flawOfCure(t, e, sequenceOf(t, files, c.story), c.by); flaw != "" {
 					t.Errorf("%q in %q: %s", c.by, c.story, flaw)
 				}
 			}
@@ -47,17 +48,21 @@ func sequenceOf(t *testing.T, files map[string]string, name string) sequence {
 		t.Fatalf("%d stories are called %q", len(texts), name)
 	}
 	var told *story.Story
-	if _, err := (story.Teller{OnStory: func(s *story.Story) { told = s }}).Rewrite(texts[0]); err != nil {
+	if _, err := reconcilers.Tell(t, texts[0], func(s *story.Story) { told = s }); err != nil {
 		t.Fatal(err)
 	}
 	return sequence{boot: told.FirstBoot, sentences: told.Executed}
 }
 
-func flawOfCure(e exception, s sequence, by string) string {
+func flawOfCure(t *testing.T, e exception, s sequence, by string) string {
 	end := s.sentences[len(s.sentences)-1].At + endsAfter
 	uncured := s
 	uncured.sentences = slices.DeleteFunc(slices.Clone(s.sentences), func(x world.TimedSentence) bool { return strings.TrimSpace(x.Sentence) == by })
-	with, without := measureHarm(s, e, end), measureHarm(uncured, e, end)
+	var with, without harmed
+	reconcilers.Play(t, func(start scenario.Start) {
+		with = measureHarm(start, s, e, end)
+		without = measureHarm(start, uncured, e, end)
+	})
 	if len(without.excused) == 0 {
 		return "the story does not reach the exception"
 	}
@@ -80,8 +85,8 @@ type harmed struct {
 	excused map[harm]bool
 }
 
-func measureHarm(s sequence, e exception, end time.Duration) harmed {
-	c := newComparison(s, scenario.Direct)
+func measureHarm(start scenario.Start, s sequence, e exception, end time.Duration) harmed {
+	c := newComparison(s, start)
 	h := harmed{c.with, map[harm]time.Duration{}, map[harm]bool{}}
 	ofEndpoints := slices.ContainsFunc(endpointExceptions, func(x exception) bool { return x.name == e.name })
 	for last := world.WarmUp; h.Now < end; c.advance() {

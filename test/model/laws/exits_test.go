@@ -15,8 +15,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 
@@ -154,7 +154,7 @@ func TestStepsReachClosed(t *testing.T) {
 // docs/contributing/invariants.md lists.
 func TestRandomStepChangesAreListed(t *testing.T) {
 	listed := listedStepChanges(t)
-	rapid.Check(t, func(t *rapid.T) {
+	checkHistories(t, func(t *rapid.T) {
 		h, made := newHistory(t), map[stepChange]bool{}
 		noteChanges(h.Story, made, map[verdictChange]bool{})
 		h.randomEvents()

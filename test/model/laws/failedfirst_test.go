@@ -7,30 +7,34 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 func TestBlockedProbeCostsNothingWithoutRuntime(t *testing.T) {
-	for _, witnesses := range []string{"0 witnesses watch", "3 witnesses watch"} {
-		s := twice{t, newRun(scenario.Direct, "b1").Story}
-		s.play("app db-0; device ipmi; policy whenNotServing=Fence; "+witnesses, world.WarmUp)
-		s.play("app db-0 lets no probe in", time.Hour)
-		if after, fenced := s.play("runtime dies", 2*time.Minute)[plan.SwitchOff]; fenced {
-			t.Errorf("%s, and the node is powered off after %s", witnesses, after)
+	synctest.Test(t, func(t *testing.T) {
+		for _, witnesses := range []string{"0 witnesses watch", "3 witnesses watch"} {
+			s := twice{t, newRun(reconcilers.Start(t.Context()), "b1").Story}
+			s.play("app db-0; device ipmi; policy whenNotServing=Fence; "+witnesses, world.WarmUp)
+			s.play("app db-0 lets no probe in", time.Hour)
+			if after, fenced := s.play("runtime dies", 2*time.Minute)[plan.SwitchOff]; fenced {
+				t.Errorf("%s, and the node is powered off after %s", witnesses, after)
+			}
+			var status v1alpha1.HostIncidentStatus
+			report.UpdateStatus(&status, &s.Last.Decision, func(evidence.Instant) time.Time { return world.Epoch })
+			if !strings.Contains(status.Next, "may only be blocked") {
+				t.Errorf("%s, and the status does not name the doubt: %s", witnesses, status.Next)
+			}
 		}
-		var status v1alpha1.HostIncidentStatus
-		report.UpdateStatus(&status, &s.Last.Decision, func(evidence.Instant) time.Time { return world.Epoch })
-		if !strings.Contains(status.Next, "may only be blocked") {
-			t.Errorf("%s, and the status does not name the doubt: %s", witnesses, status.Next)
-		}
-	}
+	})
 }
 
 // TestBlockedProbeCostsNothing blocks the probes of an application that goes on serving, and then lets its kubelet fail. There is
@@ -55,8 +59,8 @@ func TestBlockedProbeCostsNothing(t *testing.T) {
 	for name, steps := range histories {
 		for _, witnesses := range []string{"0 witnesses watch", "3 witnesses watch"} {
 			for _, fault := range []string{"kubelet dies", "kubelet freezes", "host loses the API", "kubelet freezes; leader changes"} {
-				t.Run(name+"/"+witnesses+"/"+fault, func(t *testing.T) {
-					s := twice{t, newRun(scenario.Direct, "b1").Story}
+				inBubble(t, name+"/"+witnesses+"/"+fault, func(t *testing.T) {
+					s := twice{t, newRun(reconcilers.Start(t.Context()), "b1").Story}
 					s.OnRound = func(r scenario.Round) {
 						var status v1alpha1.HostIncidentStatus
 						report.UpdateStatus(&status, &r.Decision, func(evidence.Instant) time.Time { return world.Epoch })

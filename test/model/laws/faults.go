@@ -7,8 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing"
 
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // This file has the rule for drawn seeds: Holdfast's time is compared with that of Kubernetes alone for up to two faults.
@@ -39,18 +40,18 @@ func (s sequence) faults() int {
 // isExcused reports whether the shortest form of a violation has more faults than are compared in time.
 func (s sequence) isExcused() bool { return s.drawn && s.faults() > maxComparedFaults }
 
-// judge plays a sequence with the direct manager. If a violation is excused, noted has it, and the sequence is played again with
+// judge plays a sequence. If a violation is excused, noted has it, and the sequence is played again with
 // the clauses that hold for any number of faults.
-func judge(s sequence, choice int) (judged sequence, c *comparison, noted string) {
-	if c = play(s, choice); c.broken == "" || !s.drawn {
+func judge(t *testing.T, s sequence, choice int) (judged sequence, c *comparison, noted string) {
+	if c = play(t, s, choice); c.broken == "" || !s.drawn {
 		return s, c, ""
 	}
-	short, told := shortest(s, choice)
+	short, told := shortest(t, s, choice)
 	if !short.isExcused() {
 		return s, c, ""
 	}
 	s.untimed = true
-	return s, play(s, choice), "slower after many faults: " + told
+	return s, play(t, s, choice), "slower after many faults: " + told
 }
 
 // owes reports whether a harm counts. After many faults, only those count that Holdfast keeps up by an act of its own: a host

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // haManager plays Proxmox's HA manager with the driver before it. A stop is only queued. The cluster's daemon makes it the VM's wanted state
@@ -57,10 +57,10 @@ func TestNoVMStaysOffUnderHA(t *testing.T) {
 		"the VM reboots":      func(s twice) { s.play("host reboots", 0) },
 	}
 	for name, fault := range faults {
-		t.Run(name, func(t *testing.T) {
+		inBubble(t, name, func(t *testing.T) {
 			fenced := 0
 			for timing := range time.Duration(30) {
-				s := twice{t, newRun(scenario.Direct, "b1").Story}
+				s := twice{t, newRun(reconcilers.Start(t.Context()), "b1").Story}
 				s.Host.BootTime = (20 + timing/10*5) * time.Second
 				s.play("app db-0; unguarded app files-0; unguarded apps have local volumes; device pve; 2 witnesses watch", world.WarmUp)
 				fault(s)

@@ -7,16 +7,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
 	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // Sentences for random histories, by the part that they affect. The test numbers the boots.
@@ -61,14 +62,10 @@ type history struct {
 	t     *rapid.T
 	lines []string
 	boots int
-	trace *story.Trace
-	// steps repeat it in another simulation.
-	steps []func(*history)
 }
 
 func newHistory(t *rapid.T) *history {
-	h := &history{run: newRun(scenario.Direct, "b1"), t: t, boots: 1}
-	h.trace = h.Trace()
+	h := &history{run: newRun(reconcilers.Start(t.Context()), "b1"), t: t, boots: 1}
 	for _, sentence := range slices.Concat(
 		[]string{"budget 0 of 100 is spent", "app db-0", "app db-1", "app db-0 wants a restore point within 10s"},
 		rapid.SampledFrom([][]string{{"device ipmi"}, {"device ipmi", "device pdu"}}).Draw(t, "devices"),
@@ -83,33 +80,20 @@ func newHistory(t *rapid.T) *history {
 	return h
 }
 
-// FirstLaw plays a random history with the direct manager, and checks that no pod is released that may still write. It returns
-// what that manager has done, and a function that does the same with another.
-func FirstLaw(t *rapid.T) (trace *story.Trace, again func(*rapid.T, scenario.Start) (*story.Trace, string)) {
-	h := newHistory(t)
-	h.randomEvents()
-	return h.trace, func(t *rapid.T, start scenario.Start) (*story.Trace, string) {
-		other := &history{run: newRun(start, "b1"), t: t}
-		trace := other.Trace()
-		for _, step := range h.steps {
-			step(other)
-		}
-		return trace, strings.Join(other.lines, "\n")
-	}
+// checkHistories checks a property of random histories, each in a bubble of testing/synctest.
+func checkHistories(t *testing.T, property func(*rapid.T)) {
+	t.Helper()
+	rapid.Check(t, func(t *rapid.T) { rapid.SyncTest(t, property) })
 }
 
 // pass lets time pass in which the host is not reconciled.
-func (h *history) pass(d time.Duration) {
-	h.steps = append(h.steps, func(other *history) { other.pass(d) })
-	h.Wait(d, func() bool { return false })
-}
+func (h *history) pass(d time.Duration) { h.Wait(d, func() bool { return false }) }
 
 func (h *history) execute(sentence string) {
 	if sentence == "boot" {
 		h.boots++
 		sentence = fmt.Sprintf("host boots as b%d", h.boots)
 	}
-	h.steps = append(h.steps, func(other *history) { other.execute(sentence) })
 	h.lines = append(h.lines, fmt.Sprintf("at %s %s", h.Clock(), sentence))
 	if err := h.Execute(sentence); err != nil && !strings.HasPrefix(err.Error(), "no app") && !strings.HasPrefix(err.Error(), "no witness") {
 		h.t.Fatalf("%v", err)
@@ -150,7 +134,6 @@ func (h *history) runWithLags(d time.Duration, lags ...int) {
 }
 
 func (h *history) round() {
-	h.steps = append(h.steps, (*history).round)
 	r := h.Act()
 	for _, s := range r.Done {
 		h.lines = append(h.lines, fmt.Sprintf("at %s %s: %s", h.Clock(), r.Found.Class, story.Describe(s)))

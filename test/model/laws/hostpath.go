@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // hostPathSequence has pods whose files are in a directory of the host, beside a neighbour that may move.

@@ -11,8 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // TestModelMatchesLab checks the model of Kubernetes alone against the baselines that make bench-failover measured on the
@@ -53,8 +52,7 @@ func TestModelMatchesLab(t *testing.T) {
 // application serves again. Zero means not within 13 minutes, at which the lab gives up.
 func playAlone(t *testing.T, leaseAge time.Duration, taint bool) (evicted, served time.Duration) {
 	t.Helper()
-	w := newRun(scenario.Direct, "b1")
-	w.Alone = true
+	w := newRunAlone("b1")
 	w.AddPod("db-0", "csi.example.org")
 	w.Advance(world.WarmUp)
 	w.Advance(w.Host.LastRenewal + world.RenewEvery + leaseAge - w.Now)

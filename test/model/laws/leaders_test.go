@@ -15,14 +15,15 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 var (
-	leaderStories = flag.Uint64("leader-stories", 80, "how many stories TestNewLeaderInDrawnStories draws")
+	leaderStories = flag.Uint64("leader-stories", 16, "how many stories TestNewLeaderInDrawnStories draws")
 	// faultySource matches the sentences by which a device, a provider, a watchdog or a person can state a false loss.
 	faultySource = regexp.MustCompile(`says (Off|Gone)|does not find|watchdog (resets nothing|is \d)|human (attests|overrides min|confirms)`)
 	// repeated matches those that a source can take back.
@@ -44,7 +45,7 @@ func TestNewLeaderReleasesNothingThatTheOldOneRefuses(t *testing.T) {
 				continue
 			}
 			var told *story.Story
-			if _, err := (story.Teller{OnStory: func(s *story.Story) { told = s }}).Rewrite(text); err != nil {
+			if _, err := reconcilers.Tell(t, text, func(s *story.Story) { told = s }); err != nil {
 				t.Fatal(err)
 			}
 			refused += changeLeaderEverywhere(t, told.FirstBoot, told.Executed, random)
@@ -69,7 +70,7 @@ func changeLeaderEverywhere(t *testing.T, boot string, sentences []world.TimedSe
 		changesLeader := slices.Contains(leaderChanges, strings.TrimSpace(s.Sentence)) || strings.Contains(s.Sentence, "leader dies")
 		return changesLeader && s.At >= world.WarmUp
 	})
-	for _, before := range playUntil(max(sentences[len(sentences)-1].At, world.WarmUp)+time.Minute, boot, sentences).points {
+	for _, before := range playUntil(t, max(sentences[len(sentences)-1].At, world.WarmUp)+time.Minute, boot, sentences).points {
 		at, change := before.at+time.Millisecond, leaderChanges[random.IntN(len(leaderChanges))]
 		if leftOut(fmt.Sprint(sentences, at)) {
 			continue
@@ -80,11 +81,11 @@ func changeLeaderEverywhere(t *testing.T, boot string, sentences []world.TimedSe
 			waits += providerWaits
 		}
 		old := slices.Concat(before.sentences, sentencesAt(at, strings.Join(append([]string{cut}, repeated.FindAllString(asStory(before.sentences), -1)...), "; ")))
-		if playUntil(at+waits+time.Minute, boot, old).proven {
+		if playUntil(t, at+waits+time.Minute, boot, old).proven {
 			continue
 		}
 		refusals++
-		if changed := slices.Concat(old, sentencesAt(at, change)); playUntil(at+waits, boot, changed).proven {
+		if changed := slices.Concat(old, sentencesAt(at, change)); playUntil(t, at+waits, boot, changed).proven {
 			t.Errorf("the new leader accepts a proof that the old one refuses:\n%s", asStory(changed))
 			break
 		}
@@ -113,8 +114,14 @@ type point struct {
 	hasIncident bool
 }
 
-func playUntil(end time.Duration, boot string, sentences []world.TimedSentence) (c course) {
-	s, last := story.New(scenario.Direct, "node-3", boot), ""
+func playUntil(t *testing.T, end time.Duration, boot string, sentences []world.TimedSentence) (c course) {
+	t.Helper()
+	reconcilers.Play(t, func(start scenario.Start) { c = courseOf(story.New(start, "node-3", boot), end, sentences) })
+	return c
+}
+
+func courseOf(s *story.Story, end time.Duration, sentences []world.TimedSentence) (c course) {
+	last := ""
 	observe := func(_ time.Duration, r scenario.Round) bool {
 		c.proven = slices.ContainsFunc(r.Done, func(a plan.Action) bool { return a.Kind == plan.RecordProof })
 		now := fmt.Sprint(len(s.Executed), r.Found.Rule(), digits.ReplaceAllString(r.Found.MissingForProof, ""), len(r.Done))

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // mountSequence has a pod end on a host that fails to unmount its volume, beside a neighbour whose proof may not cover it.

@@ -6,7 +6,8 @@ package laws
 import (
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
@@ -15,12 +16,13 @@ import (
 func TestOddNeighbourCostsNothing(t *testing.T) {
 	reported := 0
 	for number := range sequenceCount() / 20 {
-		got := Neighbourly(scenario.Direct, seed.Value(), number)
-		if got.Noted != "" {
-			t.Log(got.Noted)
+		var broken, noted string
+		reconcilers.Play(t, func(start scenario.Start) { broken, noted = neighbourly(start, seed.Value(), number) })
+		if noted != "" {
+			t.Log(noted)
 		}
-		if got.Broken != "" {
-			t.Errorf("%s\n\nThe whole sequence %d:\n%s", got.Broken, number, got.Story)
+		if broken != "" {
+			t.Errorf("sequence %d: %s", number, broken)
 			if reported++; reported == maxReported {
 				return
 			}

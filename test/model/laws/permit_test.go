@@ -7,41 +7,45 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 )
 
 // TestRefusalOfThePermitBlocksTheIncident takes the rounds of a failover, and plans each again as if the permit had refused one
 // of its actions.
 func TestRefusalOfThePermitBlocksTheIncident(t *testing.T) {
-	s := scenario.New("node-3", "b1")
-	if err := s.Execute("app db-0", "device ipmi"); err != nil {
-		t.Fatal(err)
-	}
-	s.Advance(time.Minute)
-	if err := s.Execute("host hangs"); err != nil {
-		t.Fatal(err)
-	}
-	tried := map[plan.Kind]bool{}
-	s.Watch(5*time.Minute, func(_ time.Duration, r scenario.Round) bool {
-		for _, action := range r.Plan.Actions {
-			if action.NeedsPermit() && r.Seen.Journal.Open() {
-				tried[action.Kind] = true
-				checkRefusal(t, r.Decision, action)
+	synctest.Test(t, func(t *testing.T) {
+		s := scenario.New(reconcilers.Start(t.Context()), "node-3", "b1")
+		if err := s.Execute("app db-0", "device ipmi"); err != nil {
+			t.Fatal(err)
+		}
+		s.Advance(time.Minute)
+		if err := s.Execute("host hangs"); err != nil {
+			t.Fatal(err)
+		}
+		tried := map[plan.Kind]bool{}
+		s.Watch(5*time.Minute, func(_ time.Duration, r scenario.Round) bool {
+			for _, action := range r.Plan.Actions {
+				if action.NeedsPermit() && r.Seen.Journal.Open() {
+					tried[action.Kind] = true
+					checkRefusal(t, r.Decision, action)
+				}
+			}
+			return tried[plan.Close]
+		})
+		for _, kind := range []plan.Kind{plan.SwitchOff, plan.RecordProof, plan.TaintOutOfService, plan.Detach, plan.DeletePod, plan.SwitchOn, plan.Untaint, plan.Close} {
+			if !tried[kind] {
+				t.Errorf("the failover had no %s", kind)
 			}
 		}
-		return tried[plan.Close]
 	})
-	for _, kind := range []plan.Kind{plan.SwitchOff, plan.RecordProof, plan.TaintOutOfService, plan.Detach, plan.DeletePod, plan.SwitchOn, plan.Untaint, plan.Close} {
-		if !tried[kind] {
-			t.Errorf("the failover had no %s", kind)
-		}
-	}
 }
 
 func checkRefusal(t *testing.T, d plan.Decision, refused plan.Action) {

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 )
 
 // failReadings lets those readings of the device fail that the function picks by their number.
@@ -55,15 +56,17 @@ func TestDeviceThatReadsOffTooRarelyBlocksTheIncident(t *testing.T) {
 // TestBootBetweenTwoReadingsOfOff switches the node on at each moment of a run of Off with gaps. It is cut off from the API server,
 // so that its pod starts unseen, and it may lose its power again before the next reading.
 func TestBootBetweenTwoReadingsOfOff(t *testing.T) {
-	for _, then := range []string{"1s", "8s; host loses power"} {
-		for at := time.Second; at < 70*time.Second; at += 2 * time.Second {
-			w := newRun(scenario.Direct, "b1")
-			w.tell(t, "app db-0; "+behindFirewall+"; host needs 3s to boot; 1m")
-			w.failReadings(func(n int) bool { return n%2 == 0 })
-			w.tell(t, "host loses the API; host loses power; "+at.String()+"; host reboots; "+then+"; 2m; host reaches the API; 3m")
-			if len(w.Violations) > 0 {
-				t.Errorf("a boot at %s, and then %s: %v", at, then, w.Violations)
+	synctest.Test(t, func(t *testing.T) {
+		for _, then := range []string{"1s", "8s; host loses power"} {
+			for at := time.Second; at < 70*time.Second; at += 2 * time.Second {
+				w := newRun(reconcilers.Start(t.Context()), "b1")
+				w.tell(t, "app db-0; "+behindFirewall+"; host needs 3s to boot; 1m")
+				w.failReadings(func(n int) bool { return n%2 == 0 })
+				w.tell(t, "host loses the API; host loses power; "+at.String()+"; host reboots; "+then+"; 2m; host reaches the API; 3m")
+				if len(w.Violations) > 0 {
+					t.Errorf("a boot at %s, and then %s: %v", at, then, w.Violations)
+				}
 			}
 		}
-	}
+	})
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/world"
 	"github.com/holdfast-dev/holdfast/test/model/alone"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // TestModelMatchesRecording plays every fault that the lab has recorded without Holdfast, for each workload. The model must show

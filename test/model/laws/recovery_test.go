@@ -12,8 +12,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // A kubelet that shuts down in order ends its pods, so the incident finds only their volumes.

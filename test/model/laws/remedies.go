@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // remedies has what a person does for each kind of step. The person reads no text. The kinds Wait and Check change nothing, and the

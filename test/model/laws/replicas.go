@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // replicaSequence has a host with volumes of Longhorn. The world notes a write that is lost as it notes a second writer.

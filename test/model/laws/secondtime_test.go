@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // TestSecondTimeIsLikeTheFirst plays a fault, the recovery and the same fault again. Whatever Holdfast has learnt of the node
@@ -46,8 +47,8 @@ func TestSecondTimeIsLikeTheFirst(t *testing.T) {
 	}
 	for name, setUp := range setUps {
 		for fault, recovery := range recoveries {
-			t.Run(name+"/"+fault, func(t *testing.T) {
-				s := twice{t, story.New(scenario.Direct, "node-3", "b1")}
+			inBubble(t, name+"/"+fault, func(t *testing.T) {
+				s := twice{t, story.New(reconcilers.Start(t.Context()), "node-3", "b1")}
 				s.play("app db-0; budget 0 of 5 is spent; "+setUp, world.WarmUp)
 				first := s.play(fault, 5*time.Minute)
 				s.play(recovery, 3*time.Minute)

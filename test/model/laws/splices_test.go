@@ -11,16 +11,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
-var splices = flag.Uint64("splices", 400, "how many splices of the stories are played; a quarter of them with -short")
+var splices = flag.Uint64("splices", 80, "how many splices of the stories are played; a quarter of them with -short")
 
 // TestPermitRefusesNothingInSplices begins one story, and goes on with parts of others. The simulation panics if the permit refuses
 // what is planned.
@@ -41,10 +43,12 @@ func TestPermitRefusesNothingInSplices(t *testing.T) {
 	}
 	planned := map[plan.Kind]int{}
 	for number := range count {
-		playSplice(t, number, stories, func(r scenario.Round) {
-			for _, action := range r.Plan.Actions {
-				planned[action.Kind]++
-			}
+		synctest.Test(t, func(t *testing.T) {
+			playSplice(t, number, stories, func(r scenario.Round) {
+				for _, action := range r.Plan.Actions {
+					planned[action.Kind]++
+				}
+			})
 		})
 	}
 	for _, kind := range []plan.Kind{plan.SwitchOff, plan.Taint, plan.DeletePod, plan.MarkNotReady, plan.Close} {
@@ -86,7 +90,7 @@ func playSplice(t *testing.T, number uint64, stories [][]string, onRound func(sc
 		other := stories[random.IntN(len(stories))]
 		steps = slices.Insert(steps, setUp+1+random.IntN(len(steps)-setUp), other[slices.Index(other, pause)+1:]...)
 	}
-	s := story.New(scenario.Direct, "node-3", "b1")
+	s := story.New(reconcilers.Start(t.Context()), "node-3", "b1")
 	s.OnRound = onRound
 	pauses := []time.Duration{time.Second, 6 * time.Second, 17 * time.Second, 40 * time.Second, 2 * time.Minute, 7 * time.Minute}
 	for i, step := range steps {

@@ -11,7 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/engine/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
 )
 
@@ -26,33 +27,42 @@ type replay struct {
 	goesAhead map[string]string
 }
 
-var replayOnce = sync.OnceValues(func() (*replay, error) {
+func replayAll(t *testing.T) (*replay, error) {
+	t.Helper()
 	stories, err := story.ReadAll("../scenario")
 	if err != nil {
 		return nil, err
 	}
 	r := &replay{steps: map[string]map[stepChange]bool{}, verdicts: map[verdictChange]bool{}, goesAhead: map[string]string{}}
 	for _, path := range slices.Sorted(maps.Keys(stories)) {
-		if err := r.play(filepath.Base(path), stories[path]); err != nil {
+		if err := r.play(t, filepath.Base(path), stories[path]); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
 	return r, nil
-})
+}
+
+// replayed is set by the first test that asks.
+var replayed struct {
+	sync.Once
+	*replay
+	err error
+}
 
 func replayStories(t *testing.T) *replay {
 	t.Helper()
-	r, err := replayOnce()
-	if err != nil {
-		t.Fatal(err)
+	replayed.Do(func() { replayed.replay, replayed.err = replayAll(t) })
+	if replayed.err != nil {
+		t.Fatal(replayed.err)
 	}
-	return r
+	return replayed.replay
 }
 
-func (r *replay) play(file, text string) error {
+func (r *replay) play(t *testing.T, file, text string) error {
+	t.Helper()
 	r.steps[file] = map[stepChange]bool{}
 	var told []*story.Story
-	_, err := story.Teller{OnStory: func(s *story.Story) {
+	_, err := reconcilers.Tell(t, text, func(s *story.Story) {
 		told = append(told, s)
 		changes := noteChanges(s, r.steps[file], r.verdicts)
 		gaps := noteGoAheads(file, s, r.goesAhead)
@@ -60,7 +70,7 @@ func (r *replay) play(file, text string) error {
 			changes(round)
 			gaps(round)
 		}
-	}}.Rewrite(text)
+	})
 	for i, s := range told {
 		r.sequences = append(r.sequences, sequence{name: fmt.Sprintf("story %d of %s", i+1, file), boot: s.FirstBoot, sentences: s.Executed})
 	}

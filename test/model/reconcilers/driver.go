@@ -11,9 +11,9 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/drill"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
-	"github.com/holdfast-dev/holdfast/engine/world"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // driver is the fence driver of one of the world's devices.

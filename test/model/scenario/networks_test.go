@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
 )
 
 // The stories in networks.txt show single cases. These tests cross the networks with the ways in which a host is lost.
@@ -86,7 +86,7 @@ func wantMove(t *testing.T, lines ...string) {
 // tell plays the lines and the half hour after them, and returns the story with what happened.
 func tell(t *testing.T, lines ...string) string {
 	t.Helper()
-	told, err := story.Rewrite("host node-3 boot b1\n" + strings.Join(lines, "\n") + "\nrun until step Resolved within 30m\n----\n")
+	told, err := reconcilers.Tell(t, "host node-3 boot b1\n"+strings.Join(lines, "\n")+"\nrun until step Resolved within 30m\n----\n", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

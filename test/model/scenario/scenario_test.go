@@ -1,9 +1,6 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package scenario_test runs the scenarios of this directory. Review their results like prose. This rewrites them:
-//
-//	go test ./test/model/scenario -update
 package scenario_test
 
 import (
@@ -13,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
 )
 
 var update = flag.Bool("update", false, "rewrite the results of the scenarios")
@@ -25,6 +22,7 @@ func TestStories(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(file, ".txt"), func(t *testing.T) {
+			t.Parallel()
 			runStory(t, file)
 		})
 	}
@@ -35,7 +33,7 @@ func runStory(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := story.Rewrite(string(want))
+	got, err := reconcilers.Tell(t, string(want), nil)
 	if err != nil {
 		t.Fatalf("%s: %v", file, err)
 	}

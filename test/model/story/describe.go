@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/advice"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // Run lets Holdfast act until the time is over or stop returns true. It returns the changes.

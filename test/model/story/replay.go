@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 )
 
 // ReadAll returns the scenarios of a directory by file. There is at least one.
@@ -29,27 +28,6 @@ func ReadAll(dir string) (map[string]string, error) {
 		stories[f] = string(text)
 	}
 	return stories, nil
-}
-
-// FindChanged returns the file of a scenario that now ends differently, or can no longer run. It replays only those that
-// show the name of what was changed, as no other can differ. part returns what counts of a scenario.
-func FindChanged(stories map[string]string, name string, part func(story string) string) string {
-	for file, want := range stories {
-		if strings.Contains(want, name) && changed(want, part) {
-			return file
-		}
-	}
-	return ""
-}
-
-func changed(want string, part func(string) string) (yes bool) {
-	defer func() {
-		if recover() != nil {
-			yes = true
-		}
-	}()
-	got, err := Rewrite(want)
-	return err != nil || part(got) != part(want)
 }
 
 // beginning matches the comment before a scenario, and its first line.

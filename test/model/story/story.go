@@ -10,9 +10,35 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/scenario"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/scenario"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
+
+// Story is the simulation of one scenario.
+type Story struct {
+	*scenario.Simulation
+}
+
+// New returns a healthy host, in a world that understands all sentences of the stories.
+func New(start scenario.Start, host, boot string) *Story { return Of(scenario.New(start, host, boot)) }
+
+// Of teaches the world of a simulation the sentences that only the stories have.
+func Of(simulation *scenario.Simulation) *Story {
+	s := &Story{Simulation: simulation}
+	s.MorePhrases = []world.Phrase{{Words: "journal is of a Holdfast that switches nothing on", Do: func(w *world.World, _ []string) error {
+		w.ChangeIncident(func(h *v1alpha1.HostIncident) { h.Status.PowerBack = nil })
+		w.Host.OffUnnoticed = true
+		return nil
+	}}}
+	return s
+}
+
+// Teller says how scenarios are run.
+type Teller struct {
+	Start scenario.Start
+	// OnStory, if set, is called when a scenario begins.
+	OnStory func(*Story)
+}
 
 // Rewrite runs a scenario and returns its text with the actual results in place of the expected ones. A scenario is
 //
@@ -25,40 +51,11 @@ import (
 //	----
 //	verdict  …
 //
-// The sentences are listed in engine/world/language.go. Semicolons separate sentences on a line. "at T" lets time pass until T without
+// The sentences are listed in test/model/world/language.go. Semicolons separate sentences on a line. "at T" lets time pass until T without
 // any action. "decide" looks once and changes nothing. "run D", "run until step S within D" and "run until verdict V
 // within D" let Holdfast act, and show each change with its time. The expected result stands between ---- and the next
 // empty line.
-func Rewrite(text string) (string, error) { return Teller{}.Rewrite(text) }
-
-// Story is the simulation of one scenario.
-type Story struct {
-	*scenario.Simulation
-}
-
-// New returns a healthy host, in a world that understands all sentences of the stories.
-func New(start scenario.Start, host, boot string) *Story {
-	s := &Story{Simulation: scenario.With(start, host, boot)}
-	s.MorePhrases = []world.Phrase{{Words: "journal is of a Holdfast that switches nothing on", Do: func(w *world.World, _ []string) error {
-		w.ChangeIncident(func(h *v1alpha1.HostIncident) { h.Status.PowerBack = nil })
-		w.Host.OffUnnoticed = true
-		return nil
-	}}}
-	return s
-}
-
-// Teller says how scenarios are run. The zero value runs them with the direct manager.
-type Teller struct {
-	Start scenario.Start
-	// OnStory, if set, is called when a scenario begins.
-	OnStory func(*Story)
-}
-
-// Rewrite does what the function Rewrite does, with the teller's manager.
 func (t Teller) Rewrite(text string) (string, error) {
-	if t.Start == nil {
-		t.Start = scenario.Direct
-	}
 	return (&script{Teller: t}).rewrite(text)
 }
 

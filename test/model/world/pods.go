@@ -165,9 +165,6 @@ func (w *World) addJob(name string, beside *Pod) {
 // AppOf returns the name of a simulated pod's app. Each pod has an app of its own.
 func AppOf(pod string) string { return "shop/" + pod }
 
-// Confine says why a pod can run on no other host, or that it can.
-func (w *World) Confine(pod, why string) { w.Pod("uid-" + pod).NoOtherHost = why }
-
 // placePod puts a pod on the host, and attaches its volumes.
 func (w *World) placePod(p *Pod) {
 	w.Workloads = append(slices.DeleteFunc(w.Workloads, func(before *Pod) bool { return before.App == p.App }), p)

@@ -1,11 +1,10 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-// Package scenario puts a manager into a simulated world, for the stories, the two laws and kubectl guard simulate.
+// Package scenario puts a manager into a simulated world, for the stories and the two laws. The stories are the text files here.
+// This rewrites their results, which are reviewed like prose:
 //
-// Its own manager is a fast path. It runs the engine, the journal and the memory that ship, but reads and changes the world
-// directly instead of through objects of an API. test/model/reconcilers puts the real reconcilers in its place, and checks that
-// both do the same.
+//	go test ./test/model/scenario -update
 package scenario
 
 import (
@@ -16,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/advice"
 
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/engine/world"
+	"github.com/holdfast-dev/holdfast/test/model/world"
 )
 
 // Manager is one leader's process.
@@ -45,17 +44,26 @@ type Simulation struct {
 	manager Manager
 	// leader is the number of the leader that manager is.
 	leader int
-	// shownVerdict is the condition that a direct manager has written to the Node.
-	shownVerdict string
 }
 
-// New returns a healthy host, and a manager that works on the world directly.
-func New(host, boot string) *Simulation { return With(Direct, host, boot) }
-
-// With returns a healthy host, and another kind of manager.
-func With(start Start, host, boot string) *Simulation {
+// New returns a healthy host, and a manager that start starts.
+func New(start Start, host, boot string) *Simulation {
 	return &Simulation{World: world.New(host, boot), start: start}
 }
+
+// Alone returns a healthy host in a cluster without Holdfast.
+func Alone(host, boot string) *Simulation {
+	s := New(func(*Simulation, Manager) Manager { return absent{} }, host, boot)
+	s.Alone = true
+	return s
+}
+
+type absent struct{}
+
+func (absent) Notice()                             {}
+func (absent) Peek()                               {}
+func (absent) Look() plan.Decision                 { return plan.Decision{} }
+func (absent) Act() (plan.Decision, []plan.Action) { return plan.Decision{}, nil }
 
 // leading returns the process that leads now.
 func (s *Simulation) leading() Manager {
