@@ -19,7 +19,7 @@ import (
 )
 
 func (r *round) fences() blocklist.Fences {
-	return blocklist.Fences{Client: r.Client, Live: r.Hosts.Live, Host: r.Seen.Host}
+	return blocklist.Fences{Client: r.reconciler.Client, Live: r.reconciler.Hosts.Live, Host: r.state.Seen.Host}
 }
 
 // banHost is the Off command of a method with a blocklist. Its bans are in the journal. It tries them as dry runs, checks the host
@@ -27,7 +27,7 @@ func (r *round) fences() blocklist.Fences {
 func (r *round) banHost(ctx context.Context, grant permit.Cut, call offCall) power.Result {
 	ctx, cancel := context.WithTimeout(ctx, r.timeLeft(call))
 	defer cancel()
-	bans := r.Journal.FenceBans()
+	bans := r.state.Journal.FenceBans()
 	if len(bans) == 0 {
 		return power.Withdraw(errors.New("the journal has lost the bans: apply the HostIncident CRD of this version of Holdfast"))
 	}
@@ -58,8 +58,8 @@ func (r *round) banHost(ctx context.Context, grant permit.Cut, call offCall) pow
 // intendBan adds a ban to the journal. A later reconcile, which has read it there, creates the NetworkFence. The dry run
 // keeps a ban that could never be set or lifted from holding up the host's return.
 func (r *round) intendBan(ctx context.Context, class string) {
-	r.Journal.IntendBan(class, r.Seen.BannableAddresses(class), r.Hosts.Now())
-	if err := r.fences().DryRun(ctx, r.Journal.Ban(class)); err != nil {
+	r.state.Journal.IntendBan(class, r.state.Seen.BannableAddresses(class), r.reconciler.Hosts.Now())
+	if err := r.fences().DryRun(ctx, r.state.Journal.Ban(class)); err != nil {
 		r.noteBan(class, journal.BanStep{To: v1alpha1.BanFailed, Reached: true, Err: err})
 	}
 }
@@ -68,8 +68,8 @@ func (r *round) intendBan(ctx context.Context, class string) {
 func (r *round) requestBan(ctx context.Context, grant permit.Cut, action plan.Action) error {
 	ctx, _, end := r.beginAfterProof(ctx, action)
 	defer end()
-	ban := r.Journal.Ban(action.Target)
-	if ban.Message != "" && len(r.Policy.ToRelease(r.Seen)) > 0 {
+	ban := r.state.Journal.Ban(action.Target)
+	if ban.Message != "" && len(r.state.Policy.ToRelease(r.state.Seen)) > 0 {
 		return nil // the next try comes after the release
 	}
 	err := r.fences().Request(ctx, grant, ban)
@@ -81,7 +81,7 @@ func (r *round) requestBan(ctx context.Context, grant permit.Cut, action plan.Ac
 func (r *round) liftBan(ctx context.Context, grant permit.Lift, action plan.Action) error {
 	ctx, _, end := r.beginAfterProof(ctx, action)
 	defer end()
-	ban := r.Journal.Ban(action.Target)
+	ban := r.state.Journal.Ban(action.Target)
 	r.noteBan(ban.Class, journal.BanStep{To: v1alpha1.BanLifting, Reached: true})
 	done, err := r.fences().Lift(ctx, grant, ban)
 	r.noteBan(ban.Class, journal.BanStep{To: v1alpha1.BanLifted, Reached: done, Err: err})
@@ -90,11 +90,12 @@ func (r *round) liftBan(ctx context.Context, grant permit.Lift, action plan.Acti
 
 // noteBan journals a step of a ban, and sends an event if it has reached its state.
 func (r *round) noteBan(class string, step journal.BanStep) {
-	r.Journal.NoteBan(class, step, r.Hosts.Now())
+	r.state.Journal.NoteBan(class, step, r.reconciler.Hosts.Now())
 	if !step.Reached {
 		return
 	}
-	ban, host := r.Journal.Ban(class), r.Seen.Host.Node
+	ban := r.state.Journal.Ban(class)
+	host := r.state.Seen.Host.Node
 	switch addresses := strings.Join(ban.Addresses, ", "); step.To {
 	case v1alpha1.BanRequested:
 		r.event("Warning", "BanRequested", "NetworkFence %s bans %s of node %s from the storage", ban.NetworkFence, addresses, host)

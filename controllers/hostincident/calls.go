@@ -15,15 +15,16 @@ import (
 // send runs a journalled command in the background, because a device may take minutes. The command gets a round of its own,
 // whose state is read anew. send must be called before anything else reconciles the host.
 func (r *round) send(ctx context.Context, id memory.Command, command func(context.Context, *round) power.Result) error {
-	host, remembered := r.Seen.Host.Node, r.Journal.Memory()
+	host := r.state.Seen.Host.Node
+	remembered := r.state.Journal.Memory()
 	remembered.Calls.Begin(id)
-	return r.Devices.Go(ctx, host, func(ctx context.Context) {
+	return r.reconciler.Devices.Go(ctx, host, func(ctx context.Context) {
 		answer := memory.Answer{State: evidence.AttemptUnclear, Message: "the call was interrupted", Called: true}
 		defer func() {
-			answer.At = r.Hosts.Clock.Now()
+			answer.At = r.reconciler.Hosts.Clock.Now()
 			remembered.Calls.End(id, answer)
 		}()
-		result := command(ctx, r.roundFor(r.Hosts.FreshBefore(ctx, host, id)))
+		result := command(ctx, r.reconciler.roundFor(r.reconciler.Hosts.FreshBefore(ctx, host, id)))
 		if answer = result.Answer; result.OffAt != 0 {
 			remembered.Accepted.Since(id, result.OffAt)
 		}
@@ -32,11 +33,12 @@ func (r *round) send(ctx context.Context, id memory.Command, command func(contex
 
 // reportAnswers sends an event for each command that was answered since the last reconcile.
 func (r *round) reportAnswers() {
-	if r.Journal == nil {
+	if r.state.Journal == nil {
 		return
 	}
-	host, calls := r.Seen.Host.Node, &r.Journal.Memory().Calls
-	for _, a := range r.Journal.Incident().Status.Attempts {
+	host := r.state.Seen.Host.Node
+	calls := &r.state.Journal.Memory().Calls
+	for _, a := range r.state.Journal.Incident().Status.Attempts {
 		if answer, came := calls.TakeUnreported(memory.Command(a.ID)); came {
 			r.event("Warning", "Isolate", "node %s: Off command %s by %s is %s: %s", host, a.ID, a.Method, answer.State, answer.Message)
 		}

@@ -54,17 +54,17 @@ func (r *round) beginCut(ctx context.Context, call offCall) error {
 
 // keepAttachments adds Holdfast's finalizer to the attachments that the method has to delete, and returns them.
 func (r *round) keepAttachments(ctx context.Context, method string) (kept []*storagev1.VolumeAttachment, err error) {
-	methods := r.Seen.Power
+	methods := r.state.Seen.Power
 	i := slices.IndexFunc(methods, func(m evidence.Power) bool { return m.Method == method && m.Detaches })
 	if i < 0 {
 		return nil, errNoMethod
 	}
-	for _, seen := range r.Seen.ToDetach(methods[i].CoversDrivers) {
+	for _, seen := range r.state.Seen.ToDetach(methods[i].CoversDrivers) {
 		if seen.Ending {
 			continue
 		}
 		a := r.attachment(seen.Name)
-		if err := r.patch(ctx, a, func() { controllerutil.AddFinalizer(a, v1alpha1.FinalizerDetach) }); err != nil {
+		if err := r.reconciler.patch(ctx, a, func() { controllerutil.AddFinalizer(a, v1alpha1.FinalizerDetach) }); err != nil {
 			return nil, fmt.Errorf("add the finalizer to VolumeAttachment %s: %w", seen.Name, err)
 		}
 		kept = append(kept, a)

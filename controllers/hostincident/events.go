@@ -29,7 +29,7 @@ func (r *round) event(kind, reason, format string, args ...any) {
 }
 
 // isFull reports whether the node has so many apps that events about each would slow their failover down.
-func (r *round) isFull() bool { return len(r.Apps) > plan.MaxReleases }
+func (r *round) isFull() bool { return len(r.state.Apps) > plan.MaxReleases }
 
 // news is an event about the node that even the apps of a full node get.
 func (r *round) news(kind, reason, format string, args ...any) {
@@ -41,8 +41,8 @@ func (r *round) news(kind, reason, format string, args ...any) {
 }
 
 func (r *round) allApps() (all []runtime.Object) {
-	for i := range r.Apps {
-		all = append(all, &r.Apps[i].GuardedStatefulApp)
+	for i := range r.state.Apps {
+		all = append(all, &r.state.Apps[i].GuardedStatefulApp)
 	}
 	return all
 }
@@ -54,19 +54,19 @@ func (r *round) tellerAbout(target string) teller {
 	case target == "" && r.isFull():
 		return r.tellerTo(nil)
 	case target == "":
-		return r.tellerTo(append(withWorkloads(slices.Collect(maps.Values(r.Pods))), r.allApps()...))
+		return r.tellerTo(append(withWorkloads(slices.Collect(maps.Values(r.state.Pods))), r.allApps()...))
 	}
 	app := ""
-	if i := slices.IndexFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.UID == target }); i >= 0 {
-		app = r.Seen.Writers[i].App
-	} else if a, known := r.Seen.AttachmentNamed(target); known {
+	if i := slices.IndexFunc(r.state.Seen.Writers, func(w evidence.Writer) bool { return w.UID == target }); i >= 0 {
+		app = r.state.Seen.Writers[i].App
+	} else if a, known := r.state.Seen.AttachmentNamed(target); known {
 		app = a.App
 	}
 	concerned := r.appNamed(app)
 	if r.isFull() && len(concerned) > 0 {
 		return r.tellerOnlyTo(concerned)
 	}
-	if pod := r.Pods[target]; pod != nil {
+	if pod := r.state.Pods[target]; pod != nil {
 		concerned = append(withWorkloads([]*corev1.Pod{pod}), concerned...)
 	}
 	return r.tellerTo(concerned)
@@ -74,9 +74,9 @@ func (r *round) tellerAbout(target string) teller {
 
 // appNamed returns the node's app with this key, or nothing.
 func (r *round) appNamed(key string) []runtime.Object {
-	for i := range r.Apps {
-		if r.Apps[i].Key() == key {
-			return []runtime.Object{&r.Apps[i].GuardedStatefulApp}
+	for i := range r.state.Apps {
+		if r.state.Apps[i].Key() == key {
+			return []runtime.Object{&r.state.Apps[i].GuardedStatefulApp}
 		}
 	}
 	return nil
@@ -85,17 +85,17 @@ func (r *round) appNamed(key string) []runtime.Object {
 // tellerTo returns a teller to the incident, the Node and further objects.
 func (r *round) tellerTo(concerned []runtime.Object) teller {
 	var first []runtime.Object
-	if r.Journal != nil {
+	if r.state.Journal != nil {
 		first = append(first, r.incidentReference())
 	}
-	if r.Node != nil {
-		first = append(first, r.Node)
+	if r.state.Node != nil {
+		first = append(first, r.state.Node)
 	}
 	return r.tellerOnlyTo(append(first, concerned...))
 }
 
 func (r *round) tellerOnlyTo(concerned []runtime.Object) teller {
-	if r.Events == nil {
+	if r.reconciler.Events == nil {
 		return func(string, string, string, ...any) {}
 	}
 	incident, tenants := r.incidentReference(), r.tenants()
@@ -110,7 +110,7 @@ func (r *round) tellerOnlyTo(concerned []runtime.Object) teller {
 			if o, isObject := about.(metav1.Object); isObject && o.GetNamespace() != "" {
 				text = tenants.TextFor(o.GetNamespace(), whole)
 			}
-			r.Events.Eventf(about, related, kind, reason, reason, "%s", text)
+			r.reconciler.Events.Eventf(about, related, kind, reason, reason, "%s", text)
 		}
 	}
 }
@@ -118,20 +118,20 @@ func (r *round) tellerOnlyTo(concerned []runtime.Object) teller {
 // tenants returns the namespaces that the node's Events may name.
 func (r *round) tenants() report.Tenants {
 	all := report.Tenants{}
-	if r.Journal != nil {
-		all = report.TenantsOf(&r.Journal.Incident().Status)
+	if r.state.Journal != nil {
+		all = report.TenantsOf(&r.state.Journal.Incident().Status)
 	}
-	for i := range r.Apps {
-		all[r.Apps[i].Namespace] = true
+	for i := range r.state.Apps {
+		all[r.state.Apps[i].Namespace] = true
 	}
 	return all
 }
 
 func (r *round) incidentReference() runtime.Object {
-	if r.Journal == nil {
+	if r.state.Journal == nil {
 		return nil
 	}
-	return &v1alpha1.HostIncident{ObjectMeta: r.Journal.Incident().ObjectMeta}
+	return &v1alpha1.HostIncident{ObjectMeta: r.state.Journal.Incident().ObjectMeta}
 }
 
 func withWorkloads(pods []*corev1.Pod) (all []runtime.Object) {

@@ -17,16 +17,16 @@ import (
 //
 // It returns when other hosts' first holds are done too, because the requests that follow would slow them down.
 func (r *round) holdFirst(ctx context.Context) (done []plan.Action) {
-	defer r.AwaitFirstHolds(ctx)
+	defer r.reconciler.AwaitFirstHolds(ctx)
 	if len(r.firstHold()) == 0 {
 		return nil
 	}
-	r.firstHolds.begin()
-	defer r.firstHolds.end()
-	if now := r.Hosts.Glance(ctx, r.Seen.Host.Node); !now.Lease.Read || !now.Node.Read || now.Node.Missing || now.Host != r.Seen.Host {
+	r.reconciler.firstHolds.begin()
+	defer r.reconciler.firstHolds.end()
+	if now := r.reconciler.Hosts.Glance(ctx, r.state.Seen.Host.Node); !now.Lease.Read || !now.Node.Read || now.Node.Missing || now.Host != r.state.Seen.Host {
 		return nil
 	}
-	confirmed := r.roundFor(r.Hosts.Cached(ctx, r.Seen.Host.Node))
+	confirmed := r.reconciler.roundFor(r.reconciler.Hosts.Cached(ctx, r.state.Seen.Host.Node))
 	confirmed.runAll(ctx, confirmed.firstHold())
 	return confirmed.done
 }
@@ -39,10 +39,10 @@ func (r *Reconciler) AwaitFirstHolds(ctx context.Context) { r.firstHolds.wait(ct
 // later incidents: an incident that the cache lacks might then have another name than the one that openIncident chooses,
 // and the host would have two.
 func (r *round) firstHold() []plan.Action {
-	if !r.IncidentsRead || nodeShowsIncident(r.Node) || r.Incidents.AnyOfBoot(r.Seen.Host) {
+	if !r.state.IncidentsRead || nodeShowsIncident(r.state.Node) || r.state.Incidents.AnyOfBoot(r.state.Seen.Host) {
 		return nil
 	}
-	return r.FirstHold()
+	return r.state.FirstHold()
 }
 
 // maxHoldWait limits how long a host waits for the first holds of others.

@@ -102,8 +102,8 @@ func TestHoldFirst(t *testing.T) {
 				c.live(t, live)
 			}
 			cached := r.roundFor(r.Hosts.Cached(t.Context(), "h"))
-			if !cached.NeedsLiveLook() {
-				t.Fatalf("by the cache, the host is %s", cached.Found.Class)
+			if !cached.state.NeedsLiveLook() {
+				t.Fatalf("by the cache, the host is %s", cached.state.Found.Class)
 			}
 			cached.holdFirst(t.Context())
 			var pod corev1.Pod

@@ -24,8 +24,8 @@ import (
 // keeps such a Node when Karpenter deletes it. The cache is enough to add them. Only a live read removes them, because the
 // cache may lack a pod that has just been bound.
 func (r *round) markNode(ctx context.Context) error {
-	n := r.Node
-	if n == nil || !r.Seen.Listed {
+	n := r.state.Node
+	if n == nil || !r.state.Seen.Listed {
 		return nil
 	}
 	labelled, kept := metav1.HasLabel(n.ObjectMeta, v1alpha1.LabelCarries), controllerutil.ContainsFinalizer(n, v1alpha1.FinalizerNode)
@@ -33,12 +33,12 @@ func (r *round) markNode(ctx context.Context) error {
 	if label == labelled && keep == kept {
 		return nil
 	}
-	if plan.Rests(&r.Seen, markWrite) {
+	if plan.Rests(&r.state.Seen, markWrite) {
 		return errUnderway
 	}
-	if !r.HasGuardedPod && (labelled && !label || kept && !keep) {
+	if !r.state.HasGuardedPod && (labelled && !label || kept && !keep) {
 		var pods corev1.PodList
-		err := r.Hosts.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: n.Name}, client.HasLabels{v1alpha1.LabelApp})
+		err := r.reconciler.Hosts.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: n.Name}, client.HasLabels{v1alpha1.LabelApp})
 		if err != nil || slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return hoststate.NeedsNodeKept(&p) }) {
 			return err
 		}
@@ -51,28 +51,28 @@ func (r *round) markNode(ctx context.Context) error {
 		controllerutil.AddFinalizer(n, v1alpha1.FinalizerNode)
 	}
 	return r.writeBeside(ctx, markWrite, func(ctx context.Context) error {
-		return client.IgnoreNotFound(r.Client.Patch(ctx, n, client.StrategicMergeFrom(base))) // it leaves the finalizers of others alone
+		return client.IgnoreNotFound(r.reconciler.Client.Patch(ctx, n, client.StrategicMergeFrom(base))) // it leaves the finalizers of others alone
 	})
 }
 
 // needsLabel reports whether the Node must neither be deleted nor tainted out of service. labelled is true if it has the label now.
 func (r *round) needsLabel(labelled bool) bool {
-	mountedByEndedPod := slices.ContainsFunc(r.Seen.Attachments, func(a evidence.Attachment) bool {
-		return r.Seen.LeftMounted(a) && (!a.Shared || a.Held || slices.ContainsFunc(r.Seen.Writers, func(w evidence.Writer) bool { return w.Uses(a) }))
+	mountedByEndedPod := slices.ContainsFunc(r.state.Seen.Attachments, func(a evidence.Attachment) bool {
+		return r.state.Seen.LeftMounted(a) && (!a.Shared || a.Held || slices.ContainsFunc(r.state.Seen.Writers, func(w evidence.Writer) bool { return w.Uses(a) }))
 	})
-	return r.HasGuardedPod || mountedByEndedPod || labelled && r.Seen.Journal.AwaitsDetach()
+	return r.state.HasGuardedPod || mountedByEndedPod || labelled && r.state.Seen.Journal.AwaitsDetach()
 }
 
 // needsFinalizer reports whether the Node has to stay if it is deleted. kept is true if it has the finalizer now. An override
 // ends that, and a Node that is already deleted accepts no new finalizer.
 func (r *round) needsFinalizer(kept bool) bool {
-	n := r.Node
+	n := r.state.Node
 	switch {
 	case n.Annotations[v1alpha1.AnnotationOverride] != "":
 		return false
 	case n.DeletionTimestamp != nil:
-		return kept && (r.HasGuardedPod || r.Seen.Guarded() || r.Seen.Journal.AwaitsDetach())
+		return kept && (r.state.HasGuardedPod || r.state.Seen.Guarded() || r.state.Seen.Journal.AwaitsDetach())
 	default:
-		return controllerutil.ContainsFinalizer(n, admission.KarpenterFinalizer) && (r.HasGuardedPod || kept && r.Seen.Guarded())
+		return controllerutil.ContainsFinalizer(n, admission.KarpenterFinalizer) && (r.state.HasGuardedPod || kept && r.state.Seen.Guarded())
 	}
 }

@@ -31,7 +31,7 @@ const (
 func (r *round) markNotReady(ctx context.Context, within time.Duration) error {
 	forPods, done := context.WithTimeout(ctx, within/2)
 	defer done()
-	pods, err := r.Hosts.AllPodsOn(forPods, r.Node.Name)
+	pods, err := r.reconciler.Hosts.AllPodsOn(forPods, r.state.Node.Name)
 	if err != nil {
 		return err
 	}
@@ -40,21 +40,22 @@ func (r *round) markNotReady(ctx context.Context, within time.Duration) error {
 			return c.Type == corev1.PodReady && c.Status != corev1.ConditionFalse
 		})
 	})
-	now, message := r.Hosts.Clock.Now(), "the node is proven to be down; see kubectl describe hi "+r.Journal.Name()
+	now := r.reconciler.Hosts.Clock.Now()
+	message := "the node is proven to be down; see kubectl describe hi " + r.state.Journal.Name()
 	failed := slices.Repeat([]error{context.DeadlineExceeded}, len(pods))
 	workqueue.ParallelizeUntil(forPods, podsAtOnce, len(pods), func(i int) {
 		// The UID keeps the patch from another pod of that name. A lock would fail, because these pods are being evicted.
 		patch := fmt.Appendf(nil, `{"metadata":{"uid":%q},`+
 			`"status":{"conditions":[{"type":"Ready","status":"False","reason":%q,"message":%q,"lastTransitionTime":%q}]}}`,
 			pods[i].UID, reasonHostDown, message, now.UTC().Format(time.RFC3339))
-		failed[i] = client.IgnoreNotFound(r.Client.Status().Patch(forPods, pods[i].DeepCopy(), client.RawPatch(types.StrategicMergePatchType, patch)))
+		failed[i] = client.IgnoreNotFound(r.reconciler.Client.Status().Patch(forPods, pods[i].DeepCopy(), client.RawPatch(types.StrategicMergePatchType, patch)))
 	})
 	for i, err := range failed {
 		if err != nil && inventory.ToleratesFence(&pods[i]) {
 			return err
 		}
 	}
-	n := r.Node.DeepCopy()
+	n := r.state.Node.DeepCopy()
 	for i := range n.Status.Conditions {
 		// The heartbeat's time stays: a new one would be the kubelet's sign of life, which refutes the proof.
 		if c := &n.Status.Conditions[i]; c.Type == corev1.NodeReady {
@@ -62,9 +63,9 @@ func (r *round) markNotReady(ctx context.Context, within time.Duration) error {
 		}
 	}
 	// The lock keeps the patch from a Node whose kubelet has reported since it was read.
-	if err := r.Client.Status().Patch(ctx, n, client.StrategicMergeFrom(r.Node, client.MergeFromWithOptimisticLock{})); err != nil {
+	if err := r.reconciler.Client.Status().Patch(ctx, n, client.StrategicMergeFrom(r.state.Node, client.MergeFromWithOptimisticLock{})); err != nil {
 		return err
 	}
-	r.Node = n
+	r.state.Node = n
 	return nil
 }

@@ -22,9 +22,9 @@ func (r *round) runWithPermit(ctx context.Context, action plan.Action) error {
 		}
 		return exit()
 	}
-	switch c := r.Case(); action.Kind {
+	switch c := r.state.Case(); action.Kind {
 	case plan.RecordProof:
-		grant, refusal := c.RecordProof(r.Found.Proof.Kind)
+		grant, refusal := c.RecordProof(r.state.Found.Proof.Kind)
 		return unless(refusal, func() error { return r.recordProof(grant) })
 	case plan.CloseAttempt:
 		grant, refusal := c.Settle(action.Target)
@@ -76,14 +76,14 @@ func (r *round) runWithPermit(ctx context.Context, action plan.Action) error {
 // heed notes the permit's answer about an action, and returns its refusal. A refusal counts as a failed write: what needs the action
 // waits, the action is tried again, and the incident becomes blocked.
 func (r *round) heed(ctx context.Context, action plan.Action, refusal error) error {
-	news := r.Memory.Writes.NotePermit(action.Key(), refusal, r.Hosts.Clock.Instant())
-	if refusal != nil && r.OnFailedWrite != nil {
-		r.OnFailedWrite(action.Kind.String())
+	news := r.state.Memory.Writes.NotePermit(action.Key(), refusal, r.reconciler.Hosts.Clock.Instant())
+	if refusal != nil && r.reconciler.OnFailedWrite != nil {
+		r.reconciler.OnFailedWrite(action.Kind.String())
 	}
 	if news {
 		target := r.targetName(action)
 		logf.FromContext(ctx).Error(refusal, "The permit refuses an action of the plan", "action", action.Kind.String(), "target", target)
-		r.event("Warning", v1alpha1.ReasonPermitRefused, "node %s: %s %s is planned, but %v", r.Seen.Host.Node, action.Kind, target, refusal)
+		r.event("Warning", v1alpha1.ReasonPermitRefused, "node %s: %s %s is planned, but %v", r.state.Seen.Host.Node, action.Kind, target, refusal)
 	}
 	return refusal
 }

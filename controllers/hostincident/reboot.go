@@ -14,10 +14,10 @@ import (
 
 // reboot journals the command that reboots the host, and sends it in the background if a new plan still has it.
 func (r *round) reboot(ctx context.Context, action plan.Action) error {
-	if err := r.heed(ctx, action, r.AskPermit(action)); err != nil {
+	if err := r.heed(ctx, action, r.state.AskPermit(action)); err != nil {
 		return err
 	}
-	incident := r.Journal.Name()
+	incident := r.state.Journal.Name()
 	if err := r.recordRebootIntent(ctx, action); err != nil {
 		return err
 	}
@@ -25,21 +25,21 @@ func (r *round) reboot(ctx context.Context, action plan.Action) error {
 		if err := fresh.checkStillPlanned(incident, action); err != nil {
 			return power.Withdraw(err)
 		}
-		grant, refusal := fresh.Case().Cut(action.Target)
+		grant, refusal := fresh.state.Case().Cut(action.Target)
 		if err := fresh.heed(ctx, action, refusal); err != nil {
 			return power.Withdraw(err)
 		}
-		return fresh.command(action.Target, func(d power.Device) power.Result { return r.Devices.Reboot(ctx, d, grant, fresh.lastCheck) })
+		return fresh.command(action.Target, func(d power.Device) power.Result { return r.reconciler.Devices.Reboot(ctx, d, grant, fresh.lastCheck) })
 	})
 }
 
 // recordRebootIntent journals the command and counts the budget, for one host at a time as for an Off command.
 func (r *round) recordRebootIntent(ctx context.Context, action plan.Action) error {
-	r.offMu.Lock()
-	defer r.offMu.Unlock()
-	undo := r.Journal.IntendReboot(action.Target, r.Hosts.Now())
+	r.reconciler.offMu.Lock()
+	defer r.reconciler.offMu.Unlock()
+	undo := r.state.Journal.IntendReboot(action.Target, r.reconciler.Hosts.Now())
 	_, err := r.writeJournal(ctx, journal.EqualStatus)
-	if err == nil && !r.Hosts.CountBudget(ctx, r.Seen.Host.Node).Left() {
+	if err == nil && !r.reconciler.Hosts.CountBudget(ctx, r.state.Seen.Host.Node).Left() {
 		err = fmt.Errorf("%w: the fence budget is spent", errPlanChanged)
 	}
 	if err != nil {

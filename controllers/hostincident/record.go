@@ -26,17 +26,17 @@ const journalRetry = 2 * time.Second
 // record writes the journal and the Node's condition, and returns when to reconcile next.
 func (r *round) record(ctx context.Context) (next time.Duration) {
 	defer r.updateNodeCondition(ctx)
-	if r.Journal != nil {
-		r.Journal.AddAnswers() // a fast device may have answered already
+	if r.state.Journal != nil {
+		r.state.Journal.AddAnswers() // a fast device may have answered already
 		r.reportAnswers()
-		r.Journal.NoteGone(&r.Seen, r.Hosts.Now())
+		r.state.Journal.NoteGone(&r.state.Seen, r.reconciler.Hosts.Now())
 	}
 	_, err := r.writeJournal(ctx, journal.EqualStatus)
 	acted := slices.ContainsFunc(r.done, func(a plan.Action) bool { return a.Kind.Irreversible() })
 	switch {
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err):
 		return journalRetry
-	case acted && (r.Journal == nil || !r.Journal.Memory().Calls.AnyUnderway()):
+	case acted && (r.state.Journal == nil || !r.state.Journal.Memory().Calls.AnyUnderway()):
 		return time.Millisecond // the next action depends on the result
 	default:
 		return r.nextLook()
@@ -46,25 +46,27 @@ func (r *round) record(ctx context.Context) (next time.Duration) {
 // updateNodeCondition sets the condition on the Node that shows the host's verdict. Kubelets and the node lifecycle
 // controller leave conditions of others alone, and Holdfast reads only Ready, so this patch triggers no other.
 func (r *round) updateNodeCondition(ctx context.Context) {
-	if r.Node == nil || (r.Journal == nil && !nodeShowsIncident(r.Node)) || plan.Rests(&r.Seen, plan.SetNodeCondition) {
+	if r.state.Node == nil || (r.state.Journal == nil && !nodeShowsIncident(r.state.Node)) || plan.Rests(&r.state.Seen, plan.SetNodeCondition) {
 		return
 	}
-	if r.Seen.WriteLag > 0 && r.Journal != nil && r.Journal.Memory().Calls.AnyUnderway() {
+	if r.state.Seen.WriteLag > 0 && r.state.Journal != nil && r.state.Journal.Memory().Calls.AnyUnderway() {
 		return // the command's taint would conflict with this write
 	}
-	now := metav1.Time{Time: r.Hosts.Clock.Now()}
+	now := metav1.Time{Time: r.reconciler.Hosts.Clock.Now()}
 	c := corev1.NodeCondition{Type: v1alpha1.NodeConditionVerdict, Status: corev1.ConditionFalse,
 		Reason: "NoIncident", Message: "no incident is open",
 		LastHeartbeatTime: now, LastTransitionTime: now}
-	if r.Journal != nil && !r.Journal.Incident().Status.Step.Over() {
-		c.Status, c.Reason, c.Message = corev1.ConditionTrue, r.Found.Class.String(), fmt.Sprintf("see kubectl describe hi %s", r.Journal.Name())
+	if r.state.Journal != nil && !r.state.Journal.Incident().Status.Step.Over() {
+		c.Status = corev1.ConditionTrue
+		c.Reason = r.state.Found.Class.String()
+		c.Message = fmt.Sprintf("see kubectl describe hi %s", r.state.Journal.Name())
 	}
-	if failed, _ := r.Seen.WriteOf(plan.WriteJournal); failed.Message != "" && !failed.Conflict {
+	if failed, _ := r.state.Seen.WriteOf(plan.WriteJournal); failed.Message != "" && !failed.Conflict {
 		c.Message = "the HostIncident cannot be written: " + failed.Message + ". " + advice.RemedyForWrites
 	}
-	if base, node := r.Node, r.Node.DeepCopy(); setNodeCondition(node, c) {
+	if base, node := r.state.Node, r.state.Node.DeepCopy(); setNodeCondition(node, c) {
 		_ = r.writeBeside(ctx, plan.SetNodeCondition, func(ctx context.Context) error { // the next round tries again
-			return client.IgnoreNotFound(r.Client.Status().Patch(ctx, node, client.StrategicMergeFrom(base)))
+			return client.IgnoreNotFound(r.reconciler.Client.Status().Patch(ctx, node, client.StrategicMergeFrom(base)))
 		})
 	}
 }

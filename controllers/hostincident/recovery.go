@@ -24,11 +24,11 @@ const nextRecoverySoon, nextRecovery = time.Second, 10 * time.Second
 // followRecoveries keeps the host's closed incidents up to date until their applications serve. It returns the time until
 // the next look, or zero if there is no such incident.
 func (r *round) followRecoveries(ctx context.Context) (next time.Duration) {
-	for _, h := range r.Incidents {
-		if h.Spec.NodeName != r.Seen.Host.Node || !report.FollowsApps(&h.Status) {
+	for _, h := range r.state.Incidents {
+		if h.Spec.NodeName != r.state.Seen.Host.Node || !report.FollowsApps(&h.Status) {
 			continue
 		}
-		if next = cmp.Or(next, nextRecovery); r.Hosts.Clock.Now().Sub(journal.EndedAt(h)) < evidence.RecoveryWithin {
+		if next = cmp.Or(next, nextRecovery); r.reconciler.Hosts.Clock.Now().Sub(journal.EndedAt(h)) < evidence.RecoveryWithin {
 			next = nextRecoverySoon
 		}
 		if err := r.recordRecovery(ctx, h); err != nil {
@@ -41,15 +41,15 @@ func (r *round) followRecoveries(ctx context.Context) (next time.Duration) {
 func (r *round) recordRecovery(ctx context.Context, closed *v1alpha1.HostIncident) error {
 	ctx, done := context.WithTimeout(ctx, liveread.Timeout+evidence.MaxLag)
 	defer done()
-	found, err := r.Hosts.RecoveryAfter(ctx, closed)
+	found, err := r.reconciler.Hosts.RecoveryAfter(ctx, closed)
 	if err != nil {
 		return err
 	}
-	changed := r.Hosts.WithRecovery(closed, found, r.Hosts.Now())
+	changed := r.reconciler.Hosts.WithRecovery(closed, found, r.reconciler.Hosts.Now())
 	if changed == nil {
 		return nil
 	}
-	if err := r.Client.Status().Update(ctx, changed); err != nil {
+	if err := r.reconciler.Client.Status().Update(ctx, changed); err != nil {
 		return err
 	}
 	if changed.Status.VolumeSetBack && !closed.Status.VolumeSetBack {

@@ -34,12 +34,12 @@ type rest struct {
 
 // mayRest begins a rest if the live look allows that.
 func (r *round) mayRest() {
-	if r.Journal == nil || r.SourceJustFailed() {
+	if r.state.Journal == nil || r.state.SourceJustFailed() {
 		return
 	}
-	if r.Node != nil && len(r.done) == 0 && r.OnlyWaits() {
-		r.rests.Store(r.Seen.Host.Node, rest{kept: r.Keep(), until: (r.Seen.At/restPeriod + 1) * restPeriod,
-			node: nodeFingerprint(r.Node), renewal: r.Seen.Lease.RenewalSeen()})
+	if r.state.Node != nil && len(r.done) == 0 && r.state.OnlyWaits() {
+		r.reconciler.rests.Store(r.state.Seen.Host.Node, rest{kept: r.state.Keep(), until: (r.state.Seen.At/restPeriod + 1) * restPeriod,
+			node: nodeFingerprint(r.state.Node), renewal: r.state.Seen.Lease.RenewalSeen()})
 	}
 }
 

@@ -26,13 +26,13 @@ func (r *round) restartKubelet(ctx context.Context, action plan.Action) error {
 	if err != nil {
 		return err
 	}
-	call, done := context.WithTimeout(ctx, r.Hosts.CallDeadline)
+	call, done := context.WithTimeout(ctx, r.reconciler.Hosts.CallDeadline)
 	defer done()
-	logf.FromContext(ctx).Info("Asking the agent to restart the kubelet", "host", r.Seen.Host.Node,
-		"boot", r.Seen.Host.BootID, "because", r.why(action))
-	request := wire.RestartRequest{BootID: r.Seen.Host.BootID, Reason: foreign.Cut(r.why(action), wire.MaxReasonBytes),
+	logf.FromContext(ctx).Info("Asking the agent to restart the kubelet", "host", r.state.Seen.Host.Node,
+		"boot", r.state.Seen.Host.BootID, "because", r.why(action))
+	request := wire.RestartRequest{BootID: r.state.Seen.Host.BootID, Reason: foreign.Cut(r.why(action), wire.MaxReasonBytes),
 		WindowMillis: (plan.RepairWindow - restartWindowMargin).Milliseconds()}
-	answer, err := r.Agents.Restart(call, r.Seen.Host.Node, request)
+	answer, err := r.reconciler.Agents.Restart(call, r.state.Seen.Host.Node, request)
 	switch {
 	case err == nil:
 		r.recordRestartResult(id, v1alpha1.RepairDone, fmt.Sprintf("%s: %s", answer.By, answer.State))
@@ -47,13 +47,13 @@ func (r *round) restartKubelet(ctx context.Context, action plan.Action) error {
 // recordRestartIntent journals a restart and plans again. It does so for one host at a time, so that each sees the
 // restarts that the others have journalled.
 func (r *round) recordRestartIntent(ctx context.Context, action plan.Action) (memory.Command, error) {
-	r.restartMu.Lock()
-	defer r.restartMu.Unlock()
-	id := r.Journal.IntendRestart(r.why(action), r.Hosts.Now())
+	r.reconciler.restartMu.Lock()
+	defer r.reconciler.restartMu.Unlock()
+	id := r.state.Journal.IntendRestart(r.why(action), r.reconciler.Hosts.Now())
 	if _, err := r.writeJournal(ctx, journal.EqualStatus); err != nil {
 		return id, err
 	}
-	err := r.roundFor(r.Hosts.FreshBefore(ctx, r.Seen.Host.Node, id)).checkStillPlanned(r.Journal.Name(), action)
+	err := r.reconciler.roundFor(r.reconciler.Hosts.FreshBefore(ctx, r.state.Seen.Host.Node, id)).checkStillPlanned(r.state.Journal.Name(), action)
 	if err != nil {
 		r.recordRestartResult(id, v1alpha1.RepairWithdrawn, err.Error())
 	}
@@ -62,8 +62,8 @@ func (r *round) recordRestartIntent(ctx context.Context, action plan.Action) (me
 
 // recordRestartResult notes the result of a restart, which record writes.
 func (r *round) recordRestartResult(id memory.Command, state v1alpha1.RepairState, words string) {
-	words = r.Journal.AnswerRestart(id, state, words, r.Hosts.Now())
-	r.event("Warning", "RestartKubelet", "node %s: restart %s of the kubelet is %s: %s", r.Seen.Host.Node, id, state, words)
+	words = r.state.Journal.AnswerRestart(id, state, words, r.reconciler.Hosts.Now())
+	r.event("Warning", "RestartKubelet", "node %s: restart %s of the kubelet is %s: %s", r.state.Seen.Host.Node, id, state, words)
 }
 
 // restartWindowMargin is by how much the agent's window is shorter than the journal's, so that the agent accepts the

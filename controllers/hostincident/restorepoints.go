@@ -18,14 +18,14 @@ import (
 // takeRestorePoint journals that a snapshot is asked for, and creates it. No error of it stops the release: if the
 // snapshot can never be taken, it is missed, and otherwise the next reconcile tries again.
 func (r *round) takeRestorePoint(ctx context.Context, claim string) {
-	want := r.RestorePoints[claim]
-	if len(r.Journal.Incident().Status.RestorePoints) == 0 {
-		if _, leftOut := r.Journal.SplitByRoom(r.RestorePoints); len(leftOut) > 0 {
+	want := r.state.RestorePoints[claim]
+	if len(r.state.Journal.Incident().Status.RestorePoints) == 0 {
+		if _, leftOut := r.state.Journal.SplitByRoom(r.state.RestorePoints); len(leftOut) > 0 {
 			r.event("Warning", "RestorePointMissed", "%d claims on node %s get no restore point, because an incident takes at most %d: ask for fewer, or spread the pods",
-				len(leftOut), r.Seen.Host.Node, journal.MaxRestorePoints)
+				len(leftOut), r.state.Seen.Host.Node, journal.MaxRestorePoints)
 		}
 	}
-	object := inventory.VolumeSnapshot(want.Namespace, r.Journal.AskRestorePoint(want, r.Hosts.Now()))
+	object := inventory.VolumeSnapshot(want.Namespace, r.state.Journal.AskRestorePoint(want, r.reconciler.Hosts.Now()))
 	if r.restorePointFailed {
 		return // a slow API server must not be waited for once for each claim
 	}
@@ -36,12 +36,12 @@ func (r *round) takeRestorePoint(ctx context.Context, claim string) {
 	}
 	object.Object["spec"] = spec
 	miss := func(because string) {
-		r.Journal.NoteRestorePointFailure(claim, "") // the error of an earlier try is not the reason
+		r.state.Journal.NoteRestorePointFailure(claim, "") // the error of an earlier try is not the reason
 		r.finishRestorePoint(plan.Action{Kind: plan.MissRestorePoint, Target: claim}, because)
 	}
-	ctx, done := context.WithTimeout(ctx, liveread.Timeout+r.Seen.WriteLag)
+	ctx, done := context.WithTimeout(ctx, liveread.Timeout+r.state.Seen.WriteLag)
 	defer done()
-	switch err := r.Client.Create(ctx, object); {
+	switch err := r.reconciler.Client.Create(ctx, object); {
 	case err == nil, apierrors.IsAlreadyExists(err): // an earlier leader may have created it
 	case inventory.SnapshotsUnsupported(err):
 		miss("the cluster has no VolumeSnapshots: install the snapshot controller and its definitions, or remove onHostLoss.restorePoint")
@@ -49,16 +49,16 @@ func (r *round) takeRestorePoint(ctx context.Context, claim string) {
 		miss(err.Error())
 	default:
 		r.restorePointFailed = true
-		r.Journal.NoteRestorePointFailure(claim, err.Error())
+		r.state.Journal.NoteRestorePointFailure(claim, err.Error())
 	}
 }
 
 // finishRestorePoint journals whether a snapshot was cut in time.
 func (r *round) finishRestorePoint(action plan.Action, because string) {
-	point := r.Journal.FinishRestorePoint(action, because)
+	point := r.state.Journal.FinishRestorePoint(action, because)
 	if tell := r.tellerTo(r.appNamed(point.Namespace + "/" + point.App)); point.State == v1alpha1.RestorePointTaken {
 		tell("Normal", "RestorePoint", "VolumeSnapshot %s/%s has claim %s as node %s left it",
-			point.Namespace, point.VolumeSnapshot, point.Claim, r.Seen.Host.Node)
+			point.Namespace, point.VolumeSnapshot, point.Claim, r.state.Seen.Host.Node)
 	} else {
 		tell("Warning", "RestorePointMissed", "there is no restore point of claim %s/%s: %s", point.Namespace, point.Claim, point.Message)
 	}

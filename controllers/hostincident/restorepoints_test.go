@@ -43,20 +43,20 @@ func newProcess(api client.Client) *round {
 // gatherOne stores the journal, reads the host again, and returns the only restore point as the plan sees it.
 func gatherOne(t *testing.T, r *round) evidence.RestorePoint {
 	t.Helper()
-	if r.State != nil {
-		must(t, r.Client.Update(t.Context(), r.Journal.Incident()))
+	if r.state != nil {
+		must(t, r.reconciler.Client.Update(t.Context(), r.state.Journal.Incident()))
 	}
-	r.State = r.Hosts.Fresh(t.Context(), "h")
-	if len(r.Seen.RestorePoints) != 1 || r.Seen.RestorePoints[0].Claim != restorePointClaim {
-		t.Fatalf("got %+v, want one of %s", r.Seen.RestorePoints, restorePointClaim)
+	r.state = r.reconciler.Hosts.Fresh(t.Context(), "h")
+	if len(r.state.Seen.RestorePoints) != 1 || r.state.Seen.RestorePoints[0].Claim != restorePointClaim {
+		t.Fatalf("got %+v, want one of %s", r.state.Seen.RestorePoints, restorePointClaim)
 	}
-	return r.Seen.RestorePoints[0]
+	return r.state.Seen.RestorePoints[0]
 }
 
 func runAction(t *testing.T, r *round, kind plan.Kind) v1alpha1.IncidentRestorePoint {
 	t.Helper()
 	must(t, r.run(t.Context(), plan.Action{Kind: kind, Target: restorePointClaim}))
-	return r.Journal.Incident().Status.RestorePoints[0]
+	return r.state.Journal.Incident().Status.RestorePoints[0]
 }
 
 // TestRestorePointSteps: a process dies before it has journalled the snapshot. The next one continues with the same.
@@ -95,7 +95,7 @@ func TestRestorePointSteps(t *testing.T) {
 		kept.CutAt.UTC().Format(time.TimeOnly) != "03:04:05" {
 		t.Errorf("the journal has %+v", kept)
 	}
-	must(t, api.Delete(t.Context(), r.Pods["p1"]))
+	must(t, api.Delete(t.Context(), r.state.Pods["p1"]))
 	if gatherOne(t, r).Awaited() {
 		t.Error("a settled restore point is awaited again after the release")
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 func (r *round) keepBoundPod(ctx context.Context, action plan.Action) error {
-	p := r.PodNamed(action.Target)
+	p := r.state.PodNamed(action.Target)
 	if p == nil {
 		return errPlanChanged
 	}
@@ -24,20 +24,20 @@ func (r *round) keepBoundPod(ctx context.Context, action plan.Action) error {
 
 // freeBoundPod gives a toleration a limit, because the API server lets nobody remove one.
 func (r *round) freeBoundPod(ctx context.Context, action plan.Action) error {
-	p := r.PodNamed(action.Target)
+	p := r.state.PodNamed(action.Target)
 	if p == nil {
 		return errPlanChanged
 	}
 	i := slices.Index(p.Spec.Tolerations, hoststate.Toleration(v1alpha1.TaintOutOfService))
 	return r.writeBeside(ctx, action.Key(), func(ctx context.Context) error {
-		return r.patch(ctx, p, func() { p.Spec.Tolerations[i].TolerationSeconds = new(int64(0)) })
+		return r.reconciler.patch(ctx, p, func() { p.Spec.Tolerations[i].TolerationSeconds = new(int64(0)) })
 	})
 }
 
 // tolerate lets a pod of the host tolerate taints without limit, which also cancels an eviction that is pending. The new
 // tolerations come first, because Kubernetes goes by the first that matches.
 func (r *round) tolerate(ctx context.Context, action plan.Action, taints ...string) error {
-	p := r.PodNamed(action.Target)
+	p := r.state.PodNamed(action.Target)
 	if p == nil {
 		return errPlanChanged
 	}
@@ -47,10 +47,10 @@ func (r *round) tolerate(ctx context.Context, action plan.Action, taints ...stri
 		first = append(first, hoststate.Toleration(taint))
 	}
 	err := r.writeBeside(ctx, action.Key(), func(ctx context.Context) error {
-		return r.patch(ctx, p, func() { p.Spec.Tolerations = append(first, p.Spec.Tolerations...) })
+		return r.reconciler.patch(ctx, p, func() { p.Spec.Tolerations = append(first, p.Spec.Tolerations...) })
 	})
-	if _, guarded := r.Pods[uid]; guarded && err == nil {
-		r.Pods[uid] = p
+	if _, guarded := r.state.Pods[uid]; guarded && err == nil {
+		r.state.Pods[uid] = p
 	}
 	return err
 }

@@ -34,15 +34,18 @@ var errUnderway = errors.New("the API server has not answered yet")
 // begin notes that a write is sent, and returns the function that sends it and notes its answer. That function does not use
 // the round, so it may outlive it.
 func (r *round) begin(key evidence.WriteKey, write func(context.Context) error) (send func(context.Context) error, lastTook time.Duration) {
-	writes, clock, tell, host := &r.Memory.Writes, r.Hosts.Clock, r.tellerAbout(key.Target), r.Seen.Host.Node
+	writes := &r.state.Memory.Writes
+	clock := r.reconciler.Hosts.Clock
+	tell := r.tellerAbout(key.Target)
+	host := r.state.Seen.Host.Node
 	return func(ctx context.Context) (err error) {
 		ctx, done := context.WithTimeout(ctx, writeWithin)
 		defer done()
 		failure := memory.Failure{Message: "the write was interrupted"}
 		defer func() {
 			failed := err != nil && !failure.Conflict
-			if failed && r.OnFailedWrite != nil {
-				r.OnFailedWrite(key.Action)
+			if failed && r.reconciler.OnFailedWrite != nil {
+				r.reconciler.OnFailedWrite(key.Action)
 			}
 			if writes.End(key, failure, clock.Instant()) && failed {
 				logf.FromContext(ctx).Error(err, "A write fails, and is tried again", "action", key.Action, "target", key.Target)
@@ -99,7 +102,8 @@ func (r *round) await(w *sentWrite, stage <-chan struct{}) {
 	if w.abandoned {
 		return
 	}
-	began, timer := r.Hosts.Clock.Instant(), r.Hosts.Clock.NewTimer(plan.PatienceLeft(r.waited, 1+r.neighbours))
+	began := r.reconciler.Hosts.Clock.Instant()
+	timer := r.reconciler.Hosts.Clock.NewTimer(plan.PatienceLeft(r.waited, 1+r.neighbours))
 	defer timer.Stop()
 	select {
 	case <-timer.C():
@@ -107,7 +111,7 @@ func (r *round) await(w *sentWrite, stage <-chan struct{}) {
 	case <-stage:
 	case <-w.ended:
 	}
-	r.waited += r.Hosts.Clock.Instant().Sub(began)
+	r.waited += r.reconciler.Hosts.Clock.Instant().Sub(began)
 }
 
 // resultOf awaits the end of a write.
@@ -126,14 +130,14 @@ type podWrite func(ctx context.Context, p *corev1.Pod) error
 
 // writePod is writeBeside for the pod that an action names.
 func (r *round) writePod(ctx context.Context, action plan.Action, write podWrite) error {
-	known := r.Pods[action.Target]
+	known := r.state.Pods[action.Target]
 	if known == nil {
 		return errPlanChanged
 	}
 	p := known.DeepCopy()
 	err := r.writeBeside(ctx, action.Key(), func(ctx context.Context) error { return write(ctx, p) })
 	if err == nil {
-		r.Pods[action.Target] = p
+		r.state.Pods[action.Target] = p
 	}
 	return err
 }
@@ -150,9 +154,9 @@ func (r *round) writeAttachment(ctx context.Context, action plan.Action, write f
 
 // attachment returns a copy of an attachment of the host, or nil.
 func (r *round) attachment(name string) *storagev1.VolumeAttachment {
-	for i := range r.Attached {
-		if r.Attached[i].Name == name {
-			return r.Attached[i].DeepCopy()
+	for i := range r.state.Attached {
+		if r.state.Attached[i].Name == name {
+			return r.state.Attached[i].DeepCopy()
 		}
 	}
 	return nil
