@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // annotationHeard lists, in the Lease heard-from-HOST, which sources have answered the manager on that host: see
@@ -24,7 +25,7 @@ import (
 const annotationHeard = "guard.holdfast.dev/heard"
 
 // setupProber configures and starts the prober, on standbys too, and keeps records of the answers in a Lease.
-func setupProber(mgr ctrl.Manager, o options, direct client.Client, clock *observation.Clock, leases *observation.Leases, prober *observation.Prober) error {
+func setupProber(mgr ctrl.Manager, o options, direct client.Client, clock *monotonic.Clock, leases *observation.Leases, prober *observation.Prober) error {
 	prober.Leases, prober.Elected, prober.OwnHost = leases, mgr.Elected(), o.host
 	prober.StandbyTargets = probes.StandbyTargets(mgr.GetClient(), clock)
 	prober.ListKubelets = func(ctx context.Context) ([]observation.Kubelet, error) {

@@ -39,7 +39,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/certificate"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
@@ -140,7 +140,7 @@ func createRequest(t *testing.T, as client.Client, uri string, change func(*cert
 func unchanged(*certificatesv1.CertificateSigningRequest) {}
 
 func reconciler(secret string) *certificate.Reconciler {
-	now := observation.NewClock(clock.RealClock{})
+	now := monotonic.NewClock(clock.RealClock{})
 	return &certificate.Reconciler{Client: cluster.Client, Signer: cluster.Client, Clock: now, Agent: witness,
 		Authority: &certificate.Authority{Client: cluster.Client, Clock: now, Secret: types.NamespacedName{Namespace: "default", Name: secret}}}
 }

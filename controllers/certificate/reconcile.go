@@ -14,7 +14,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Reconciler answers CertificateSigningRequests of the agents.
@@ -22,7 +22,7 @@ type Reconciler struct {
 	// Client reads requests and the GuardConfig; Signer, which is not cached, answers requests.
 	Client    client.Client
 	Signer    client.Client
-	Clock     *observation.Clock
+	Clock     *monotonic.Clock
 	Authority *Authority
 	// Agent is the service account of the agents.
 	Agent types.NamespacedName
@@ -32,7 +32,7 @@ type Reconciler struct {
 type Authority struct {
 	// Client reads and creates the Secret without a cache.
 	Client client.Client
-	Clock  *observation.Clock
+	Clock  *monotonic.Clock
 	// Secret is the name of the Secret. Its type is kubernetes.io/tls.
 	Secret types.NamespacedName
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/permit"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/eviction"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
@@ -99,7 +99,7 @@ func (r *Reconciler) command(ctx context.Context, s *state, todo drill.Plan, dev
 // evict tries every pod. The next gather finds out which of them are refused.
 func (r *Reconciler) evict(ctx context.Context, s *state) (failed error) {
 	for i := range s.pods {
-		if err := inventory.Evict(ctx, r.Client, &s.pods[i], false); !errors.Is(err, inventory.ErrNotEvicted) {
+		if err := eviction.Evict(ctx, r.Client, &s.pods[i], false); !errors.Is(err, eviction.ErrNotEvicted) {
 			failed = errors.Join(failed, err)
 		}
 	}

@@ -15,7 +15,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/drill"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
+	"github.com/holdfast-dev/holdfast/internal/cluster/nodefacts"
 )
 
 // retryAfter is how long after a host that could not be drained no other one is. Otherwise two such hosts would take turns.
@@ -79,7 +80,7 @@ func (s *state) whyWithdrawn() string {
 
 // isFull reports whether further results of drills would take the place of the shortest entries in status.readiness.
 func isFull(p *v1alpha1.FencingProfile) bool {
-	room := inventory.RoomForReadiness(p)
+	room := fenceprofile.RoomForReadiness(p)
 	for _, h := range p.Status.Readiness {
 		room -= len(h.NodeName) + len(`{"nodeName":"","ready":"False","reason":"DeviceUnreadable"},`)
 	}
@@ -124,10 +125,10 @@ func (r *Reconciler) dueHosts(ctx context.Context, p *v1alpha1.FencingProfile) (
 	if last := p.Status.Drill; last != nil && last.Scheduled && last.Step == v1alpha1.DrillRefused {
 		refused = last.NodeName
 	}
-	selects, full := inventory.Selector(p), isFull(p)
+	selects, full := fenceprofile.Selector(p), isFull(p)
 	due := slices.DeleteFunc(nodes.Items, func(n corev1.Node) bool {
 		last := lastTest(p, n.Name)
-		return !selects(&n) || !inventory.NodeReady(&n) || n.Name == refused || n.Spec.Unschedulable || last.After(before) || last.IsZero() && full
+		return !selects(&n) || !nodefacts.Ready(&n) || n.Name == refused || n.Spec.Unschedulable || last.After(before) || last.IsZero() && full
 	})
 	slices.SortFunc(due, func(a, b corev1.Node) int {
 		if order := lastTest(p, a.Name).Compare(lastTest(p, b.Name)); order != 0 {

@@ -19,7 +19,8 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
+	"github.com/holdfast-dev/holdfast/internal/cluster/nodefacts"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
@@ -100,10 +101,10 @@ func (r *Reconciler) gatherStrays(ctx context.Context, s *state) error {
 	var mu sync.Mutex
 	var reading errgroup.Group
 	reading.SetLimit(maxStrayReads)
-	selects := inventory.Selector(s.profile)
+	selects := fenceprofile.Selector(s.profile)
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
-		if n.Name == s.host.Node || !inventory.NodeReady(n) || !selects(n) {
+		if n.Name == s.host.Node || !nodefacts.Ready(n) || !selects(n) {
 			continue
 		}
 		reading.Go(func() error {

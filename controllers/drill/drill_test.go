@@ -32,9 +32,10 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // rack has the hosts a and b, whose devices do not say which machine they belong to.
@@ -103,8 +104,8 @@ func newRack(t *testing.T, outlets [2]string, objects ...client.Object) *rack {
 		objects = append(objects, newConfig(2))
 	}
 	p.Spec.Levels = []v1alpha1.FencingLevel{{Methods: []v1alpha1.FencingMethod{method}}}
-	builder := inventorytest.NewClientBuilder(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p, &corev1.Node{})
-	c := interceptor.NewClient(inventorytest.WithIndexes(builder).Build(), interceptor.Funcs{SubResourceCreate: s.evict})
+	builder := fakeapi.NewClientBuilder(scheme).WithObjects(append(objects, p)...).WithStatusSubresource(p, &corev1.Node{})
+	c := interceptor.NewClient(fakeapi.WithIndexes(builder).Build(), interceptor.Funcs{SubResourceCreate: s.evict})
 	s.Reconciler = &Reconciler{Client: c, Live: c}
 	s.restart()
 	return s
@@ -112,7 +113,7 @@ func newRack(t *testing.T, outlets [2]string, objects ...client.Object) *rack {
 
 // restart replaces the manager by one with empty memory.
 func (s *rack) restart() {
-	clock := observation.NewClock(s.clock)
+	clock := monotonic.NewClock(s.clock)
 	s.Reconciler = &Reconciler{Client: s.Client, Live: s.Live, Agents: s, Clock: clock, Leases: observation.NewLeases(clock), Events: &events.FakeRecorder{},
 		Devices: &power.Devices{Secrets: s.Live, Cache: s.Live, Namespace: "holdfast-system", Clock: clock, Drivers: power.DriversOf(fencing.Registry{"ipmi": s.world.Driver()})}}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
@@ -51,7 +52,7 @@ type Reconciler struct {
 	Live    client.Reader
 	Devices *power.Devices
 	Agents  Agents
-	Clock   *observation.Clock
+	Clock   *monotonic.Clock
 	Leases  *observation.Leases
 	Events  events.EventRecorder
 

@@ -14,14 +14,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 func (s *rack) refuseNodesAndPods() {
-	s.Client = interceptor.NewClient(s.Client.(client.WithWatch), inventorytest.Webhook(func(_ string, o client.Object) error {
+	s.Client = interceptor.NewClient(s.Client.(client.WithWatch), fakeapi.Webhook(func(_ string, o client.Object) error {
 		switch o.(type) {
 		case *corev1.Node, *corev1.Pod:
-			return inventorytest.ErrDenied
+			return fakeapi.ErrDenied
 		}
 		return nil
 	}))
@@ -35,7 +35,7 @@ func (s *rack) failOnce() {
 	if _, err := s.Reconcile(s.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Name: "rack"}}); err == nil {
 		s.Error("the write is not tried again")
 	}
-	inventorytest.ExpectWarning(s.T, recorded)
+	fakeapi.ExpectWarning(s.T, recorded)
 }
 
 func TestDrillEndsDespiteRefusedEvictionAndUncordon(t *testing.T) {
@@ -43,10 +43,10 @@ func TestDrillEndsDespiteRefusedEvictionAndUncordon(t *testing.T) {
 	api := s.Client
 	s.run(lookSoon)
 	s.refuseNodesAndPods()
-	s.expect(s.run(lookEvery), v1alpha1.DrillDraining, inventorytest.Denial)
+	s.expect(s.run(lookEvery), v1alpha1.DrillDraining, fakeapi.Denial)
 	s.clock.Step(stepTimeout)
 	s.failOnce()
-	s.expect(s.run(0), v1alpha1.DrillRefused, inventorytest.Denial)
+	s.expect(s.run(0), v1alpha1.DrillRefused, fakeapi.Denial)
 	s.Client = api
 	if s.run(lookSoon); s.node("a").Spec.Unschedulable {
 		t.Error("the host stays cordoned")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/fencing"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // newScheduledRack has a profile that drills its hosts every 30 days, at night. Host a was tested 40 days ago.
@@ -19,7 +19,7 @@ func newScheduledRack(t *testing.T, outlets [2]string) *rack {
 	t.Helper()
 	s := newRack(t, outlets)
 	s.clock.SetTime(time.Date(2026, 1, 2, 23, 59, 0, 0, time.UTC))
-	*s.Clock = *observation.NewClock(s.clock) // the instants of a process never go back
+	*s.Clock = *monotonic.NewClock(s.clock) // the instants of a process never go back
 	p := s.run(0)
 	p.Annotations, p.Spec.Drills = nil, &v1alpha1.DrillSchedule{EveryDays: 30, FromHour: 0, UntilHour: 4}
 	if err := s.Client.Update(t.Context(), &p); err != nil {

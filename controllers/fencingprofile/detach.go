@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
 )
 
 // gatherDetaching checks the methods that detach volumes. They are the same for all hosts. Whether an app's volumes are
@@ -24,7 +24,7 @@ func (r *Reconciler) gatherDetaching(ctx context.Context, s *state) error {
 			if m.Detach == nil {
 				continue
 			}
-			h, err := r.checkDetaching(ctx, s.profile.Spec.MinimumProof, inventory.DetachDrivers(m.Detach))
+			h, err := r.checkDetaching(ctx, s.profile.Spec.MinimumProof, fenceprofile.DetachDrivers(m.Detach))
 			if err != nil {
 				return err
 			}

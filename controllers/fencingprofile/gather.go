@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
 )
 
 // state is one profile with the hosts that it selects.
@@ -92,7 +92,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 	if err := r.Client.List(ctx, &profiles); err != nil {
 		return nil, err
 	}
-	selects := inventory.Selector(&s.profile)
+	selects := fenceprofile.Selector(&s.profile)
 	for i := range nodes.Items {
 		if selects(&nodes.Items[i]) {
 			s.nodes = append(s.nodes, nodes.Items[i])
@@ -103,7 +103,7 @@ func (r *Reconciler) gather(ctx context.Context, req ctrl.Request) (*state, erro
 		if other.Name == s.profile.Name {
 			continue
 		}
-		alsoSelects := inventory.Selector(other)
+		alsoSelects := fenceprofile.Selector(other)
 		for j := range s.nodes {
 			if alsoSelects(&s.nodes[j]) {
 				s.otherProfiles[s.nodes[j].Name] = other.Name

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Reconciler reconciles FencingProfiles.
@@ -25,7 +26,7 @@ type Reconciler struct {
 	Client  client.Client
 	Live    client.Reader
 	Leases  *observation.Leases
-	Clock   *observation.Clock
+	Clock   *monotonic.Clock
 	Devices *power.Devices
 	// Prober knows which hosts answer this process. Events receives warnings about the profile. Either may be nil.
 	Prober *observation.Prober

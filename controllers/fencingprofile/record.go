@@ -16,7 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
+	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
@@ -29,7 +30,7 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	st.Ready = st.Hosts - st.Unready
 	st.Contradicted = s.allContradicted()
 	var whole bool
-	st.Readiness, st.OtherMethods, whole = fit(s.readiness, s.otherMethods, inventory.RoomForReadiness(&s.profile))
+	st.Readiness, st.OtherMethods, whole = fit(s.readiness, s.otherMethods, fenceprofile.RoomForReadiness(&s.profile))
 	now := metav1.Time{Time: r.Clock.Now()}
 	set := func(kind string, yes bool, reasons [2]string, message string) {
 		c := metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: reasons[1], Message: message, ObservedGeneration: s.profile.Generation, LastTransitionTime: now}
@@ -84,7 +85,7 @@ func (r *Reconciler) warn(s *state, reason, message string) {
 // summary says how many hosts are ready, and names the first problem.
 func (s *state) summary() string {
 	st := &s.profile.Status
-	if err := inventory.CheckSelector(&s.profile.Spec.NodeSelector); err != nil {
+	if err := selectors.Check(&s.profile.Spec.NodeSelector); err != nil {
 		return fmt.Sprintf("spec.nodeSelector matches no Node, because it is invalid (%v): correct it", err)
 	}
 	if st.Hosts == 0 {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 // state is what one reconcile has read.
@@ -86,7 +86,7 @@ func (r *Reconciler) createConfig(ctx context.Context) error {
 
 // inUse reports whether any app was ever accepted or any incident opened. In that case a GuardConfig has existed.
 func (r *Reconciler) inUse(ctx context.Context) (bool, error) {
-	apps, err := inventory.ListApps(ctx, r.Direct)
+	apps, err := trim.ListApps(ctx, r.Direct)
 	if err != nil {
 		return false, err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Reconciler reconciles the GuardConfig and the admission policies.
@@ -23,7 +23,7 @@ type Reconciler struct {
 	// Client writes; Direct reads and writes without a cache.
 	Client   client.Client
 	Direct   client.Client
-	Clock    *observation.Clock
+	Clock    *monotonic.Clock
 	Identity admission.Identity
 	// Servers are the API servers that can be addressed one by one, with clients that use the canary's identity.
 	Servers []admission.Server

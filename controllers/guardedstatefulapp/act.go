@@ -24,7 +24,9 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
 	"github.com/holdfast-dev/holdfast/engine/recycle"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
@@ -122,7 +124,7 @@ func (r *Reconciler) markPods(ctx context.Context, s *state) error {
 	var failed []error
 	for _, p := range s.AllPods() {
 		base := p.DeepCopy()
-		if claims := inventory.ClaimsOf(p); p.Labels[v1alpha1.LabelApp] == "" && len(claims) > 0 {
+		if claims := podfacts.ClaimsOf(p); p.Labels[v1alpha1.LabelApp] == "" && len(claims) > 0 {
 			app := s.App.Name
 			if p.Namespace == ns.Name {
 				app = cmp.Or(admission.AppOf(ns.Annotations[v1alpha1.AnnotationClaims], claims), app)
@@ -173,7 +175,7 @@ func (r *Reconciler) markAttachments(ctx context.Context, s *state) error {
 	var failed []error
 	for _, volume := range s.volumes() {
 		var list storagev1.VolumeAttachmentList
-		if err := r.Client.List(ctx, &list, client.MatchingFields{inventory.IndexAttachmentVolume: volume}, client.UnsafeDisableDeepCopy); err != nil {
+		if err := r.Client.List(ctx, &list, client.MatchingFields{indexed.AttachmentVolume: volume}, client.UnsafeDisableDeepCopy); err != nil {
 			return err
 		}
 		for i := range list.Items {
@@ -198,7 +200,7 @@ func (r *Reconciler) markVolumes(ctx context.Context, s *state) error {
 	for _, name := range s.volumes() {
 		var pv corev1.PersistentVolume
 		err := r.markStorage(ctx, name, &pv)
-		if driver := inventory.IDOf(&pv).Driver; err == nil && driver != "" && pv.Labels[v1alpha1.LabelGuardedVolume] != "" {
+		if driver := storage.IDOf(&pv).Driver; err == nil && driver != "" && pv.Labels[v1alpha1.LabelGuardedVolume] != "" {
 			drivers[driver] = true
 		}
 		failed = append(failed, err)
@@ -215,7 +217,7 @@ func (r *Reconciler) markStorage(ctx context.Context, name string, o client.Obje
 		return client.IgnoreNotFound(err)
 	}
 	if pv, is := o.(*corev1.PersistentVolume); is {
-		if abandoned, err := inventory.IsAbandoned(ctx, r.Client, pv); abandoned || err != nil {
+		if abandoned, err := storage.IsAbandoned(ctx, r.Client, pv); abandoned || err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,11 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
@@ -77,7 +81,7 @@ func (s *state) neededForReady() (kinds []string, allWell string) {
 // scaledToZero reports whether the workload has no pod and wants none. Only a StatefulSet and a Deployment say so.
 func (s *state) scaledToZero() bool {
 	w := s.Guarded.Workload
-	return w != nil && (w.Kind == inventory.KindStatefulSet || w.Kind == inventory.KindDeployment) && w.Replicas == 0 && len(s.App.Status.Members) == 0
+	return w != nil && (w.Kind == workloads.KindStatefulSet || w.Kind == workloads.KindDeployment) && w.Replicas == 0 && len(s.App.Status.Members) == 0
 }
 
 // whyNotReady returns the open incident, or else a waiting copy and the first needed condition that is not True.
@@ -103,7 +107,7 @@ func (s *state) whyNotReady(told account, needed []string) (causes []string) {
 
 // onlyObserves reports whether the app is in mode Observe, and has taken back what it set in another mode.
 func (s *state) onlyObserves() bool {
-	return s.App.Spec.Mode == v1alpha1.ModeObserve && !inventory.Guards(&s.App)
+	return s.App.Spec.Mode == v1alpha1.ModeObserve && !guardedapp.Guards(&s.App)
 }
 
 type setter func(kind string, status metav1.ConditionStatus, reason, message string)
@@ -157,15 +161,15 @@ func (s *state) setProgress(acted error, set setter) {
 func (r *Reconciler) setProtected(s *state, set setter) {
 	var bare []string
 	for _, p := range s.AllPods() {
-		if p.Labels[v1alpha1.LabelApp] == "" && len(inventory.ClaimsOf(p)) > 0 && !placement.Finished(p) {
+		if p.Labels[v1alpha1.LabelApp] == "" && len(podfacts.ClaimsOf(p)) > 0 && !placement.Finished(p) {
 			bare = append(bare, p.Name)
 		}
 	}
 	effective := meta.FindStatusCondition(s.Config.Status.Conditions, v1alpha1.ConditionPoliciesEffective)
 	switch {
-	case s.refused != nil && s.refused.reason == v1alpha1.ReasonWorkloadMissing && inventory.Guards(&s.App):
+	case s.refused != nil && s.refused.reason == v1alpha1.ReasonWorkloadMissing && guardedapp.Guards(&s.App):
 		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the workload is gone, and one that replaces it under another kind or name is not guarded: see condition Accepted")
-	case s.refused != nil && inventory.Guards(&s.App):
+	case s.refused != nil && guardedapp.Guards(&s.App):
 		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the app is no longer accepted, but its pods are still held if their node fails: see condition Accepted")
 	case s.refused != nil:
 		set(v1alpha1.ConditionProtected, metav1.ConditionFalse, s.refused.reason, "the app is not accepted: see condition Accepted")
@@ -265,9 +269,9 @@ func (r *Reconciler) fencingProblem(ctx context.Context, s *state, name string) 
 	if err := r.Client.Get(ctx, types.NamespacedName{Name: name}, &node); err != nil {
 		return v1alpha1.ReasonNodeMissing, err.Error()
 	}
-	profile, err := inventory.ProfileOf(ctx, r.Client, &node)
+	profile, err := fenceprofile.Of(ctx, r.Client, &node)
 	switch {
-	case errors.Is(err, inventory.ErrConflicted):
+	case errors.Is(err, fenceprofile.ErrConflicted):
 		return v1alpha1.ReasonProfileConflicted, err.Error()
 	case err != nil:
 		return v1alpha1.ReasonNoProfile, err.Error() + ": add one, or correct its nodeSelector"
@@ -321,7 +325,7 @@ func (s *state) setHeld(told account, set setter) {
 // trafficAdvice returns the end of a message with the remedy for a held pod that answers and gets no traffic, or "".
 func (s *state) trafficAdvice() string {
 	i := slices.IndexFunc(s.App.Status.Members, func(m v1alpha1.Member) bool { return m.Traffic == v1alpha1.TrafficWithheld })
-	if own := inventory.SettingsOf(&s.App); i < 0 || own.Enforced() && own.KeepTraffic {
+	if own := hostpolicy.SettingsOf(&s.App); i < 0 || own.Enforced() && own.KeepTraffic {
 		return ""
 	}
 	return ". Pod " + s.App.Status.Members[i].Pod + " answers, and gets no traffic: repair its kubelet, or set spec.mode to Enforce and spec.onKubeletFailure.traffic to Keep"

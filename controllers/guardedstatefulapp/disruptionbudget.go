@@ -18,7 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // manageBudget keeps a PodDisruptionBudget for the workload if the app asks for one, and removes it otherwise. There is
@@ -57,7 +57,7 @@ func (r *Reconciler) deleteBudget(ctx context.Context, s *state) error {
 // managedBudget lets ready pods be evicted one at a time, and unready ones always. By default, Kubernetes refuses to
 // evict an unready pod that is the only replica, or one of several that are unready. That would block its repair, and
 // the drain of its host. Replicas that wait as copies never become ready, and must not use the budget up.
-func managedBudget(app *inventory.App) policyv1.PodDisruptionBudgetSpec {
+func managedBudget(app *guardedapp.App) policyv1.PodDisruptionBudgetSpec {
 	unavailable := intstr.FromInt(1 + app.Workload.Replicas - app.RunnableReplicas())
 	return policyv1.PodDisruptionBudgetSpec{Selector: app.Workload.Selector, MaxUnavailable: &unavailable, UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow)}
 }

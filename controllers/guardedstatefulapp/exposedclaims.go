@@ -18,7 +18,8 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // Before Kubernetes 1.36, the rule ClaimHasWriter refuses a second writer of an exposed claim. It spares the workloads that shared
@@ -130,7 +131,7 @@ func (r *Reconciler) findWriters(ctx context.Context, s *state, claims []string)
 		w := writers[key]
 		writers[key] = writer{exists: w.exists || seen.exists, writes: w.writes || seen.writes, ungated: w.ungated || seen.ungated, pods: max(w.pods, seen.pods)}
 	}
-	if w := s.Guarded.Workload; w != nil && w.Kind != inventory.KindPods {
+	if w := s.Guarded.Workload; w != nil && w.Kind != workloads.KindPods {
 		note(admission.WorkloadKey(w.Kind, w.Name), writer{writes: true, ungated: !placement.Gated(&corev1.Pod{Spec: w.Template.Spec})})
 	}
 	for _, t := range templates {
@@ -139,14 +140,14 @@ func (r *Reconciler) findWriters(ctx context.Context, s *state, claims []string)
 	pods := s.AllPods()
 	for _, claim := range claims {
 		for _, t := range templates {
-			if inventory.MayWrite(t.pod, claim) {
+			if podfacts.MayWrite(t.pod, claim) {
 				writes := placement.Volume{Claims: []string{s.App.Namespace + "/" + claim}}.IsWrittenBy(t.pod)
 				note(t.key, writer{writes: writes, ungated: !placement.Gated(t.pod), pods: t.replicas})
 			}
 		}
 		running := map[string]int{}
 		for _, p := range pods {
-			if p.Namespace != s.App.Namespace || !inventory.MayWrite(p, claim) {
+			if p.Namespace != s.App.Namespace || !podfacts.MayWrite(p, claim) {
 				continue
 			}
 			key := admission.WorkloadOf(p)
@@ -155,7 +156,7 @@ func (r *Reconciler) findWriters(ctx context.Context, s *state, claims []string)
 				if p.DeletionTimestamp == nil {
 					running[key]++
 				}
-				note(key, writer{writes: true, ungated: !inventory.CameByGate(p), pods: running[key]})
+				note(key, writer{writes: true, ungated: !podfacts.CameByGate(p), pods: running[key]})
 			case strings.HasPrefix(key, "cronjob."): // it comes again
 				note(key, writer{writes: true})
 			}
@@ -183,11 +184,11 @@ func (r *Reconciler) podTemplates(ctx context.Context, namespace string) (out []
 	}
 	for i := range deployments.Items {
 		d := &deployments.Items[i]
-		add(admission.WorkloadKey(inventory.KindDeployment, d.Name), &d.Spec.Template, d.Spec.Replicas)
+		add(admission.WorkloadKey(workloads.KindDeployment, d.Name), &d.Spec.Template, d.Spec.Replicas)
 	}
 	for i := range sets.Items {
 		set := &sets.Items[i]
-		add(admission.WorkloadKey(inventory.KindStatefulSet, set.Name), &set.Spec.Template, set.Spec.Replicas)
+		add(admission.WorkloadKey(workloads.KindStatefulSet, set.Name), &set.Spec.Template, set.Spec.Replicas)
 	}
 	return out, err
 }

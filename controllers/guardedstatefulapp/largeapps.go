@@ -18,10 +18,11 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
-// The cache has only a trimmed copy of an app that is large; see [inventory.IsTrimmed]. This file has what such an app needs to be
+// The cache has only a trimmed copy of an app that is large; see [trim.IsTrimmed]. This file has what such an app needs to be
 // guarded like any other.
 
 // selections has a selection for each app whose selector the cache lacks, by key.
@@ -37,11 +38,11 @@ type selection struct {
 	invalid error
 }
 
-// gatherSelection returns the members by which [inventory.ResolveApp] finds the pods of an app without its selector, and notes
+// gatherSelection returns the members by which [guardedapp.Resolve] finds the pods of an app without its selector, and notes
 // an error of the selector.
 func (r *Reconciler) gatherSelection(ctx context.Context, s *state) ([]v1alpha1.Member, error) {
-	if !inventory.LacksSelector(&s.App) {
-		s.invalidSelector = inventory.CheckSelector(s.App.Spec.PodSelector)
+	if !trim.LacksSelector(&s.App) {
+		s.invalidSelector = selectors.Check(s.App.Spec.PodSelector)
 		return s.App.Status.Members, nil
 	}
 	var pods corev1.PodList
@@ -59,9 +60,9 @@ func (r *Reconciler) gatherSelection(ctx context.Context, s *state) ([]v1alpha1.
 		logf.FromContext(ctx).Error(err, "Cannot read the app's podSelector; its pods are those of its status")
 		return s.App.Status.Members, nil
 	}
-	now.invalid = inventory.CheckSelector(whole.Spec.PodSelector)
+	now.invalid = selectors.Check(whole.Spec.PodSelector)
 	for i := range pods.Items {
-		if p := &pods.Items[i]; now.invalid == nil && inventory.Selects(whole.Spec.PodSelector, p.Labels) {
+		if p := &pods.Items[i]; now.invalid == nil && selectors.Selects(whole.Spec.PodSelector, p.Labels) {
 			now.members = append(now.members, v1alpha1.Member{PodUID: string(p.UID)})
 		}
 	}
@@ -102,7 +103,7 @@ func (r *Reconciler) addFinalizer(ctx context.Context, s *state) error {
 		return nil
 	}
 	base := s.App.DeepCopy()
-	if inventory.IsTrimmed(base) {
+	if trim.IsTrimmed(base) {
 		whole, err := r.readWhole(ctx, base)
 		if err != nil {
 			return err
@@ -114,14 +115,14 @@ func (r *Reconciler) addFinalizer(ctx context.Context, s *state) error {
 	if err := r.Client.Patch(ctx, app, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); err != nil {
 		return err
 	}
-	inventory.TrimForCache(app)
+	trim.ForCache(app)
 	s.App = *app
 	return nil
 }
 
 // sendStatus replaces the status, unless the app has changed since it was read. It sends nothing else of a trimmed app.
 func (r *Reconciler) sendStatus(ctx context.Context, app *v1alpha1.GuardedStatefulApp) error {
-	if !inventory.IsTrimmed(app) {
+	if !trim.IsTrimmed(app) {
 		return r.Client.Status().Update(ctx, app)
 	}
 	patch, err := json.Marshal([]map[string]any{
@@ -141,7 +142,7 @@ func (r *Reconciler) sendStatus(ctx context.Context, app *v1alpha1.GuardedStatef
 
 // sizeFindings returns the limits that the app exceeds.
 func (s *state) sizeFindings() (out []v1alpha1.Finding) {
-	for _, excess := range inventory.ExcessesOf(&s.App) {
+	for _, excess := range trim.ExcessesOf(&s.App) {
 		out = append(out, v1alpha1.Finding{Reason: v1alpha1.ReasonTooLarge, Message: excess})
 	}
 	return out

@@ -19,13 +19,15 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/kubeevents"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 )
 
 // whyNotStarted says why a pod of the app is missing or has never started, or returns "". The usual waits of a new pod count only
 // after a failover whose incident has closed, because no open incident then shows that the app is still down.
 func (r *Reconciler) whyNotStarted(ctx context.Context, s *state) string {
-	var failed inventory.FailedCreates
+	var failed kubeevents.FailedCreates
 	if s.Guarded.LacksPods() {
 		failed = r.recentFailedCreates(ctx, s.App.Namespace)
 	}
@@ -33,16 +35,16 @@ func (r *Reconciler) whyNotStarted(ctx context.Context, s *state) string {
 	for _, h := range s.allIncidents {
 		loss, awaited := journal.AwaitedLoss(h, s.Guarded.Key())
 		if awaited && report.ClosedUnrecovered(&h.Status) {
-			return cmp.Or(s.Guarded.SuccessorObstacle(ctx, r.Client, loss.Pods, failed), s.Guarded.NotServing(inventory.AnyHost, anyAnswer))
+			return cmp.Or(s.Guarded.SuccessorObstacle(ctx, r.Client, loss.Pods, failed), s.Guarded.NotServing(guardedapp.AnyHost, anyAnswer))
 		}
 		lost = append(lost, loss.Pods...)
 	}
 	return s.Guarded.StartFailure(ctx, r.Client, lost, failed)
 }
 
-func (r *Reconciler) recentFailedCreates(ctx context.Context, namespace string) inventory.FailedCreates {
-	return r.failedCreates.Get(namespace, r.Clock.Instant(), inventory.FailedCreatesMaxAge, func() inventory.FailedCreates {
-		return inventory.ReadFailedCreates(ctx, r.Live, namespace)
+func (r *Reconciler) recentFailedCreates(ctx context.Context, namespace string) kubeevents.FailedCreates {
+	return r.failedCreates.Get(namespace, r.Clock.Instant(), kubeevents.FailedCreatesMaxAge, func() kubeevents.FailedCreates {
+		return kubeevents.ReadFailedCreates(ctx, r.Live, namespace)
 	})
 }
 
@@ -58,11 +60,11 @@ func (r *Reconciler) lateWarnings(ctx context.Context, s *state) map[types.UID]s
 	warnings := map[types.UID]string{}
 	for i := range s.Guarded.Pods {
 		p := &s.Guarded.Pods[i]
-		if p.Spec.NodeName == "" || placement.TerminalPhase(p) || inventory.PodConditionTrue(p, corev1.PodReady) {
+		if p.Spec.NodeName == "" || placement.TerminalPhase(p) || podfacts.ConditionTrue(p, corev1.PodReady) {
 			continue
 		}
 		if warnings[p.UID] = ""; r.Clock.Now().Sub(p.CreationTimestamp.Time) >= lateAfter {
-			warnings[p.UID] = r.warnings.Get(string(p.UID), r.Clock.Instant(), inventory.WarningMaxAge, func() string { return inventory.NewestWarning(ctx, r.Live, p) })
+			warnings[p.UID] = r.warnings.Get(string(p.UID), r.Clock.Instant(), kubeevents.WarningMaxAge, func() string { return kubeevents.NewestWarning(ctx, r.Live, p) })
 		}
 	}
 	return warnings
@@ -99,7 +101,7 @@ func (s *state) noteUsuallyServing(now time.Time) {
 			complete = true // a StatefulSet may create no further pods
 		case p.Status.Phase != corev1.PodRunning || p.DeletionTimestamp != nil || members[at].Held != "" || s.Incidents[p.Spec.NodeName] != nil:
 			return
-		case inventory.PodConditionTrue(p, corev1.PodReady) && members[at].Healthy != evidence.ServingNo.String():
+		case podfacts.ConditionTrue(p, corev1.PodReady) && members[at].Healthy != evidence.ServingNo.String():
 			serving++
 		}
 	}

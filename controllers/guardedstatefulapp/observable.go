@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/defences"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -41,7 +41,7 @@ func (r *Reconciler) setObservable(ctx context.Context, s *state, set setter) {
 	case shared != "":
 		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonNodeAddressShared,
 			shared+", so the other node may answer in its place, and its loss may go unnoticed: give each Node an InternalIP of its own, as with the kubelet's --node-ip")
-	case len(unreachable) > 0 && !inventory.AgentsAnswer(&s.Config):
+	case len(unreachable) > 0 && !defences.AgentsAnswer(&s.Config):
 		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonPortsUnheard, r.Prober.UnreachableMessage(unreachable, known))
 	case hosts == 2: // also with agents: no agent runs on a third host
 		set(v1alpha1.ConditionObservable, metav1.ConditionFalse, v1alpha1.ReasonTooFewHosts,

@@ -25,7 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podroles"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
@@ -165,7 +166,7 @@ func TestSharedClaimCanBeLeftOut(t *testing.T) {
 		t.Errorf("the listed claims are %q, and the findings %v", list, saw.App.Status.Findings)
 	}
 	own.Labels[v1alpha1.LabelApp] = "app"
-	guards, err := inventory.FindGuardingApps(t.Context(), saw, saw, []corev1.Pod{*own, *writer})
+	guards, err := guardedapp.FindGuardingApps(t.Context(), saw, saw, []corev1.Pod{*own, *writer})
 	if err != nil || len(guards.OfPod(own)) != 1 || len(guards.OfPod(writer)) != 0 {
 		t.Errorf("the app's pod has %d guards, and the other writer %d (%v)", len(guards.OfPod(own)), len(guards.OfPod(writer)), err)
 	}
@@ -187,18 +188,18 @@ func TestRoles(t *testing.T) {
 	for name, test := range map[string]struct {
 		key, value          string
 		ofOperator, another bool
-		want                inventory.Role
+		want                podroles.Role
 	}{
-		"the only primary":                   {"role", "master", false, false, inventory.Role{Label: "role=master"}},
-		"a deposed primary":                  {"role", "master", false, true, inventory.Role{Label: "role=master", TakenBy: "db-1"}},
-		"a role of any name":                 {"writes", "yes", false, true, inventory.Role{Label: "writes=yes", TakenBy: "db-1"}},
-		"one of two replicas":                {"role", "replica", false, true, inventory.Role{}},
-		"a label of the template":            {"runs", "db", false, true, inventory.Role{}},
-		"a revision":                         {appsv1.ControllerRevisionHashLabelKey, "a", false, true, inventory.Role{}},
-		"a zone":                             {corev1.LabelTopologyZone, "a", false, true, inventory.Role{}},
-		"a region":                           {corev1.LabelTopologyRegion, "north", false, true, inventory.Role{}},
-		"an operator's deposed primary":      {"instanceRole", "primary", true, true, inventory.Role{Label: "instanceRole=primary", TakenBy: "db-1"}},
-		"a label of all pods of an operator": {"podRole", "instance", true, true, inventory.Role{}},
+		"the only primary":                   {"role", "master", false, false, podroles.Role{Label: "role=master"}},
+		"a deposed primary":                  {"role", "master", false, true, podroles.Role{Label: "role=master", TakenBy: "db-1"}},
+		"a role of any name":                 {"writes", "yes", false, true, podroles.Role{Label: "writes=yes", TakenBy: "db-1"}},
+		"one of two replicas":                {"role", "replica", false, true, podroles.Role{}},
+		"a label of the template":            {"runs", "db", false, true, podroles.Role{}},
+		"a revision":                         {appsv1.ControllerRevisionHashLabelKey, "a", false, true, podroles.Role{}},
+		"a zone":                             {corev1.LabelTopologyZone, "a", false, true, podroles.Role{}},
+		"a region":                           {corev1.LabelTopologyRegion, "north", false, true, podroles.Role{}},
+		"an operator's deposed primary":      {"instanceRole", "primary", true, true, podroles.Role{Label: "instanceRole=primary", TakenBy: "db-1"}},
+		"a label of all pods of an operator": {"podRole", "instance", true, true, podroles.Role{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := apptest.NewCluster()
@@ -211,7 +212,7 @@ func TestRoles(t *testing.T) {
 			}
 			s.Services = []*corev1.Service{{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"}, Spec: corev1.ServiceSpec{Selector: map[string]string{"runs": "db", test.key: test.value}}}}
 			saw := s.Reconcile(t)
-			if got, err := inventory.RoleOf(t.Context(), saw, s.Pod); got != test.want || err != nil {
+			if got, err := podroles.Of(t.Context(), saw, s.Pod); got != test.want || err != nil {
 				t.Errorf("the role is %+v (%v), want %+v", got, err, test.want)
 			}
 			if kept := podLabels(saw)[v1alpha1.LabelTraffic] != ""; kept != (test.want.Label == "") {

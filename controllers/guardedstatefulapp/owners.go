@@ -20,7 +20,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // ownerChains finds the custom resources between an operator's resource and its pods, such as the VirtualMachineInstance of
@@ -48,17 +49,17 @@ const (
 // gatherOwners finds what becomes status.owners of an app that names an operator's resource.
 func (r *Reconciler) gatherOwners(ctx context.Context, s *state) error {
 	ref := s.App.Spec.WorkloadRef
-	if ref == nil || inventory.BuiltInKind(ref) != inventory.KindPods {
+	if ref == nil || workloads.BuiltInKind(ref) != workloads.KindPods {
 		return nil
 	}
-	direct, err := inventory.CustomOwners(ctx, r.Client, s.App.Namespace)
+	direct, err := workloads.CustomOwners(ctx, r.Client, s.App.Namespace)
 	if err != nil {
 		return err
 	}
 	var owners []v1alpha1.Owner
 	search := ownerSearch{chains: &r.owners, live: r.Live, now: r.Clock.Instant(), namespace: s.App.Namespace, top: v1alpha1.Owner(*ref)}
 	for _, d := range direct {
-		if inventory.Names(v1alpha1.Owner(*ref), d) || strings.EqualFold(d.Kind, ref.Kind) {
+		if workloads.Names(v1alpha1.Owner(*ref), d) || strings.EqualFold(d.Kind, ref.Kind) {
 			s.otherOwners = append(s.otherOwners, d.Kind+" "+d.Name)
 			continue
 		}
@@ -94,7 +95,7 @@ func (s *ownerSearch) isBelow(ctx context.Context, of metav1.OwnerReference, dep
 	if err != nil || read.forbidden || depth == 0 {
 		return false, read.forbidden, err
 	}
-	if slices.ContainsFunc(read.owners, func(o metav1.OwnerReference) bool { return inventory.Names(s.top, o) }) {
+	if slices.ContainsFunc(read.owners, func(o metav1.OwnerReference) bool { return workloads.Names(s.top, o) }) {
 		return true, false, nil
 	}
 	for _, o := range read.owners {
@@ -128,7 +129,7 @@ func (s *ownerSearch) ownersOf(ctx context.Context, ref metav1.OwnerReference) (
 	if err != nil && !apierrors.IsForbidden(err) {
 		return readOwners{}, err
 	}
-	read = readOwners{inventory.FewOwners(o.OwnerReferences), err != nil, s.now}
+	read = readOwners{trim.FewOwners(o.OwnerReferences), err != nil, s.now}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.read == nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/advice"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // preflight refuses apps that cannot be guarded.
@@ -37,7 +37,7 @@ func (r *Reconciler) preflight(ctx context.Context, s *state) (*refusal, error) 
 	if taken != "" {
 		return &refusal{v1alpha1.ReasonWorkloadTaken, fmt.Sprintf("%s is guarded by GuardedStatefulApp %s already: delete one of the two", s.workloadName(), taken)}, nil
 	}
-	if w.Kind == inventory.KindPods && len(s.Guarded.Pods) == 0 {
+	if w.Kind == workloads.KindPods && len(s.Guarded.Pods) == 0 {
 		if controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp) {
 			return nil, nil // accepted before: its pods are being replaced
 		}
@@ -101,7 +101,7 @@ func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
 }
 
 // templateProblem returns a message if the pod template would let a pod bypass the guard.
-func templateProblem(w *inventory.Workload) string {
+func templateProblem(w *workloads.Workload) string {
 	pod := w.Template.Spec
 	if grace := pod.TerminationGracePeriodSeconds; grace != nil && *grace == 0 {
 		return "terminationGracePeriodSeconds is 0 in the pod template: every delete would remove a pod while it may still write; set at least 1, " +
@@ -129,7 +129,7 @@ func (s *state) rolloutProblem() string {
 // unknownPorts returns a message if the spec names a port that no pod has.
 func (s *state) unknownPorts() string {
 	known := probes.NamedPorts(s.Guarded.Workload.Template.Spec)
-	if s.Guarded.Workload.Kind == inventory.KindPods {
+	if s.Guarded.Workload.Kind == workloads.KindPods {
 		for i := range s.Guarded.Pods {
 			maps.Copy(known, probes.NamedPorts(s.Guarded.Pods[i].Spec))
 		}

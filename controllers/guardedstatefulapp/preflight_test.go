@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
@@ -321,7 +322,7 @@ func TestVerdictAppDownOnHealthyHost(t *testing.T) {
 		t.Errorf("status is %+v", got)
 	}
 
-	saw.Reconciler.Prober = observation.NewProber(observation.NewClock(clock.RealClock{}), func(string) {})
+	saw.Reconciler.Prober = observation.NewProber(monotonic.NewClock(clock.RealClock{}), func(string) {})
 	saw.Reconcile()
 	if got := saw.App.Status; got.Verdict != verdict.AppDown.String() || got.Members[0].Healthy != evidence.ServingUnread.String() {
 		t.Errorf("the next leader reports verdict %s, healthy %s before its first probe, want AppDown to stay", got.Verdict, got.Members[0].Healthy)

@@ -27,7 +27,9 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podroles"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
@@ -87,16 +89,16 @@ func (r *Reconciler) setMembers(s *state) {
 			continue // it may wait for ever, and tells nothing about the application
 		}
 		m := v1alpha1.Member{Pod: p.Name, PodUID: string(p.UID), Host: p.Spec.NodeName, Healthy: "Unknown", Held: p.Labels[v1alpha1.LabelHold],
-			Claims: inventory.ClaimsOf(p), Verdict: verdict.Healthy.String(), DerivedProbe: s.Facts[p.UID].Derived, Warning: s.warnings[p.UID]}
+			Claims: podfacts.ClaimsOf(p), Verdict: verdict.Healthy.String(), DerivedProbe: s.Facts[p.UID].Derived, Warning: s.warnings[p.UID]}
 		if a, ok := s.Health[string(p.UID)]; ok {
 			if s.OnlyKernelAnswers(p) {
 				a.Serving, a.Answer = evidence.ServingNo, wire.ServerAnswer{State: wire.ServerSilent}
 			}
 			missedOnce := a.Serving == evidence.ServingYes && a.Answer.State == wire.ServerSilent
-			if a.Unproven && m.Held == "" && inventory.PodConditionTrue(p, corev1.PodReady) {
+			if a.Unproven && m.Held == "" && podfacts.ConditionTrue(p, corev1.PodReady) {
 				a.Serving = evidence.ServingYes // a wrong guess of ours must not keep the app from being Ready
 			}
-			if a.Serving == evidence.ServingYes && awaited && m.Held == "" && !inventory.PodConditionTrue(p, corev1.PodReady) {
+			if a.Serving == evidence.ServingYes && awaited && m.Held == "" && !podfacts.ConditionTrue(p, corev1.PodReady) {
 				a.Serving = evidence.ServingUnread // it answers, and no client gets there
 			}
 			m.Healthy, m.Answer = a.Serving.String(), a.Answer.Summary()
@@ -140,24 +142,24 @@ func (s *state) wantedPods() int {
 	if w == nil {
 		return 0
 	}
-	if each := len(inventory.ClaimsOf(&corev1.Pod{Spec: w.Template.Spec})); w.Kind == inventory.KindPods && each > 0 {
+	if each := len(podfacts.ClaimsOf(&corev1.Pod{Spec: w.Template.Spec})); w.Kind == workloads.KindPods && each > 0 {
 		return max(1, len(s.Guarded.Claims)/each)
 	}
 	return w.Replicas
 }
 
 // heldTraffic says whether a held pod gets traffic. Kubernetes leaves ContainersReady as the kubelet has last reported it.
-func heldTraffic(p *corev1.Pod, m v1alpha1.Member, role inventory.Role) v1alpha1.HeldTraffic {
+func heldTraffic(p *corev1.Pod, m v1alpha1.Member, role podroles.Role) v1alpha1.HeldTraffic {
 	switch {
 	case m.Held == "":
 		return ""
 	case p.DeletionTimestamp != nil:
 		return v1alpha1.TrafficNone
-	case inventory.PodConditionTrue(p, corev1.PodReady):
+	case podfacts.ConditionTrue(p, corev1.PodReady):
 		return v1alpha1.TrafficReceives
 	case role.TakenBy != "":
 		return v1alpha1.TrafficDeposed
-	case m.Healthy == string(metav1.ConditionTrue) && inventory.PodConditionTrue(p, corev1.ContainersReady):
+	case m.Healthy == string(metav1.ConditionTrue) && podfacts.ConditionTrue(p, corev1.ContainersReady):
 		return v1alpha1.TrafficWithheld
 	default:
 		return v1alpha1.TrafficNone

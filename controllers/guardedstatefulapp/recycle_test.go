@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
@@ -98,7 +99,7 @@ type recycleTest struct {
 	*apptest.Outcome
 	*fakeAgents
 	fakeClock   *clocktesting.FakeClock
-	clock       *observation.Clock
+	clock       *monotonic.Clock
 	agentClient *agentclient.Agents
 	prober      *observation.Prober
 	// statusError fails status updates that contain a round.
@@ -115,13 +116,13 @@ func newRecycleTest(t *testing.T, change func(*apptest.Cluster)) *recycleTest {
 	s.Pod = readyPod(0)
 	change(s)
 	c := &recycleTest{fakeAgents: &fakeAgents{}, fakeClock: clocktesting.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}
-	c.clock = observation.NewClock(c.fakeClock)
+	c.clock = monotonic.NewClock(c.fakeClock)
 	c.Outcome = s.Reconcile(t)
 	config := &v1alpha1.GuardConfig{}
 	apptest.Must(t, c.Get(t.Context(), types.NamespacedName{Name: v1alpha1.GuardConfigName}, config))
 	config.Spec.Witness.Enabled = true
 	apptest.Must(t, c.Update(t.Context(), config))
-	c.prober = observation.NewProber(observation.NewClock(clock.RealClock{}), func(string) {})
+	c.prober = observation.NewProber(monotonic.NewClock(clock.RealClock{}), func(string) {})
 	c.prober.Dial = func(context.Context, string, string) (net.Conn, error) {
 		here, _ := net.Pipe()
 		return here, nil

@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 func TestRefusedWriteShowsAsUnprotected(t *testing.T) {
@@ -24,11 +24,11 @@ func TestRefusedWriteShowsAsUnprotected(t *testing.T) {
 			s.StartPod()
 			s.Refused = []string{"update " + object}
 			out := s.Reconcile(t)
-			if !errors.Is(out.Err, inventorytest.ErrDenied) {
+			if !errors.Is(out.Err, fakeapi.ErrDenied) {
 				t.Errorf("the reconcile ends with %v, so it is not tried again", out.Err)
 			}
 			out.Err = nil
-			out.ExpectCondition(v1alpha1.ConditionProtected, metav1.ConditionFalse, reason, inventorytest.Denial)
+			out.ExpectCondition(v1alpha1.ConditionProtected, metav1.ConditionFalse, reason, fakeapi.Denial)
 			if len(out.Reconciler.Prober.Targets("node-1")) != 1 {
 				t.Error("the pod is not probed")
 			}
@@ -43,7 +43,7 @@ func TestAppNamesRefusalAtGate(t *testing.T) {
 	s := apptest.NewCluster()
 	s.Pod.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
 	out := s.Reconcile(t)
-	out.Reconciler.GateRefusal = func(*corev1.Pod) string { return inventorytest.Denial }
+	out.Reconciler.GateRefusal = func(*corev1.Pod) string { return fakeapi.Denial }
 	out.Reconcile()
-	out.ExpectCondition(v1alpha1.ConditionPostureClean, metav1.ConditionFalse, v1alpha1.ReasonFindings, "pod db-0 waits", inventorytest.Denial)
+	out.ExpectCondition(v1alpha1.ConditionPostureClean, metav1.ConditionFalse, v1alpha1.ReasonFindings, "pod db-0 waits", fakeapi.Denial)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 // release removes the keys of an app that is deleted or in mode Observe, and then its finalizer. It goes on guarding as
@@ -48,7 +48,7 @@ func (r *Reconciler) release(ctx context.Context, s *state) error {
 	if err := r.Client.Patch(ctx, &now, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	inventory.TrimForCache(&now)
+	trim.ForCache(&now)
 	s.App = now
 	return nil
 }

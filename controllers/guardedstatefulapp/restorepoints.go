@@ -19,7 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // unrecorded is the field missed of a snapshot that neither a journal nor the status knows.
@@ -55,9 +55,9 @@ func (r *Reconciler) listRestorePoints(ctx context.Context, s *state) error {
 
 // readSnapshots returns the VolumeSnapshots that Holdfast made for the app, by name, without those being deleted.
 func (r *Reconciler) readSnapshots(ctx context.Context, s *state) (map[string]*unstructured.Unstructured, error) {
-	list := inventory.VolumeSnapshots()
+	list := storage.VolumeSnapshots()
 	err := r.Live.List(ctx, list, client.InNamespace(s.App.Namespace), client.MatchingLabels{v1alpha1.LabelRestorePoint: s.App.Name})
-	if err != nil && !inventory.SnapshotsUnsupported(err) && !apierrors.IsNotFound(err) {
+	if err != nil && !storage.SnapshotsUnsupported(err) && !apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("list the VolumeSnapshots of the app: %w", err)
 	}
 	out := map[string]*unstructured.Unstructured{}

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
@@ -37,7 +37,7 @@ func journalSnapshot(s *apptest.Outcome, hour string, state v1alpha1.RestorePoin
 func takeSnapshot(s *apptest.Outcome, hour string, state v1alpha1.RestorePointState, ready bool) {
 	s.T.Helper()
 	journalSnapshot(s, hour, state)
-	o := inventory.VolumeSnapshot("shop", hour)
+	o := storage.VolumeSnapshot("shop", hour)
 	o.SetLabels(map[string]string{v1alpha1.LabelRestorePoint: "app"})
 	o.Object["status"] = map[string]any{"readyToUse": ready}
 	apptest.Must(s.T, s.Create(s.T.Context(), o))
@@ -53,7 +53,7 @@ func expectPoints(s *apptest.Outcome, listed, existing string) {
 	for _, p := range s.App.Status.RestorePoints {
 		points = append(points, p.VolumeSnapshot+map[bool]string{true: "x"}[p.Missed != ""])
 	}
-	all := inventory.VolumeSnapshots()
+	all := storage.VolumeSnapshots()
 	apptest.Must(s.T, s.List(s.T.Context(), all))
 	for _, o := range all.Items {
 		snapshots = append(snapshots, o.GetName())
@@ -70,7 +70,7 @@ func TestDeletedRestorePointsStayAway(t *testing.T) {
 	}
 	changeSpec(c, func(spec *v1alpha1.GuardedStatefulAppSpec) { spec.OnHostLoss.RestorePoint.Keep = 3 })
 	expectPoints(c, "03", "03")
-	apptest.Must(t, c.Delete(t.Context(), inventory.VolumeSnapshot("shop", "03")))
+	apptest.Must(t, c.Delete(t.Context(), storage.VolumeSnapshot("shop", "03")))
 	expectPoints(c, "", "")
 }
 
@@ -79,7 +79,7 @@ func TestRestorePointStaysUntilNewerIsReady(t *testing.T) {
 	takeSnapshot(c, "01", v1alpha1.RestorePointTaken, true)
 	takeSnapshot(c, "02", v1alpha1.RestorePointTaken, false)
 	expectPoints(c, "02 01", "01 02")
-	apptest.Must(t, c.Patch(t.Context(), inventory.VolumeSnapshot("shop", "02"), client.RawPatch("application/merge-patch+json", []byte(`{"status":{"readyToUse":true}}`))))
+	apptest.Must(t, c.Patch(t.Context(), storage.VolumeSnapshot("shop", "02"), client.RawPatch("application/merge-patch+json", []byte(`{"status":{"readyToUse":true}}`))))
 	expectPoints(c, "02", "02")
 	takeSnapshot(c, "03", v1alpha1.RestorePointAsked, true)
 	expectPoints(c, "02", "02 03")

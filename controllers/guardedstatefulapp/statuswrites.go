@@ -16,9 +16,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // writtenStatuses has the version of each app after its last status update by this process, by key. Without it, a
@@ -41,7 +41,7 @@ func (r *Reconciler) updateStatus(ctx context.Context, app *v1alpha1.GuardedStat
 }
 
 // checkRead returns a conflict if an app was read from before the last status update.
-func (w *writtenStatuses) checkRead(app *v1alpha1.GuardedStatefulApp, clock *observation.Clock) error {
+func (w *writtenStatuses) checkRead(app *v1alpha1.GuardedStatefulApp, clock *monotonic.Clock) error {
 	entry, ok := w.Load(appstate.Key(app))
 	if !ok {
 		return nil
@@ -61,7 +61,7 @@ func (r *Reconciler) statusMayWait(s *state) bool {
 		rushes = r.Rush.Has(incident.Spec.NodeName)
 	}
 	// Other controllers learn from the status whether such an app guards, and which pods are its own.
-	readByOthers := !hasFinalizer(&s.App) || inventory.LacksSelector(&s.App) || !slices.Equal(s.App.Status.Owners, s.owners)
+	readByOthers := !hasFinalizer(&s.App) || trim.LacksSelector(&s.App) || !slices.Equal(s.App.Status.Owners, s.owners)
 	// The hold can come before the probes have failed often enough.
 	seemsHealthy := slices.ContainsFunc(s.App.Status.Members, func(m v1alpha1.Member) bool {
 		return m.Held != "" && m.Healthy == evidence.ServingYes.String()

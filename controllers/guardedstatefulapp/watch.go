@@ -30,7 +30,11 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podsecurity"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
@@ -116,8 +120,8 @@ func (r *Reconciler) enqueueOnce() handler.EventHandler {
 func (r *Reconciler) enqueueNeighbours() handler.EventHandler {
 	enqueue := func(ctx context.Context, o client.Object, q queue) {
 		g := o.(*v1alpha1.GuardedStatefulApp)
-		others := r.selectApps(ctx, g.Namespace, func(other *v1alpha1.GuardedStatefulApp) bool { return inventory.MayOverlap(other, g) })
-		for _, host := range inventory.HostsOf(g) {
+		others := r.selectApps(ctx, g.Namespace, func(other *v1alpha1.GuardedStatefulApp) bool { return workloads.MayOverlap(other, g) })
+		for _, host := range guardedapp.HostsOf(g) {
 			others = append(others, r.appsWithMemberOn(ctx, host)...)
 		}
 		for _, app := range others {
@@ -135,7 +139,7 @@ func (r *Reconciler) enqueueNeighbours() handler.EventHandler {
 		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
 			was, is := e.ObjectOld.(*v1alpha1.GuardedStatefulApp), e.ObjectNew.(*v1alpha1.GuardedStatefulApp)
 			first := was.Status.ObservedGeneration <= 0 && is.Status.ObservedGeneration > 0
-			if was.Generation != is.Generation || first || inventory.Guards(was) != inventory.Guards(is) {
+			if was.Generation != is.Generation || first || guardedapp.Guards(was) != guardedapp.Guards(is) {
 				enqueue(ctx, is, q)
 			}
 		},
@@ -158,7 +162,7 @@ func maintenanceChanged(e event.UpdateEvent) bool {
 
 // podSecurityChanged enqueues the apps of a Namespace that enforces another level, which changes their forecasts.
 func (r *Reconciler) podSecurityChanged(ctx context.Context, e event.UpdateEvent, q queue) {
-	if inventory.EnforcedPodSecurity(e.ObjectOld) == inventory.EnforcedPodSecurity(e.ObjectNew) {
+	if podsecurity.Enforced(e.ObjectOld) == podsecurity.Enforced(e.ObjectNew) {
 		return
 	}
 	for _, app := range r.allApps(ctx, e.ObjectNew.GetName()) {
@@ -169,19 +173,19 @@ func (r *Reconciler) podSecurityChanged(ctx context.Context, e event.UpdateEvent
 // mayBeGuarded reports whether a pod uses a claim or has the app label.
 func mayBeGuarded(o client.Object) bool {
 	p, ok := o.(*corev1.Pod)
-	return ok && (p.Labels[v1alpha1.LabelApp] != "" || len(inventory.ClaimsOf(p)) > 0)
+	return ok && (p.Labels[v1alpha1.LabelApp] != "" || len(podfacts.ClaimsOf(p)) > 0)
 }
 
 // appsFor returns the apps that an object concerns.
 func (r *Reconciler) appsFor(ctx context.Context, o client.Object) []reconcile.Request {
 	switch o := o.(type) {
 	case *appsv1.StatefulSet:
-		return r.appsOfWorkload(ctx, o.Namespace, inventory.KindStatefulSet, o.Name)
+		return r.appsOfWorkload(ctx, o.Namespace, workloads.KindStatefulSet, o.Name)
 	case *appsv1.Deployment:
-		return r.appsOfWorkload(ctx, o.Namespace, inventory.KindDeployment, o.Name)
+		return r.appsOfWorkload(ctx, o.Namespace, workloads.KindDeployment, o.Name)
 	case *metav1.PartialObjectMetadata: // a ReplicaSet
 		if owner := metav1.GetControllerOfNoCopy(o); owner != nil {
-			return r.appsOfWorkload(ctx, o.Namespace, inventory.KindDeployment, owner.Name)
+			return r.appsOfWorkload(ctx, o.Namespace, workloads.KindDeployment, owner.Name)
 		}
 		return nil
 	case *corev1.Pod:
@@ -217,7 +221,7 @@ func (r *Reconciler) appsFor(ctx context.Context, o client.Object) []reconcile.R
 // appsOnNode returns the apps with a pod on a Node.
 func (r *Reconciler) appsOnNode(ctx context.Context, host string) []reconcile.Request {
 	var pods corev1.PodList
-	if err := r.Client.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: host}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := r.Client.List(ctx, &pods, client.MatchingFields{indexed.PodNode: host}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil
 	}
 	return append(r.appsGuarding(ctx, slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return !mayBeGuarded(&p) })), r.appsWithMemberOn(ctx, host)...)
@@ -226,7 +230,7 @@ func (r *Reconciler) appsOnNode(ctx context.Context, host string) []reconcile.Re
 // appsWithMemberOn returns the apps whose status has a pod on a Node, including those that guard nothing.
 func (r *Reconciler) appsWithMemberOn(ctx context.Context, host string) (out []reconcile.Request) {
 	var list v1alpha1.GuardedStatefulAppList
-	if err := r.Client.List(ctx, &list, client.MatchingFields{inventory.IndexAppHost: host}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := r.Client.List(ctx, &list, client.MatchingFields{indexed.AppHost: host}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil
 	}
 	for i := range list.Items {
@@ -240,13 +244,13 @@ func (r *Reconciler) possibleOwners(ctx context.Context, p *corev1.Pod) []reconc
 	owner := metav1.GetControllerOfNoCopy(p)
 	return r.selectApps(ctx, p.Namespace, func(g *v1alpha1.GuardedStatefulApp) bool {
 		ref := g.Spec.WorkloadRef
-		return inventory.BuiltInKind(ref) == inventory.KindPods || owner != nil && (owner.Name == ref.Name || strings.HasPrefix(owner.Name, ref.Name+"-"))
+		return workloads.BuiltInKind(ref) == workloads.KindPods || owner != nil && (owner.Name == ref.Name || strings.HasPrefix(owner.Name, ref.Name+"-"))
 	})
 }
 
 // appsGuarding returns the apps that guard volumes of these pods, or these PersistentVolumes.
 func (r *Reconciler) appsGuarding(ctx context.Context, pods []corev1.Pod, persistentVolumes ...string) []reconcile.Request {
-	guards, err := inventory.FindGuardingApps(ctx, r.Client, r.Client, pods, persistentVolumes...)
+	guards, err := guardedapp.FindGuardingApps(ctx, r.Client, r.Client, pods, persistentVolumes...)
 	if err != nil {
 		return nil // the periodic reconcile will cover it
 	}
@@ -260,8 +264,8 @@ func (r *Reconciler) appsGuarding(ctx context.Context, pods []corev1.Pod, persis
 // appsOfWorkload returns the apps that reference a workload, and all apps of a selector or an operator's resource.
 func (r *Reconciler) appsOfWorkload(ctx context.Context, namespace, kind, name string) []reconcile.Request {
 	return r.selectApps(ctx, namespace, func(g *v1alpha1.GuardedStatefulApp) bool {
-		is := inventory.BuiltInKind(g.Spec.WorkloadRef)
-		return is == inventory.KindPods || is == kind && g.Spec.WorkloadRef.Name == name
+		is := workloads.BuiltInKind(g.Spec.WorkloadRef)
+		return is == workloads.KindPods || is == kind && g.Spec.WorkloadRef.Name == name
 	})
 }
 

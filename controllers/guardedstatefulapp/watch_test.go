@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // recordingQueue notes the names of the apps that are enqueued with a delay.
@@ -41,7 +41,7 @@ func TestNeighboursAreEnqueued(t *testing.T) {
 		t.Fatal(err)
 	}
 	ours := app("shop", "ours", "db", "node-1")
-	r := &Reconciler{Client: inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme)).
+	r := &Reconciler{Client: fakeapi.WithIndexes(fakeapi.NewClientBuilder(scheme)).
 		WithObjects(ours, app("lab", "neighbour", "db", "node-1"), app("shop", "rival", "db", ""), app("shop", "elsewhere", "web", "node-2")).Build()}
 	handle := r.enqueueNeighbours()
 	from := func(change func(*v1alpha1.GuardedStatefulApp)) func(queue) {
@@ -74,7 +74,7 @@ func TestChangeOfAnIncidentEnqueuesWhomItConcerns(t *testing.T) {
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	r := &Reconciler{Client: inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme)).Build()}
+	r := &Reconciler{Client: fakeapi.WithIndexes(fakeapi.NewClientBuilder(scheme)).Build()}
 	before := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{Step: v1alpha1.StepRecovering, Verdict: "Lost",
 		Pods: []v1alpha1.IncidentPod{{Namespace: "shop", App: "a"}, {Namespace: "shop", App: "b"}}}}
 	type status = v1alpha1.HostIncidentStatus

@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/heldlist"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // newAPI returns a namespace with a list, and pods that are written as "name=incident" or "name".
@@ -62,9 +62,9 @@ func TestListFollowsFromPods(t *testing.T) {
 
 func TestRefusedListIsTold(t *testing.T) {
 	api, recorded := newAPI("", "db-0=a"), events.NewFakeRecorder(1)
-	r := &heldlist.Reconciler{Client: inventorytest.Refusing(api, "update shop"), Live: api, Events: recorded}
+	r := &heldlist.Reconciler{Client: fakeapi.Refusing(api, "update shop"), Live: api, Events: recorded}
 	if _, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Name: "shop"}}); err == nil {
 		t.Error("the write is not tried again")
 	}
-	inventorytest.ExpectWarning(t, recorded)
+	fakeapi.ExpectWarning(t, recorded)
 }

@@ -22,14 +22,16 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // newIdleReconciler returns a Reconciler that has no devices and runs no probes.
 func newIdleReconciler(cached client.Client, live client.Reader, source clock.WithTicker) *Reconciler {
-	own := observation.NewClock(source)
+	own := monotonic.NewClock(source)
 	devices := &power.Devices{Cache: cached, Clock: own}
 	return &Reconciler{Client: cached, Devices: devices, Hosts: hoststate.NewReader(hoststate.Sources{
 		Cache: cached, Live: live, Clock: own, Leases: observation.NewLeases(own), Prober: observation.NewProber(own, func(string) {}),
@@ -68,17 +70,17 @@ func TestHoldFirst(t *testing.T) {
 		"the host is silent":                     {held: true},
 		"the kubelet renewed its lease": {live: func(t *testing.T, api client.Client) {
 			var lease coordinationv1.Lease
-			must(t, api.Get(t.Context(), client.ObjectKeyFromObject(hoststatetest.FreshLease("h")), &lease))
+			must(t, api.Get(t.Context(), client.ObjectKeyFromObject(fixtures.FreshLease("h")), &lease))
 			lease.Spec.RenewTime = &metav1.MicroTime{Time: lease.Spec.RenewTime.Add(time.Minute)}
 			must(t, api.Update(t.Context(), &lease))
 		}},
 		"the host was booted again": {live: func(t *testing.T, api client.Client) {
-			node := hoststatetest.ReadyNode("h")
+			node := fixtures.ReadyNode("h")
 			node.Status.NodeInfo.BootID = "b2"
 			must(t, api.Status().Update(t.Context(), node))
 		}},
 		"the Node cannot be read": {live: func(t *testing.T, api client.Client) {
-			must(t, api.Delete(t.Context(), hoststatetest.ReadyNode("h")))
+			must(t, api.Delete(t.Context(), fixtures.ReadyNode("h")))
 		}},
 		"the host had an incident in this boot": {cached: func(t *testing.T, api client.Client) {
 			over := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "earlier"},
@@ -88,9 +90,9 @@ func TestHoldFirst(t *testing.T) {
 		}},
 	} {
 		t.Run(says, func(t *testing.T) {
-			objects := append(hoststatetest.GuardedPod(), &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}},
-				hoststatetest.ReadyNode("h"), hoststatetest.FreshLease("h"))
-			cache, live := hoststatetest.NewAPI(t, objects...), hoststatetest.NewAPI(t, objects...)
+			objects := append(fixtures.GuardedPod(), &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}},
+				fixtures.ReadyNode("h"), fixtures.FreshLease("h"))
+			cache, live := fakeapi.New(t, objects...), fakeapi.New(t, objects...)
 			fake := clocktesting.NewFakeClock(time.Now())
 			r := newIdleReconciler(cache, noLists{live, c.leaseProxied}, fake)
 			r.Hosts.Cached(t.Context(), "h")

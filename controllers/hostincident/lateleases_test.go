@@ -16,13 +16,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // A healthy host is reconciled once a minute, and at once when its kubelet misses a renewal.
 func TestLateLeaseIsEnqueued(t *testing.T) {
 	m := newTestManager(t, true)
 	source := clocktesting.NewFakeClock(time.Now())
-	m.Hosts.Clock = observation.NewClock(source)
+	m.Hosts.Clock = monotonic.NewClock(source)
 	m.Hosts.Leases = observation.NewLeases(m.Hosts.Clock)
 	renew := func() {
 		at := metav1.NewMicroTime(source.Now())

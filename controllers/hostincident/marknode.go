@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 )
 
@@ -38,7 +38,7 @@ func (r *round) markNode(ctx context.Context) error {
 	}
 	if !r.state.HasGuardedPod && (labelled && !label || kept && !keep) {
 		var pods corev1.PodList
-		err := r.reconciler.Hosts.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: n.Name}, client.HasLabels{v1alpha1.LabelApp})
+		err := r.reconciler.Hosts.Live.List(ctx, &pods, client.MatchingFields{indexed.PodNode: n.Name}, client.HasLabels{v1alpha1.LabelApp})
 		if err != nil || slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return hoststate.NeedsNodeKept(&p) }) {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 )
 
 const (
@@ -51,7 +51,7 @@ func (r *round) markNotReady(ctx context.Context, within time.Duration) error {
 		failed[i] = client.IgnoreNotFound(r.reconciler.Client.Status().Patch(forPods, pods[i].DeepCopy(), client.RawPatch(types.StrategicMergePatchType, patch)))
 	})
 	for i, err := range failed {
-		if err != nil && inventory.ToleratesFence(&pods[i]) {
+		if err != nil && podfacts.ToleratesFence(&pods[i]) {
 			return err
 		}
 	}

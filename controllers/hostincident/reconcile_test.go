@@ -28,8 +28,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // fakeAgents has what every agent reports about host "h", and which agents were asked to probe it.
@@ -129,11 +130,11 @@ type testManager struct {
 func newTestManager(t *testing.T, guarded bool) *testManager {
 	t.Helper()
 	objects := []client.Object{&v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}},
-		hoststatetest.ReadyNode("h"), hoststatetest.FreshLease("h")}
+		fixtures.ReadyNode("h"), fixtures.FreshLease("h")}
 	if guarded {
-		objects = append(objects, hoststatetest.GuardedPod()...)
+		objects = append(objects, fixtures.GuardedPod()...)
 	}
-	api := hoststatetest.NewAPI(t, objects...)
+	api := fakeapi.New(t, objects...)
 	m := &testManager{T: t, agents: &fakeAgents{state: wire.StateAlive, changed: make(chan struct{}), probed: map[string]bool{}},
 		dialled: make(chan string, 1000), enqueued: make(chan string, 1000)}
 	m.Reconciler = newIdleReconciler(api, api, clock.RealClock{})
@@ -150,7 +151,7 @@ func newTestManager(t *testing.T, guarded bool) *testManager {
 	}
 	if guarded {
 		m.prober.ListKubelets = func(context.Context) ([]observation.Kubelet, error) {
-			return []observation.Kubelet{observation.KubeletOf(hoststatetest.ReadyNode("h"))}, nil
+			return []observation.Kubelet{observation.KubeletOf(fixtures.ReadyNode("h"))}, nil
 		}
 	}
 	m.witnesses.NewClient = func(node string) agentclient.Agent { return fakeAgent{m.agents, node} }
@@ -252,7 +253,7 @@ func TestUnguardedHostIsNotRequeued(t *testing.T) {
 // left to do. With the label, the API server refuses to delete the Node.
 func TestStaleNodeLabelIsRetried(t *testing.T) {
 	m := newTestManager(t, false)
-	node := hoststatetest.ReadyNode("h")
+	node := fixtures.ReadyNode("h")
 	node.Labels = map[string]string{v1alpha1.LabelCarries: "guarded"}
 	if err := m.Client.Update(t.Context(), node); err != nil {
 		t.Fatal(err)
@@ -284,20 +285,20 @@ func TestDeletedHostIsForgotten(t *testing.T) {
 	if !remembered() {
 		t.Error("an existing host is forgotten")
 	}
-	if err := m.Client.Delete(t.Context(), hoststatetest.ReadyNode("h")); err != nil {
+	if err := m.Client.Delete(t.Context(), fixtures.ReadyNode("h")); err != nil {
 		t.Fatal(err)
 	}
 	if next() == 0 || !remembered() {
 		t.Error("the host is forgotten or not requeued although its Lease exists")
 	}
-	if err := m.Client.Delete(t.Context(), hoststatetest.FreshLease("h")); err != nil {
+	if err := m.Client.Delete(t.Context(), fixtures.FreshLease("h")); err != nil {
 		t.Fatal(err)
 	}
 	if after := next(); after != 0 || remembered() {
 		t.Errorf("the deleted host is requeued after %s, and its Lease is remembered: %v", after, remembered())
 	}
 	guarded := newTestManager(t, true)
-	for _, o := range []client.Object{hoststatetest.ReadyNode("h"), hoststatetest.FreshLease("h")} {
+	for _, o := range []client.Object{fixtures.ReadyNode("h"), fixtures.FreshLease("h")} {
 		if err := guarded.Client.Delete(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}

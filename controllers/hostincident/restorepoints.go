@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/manager/liveread"
 )
 
@@ -25,7 +25,7 @@ func (r *round) takeRestorePoint(ctx context.Context, claim string) {
 				len(leftOut), r.state.Seen.Host.Node, journal.MaxRestorePoints)
 		}
 	}
-	object := inventory.VolumeSnapshot(want.Namespace, r.state.Journal.AskRestorePoint(want, r.reconciler.Hosts.Now()))
+	object := storage.VolumeSnapshot(want.Namespace, r.state.Journal.AskRestorePoint(want, r.reconciler.Hosts.Now()))
 	if r.restorePointFailed {
 		return // a slow API server must not be waited for once for each claim
 	}
@@ -43,7 +43,7 @@ func (r *round) takeRestorePoint(ctx context.Context, claim string) {
 	defer done()
 	switch err := r.reconciler.Client.Create(ctx, object); {
 	case err == nil, apierrors.IsAlreadyExists(err): // an earlier leader may have created it
-	case inventory.SnapshotsUnsupported(err):
+	case storage.SnapshotsUnsupported(err):
 		miss("the cluster has no VolumeSnapshots: install the snapshot controller and its definitions, or remove onHostLoss.restorePoint")
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsNotFound(err):
 		miss(err.Error())

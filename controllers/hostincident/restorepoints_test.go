@@ -18,8 +18,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 const restorePointClaim = "shop/data"
@@ -27,12 +28,12 @@ const restorePointClaim = "shop/data"
 // lostDatabase is the API server of a lost host with one pod, whose app wants a restore point. Its journal has none yet.
 func lostDatabase(t *testing.T) client.Client {
 	t.Helper()
-	objects := hoststatetest.GuardedPod()
+	objects := fixtures.GuardedPod()
 	app := objects[0].(*v1alpha1.GuardedStatefulApp)
 	app.Spec.OnHostLoss.RestorePoint = &v1alpha1.TakeRestorePoint{Keep: 3, WithinSeconds: 30, VolumeSnapshotClassName: "fast"}
 	incident := &v1alpha1.HostIncident{}
 	incident.Name, incident.UID, incident.Spec.NodeName = "h-1", "3f2c91ab-0000", "h"
-	return hoststatetest.NewAPI(t, append(objects, incident)...)
+	return fakeapi.New(t, append(objects, incident)...)
 }
 
 // newProcess returns a round of a new process at the same API server.
@@ -71,7 +72,7 @@ func TestRestorePointSteps(t *testing.T) {
 	r := newProcess(api)
 	gatherOne(t, r)
 	asked := runAction(t, r, plan.TakeRestorePoint)
-	s := inventory.VolumeSnapshot("shop", "data-3f2c91ab")
+	s := storage.VolumeSnapshot("shop", "data-3f2c91ab")
 	if err := api.Get(t.Context(), client.ObjectKeyFromObject(s), s); err != nil ||
 		asked.State != v1alpha1.RestorePointAsked || asked.VolumeSnapshot != s.GetName() {
 		t.Fatalf("journal %+v, snapshot: %v", asked, err)

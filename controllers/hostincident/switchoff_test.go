@@ -16,14 +16,15 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // TestSwitchOffTaintsFirstAfterConflict checks that another writer of the Node does not prevent the taint, and that a Node in
 // another boot is not tainted.
 func TestSwitchOffTaintsFirstAfterConflict(t *testing.T) {
 	for boot, want := range map[string]bool{"b1": true, "b2": false} {
-		api := hoststatetest.NewAPI(t, hoststatetest.ReadyNode("h"))
+		api := fakeapi.New(t, fixtures.ReadyNode("h"))
 		r := newIdleReconciler(api, api, clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
 		state := r.Hosts.Cached(t.Context(), "h")
 		r.Hosts.Opened(state, &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "h-1"}})

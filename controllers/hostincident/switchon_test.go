@@ -25,9 +25,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // releasedHost is a manager with a host that Holdfast switched off and released.
@@ -68,7 +68,7 @@ func newReleasedHost(t *testing.T, change func(*releasedHost)) *releasedHost {
 	r.earlier = &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "h-1"},
 		Spec:   v1alpha1.HostIncidentSpec{NodeName: "h", NodeUID: "n1", BootID: "b0", SystemUUID: uuid, Episode: 1},
 		Status: v1alpha1.HostIncidentStatus{Step: v1alpha1.StepClosed, Attempts: offAttempts(25*time.Hour, v1alpha1.AttemptSettled)}}
-	node := hoststatetest.ReadyNode("h")
+	node := fixtures.ReadyNode("h")
 	node.Labels, node.Status.NodeInfo.SystemUUID = map[string]string{"rack": "a"}, uuid
 	node.Status.Conditions[0].Status = corev1.ConditionUnknown
 	node.Spec.Taints = []corev1.Taint{{Key: v1alpha1.TaintFenced, Value: "h-2", Effect: corev1.TaintEffectNoExecute}}
@@ -79,9 +79,9 @@ func newReleasedHost(t *testing.T, change func(*releasedHost)) *releasedHost {
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	api := inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithStatusSubresource(&v1alpha1.HostIncident{}, &corev1.Node{}).
+	api := fakeapi.WithIndexes(fakeapi.NewClientBuilder(scheme).WithStatusSubresource(&v1alpha1.HostIncident{}, &corev1.Node{}).
 		WithObjects(&v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}}, node,
-			hoststatetest.FreshLease("h"), r.profile, r.incident, r.earlier,
+			fixtures.FreshLease("h"), r.profile, r.incident, r.earlier,
 			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "holdfast", Name: "bmc"},
 				Data: map[string][]byte{"username": []byte("u"), "password": []byte("p")}})).Build()
 	r.Reconciler = newIdleReconciler(api, api, clock.RealClock{})

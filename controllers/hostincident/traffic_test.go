@@ -29,10 +29,11 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // forbiddenReader is an API server that must not be read.
@@ -68,7 +69,7 @@ func newManagerWithUnreadyPod(t *testing.T) *testManager {
 	probe := v1alpha1.Probe{Name: "port", TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromInt32(5432)}}
 	m.prober.SetTargets("shop/db", []observation.Target{{App: "shop/db", Pod: "shop/db-0", UID: "p1", Host: "h",
 		IP: "198.51.100.1", Health: v1alpha1.Health{Probes: []v1alpha1.Probe{probe}}}})
-	if err := m.Client.Patch(t.Context(), hoststatetest.FreshLease("h"),
+	if err := m.Client.Patch(t.Context(), fixtures.FreshLease("h"),
 		client.RawPatch(types.MergePatchType, []byte(`{"spec":{"leaseDurationSeconds":1}}`))); err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +103,7 @@ func TestTrafficRestoresEndpointFromCache(t *testing.T) {
 		t.Error("an unready pod triggers no reconcile")
 	}
 	m.RestoreTraffic(t.Context(), "h")
-	if p := m.pod(); !inventory.PodConditionTrue(p, corev1.PodReady) || unreadyByOthers(p) {
+	if p := m.pod(); !podfacts.ConditionTrue(p, corev1.PodReady) || unreadyByOthers(p) {
 		t.Errorf("the endpoint is not restored: %+v", p.Status.Conditions)
 	}
 }
@@ -117,7 +118,7 @@ func TestTrafficIgnoresPodThatWasNotReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.RestoreTraffic(t.Context(), "h")
-	if p := m.pod(); inventory.PodConditionTrue(p, corev1.PodReady) {
+	if p := m.pod(); podfacts.ConditionTrue(p, corev1.PodReady) {
 		t.Errorf("the pod was set Ready: %+v", p.Status.Conditions)
 	}
 }
@@ -141,7 +142,7 @@ func TestTrafficSkipsFencedHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.RestoreTraffic(t.Context(), "h")
-		if got := inventory.PodConditionTrue(m.pod(), corev1.PodReady); got != c.want {
+		if got := podfacts.ConditionTrue(m.pod(), corev1.PodReady); got != c.want {
 			t.Errorf("%s: restored from the cache: %v", says, got)
 		}
 	}
@@ -156,7 +157,7 @@ func TestTrafficSkipsEndpointRemovedByHoldfast(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.RestoreTraffic(t.Context(), "h")
-	if p := m.pod(); inventory.PodConditionTrue(p, corev1.PodReady) || unreadyByOthers(p) {
+	if p := m.pod(); podfacts.ConditionTrue(p, corev1.PodReady) || unreadyByOthers(p) {
 		t.Errorf("the endpoint is restored: %+v", p.Status.Conditions)
 	}
 }
@@ -214,7 +215,7 @@ func TestActLeavesRecentEndpointToTraffic(t *testing.T) {
 		state := &hoststate.State{Memory: &memory.Host{}, Pods: map[string]*corev1.Pod{"p1": m.pod()}}
 		state.Seen.Journal.Attempts, state.Plan.Actions = c.attempts, []plan.Action{{Kind: plan.KeepServing, Target: "p1"}}
 		m.roundFor(state).act(t.Context())
-		if got := inventory.PodConditionTrue(m.pod(), corev1.PodReady); got != c.want {
+		if got := podfacts.ConditionTrue(m.pod(), corev1.PodReady); got != c.want {
 			t.Errorf("%s: restored is %v, want %v", says, got, c.want)
 		}
 	}
@@ -240,13 +241,13 @@ func TestEnqueueAfterDelay(t *testing.T) {
 }
 
 func TestOnlyThisLeadersPinsOnOtherHostsCount(t *testing.T) {
-	objects := append(hoststatetest.GuardedPod(), hoststatetest.ReadyNode("h"))
+	objects := append(fixtures.GuardedPod(), fixtures.ReadyNode("h"))
 	objects[1].SetLabels(map[string]string{v1alpha1.LabelHold: "h-1"})
 	for host, leader := range map[string]string{"a": "this", "b": "earlier", "h": "this", "x": "this", "y": "this"} {
 		objects = append(objects, &corev1.Pod{Spec: corev1.PodSpec{NodeName: host},
 			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: host, Annotations: map[string]string{v1alpha1.AnnotationPinnedBy: leader}}})
 	}
-	api := hoststatetest.NewAPI(t, objects...)
+	api := fakeapi.New(t, objects...)
 	r := newIdleReconciler(api, api, clocktesting.NewFakeClock(time.Now()))
 	r.Hosts.LeaseHolder = "this"
 	if c := r.Hosts.Cached(t.Context(), "h").Seen.Cluster; c.PinsBefore != 1 || c.PinsAfter != 2 {

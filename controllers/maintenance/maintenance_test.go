@@ -20,7 +20,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/maintenance"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 const key = v1alpha1.AnnotationMaintenance
@@ -38,7 +38,7 @@ func newNodeTest(t *testing.T, value string, hooks interceptor.Funcs) nodeTest {
 	recorder := events.NewFakeRecorder(10)
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-3", Annotations: map[string]string{key: value, "theirs": "stays"}}}
 	c := fake.NewClientBuilder().WithObjects(node).WithInterceptorFuncs(hooks).Build()
-	return nodeTest{t, &maintenance.Reconciler{Client: c, Events: recorder, Clock: observation.NewClock(clock)}, clock, recorder}
+	return nodeTest{t, &maintenance.Reconciler{Client: c, Events: recorder, Clock: monotonic.NewClock(clock)}, clock, recorder}
 }
 
 func (s nodeTest) reconcile() ctrl.Result {

@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
@@ -32,7 +32,7 @@ const keepAfterEnd = time.Hour
 type Reconciler struct {
 	Client client.Client
 	Events events.EventRecorder
-	Clock  *observation.Clock
+	Clock  *monotonic.Clock
 }
 
 // SetupWithManager registers the controller.

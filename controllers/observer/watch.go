@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
@@ -27,8 +27,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		if h, ok := object.(*v1alpha1.HostIncident); ok && h.Spec.ObserveOnly && !h.Status.Step.Over() {
 			out = append(out, request(h.Spec.NodeName))
 		}
-		if g, ok := object.(*v1alpha1.GuardedStatefulApp); ok && inventory.Observes(g) {
-			for _, host := range inventory.HostsOf(g) {
+		if g, ok := object.(*v1alpha1.GuardedStatefulApp); ok && guardedapp.Observes(g) {
+			for _, host := range guardedapp.HostsOf(g) {
 				out = append(out, request(host))
 			}
 		}
@@ -53,7 +53,7 @@ func (r *Reconciler) Wake(ctx context.Context, host string) {
 	if queue == nil || r.hosts.Suspects(host) {
 		return
 	}
-	if apps, _ := inventory.AppsOn(ctx, r.hosts.Cache, host, inventory.Observes); len(apps) > 0 {
+	if apps, _ := guardedapp.On(ctx, r.hosts.Cache, host, guardedapp.Observes); len(apps) > 0 {
 		(*queue).Add(request(host))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // volumesOf returns the pod's guarded volumes for one host.
@@ -23,7 +24,7 @@ func (s *state) volumesOf(w *gatedPod) (volumes []placement.Volume) {
 		if s.claims.ManyHosts(key) {
 			continue
 		}
-		v := s.claims.GuardedVolume(key, s.hostRules, s.guardingApps.OfClaim(key)...)
+		v := guardedapp.GuardedVolume(s.claims, key, s.hostRules, s.guardingApps.OfClaim(key)...)
 		if len(v.Workloads) == 0 { // the claim is listed for an app that is gone, so any pod may be of its workload
 			app := admission.AppOf(s.namespace.Annotations[v1alpha1.AnnotationClaims], []string{claim})
 			v.Workloads = []placement.Workload{{App: w.pod.Namespace + "/" + app, Owns: func(*corev1.Pod) bool { return true }}}

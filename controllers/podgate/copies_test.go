@@ -14,7 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 func databaseContainers() []corev1.Container {
@@ -29,8 +29,8 @@ func database(name string, edits ...edit) *corev1.Pod {
 	for _, change := range edits {
 		change(p)
 	}
-	inventory.TrimForCache(p)
-	inventory.TrimForCache(p) // a second time must lose nothing
+	trim.ForCache(p)
+	trim.ForCache(p) // a second time must lose nothing
 	return p
 }
 
@@ -65,7 +65,7 @@ func (s *testNamespace) changeDeployment(do func(*appsv1.Deployment)) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"}}
 	s.change(d, func() {
 		do(d)
-		inventory.TrimForCache(d)
+		trim.ForCache(d)
 	})
 }
 
@@ -146,7 +146,7 @@ func TestCopyFirstSeenInTheGap(t *testing.T) {
 		s.change(set, func() {
 			set.Spec.Template.Spec.Containers = databaseContainers()
 			set.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name = "data"
-			inventory.TrimForCache(set)
+			trim.ForCache(set)
 		})
 		s.removePod("db-0")
 		s.create(withGate(database("copy", func(p *corev1.Pod) { p.Spec.Volumes[0].PersistentVolumeClaim.ClaimName = "data-db-0" })))

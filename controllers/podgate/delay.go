@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // trackAdmissions notes since when the Namespace has had each admission together with entries without an expected pod for
@@ -27,7 +27,7 @@ func (r *Reconciler) trackAdmissions(s *state) {
 // openToExpectedPod reports whether an app of the namespace guards a claim, and has not listed it without an expected pod.
 // A pod may then start on the claim without waiting.
 func (s *state) openToExpectedPod(claim string) bool {
-	guarded := slices.ContainsFunc(s.guardingApps.OfClaim(s.namespace.Name+"/"+claim), func(a *inventory.App) bool {
+	guarded := slices.ContainsFunc(s.guardingApps.OfClaim(s.namespace.Name+"/"+claim), func(a *guardedapp.App) bool {
 		return a.Namespace == s.namespace.Name && a.Claims[claim]
 	})
 	for _, e := range admission.ParseClaims(s.namespace.Annotations[v1alpha1.AnnotationClaims]) {
@@ -48,7 +48,7 @@ func (s *state) delayLeft(w *gatedPod) time.Duration {
 		listed := slices.ContainsFunc(admission.ParseClaims(s.namespace.Annotations[v1alpha1.AnnotationClaims]), func(e admission.Claim) bool {
 			return e.Covers(claim) && e.ExpectedPod != ""
 		})
-		return listed || len(apps) == 0 || slices.ContainsFunc(apps, func(a *inventory.App) bool { return a.Workload.StartsByName() })
+		return listed || len(apps) == 0 || slices.ContainsFunc(apps, func(a *guardedapp.App) bool { return a.Workload.StartsByName() })
 	}
 	if !slices.ContainsFunc(w.claims, hasExpectedPod) {
 		return 0

@@ -19,8 +19,11 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // state is what one reconcile has read about the waiting pods of a namespace.
@@ -29,15 +32,15 @@ type state struct {
 	namespace    corev1.Namespace
 	original     *corev1.Namespace // the Namespace as it was read
 	volumeUsers  []*corev1.Pod     // pods of any namespace that use a volume of a waiting or constrained pod
-	claims       *inventory.ClaimIndex
-	guardingApps inventory.GuardingApps
+	claims       *storage.ClaimIndex
+	guardingApps guardedapp.GuardingApps
 	hosts        placement.Hosts
-	hostRules    *inventory.HostRules
-	affinities   *inventory.Affinities
+	hostRules    *scheduling.HostRules
+	affinities   *scheduling.Affinities
 	// misses has [placement.WaitingPod.Misses] for the pods without a host.
 	misses map[types.UID]string
 	// members has those of the apps whose pods wait on a share.
-	members map[*inventory.App]placement.Members
+	members map[*guardedapp.App]placement.Members
 	notes   notes
 	// complete is true if the state has every pod that existed when the claims in reserved were reserved and the Namespace was
 	// read. Only then can a pod be admitted, and only to these claims.
@@ -57,9 +60,9 @@ type gatedPod struct {
 	claims     []string
 	shares     []placement.Share
 	ofWorkload bool
-	app        *inventory.App // nil if no app guards its volumes any more
-	ruledOut   string         // the host that its predecessor is moved from
-	prefers    []string       // hostnames that suit the pods which have to follow it
+	app        *guardedapp.App // nil if no app guards its volumes any more
+	ruledOut   string          // the host that its predecessor is moved from
+	prefers    []string        // hostnames that suit the pods which have to follow it
 	held       []placement.HeldVolume
 	decision   placement.Decision
 	// newlyAdmitted is whether this reconcile has recorded the admission. delayLeft is how long the record must still
@@ -72,11 +75,11 @@ type gatedPod struct {
 // nothingWaits reports whether, by the cache, the namespace has no waiting or constrained pods and no recorded
 // admissions.
 func (r *Reconciler) nothingWaits(ctx context.Context, namespace string) (bool, error) {
-	gated, err := r.listPods(ctx, namespace, inventory.IndexPodGated)
+	gated, err := r.listPods(ctx, namespace, indexed.PodGated)
 	if err != nil || len(gated) > 0 {
 		return false, err
 	}
-	if constrained, err := r.listPods(ctx, namespace, inventory.IndexPodConstrained); err != nil || len(constrained) > 0 {
+	if constrained, err := r.listPods(ctx, namespace, indexed.PodConstrained); err != nil || len(constrained) > 0 {
 		return false, err
 	}
 	var ns corev1.Namespace
@@ -133,20 +136,20 @@ func (s *state) claimsOnVolumes(pods ...*gatedPod) (claims []string) {
 // readState reads the Namespace before the pods, so that a decision on these pods is recorded under the Namespace's
 // lock. The state is complete if one of the pods in markable takes a mark.
 func (r *Reconciler) readState(ctx context.Context, namespace string, known notes, markable []*gatedPod) (s *state, err error) {
-	s = &state{readAt: r.Clock.Instant(), notes: known, affinities: inventory.NewAffinities(r.Client, r.Live)}
+	s = &state{readAt: r.Clock.Instant(), notes: known, affinities: scheduling.NewAffinities(r.Client, r.Live)}
 	if err := r.Live.Get(ctx, types.NamespacedName{Name: namespace}, &s.namespace); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
-	s.hostRules = inventory.CachedHostRules(ctx, r.Client, s.affinities)
+	s.hostRules = scheduling.CachedHostRules(ctx, r.Client, s.affinities)
 	s.original = s.namespace.DeepCopy()
 	if s.complete, err = r.catchUp(ctx, markable); err != nil {
 		return nil, err
 	}
-	gated, err := r.listPods(ctx, namespace, inventory.IndexPodGated)
+	gated, err := r.listPods(ctx, namespace, indexed.PodGated)
 	if err != nil {
 		return nil, err
 	}
-	constrained, err := r.listPods(ctx, namespace, inventory.IndexPodConstrained)
+	constrained, err := r.listPods(ctx, namespace, indexed.PodConstrained)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +173,7 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 		}
 	}
 	s.sortWaiting()
-	if s.volumeUsers, err = inventory.PodsUsing(ctx, r.Client, s.claimsOnVolumes(slices.Concat(s.waiting, s.constrained)...)); err != nil {
+	if s.volumeUsers, err = storage.PodsUsing(ctx, r.Client, s.claimsOnVolumes(slices.Concat(s.waiting, s.constrained)...)); err != nil {
 		return nil, err
 	}
 	if err := r.gatherMembers(ctx, s); err != nil {
@@ -182,12 +185,12 @@ func (r *Reconciler) readState(ctx context.Context, namespace string, known note
 }
 
 func (r *Reconciler) gatherMembers(ctx context.Context, s *state) error {
-	s.members = map[*inventory.App]placement.Members{}
+	s.members = map[*guardedapp.App]placement.Members{}
 	for _, w := range slices.Concat(s.waiting, s.constrained) {
 		if !w.ofWorkload || len(w.shares) == 0 || s.members[w.app] != nil {
 			continue
 		}
-		claims, err := inventory.ReadClaimIndex(ctx, r.Client, append(w.app.ClaimKeys(), s.claimsOnVolumes(w)...))
+		claims, err := storage.ReadClaimIndex(ctx, r.Client, append(w.app.ClaimKeys(), s.claimsOnVolumes(w)...))
 		if err != nil {
 			return err
 		}
@@ -232,20 +235,20 @@ func (s *state) waitingAs(p *corev1.Pod) *gatedPod {
 
 // gatherApps resolves the apps that guard the pods' volumes.
 func (r *Reconciler) gatherApps(ctx context.Context, s *state, pods []corev1.Pod) error {
-	guards, err := inventory.FindGuardingApps(ctx, r.Client, r.Client, pods)
+	guards, err := guardedapp.FindGuardingApps(ctx, r.Client, r.Client, pods)
 	if err != nil {
 		return err
 	}
-	var apps []inventory.App
+	var apps []guardedapp.App
 	for _, known := range guards.Apps() {
-		app, err := inventory.ResolveApp(ctx, r.Client, known.GuardedStatefulApp)
+		app, err := guardedapp.Resolve(ctx, r.Client, known.GuardedStatefulApp)
 		if err != nil {
 			return err
 		}
 		apps = append(apps, app)
 	}
 	s.claims = guards.Claims()
-	s.guardingApps = inventory.NewGuardingApps(apps, s.claims)
+	s.guardingApps = guardedapp.NewGuardingApps(apps, s.claims)
 	return nil
 }
 
@@ -269,7 +272,7 @@ func (r *Reconciler) gatherHosts(ctx context.Context, pods []*corev1.Pod) (place
 		if err != nil {
 			return nil, fmt.Errorf("get node %s: %w", name, err)
 		}
-		out[name] = inventory.PlacementHost(&n, incidents)
+		out[name] = scheduling.PlacementHost(&n, incidents)
 	}
 	return out, nil
 }
@@ -324,7 +327,7 @@ func (s *state) waitingPod(w *gatedPod) placement.WaitingPod {
 		other := s.waitingAs(p)
 		user.IsCopy = other != nil && other.decision.Copy != nil // the pods that could go first are decided on first
 		user.OfWorkload = (other != nil && other.ofWorkload) ||
-			!placement.Gated(p) && slices.ContainsFunc(s.guardingApps.OfPod(p), func(a *inventory.App) bool { return isOwnPod(a, p) })
+			!placement.Gated(p) && slices.ContainsFunc(s.guardingApps.OfPod(p), func(a *guardedapp.App) bool { return isOwnPod(a, p) })
 		user.Misses = s.misses[p.UID] != ""
 		user.Admitted = slices.ContainsFunc(admitted, func(a placement.Admission) bool { return a.Pod == p.UID })
 		out.OtherUsers = append(out.OtherUsers, user)

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 )
 
 // workload wants one pod.
@@ -162,10 +162,10 @@ func (g *group) claimList() string {
 			continue
 		}
 		app := w.template.Name
-		for _, claim := range inventory.ClaimsOf(w.template) {
+		for _, claim := range podfacts.ClaimsOf(w.template) {
 			taken := strings.Contains(admitted, claim+"=")
 			for owner, p := range pods {
-				uses := !placement.Gated(p) && slices.Contains(inventory.ClaimsOf(p), claim)
+				uses := !placement.Gated(p) && slices.Contains(podfacts.ClaimsOf(p), claim)
 				taken = taken || (uses && owner != app)
 			}
 			if w.byName {
@@ -197,7 +197,7 @@ func (g *group) createPods() {
 		}
 		p.CreationTimestamp = metav1.NewTime(g.clock.Now().Add(-time.Duration(g.random.IntN(3)) * time.Second))
 		mustWait := func(claim string) bool { return admission.MustWaitBy(admission.ParseClaims(list), p.Name, claim) }
-		if slices.ContainsFunc(inventory.ClaimsOf(p), mustWait) {
+		if slices.ContainsFunc(podfacts.ClaimsOf(p), mustWait) {
 			p.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
 		}
 		g.create(p)
@@ -264,7 +264,7 @@ func (g *group) String() string {
 	}
 	for _, p := range g.pods() {
 		rules, _ := json.Marshal([]any{p.Spec.NodeSelector, p.Spec.Affinity, p.Spec.Tolerations, p.Spec.PriorityClassName})
-		line := fmt.Sprintf("%s: node %q, claims %v, labels %v, rules %s", p.Name, p.Spec.NodeName, inventory.ClaimsOf(p), p.Labels, rules)
+		line := fmt.Sprintf("%s: node %q, claims %v, labels %v, rules %s", p.Name, p.Spec.NodeName, podfacts.ClaimsOf(p), p.Labels, rules)
 		for _, c := range p.Status.Conditions {
 			line += "\n\t" + c.Reason + " " + c.Message
 		}

@@ -30,12 +30,14 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // The label app of the pods without claims that an affinity may ask for.
@@ -75,7 +77,7 @@ func newHealthyCluster(t *testing.T, random *rand.Rand, shapes []*shape) *health
 	c.addBystander(onOneNode, base.Hosts[0])
 	for _, n := range base.Hosts {
 		c.addBystander(onEveryNode, n)
-		c.create(hoststatetest.FreshLease(n.Name))
+		c.create(fixtures.FreshLease(n.Name))
 	}
 	for _, s := range shapes {
 		for _, o := range s.allObjects(t) {
@@ -102,11 +104,11 @@ func (c *healthyCluster) wireControllers() {
 	cached := interceptor.NewClient(c.api, interceptor.Funcs{
 		List: func(ctx context.Context, api client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
 			return errors.Join(api.List(ctx, list, opts...), meta.EachListItem(list, func(o runtime.Object) error {
-				inventory.TrimForCache(o.(client.Object))
+				trim.ForCache(o.(client.Object))
 				return nil
 			}))
 		}})
-	now := observation.NewClock(c.clock)
+	now := monotonic.NewClock(c.clock)
 	prober := observation.NewProber(now, func(string) {})
 	prober.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
 	devices := &power.Devices{Cache: cached, Clock: now}
@@ -124,7 +126,7 @@ type shapedPod struct {
 }
 
 func (p shapedPod) disks() []*disk {
-	return slices.DeleteFunc(slices.Concat(p.of.own, p.of.disks), func(d *disk) bool { return !slices.Contains(inventory.ClaimsOf(p.Pod), d.name) })
+	return slices.DeleteFunc(slices.Concat(p.of.own, p.of.disks), func(d *disk) bool { return !slices.Contains(podfacts.ClaimsOf(p.Pod), d.name) })
 }
 
 func (p shapedPod) writes(d *disk) bool {
@@ -214,7 +216,7 @@ func (c *healthyCluster) reportNodes() {
 				}
 			}
 		})
-		lease := hoststatetest.FreshLease(n.Name)
+		lease := fixtures.FreshLease(n.Name)
 		c.change(lease, func() { lease.Spec.RenewTime = new(metav1.NewMicroTime(c.clock.Now())) })
 		c.incidents.Hosts.Leases.ObserveLease(lease, c.gate.Clock.Instant(), false)
 	}

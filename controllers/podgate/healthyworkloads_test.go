@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 )
 
 // This file plays the controllers of a healthy cluster's workloads, and the people who change those.
@@ -63,7 +63,7 @@ func (c *healthyCluster) createPod(s *shape, name string, more ...corev1.Volume)
 	p.Finalizers = []string{"example.com/kubelet"}
 	p.Spec.Volumes = append(p.Spec.Volumes, more...)
 	p.Status.Phase = corev1.PodPending
-	listed, claims := c.annotation(v1alpha1.AnnotationClaims), inventory.ClaimsOf(p)
+	listed, claims := c.annotation(v1alpha1.AnnotationClaims), podfacts.ClaimsOf(p)
 	if app := admission.AppOf(listed, claims); app != "" {
 		p.Labels[v1alpha1.LabelApp] = app
 	} else if c.guarded && (s.nomination != bySelector || !s.byName) { // a selector cannot foresee the claim of a further member

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 )
 
 // heldVolumes returns the pod's volumes that an incident keeps on their host. The cache is enough, because it is the API server
@@ -47,7 +47,7 @@ func (r *Reconciler) heldVolumes(ctx context.Context, s *state, w *gatedPod) (he
 func (r *Reconciler) nodesKeeping(ctx context.Context, volumes []string) (nodes []string, err error) {
 	for _, name := range volumes {
 		var attached storagev1.VolumeAttachmentList
-		if err := r.Client.List(ctx, &attached, client.MatchingFields{inventory.IndexAttachmentVolume: name}, client.UnsafeDisableDeepCopy); err != nil {
+		if err := r.Client.List(ctx, &attached, client.MatchingFields{indexed.AttachmentVolume: name}, client.UnsafeDisableDeepCopy); err != nil {
 			return nil, fmt.Errorf("list the attachments of volume %s: %w", name, err)
 		}
 		for i := range attached.Items {

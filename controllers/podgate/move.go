@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // movedFrom returns the host that an open move takes the pod's predecessor from, or "". The successor is a pod of the
@@ -17,17 +19,17 @@ import (
 func (s *state) movedFrom(p *corev1.Pod) string {
 	owner := metav1.GetControllerOfNoCopy(p)
 	for _, app := range s.guardingApps.OfPod(p) {
-		move := inventory.OpenMove(&app.GuardedStatefulApp)
-		if move == nil || owner == nil || !isOwnPod(app, p) || owner.Kind == inventory.KindStatefulSet && p.Name != move.Pod {
+		move := guardedapp.OpenMove(&app.GuardedStatefulApp)
+		if move == nil || owner == nil || !isOwnPod(app, p) || owner.Kind == workloads.KindStatefulSet && p.Name != move.Pod {
 			continue
 		}
-		if slices.ContainsFunc(inventory.ClaimsOf(p), func(claim string) bool { return slices.Contains(move.Claims, claim) }) {
+		if slices.ContainsFunc(podfacts.ClaimsOf(p), func(claim string) bool { return slices.Contains(move.Claims, claim) }) {
 			return move.Host
 		}
 	}
 	return ""
 }
 
-func isOwnPod(app *inventory.App, p *corev1.Pod) bool {
+func isOwnPod(app *guardedapp.App, p *corev1.Pod) bool {
 	return slices.ContainsFunc(app.Pods, func(own corev1.Pod) bool { return own.UID == p.UID })
 }

@@ -28,8 +28,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // testNamespace is a namespace with a guarded workload, and a fake API and clock.
@@ -47,7 +47,7 @@ func newTestNamespace(t *testing.T, claims string, objects ...client.Object) *te
 		t.Fatal(err)
 	}
 	objects = append(objects, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop", Annotations: map[string]string{v1alpha1.AnnotationClaims: claims}}}, readyNode("node-1"), readyNode("node-2"))
-	api := inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithStatusSubresource(&corev1.Pod{}).WithObjects(objects...)).Build()
+	api := fakeapi.WithIndexes(fakeapi.NewClientBuilder(scheme).WithStatusSubresource(&corev1.Pod{}).WithObjects(objects...)).Build()
 	return &testNamespace{t: t, api: api, clock: clocktesting.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}
 }
 
@@ -58,7 +58,7 @@ func readyNode(name string) *corev1.Node {
 
 // newReconciler returns the reconciler of one leader. The hooks change what its client reads and writes.
 func (s *testNamespace) newReconciler(hooks interceptor.Funcs) *podgate.Reconciler {
-	return &podgate.Reconciler{Client: interceptor.NewClient(s.api, hooks), Live: s.api, Clock: observation.NewClock(s.clock)}
+	return &podgate.Reconciler{Client: interceptor.NewClient(s.api, hooks), Live: s.api, Clock: monotonic.NewClock(s.clock)}
 }
 
 func (s *testNamespace) reconcile(r *podgate.Reconciler) time.Duration {

@@ -11,7 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 // The first pod on a volume chooses the host for all that wait behind it, and the scheduler knows nothing of their rules. So the
@@ -28,7 +29,7 @@ const (
 func (s *state) choosePreferences(ctx context.Context) {
 	for _, w := range s.waiting {
 		goesFirst := w.decision.Admitted && w.decision.Host == "" && s.mayAdmit(w)
-		if goesFirst && metav1.GetControllerOfNoCopy(w.pod) != nil && !inventory.IsShrunk(w.pod) {
+		if goesFirst && metav1.GetControllerOfNoCopy(w.pod) != nil && !trim.IsShrunk(w.pod) {
 			w.prefers = s.preferredHosts(ctx, w)
 		}
 	}
@@ -95,7 +96,7 @@ func (s *state) keepSuitable(ctx context.Context, nodes []*corev1.Node, p *corev
 	if p.Spec.NodeName != "" {
 		return slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return n.Name != p.Spec.NodeName })
 	}
-	needs := inventory.NeedsOf(p, s.hostRules.Volumes(p))
+	needs := scheduling.NeedsOf(p, s.hostRules.Volumes(p))
 	nodes = slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return needs.WhyUnfit(n) != "" })
 	if rules := p.Spec.Affinity; rules != nil && rules.PodAntiAffinity != nil {
 		for _, term := range rules.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {

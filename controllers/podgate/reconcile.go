@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Reconciler admits waiting pods. A request is the name of a Namespace.
@@ -27,7 +27,7 @@ type Reconciler struct {
 	Client client.Client
 	Live   client.Reader
 	Events events.EventRecorder
-	Clock  *observation.Clock
+	Clock  *monotonic.Clock
 
 	reservations reservations
 	notebook     notebook

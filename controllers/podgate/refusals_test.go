@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 func TestRefusedPodWaitsAlone(t *testing.T) {
@@ -28,12 +28,12 @@ func TestRefusedPodWaitsAlone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newDeploymentNamespace(t, withGate(podOnClaim("db-5c-a", "data", replicaSet)), withGate(podOnClaim("db-5c-b", "logs", replicaSet)))
 			writes, recorded := 0, events.NewFakeRecorder(100)
-			r := s.newReconciler(inventorytest.Webhook(func(verb string, o client.Object) error {
+			r := s.newReconciler(fakeapi.Webhook(func(verb string, o client.Object) error {
 				if o.GetName() != "db-5c-a" {
 					return nil
 				}
 				if writes++; review(verb, o.(*corev1.Pod)) {
-					return inventorytest.ErrDenied
+					return fakeapi.ErrDenied
 				}
 				return nil
 			}))
@@ -41,12 +41,12 @@ func TestRefusedPodWaitsAlone(t *testing.T) {
 			s.reconcile(r)
 			s.expectAdmitted("db-5c-b", "")
 			if !review("status", s.pod("db-5c-a")) {
-				s.expectWaiting("db-5c-a", inventorytest.Denial)
+				s.expectWaiting("db-5c-a", fakeapi.Denial)
 			}
-			if why := r.Refusal(s.pod("db-5c-a")); !strings.Contains(why, inventorytest.Denial) {
+			if why := r.Refusal(s.pod("db-5c-a")); !strings.Contains(why, fakeapi.Denial) {
 				t.Errorf("the app is told %q", why)
 			}
-			inventorytest.ExpectWarning(t, recorded)
+			fakeapi.ExpectWarning(t, recorded)
 
 			writes = 0
 			next := s.reconcile(r)
@@ -64,9 +64,9 @@ func TestRefusedPodWaitsAlone(t *testing.T) {
 func TestNoAdmissionWithoutItsRecord(t *testing.T) {
 	s := newDeploymentNamespace(t, withGate(podOnClaim("db-5c-a", "data", replicaSet)))
 	r := s.newReconciler(interceptor.Funcs{})
-	r.Client = inventorytest.Refusing(s.api, "update shop")
+	r.Client = fakeapi.Refusing(s.api, "update shop")
 	s.clock.Step(s.reconcile(r))
-	s.expectWaiting("db-5c-a", "in its namespace: "+inventorytest.Denial)
+	s.expectWaiting("db-5c-a", "in its namespace: "+fakeapi.Denial)
 	r.Client = s.api
 	s.reconcile(r)
 	s.expectAdmitted("db-5c-a", "")
@@ -80,7 +80,7 @@ func TestSlowNamespaceDelaysOnlyItsVolumes(t *testing.T) {
 	s := newDeploymentNamespace(t, withGate(podOnClaim("backup", "data", nil)), lab, sharing, apart,
 		claim("lab", "copy", "pv-2"), volume("pv-2"))
 	var r *podgate.Reconciler
-	r = s.newReconciler(inventorytest.Webhook(func(verb string, o client.Object) (err error) {
+	r = s.newReconciler(fakeapi.Webhook(func(verb string, o client.Object) (err error) {
 		if verb == "update" && o.GetName() == "backup" && !placement.Gated(o.(*corev1.Pod)) {
 			_, err = r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(lab)})
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // reasonReplaced is the reason of the event about a pod that is deleted for an obsolete constraint.
@@ -91,7 +91,7 @@ func (s *state) addedTo(p *corev1.Pod) placement.Constraints {
 	var repairs []v1alpha1.AppRepair
 	for _, app := range s.guardingApps.OfPod(p) {
 		repairs = append(repairs, app.Status.Repairs...)
-		if w := app.Workload; w != nil && w.Kind != inventory.KindPods && isOwnPod(app, p) {
+		if w := app.Workload; w != nil && w.Kind != workloads.KindPods && isOwnPod(app, p) {
 			template = &w.Template.Spec
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 func TestBackupWaitsAtGateForItsDatabase(t *testing.T) {
@@ -92,7 +92,7 @@ func TestNoPodIsDisplacedInVain(t *testing.T) {
 func TestSchedulerBindsJustBeforeDisplacement(t *testing.T) {
 	backup := jobPod("backup")
 	s := newBlockedNamespace(t, backup)
-	r := s.newReconciler(inventorytest.Webhook(func(verb string, _ client.Object) error {
+	r := s.newReconciler(fakeapi.Webhook(func(verb string, _ client.Object) error {
 		if verb == "delete" {
 			s.change(backup, func() { runningOn("node-2", backup) })
 		}
@@ -108,10 +108,10 @@ func TestSchedulerBindsJustBeforeDisplacement(t *testing.T) {
 func TestRefusedDisplacementAdmitsNobody(t *testing.T) {
 	s := newBlockedNamespace(t, jobPod("backup"))
 	r := s.newReconciler(interceptor.Funcs{})
-	r.Client = inventorytest.Refusing(s.api, "delete backup")
+	r.Client = fakeapi.Refusing(s.api, "delete backup")
 	for range 4 {
 		s.reconcile(r)
 		s.clock.Step(time.Minute)
 	}
-	s.expectWaiting("db-0", inventorytest.Denial)
+	s.expectWaiting("db-0", fakeapi.Denial)
 }

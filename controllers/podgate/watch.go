@@ -19,7 +19,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
@@ -50,7 +51,7 @@ func (r *Reconciler) watches() []watch {
 	})
 	claims := predicate.NewPredicateFuncs(func(o client.Object) bool {
 		p, ok := o.(*corev1.Pod)
-		return ok && (len(inventory.ClaimsOf(p)) > 0 || placement.Gated(p))
+		return ok && (len(podfacts.ClaimsOf(p)) > 0 || placement.Gated(p))
 	})
 	edited := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{})
 	holds := predicate.NewPredicateFuncs(isExclusive)
@@ -66,7 +67,7 @@ func (r *Reconciler) watches() []watch {
 // waitingNamespaces returns the namespaces with waiting pods.
 func (r *Reconciler) waitingNamespaces(ctx context.Context) []reconcile.Request {
 	var pods corev1.PodList
-	if err := r.Client.List(ctx, &pods, client.MatchingFields{inventory.IndexPodGated: "true"}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := r.Client.List(ctx, &pods, client.MatchingFields{indexed.PodGated: "true"}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil
 	}
 	seen := map[string]bool{}

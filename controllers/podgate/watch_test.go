@@ -10,14 +10,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 func TestWhatWakesTheGate(t *testing.T) {
 	annotated := func(o client.Object, key string) client.Object {
 		o = o.DeepCopyObject().(client.Object)
 		o.SetAnnotations(map[string]string{key: "true"})
-		inventory.TrimForCache(o)
+		trim.ForCache(o)
 		return o
 	}
 	app := guardedApp("Deployment")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 )
 
 // What medik8s writes on a HostRemediation.
@@ -86,6 +86,6 @@ func (r *Reconciler) isGuarded(ctx context.Context, s state) (bool, error) {
 		return true, nil
 	}
 	var pods corev1.PodList
-	err := r.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: node.Name}, client.HasLabels{v1alpha1.LabelApp})
+	err := r.Live.List(ctx, &pods, client.MatchingFields{indexed.PodNode: node.Name}, client.HasLabels{v1alpha1.LabelApp})
 	return len(pods.Items) > 0, err
 }

@@ -21,8 +21,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Reconciler reconciles HostRemediations.
@@ -30,7 +30,7 @@ type Reconciler struct {
 	// Client reads from the cache and writes; Live reads from the API server.
 	Client client.Client
 	Live   client.Reader
-	Clock  *observation.Clock
+	Clock  *monotonic.Clock
 	// Events may be nil.
 	Events events.EventRecorder
 }

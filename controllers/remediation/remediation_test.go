@@ -23,9 +23,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 var now = time.Date(2026, 12, 21, 17, 30, 0, 0, time.UTC)
@@ -74,9 +74,9 @@ func newHostTest(t *testing.T, node *corev1.Node, objects ...client.Object) host
 	node.Name = "node-1"
 	request := &v1alpha1.HostRemediation{ObjectMeta: metav1.ObjectMeta{Namespace: "medik8s", Name: "node-1-x7f", Annotations: map[string]string{annotationNode: "node-1"}}}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(request).WithObjects(append(objects, node, request)...).
-		WithIndex(&corev1.Pod{}, inventory.IndexPodNode, func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).Build()
+		WithIndex(&corev1.Pod{}, indexed.PodNode, func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).Build()
 	clock := clocktesting.NewFakeClock(now)
-	return hostTest{t, &Reconciler{Client: c, Live: c, Clock: observation.NewClock(clock)}}
+	return hostTest{t, &Reconciler{Client: c, Live: c, Clock: monotonic.NewClock(clock)}}
 }
 
 func (h hostTest) request() (r v1alpha1.HostRemediation, err error) {
@@ -238,11 +238,11 @@ func TestLabelGoesAfterForcedDeletion(t *testing.T) {
 func TestAnswerDespiteRefusedLabel(t *testing.T) {
 	guarded := metav1.ObjectMeta{Namespace: "shop", Name: "db-0", Labels: map[string]string{v1alpha1.LabelApp: "db"}}
 	h := newHostTest(t, &corev1.Node{}, &corev1.Pod{ObjectMeta: guarded, Spec: corev1.PodSpec{NodeName: "node-1"}})
-	h.Client = inventorytest.Refusing(h.Client, "update node-1")
+	h.Client = fakeapi.Refusing(h.Client, "update node-1")
 	_, failed := h.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: "medik8s", Name: "node-1-x7f"}})
 	r, err := h.request()
 	c := meta.FindStatusCondition(r.Status.Conditions, conditionProcessing)
-	if failed == nil || err != nil || c == nil || !strings.Contains(c.Message, inventorytest.Denial) {
+	if failed == nil || err != nil || c == nil || !strings.Contains(c.Message, fakeapi.Denial) {
 		t.Errorf("the reconcile ends with %v, and the condition is %+v (%v)", failed, c, err)
 	}
 }

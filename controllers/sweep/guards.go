@@ -14,13 +14,14 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 // guards reports whether an app accounts for keys. Finalizers of others may keep an app that has taken its keys back.
 func (s Sweeper) guards(g *v1alpha1.GuardedStatefulApp) bool {
 	ended := g.DeletionTimestamp != nil && !controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp)
-	return inventory.Guards(g) && !ended && client.ObjectKeyFromObject(g) != s.leaving
+	return guardedapp.Guards(g) && !ended && client.ObjectKeyFromObject(g) != s.leaving
 }
 
 // appGuards reports whether an app of this name exists and accounts for keys.
@@ -34,7 +35,7 @@ func (s Sweeper) appGuards(ctx context.Context, from client.Reader, app client.O
 // "namespace/claim". An entry counts as long as it is there: that of an app that is gone stays while a pod of it is held.
 func (s Sweeper) listedApps(ctx context.Context, from client.Reader, claims []string) (apps []string, err error) {
 	for _, namespace := range namespacesOf(claims) {
-		list, err := inventory.ReadClaimList(ctx, from, namespace)
+		list, err := guardedapp.ReadClaimList(ctx, from, namespace)
 		if err != nil {
 			return nil, err
 		}
@@ -64,7 +65,7 @@ func (s Sweeper) liveApps(ctx context.Context, claims []string) ([]string, error
 			if !s.guards(&all.Items[i]) {
 				continue
 			}
-			app, err := inventory.ResolveApp(ctx, s.Client, all.Items[i])
+			app, err := guardedapp.Resolve(ctx, s.Client, all.Items[i])
 			if err != nil {
 				return nil, err
 			}
@@ -80,7 +81,7 @@ func (s Sweeper) listApps(ctx context.Context, namespace string) (*v1alpha1.Guar
 	if all := s.neighbours[namespace]; all != nil {
 		return all, nil
 	}
-	all, err := inventory.ListApps(ctx, s.Live, client.InNamespace(namespace))
+	all, err := trim.ListApps(ctx, s.Live, client.InNamespace(namespace))
 	if err == nil && s.neighbours != nil {
 		s.neighbours[namespace] = all
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // appLabels are the values of a pod's labels for its app and its traffic. They are empty if it has none.
@@ -105,11 +106,11 @@ func (s Sweeper) accountedLabels(ctx context.Context, p *corev1.Pod) (appLabels,
 
 // claimsOnVolumesOf returns the claims of a pod, and all others that the cache has for their volumes.
 func (s Sweeper) claimsOnVolumesOf(ctx context.Context, p *corev1.Pod) (claims []string, err error) {
-	index, err := inventory.ReadClaimIndex(ctx, s.Client, inventory.ClaimKeysOf(p))
+	index, err := storage.ReadClaimIndex(ctx, s.Client, podfacts.ClaimKeysOf(p))
 	if err != nil {
 		return nil, err
 	}
-	for _, claim := range inventory.ClaimKeysOf(p) {
+	for _, claim := range podfacts.ClaimKeysOf(p) {
 		claims = append(claims, index.SameVolume(claim)...)
 	}
 	return s.existingOrUsed(ctx, s.Client, claims)
@@ -126,13 +127,13 @@ func (s Sweeper) appOfVolumes(ctx context.Context, p *corev1.Pod, claims []strin
 	if len(apps) > 0 {
 		return apps[0], nil
 	}
-	for _, name := range inventory.ClaimsOf(p) {
+	for _, name := range podfacts.ClaimsOf(p) {
 		var claim corev1.PersistentVolumeClaim
 		if err := s.Live.Get(ctx, client.ObjectKey{Namespace: p.Namespace, Name: name}, &claim); client.IgnoreNotFound(err) != nil {
 			return named, err
 		}
-		pv, err := inventory.VolumeOfClaim(ctx, s.Client, s.Live, &claim)
-		if !inventory.HasNoVolume(err) && (err != nil || hasVolumeLabel(pv)) {
+		pv, err := storage.VolumeOfClaim(ctx, s.Client, s.Live, &claim)
+		if !storage.HasNoVolume(err) && (err != nil || hasVolumeLabel(pv)) {
 			return named, err
 		}
 	}

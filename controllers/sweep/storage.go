@@ -15,7 +15,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 func hasVolumeLabel(o client.Object) bool { return o.GetLabels()[v1alpha1.LabelGuardedVolume] != "" }
@@ -41,7 +42,7 @@ func (s Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) (
 		return settled, nil
 	}
 	if ref := pv.Spec.ClaimRef; ref != nil && pv.Status.Phase == corev1.VolumeReleased {
-		switch abandoned, err := inventory.IsAbandoned(ctx, s.Client, pv); {
+		switch abandoned, err := storage.IsAbandoned(ctx, s.Client, pv); {
 		case err != nil:
 			return settled, err
 		case abandoned:
@@ -51,7 +52,7 @@ func (s Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) (
 			return pending, err
 		}
 	}
-	index, err := inventory.ReadClaimIndex(ctx, s.Client, nil, pv.Name)
+	index, err := storage.ReadClaimIndex(ctx, s.Client, nil, pv.Name)
 	if err != nil {
 		return settled, err
 	}
@@ -84,7 +85,7 @@ func (s Sweeper) guardedNow(ctx context.Context, pv *corev1.PersistentVolume, ca
 			claims = append(claims, ref.Namespace+"/"+ref.Name)
 		}
 	}
-	pods, err := inventory.PodsUsing(ctx, s.Client, cached)
+	pods, err := storage.PodsUsing(ctx, s.Client, cached)
 	if held := slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return p.Labels[v1alpha1.LabelHold] != "" }); held || err != nil {
 		return held, err
 	}
@@ -102,7 +103,7 @@ func (s Sweeper) existingOrUsed(ctx context.Context, from client.Reader, claims 
 		if slices.Contains(out, claim) {
 			continue
 		}
-		pods, err := inventory.PodsUsing(ctx, s.Client, []string{claim})
+		pods, err := storage.PodsUsing(ctx, s.Client, []string{claim})
 		if err != nil {
 			return nil, err
 		}
@@ -160,7 +161,7 @@ func (s Sweeper) volumeGuardedNow(ctx context.Context, name string) (bool, error
 	if s.unlabelled[name] {
 		return false, nil
 	}
-	index, err := inventory.ReadClaimIndex(ctx, s.Client, nil, name)
+	index, err := storage.ReadClaimIndex(ctx, s.Client, nil, name)
 	if err != nil {
 		return false, err
 	}
@@ -181,11 +182,11 @@ func (s Sweeper) sweepDriver(ctx context.Context, driver *storagev1.CSIDriver) (
 		return settled, nil
 	}
 	uses := func(pv corev1.PersistentVolume) bool {
-		return inventory.IDOf(&pv).Driver == driver.Name && !s.unlabelled[pv.Name]
+		return storage.IDOf(&pv).Driver == driver.Name && !s.unlabelled[pv.Name]
 	}
 	var cached, live corev1.PersistentVolumeList
 	enough := client.Limit(len(s.unlabelled) + 1)
-	err := s.Client.List(ctx, &cached, client.MatchingFields{inventory.IndexVolumeDriver: driver.Name}, enough, client.UnsafeDisableDeepCopy)
+	err := s.Client.List(ctx, &cached, client.MatchingFields{indexed.VolumeDriver: driver.Name}, enough, client.UnsafeDisableDeepCopy)
 	if err != nil || slices.ContainsFunc(cached.Items, uses) {
 		return settled, err
 	}

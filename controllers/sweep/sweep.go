@@ -19,7 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
 )
 
@@ -65,11 +66,11 @@ func (s Sweeper) TakeBack(ctx context.Context, app *v1alpha1.GuardedStatefulApp,
 		}
 		note(s.sweepVolume(ctx, &pv))
 		s.unlabelled[name] = !hasVolumeLabel(&pv)
-		note(settled, s.Client.List(ctx, &attachments, client.MatchingFields{inventory.IndexAttachmentVolume: name}))
+		note(settled, s.Client.List(ctx, &attachments, client.MatchingFields{indexed.AttachmentVolume: name}))
 		for i := range attachments.Items {
 			note(s.sweepAttachment(ctx, &attachments.Items[i]))
 		}
-		if driver := inventory.IDOf(&pv).Driver; driver != "" {
+		if driver := storage.IDOf(&pv).Driver; driver != "" {
 			drivers[driver] = true
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // testCluster has a pod with its storage, all labelled for the app "db", which does not exist.
@@ -78,7 +78,7 @@ func (c *testCluster) build(t *testing.T) client.WithWatch {
 		t.Fatal(err)
 	}
 	pv := volume("pv", "shop", "data")
-	return inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme)).WithObjects(c.more...).WithObjects(c.namespace, c.pod, c.claim, pv, &storagev1.CSIDriver{ObjectMeta: labelled("driver")},
+	return fakeapi.WithIndexes(fakeapi.NewClientBuilder(scheme)).WithObjects(c.more...).WithObjects(c.namespace, c.pod, c.claim, pv, &storagev1.CSIDriver{ObjectMeta: labelled("driver")},
 		&storagev1.VolumeAttachment{ObjectMeta: labelled("attachment"), Spec: storagev1.VolumeAttachmentSpec{NodeName: "node", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}}}).Build()
 }
 
@@ -105,7 +105,7 @@ func sweepAll(t *testing.T, s Sweeper) string {
 	return strings.Join(slices.DeleteFunc(left, func(key string) bool { return key == "" }), " ")
 }
 
-const storage = "pv attachment driver"
+const allStorage = "pv attachment driver"
 
 func TestSweep(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -114,13 +114,13 @@ func TestSweep(t *testing.T) {
 		left       string
 	}{
 		"the app is gone":                     {},
-		"the cache lacks the app":             {live: func(c *testCluster) { c.addApp("db") }, left: storage + " db Keep"},
-		"the cache lacks the list":            {live: func(c *testCluster) { c.list("db=data") }, left: storage + " db"},
-		"the app could not write its list":    {both: func(c *testCluster) { c.addApp("db") }, left: storage + " db Keep"},
-		"another app guards the claim":        {both: func(c *testCluster) { c.addApp("next") }, left: storage + " next"},
+		"the cache lacks the app":             {live: func(c *testCluster) { c.addApp("db") }, left: allStorage + " db Keep"},
+		"the cache lacks the list":            {live: func(c *testCluster) { c.list("db=data") }, left: allStorage + " db"},
+		"the app could not write its list":    {both: func(c *testCluster) { c.addApp("db") }, left: allStorage + " db Keep"},
+		"another app guards the claim":        {both: func(c *testCluster) { c.addApp("next") }, left: allStorage + " next"},
 		"the host has an incident":            {both: (*testCluster).addIncident, left: "attachment"},
 		"the cache lacks the host's incident": {live: (*testCluster).addIncident, left: "attachment"},
-		"the pod is held":                     {both: func(c *testCluster) { c.pod.Labels[v1alpha1.LabelHold] = "held" }, left: storage + " db Keep held"},
+		"the pod is held":                     {both: func(c *testCluster) { c.pod.Labels[v1alpha1.LabelHold] = "held" }, left: allStorage + " db Keep held"},
 		"the pod is a canary": {both: func(c *testCluster) {
 			c.pod.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: "canary.holdfast.dev/never-starts"}}
 		}, left: "db Keep"},
@@ -136,9 +136,9 @@ func TestSweep(t *testing.T) {
 		"an app in another namespace guards the storage": {both: func(c *testCluster) {
 			c.addAlias()
 			c.addClaimOfAlias()
-		}, left: storage + " db"},
+		}, left: allStorage + " db"},
 		"that app's claim is deleted":      {both: (*testCluster).addAlias, left: "driver"},
-		"the cache lacks that app's claim": {live: (*testCluster).addClaimOfAlias, both: (*testCluster).addAlias, left: storage + " db"},
+		"the cache lacks that app's claim": {live: (*testCluster).addClaimOfAlias, both: (*testCluster).addAlias, left: allStorage + " db"},
 		"a waiting pod needs its annotation": {both: func(c *testCluster) {
 			c.pod.Annotations, c.pod.Spec.SchedulingGates = map[string]string{v1alpha1.AnnotationAsked: "asked"}, []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
 		}, left: "asked"},
@@ -150,11 +150,11 @@ func TestSweep(t *testing.T) {
 			c.addApp("db")
 			c.list("db=data")
 			c.pod.Spec.Volumes = nil
-		}, left: storage},
+		}, left: allStorage},
 		"a guarded pod keeps the record of its host": {both: func(c *testCluster) {
 			c.addApp("db")
 			c.pod.Annotations, c.pod.Spec.NodeName = map[string]string{v1alpha1.AnnotationConstraints: "on=node"}, "node"
-		}, left: storage + " db Keep on=node"},
+		}, left: allStorage + " db Keep on=node"},
 		"a scheduled pod needs neither": {both: func(c *testCluster) {
 			c.pod.Annotations = map[string]string{v1alpha1.AnnotationAsked: "asked", v1alpha1.AnnotationConstraints: "on=node"}
 			c.pod.OwnerReferences, c.pod.Spec.NodeName = []metav1.OwnerReference{{Controller: new(true)}}, "node"
@@ -185,7 +185,7 @@ func TestKeepingNeedsNoRequest(t *testing.T) {
 	c := newTestCluster()
 	c.addApp("db")
 	c.list("db=data")
-	if got := sweepAll(t, Sweeper{Client: c.build(t)}); got != storage+" db Keep" {
+	if got := sweepAll(t, Sweeper{Client: c.build(t)}); got != allStorage+" db Keep" {
 		t.Errorf("%q is left", got)
 	}
 }

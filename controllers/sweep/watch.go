@@ -21,7 +21,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/manager/workers"
 )
 
@@ -160,11 +161,11 @@ func (s Sweeper) volumeChanged(ctx context.Context, before, after *corev1.Persis
 		return nil
 	}
 	out := s.sameStorage(ctx, before)
-	if driver := inventory.IDOf(before).Driver; driver != "" {
+	if driver := storage.IDOf(before).Driver; driver != "" {
 		out = append(out, named(kindDriver, driver))
 	}
 	var attachments storagev1.VolumeAttachmentList
-	_ = s.Client.List(ctx, &attachments, client.MatchingFields{inventory.IndexAttachmentVolume: before.Name}, client.UnsafeDisableDeepCopy)
+	_ = s.Client.List(ctx, &attachments, client.MatchingFields{indexed.AttachmentVolume: before.Name}, client.UnsafeDisableDeepCopy)
 	for i := range attachments.Items {
 		out = append(out, named(kindAttachment, attachments.Items[i].Name))
 	}
@@ -216,7 +217,7 @@ func (s Sweeper) appChanged(ctx context.Context, before, after *v1alpha1.Guarded
 // podsOf returns the pods of a namespace with the label of an app. The outcome for pods in other namespaces is pending.
 func (s Sweeper) podsOf(ctx context.Context, namespace, app string) (out []request) {
 	var pods corev1.PodList
-	_ = s.Client.List(ctx, &pods, client.InNamespace(namespace), client.MatchingFields{inventory.IndexPodApp: app}, client.UnsafeDisableDeepCopy)
+	_ = s.Client.List(ctx, &pods, client.InNamespace(namespace), client.MatchingFields{indexed.PodApp: app}, client.UnsafeDisableDeepCopy)
 	for i := range pods.Items {
 		out = append(out, request{kindPod, client.ObjectKeyFromObject(&pods.Items[i])})
 	}
@@ -226,7 +227,7 @@ func (s Sweeper) podsOf(ctx context.Context, namespace, app string) (out []reque
 // volumesOf returns the PersistentVolumes that a claim names or that name the claim, and all for the same storage.
 func (s Sweeper) volumesOf(ctx context.Context, claim *corev1.PersistentVolumeClaim) (out []request) {
 	var naming corev1.PersistentVolumeList
-	_ = s.Client.List(ctx, &naming, client.MatchingFields{inventory.IndexVolumeClaim: claim.Namespace + "/" + claim.Name}, client.UnsafeDisableDeepCopy)
+	_ = s.Client.List(ctx, &naming, client.MatchingFields{indexed.VolumeClaim: claim.Namespace + "/" + claim.Name}, client.UnsafeDisableDeepCopy)
 	var bound corev1.PersistentVolume
 	if name := claim.Spec.VolumeName; name != "" && s.Client.Get(ctx, client.ObjectKey{Name: name}, &bound, client.UnsafeDisableDeepCopy) == nil {
 		out = s.sameStorage(ctx, &bound)
@@ -238,7 +239,7 @@ func (s Sweeper) volumesOf(ctx context.Context, claim *corev1.PersistentVolumeCl
 }
 
 func (s Sweeper) sameStorage(ctx context.Context, pv *corev1.PersistentVolume) (out []request) {
-	names, _ := inventory.Aliases(ctx, s.Client, pv)
+	names, _ := storage.Aliases(ctx, s.Client, pv)
 	for _, name := range names {
 		out = append(out, named(kindVolume, name))
 	}

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/controllers/certificate"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Reconciler reconciles the agents' DaemonSet, ConfigMap and keys.
@@ -24,7 +24,7 @@ type Reconciler struct {
 	Client  client.Client
 	Direct  client.Client
 	Secrets client.Client
-	Clock   *observation.Clock
+	Clock   *monotonic.Clock
 	// Authority issues the agents' certificates.
 	Authority *certificate.Authority
 	// Image is the container image of the agents.

@@ -16,7 +16,7 @@ func signAt(d time.Duration) LifeSign {
 // deadHost is a host that three peers report dead, after each has probed its port and its application without an
 // answer.
 func deadHost() Snapshot {
-	s := Snapshot{At: now, Host: Host{Node: "n0", BootID: "b1"}, Apps: []App{{Pod: "db-0", PodUID: "u", Exclusive: true}}, Cluster: Cluster{ObservedFor: 20 * time.Second}}
+	s := Snapshot{At: now, Host: Host{Node: "n0", BootID: "b1"}, Apps: []App{{Pod: "db-0", PodUID: "u", PodFacts: PodFacts{Exclusive: true}}}, Cluster: Cluster{ObservedFor: 20 * time.Second}}
 	s.AgentReports = AgentReports{Enabled: true, Expected: 3}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		s.AgentReports.Peers = append(s.AgentReports.Peers, PeerView{Node: name, Answered: true, At: now, State: GossipDead, StateFor: 15 * time.Second,

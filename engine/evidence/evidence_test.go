@@ -20,7 +20,7 @@ func alive() Snapshot {
 		Node:  Node{Read: true, BootID: "b1", StatusSeen: true, StatusNotBefore: ago(50 * time.Second)},
 		Lease: Lease{Read: true, At: now, Age: 39 * time.Second, Moved: true, NotBefore: ago(40 * time.Second)},
 		Port:  Port{Answer: AnswerSpoke, Asked: ago(30 * time.Second), ProbeHistory: ProbeHistory{HasAnswer: true, LastAnswer: ago(30 * time.Second)}},
-		Apps: []App{{Pod: "db-0", Exclusive: true, HasAnswer: true, LastAnswer: ago(20 * time.Second), HasUnexpectedAnswer: true, LastUnexpectedAnswer: ago(10 * time.Second)},
+		Apps: []App{{Pod: "db-0", PodFacts: PodFacts{Exclusive: true}, HasAnswer: true, LastAnswer: ago(20 * time.Second), HasUnexpectedAnswer: true, LastUnexpectedAnswer: ago(10 * time.Second)},
 			{Pod: "shared", HasAnswer: true, LastAnswer: now}},
 		Cluster: Cluster{ObservedFor: 10 * time.Minute}}
 }

@@ -38,9 +38,8 @@ func (s *Snapshot) MountIsWriter(a Attachment) bool { return !a.Shared && s.Left
 
 // AsWriter returns the writer that stands for the volume when no pod does.
 func (a Attachment) AsWriter() Writer {
-	return Writer{App: a.App, Name: a.Volume, Removed: true, Labelled: a.Held, AttachedOnly: a.AttachedOnly || a.Shared,
-		Volumes:       []Volume{{Claim: a.Volume, Name: a.Volume, Driver: a.Driver, Handle: a.Handle}},
-		FitsElsewhere: Yes} // no pod is left to ask about, and its successor may already wait
+	return Writer{App: a.App, Name: a.Volume, Removed: true, Labelled: a.Held, Prospects: Prospects{AttachedOnly: a.AttachedOnly || a.Shared, FitsElsewhere: Yes},
+		Volumes: []Volume{{Claim: a.Volume, Name: a.Volume, Driver: a.Driver, Handle: a.Handle}}} // no pod is left to ask about, and its successor may already wait
 }
 
 // IsPod reports whether the writer is a pod, and not a volume that one has left.

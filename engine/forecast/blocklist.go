@@ -29,7 +29,7 @@ func (h Host) storageNow() evidence.Storage {
 }
 
 func (h Host) whyNoBanFor(p Pod, v evidence.Volume) string {
-	seen := evidence.Snapshot{Host: evidence.Host{BootID: lastBoot}, Storage: h.storageNow()}
+	seen := evidence.Snapshot{Host: evidence.Host{BootID: lastBoot}, LiveOnly: evidence.LiveOnly{Storage: h.storageNow()}}
 	return seen.WhyNoBanFor(evidence.Writer{UID: p.Name}, v)
 }
 

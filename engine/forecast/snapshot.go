@@ -29,7 +29,7 @@ func (h Host) afterDeath(death Death) evidence.Snapshot {
 		Lease:    evidence.Lease{Read: true, At: lookedAt, Duration: leaseDuration, Age: lookedAt.Sub(before), Moved: true, NotBefore: before},
 		Port:     evidence.Port{Answer: evidence.AnswerNone, Asked: lookedAt},
 		Journal:  evidence.Journal{Name: h.Name, Step: evidence.StepSuspected, OpenFor: lookedAt.Sub(diedAt)},
-		Longhorn: h.longhornAfterDeath(),
+		LiveOnly: evidence.LiveOnly{Longhorn: h.longhornAfterDeath()},
 		// The manager's own host is no contrast.
 		Cluster: evidence.Cluster{ObservedFor: lookedAt.Sub(0), ConnectedFor: lookedAt.Sub(0), OtherHostSeen: h.Nodes-len(h.Late) > 2, OtherHostNotBefore: lookedAt},
 	}
@@ -51,8 +51,8 @@ func (h Host) afterDeath(death Death) evidence.Snapshot {
 			p.Volumes = nil
 		}
 		s.Writers = append(s.Writers, evidence.Writer{App: p.App, Name: p.Name, UID: p.Name, Held: true,
-			FitsElsewhere: evidence.FactOf(p.NoOtherHost == ""), NoOtherHost: p.NoOtherHost, LooseClaim: p.LooseClaim,
-			SuccessorRefusal: p.SuccessorRefusal, Volumes: p.Volumes})
+			Prospects: evidence.Prospects{FitsElsewhere: evidence.FactOf(p.NoOtherHost == ""), NoOtherHost: p.NoOtherHost, SuccessorRefusal: p.SuccessorRefusal}, LooseClaim: p.LooseClaim,
+			Volumes: p.Volumes})
 	}
 	for i, m := range h.Methods {
 		if m.Blocklists {

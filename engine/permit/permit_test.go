@@ -373,7 +373,7 @@ var fences = []allowed{
 	}}, map[string]change{"no earlier command has powered the node off": func(c *permit.Case) { c.Power[0].LastOn = at(1000) }}},
 	{"a living node is fenced if nothing serves", cut, []change{deviceOn, kubeletRenews, func(c *permit.Case) {
 		c.Settings.Fence.IfNotServing = true
-		c.Apps = []evidence.App{{Exclusive: true, Serving: evidence.ServingNo, FailingFor: time.Minute, Passed: evidence.ProbeHistory{HasAnswer: true}}}
+		c.Apps = []evidence.App{{PodFacts: evidence.PodFacts{Exclusive: true}, Serving: evidence.ServingNo, FailingFor: time.Minute, Passed: evidence.ProbeHistory{HasAnswer: true}}}
 	}}, map[string]change{
 		"the apps do not ask for a fence when they fail": func(c *permit.Case) { c.Settings.Fence.IfNotServing = false },
 		"an application on the node may serve":           func(c *permit.Case) { c.Apps[0].FailingFor = time.Second },

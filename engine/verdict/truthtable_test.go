@@ -95,7 +95,7 @@ func snapshotOf(lease, ready, port, app, power string) evidence.Snapshot {
 	s := evidence.Snapshot{At: now, Host: host, Asked: evidence.AllAsked, Listed: true,
 		Node:    evidence.Node{Read: true, At: now, UID: "n", BootID: "b1", SystemUUID: "m"},
 		Lease:   evidence.Lease{Read: lease != "unread", At: now, Duration: 40 * time.Second, Moved: true},
-		Writers: []evidence.Writer{{KeptOutByTaint: true, FitsElsewhere: evidence.Yes, App: "shop/db", Namespace: "shop", Name: "db-0", UID: "u"}},
+		Writers: []evidence.Writer{{KeptOutByTaint: true, Prospects: evidence.Prospects{FitsElsewhere: evidence.Yes}, App: "shop/db", Namespace: "shop", Name: "db-0", UID: "u"}},
 		Cluster: evidence.Cluster{Hosts: 10, OtherHostSeen: true, OtherHostNotBefore: ago(2 * time.Second), ObservedFor: 10 * time.Minute},
 	}
 	s.Lease.Age, s.Lease.NotBefore = 5*time.Second, ago(6*time.Second)
@@ -110,7 +110,7 @@ func snapshotOf(lease, ready, port, app, power string) evidence.Snapshot {
 	if s.Port.ProbeHistory = heardUntil(s.Port, s.Lease.NotBefore); lease == "fresh" && s.Port.Silent() {
 		s.Port.ProbeHistory = silentSince(ago(20 * time.Second))
 	}
-	a := evidence.App{App: "shop/db", Pod: "db-0", PodUID: "u", Exclusive: true, Asked: 1, EndpointReady: true}
+	a := evidence.App{App: "shop/db", Pod: "db-0", PodUID: "u", PodFacts: evidence.PodFacts{Exclusive: true, EndpointReady: true}, Asked: 1}
 	switch app {
 	case "serves":
 		a.Serving, a.Answered, a.HasAnswer, a.LastAnswer = evidence.ServingYes, 1, true, ago(time.Second)

@@ -95,6 +95,11 @@ var importRules = []struct {
 	{"agent/rpc", []string{"agent/rpc", "internal/foreign"}},
 	{"agent/probe", []string{"agent/probe", "agent/rpc", "agent/wire", "internal/foreign"}},
 	{"agent", []string{"agent", "internal/foreign"}},
+	// Most of the manager imports these, so they have to stay small.
+	{"internal/cluster/indexed", []string{"internal/cluster/indexed"}},
+	{"internal/cluster/podfacts", []string{"admission", "api", "engine/placement"}},
+	{"internal/manager/monotonic", []string{"engine/evidence"}},
+	{"internal/manager/recent", []string{"engine/evidence"}},
 	{"internal", belowControllers},
 	{"controllers", append([]string{"controllers"}, belowControllers...)},
 	{"cmd", []string{"admission", "agent", "api", "cmd", "config/prometheus", "controllers", "engine", "fencing", "internal"}},

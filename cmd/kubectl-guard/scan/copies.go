@@ -13,14 +13,16 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
 )
 
 // sharing is what tells the copies among the pods of a scan.
 type sharing struct {
 	// users has the pods on each claim, by "namespace/claim".
 	users map[string][]*corev1.Pod
-	rules inventory.HostRules
+	rules scheduling.HostRules
 }
 
 // Copies returns a warning for each started pod that would wait as a copy if the workload is guarded.
@@ -34,8 +36,8 @@ func (f *Found) Copies(w *Workload, all []v1alpha1.GuardedStatefulApp) (warnings
 	claims := w.claimNames()
 	for _, app := range w.Apps(all) {
 		guarded.App = app.Namespace + "/" + app.Name
-		guarded.AllowsCopies = inventory.CopyPolicyOf(app) == inventory.CopiesAllowed
-		claims = slices.DeleteFunc(claims, func(claim string) bool { return inventory.Excludes(app, claim) })
+		guarded.AllowsCopies = guardedapp.CopyPolicyOf(app) == guardedapp.CopiesAllowed
+		claims = slices.DeleteFunc(claims, func(claim string) bool { return guardedapp.Excludes(app, claim) })
 	}
 	for _, claim := range claims {
 		key := w.Namespace + "/" + claim
@@ -64,7 +66,7 @@ func (r *reader) readSharing(ctx context.Context) error {
 	users := map[string][]*corev1.Pod{}
 	shared := false
 	for i := range r.pods.Items {
-		for _, claim := range inventory.ClaimKeysOf(&r.pods.Items[i]) {
+		for _, claim := range podfacts.ClaimKeysOf(&r.pods.Items[i]) {
 			users[claim] = append(users[claim], &r.pods.Items[i])
 			shared = shared || len(users[claim]) > 1
 		}
@@ -73,8 +75,8 @@ func (r *reader) readSharing(ctx context.Context) error {
 	if shared && r.List(ctx, &nodes) != nil {
 		nodes.Items = r.nodesOfPods()
 	}
-	pods := inventory.NewAffinities(r, r)
-	r.found.sharing = sharing{users, inventory.HostRules{Nodes: func() []corev1.Node { return nodes.Items }, Volumes: r.volumeAffinities,
+	pods := scheduling.NewAffinities(r, r)
+	r.found.sharing = sharing{users, scheduling.HostRules{Nodes: func() []corev1.Node { return nodes.Items }, Volumes: r.volumeAffinities,
 		Follows: func(p, other *corev1.Pod) bool { return pods.Follows(ctx, p, other) }}}
 	return nil
 }
@@ -88,7 +90,7 @@ func (r *reader) nodesOfPods() (nodes []corev1.Node) {
 }
 
 func (r *reader) volumeAffinities(p *corev1.Pod) (rules []*corev1.NodeSelector) {
-	for _, c := range r.claimsForOneHost(p.Namespace, inventory.ClaimsOf(p), nil) {
+	for _, c := range r.claimsForOneHost(p.Namespace, podfacts.ClaimsOf(p), nil) {
 		if v := c.volume; v != nil && v.Spec.NodeAffinity != nil && v.Spec.NodeAffinity.Required != nil {
 			rules = append(rules, v.Spec.NodeAffinity.Required)
 		}

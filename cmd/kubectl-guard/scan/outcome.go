@@ -14,7 +14,9 @@ import (
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // Outcome is what a failure does to a pod. For a lost host of a guarded pod, it is that of the manager's forecast.
@@ -103,7 +105,7 @@ func (w *Workload) Judge(s *cluster.State) Row {
 			continue
 		}
 		host, kubelet := p.unguarded()
-		if i := slices.IndexFunc(apps, func(app *v1alpha1.GuardedStatefulApp) bool { return inventory.Guards(app) && p.belongsTo(app) }); i >= 0 {
+		if i := slices.IndexFunc(apps, func(app *v1alpha1.GuardedStatefulApp) bool { return guardedapp.Guards(app) && p.belongsTo(app) }); i >= 0 {
 			host, kubelet = p.guarded(apps[i], s)
 		}
 		hosts[p.pod.Spec.NodeName] = true
@@ -131,7 +133,7 @@ func (p part) unguarded() (host, kubelet Outcome) {
 	}
 }
 
-func (c claim) isLoose() bool { return c.volume != nil && inventory.IsLoose(c.volume) }
+func (c claim) isLoose() bool { return c.volume != nil && storage.IsLoose(c.volume) }
 
 // isLocalTo reports whether only this host can use the volume. Drivers of local disks name the host by labels of their own.
 func (c claim) isLocalTo(host string) bool {
@@ -162,7 +164,7 @@ func (p part) guarded(app *v1alpha1.GuardedStatefulApp, s *cluster.State) (host,
 	if f := member.IfHostDies; f != nil {
 		host = Outcome(f.Outcome)
 	}
-	if WhyTrafficEnds(inventory.SettingsOf(app), member) == "" {
+	if WhyTrafficEnds(hostpolicy.SettingsOf(app), member) == "" {
 		kubelet = KeepsServing
 	}
 	return host, kubelet

@@ -22,7 +22,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // Found is what a scan has found.
@@ -114,7 +115,7 @@ func (r *reader) addPod(p *corev1.Pod) {
 	if p.Spec.NodeName != "" {
 		r.hosts.Insert(p.Spec.NodeName)
 	}
-	if len(inventory.ClaimsOf(p)) > 0 {
+	if len(podfacts.ClaimsOf(p)) > 0 {
 		r.pods.Items = append(r.pods.Items, *p)
 	}
 }
@@ -184,7 +185,7 @@ func (r *reader) addParts(ctx context.Context) error {
 		}
 	}
 	for _, s := range sources {
-		names := inventory.ClaimsOf(&corev1.Pod{Spec: s.template.Spec})
+		names := podfacts.ClaimsOf(&corev1.Pod{Spec: s.template.Spec})
 		if len(names)+len(s.claimTemplates) == 0 {
 			continue
 		}
@@ -252,7 +253,7 @@ func (r *reader) claimsForOneHost(namespace string, names []string, templates []
 		}
 		c := claim{name: all[i].Name, onePod: slices.Contains(modes, corev1.ReadWriteOncePod), volume: r.volumeOf(&all[i])}
 		if v := c.volume; v != nil {
-			c.unattached = v.Spec.NFS != nil || v.Spec.HostPath != nil || r.unattached[inventory.IDOf(v).Driver]
+			c.unattached = v.Spec.NFS != nil || v.Spec.HostPath != nil || r.unattached[storage.IDOf(v).Driver]
 		}
 		out = append(out, c)
 	}
@@ -261,7 +262,7 @@ func (r *reader) claimsForOneHost(namespace string, names []string, templates []
 
 // volumeOf returns the volume that a claim is bound to, or nil.
 func (r *reader) volumeOf(pvc *corev1.PersistentVolumeClaim) *corev1.PersistentVolume {
-	if pv := r.volumes[pvc.Spec.VolumeName]; pv != nil && !inventory.IsAnothers(pv, pvc) {
+	if pv := r.volumes[pvc.Spec.VolumeName]; pv != nil && !storage.IsAnothers(pv, pvc) {
 		return pv
 	}
 	return nil

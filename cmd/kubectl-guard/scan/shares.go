@@ -15,7 +15,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // maxExcluded is the API's limit for spec.excludeClaims.
@@ -35,16 +37,16 @@ type share struct {
 func (r *reader) sharesOf(namespace string, template corev1.PodTemplateSpec, replicas *int32) (shares []share) {
 	stopped := replicas != nil && *replicas == 0
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: template.Spec}
-	for _, name := range inventory.ClaimsOf(p) {
+	for _, name := range podfacts.ClaimsOf(p) {
 		key := client.ObjectKey{Namespace: namespace, Name: name}
 		pvc := r.claims[key]
-		if pvc == nil || !inventory.IsShare(pvc) {
+		if pvc == nil || !storage.IsShare(pvc) {
 			continue
 		}
 		written := placement.Volume{Claims: []string{key.String()}}.IsWrittenBy(p)
 		found := share{claim: name, id: shareID(key.String()), written: written && !stopped && !placement.EndsByItself(p)}
 		if pv := r.volumeOf(pvc); pv != nil {
-			found.id = shareID(inventory.VolumeKey(pv))
+			found.id = shareID(storage.VolumeKey(pv))
 		}
 		shares = append(shares, found)
 	}
@@ -102,7 +104,7 @@ func (f *Found) CommonShares(workloads []*Workload, all []v1alpha1.GuardedStatef
 		for _, claim := range claims {
 			switch key := w.Namespace + "/" + claim; {
 			case len(apps) == 0 && !w.Guardable():
-			case slices.ContainsFunc(apps, func(app *v1alpha1.GuardedStatefulApp) bool { return inventory.Excludes(app, claim) }):
+			case slices.ContainsFunc(apps, func(app *v1alpha1.GuardedStatefulApp) bool { return guardedapp.Excludes(app, claim) }):
 			case hasOther:
 				excluding[key] = append(excluding[key], w.String())
 			default:

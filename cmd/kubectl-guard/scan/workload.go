@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
 )
 
 // Ref names an object in the namespace of a workload, as spec.workloadRef does.
@@ -107,7 +107,7 @@ func (w *Workload) Apps(all []v1alpha1.GuardedStatefulApp) (out []*v1alpha1.Guar
 func (p part) belongsTo(app *v1alpha1.GuardedStatefulApp) bool {
 	ref := app.Spec.WorkloadRef
 	if ref == nil {
-		return inventory.Selects(app.Spec.PodSelector, p.labels) && inventory.CheckSelector(app.Spec.PodSelector) == nil
+		return selectors.Selects(app.Spec.PodSelector, p.labels) && selectors.Check(app.Spec.PodSelector) == nil
 	}
 	group := Ref{APIVersion: ref.APIVersion}.groupKind().Group
 	named := func(r Ref) bool {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/config/prometheus"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
 )
 
 const monitoringV1 = "monitoring.coreos.com/v1"
@@ -122,7 +122,7 @@ func (p *planner) selectedBy(server *unstructured.Unstructured, prefix string, o
 		if stored := p.get("v1", "Namespace", "", name); stored != nil {
 			maps.Copy(labels, stored.GetLabels())
 		}
-		return inventory.Selects(namespaces, labels)
+		return selectors.Selects(namespaces, labels)
 	}
 	if !looksIn(p.Namespace) && looksIn(server.GetNamespace()) {
 		o.SetNamespace(server.GetNamespace())
@@ -132,7 +132,7 @@ func (p *planner) selectedBy(server *unstructured.Unstructured, prefix string, o
 		o.SetLabels(labels)
 	}
 	stored := cmp.Or(p.get(monitoringV1, o.GetKind(), o.GetNamespace(), o.GetName()), o)
-	if objects == nil || !inventory.Selects(objects, stored.GetLabels()) || !looksIn(o.GetNamespace()) {
+	if objects == nil || !selectors.Selects(objects, stored.GetLabels()) || !looksIn(o.GetNamespace()) {
 		p.step("Have spec." + prefix + "Selector and spec." + prefix + "NamespaceSelector of the " + nameOf(server) + " select the " + nameOf(o) + ".")
 	}
 	return o

@@ -16,8 +16,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
 )
 
 // Distributions that need something of their own.
@@ -80,7 +80,7 @@ func whyUnfit(n *corev1.Node) string {
 		n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 		n.Spec.Taints = slices.DeleteFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeNotReady })
 	}
-	return inventory.NeedsOf(&corev1.Pod{}, nil).WhyUnfit(n)
+	return scheduling.NeedsOf(&corev1.Pod{}, nil).WhyUnfit(n)
 }
 
 // namesOf returns the names of the Nodes that pass a test.

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
 )
 
 // profile is a FencingProfile as it will be once the plan is applied.
@@ -30,7 +30,7 @@ func (p *planner) readProfiles() {
 	stored, _ := p.list(v1alpha1.GroupVersion.String(), "FencingProfile")
 	for i := range stored {
 		f := &profile{FencingProfile: typed[v1alpha1.FencingProfile](p, &stored[i]), stored: &stored[i]}
-		f.before, f.selects = *f.Spec.DeepCopy(), inventory.Selector(&f.FencingProfile)
+		f.before, f.selects = *f.Spec.DeepCopy(), fenceprofile.Selector(&f.FencingProfile)
 		p.profiles = append(p.profiles, f)
 	}
 }
@@ -44,7 +44,7 @@ func (p *planner) addProfile(name string, spec v1alpha1.FencingProfileSpec) *pro
 
 func (f *profile) setSelector(s metav1.LabelSelector) {
 	f.Spec.NodeSelector = s
-	f.selects = inventory.Selector(&f.FencingProfile)
+	f.selects = fenceprofile.Selector(&f.FencingProfile)
 }
 
 func (f *profile) changed() bool { return f.stored == nil || !reflect.DeepEqual(f.before, f.Spec) }

@@ -17,7 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
+	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
 )
 
 // The names of the profiles for platforms.
@@ -62,7 +63,7 @@ func (p *planner) platformOf(n *corev1.Node) platform {
 		}
 		return onBareMetal
 	case "aws":
-		if !inventory.Selects(new(stoppable()), n.Labels) {
+		if !selectors.Selects(new(stoppable()), n.Labels) {
 			return onUnstoppable
 		}
 		return onAWS
@@ -123,7 +124,7 @@ func (p *planner) untrustedProvider(on platform, names []string) string {
 	if on != onOther && on != onDigitalOcean {
 		return ""
 	}
-	policy := inventory.PolicyFor(nil, nil, p.config.Spec)
+	policy := hostpolicy.For(nil, nil, p.config.Spec)
 	for i := range p.nodes {
 		if n := &p.nodes[i]; slices.Contains(names, n.Name) && !slices.Contains(policy.TrustedProviders, provider(n)) {
 			return " They also stay held when an instance is deleted, where Kubernetes alone would move them, unless you add " + provider(n) +
@@ -312,7 +313,7 @@ func (p *planner) planEC2() {
 		return
 	}
 	selector := stoppable()
-	if claimed := p.namesOf(func(n *corev1.Node) bool { return inventory.Selects(&selector, n.Labels) && len(p.profilesOf(n)) > 0 }); len(claimed) > 0 {
+	if claimed := p.namesOf(func(n *corev1.Node) bool { return selectors.Selects(&selector, n.Labels) && len(p.profilesOf(n)) > 0 }); len(claimed) > 0 {
 		p.found("Another FencingProfile selects %s, so the profile %s is not written.", some(claimed), ec2Profile)
 		return
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
 )
 
 // This file has the proofs that need no fence device. Only an option turns one on. Its steps are listed as long as the cluster has it.
@@ -170,7 +170,7 @@ func (p *planner) selectorOfWorkers(names []string) metav1.LabelSelector {
 		workers.MatchExpressions = append(workers.MatchExpressions,
 			metav1.LabelSelectorRequirement{Key: "node-role.kubernetes.io/" + role, Operator: metav1.LabelSelectorOpDoesNotExist})
 	}
-	if len(names) < len(p.linuxNodes) && slices.Equal(names, p.namesOf(func(n *corev1.Node) bool { return inventory.Selects(&workers, n.Labels) })) {
+	if len(names) < len(p.linuxNodes) && slices.Equal(names, p.namesOf(func(n *corev1.Node) bool { return selectors.Selects(&workers, n.Labels) })) {
 		return workers
 	}
 	return p.selectorOf(names)

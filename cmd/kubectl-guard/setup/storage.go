@@ -20,9 +20,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
 
@@ -44,7 +44,7 @@ func (p *planner) readDrivers() {
 	}
 	for i := range volumes.Items {
 		v := &volumes.Items[i]
-		if driver := inventory.IDOf(v).Driver; driver != "" {
+		if driver := storage.IDOf(v).Driver; driver != "" {
 			all = append(all, driver)
 		} else if v.Spec.Local == nil && v.Spec.HostPath == nil {
 			p.sharedStorage = true

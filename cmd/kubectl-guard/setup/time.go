@@ -17,7 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 )
 
@@ -124,11 +126,11 @@ func termsOf(r forecast.Result) string {
 }
 
 // appAccepting returns the apps of a node that has one, with default settings but for its minimumProof.
-func appAccepting(proof v1alpha1.MinimumProof) []inventory.App {
-	var app inventory.App
+func appAccepting(proof v1alpha1.MinimumProof) []guardedapp.App {
+	var app guardedapp.App
 	app.Namespace, app.Name, _ = strings.Cut(typicalApp, "/")
 	app.Spec.OnHostLoss.ConfirmAfterSeconds, app.Spec.OnHostLoss.MinimumProof = defaultConfirmAfterSeconds, proof
-	return []inventory.App{app}
+	return []guardedapp.App{app}
 }
 
 // hostLike returns a node as it will be when the plan is applied. The steps for a proof that is asked for are taken to be done.
@@ -139,11 +141,11 @@ func (p *planner) hostLike(n *corev1.Node, pod forecast.Pod, proof v1alpha1.Mini
 		Pods: []forecast.Pod{pod}, Blocklists: p.blocklists || p.asks(Blocklist), Budget: journal.BudgetFor(n.Name, config.FenceBudget, nil, time.Time{})}
 	var selected *v1alpha1.FencingProfile
 	if selecting := p.profilesOf(n); len(selecting) > 1 {
-		host.NoMethodReason = inventory.ErrConflicted.Error()
+		host.NoMethodReason = fenceprofile.ErrConflicted.Error()
 	} else if len(selecting) == 1 {
 		selected, host.Methods = &selecting[0].FencingProfile, selecting[0].methodsOf(n)
 	}
-	host.Policy = inventory.PolicyFor(appAccepting(proof), selected, config)
+	host.Policy = hostpolicy.For(appAccepting(proof), selected, config)
 	for _, v := range pod.Volumes {
 		host.Attachments = append(host.Attachments, evidence.Attachment{Name: v.Driver, Volume: v.Claim, Driver: v.Driver, Handle: v.Handle, App: pod.App,
 			OneHost: true, Attached: true, DriverFinalizer: true})
@@ -172,7 +174,7 @@ func (f *profile) methodsOf(n *corev1.Node) []forecast.Method {
 	}
 	behind := f.changed() || f.Status.ObservedGeneration != f.Generation || len(f.Status.Readiness) == 0
 	untried := behind && !slices.ContainsFunc(f.Status.Readiness, func(h v1alpha1.HostReadiness) bool { return h.NodeName == n.Name })
-	methods := inventory.MethodsOf(&f.FencingProfile, n, func(m v1alpha1.FencingMethod) bool { return covers(m, n.Name) })
+	methods := fenceprofile.MethodsOf(&f.FencingProfile, n, func(m v1alpha1.FencingMethod) bool { return covers(m, n.Name) })
 	for i := range methods {
 		m := &methods[i]
 		if untried || f.changesBMC(m.Name, n.Name) {

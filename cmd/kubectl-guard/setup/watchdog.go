@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
 )
 
 const (
@@ -47,7 +47,7 @@ func (p *planner) isVirtual(n *corev1.Node) bool {
 	}
 	pod := forecast.Pod{App: typicalApp, Name: "pod"}
 	host := forecast.Host{Name: n.Name, ProviderID: n.Spec.ProviderID, Nodes: 3, Pods: []forecast.Pod{pod}, WantsWatchdog: true,
-		Policy: inventory.PolicyFor(appAccepting(v1alpha1.MinimumProofSelfFenced), nil, v1alpha1.GuardConfigSpec{})}
+		Policy: hostpolicy.For(appAccepting(v1alpha1.MinimumProofSelfFenced), nil, v1alpha1.GuardConfigSpec{})}
 	return !host.AwaitsArming(pod)
 }
 

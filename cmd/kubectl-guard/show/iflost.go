@@ -14,7 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
 )
 
 // IfLost says what would happen if a host died now. It repeats the manager's forecasts from the status of the apps.
@@ -102,7 +103,7 @@ func vetoingNeighbours(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1
 		return nil
 	}
 	for _, other := range s.AppsOn(f.Host) {
-		own := inventory.SettingsOf(other)
+		own := hostpolicy.SettingsOf(other)
 		if veto, _ := forecast.Veto(own); other.Namespace != app.Namespace && other.Spec.Mode != v1alpha1.ModeObserve && (veto != "" || own.ManualApproval) {
 			names = append(names, nameOf(other))
 		}
@@ -132,7 +133,7 @@ func Check(s *cluster.State) (problems []string) {
 			problems = append(problems, nameOf(app)+": the manager has not checked it yet")
 		case protected.Status != metav1.ConditionTrue:
 			problems = append(problems, nameOf(app)+" is not protected: "+protected.Message)
-		case f == nil && len(inventory.HostsOf(app)) > 0, f != nil && f.Outcome == v1alpha1.OutcomeStaysHeld:
+		case f == nil && len(guardedapp.HostsOf(app)) > 0, f != nil && f.Outcome == v1alpha1.OutcomeStaysHeld:
 			problems = append(problems, nameOf(app)+": "+DescribeForecast(s, app, f))
 		default:
 			if i := slices.IndexFunc(app.Status.Members, staysForLocalVolumes); i >= 0 {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/defences"
 )
 
 // Status is what `kubectl guard status` shows.
@@ -266,7 +266,7 @@ func problems(s *cluster.State) []Problem {
 	}
 	for i := range s.Profiles {
 		add("FencingProfile "+s.Profiles[i].Name, s.Profiles[i].Status.Conditions, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable)
-		if broken := inventory.BrokenMethods(&s.Profiles[i].Status); len(broken) > 0 {
+		if broken := defences.BrokenMethods(&s.Profiles[i].Status); len(broken) > 0 {
 			out = append(out, Problem{"FencingProfile " + s.Profiles[i].Name, broken[0].Reason, describeBroken(broken)})
 		}
 		if st := &s.Profiles[i].Status; st.DrillFailedAt != nil {

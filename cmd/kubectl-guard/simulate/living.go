@@ -12,7 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/show"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
 )
 
 // ifKubeletDies answers from the settings, because the status has no forecast for a node that lives.
@@ -42,7 +43,7 @@ type pod struct {
 
 func (n node) describePods(describe func(pod) string) string {
 	return show.DescribePods(n.state, n.name, func(app *v1alpha1.GuardedStatefulApp, m v1alpha1.Member) string {
-		policy := inventory.PolicyFor(n.withNeighbours(app), n.profile(), n.config())
+		policy := hostpolicy.For(n.withNeighbours(app), n.profile(), n.config())
 		own := policy.Of(app.Namespace + "/" + app.Name)
 		return show.InMode(app, describe(pod{node: n, member: m, own: own, policy: policy}))
 	})
@@ -50,12 +51,12 @@ func (n node) describePods(describe func(pod) string) string {
 
 // withNeighbours returns an app and the others that guard on the node. As in a forecast, one that is only observed has no say
 // about others.
-func (n node) withNeighbours(app *v1alpha1.GuardedStatefulApp) (out []inventory.App) {
+func (n node) withNeighbours(app *v1alpha1.GuardedStatefulApp) (out []guardedapp.App) {
 	for _, next := range n.state.AppsOn(n.name) {
-		if next != app && !inventory.Guards(next) {
+		if next != app && !guardedapp.Guards(next) {
 			continue
 		}
-		added := inventory.App{GuardedStatefulApp: *next}
+		added := guardedapp.App{GuardedStatefulApp: *next}
 		for i := range out {
 			if shareClaim(next, &out[i].GuardedStatefulApp) {
 				added.SharesWith = append(added.SharesWith, out[i].Key())
@@ -140,7 +141,7 @@ func (p pod) ifNothingServes(setting livingFence) string {
 		return held + "its app has " + ownVeto
 	case setting.of(p.own) != verdict.Act:
 		return held + "its app has " + setting.field + ": Hold"
-	case inventory.LimitsOf(p.profile()).NoLivingFence:
+	case hostpolicy.LimitsOf(p.profile()).NoLivingFence:
 		return held + "FencingProfile " + p.profile().Name + " has apps.fenceLivingHost: Deny"
 	case jointVeto != "":
 		return held + "another app on the node has " + jointVeto

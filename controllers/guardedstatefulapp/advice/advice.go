@@ -20,39 +20,42 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/forecasts"
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/kubeevents"
+	"github.com/holdfast-dev/holdfast/internal/cluster/managedby"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/internal/manager/recent"
 )
 
 // Adviser finds what would make a failure worse.
 type Adviser struct {
 	// Cache reads from the cache, and Live from the API server.
 	Cache, Live client.Reader
-	Clock       *observation.Clock
+	Clock       *monotonic.Clock
 	// Health returns the probe results of the pod with a UID, if it is probed.
 	Health func(uid string) (observation.Health, bool)
 	Shared *SharedReads
 	// FailedCreates returns those of the app's namespace. It asks the API server.
-	FailedCreates func() inventory.FailedCreates
+	FailedCreates func() kubeevents.FailedCreates
 }
 
 // SharedReads has what was read past the cache, for all apps. The zero value is ready to use.
 type SharedReads struct {
 	// hostPods is by host.
-	hostPods        observation.Recent[hostPods]
-	storagePods     observation.Recent[storagepods.Survey]
-	snapshotClasses observation.Recent[snapshotClasses]
+	hostPods        recent.Answers[hostPods]
+	storagePods     recent.Answers[storagepods.Survey]
+	snapshotClasses recent.Answers[snapshotClasses]
 	// longhornPolicy is by Longhorn's namespace.
-	longhornPolicy observation.Recent[string]
-	storkMonitors  observation.Recent[bool]
+	longhornPolicy recent.Answers[string]
+	storkMonitors  recent.Answers[bool]
 }
 
 // subject is the app that gets advice.
 type subject struct {
 	*appstate.State
 	forecasts map[types.UID]forecasts.Pod
-	source    inventory.Source // who writes the pod template
+	source    managedby.Source // who writes the pod template
 	// looseClaim is on a directory of whichever node its pod has, so a restart may lose its data. It is "" if there is none.
 	looseClaim string
 	// exposures has the claims on which a second writer is refused.

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
@@ -27,7 +27,7 @@ func (a *Adviser) banFindings(ctx context.Context, s *subject) (out []v1alpha1.F
 		for _, c := range blocklist.RecordOf(&node).Clients {
 			ofClass := func(driver string) bool { return driver == c.Driver || storagepods.IsCeph(driver) }
 			switch {
-			case c.Lift == blocklist.LiftWorks, !slices.ContainsFunc(inventory.DriversOf(ctx, a.Cache, p), ofClass):
+			case c.Lift == blocklist.LiftWorks, !slices.ContainsFunc(storage.DriversOf(ctx, a.Cache, p), ofClass):
 			case c.Lift == blocklist.LiftFails:
 				out = append(out, finding(v1alpha1.ReasonBanCannotBeLifted, "", "%s", blocklist.CannotLift(c.Class)))
 			case c.Lift == blocklist.LiftCannotBan:

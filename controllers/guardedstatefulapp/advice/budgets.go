@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/managedby"
 )
 
 // budgetFindings tells if nothing limits evictions of several replicas, or if they are all refused. A budget may refuse
@@ -53,7 +53,7 @@ func forbidsEvictions(b *policyv1.PodDisruptionBudget) bool {
 // allowOneEviction returns a change that makes a budget allow what Holdfast's own does. That needs a number of replicas,
 // which only some owners of pods have.
 func (s *subject) allowOneEviction(b *policyv1.PodDisruptionBudget) remedy {
-	r := remedy{object: "the budget", source: inventory.SourceOf(b), change: "allow one eviction, or do without the budget"}
+	r := remedy{object: "the budget", source: managedby.SourceOf(b), change: "allow one eviction, or do without the budget"}
 	if s.hasTemplate() && !r.source.Operator {
 		r.change = "set maxUnavailable to 1, and leave out minAvailable"
 		spec := map[string]any{"minAvailable": nil, "maxUnavailable": 1, "unhealthyPodEvictionPolicy": policyv1.AlwaysAllow}

@@ -11,7 +11,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
@@ -20,18 +22,18 @@ import (
 func (a *Adviser) sharingFindings(ctx context.Context, s *subject) (out []v1alpha1.Finding) {
 	users := map[string][]*corev1.Pod{}
 	for _, p := range s.AllPods() {
-		for _, claim := range inventory.ClaimKeysOf(p) {
+		for _, claim := range podfacts.ClaimKeysOf(p) {
 			for _, same := range s.Claims.SameVolume(claim) {
 				users[same] = append(users[same], p)
 			}
 		}
 	}
-	rules := inventory.CachedHostRules(ctx, a.Cache, inventory.NewAffinities(a.Cache, a.Live))
+	rules := scheduling.CachedHostRules(ctx, a.Cache, scheduling.NewAffinities(a.Cache, a.Live))
 	for _, claim := range s.Guarded.ClaimKeys() {
 		if len(users[claim]) < 2 || s.Claims.ManyHosts(claim) {
 			continue
 		}
-		volume := s.Claims.GuardedVolume(claim, rules, &s.Guarded)
+		volume := guardedapp.GuardedVolume(s.Claims, claim, rules, &s.Guarded)
 		for _, c := range volume.StartedCopies(users[claim]) {
 			out = append(out, finding(v1alpha1.ReasonCopyRuns, "", "%s. Holdfast stops neither, and %s. %s", c.Describe(), s.nextCopy(c), c.Remedy()))
 		}
@@ -56,7 +58,7 @@ func (s *subject) nextCopy(c *placement.Copy) string {
 }
 
 func (s *subject) allowCopiesFindings() []v1alpha1.Finding {
-	if inventory.CopyPolicyOf(&s.App) != inventory.CopyPolicyInvalid {
+	if guardedapp.CopyPolicyOf(&s.App) != guardedapp.CopyPolicyInvalid {
 		return nil
 	}
 	const longestValue = 40

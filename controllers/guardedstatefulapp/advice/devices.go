@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
 )
 
 // deviceWarning is what a fence driver warns of in one method of a FencingProfile.
@@ -67,7 +67,7 @@ func (a *Adviser) profileOf(ctx context.Context, host string) *v1alpha1.FencingP
 	if a.Cache.Get(ctx, client.ObjectKey{Name: host}, &node, client.UnsafeDisableDeepCopy) != nil {
 		return nil
 	}
-	profile, err := inventory.ProfileOf(ctx, a.Cache, &node)
+	profile, err := fenceprofile.Of(ctx, a.Cache, &node)
 	if err != nil {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/nodefacts"
 )
 
 // machineFindings returns what the platform of the app's hosts would lose in a failover, or wait for.
@@ -27,7 +27,7 @@ func (a *Adviser) machineFindings(ctx context.Context, s *subject) (out []v1alph
 			out = append(out, finding(v1alpha1.ReasonOwnerWaitsForRelease, "",
 				"%s destroys the VM of node %s only after it has deleted its pods by force, which Holdfast refuses without a proof, so both would wait "+
 					"for a person: give the node a FencingProfile with the driver vsphere, and remove the obstacle that status.ifHostDies names",
-				inventory.OpenShift, f.Host))
+				nodefacts.OpenShift, f.Host))
 		}
 	}
 	return out
@@ -36,5 +36,5 @@ func (a *Adviser) machineFindings(ctx context.Context, s *subject) (out []v1alph
 func (a *Adviser) ownerDeletesByForce(ctx context.Context, host string) bool {
 	var node corev1.Node
 	return a.Cache.Get(ctx, client.ObjectKey{Name: host}, &node, client.UnsafeDisableDeepCopy) == nil &&
-		strings.HasPrefix(node.Spec.ProviderID, "vsphere://") && inventory.OwnerOf(&node, false).Name == inventory.OpenShift
+		strings.HasPrefix(node.Spec.ProviderID, "vsphere://") && nodefacts.OwnerOf(&node, false).Name == nodefacts.OpenShift
 }

@@ -15,7 +15,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // bundledRuntimes are the distributions whose kubelet and container runtime end together, by the mark in the kubelet's version.
@@ -23,7 +25,7 @@ var bundledRuntimes = []struct{ mark, name string }{{"+k3s", "k3s"}, {"+rke2", "
 
 // notServingFindings proposes whenNotServing Fence where the default costs most. An app that never moves has chosen to wait.
 func (a *Adviser) notServingFindings(ctx context.Context, s *subject) []v1alpha1.Finding {
-	if own := inventory.SettingsOf(&s.App); own.OnNotServing == verdict.Act || own.OnLoss != verdict.Act {
+	if own := hostpolicy.SettingsOf(&s.App); own.OnNotServing == verdict.Act || own.OnLoss != verdict.Act {
 		return nil
 	}
 	var costs []string
@@ -45,7 +47,7 @@ func (a *Adviser) notServingFindings(ctx context.Context, s *subject) []v1alpha1
 
 // ignoredFenceFindings tells an app that asks for the power of a living node which profiles do not grant that.
 func (a *Adviser) ignoredFenceFindings(ctx context.Context, s *subject) (out []v1alpha1.Finding) {
-	own := inventory.SettingsOf(&s.App)
+	own := hostpolicy.SettingsOf(&s.App)
 	var asked []string
 	if own.OnNotServing == verdict.Act {
 		asked = append(asked, "onKubeletFailure.whenNotServing")
@@ -60,7 +62,7 @@ func (a *Adviser) ignoredFenceFindings(ctx context.Context, s *subject) (out []v
 		return nil
 	}
 	for _, p := range s.LivePods() {
-		if profile := a.profileOf(ctx, p.Spec.NodeName); inventory.LimitsOf(profile).NoLivingFence {
+		if profile := a.profileOf(ctx, p.Spec.NodeName); hostpolicy.LimitsOf(profile).NoLivingFence {
 			out = append(out, finding(v1alpha1.ReasonFenceSettingIgnored, "",
 				"the value Fence of %s is ignored, because FencingProfile %s does not let apps have a living node powered off: "+
 					"have an administrator set spec.apps.fenceLivingHost to Allow there, or remove the setting", strings.Join(asked, " and "), profile.Name))
@@ -71,12 +73,12 @@ func (a *Adviser) ignoredFenceFindings(ctx context.Context, s *subject) (out []v
 
 // shareOfDeployment returns a claim of a Deployment that another node could mount at once, or "".
 func (a *Adviser) shareOfDeployment(ctx context.Context, s *subject) string {
-	if s.Guarded.Workload.Kind != inventory.KindDeployment {
+	if s.Guarded.Workload.Kind != workloads.KindDeployment {
 		return ""
 	}
 	for _, claim := range slices.Sorted(maps.Keys(s.Guarded.Claims)) {
-		pv, err := inventory.VolumeOf(ctx, a.Cache, s.App.Namespace, claim)
-		if err == nil && !inventory.OnOneNode(ctx, a.Cache, pv) && (s.Claims.ManyHosts(s.App.Namespace+"/"+claim) || !inventory.NeedsAttach(ctx, a.Cache, pv)) {
+		pv, err := storage.VolumeOf(ctx, a.Cache, s.App.Namespace, claim)
+		if err == nil && !storage.OnOneNode(ctx, a.Cache, pv) && (s.Claims.ManyHosts(s.App.Namespace+"/"+claim) || !storage.NeedsAttach(ctx, a.Cache, pv)) {
 			return claim
 		}
 	}

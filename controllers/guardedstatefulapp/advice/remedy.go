@@ -14,14 +14,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/managedby"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // remedy is a change of an object that clears a finding. The zero value is none.
 type remedy struct {
 	// object names it, and source is who writes it.
 	object string
-	source inventory.Source
+	source managedby.Source
 	// change says what to do in words, and command does it. It is "" if no command can.
 	change, command string
 }
@@ -58,32 +59,32 @@ func shellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'",
 // hasTemplate reports whether the app names the object that has the template of its pods.
 func (s *subject) hasTemplate() bool {
 	kind := s.Guarded.Workload.Kind
-	return kind == inventory.KindStatefulSet || kind == inventory.KindDeployment
+	return kind == workloads.KindStatefulSet || kind == workloads.KindDeployment
 }
 
 // templateSource returns who writes the template of the app's pods.
-func (a *Adviser) templateSource(ctx context.Context, s *subject) inventory.Source {
+func (a *Adviser) templateSource(ctx context.Context, s *subject) managedby.Source {
 	kind, name := s.Guarded.Workload.Kind, s.Guarded.Workload.Name
 	if !s.hasTemplate() {
 		if ref := s.App.Spec.WorkloadRef; ref != nil {
-			return inventory.Source{Name: ref.Kind + " " + ref.Name, Operator: true}
+			return managedby.Source{Name: ref.Kind + " " + ref.Name, Operator: true}
 		}
 		if len(s.Guarded.Pods) == 0 {
-			return inventory.Source{}
+			return managedby.Source{}
 		}
 		pod := &s.Guarded.Pods[0]
 		owner := metav1.GetControllerOfNoCopy(pod)
 		if owner == nil || s.Guarded.Workload.RunsByOperator(pod) {
-			return inventory.SourceOf(pod)
+			return managedby.SourceOf(pod)
 		}
 		kind, name = owner.Kind, owner.Name
 	}
-	kinds := map[string]client.Object{inventory.KindStatefulSet: &appsv1.StatefulSet{}, inventory.KindDeployment: &appsv1.Deployment{}}
+	kinds := map[string]client.Object{workloads.KindStatefulSet: &appsv1.StatefulSet{}, workloads.KindDeployment: &appsv1.Deployment{}}
 	workload, known := kinds[kind]
 	if !known || a.Cache.Get(ctx, client.ObjectKey{Namespace: s.App.Namespace, Name: name}, workload, client.UnsafeDisableDeepCopy) != nil {
-		return inventory.Source{}
+		return managedby.Source{}
 	}
-	return inventory.SourceOf(workload)
+	return managedby.SourceOf(workload)
 }
 
 // patchWorkload returns a change of the spec of the StatefulSet or Deployment. Without a patch it has no command.
@@ -114,7 +115,7 @@ func (s *subject) patchContainer(change, container, field string, value any) rem
 
 // changeApp returns a change of the GuardedStatefulApp.
 func (s *subject) changeApp(change, patchType string, patch any) remedy {
-	return remedy{object: "this GuardedStatefulApp", source: inventory.SourceOf(&s.App), change: change,
+	return remedy{object: "this GuardedStatefulApp", source: managedby.SourceOf(&s.App), change: change,
 		command: PatchCommand(s.App.Namespace, "guardedstatefulapp", s.App.Name, patchType, patch)}
 }
 

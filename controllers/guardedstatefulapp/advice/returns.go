@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 )
@@ -24,7 +24,7 @@ func (a *Adviser) returnFindings(ctx context.Context, s *subject) (out []v1alpha
 	})
 	hosts := map[string]bool{}
 	for _, p := range s.LivePods() {
-		if hosts[p.Spec.NodeName] = true; p.Spec.NodeName == "" || !slices.ContainsFunc(inventory.DriversOf(ctx, a.Cache, p), storagepods.IsCeph) {
+		if hosts[p.Spec.NodeName] = true; p.Spec.NodeName == "" || !slices.ContainsFunc(storage.DriversOf(ctx, a.Cache, p), storagepods.IsCeph) {
 			continue
 		}
 		for _, old := range found.Outdated {

@@ -12,7 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // rolloutFindings says what happens when a Deployment of the app starts a new pod beside an old one.
@@ -36,17 +37,17 @@ func (a *Adviser) rolloutFindings(ctx context.Context, s *subject) (out []v1alph
 }
 
 // newPodWaits reports whether a new pod of a Deployment is kept from a claim while an old one runs, by the gate or by a refusal.
-func (s *subject) newPodWaits(w *inventory.Workload, claim string) bool {
+func (s *subject) newPodWaits(w *workloads.Workload, claim string) bool {
 	exposure := s.exposures[claim]
 	refused := exposure.Listed && !slices.Contains(exposure.Spared, admission.WorkloadKey(w.Kind, w.Name))
 	return s.Capable.MutatingPolicies || refused
 }
 
 // writtenClaim returns a guarded claim to which the pods of a Deployment write, or "".
-func (s *subject) writtenClaim(w *inventory.Workload) string {
+func (s *subject) writtenClaim(w *workloads.Workload) string {
 	p := &corev1.Pod{ObjectMeta: w.Template.ObjectMeta, Spec: w.Template.Spec}
 	p.Namespace = s.App.Namespace
-	for _, claim := range inventory.ClaimsOf(p) {
+	for _, claim := range podfacts.ClaimsOf(p) {
 		if s.Guarded.Claims[claim] && (placement.Volume{Claims: []string{p.Namespace + "/" + claim}}).IsWrittenBy(p) {
 			return claim
 		}
@@ -54,7 +55,7 @@ func (s *subject) writtenClaim(w *inventory.Workload) string {
 	return ""
 }
 
-func (s *subject) setStrategy(w *inventory.Workload, change string, strategy map[string]any) remedy {
+func (s *subject) setStrategy(w *workloads.Workload, change string, strategy map[string]any) remedy {
 	if !s.hasTemplate() {
 		return remedy{object: w.Kind + " " + w.Name, source: s.source, change: change}
 	}

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // defaultSnapshotClass is the annotation of a driver's default VolumeSnapshotClass.
@@ -45,14 +45,14 @@ func (a *Adviser) snapshotClassFindings(ctx context.Context, s *subject) (out []
 		return read
 	})
 	classes, err := read.all, read.err
-	if inventory.SnapshotsUnsupported(err) || apierrors.IsNotFound(err) {
+	if storage.SnapshotsUnsupported(err) || apierrors.IsNotFound(err) {
 		add("because the cluster has no VolumeSnapshotClasses: install the snapshot controller with its definitions")
 	}
 	if err != nil {
 		return out
 	}
 	for claim := range s.Guarded.Claims {
-		switch pv, err := inventory.VolumeOf(ctx, a.Cache, s.App.Namespace, claim); {
+		switch pv, err := storage.VolumeOf(ctx, a.Cache, s.App.Namespace, claim); {
 		case err != nil: // not bound yet
 		case pv.Spec.CSI == nil: // Kubernetes' snapshot controller does not translate in-tree volumes
 			add("of claim " + claim + " because its volume has no CSI driver: move the data to one that has")
@@ -87,7 +87,7 @@ func classProblem(classes []snapshotClass, name, driver string) string {
 }
 
 func (a *Adviser) readSnapshotClasses(ctx context.Context) (out []snapshotClass, err error) {
-	list := inventory.VolumeSnapshots()
+	list := storage.VolumeSnapshots()
 	list.SetKind("VolumeSnapshotClassList")
 	err = a.Live.List(ctx, list)
 	for _, o := range list.Items {

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
@@ -88,7 +88,7 @@ func (s *subject) sharedClaimFinding(claim, whoWrites string) v1alpha1.Finding {
 // exclusionFindings returns the claims that are guarded although the app excludes them.
 func (s *subject) exclusionFindings() (out []v1alpha1.Finding) {
 	for _, claim := range slices.Sorted(maps.Keys(s.Guarded.Claims)) {
-		if inventory.Excludes(&s.App, claim) {
+		if guardedapp.Excludes(&s.App, claim) {
 			out = append(out, finding(v1alpha1.ReasonClaimNotExcluded, "",
 				"claim %s stays guarded, because the claims of a StatefulSet's template can only be left out together: "+
 					"write %s* in spec.excludeClaims", claim, strings.TrimRight(claim, "0123456789")))
@@ -112,7 +112,7 @@ func (s *subject) derivedProbeFindings() (out []v1alpha1.Finding) {
 func (s *subject) claimFindings() (out []v1alpha1.Finding) {
 	w := s.Guarded.Workload
 	for _, c := range w.ClaimEntries(s.App.Name) {
-		if w.Replicas > 1 && !inventory.Excludes(&s.App, c.Name) && !strings.HasSuffix(c.Name, "*") &&
+		if w.Replicas > 1 && !guardedapp.Excludes(&s.App, c.Name) && !strings.HasSuffix(c.Name, "*") &&
 			!s.Claims.ManyHosts(s.App.Namespace+"/"+c.Name) {
 			out = append(out, finding(v1alpha1.ReasonReplicasShareClaim, "",
 				"%d replicas share claim %s, which is for one node: they can only run on one node, so give each a claim of its own", w.Replicas, c.Name))

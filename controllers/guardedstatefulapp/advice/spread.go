@@ -17,7 +17,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // spreadRuleFindings tells if nothing keeps the replicas on different hosts: neither a rule, nor their volumes.
@@ -35,9 +37,9 @@ func (a *Adviser) spreadRuleFindings(ctx context.Context, s *subject) []v1alpha1
 // allOnLocalVolumes reports whether a volume ties each pod to its host.
 func (a *Adviser) allOnLocalVolumes(ctx context.Context, s *subject) bool {
 	return !slices.ContainsFunc(s.LivePods(), func(p *corev1.Pod) bool {
-		return !slices.ContainsFunc(inventory.ClaimsOf(p), func(claim string) bool {
-			pv, err := inventory.VolumeOf(ctx, a.Cache, p.Namespace, claim)
-			return err == nil && inventory.OnOneNode(ctx, a.Cache, pv)
+		return !slices.ContainsFunc(podfacts.ClaimsOf(p), func(claim string) bool {
+			pv, err := storage.VolumeOf(ctx, a.Cache, p.Namespace, claim)
+			return err == nil && storage.OnOneNode(ctx, a.Cache, pv)
 		})
 	})
 }
@@ -113,8 +115,8 @@ func (a *Adviser) otherHosts(ctx context.Context, pods []*corev1.Pod, selector l
 		return false, false
 	}
 	for _, p := range pods {
-		volumes, err := inventory.VolumeAffinities(ctx, a.Cache, p)
-		alone, withVolumes := inventory.NeedsOf(p, nil), inventory.NeedsOf(p, volumes)
+		volumes, err := scheduling.VolumeAffinities(ctx, a.Cache, p)
+		alone, withVolumes := scheduling.NeedsOf(p, nil), scheduling.NeedsOf(p, volumes)
 		for i := range nodes.Items {
 			n := &nodes.Items[i]
 			if n.Name == p.Spec.NodeName || alone.WhyUnfit(n) != "" {

@@ -17,7 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
@@ -104,7 +104,7 @@ func wantsRestorePoint(name string, classes ...string) func(*apptest.Cluster) {
 		s.App.Spec.OnHostLoss.RestorePoint = &v1alpha1.TakeRestorePoint{Keep: 1, WithinSeconds: 30, VolumeSnapshotClassName: name}
 		for _, class := range classes {
 			words := strings.Fields(class)
-			o := inventory.VolumeSnapshot("", words[0])
+			o := storage.VolumeSnapshot("", words[0])
 			o.SetKind("VolumeSnapshotClass")
 			o.Object["driver"] = words[1]
 			if len(words) > 2 {

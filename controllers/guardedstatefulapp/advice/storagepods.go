@@ -13,8 +13,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
 
@@ -36,7 +37,7 @@ func (a *Adviser) storageFindings(ctx context.Context, s *subject) (out []v1alph
 		if p.Spec.NodeName == "" {
 			continue
 		}
-		user := storageUser{p, inventory.VolumesOf(ctx, a.Cache, p)}
+		user := storageUser{p, storage.VolumesOf(ctx, a.Cache, p)}
 		if user.uses(forecast.Longhorn) && a.storagePodsOn(ctx, p.Spec.NodeName).longhornPinned {
 			out = append(out, finding(v1alpha1.ReasonStoragePodsPinned, "",
 				"Longhorn's setting taint-toleration keeps its CSI attachers and recurring jobs on a dead node, "+
@@ -57,7 +58,7 @@ func (a *Adviser) storagePodsOn(ctx context.Context, host string) hostPods {
 	return a.Shared.hostPods.Get(host, a.Clock.Instant(), answerMaxAge, func() (found hostPods) {
 		var pods corev1.PodList
 		fromItsCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
-		if a.Live.List(ctx, &pods, fromItsCache, client.MatchingFields{inventory.IndexPodNode: host}) != nil {
+		if a.Live.List(ctx, &pods, fromItsCache, client.MatchingFields{indexed.PodNode: host}) != nil {
 			return found
 		}
 		for i := range pods.Items {

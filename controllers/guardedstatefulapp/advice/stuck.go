@@ -17,7 +17,11 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/cluster/teardown"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // stuckFindings names the app's pods that cannot end, and its volumes that a host does not unmount. A host with an incident
@@ -47,7 +51,7 @@ func (a *Adviser) endedPodFindings(s *subject) (out []v1alpha1.Finding) {
 		justEnded := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 			return a.Clock.Since(c.LastTransitionTime.Time) < verdict.StuckAfter
 		})
-		if placement.Finished(p) && !justEnded && owner != nil && owner.Kind == inventory.KindStatefulSet {
+		if placement.Finished(p) && !justEnded && owner != nil && owner.Kind == workloads.KindStatefulSet {
 			out = append(out, finding(v1alpha1.ReasonEndedPodStays, "",
 				"pod %s has ended with the phase %s, and its StatefulSet replaces it only when it is gone. "+
 					"Run kubectl -n %s delete pod %[1]s, and mend whatever refuses that or keeps the pod", p.Name, p.Status.Phase, p.Namespace))
@@ -57,11 +61,11 @@ func (a *Adviser) endedPodFindings(s *subject) (out []v1alpha1.Finding) {
 }
 
 // stuckVolumeOf returns a volume that a pod waits for because another host does not unmount it.
-func (a *Adviser) stuckVolumeOf(ctx context.Context, p *corev1.Pod) (inventory.Stuck, bool) {
-	for _, claim := range inventory.ClaimsOf(p) {
+func (a *Adviser) stuckVolumeOf(ctx context.Context, p *corev1.Pod) (teardown.Stuck, bool) {
+	for _, claim := range podfacts.ClaimsOf(p) {
 		var attached storagev1.VolumeAttachmentList
-		pv, err := inventory.VolumeOf(ctx, a.Cache, p.Namespace, claim)
-		if err != nil || a.Cache.List(ctx, &attached, client.MatchingFields{inventory.IndexAttachmentVolume: pv.Name},
+		pv, err := storage.VolumeOf(ctx, a.Cache, p.Namespace, claim)
+		if err != nil || a.Cache.List(ctx, &attached, client.MatchingFields{indexed.AttachmentVolume: pv.Name},
 			client.UnsafeDisableDeepCopy) != nil {
 			continue
 		}
@@ -71,5 +75,5 @@ func (a *Adviser) stuckVolumeOf(ctx context.Context, p *corev1.Pod) (inventory.S
 			}
 		}
 	}
-	return inventory.Stuck{}, false
+	return teardown.Stuck{}, false
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/kubeevents"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 )
 
 // exposures returns the app's claims on which the rule ClaimHasWriter refuses a second writer.
@@ -58,7 +59,7 @@ func (a *Adviser) writerFindings(s *subject) (out []v1alpha1.Finding) {
 }
 
 // templatesToGate names the refused workload and the others on its claim, whose next pods would be refused in turn.
-func (s *subject) templatesToGate(refused inventory.RefusedWriter) string {
+func (s *subject) templatesToGate(refused kubeevents.RefusedWriter) string {
 	others := slices.DeleteFunc(s.writersOf(refused.Claim), func(p *corev1.Pod) bool {
 		return placement.TerminalPhase(p) || admission.WorkloadOf(p) == refused.Workload
 	})
@@ -70,13 +71,13 @@ func (s *subject) templatesToGate(refused inventory.RefusedWriter) string {
 
 // writersOf returns the pods that have written to a claim, or may.
 func (s *subject) writersOf(claim string) []*corev1.Pod {
-	return slices.DeleteFunc(s.AllPods(), func(p *corev1.Pod) bool { return p.Namespace != s.App.Namespace || !inventory.MayWrite(p, claim) })
+	return slices.DeleteFunc(s.AllPods(), func(p *corev1.Pod) bool { return p.Namespace != s.App.Namespace || !podfacts.MayWrite(p, claim) })
 }
 
 // sparedFindings names the spared workloads while several of their pods use the claim, and one of them does without the gate.
 func (s *subject) sparedFindings(claim string, exposure admission.Exposure) []v1alpha1.Finding {
 	pods := slices.DeleteFunc(s.writersOf(claim), func(p *corev1.Pod) bool { return !slices.Contains(exposure.Spared, admission.WorkloadOf(p)) })
-	allGated := !slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return !inventory.CameByGate(p) })
+	allGated := !slices.ContainsFunc(pods, func(p *corev1.Pod) bool { return !podfacts.CameByGate(p) })
 	if len(pods) < 2 || allGated {
 		return nil
 	}

@@ -19,18 +19,22 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podroles"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
 // State is what one reconcile has read about one app.
 type State struct {
 	App     v1alpha1.GuardedStatefulApp
-	Guarded inventory.App
-	Claims  *inventory.ClaimIndex
+	Guarded guardedapp.App
+	Claims  *storage.ClaimIndex
 	// OtherPods use one of the app's volumes but are not its own pods. They may be in any namespace.
 	OtherPods []*corev1.Pod
-	Sharing   inventory.Sharing
+	Sharing   guardedapp.Sharing
 	// HeldVolumes are those of its volumes that are held without a pod.
 	HeldVolumes []v1alpha1.HeldVolume
 	// Incidents are the open ones, by node.
@@ -48,7 +52,7 @@ type PodFacts struct {
 	Probes []v1alpha1.Probe
 	// Derived describes the probe, if it is not one of the app's own.
 	Derived string
-	Role    inventory.Role
+	Role    podroles.Role
 	// GateRefusal says which write keeps the pod at the gate. It is empty if none does.
 	GateRefusal string
 }
@@ -140,9 +144,9 @@ func (s *State) incidentWithPod(test func(*v1alpha1.HostIncident, v1alpha1.Incid
 }
 
 // RolloutClaim returns a claim for which the new pods of a Deployment's rollout wait while the old ones run, or "".
-func (s *State) RolloutClaim(w *inventory.Workload) string {
-	for _, claim := range inventory.ClaimsOf(&corev1.Pod{Spec: w.Template.Spec}) {
-		if w.RollingUpdate && !inventory.Excludes(&s.App, claim) && !s.Claims.ManyHosts(s.App.Namespace+"/"+claim) {
+func (s *State) RolloutClaim(w *workloads.Workload) string {
+	for _, claim := range podfacts.ClaimsOf(&corev1.Pod{Spec: w.Template.Spec}) {
+		if w.RollingUpdate && !guardedapp.Excludes(&s.App, claim) && !s.Claims.ManyHosts(s.App.Namespace+"/"+claim) {
 			return claim
 		}
 	}

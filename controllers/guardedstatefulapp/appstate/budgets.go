@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
 )
 
 // Budgets are the PodDisruptionBudgets that concern an app. They are shared with the cache.
@@ -46,11 +46,11 @@ func (s *State) ReadBudgets(ctx context.Context, from client.Reader) (out Budget
 // CountCovered counts the pods that a budget covers.
 func CountCovered(b *policyv1.PodDisruptionBudget, pods ...labels.Set) (n int) {
 	for _, pod := range pods {
-		if inventory.Selects(b.Spec.Selector, pod) {
+		if selectors.Selects(b.Spec.Selector, pod) {
 			n++
 		}
 	}
-	if n > 0 && inventory.CheckSelector(b.Spec.Selector) != nil {
+	if n > 0 && selectors.Check(b.Spec.Selector) != nil {
 		return 0
 	}
 	return n

@@ -13,21 +13,21 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/teardown"
 )
 
 // CannotEnd reports whether a pod has outlasted its grace period by verdict.StuckAfter. A kubelet that returns begins the whole
 // grace period anew, so it counts from the later of the deletion and that return.
-func CannotEnd(ctx context.Context, from client.Reader, pod *corev1.Pod, now time.Time) (inventory.Stuck, bool) {
-	stuck, is := inventory.StuckPod(ctx, from, pod, now)
+func CannotEnd(ctx context.Context, from client.Reader, pod *corev1.Pod, now time.Time) (teardown.Stuck, bool) {
+	stuck, is := teardown.StuckPod(ctx, from, pod, now)
 	grace := time.Duration(ptr.Deref(pod.DeletionGracePeriodSeconds, 0)) * time.Second
 	return stuck, is && overdue(stuck.Due, now) && overdue(readySince(ctx, from, stuck.Host).Add(grace), now)
 }
 
 // StaysMounted reports whether a pod has waited for verdict.StuckAfter for a volume that another host does not unmount. That time
 // begins anew when the kubelet of that host returns.
-func StaysMounted(ctx context.Context, from client.Reader, attachment *storagev1.VolumeAttachment, now time.Time) (inventory.Stuck, bool) {
-	stuck, is := inventory.StuckVolume(ctx, from, attachment)
+func StaysMounted(ctx context.Context, from client.Reader, attachment *storagev1.VolumeAttachment, now time.Time) (teardown.Stuck, bool) {
+	stuck, is := teardown.StuckVolume(ctx, from, attachment)
 	return stuck, is && overdue(stuck.Due, now) && overdue(readySince(ctx, from, stuck.Host), now)
 }
 

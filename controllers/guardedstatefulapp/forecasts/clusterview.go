@@ -17,9 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/manager/recent"
 )
 
 // SharedCluster has what the forecasts of all apps need to know about all hosts. Reading it for each app would cost apps
@@ -30,16 +30,16 @@ type SharedCluster struct {
 
 	plans forecast.Plans
 
-	leaders observation.Recent[[]leaders.Wait]
+	leaders recent.Answers[[]leaders.Wait]
 	// attachers and sidecars are by CSI driver.
-	attachers observation.Recent[[]forecast.Term]
-	sidecars  observation.Recent[forecast.Term]
+	attachers recent.Answers[[]forecast.Term]
+	sidecars  recent.Answers[forecast.Term]
 	// replicas are by host.
-	replicas observation.Recent[evidence.Replicas]
+	replicas recent.Answers[evidence.Replicas]
 	// orphans are by the UID of a pod.
-	orphans observation.Recent[string]
+	orphans recent.Answers[string]
 	// addonsHosts run the controller of csi-addons.
-	addonsHosts observation.Recent[[]string]
+	addonsHosts recent.Answers[[]string]
 }
 
 // clusterView must not be changed.
@@ -51,7 +51,7 @@ type clusterView struct {
 	// overdue has the leases that have missed a renewal, by host.
 	overdue map[string]overdueLease
 	// rooms is dropped after roomsMaxAge, because it takes requests to the API server.
-	rooms   *inventory.Rooms
+	rooms   *scheduling.Rooms
 	roomsAt evidence.Instant
 }
 
@@ -72,7 +72,7 @@ func (c *SharedCluster) view(ctx context.Context, r *Reader) clusterView {
 	defer c.mu.Unlock()
 	v, now := &c.last, r.Clock.Instant()
 	if v.rooms == nil || now.Sub(v.roomsAt) >= roomsMaxAge {
-		v.rooms, v.roomsAt = &inventory.Rooms{}, now
+		v.rooms, v.roomsAt = &scheduling.Rooms{}, now
 	}
 	var nodes corev1.NodeList
 	if now.Sub(v.at) < time.Duration(len(v.nodes)/hostsPerStep)*viewMaxAge || r.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy) != nil {

@@ -24,20 +24,30 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/internal/cluster/defences"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
+	"github.com/holdfast-dev/holdfast/internal/cluster/nodefacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podsecurity"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 	"github.com/holdfast-dev/holdfast/internal/host/blocklist"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Reader reads the input of forecasts.
 type Reader struct {
 	// Cache reads from the cache, and Live from the API server.
 	Cache, Live client.Reader
-	Clock       *observation.Clock
+	Clock       *monotonic.Clock
 	Prober      *observation.Prober
 	Cluster     *SharedCluster
 	Writes      *dryrun.Inquiry
@@ -70,28 +80,28 @@ func (f Pod) HasOtherHost() bool { return f.noOtherHost == "" }
 func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents journal.Incidents) map[types.UID]Pod {
 	out := map[types.UID]Pod{}
 	cluster := r.Cluster.view(ctx, r)
-	others := inventory.OtherHosts{Cache: r.Cache, Live: r.Live, Nodes: cluster.nodes, Rooms: cluster.rooms, CountsVolumes: true,
+	others := scheduling.OtherHosts{Cache: r.Cache, Live: r.Live, Nodes: cluster.nodes, Rooms: cluster.rooms, CountsVolumes: true,
 		HasIncident: incidents.KeepsPodsAway}
 	byHost, byUID := map[string][]forecast.Pod{}, map[string]*corev1.Pod{}
 	for i := range s.Guarded.Pods {
 		if p := &s.Guarded.Pods[i]; p.Spec.NodeName != "" && !placement.Finished(p) {
 			why, _ := others.WhyNone(ctx, p, s.Guarded.Workload) // a read that fails now says nothing about an incident
 			pod := podOf(&s.App, string(p.UID), why)
-			pod.LooseClaim = inventory.LooseClaim(ctx, r.Cache, p)
-			pod.Volumes = inventory.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
+			pod.LooseClaim = storage.LooseClaim(ctx, r.Cache, p)
+			pod.Volumes = guardedapp.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
 			pod.SuccessorWaits = gate{s, cluster, others, incidents}.successorWaits(ctx, p)
-			if volume := inventory.VolumeNeverAttachedAgain(ctx, r.Cache, p); volume != "" {
+			if volume := storage.VolumeNeverAttachedAgain(ctx, r.Cache, p); volume != "" {
 				pod.SuccessorWaits = "for volume " + volume + ", which is marked for deletion, so that no node can attach it again"
 			}
 			pod.SuccessorRefusal = r.whyNotCreatedAgain(ctx, p)
 			pod.Orphan = pod.SuccessorRefusal != ""
 			if !pod.Orphan {
-				pod.SuccessorRefusal = inventory.SuccessorRefusal(ctx, r.Cache, p)
+				pod.SuccessorRefusal = podsecurity.SuccessorRefusal(ctx, r.Cache, p)
 			}
 			byHost[p.Spec.NodeName], byUID[pod.Name] = append(byHost[p.Spec.NodeName], pod), p
 		}
 	}
-	provenOff := inventory.ProvenOff(incidents)
+	provenOff := journal.ProvenOff(incidents)
 	for name, pods := range byHost {
 		host, known := r.hostNow(ctx, s, forecast.Host{Name: name, Pods: pods, Plans: &r.Cluster.plans}, incidents)
 		if !known {
@@ -107,7 +117,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 			if byUID[p.Name].Status.Phase == corev1.PodPending && host.AwaitsArming(p) {
 				continue // as for a pod that has no host yet
 			}
-			f := Pod{Result: host.WithTypical(host.Worst(p), p, inventory.AgentsAnswer(&s.Config)), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
+			f := Pod{Result: host.WithTypical(host.Worst(p), p, defences.AgentsAnswer(&s.Config)), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
 				Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
 			if f.Outcome == forecast.Moves && r.needsAttacher(ctx, p.Volumes) {
 				f.Message += "; that leaves out the wait for another CSI attacher, if this node runs the active one"
@@ -135,8 +145,8 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 const ownerMaxAge = time.Minute
 
 func (r *Reader) whyNotCreatedAgain(ctx context.Context, p *corev1.Pod) string {
-	ask := func() string { return inventory.WhyNotCreatedAgain(ctx, r.Live, p) }
-	if !inventory.AsksOwner(p) {
+	ask := func() string { return workloads.WhyNotCreatedAgain(ctx, r.Live, p) }
+	if !workloads.AsksOwner(p) {
 		return ask()
 	}
 	return r.Cluster.orphans.Get(string(p.UID), r.Clock.Instant(), ownerMaxAge, ask)
@@ -159,8 +169,8 @@ func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulA
 	var p corev1.Pod
 	key := types.NamespacedName{Namespace: app.Namespace, Name: m.Pod}
 	if withVolumes && r.Cache.Get(ctx, key, &p, client.UnsafeDisableDeepCopy) == nil && !placement.Finished(&p) {
-		out.Volumes = inventory.GuardedVolumesOf(ctx, r.Cache, &p, app)
-		out.LooseClaim = inventory.LooseClaim(ctx, r.Cache, &p)
+		out.Volumes = guardedapp.GuardedVolumesOf(ctx, r.Cache, &p, app)
+		out.LooseClaim = storage.LooseClaim(ctx, r.Cache, &p)
 	}
 	return out
 }
@@ -170,25 +180,25 @@ func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulA
 func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.Host, incidents journal.Incidents) (forecast.Host, bool) {
 	name := host.Name
 	var node corev1.Node
-	apps, err := inventory.AppsOn(ctx, r.Cache, name, func(app *v1alpha1.GuardedStatefulApp) bool {
-		return app.UID != s.App.UID && inventory.Guards(app)
+	apps, err := guardedapp.On(ctx, r.Cache, name, func(app *v1alpha1.GuardedStatefulApp) bool {
+		return app.UID != s.App.UID && guardedapp.Guards(app)
 	})
 	if errors.Join(err, r.Cache.Get(ctx, types.NamespacedName{Name: name}, &node, client.UnsafeDisableDeepCopy)) != nil {
 		return forecast.Host{}, false
 	}
 	host.BootID, host.ProviderID, host.Architecture = observation.BootID(&node), node.Spec.ProviderID, node.Labels[corev1.LabelArchStable]
-	host.NotReady = !inventory.NodeReady(&node)
+	host.NotReady = !nodefacts.Ready(&node)
 	host.Leaders = leaders.Longest(r.leaderWaits(ctx, &node))
 	host.Budget = journal.BudgetFor(name, s.Config.Spec.FenceBudget, incidents, r.Clock.Now())
-	profile, err := inventory.ProfileOf(ctx, r.Cache, &node)
-	if err != nil && !errors.Is(err, inventory.ErrNoProfile) {
+	profile, err := fenceprofile.Of(ctx, r.Cache, &node)
+	if err != nil && !errors.Is(err, fenceprofile.ErrNoProfile) {
 		host.NoMethodReason = err.Error()
 	}
 	devices := power.Addresses(profile, &node)
-	host.Methods = inventory.MethodsOf(profile, &node, func(m v1alpha1.FencingMethod) bool { return devices[m.Name] != "" })
-	host.Policy = inventory.PolicyFor(append(apps, s.Guarded), profile, s.Config.Spec)
+	host.Methods = fenceprofile.MethodsOf(profile, &node, func(m v1alpha1.FencingMethod) bool { return devices[m.Name] != "" })
+	host.Policy = hostpolicy.For(append(apps, s.Guarded), profile, s.Config.Spec)
 	if host.Erases() != "" {
-		host.LocalVolumes, _ = inventory.LocalVolumesOn(ctx, r.Cache, &node) // the cache has answered for the Node
+		host.LocalVolumes, _ = storage.LocalVolumesOn(ctx, r.Cache, &node) // the cache has answered for the Node
 	}
 	answers, mayDetach := r.answersOn(s, name), host.MayDetach()
 	for _, app := range apps {
@@ -202,7 +212,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 	host.Maintenance.Left, _, err = v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now())
 	host.Maintenance.Set = err == nil
 	host.WantsWatchdog = s.Config.Spec.Witness.Enabled && s.Config.Spec.Witness.Watchdog != nil
-	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !inventory.AgentsAnswer(&s.Config) || r.Prober.Leases == nil {
+	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !defences.AgentsAnswer(&s.Config) || r.Prober.Leases == nil {
 		host.Unobservable = len(unreachable) > 0 && !answers
 	}
 	if s.Config.Spec.Witness.Enabled && r.Prober.Leases != nil { // a watchdog needs only the API server
@@ -226,7 +236,7 @@ func (r *Reader) answersOn(s *appstate.State, host string) bool {
 // read is missing, so that its volume does not count as covered.
 func (r *Reader) attachmentsOf(ctx context.Context, host forecast.Host) (out []evidence.Attachment) {
 	var all storagev1.VolumeAttachmentList
-	onHost := client.MatchingFields{inventory.IndexAttachmentNode: host.Name}
+	onHost := client.MatchingFields{indexed.AttachmentNode: host.Name}
 	if !host.MayDetach() || r.Cache.List(ctx, &all, onHost, client.UnsafeDisableDeepCopy) != nil {
 		return nil
 	}
@@ -235,7 +245,7 @@ func (r *Reader) attachmentsOf(ctx context.Context, host forecast.Host) (out []e
 		used.Writers = append(used.Writers, evidence.Writer{Volumes: p.Volumes})
 	}
 	for i := range all.Items {
-		if seen := inventory.DescribeAttachment(ctx, r.Cache, &all.Items[i]); seen.Handle != "" && used.InUse(seen) {
+		if seen := storage.DescribeAttachment(ctx, r.Cache, &all.Items[i]); seen.Handle != "" && used.InUse(seen) {
 			out = append(out, seen)
 		}
 	}
@@ -249,7 +259,7 @@ const replicasMaxAge = time.Minute
 func (r *Reader) replicasOn(ctx context.Context, host string) evidence.Replicas {
 	return r.Cluster.replicas.Get(host, r.Clock.Instant(), replicasMaxAge, func() evidence.Replicas {
 		var attached storagev1.VolumeAttachmentList
-		if err := r.Cache.List(ctx, &attached, client.MatchingFields{inventory.IndexAttachmentNode: host}, client.UnsafeDisableDeepCopy); err != nil {
+		if err := r.Cache.List(ctx, &attached, client.MatchingFields{indexed.AttachmentNode: host}, client.UnsafeDisableDeepCopy); err != nil {
 			return evidence.Replicas{Unread: err.Error()}
 		}
 		return longhorn.Reader{Cache: r.Cache, Live: r.Live}.Replicas(ctx, host, attached.Items)

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
@@ -194,7 +195,7 @@ func TestNodeThatIsProvenOffDoesNotCountInTheForecast(t *testing.T) {
 			saw := s.Reconcile(t)
 
 			passing := clocktesting.NewFakeClock(apptest.Now)
-			clock := observation.NewClock(passing)
+			clock := monotonic.NewClock(passing)
 			leases := observation.NewLeases(clock)
 			leases.ObserveRenewal("node-3", apptest.Now, 40*time.Second, memory.Read{Asked: clock.Instant(), Live: true})
 			passing.Step(test.silent)

@@ -11,14 +11,14 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
 )
 
 // gate foresees what the scheduling gate would do with the successors of an app's pods.
 type gate struct {
 	app       *appstate.State
 	cluster   clusterView
-	others    inventory.OtherHosts
+	others    scheduling.OtherHosts
 	incidents journal.Incidents
 }
 
@@ -31,7 +31,7 @@ func (g gate) successorWaits(ctx context.Context, p *corev1.Pod) string {
 	hosts := placement.Hosts{}
 	for _, user := range next.OtherUsers {
 		if n := g.cluster.node(user.Pod.Spec.NodeName); n != nil {
-			hosts[n.Name] = inventory.PlacementHost(n, g.incidents)
+			hosts[n.Name] = scheduling.PlacementHost(n, g.incidents)
 		}
 	}
 	decision := next.Decide(hosts)

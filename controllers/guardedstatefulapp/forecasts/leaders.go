@@ -17,8 +17,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // leadersMaxAge is how long all apps share what is known of the control plane's Leases.
@@ -41,7 +41,7 @@ func (r *Reader) leaderWaits(ctx context.Context, host *corev1.Node) []leaders.W
 // long it takes to start elsewhere.
 func (r *Reader) needsAttacher(ctx context.Context, volumes []evidence.Volume) bool {
 	return slices.ContainsFunc(volumes, func(v evidence.Volume) bool {
-		return v.Driver != "" && inventory.DriverAttaches(ctx, r.Cache, v.Driver)
+		return v.Driver != "" && storage.DriverAttaches(ctx, r.Cache, v.Driver)
 	})
 }
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
@@ -160,7 +160,7 @@ func TestObserveSeesWhoMountsAShareWritable(t *testing.T) {
 		share := mountMedia(s, false).Name
 		s.Pod.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: share, ReadOnly: true}}
 		s.Pod.Spec.InitContainers = []corev1.Container{{Name: "init", VolumeMounts: []corev1.VolumeMount{{Name: share, ReadOnly: !initWrites}}}}
-		inventory.TrimForCache(s.Pod)
+		trim.ForCache(s.Pod)
 		if got := s.Reconcile(t).App.Status.IfHostDies; (got.Reason == forecast.ReasonDetached) == initWrites {
 			t.Errorf("with an init container that writes (%t), the forecast is %+v", initWrites, got)
 		}

@@ -18,7 +18,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podroles"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -37,16 +39,16 @@ type derivedProbe struct {
 
 // Of returns the probes of one pod of an app, and the description of a probe that is derived. A pod needs none of
 // the app's probes whose port it does not have, as one app may have pods of several kinds.
-func Of(ctx context.Context, from client.Reader, app *inventory.App, p *corev1.Pod) (probes []v1alpha1.Probe, derived string) {
+func Of(ctx context.Context, from client.Reader, app *guardedapp.App, p *corev1.Pod) (probes []v1alpha1.Probe, derived string) {
 	probes = slices.Clone(app.Spec.Health.Probes)
-	if app.Workload != nil && app.Workload.Kind == inventory.KindPods {
+	if app.Workload != nil && app.Workload.Kind == workloads.KindPods {
 		probes = slices.DeleteFunc(probes, func(probe v1alpha1.Probe) bool { return unknownPort(probe, p.Spec) != "" })
 	}
 	if len(probes) > 0 {
 		return probes, ""
 	}
 	d := deriveProbe(p, func() []*corev1.Service {
-		services, _ := inventory.ServicesOf(ctx, from, p) // the next reconcile tries again
+		services, _ := podroles.ServicesOf(ctx, from, p) // the next reconcile tries again
 		return services
 	})
 	if d.source == "" {

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 )
 
@@ -71,7 +71,7 @@ func TestProbeIsDerivedFromThePod(t *testing.T) {
 				Spec: corev1.ServiceSpec{Selector: s.Pod.Labels, Ports: []corev1.ServicePort{{Port: 53, Protocol: corev1.ProtocolUDP}, {Port: 27017}}}}}
 			s.StartPod()
 			s.Pod.ManagedFields = []metav1.ManagedFieldsEntry{{}}
-			inventory.TrimForCache(s.Pod) // as in mode Observe
+			trim.ForCache(s.Pod) // as in mode Observe
 			s.Pod.ManagedFields = nil
 			saw := s.Reconcile(t)
 			if got := saw.App.Status.Members[0].DerivedProbe; got != want {

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -44,7 +44,7 @@ func proxyAt(p *corev1.Pod, at intstr.IntOrString) string {
 		return ambientProxy
 	}
 	port := PortNumber(p.Spec, at)
-	for _, c := range slices.Concat(inventory.Sidecars(p.Spec), p.Spec.Containers) {
+	for _, c := range slices.Concat(podfacts.Sidecars(p.Spec), p.Spec.Containers) {
 		if annotation, known := meshProxies[c.Name]; known && !excluded(p.Annotations[annotation], port) {
 			return c.Name
 		}
@@ -89,7 +89,7 @@ func rewrittenConnection(p *corev1.Pod, probe v1alpha1.Probe) bool {
 	if probe.HTTPGet == nil {
 		return false
 	}
-	for _, c := range slices.Concat(inventory.Sidecars(p.Spec), p.Spec.Containers) {
+	for _, c := range slices.Concat(podfacts.Sidecars(p.Spec), p.Spec.Containers) {
 		for _, variable := range c.Env {
 			var originals map[string]corev1.ProbeHandler // by path
 			if variable.Name == "ISTIO_KUBE_APP_PROBERS" && json.Unmarshal([]byte(variable.Value), &originals) == nil {

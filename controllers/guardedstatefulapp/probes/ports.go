@@ -11,13 +11,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 )
 
 // NamedPorts returns the container ports that have a name, including those of native sidecars.
 func NamedPorts(pod corev1.PodSpec) map[string]int32 {
 	out := map[string]int32{}
-	for _, c := range slices.Concat(inventory.Sidecars(pod), pod.Containers) {
+	for _, c := range slices.Concat(podfacts.Sidecars(pod), pod.Containers) {
 		for _, p := range c.Ports {
 			if p.Name != "" {
 				out[p.Name] = p.ContainerPort
@@ -51,7 +51,7 @@ func DatabaseAt(pod corev1.PodSpec, port intstr.IntOrString) string {
 func IsPgBouncer(pod corev1.PodSpec, port intstr.IntOrString) bool {
 	const usualPort = 6432
 	number := PortNumber(pod, port)
-	return number == usualPort || slices.ContainsFunc(slices.Concat(inventory.Sidecars(pod), pod.Containers), func(c corev1.Container) bool {
+	return number == usualPort || slices.ContainsFunc(slices.Concat(podfacts.Sidecars(pod), pod.Containers), func(c corev1.Container) bool {
 		return strings.Contains(c.Image, "pgbouncer") && slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == number })
 	})
 }

@@ -19,8 +19,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // TestStandbyThatAnswersIsNotDown has the real prober ask a server by the probe that is derived from its readiness probe.
@@ -30,13 +31,13 @@ func TestStandbyThatAnswersIsNotDown(t *testing.T) {
 	status.Store(http.StatusOK)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(status.Load())) }))
 	defer server.Close()
-	app := &inventory.App{Pods: make([]corev1.Pod, 1)}
+	app := &guardedapp.App{Pods: make([]corev1.Pod, 1)}
 	pod, port := &app.Pods[0], intstr.FromInt(server.Listener.Addr().(*net.TCPAddr).Port)
 	pod.UID, pod.Spec.NodeName, pod.Status.PodIP = "u", "a", "127.0.0.1"
 	pod.Spec.Containers = []corev1.Container{{Name: "db",
 		ReadinessProbe: &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Port: port, Path: "/primary"}}}}}
 
-	own := observation.NewClock(clock.RealClock{})
+	own := monotonic.NewClock(clock.RealClock{})
 	prober := observation.NewProber(own, func(string) {})
 	go func() { _ = prober.Start(t.Context()) }() // it never fails
 	report := func(ready bool) {

@@ -17,7 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // replaceTime is how long a new pod may take to be scheduled and to get its volume, beside the time that the old one has
@@ -41,7 +42,7 @@ func (r *Repairer) silentApp(ctx context.Context, s *state) (apprepair.App, erro
 			a.Pods = append(a.Pods, r.silentPod(s, p))
 		}
 	}
-	if s.Guarded.Workload.Kind == inventory.KindPods {
+	if s.Guarded.Workload.Kind == workloads.KindPods {
 		a.Desired = len(a.Pods) // nobody says how many there should be
 	}
 	for _, entry := range s.App.Status.Repairs {
@@ -51,7 +52,7 @@ func (r *Repairer) silentApp(ctx context.Context, s *state) (apprepair.App, erro
 			continue
 		}
 		a.Journal = append(a.Journal, past)
-		if !past.State.Over() && s.Guarded.Workload.Kind == inventory.KindPods {
+		if !past.State.Over() && s.Guarded.Workload.Kind == workloads.KindPods {
 			a.Desired = int(entry.Pods)
 		}
 	}
@@ -112,7 +113,7 @@ func (r *Repairer) silentPod(s *state, p *corev1.Pod) apprepair.Pod {
 	case !h.Silence.Silent:
 	case restarting(p):
 		out.Blocked = "the kubelet restarts it already"
-	case s.App.Spec.Health.Readiness != v1alpha1.ReadinessIgnore && inventory.PodConditionTrue(p, corev1.PodReady) &&
+	case s.App.Spec.Health.Readiness != v1alpha1.ReadinessIgnore && podfacts.ConditionTrue(p, corev1.PodReady) &&
 		(h.Answer.Code == wire.CodeNoConnection || asksApplication(p)):
 		out.Blocked = "its kubelet says that it is ready, so perhaps only Holdfast hears nothing (health.readiness: Ignore disregards that)"
 	}

@@ -17,13 +17,14 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // hostEvidence gathers what speaks for and against the host of a pod of the app that has failed for this long.
 func (r *Repairer) hostEvidence(ctx context.Context, pod *corev1.Pod, failsFor time.Duration, app string) (apprepair.HostEvidence, error) {
 	host := pod.Spec.NodeName
-	others := r.Prober.Compare(host, inventory.DriversOf(ctx, r.Client, pod), failsFor)
+	others := r.Prober.Compare(host, storage.DriversOf(ctx, r.Client, pod), failsFor)
 	delete(others.FailHere, app)
 	out := apprepair.HostEvidence{FailHere: slices.Sorted(maps.Values(others.FailHere)), FailsElsewhere: others.FailsElsewhere,
 		WellElsewhere: others.WellElsewhere}
@@ -31,7 +32,7 @@ func (r *Repairer) hostEvidence(ctx context.Context, pod *corev1.Pod, failsFor t
 		out.StorageStuck = report.Storage == evidence.HealthDead
 	}
 	var pods corev1.PodList
-	if err := r.Client.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: host}, client.UnsafeDisableDeepCopy); err != nil {
+	if err := r.Client.List(ctx, &pods, client.MatchingFields{indexed.PodNode: host}, client.UnsafeDisableDeepCopy); err != nil {
 		return out, err
 	}
 	for i := range pods.Items {

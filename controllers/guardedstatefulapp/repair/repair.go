@@ -20,9 +20,11 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/eviction"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 const (
@@ -40,7 +42,7 @@ type Repairer struct {
 	// Client reads from the cache and evicts; Live reads from the API server.
 	Client client.Client
 	Live   client.Reader
-	Clock  *observation.Clock
+	Clock  *monotonic.Clock
 	Prober *observation.Prober
 	// Agents has the reports of the hosts' agents. It is nil if there are none.
 	Agents *agentclient.Agents
@@ -153,7 +155,7 @@ func (r *Repairer) beginRepair(ctx context.Context, s *state, pod *corev1.Pod, d
 	}
 	st.Repairs = slices.DeleteFunc(st.Repairs, func(entry v1alpha1.AppRepair) bool { return r.Clock.Since(entry.BeganAt.Time) > window })
 	begun := v1alpha1.AppRepair{Number: number, Action: string(kind), State: string(apprepair.Intended),
-		Pod: pod.Name, PodUID: string(pod.UID), Host: pod.Spec.NodeName, Claims: inventory.ClaimsOf(pod), Pods: int32(pods),
+		Pod: pod.Name, PodUID: string(pod.UID), Host: pod.Spec.NodeName, Claims: podfacts.ClaimsOf(pod), Pods: int32(pods),
 		HostFault: d.HostFault, By: r.Self, BeganAt: metav1.Time{Time: r.Clock.Now()}}
 	st.Repairs = append(st.Repairs[max(0, len(st.Repairs)-maxRepairs+1):], begun)
 	if err := r.Controller.WriteStatus(ctx); err != nil {
@@ -205,8 +207,8 @@ func (r *Repairer) endRepair(s *state, d apprepair.Decision) {
 
 // tryEviction reports whether the API server has accepted an eviction. If it refuses, the repair waits.
 func (r *Repairer) tryEviction(ctx context.Context, s *state, pod *corev1.Pod, dryRun bool) (bool, error) {
-	err := inventory.Evict(ctx, r.Client, pod, dryRun)
-	if errors.Is(err, inventory.ErrNotEvicted) {
+	err := eviction.Evict(ctx, r.Client, pod, dryRun)
+	if errors.Is(err, eviction.ErrNotEvicted) {
 		s.Waits = err.Error()
 		return false, nil
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/doubles/apptest"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
@@ -33,7 +34,7 @@ import (
 // silenceTest is an app with one Redis, which hangs while hung is true.
 type silenceTest struct {
 	*apptest.Outcome
-	clock     *observation.Clock
+	clock     *monotonic.Clock
 	prober    *observation.Prober
 	hung      atomic.Bool
 	evictions atomic.Int32
@@ -53,7 +54,7 @@ func newSilenceTest(t *testing.T, action string, change func(*apptest.Cluster)) 
 		Limit: v1alpha1.Limit{Count: 1, WindowSeconds: 3600}}
 	runPod(s, time.Hour)
 	change(s)
-	c := &silenceTest{Outcome: s.Reconcile(t), clock: observation.NewClock(clock.RealClock{})}
+	c := &silenceTest{Outcome: s.Reconcile(t), clock: monotonic.NewClock(clock.RealClock{})}
 	c.prober = observation.NewProber(c.clock, func(string) {})
 	c.prober.Dial = func(context.Context, string, string) (net.Conn, error) {
 		here, there := net.Pipe()

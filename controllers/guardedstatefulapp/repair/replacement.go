@@ -15,7 +15,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/apprepair"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // checkReplacement adds why the silent pod should not be replaced now, or could not run elsewhere.
@@ -34,7 +37,7 @@ func (r *Repairer) checkReplacement(ctx context.Context, s *state, pod *corev1.P
 	if lower := s.Guarded.LowerPodNotReady(pod.Name); lower != "" {
 		blocked = fmt.Sprintf("the StatefulSet starts no new one before pod %s is ready (podManagementPolicy OrderedReady)", lower)
 	}
-	if claim := inventory.LooseClaim(ctx, r.Client, pod); claim != "" && inventory.HasSeveralNodes(ctx, r.Client) {
+	if claim := storage.LooseClaim(ctx, r.Client, pod); claim != "" && storage.HasSeveralNodes(ctx, r.Client) {
 		blocked = "a new one might start on another node, without the files of claim " + claim + ": give its hostPath volume a nodeAffinity"
 	}
 	for i := range a.Pods {
@@ -53,7 +56,7 @@ func (r *Repairer) checkReplacement(ctx context.Context, s *state, pod *corev1.P
 		a.NoOtherHost = fmt.Sprintf("pod %s/%s uses its volume on %s, and has to finish first", other.Namespace, other.Name, pod.Spec.NodeName)
 		return nil
 	}
-	others := inventory.OtherHosts{Cache: r.Client, Live: r.Live, HasIncident: func(host string) bool { return s.Incidents[host] != nil }}
+	others := scheduling.OtherHosts{Cache: r.Client, Live: r.Live, HasIncident: func(host string) bool { return s.Incidents[host] != nil }}
 	a.NoOtherHost, err = others.WhyNone(ctx, pod, s.Guarded.Workload)
 	return err
 }
@@ -62,7 +65,7 @@ func (r *Repairer) checkReplacement(ctx context.Context, s *state, pod *corev1.P
 // moved pod would wait for it. Replicas that share a claim for many hosts do not wait for each other.
 func (s *state) otherUser(pod *corev1.Pod) *corev1.Pod {
 	var claims []string
-	for _, claim := range inventory.ClaimKeysOf(pod) {
+	for _, claim := range podfacts.ClaimKeysOf(pod) {
 		if s.Guarded.Workload.Replicas < 2 || !s.Claims.ManyHosts(claim) {
 			claims = append(claims, s.Claims.SameVolume(claim)...)
 		}
@@ -70,7 +73,7 @@ func (s *state) otherUser(pod *corev1.Pod) *corev1.Pod {
 	shared := func(claim string) bool { return slices.Contains(claims, claim) }
 	for _, p := range s.AllPods() {
 		here := p.Spec.NodeName == pod.Spec.NodeName || p.Spec.NodeName == "" && !placement.Gated(p)
-		if p.UID != pod.UID && here && !placement.Finished(p) && slices.ContainsFunc(inventory.ClaimKeysOf(p), shared) {
+		if p.UID != pod.UID && here && !placement.Finished(p) && slices.ContainsFunc(podfacts.ClaimKeysOf(p), shared) {
 			return p
 		}
 	}
@@ -82,7 +85,7 @@ func (r *Repairer) rollout(ctx context.Context, s *state) (string, error) {
 	name := types.NamespacedName{Namespace: s.App.Namespace, Name: s.Guarded.Workload.Name}
 	const under = "a rollout is under way, and may be the cause"
 	switch s.Guarded.Workload.Kind {
-	case inventory.KindStatefulSet:
+	case workloads.KindStatefulSet:
 		var w appsv1.StatefulSet
 		if err := r.Live.Get(ctx, name, &w); err != nil {
 			return "", err
@@ -91,7 +94,7 @@ func (r *Repairer) rollout(ctx context.Context, s *state) (string, error) {
 			w.Spec.UpdateStrategy.Type != appsv1.OnDeleteStatefulSetStrategyType && w.Status.CurrentRevision != w.Status.UpdateRevision {
 			return under, nil
 		}
-	case inventory.KindDeployment:
+	case workloads.KindDeployment:
 		var w appsv1.Deployment
 		if err := r.Live.Get(ctx, name, &w); err != nil {
 			return "", err

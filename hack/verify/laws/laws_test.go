@@ -49,9 +49,9 @@ var violations = []lintCase{
 	{"the engine waits", "engine/plan", "import \"time\"\nvar C = time.After(1)\n", "forbidigo", "injected clock"},
 	{"the engine reads the clock by another name", "engine/evidence", "import t \"time\"\nvar At = t.Now()\n", "forbidigo", "injected clock"},
 	{"a controller sleeps", "controllers/sweep", "import \"time\"\nfunc F() { time.Sleep(1) }\n", "forbidigo", "injected clock"},
-	{"a library of the controllers reads the clock", "internal/cluster/inventory", "import \"time\"\nvar At = time.Since(time.Time{})\n", "forbidigo", "injected clock"},
+	{"a library of the controllers reads the clock", "internal/cluster/guardedapp", "import \"time\"\nvar At = time.Since(time.Time{})\n", "forbidigo", "injected clock"},
 	{
-		"a controller uses the clock of Kubernetes", "internal/cluster/inventory",
+		"a controller uses the clock of Kubernetes", "internal/cluster/guardedapp",
 		"import metav1 \"k8s.io/apimachinery/pkg/apis/meta/v1\"\nvar At = metav1.Now()\n", "forbidigo", "injected clock",
 	},
 	{
@@ -66,7 +66,7 @@ var violations = []lintCase{
 var allowed = []lintCase{
 	{"a driver opens connections", "fencing/ipmi", imports("net"), "", ""},
 	{"a controller takes a context", "controllers/sweep", imports("context"), "", ""},
-	{"a controller computes with durations", "internal/cluster/inventory", "import \"time\"\nvar D = 3 * time.Second\n", "", ""},
+	{"a controller computes with durations", "internal/cluster/guardedapp", "import \"time\"\nvar D = 3 * time.Second\n", "", ""},
 }
 
 func TestLintRules(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun/webhooks"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 const (
@@ -40,7 +40,7 @@ type Tester struct {
 	cache client.Reader
 	// api reads from the API server, and turns every write into a dry run.
 	api     client.Client
-	clock   *observation.Clock
+	clock   *monotonic.Clock
 	account types.NamespacedName
 	taints  taintCheck
 
@@ -51,7 +51,7 @@ type Tester struct {
 }
 
 // New returns a Tester with the manager's cache and identity. namespace is Holdfast's own.
-func New(manager cluster.Cluster, clock *observation.Clock, namespace string) (*Tester, error) {
+func New(manager cluster.Cluster, clock *monotonic.Clock, namespace string) (*Tester, error) {
 	config := rest.CopyConfig(manager.GetConfig())
 	config.UserAgent, config.WarningHandlerWithContext = admission.DryRunUserAgent, rest.NoWarnings{}
 	direct, err := client.New(config, client.Options{Scheme: manager.GetScheme(), Mapper: manager.GetRESTMapper()})

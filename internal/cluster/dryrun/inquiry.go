@@ -16,27 +16,30 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/forecast"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // Inquiry answers one reconcile of an app from memory, and notes which writes the app needs to have tried.
 type Inquiry struct {
 	tester *Tester
-	app    *inventory.App
+	app    *guardedapp.App
 	// claims is the app's part of its Namespace's list of claims.
 	claims  string
 	targets []target
 }
 
 // Inquire begins an inquiry. The caller ends it with Close.
-func (t *Tester) Inquire(app *inventory.App) *Inquiry {
+func (t *Tester) Inquire(app *guardedapp.App) *Inquiry {
 	return &Inquiry{tester: t, app: app, claims: admission.FormatClaims(app.ClaimEntries())}
 }
 
 // Close has exactly the writes tried that were asked about. It returns true while the refusals in the app's status are those of
 // an earlier leader, and this one has not tried all writes yet.
 func (q *Inquiry) Close() (inherited bool) {
-	wasRefused := inventory.Guards(&q.app.GuardedStatefulApp) && HasRefusal(&q.app.GuardedStatefulApp)
+	wasRefused := guardedapp.Guards(&q.app.GuardedStatefulApp) && HasRefusal(&q.app.GuardedStatefulApp)
 	return q.tester.set(client.ObjectKeyFromObject(q.app), q.targets, wasRefused)
 }
 
@@ -69,7 +72,7 @@ func (q *Inquiry) Refusals(ctx context.Context, p *corev1.Pod, host forecast.Hos
 		ofHost(forecast.TaintOutOfService), {write: forecast.TakeLead, namespace: q.tester.account.Namespace, name: admission.ManagersLease},
 		ofPod(forecast.HoldPod), ofPod(forecast.SetReadiness),
 	}
-	if gates && admission.MustWait(q.claims, p.Name, inventory.ClaimsOf(p)) {
+	if gates && admission.MustWait(q.claims, p.Name, podfacts.ClaimsOf(p)) {
 		targets = append(targets, ofPod(forecast.RemoveGate), target{write: forecast.AdmitPod, namespace: p.Namespace, name: p.Namespace})
 	}
 	for _, name := range q.attachmentsOf(ctx, p) {
@@ -109,11 +112,11 @@ func (q *Inquiry) refusalsOf(targets ...target) (out []forecast.Refusal) {
 // attachmentsOf returns the names of the VolumeAttachments of a pod's guarded volumes on its host.
 func (q *Inquiry) attachmentsOf(ctx context.Context, p *corev1.Pod) (names []string) {
 	cache := q.tester.cache
-	for _, claim := range inventory.ClaimsOf(p) {
+	for _, claim := range podfacts.ClaimsOf(p) {
 		var list storagev1.VolumeAttachmentList
-		volume, err := inventory.VolumeOf(ctx, cache, p.Namespace, claim)
+		volume, err := storage.VolumeOf(ctx, cache, p.Namespace, claim)
 		if err != nil || !q.app.Claims[claim] ||
-			cache.List(ctx, &list, client.MatchingFields{inventory.IndexAttachmentVolume: volume.Name}, client.UnsafeDisableDeepCopy) != nil {
+			cache.List(ctx, &list, client.MatchingFields{indexed.AttachmentVolume: volume.Name}, client.UnsafeDisableDeepCopy) != nil {
 			continue
 		}
 		for i := range list.Items {

@@ -27,7 +27,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
@@ -69,7 +70,7 @@ func (r Reader) Replicas(ctx context.Context, host string, attached []storagev1.
 	volumes, attachedAt := map[string]*evidence.ReplicatedVolume{}, map[string]time.Time{}
 	for i := range attached {
 		if a := &attached[i]; a.Spec.Attacher == evidence.LonghornDriver {
-			seen := inventory.DescribeAttachment(ctx, r.Cache, a)
+			seen := storage.DescribeAttachment(ctx, r.Cache, a)
 			name := cmp.Or(seen.Handle, seen.Volume)
 			volumes[name] = &evidence.ReplicatedVolume{Name: name, Attached: true, InUse: true, Patience: evidence.LeastPatience}
 			attachedAt[name] = a.CreationTimestamp.Time
@@ -191,7 +192,7 @@ func (r Reader) listBy(ctx context.Context, label string, values ...string) ([]r
 // isGuarded takes a volume for guarded if the cache cannot tell.
 func (r Reader) isGuarded(ctx context.Context, volume string) bool {
 	var same corev1.PersistentVolumeList
-	err := r.Cache.List(ctx, &same, client.MatchingFields{inventory.IndexVolumeStorage: evidence.LonghornDriver + "/" + volume}, client.UnsafeDisableDeepCopy)
+	err := r.Cache.List(ctx, &same, client.MatchingFields{indexed.VolumeStorage: evidence.LonghornDriver + "/" + volume}, client.UnsafeDisableDeepCopy)
 	return err != nil || slices.ContainsFunc(same.Items, func(pv corev1.PersistentVolume) bool { return pv.Labels[v1alpha1.LabelGuardedVolume] != "" })
 }
 

@@ -22,8 +22,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/cluster/longhorn"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 var attachedAt = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -78,7 +79,7 @@ func TestReplicas(t *testing.T) {
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv", Labels: map[string]string{v1alpha1.LabelGuardedVolume: "true"}}}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: evidence.LonghornDriver, VolumeHandle: "v"}
 	cache := fake.NewClientBuilder().WithObjects(pv, &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: evidence.LonghornDriver}}).
-		WithIndex(pv, inventory.IndexVolumeStorage, func(o client.Object) []string { return []string{inventory.VolumeKey(o.(*corev1.PersistentVolume))} }).Build()
+		WithIndex(pv, indexed.VolumeStorage, func(o client.Object) []string { return []string{storage.VolumeKey(o.(*corev1.PersistentVolume))} }).Build()
 	attachment := storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(attachedAt)},
 		Spec: storagev1.VolumeAttachmentSpec{Attacher: evidence.LonghornDriver, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}}}
 	read := func(o objects, attached ...storagev1.VolumeAttachment) evidence.Replicas {

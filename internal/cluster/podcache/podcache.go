@@ -15,7 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 )
 
 // Cached reports whether the cache keeps a pod: it is guarded, has Holdfast's scheduling gate, or uses a claim.
@@ -164,7 +164,7 @@ func removePod(from map[string][]*UncachedPod, key string, p *UncachedPod) {
 func newUncachedPod(p *corev1.Pod) *UncachedPod {
 	out := &UncachedPod{Namespace: p.Namespace, Name: p.Name, Ended: placement.TerminalPhase(p), node: p.Spec.NodeName, ports: HostPorts(p)}
 	if !p.Spec.HostNetwork {
-		out.addresses = inventory.PodIPs(p)
+		out.addresses = podfacts.IPs(p)
 	}
 	return out
 }
@@ -173,7 +173,7 @@ func newUncachedPod(p *corev1.Pod) *UncachedPod {
 // ports.
 func HostPorts(p *corev1.Pod) []int32 {
 	var out []int32
-	for _, c := range slices.Concat(inventory.Sidecars(p.Spec), p.Spec.Containers) {
+	for _, c := range slices.Concat(podfacts.Sidecars(p.Spec), p.Spec.Containers) {
 		for _, port := range c.Ports {
 			if port.HostPort != 0 {
 				out = append(out, port.HostPort)

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Agent is a client of the agent on one Node, and of no other agent: a call.Client.
@@ -82,7 +83,7 @@ type Agents struct {
 	// Owners tells whose answers the agents get. If it is nil, all count as the host's, and no healthy host is probed.
 	Owners Owners
 
-	clock *observation.Clock
+	clock *monotonic.Clock
 	// onChange is called with the name of a host whenever a peer's view of it changes.
 	onChange func(host string)
 
@@ -120,7 +121,7 @@ const (
 )
 
 // NewAgents returns Agents that ask nothing until Start.
-func NewAgents(c *observation.Clock, changed func(host string)) *Agents {
+func NewAgents(c *monotonic.Clock, changed func(host string)) *Agents {
 	return &Agents{clock: c, onChange: changed, hosts: map[string]Host{}, suspects: map[string]Host{}, peers: map[string]*peer{}, updated: make(chan struct{}),
 		counts: map[ErrorKind]uint64{}, lastLogged: map[ErrorKind]evidence.Instant{}}
 }

@@ -23,11 +23,12 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // fakeCluster is a cluster whose agents watch host "h", which has one guarded pod. All times are by the test's clock.
 type fakeCluster struct {
-	clock *observation.Clock
+	clock *monotonic.Clock
 
 	mu sync.Mutex
 	// powered, agent, kubelet and serves say what works on the host. toAPI is true while its agent reaches the API.
@@ -55,7 +56,7 @@ type fakeCluster struct {
 	connections connectionState
 }
 
-func newFakeCluster(clock *observation.Clock) *fakeCluster {
+func newFakeCluster(clock *monotonic.Clock) *fakeCluster {
 	return &fakeCluster{clock: clock, powered: true, agent: true, kubelet: true, serves: true, toAPI: true, boot: "b1", cut: map[string]bool{}, mute: map[string]bool{},
 		heard: map[string]evidence.Instant{}, state: wire.StateAlive, moved: make(chan struct{}), lies: map[string]func(*wire.View){},
 		asked: map[string][]wire.Question{}, views: map[string]int{}}
@@ -346,7 +347,7 @@ func (c *agentsFixture) suspect() {
 
 // snapshot returns a snapshot of the host that contains only the agents' reports.
 func (c *agentsFixture) snapshot() evidence.Snapshot {
-	s := evidence.Snapshot{Host: evidence.Host{Node: "h", BootID: "b1"}, Apps: []evidence.App{{Pod: "db-0", PodUID: podUID, Exclusive: true}}}
+	s := evidence.Snapshot{Host: evidence.Host{Node: "h", BootID: "b1"}, Apps: []evidence.App{{Pod: "db-0", PodUID: podUID, PodFacts: evidence.PodFacts{Exclusive: true}}}}
 	s.AgentReports = c.Reports("h")
 	s.At = c.clock.Instant()
 	s.Cluster.ObservedFor = time.Duration(s.At)

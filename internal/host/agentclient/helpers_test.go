@@ -13,15 +13,15 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
 const podUID = "uid-1"
 
-func newFakeClock() (*clocktesting.FakeClock, *observation.Clock) {
+func newFakeClock() (*clocktesting.FakeClock, *monotonic.Clock) {
 	source := clocktesting.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
-	return source, observation.NewClock(source)
+	return source, monotonic.NewClock(source)
 }
 
 func at(seconds float64) evidence.Instant { return evidence.Instant(seconds * float64(time.Second)) }

@@ -36,6 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // realHost is a host with a real agent, gossip and server, on a loopback address that stands for the host's address.
@@ -181,7 +182,7 @@ func (n *realAgents) serve(h *realHost) {
 func TestAgentsWithRealAgents(t *testing.T) {
 	n := newRealAgents(t, "h", "x", "y")
 	changed := make(chan string, 10000)
-	w := NewAgents(observation.NewClock(clock.RealClock{}), func(host string) { changed <- host })
+	w := NewAgents(monotonic.NewClock(clock.RealClock{}), func(host string) { changed <- host })
 	manager := n.identityOf(wire.ManagerName)
 	w.NewClient = func(node string) Agent {
 		c := call.New(node, manager)
@@ -263,7 +264,7 @@ func TestAgentsRejectInvalidView(t *testing.T) {
 			rogue.TLS = &tls.Config{Certificates: []tls.Certificate{*n.identityOf(wire.AgentName("a")).Certificate()}, MinVersion: tls.VersionTLS13}
 			rogue.StartTLS()
 			t.Cleanup(rogue.Close)
-			w := NewAgents(observation.NewClock(clock.RealClock{}), func(string) { t.Error("an invalid view was reported as a change") })
+			w := NewAgents(monotonic.NewClock(clock.RealClock{}), func(string) { t.Error("an invalid view was reported as a change") })
 			manager := n.identityOf(wire.ManagerName)
 			w.NewClient = func(node string) Agent {
 				c := call.New(node, manager)
@@ -291,7 +292,7 @@ func TestAgentsRejectInvalidView(t *testing.T) {
 // TestLongProbesSilenceNoOtherPod: a derived probe is not bound by the CRD, and allowed ones can be too long together.
 func TestLongProbesSilenceNoOtherPod(t *testing.T) {
 	n := newRealAgents(t, "h", "x")
-	poller := &agentPoller{Agents: NewAgents(observation.NewClock(clock.RealClock{}), func(string) {}), node: "x"}
+	poller := &agentPoller{Agents: NewAgents(monotonic.NewClock(clock.RealClock{}), func(string) {}), node: "x"}
 	allowed := slices.Repeat([]string{"/?" + strings.Repeat("&", wire.MaxPathBytes-2)}, wire.MaxQuestions)
 	var groups [][]probeTask
 	for _, path := range append([]string{"/", "/?" + strings.Repeat("q", wire.MaxPathBytes)}, allowed...) {

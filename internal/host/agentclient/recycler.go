@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 const (
@@ -51,7 +51,7 @@ type RecycleProgress struct {
 // leadership, agents only finish their last request, which is at most one turn.
 type Recycler struct {
 	agents *Agents
-	clock  *observation.Clock
+	clock  *monotonic.Clock
 	poke   chan struct{}
 
 	mu         sync.Mutex

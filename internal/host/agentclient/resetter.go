@@ -13,7 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 const (
@@ -45,7 +45,7 @@ type Resetter struct {
 	AddressUser func(ctx context.Context, address string) (string, error)
 
 	agents *Agents
-	clock  *observation.Clock
+	clock  *monotonic.Clock
 	// onEnd is called with the name of the lost host when the Resetter stops for an address by itself.
 	onEnd func(host string)
 	slots chan struct{}

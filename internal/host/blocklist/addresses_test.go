@@ -41,7 +41,7 @@ func (c *cluster) pluginReports(address string) {
 func (c *cluster) seen() evidence.Snapshot {
 	n, hosts := c.node(), Hosts{}
 	storage := evidence.Storage{Clients: hosts.ClientsOf("a", RecordOf(n)), Mappings: hosts.MappingsOf(c.t.Context(), c.Client, n, "b1")}
-	return evidence.Snapshot{Host: evidence.Host{BootID: "b1"}, Storage: storage}
+	return evidence.Snapshot{Host: evidence.Host{BootID: "b1"}, LiveOnly: evidence.LiveOnly{Storage: storage}}
 }
 
 func (c *cluster) expectBannable(when string, want bool) {

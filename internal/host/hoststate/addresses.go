@@ -16,8 +16,9 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/cluster/podcache"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -29,9 +30,9 @@ func (r *Reader) noOtherPodAnswers(ctx context.Context, p *corev1.Pod) bool {
 	if p.Status.PodIP == "" {
 		return false
 	}
-	index, key := inventory.IndexPodIP, p.Status.PodIP
+	index, key := indexed.PodIP, p.Status.PodIP
 	if p.Spec.HostNetwork {
-		index, key = inventory.IndexPodNode, p.Spec.NodeName
+		index, key = indexed.PodNode, p.Spec.NodeName
 	}
 	var list corev1.PodList
 	if err := r.Cache.List(ctx, &list, client.MatchingFields{index: key}, client.UnsafeDisableDeepCopy); err != nil {
@@ -65,7 +66,7 @@ func ownAddresses(p *corev1.Pod) []string {
 	for _, h := range p.Status.HostIPs {
 		hosts = append(hosts, h.IP)
 	}
-	return slices.DeleteFunc(inventory.PodIPs(p), func(ip string) bool {
+	return slices.DeleteFunc(podfacts.IPs(p), func(ip string) bool {
 		address, err := netip.ParseAddr(ip)
 		return slices.Contains(hosts, ip) || err != nil || !address.IsGlobalUnicast() || address.Is4In6()
 	})
@@ -131,7 +132,7 @@ func (u addressUser) String() string { return "pod " + u.namespace + "/" + u.nam
 // addressUsers returns the pods that have an address, on any host and in any phase.
 func (r *Reader) addressUsers(ctx context.Context, address string) (out []addressUser, err error) {
 	var list corev1.PodList
-	err = r.Cache.List(ctx, &list, client.MatchingFields{inventory.IndexPodIP: address}, client.UnsafeDisableDeepCopy)
+	err = r.Cache.List(ctx, &list, client.MatchingFields{indexed.PodIP: address}, client.UnsafeDisableDeepCopy)
 	for i := range list.Items {
 		p := &list.Items[i]
 		if _, ended := r.deletedPods.Load(p.UID); !ended {
@@ -147,7 +148,7 @@ func (r *Reader) addressUsers(ctx context.Context, address string) (out []addres
 // PodsAt returns the pods that have an address as their own, and have not ended. There are none if the cache cannot be read.
 func (r *Reader) PodsAt(ctx context.Context, address string) (pods []observation.PodAt) {
 	var list corev1.PodList
-	if r.Cache.List(ctx, &list, client.MatchingFields{inventory.IndexPodIP: address}, client.UnsafeDisableDeepCopy) != nil {
+	if r.Cache.List(ctx, &list, client.MatchingFields{indexed.PodIP: address}, client.UnsafeDisableDeepCopy) != nil {
 		return nil
 	}
 	for i := range list.Items {

@@ -17,8 +17,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 func TestOwnAddresses(t *testing.T) {
@@ -80,7 +81,7 @@ func TestNoOtherPodAnswers(t *testing.T) {
 	} {
 		db := pod("h", c.address, 5432, 0)
 		db.Name, db.UID = "db", "db"
-		r := newIdleReader(hoststatetest.NewAPI(t, db, c.other), nil)
+		r := newIdleReader(fakeapi.New(t, db, c.other), nil)
 		r.Prober.(*observation.Prober).SetTargets("shop/db", []observation.Target{{UID: "db",
 			Health: v1alpha1.Health{Probes: []v1alpha1.Probe{{TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromInt32(5432)}}}}}})
 		if got := !r.noOtherPodAnswers(t.Context(), db); got != c.want {
@@ -91,10 +92,10 @@ func TestNoOtherPodAnswers(t *testing.T) {
 
 // When a host is lost again, its pods may have the same addresses as before. Earlier resets must not count.
 func TestAddressResetIsPerIncident(t *testing.T) {
-	clock := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
+	clock := monotonic.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
 	resets := agentclient.NewResetter(agentclient.NewAgents(clock, func(string) {}), func(string) {})
 	resets.Stop("a", "10.1.0.1", "its host is back")
-	l := NewReader(Sources{Clock: clock, Cache: hoststatetest.NewAPI(t), Resets: resets}).newLook("a", live, nil)
+	l := NewReader(Sources{Clock: clock, Cache: fakeapi.New(t), Resets: resets}).newLook("a", live, nil)
 	incident := &v1alpha1.HostIncident{Status: v1alpha1.HostIncidentStatus{
 		Pods: []v1alpha1.IncidentPod{{UID: "u", Addresses: []string{"10.1.0.1"}, ReleasedAt: &metav1.Time{Time: clock.Now()}}}}}
 	l.Opened(l.State, incident)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // A live look takes the apps from the cache, and then reads from the API server those that its plan rests on. So its requests do
@@ -28,7 +28,7 @@ type appVersion struct {
 }
 
 func versionOf(g *v1alpha1.GuardedStatefulApp) appVersion {
-	return appVersion{uid: g.UID, generation: g.Generation, guards: inventory.Guards(g), deleted: g.DeletionTimestamp != nil}
+	return appVersion{uid: g.UID, generation: g.Generation, guards: guardedapp.Guards(g), deleted: g.DeletionTimestamp != nil}
 }
 
 // cachedApps reads apps from the cache, and notes their versions. One that the cache lacks is asked of the embedded reader.
@@ -83,7 +83,7 @@ func (s *State) planRestsOn() (keys []types.NamespacedName) {
 
 // appsOf returns the apps that guard the pod with this UID, or the attachment with this name.
 func (s *State) appsOf(target string) (keys []types.NamespacedName) {
-	var apps []*inventory.App
+	var apps []*guardedapp.App
 	if p := s.Pods[target]; p != nil {
 		apps = s.guards.OfPod(p)
 	}
@@ -112,7 +112,7 @@ func (r *Reader) appsAreCurrent(ctx context.Context, s *State, keys []types.Name
 
 // appHasChanged reports whether the cache has a later version of an app that guards a pod.
 func (r *Reader) appHasChanged(ctx context.Context, s *State, pod string) bool {
-	return slices.ContainsFunc(s.guards.OfPod(s.Pods[pod]), func(app *inventory.App) bool {
+	return slices.ContainsFunc(s.guards.OfPod(s.Pods[pod]), func(app *guardedapp.App) bool {
 		var now v1alpha1.GuardedStatefulApp
 		err := r.Cache.Get(ctx, client.ObjectKeyFromObject(&app.GuardedStatefulApp), &now, client.UnsafeDisableDeepCopy)
 		return err != nil || now.UID != app.UID || now.Generation > app.Generation

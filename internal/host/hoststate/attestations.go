@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/attestations"
 )
 
 // gatherAttestations reads the attestations for the host. If they cannot be read, there are none.
@@ -40,6 +40,6 @@ func (l *look) gatherAttestations(ctx context.Context) {
 		l.Seen.Attestations = append(l.Seen.Attestations, evidence.Attestation{Name: a.Name, UID: string(a.UID), BootID: a.Spec.BootID,
 			ConfirmsOff: a.Spec.ConfirmsOff, MachineRemoved: a.Spec.MachineRemoved, ReturnedAs: a.Spec.ReturnedAs, At: at, Created: a.CreationTimestamp.Time,
 			Overrides: override.Incident, OverrideChecked: override.Incident != "" && admission.CheckedOverride(l.configStatus, a.CreationTimestamp.Time),
-			FirstSeen: first, Valid: !inventory.AttestationExpired(a, l.Clock.Now(), l.Clock.Instant().Sub(first))})
+			FirstSeen: first, Valid: !attestations.Expired(a, l.Clock.Now(), l.Clock.Instant().Sub(first))})
 	}
 }

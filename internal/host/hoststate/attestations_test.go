@@ -11,7 +11,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 func TestOverrideIsCheckedOnlyUnderProvenPolicies(t *testing.T) {
@@ -30,7 +31,7 @@ func TestOverrideIsCheckedOnlyUnderProvenPolicies(t *testing.T) {
 			Conditions:    []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: c.status, LastTransitionTime: metav1.NewTime(created.Add(c.since))}}}}
 		attestation := &v1alpha1.HostAttestation{ObjectMeta: metav1.ObjectMeta{Name: "word", CreationTimestamp: metav1.NewTime(created)},
 			Spec: v1alpha1.HostAttestationSpec{NodeName: "h", BootID: "b1", Override: &v1alpha1.AttestationOverride{Incident: "h-b1-1", User: "on-call"}}}
-		api := hoststatetest.NewAPI(t, append(hoststatetest.GuardedPod(), hoststatetest.ReadyNode("h"), config, attestation)...)
+		api := fakeapi.New(t, append(fixtures.GuardedPod(), fixtures.ReadyNode("h"), config, attestation)...)
 		s := newIdleReader(api, api).newLook("h", live, api)
 		s.gatherPolicy(t.Context())
 		s.gatherAttestations(t.Context())

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
 
@@ -25,7 +25,7 @@ func (l *look) gatherBoundPods(ctx context.Context) {
 	l.Seen.Asked.BoundPods = true
 	for i := range l.allPods {
 		p := &l.allPods[i]
-		if placement.TerminalPhase(p) || storagepods.BelongsToNode(p) || inventory.LooseClaim(ctx, l.Cache, p) == "" {
+		if placement.TerminalPhase(p) || storagepods.BelongsToNode(p) || storage.LooseClaim(ctx, l.Cache, p) == "" {
 			continue
 		}
 		_, guarded := l.Pods[string(p.UID)]

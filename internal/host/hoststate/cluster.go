@@ -16,9 +16,11 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/nodefacts"
 )
 
 // clusterHosts has what all reconciles share about the hosts of the cluster. In a large cluster it may be slightly old,
@@ -68,7 +70,7 @@ func (l *look) gatherCluster(ctx context.Context) {
 		c.ReachesOtherKubelet = c.ObserverCameLate && l.Prober.ReachesKubeletBeside(host)
 		c.Reboots = slices.DeleteFunc(slices.Clone(l.Leases.Reboots()), l.Incidents.CausedReboot)
 	}
-	if l.Node != nil && inventory.MayRunEtcd(l.Node) {
+	if l.Node != nil && nodefacts.MayRunEtcd(l.Node) {
 		c.ControlPlane = l.controlPlane(ctx)
 	}
 }
@@ -97,7 +99,7 @@ func (l *look) controlPlane(ctx context.Context) evidence.ControlPlane {
 	if err := l.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 		return evidence.ControlPlane{Members: 1}
 	}
-	return inventory.ControlPlaneOf(l.Node, nodes.Items, func(host string) bool {
+	return nodefacts.ControlPlaneOf(l.Node, nodes.Items, func(host string) bool {
 		return l.Incidents.InForce(host) || l.Policy.LeaseLate(l.Leases.Lease(host, true, false))
 	})
 }
@@ -139,7 +141,7 @@ func (r *Reader) provenLost(ctx context.Context) map[string]bool {
 	if err != nil {
 		return nil // the hosts then count as late, which is the safe error
 	}
-	return inventory.ProvenOff(incidents)
+	return journal.ProvenOff(incidents)
 }
 
 // readAllLeases reads the Leases of all hosts live, unless that was just done. Whether other hosts renew theirs is
@@ -162,7 +164,7 @@ func (l *look) countPins(ctx context.Context) {
 		return
 	}
 	var pinned corev1.PodList
-	_ = l.Cache.List(ctx, &pinned, client.MatchingFields{inventory.IndexPodPin: l.LeaseHolder}, client.UnsafeDisableDeepCopy) // the next look counts again
+	_ = l.Cache.List(ctx, &pinned, client.MatchingFields{indexed.PodPin: l.LeaseHolder}, client.UnsafeDisableDeepCopy) // the next look counts again
 	for i := range pinned.Items {
 		switch host := pinned.Items[i].Spec.NodeName; {
 		case host < l.Seen.Host.Node:

@@ -26,8 +26,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 	"github.com/holdfast-dev/holdfast/test/model/scenario"
 )
 
@@ -124,7 +126,7 @@ type observedHost struct {
 
 func observeHost(t *testing.T, first hostBehaviour) *observedHost {
 	t.Helper()
-	api, own := hoststatetest.NewAPI(t, simulatedObjects()...), observation.NewClock(clock.RealClock{})
+	api, own := fakeapi.New(t, simulatedObjects()...), monotonic.NewClock(clock.RealClock{})
 	prober := observation.NewProber(own, func(string) {})
 	sources := Sources{Cache: api, Live: api, Clock: own, Leases: observation.NewLeases(own), Prober: prober}
 	prober.Leases = sources.Leases
@@ -144,7 +146,7 @@ func observeHost(t *testing.T, first hostBehaviour) *observedHost {
 	h.probe(false)
 	go func() { _ = prober.Start(t.Context()) }() // it never fails
 	synctest.Wait()
-	prober.WatchPort(observation.KubeletOf(hoststatetest.ReadyNode("h")))
+	prober.WatchPort(observation.KubeletOf(fixtures.ReadyNode("h")))
 	return h
 }
 
@@ -171,7 +173,7 @@ func (h *observedHost) advance(t *testing.T, d time.Duration) (last evidence.Sna
 		for name, renews := range map[string]bool{"h": h.behaviour.Load().renews, "x": true, "y": true} {
 			if renews && h.Clock.Instant().Sub(0)%(10*time.Second) == 0 {
 				h.probe(h.behaviour.Load().reportsUnready)
-				if err := h.client.Patch(t.Context(), hoststatetest.FreshLease(name), client.Merge); err != nil {
+				if err := h.client.Patch(t.Context(), fixtures.FreshLease(name), client.Merge); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -183,7 +185,7 @@ func (h *observedHost) advance(t *testing.T, d time.Duration) (last evidence.Sna
 
 // simulatedObjects returns the API objects of a simulation with the pod db-0.
 func simulatedObjects() []client.Object {
-	node := hoststatetest.ReadyNode("h")
+	node := fixtures.ReadyNode("h")
 	node.UID, node.Status.NodeInfo.SystemUUID, node.Status.Conditions[0].Reason = "node-uid-1", "machine-1", "KubeletReady"
 
 	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "vol-db-0"}}
@@ -206,8 +208,8 @@ func simulatedObjects() []client.Object {
 	app.Spec.PodSelector = &metav1.LabelSelector{MatchLabels: pod.Labels}
 	app.Spec.OnKubeletFailure.Repair = v1alpha1.RepairRestartKubelet // or restarts are not gathered
 
-	return []client.Object{node, hoststatetest.ReadyNode("x"), hoststatetest.ReadyNode("y"), hoststatetest.FreshLease("h"),
-		hoststatetest.FreshLease("x"), hoststatetest.FreshLease("y"), volume, claim, attachment, pod, app,
+	return []client.Object{node, fixtures.ReadyNode("x"), fixtures.ReadyNode("y"), fixtures.FreshLease("h"),
+		fixtures.FreshLease("x"), fixtures.FreshLease("y"), volume, claim, attachment, pod, app,
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop",
 			Annotations: map[string]string{v1alpha1.AnnotationClaims: "db-0=" + claim.Name}}}}
 }

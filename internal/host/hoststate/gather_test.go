@@ -18,13 +18,15 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // newIdleReader returns a reader that has no devices, runs no probes, and whose clock stands still.
 func newIdleReader(cache, live client.Reader) *Reader {
-	own := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
+	own := monotonic.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
 	prober := observation.NewProber(own, func(string) {})
 	return NewReader(Sources{Cache: cache, Live: live, Clock: own, Leases: observation.NewLeases(own), Prober: prober})
 }
@@ -116,7 +118,7 @@ func TestAttemptMethodFollowsDevice(t *testing.T) {
 func TestBudgetIsEmptyWhenIncidentsUnread(t *testing.T) {
 	config := &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName}}
 	config.Spec.FenceBudget = v1alpha1.FenceBudget{Count: 2, WindowSeconds: 600}
-	api := hoststatetest.NewAPI(t, config)
+	api := fakeapi.New(t, config)
 	budget := func(incidentsRead bool) plan.Budget {
 		l := newIdleReader(api, api).newLook("h", live, api)
 		l.IncidentsRead = incidentsRead
@@ -136,7 +138,7 @@ func TestBudgetIsEmptyWhenIncidentsUnread(t *testing.T) {
 func TestAttestationNamesConfirmedCommand(t *testing.T) {
 	attestation := &v1alpha1.HostAttestation{ObjectMeta: metav1.ObjectMeta{Name: "word"},
 		Spec: v1alpha1.HostAttestationSpec{NodeName: "h", BootID: "b1", ConfirmsOff: "h-1/off-1"}}
-	l := newIdleReader(nil, hoststatetest.NewAPI(t, attestation)).newLook("h", live, nil)
+	l := newIdleReader(nil, fakeapi.New(t, attestation)).newLook("h", live, nil)
 	l.gatherAttestations(t.Context())
 	if got := l.Seen.Attestations; len(got) != 1 || got[0].BootID != "b1" || got[0].ConfirmsOff != "h-1/off-1" {
 		t.Errorf("the attestations are %+v", got)
@@ -146,7 +148,7 @@ func TestAttestationNamesConfirmedCommand(t *testing.T) {
 // A pod that ended before its host shut down leaves its volume attached there. Its successor waits for the volume, so
 // the app concerns the host.
 func TestGatherFindsAppOfAttachedVolume(t *testing.T) {
-	api := hoststatetest.NewAPI(t, append(hoststatetest.GuardedPod(), hoststatetest.ReadyNode("h"), hoststatetest.FreshLease("h"))...)
+	api := fakeapi.New(t, append(fixtures.GuardedPod(), fixtures.ReadyNode("h"), fixtures.FreshLease("h"))...)
 	r := newIdleReader(api, api)
 	claim := &corev1.PersistentVolumeClaim{}
 	if err := errors.Join(
@@ -177,11 +179,11 @@ func TestGatherFindsAppOfAttachedVolume(t *testing.T) {
 // The observer takes no snapshot, so its plan must not wait for one.
 func TestObserverAwaitsNoRestorePoint(t *testing.T) {
 	for observeOnly, want := range map[bool]int{false: 1, true: 0} {
-		objects := hoststatetest.GuardedPod()
+		objects := fixtures.GuardedPod()
 		objects[0].(*v1alpha1.GuardedStatefulApp).Spec.OnHostLoss.RestorePoint = &v1alpha1.TakeRestorePoint{}
 		incident := &v1alpha1.HostIncident{ObjectMeta: metav1.ObjectMeta{Name: "h-1"}}
 		incident.Spec.NodeName, incident.Spec.ObserveOnly = "h", observeOnly
-		api := hoststatetest.NewAPI(t, append(objects, incident)...)
+		api := fakeapi.New(t, append(objects, incident)...)
 		r := newIdleReader(api, api)
 		if observeOnly {
 			r = r.ForObserver()

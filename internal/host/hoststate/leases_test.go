@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // leaseReader is an API server that has one Lease or returns an error. It records the requests.
@@ -59,7 +60,7 @@ func (silentAgent) View(context.Context, string) (wire.View, error) {
 func (silentAgent) Close() {}
 
 func TestAgentLeaseIsNotAskedBeforeTheSettingsAreKnown(t *testing.T) {
-	clock := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
+	clock := monotonic.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
 	agents := agentclient.NewAgents(clock, func(string) {})
 	agents.ListHosts = func(context.Context) (agentclient.HostList, error) { return agentclient.HostList{On: true}, nil }
 	l := NewReader(Sources{Clock: clock, Agents: agents}).newLook("h", live, nil)
@@ -72,7 +73,7 @@ func TestAgentLeaseIsNotAskedBeforeTheSettingsAreKnown(t *testing.T) {
 // those of its peers' agents.
 func TestAgentLeasesReadOnlyForAskedAgents(t *testing.T) {
 	fake := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
-	clock := observation.NewClock(fake)
+	clock := monotonic.NewClock(fake)
 	fake.Step(time.Minute)
 	agents := agentclient.NewAgents(clock, func(string) {})
 	agents.NewClient = func(string) agentclient.Agent { return silentAgent{} }
@@ -123,7 +124,7 @@ func TestAgentLeasesReadOnlyForAskedAgents(t *testing.T) {
 
 // Only a live read shows that an agent is silent, because a cache may lag.
 func TestAgentLeaseIsReadLive(t *testing.T) {
-	clock := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
+	clock := monotonic.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))
 	agents := agentclient.NewAgents(clock, func(string) {})
 	on := false
 	agents.ListHosts = func(context.Context) (agentclient.HostList, error) { return agentclient.HostList{On: on}, nil }

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/nodefacts"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
@@ -65,7 +65,7 @@ func fillNode(seen *evidence.Node, node *corev1.Node) {
 		seen.RuntimeDown = c.Status == corev1.ConditionFalse && runtimeDown(c.Message)
 		seen.ShuttingDown = c.Status == corev1.ConditionFalse && announcesShutdown(c.Message)
 	}
-	seen.RebootPlanned, seen.Cordoned = inventory.RebootPlanned(node), node.Spec.Unschedulable
+	seen.RebootPlanned, seen.Cordoned = nodefacts.RebootPlanned(node), node.Spec.Unschedulable
 	seen.FencedTaint = slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool {
 		return t.Key == v1alpha1.TaintFenced && t.Effect == corev1.TaintEffectNoExecute
 	})

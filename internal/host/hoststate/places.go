@@ -14,7 +14,10 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podsecurity"
+	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 	"github.com/holdfast-dev/holdfast/internal/manager/liveread"
 )
@@ -44,7 +47,7 @@ func (l *look) gatherErasure(ctx context.Context) {
 		return
 	}
 	l.findPlaces(ctx, l.Seen.Writers)
-	local, err := inventory.LocalVolumesOn(ctx, l.Cache, l.Node)
+	local, err := storage.LocalVolumesOn(ctx, l.Cache, l.Node)
 	l.Seen.Machine.NoLocalVolume, l.Seen.Machine.LocalVolume = err == nil && len(local) == 0, cmp.Or(local...)
 	l.Seen.Machine.VolumeWanted = l.leftVolumeIsWanted(ctx)
 }
@@ -63,7 +66,7 @@ func (l *look) leftVolumeIsWanted(ctx context.Context) bool {
 		if !slices.ContainsFunc(writers, func(w evidence.Writer) bool { return w.Uses(a) }) {
 			continue
 		}
-		users, err := inventory.PodsUsing(ctx, l.Cache, []string{a.Claim})
+		users, err := storage.PodsUsing(ctx, l.Cache, []string{a.Claim})
 		if err != nil {
 			logf.FromContext(ctx).Error(err, "Cannot tell whether a pod waits for a volume, retrying", "volume", a.Volume)
 		}
@@ -101,11 +104,11 @@ func (l *look) findPlaces(ctx context.Context, writers []evidence.Writer) {
 // whyNoSuccessor returns [evidence.Writer.SuccessorRefusal]. It does not ask who would create a foreign pod again, such as that of a
 // backup: to wait for it would keep the app from its volume.
 func (l *look) whyNoSuccessor(ctx context.Context, pod *corev1.Pod) string {
-	refusal := inventory.SuccessorRefusal(ctx, l.Cache, pod)
+	refusal := podsecurity.SuccessorRefusal(ctx, l.Cache, pod)
 	if l.isForeign(pod) {
 		return refusal
 	}
-	ask := func() string { return inventory.WhyNotCreatedAgain(ctx, l.Live, pod) }
+	ask := func() string { return workloads.WhyNotCreatedAgain(ctx, l.Live, pod) }
 	return cmp.Or(l.orphans.Get(string(pod.UID), l.Clock.Instant(), placeMaxAge, ask), refusal)
 }
 
@@ -121,17 +124,17 @@ func (s *State) isForeign(pod *corev1.Pod) (foreign bool) {
 	return foreign
 }
 
-func (l *look) otherHosts() inventory.OtherHosts {
-	return inventory.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway, Rooms: &inventory.Rooms{}}
+func (l *look) otherHosts() scheduling.OtherHosts {
+	return scheduling.OtherHosts{Cache: l.Cache, Live: l.Live, HasIncident: l.Incidents.KeepsPodsAway, Rooms: &scheduling.Rooms{}}
 }
 
-func (l *look) placeOf(ctx context.Context, others inventory.OtherHosts, pod *corev1.Pod, app string) place {
+func (l *look) placeOf(ctx context.Context, others scheduling.OtherHosts, pod *corev1.Pod, app string) place {
 	return l.places.Get(string(pod.UID), l.Clock.Instant(), placeMaxAge, func() place { return findPlace(ctx, others, pod, l.workloadOf(app)) })
 }
 
-func findPlace(ctx context.Context, others inventory.OtherHosts, pod *corev1.Pod, workload *inventory.Workload) place {
+func findPlace(ctx context.Context, others scheduling.OtherHosts, pod *corev1.Pod, workload *workloads.Workload) place {
 	whyNot, err := others.WhyNone(ctx, pod, workload)
-	if errors.Is(err, inventory.ErrNoVolume) {
+	if errors.Is(err, scheduling.ErrNoVolume) {
 		return place{fits: evidence.Yes} // the pod cannot start again where it is, so nothing is gained by waiting for its host
 	}
 	if err != nil {
@@ -141,7 +144,7 @@ func findPlace(ctx context.Context, others inventory.OtherHosts, pod *corev1.Pod
 	return place{evidence.FactOf(whyNot == ""), whyNot}
 }
 
-func (s *State) workloadOf(app string) *inventory.Workload {
+func (s *State) workloadOf(app string) *workloads.Workload {
 	for i := range s.Apps {
 		if s.Apps[i].Key() == app {
 			return s.Apps[i].Workload

@@ -10,7 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // TestPlanKnowsWhatWouldMove has the bare pod db-0 on a silent host with an open incident.
@@ -33,7 +34,7 @@ func TestPlanKnowsWhatWouldMove(t *testing.T) {
 		"a pod with a device of a node": {withTPU, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			objects := hoststatetest.GuardedPod()
+			objects := fixtures.GuardedPod()
 			test.change(objects[1].(*corev1.Pod))
 			objects[2].(*corev1.PersistentVolumeClaim).Spec.VolumeName = "pv"
 			incident := &v1alpha1.HostIncident{
@@ -42,7 +43,7 @@ func TestPlanKnowsWhatWouldMove(t *testing.T) {
 				Status:     v1alpha1.HostIncidentStatus{Pods: []v1alpha1.IncidentPod{{Namespace: "shop", Name: "db-0", UID: "p1", App: "db"}}},
 			}
 			volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
-			api := hoststatetest.NewAPI(t, append(objects, incident, volume, hoststatetest.ReadyNode("h"), hoststatetest.ReadyNode("x"))...)
+			api := fakeapi.New(t, append(objects, incident, volume, fixtures.ReadyNode("h"), fixtures.ReadyNode("x"))...)
 			l := newIdleReader(api, api).newLook("h", live, api)
 			writers := l.gatherAll(t.Context()).Seen.Writers
 			l.findPlaces(t.Context(), writers) // the host has no profile, so the look has not asked

@@ -18,7 +18,12 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podroles"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // gatherGuarded finds the guarded pods and volumes on the host, and the apps whose settings count there: those that
@@ -26,15 +31,15 @@ import (
 func (l *look) gatherGuarded(ctx context.Context) {
 	var pods corev1.PodList
 	_, podsErr := request(ctx, func(c context.Context) error {
-		return l.from.List(c, &pods, client.MatchingFields{inventory.IndexPodNode: l.Seen.Host.Node})
+		return l.from.List(c, &pods, client.MatchingFields{indexed.PodNode: l.Seen.Host.Node})
 	})
 	attached, attachedErr := l.attachments(ctx)
-	guards, err := inventory.FindGuardingApps(ctx, l.Cache, l.apps, pods.Items, volumesOf(attached)...)
+	guards, err := guardedapp.FindGuardingApps(ctx, l.Cache, l.apps, pods.Items, volumesOf(attached)...)
 	if err := errors.Join(podsErr, attachedErr, err); err != nil {
 		logf.FromContext(ctx).Error(err, "Cannot read the guarded pods and volumes of the host; nothing is decided about it")
 		l.Seen.Listed = false // so nothing is decided about the host
 	}
-	concerned := map[string]inventory.App{}
+	concerned := map[string]guardedapp.App{}
 	l.gatherWriters(ctx, pods.Items, guards, concerned)
 	if l.observeOnly {
 		l.gatherObserved(ctx, pods.Items, guards, concerned)
@@ -53,7 +58,7 @@ func (l *look) gatherGuarded(ctx context.Context) {
 
 // gatherWriters finds the pods on the host that use a guarded volume, whatever their claim, namespace, owner or labels
 // (invariant I10). A held pod counts even if no app guards it any more.
-func (l *look) gatherWriters(ctx context.Context, pods []corev1.Pod, guards inventory.GuardingApps, concerned map[string]inventory.App) {
+func (l *look) gatherWriters(ctx context.Context, pods []corev1.Pod, guards guardedapp.GuardingApps, concerned map[string]guardedapp.App) {
 	for i := range pods {
 		p := &pods[i]
 		l.HasGuardedPod = l.HasGuardedPod || NeedsNodeKept(p)
@@ -66,7 +71,7 @@ func (l *look) gatherWriters(ctx context.Context, pods []corev1.Pod, guards inve
 			app := appOfWriter(guarding, p)
 			l.addWriter(ctx, p, app.Key(), guards.VolumesOf(ctx, l.Cache, p, &app.GuardedStatefulApp))
 		case p.Labels[v1alpha1.LabelHold] != "" && !admission.IsCanary(p):
-			l.addWriter(ctx, p, p.Namespace+"/"+p.Labels[v1alpha1.LabelApp], inventory.VolumesOf(ctx, l.Cache, p))
+			l.addWriter(ctx, p, p.Namespace+"/"+p.Labels[v1alpha1.LabelApp], storage.VolumesOf(ctx, l.Cache, p))
 		}
 	}
 }
@@ -78,7 +83,7 @@ func NeedsNodeKept(p *corev1.Pod) bool {
 
 // appOfWriter returns the app that a pod is counted to: the one in its label if that guards it, else the first that
 // does.
-func appOfWriter(guarding []*inventory.App, p *corev1.Pod) *inventory.App {
+func appOfWriter(guarding []*guardedapp.App, p *corev1.Pod) *guardedapp.App {
 	for _, app := range guarding {
 		if app.Namespace == p.Namespace && app.Name == p.Labels[v1alpha1.LabelApp] {
 			return app
@@ -100,13 +105,13 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string, volumes
 		Removed: p.DeletionTimestamp != nil && p.DeletionGracePeriodSeconds != nil && *p.DeletionGracePeriodSeconds == 0 &&
 			!slices.Contains(p.Finalizers, v1alpha1.FinalizerHold) && placement.TerminalPhase(p),
 		Labelled:       p.Labels[v1alpha1.LabelApp] != "" || p.Labels[v1alpha1.LabelHold] != "",
-		NamesHost:      l.Journal != nil && inventory.NodeOfTemplate(ctx, l.Cache, p) == l.Seen.Host.Node,
-		LooseClaim:     inventory.LooseClaim(ctx, l.Cache, p),
-		KeptOutByTaint: !inventory.ToleratesFence(p),
+		NamesHost:      l.Journal != nil && workloads.NodeOfTemplate(ctx, l.Cache, p) == l.Seen.Host.Node,
+		LooseClaim:     storage.LooseClaim(ctx, l.Cache, p),
+		KeptOutByTaint: !podfacts.ToleratesFence(p),
 		Finished:       placement.Finished(p),
 		StillMounted:   l.stillMounted(ctx, p),
 		Overridden:     p.Annotations[v1alpha1.AnnotationOverride] != "",
-		InService:      p.DeletionTimestamp == nil && inventory.PodConditionTrue(p, corev1.PodReady),
+		InService:      p.DeletionTimestamp == nil && podfacts.ConditionTrue(p, corev1.PodReady),
 		Pin:            evidence.PinOf(p.Annotations[v1alpha1.AnnotationPinnedBy], l.LeaseHolder),
 		Addresses:      ownAddresses(p),
 		Running:        slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil }),
@@ -116,10 +121,10 @@ func (l *look) addWriter(ctx context.Context, p *corev1.Pod, app string, volumes
 		return
 	}
 	probed.Exclusive, probed.HostNetwork = l.noOtherPodAnswers(ctx, p), p.Spec.HostNetwork
-	probed.EndpointReady = inventory.PodConditionTrue(p, corev1.PodReady)
+	probed.EndpointReady = podfacts.ConditionTrue(p, corev1.PodReady)
 	probed.EndpointShouldBeReady = !probed.EndpointReady && shouldBeReady(p)
 	probed.WasReady = wasReady(p)
-	role, err := inventory.RoleOf(ctx, l.Cache, p)
+	role, err := podroles.Of(ctx, l.Cache, p)
 	probed.Role, probed.RoleTakenBy, probed.WasReady = role.Label, role.TakenBy, probed.WasReady && err == nil // in doubt, Kubernetes decides
 	l.Seen.Apps = append(l.Seen.Apps, probed)
 }
@@ -139,11 +144,11 @@ func isHeld(p *corev1.Pod, incident string) bool {
 // containers are ready, and all readiness gates are true. The node controller changes only the condition Ready.
 func shouldBeReady(p *corev1.Pod) bool {
 	for _, g := range p.Spec.ReadinessGates {
-		if !inventory.PodConditionTrue(p, g.ConditionType) {
+		if !podfacts.ConditionTrue(p, g.ConditionType) {
 			return false
 		}
 	}
-	return p.DeletionTimestamp == nil && inventory.PodConditionTrue(p, corev1.ContainersReady)
+	return p.DeletionTimestamp == nil && podfacts.ConditionTrue(p, corev1.ContainersReady)
 }
 
 // ReasonStopsServing is the reason of a pod's conditions after Holdfast took the pod out of traffic.
@@ -161,8 +166,8 @@ func wasReady(p *corev1.Pod) bool {
 
 // gatherObserved adds the pods of the apps in mode Observe to the writers. They have no label, and their claims are in no
 // list, so the status of their app names them.
-func (l *look) gatherObserved(ctx context.Context, pods []corev1.Pod, guards inventory.GuardingApps, concerned map[string]inventory.App) {
-	apps, err := inventory.AppsOn(ctx, l.Cache, l.Seen.Host.Node, inventory.Observes)
+func (l *look) gatherObserved(ctx context.Context, pods []corev1.Pod, guards guardedapp.GuardingApps, concerned map[string]guardedapp.App) {
+	apps, err := guardedapp.On(ctx, l.Cache, l.Seen.Host.Node, guardedapp.Observes)
 	l.Seen.Listed, l.Observed = l.Seen.Listed && err == nil, map[string]bool{}
 	for _, app := range apps {
 		for i := range pods {

@@ -14,7 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/manager/liveread"
 )
 
@@ -25,9 +26,9 @@ func (r *Reader) prefetch(ctx context.Context, host string, allLeases bool) clie
 	batch.WillGet(ctx, types.NamespacedName{Namespace: corev1.NamespaceNodeLease, Name: host}, &coordinationv1.Lease{})
 	batch.WillList(ctx, pods, func() { // many hosts may fail at once
 		for i := range pods.Items {
-			inventory.TrimForCache(&pods.Items[i])
+			trim.ForCache(&pods.Items[i])
 		}
-	}, client.MatchingFields{inventory.IndexPodNode: host})
+	}, client.MatchingFields{indexed.PodNode: host})
 	if allLeases {
 		batch.WillList(ctx, &coordinationv1.LeaseList{}, func() {}, client.InNamespace(corev1.NamespaceNodeLease), client.UnsafeDisableDeepCopy)
 	}

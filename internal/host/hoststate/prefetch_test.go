@@ -20,9 +20,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // barrierReader answers only after the expected number of requests has arrived.
@@ -63,7 +64,7 @@ const prefetchedReads = 8
 func TestPrefetchReadsConcurrently(t *testing.T) {
 	live := &barrierReader{all: make(chan struct{})}
 	live.remaining.Store(prefetchedReads)
-	batch := newIdleReader(hoststatetest.NewAPI(t), live).prefetch(t.Context(), "h", true)
+	batch := newIdleReader(fakeapi.New(t), live).prefetch(t.Context(), "h", true)
 	var node corev1.Node
 	if err := batch.Get(t.Context(), types.NamespacedName{Name: "h"}, &node); err != nil || node.Name != "h" {
 		t.Errorf("the Node is %q: %v", node.Name, err)
@@ -76,14 +77,14 @@ func TestPrefetchReadsConcurrently(t *testing.T) {
 	if incidents, err := history.List(t.Context(), batch); err != nil || len(incidents) != 1 || live.remaining.Load() != 0 {
 		t.Errorf("the incidents are %v, after %d further requests: %v", incidents, -live.remaining.Load(), err)
 	}
-	if err := batch.List(t.Context(), &corev1.PodList{}, client.MatchingFields{inventory.IndexPodNode: "h"}); err != nil {
+	if err := batch.List(t.Context(), &corev1.PodList{}, client.MatchingFields{indexed.PodNode: "h"}); err != nil {
 		t.Error(err)
 	}
 	for name, read := range map[string]func() error{
 		"another Node":        func() error { return batch.Get(t.Context(), types.NamespacedName{Name: "i"}, &node) },
 		"the same Node again": func() error { return batch.Get(t.Context(), types.NamespacedName{Name: "h"}, &node) },
 		"another host's pods": func() error {
-			return batch.List(t.Context(), &corev1.PodList{}, client.MatchingFields{inventory.IndexPodNode: "i"})
+			return batch.List(t.Context(), &corev1.PodList{}, client.MatchingFields{indexed.PodNode: "i"})
 		},
 		"another namespace":              func() error { return batch.List(t.Context(), &coordinationv1.LeaseList{}, client.InNamespace("x")) },
 		"a list that was not prefetched": func() error { return batch.List(t.Context(), &v1alpha1.HostAttestationList{}) },
@@ -98,16 +99,16 @@ func TestPrefetchReadsConcurrently(t *testing.T) {
 func TestPrefetchReturnsErrors(t *testing.T) {
 	live := &barrierReader{all: make(chan struct{}), err: errors.New("no")}
 	live.remaining.Store(prefetchedReads)
-	batch := newIdleReader(hoststatetest.NewAPI(t), live).prefetch(t.Context(), "h", true)
+	batch := newIdleReader(fakeapi.New(t), live).prefetch(t.Context(), "h", true)
 	pods := corev1.PodList{}
-	if err := batch.List(t.Context(), &pods, client.MatchingFields{inventory.IndexPodNode: "h"}); !errors.Is(err, live.err) ||
+	if err := batch.List(t.Context(), &pods, client.MatchingFields{indexed.PodNode: "h"}); !errors.Is(err, live.err) ||
 		len(pods.Items) > 0 {
 		t.Errorf("got error %v and %d pods", err, len(pods.Items))
 	}
 	silent := &barrierReader{all: make(chan struct{})}
 	silent.remaining.Store(prefetchedReads + 1)
 	soon, stop := context.WithCancel(t.Context())
-	batch = newIdleReader(hoststatetest.NewAPI(t), silent).prefetch(t.Context(), "h", true)
+	batch = newIdleReader(fakeapi.New(t), silent).prefetch(t.Context(), "h", true)
 	stop()
 	if err := batch.Get(soon, types.NamespacedName{Name: "h"}, &corev1.Node{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("after cancellation the error is %v", err)
@@ -134,7 +135,7 @@ func (r slowReader) List(context.Context, client.ObjectList, ...client.ListOptio
 // after that read's answer.
 func TestGatherLeaseDatesFromRequest(t *testing.T) {
 	fake := clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0))
-	clock := observation.NewClock(fake)
+	clock := monotonic.NewClock(fake)
 	fake.Step(time.Minute)
 	r, slow := NewReader(Sources{Clock: clock, Leases: observation.NewLeases(clock)}), slowReader{clock: fake}
 	l := r.newLook("h", live, slow)

@@ -17,15 +17,17 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 // newProbingReader returns a reader whose prober runs. It is for a bubble of synctest.
 func newProbingReader(t *testing.T, node *corev1.Node, dial func(address string) (net.Conn, error)) (*Reader, *observation.Prober) {
 	t.Helper()
-	api, own := hoststatetest.NewAPI(t, append(hoststatetest.GuardedPod(), node, hoststatetest.FreshLease("h"))...),
-		observation.NewClock(clock.RealClock{})
+	api, own := fakeapi.New(t, append(fixtures.GuardedPod(), node, fixtures.FreshLease("h"))...),
+		monotonic.NewClock(clock.RealClock{})
 	prober := observation.NewProber(own, func(string) {})
 	prober.Dial = func(_ context.Context, _, address string) (net.Conn, error) { return dial(address) }
 	go func() { _ = prober.Start(t.Context()) }() // it never fails
@@ -36,7 +38,7 @@ func newProbingReader(t *testing.T, node *corev1.Node, dial func(address string)
 // TestChangedProbeIsNoFailure checks that a probe whose port was changed must pass once before its failure counts.
 func TestChangedProbeIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, prober := newProbingReader(t, hoststatetest.ReadyNode("h"), func(address string) (net.Conn, error) {
+		r, prober := newProbingReader(t, fixtures.ReadyNode("h"), func(address string) (net.Conn, error) {
 			if strings.HasSuffix(address, ":5432") {
 				return onlyAccepts()
 			}
@@ -65,7 +67,7 @@ func TestChangedProbeIsNoFailure(t *testing.T) {
 // TestKubeletProbeUsesPortFromNode checks a kubelet port other than 10250.
 func TestKubeletProbeUsesPortFromNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node, dialled := hoststatetest.ReadyNode("h"), make(chan string, 1000)
+		node, dialled := fixtures.ReadyNode("h"), make(chan string, 1000)
 		node.Status.DaemonEndpoints.KubeletEndpoint.Port = 10350
 		r, _ := newProbingReader(t, node, func(address string) (net.Conn, error) {
 			dialled <- address

@@ -20,7 +20,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/nodefacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
 // reportsMaxAge is how long the lists of Events and of NodeClaims are used, for all hosts together. They are read only while
@@ -36,13 +37,13 @@ func (l *look) gatherMachine(ctx context.Context, guarded bool) {
 	if l.Seen.Asked.Machine = true; n == nil {
 		return
 	}
-	m.Owner = inventory.OwnerOf(n, l.Policy.Trusts(l.Seen.Host))
+	m.Owner = nodefacts.OwnerOf(n, l.Policy.Trusts(l.Seen.Host))
 	if n.Spec.ProviderID == "" || !guarded {
 		return
 	}
 	by, at := "Karpenter", l.Clock.Now()
 	if !l.terminatedByKarpenter(ctx, n) {
-		if inventory.NodeReady(n) {
+		if nodefacts.Ready(n) {
 			return
 		}
 		by, at = "the cloud controller manager", l.reportedGoneAt(ctx, n)
@@ -57,7 +58,7 @@ func (l *look) gatherMachine(ctx context.Context, guarded bool) {
 func (l *look) gatherAttachedOnly(ctx context.Context) {
 	for i := range l.Seen.Writers {
 		w := &l.Seen.Writers[i]
-		w.AttachedOnly = l.Seen.Machine.Gone.By != "" && inventory.AttachedOnly(ctx, l.Cache, l.Pods[w.UID])
+		w.AttachedOnly = l.Seen.Machine.Gone.By != "" && storage.AttachedOnly(ctx, l.Cache, l.Pods[w.UID])
 	}
 }
 

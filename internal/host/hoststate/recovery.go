@@ -10,11 +10,11 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/report"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // RecoveryAfter looks at the apps that an incident follows after its end. Their pods may be on its own host.
@@ -32,13 +32,13 @@ func (r *Reader) RecoveryAfter(ctx context.Context, closed *v1alpha1.HostInciden
 		}
 		service := evidence.Service{App: name}
 		if app != nil {
-			service = app.Service(loss, inventory.AnyHost, r.successorServes)
+			service = app.Service(loss, guardedapp.AnyHost, r.successorServes)
 		}
 		found.Services = append(found.Services, service)
 		if service.Serving >= service.Wanted && (app == nil || !awaited || app.ServesAgain(loss, r.successorServes)) {
 			found.Apps = append(found.Apps, name)
 		} else if found.Obstacle == "" && closed.Status.Proof != nil {
-			found.Obstacle = cmp.Or(app.SuccessorObstacle(ctx, r.Cache, loss.Pods, r.failedCreatesOf(ctx, app)), app.NotServing(inventory.AnyHost, r.successorServes))
+			found.Obstacle = cmp.Or(app.SuccessorObstacle(ctx, r.Cache, loss.Pods, r.failedCreatesOf(ctx, app)), app.NotServing(guardedapp.AnyHost, r.successorServes))
 		}
 	}
 	return found, nil

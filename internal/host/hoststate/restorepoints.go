@@ -14,7 +14,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 	"github.com/holdfast-dev/holdfast/internal/manager/liveread"
 )
@@ -24,7 +25,7 @@ import (
 func (l *look) gatherRestorePoints(ctx context.Context) {
 	l.RestorePoints = map[string]journal.WantedRestorePoint{}
 	for _, writer := range l.Seen.Writers {
-		i := slices.IndexFunc(l.Apps, func(a inventory.App) bool { return a.Key() == writer.App })
+		i := slices.IndexFunc(l.Apps, func(a guardedapp.App) bool { return a.Key() == writer.App })
 		if i < 0 || writer.Finished || writer.Removed || l.Apps[i].Spec.OnHostLoss.RestorePoint == nil {
 			continue
 		}
@@ -44,7 +45,7 @@ func (l *look) gatherRestorePoints(ctx context.Context) {
 }
 
 func readSnapshot(ctx context.Context, api client.Reader, point v1alpha1.IncidentRestorePoint) (seen journal.VolumeSnapshot) {
-	object := inventory.VolumeSnapshot(point.Namespace, point.VolumeSnapshot)
+	object := storage.VolumeSnapshot(point.Namespace, point.VolumeSnapshot)
 	if _, err := request(ctx, func(c context.Context) error { return api.Get(c, client.ObjectKeyFromObject(object), object) }); err != nil {
 		return journal.VolumeSnapshot{Missing: apierrors.IsNotFound(err)}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
@@ -47,7 +47,7 @@ type State struct {
 	HasGuardedPod bool
 	// Attached has all attachments of the host. They must not be changed.
 	Attached []storagev1.VolumeAttachment
-	Apps     []inventory.App
+	Apps     []guardedapp.App
 	// RecoveredApps has the keys of the incident's apps that serve elsewhere.
 	RecoveredApps []string
 	RestorePoints map[string]journal.WantedRestorePoint
@@ -57,7 +57,7 @@ type State struct {
 	RereadIn time.Duration
 
 	kubelet observation.Kubelet
-	guards  inventory.GuardingApps
+	guards  guardedapp.GuardingApps
 	// appsRead has the apps that a live look has taken from the cache.
 	appsRead map[types.NamespacedName]appVersion
 	// readTook is how long the API server took for the first requests.

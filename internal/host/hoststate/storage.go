@@ -15,7 +15,7 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/cluster/leaders"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storagepods"
 )
@@ -64,6 +64,6 @@ func (l *look) inspectHost(ctx context.Context) (found journal.Inspection) {
 // AllPodsOn lists the pods of a host live and whole. The cache lacks most of them.
 func (r *Reader) AllPodsOn(ctx context.Context, host string) ([]corev1.Pod, error) {
 	var pods corev1.PodList
-	err := r.Live.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: host})
+	err := r.Live.List(ctx, &pods, client.MatchingFields{indexed.PodNode: host})
 	return pods.Items, err
 }

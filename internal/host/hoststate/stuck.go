@@ -9,16 +9,16 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/teardown"
 )
 
 // gatherStuck finds the guarded pod or volume that the kubelet has failed for longest to get rid of. The time counts on
 // this process's own clock, and only while the kubelet reports.
 func (l *look) gatherStuck(ctx context.Context) {
-	var all []inventory.Stuck
+	var all []teardown.Stuck
 	var leaving []memory.Leaving
 	for _, writer := range l.Seen.Writers {
-		if stuck, is := inventory.EndingPod(ctx, l.Cache, l.Pods[writer.UID]); is {
+		if stuck, is := teardown.EndingPod(ctx, l.Cache, l.Pods[writer.UID]); is {
 			all, leaving = append(all, stuck), append(leaving, memory.Leaving{Key: stuck.Key, Grace: stuck.Grace})
 		}
 	}
@@ -26,7 +26,7 @@ func (l *look) gatherStuck(ctx context.Context) {
 		if !slices.ContainsFunc(l.Seen.Attachments, func(a evidence.Attachment) bool { return a.Name == l.Attached[i].Name }) {
 			continue // nobody guards it
 		}
-		if stuck, is := inventory.StuckVolume(ctx, l.Cache, &l.Attached[i]); is {
+		if stuck, is := teardown.StuckVolume(ctx, l.Cache, &l.Attached[i]); is {
 			all, leaving = append(all, stuck), append(leaving, memory.Leaving{Key: stuck.Key})
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // A firewall between the manager and the applications does not prevent that an incident is resolved.
@@ -34,7 +35,7 @@ func TestSuccessorServesWhenReadyButUnreachable(t *testing.T) {
 		"Ready, without a readiness probe, after startup":  {want: evidence.ServingYes},
 	} {
 		t.Run(says, func(t *testing.T) {
-			own := observation.NewClock(clock.RealClock{})
+			own := monotonic.NewClock(clock.RealClock{})
 			prober := observation.NewProber(own, func(string) {})
 			prober.Dial = func(context.Context, string, string) (net.Conn, error) {
 				return nil, &net.OpError{Op: "dial", Err: syscall.ETIMEDOUT}

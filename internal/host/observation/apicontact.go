@@ -8,18 +8,19 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // APIContact remembers when the API server last answered a live read of this process.
 type APIContact struct {
-	clock *Clock
+	clock *monotonic.Clock
 
 	mu   sync.Mutex
 	last evidence.Instant
 }
 
 // NewAPIContact returns an APIContact that starts as if the API server had just answered.
-func NewAPIContact(c *Clock) *APIContact { return &APIContact{clock: c, last: c.Instant()} }
+func NewAPIContact(c *monotonic.Clock) *APIContact { return &APIContact{clock: c, last: c.Instant()} }
 
 // Answered records an answer.
 func (a *APIContact) Answered() {

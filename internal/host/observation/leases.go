@@ -18,16 +18,17 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Leases gives the Leases and Nodes of the API to the engine's memory, with the instants of this process.
 type Leases struct {
 	memory.Leases
-	clock *Clock
+	clock *monotonic.Clock
 }
 
 // NewLeases returns an empty memory.
-func NewLeases(c *Clock) *Leases { return &Leases{clock: c} }
+func NewLeases(c *monotonic.Clock) *Leases { return &Leases{clock: c} }
 
 // ObserveLease takes a kubelet's lease whose read was sent at the given instant.
 func (l *Leases) ObserveLease(lease *coordinationv1.Lease, asked evidence.Instant, live bool) {

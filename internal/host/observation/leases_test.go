@@ -15,14 +15,15 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // startTime is the first wall clock time in these tests. No result may depend on it.
 var startTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func newFakeClock() (*clocktesting.FakeClock, *Clock) {
+func newFakeClock() (*clocktesting.FakeClock, *monotonic.Clock) {
 	source := clocktesting.NewFakeClock(startTime)
-	return source, NewClock(source)
+	return source, monotonic.NewClock(source)
 }
 
 // kubeletLease returns the lease of host "a", renewed at the given time after midnight by the kubelet's clock.
@@ -124,7 +125,7 @@ func TestLeasesCountFromOwnStart(t *testing.T) {
 	one := NewLeases(first)
 	one.ObserveLease(kubeletLease(0), first.Instant(), true)
 	source.Step(time.Minute)
-	second := NewClock(source) // a new leader
+	second := monotonic.NewClock(source) // a new leader
 	two := NewLeases(second)
 	two.ObserveLease(kubeletLease(0), second.Instant(), true)
 	source.Step(time.Second)

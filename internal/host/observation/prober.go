@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Target is a guarded pod that is probed.
@@ -80,7 +81,7 @@ type Prober struct {
 	// PodsAt returns the pods that have an address, without making a request; nil for none.
 	PodsAt func(ctx context.Context, address string) []PodAt
 
-	clock *Clock
+	clock *monotonic.Clock
 	// onChange is called with the name of a host whenever an answer there changes. The first failure of a probe is a
 	// change.
 	onChange func(host string)
@@ -126,7 +127,7 @@ type lastReplies struct {
 }
 
 // NewProber returns a Prober that probes nothing until Start.
-func NewProber(c *Clock, changed func(host string)) *Prober {
+func NewProber(c *monotonic.Clock, changed func(host string)) *Prober {
 	return &Prober{Dial: (&net.Dialer{}).DialContext, clock: c, onChange: changed, pods: map[string]*podProbes{}, ports: map[string]*portState{}}
 }
 

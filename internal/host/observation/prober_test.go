@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/lab/await"
 	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
@@ -196,7 +197,7 @@ func TestAskPortTellsKernelFromProcess(t *testing.T) {
 			}
 			ctx, done := context.WithTimeout(t.Context(), limit)
 			defer done()
-			b := NewProber(NewClock(clock.RealClock{}), func(string) {})
+			b := NewProber(monotonic.NewClock(clock.RealClock{}), func(string) {})
 			b.Dial = test.dial
 			round := b.askPorts(ctx, Kubelet{Node: "a", Addresses: []string{"127.0.0.1"}, Port: int32(test.port)})
 			if got := round.Replies[0].Answer; got != test.want {
@@ -456,7 +457,7 @@ func TestProberPollsPortOfHealthyHost(t *testing.T) {
 
 // TestProberTriesAllAddresses: this process may not reach the family of a Node's first address.
 func TestProberTriesAllAddresses(t *testing.T) {
-	b := NewProber(NewClock(clock.RealClock{}), func(string) {})
+	b := NewProber(monotonic.NewClock(clock.RealClock{}), func(string) {})
 	b.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address != "10.0.0.9:4711" {
 			return nil, &net.OpError{Op: "dial", Err: syscall.ENETUNREACH}
@@ -476,7 +477,7 @@ func TestProberTriesAllAddresses(t *testing.T) {
 
 // TestProberBoundsConnectTime: silence is known before a busy kubelet would have had to answer.
 func TestProberBoundsConnectTime(t *testing.T) {
-	b := NewProber(NewClock(clock.RealClock{}), func(string) {})
+	b := NewProber(monotonic.NewClock(clock.RealClock{}), func(string) {})
 	left := make(chan time.Duration, 1)
 	b.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		by, _ := ctx.Deadline()

@@ -21,6 +21,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Records stores in the API which kubelet ports and pods answered this host while their kubelets reported. A new
@@ -31,7 +32,7 @@ type Records struct {
 	Save func(context.Context, string) error
 	Log  logr.Logger
 
-	clock  *Clock
+	clock  *monotonic.Clock
 	leases *Leases
 	prober *Prober
 
@@ -84,7 +85,7 @@ const (
 )
 
 // NewRecords returns the records of a Prober. They are empty until Start.
-func NewRecords(c *Clock, l *Leases, b *Prober) *Records {
+func NewRecords(c *monotonic.Clock, l *Leases, b *Prober) *Records {
 	return &Records{clock: c, leases: l, prober: b, hosts: map[string]hostRecord{}}
 }
 

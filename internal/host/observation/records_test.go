@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // replica is a manager process that probes the kubelet port of host a.
@@ -33,7 +34,7 @@ type replica struct {
 func newReplica(t *testing.T, source clock.WithTicker, stored string) *replica {
 	t.Helper()
 	r := &replica{}
-	own := NewClock(source)
+	own := monotonic.NewClock(source)
 	r.leases, r.prober = NewLeases(own), NewProber(own, func(string) {})
 	r.prober.Leases, r.prober.Records = r.leases, NewRecords(own, r.leases, r.prober)
 	r.prober.Records.Load = func(context.Context) (StoredRecords, error) { return StoredRecords{Text: stored}, nil }
@@ -103,7 +104,7 @@ func TestRecordsSurviveRestart(t *testing.T) {
 
 func TestRecordsAreLoadedAgainAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		own := NewClock(clock.RealClock{})
+		own := monotonic.NewClock(clock.RealClock{})
 		prober := NewProber(own, func(string) {})
 		prober.Leases = NewLeases(own)
 		prober.Records = NewRecords(own, prober.Leases, prober)

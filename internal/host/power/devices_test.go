@@ -27,8 +27,8 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 func newClient(t *testing.T, objects ...client.Object) client.Client {
@@ -75,19 +75,19 @@ func fakeDrivers() fencing.Registry { return fencing.Registry{"ipmi": fake.NewWo
 func devices(t *testing.T, objects ...client.Object) *Devices {
 	t.Helper()
 	c := newClient(t, objects...)
-	return &Devices{Secrets: c, Namespace: "holdfast-system", Drivers: DriversOf(fakeDrivers()), Cache: c, Clock: observation.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))}
+	return &Devices{Secrets: c, Namespace: "holdfast-system", Drivers: DriversOf(fakeDrivers()), Cache: c, Clock: monotonic.NewClock(clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)))}
 }
 
 func TestProfileMustBeUniqueForNode(t *testing.T) {
 	one, two := profile("one", ipmiMethod("a")), profile("two", ipmiMethod("a"))
-	if p, err := inventory.ProfileOf(t.Context(), newClient(t, one), nodeInRack("a")); err != nil || p.Name != "one" {
+	if p, err := fenceprofile.Of(t.Context(), newClient(t, one), nodeInRack("a")); err != nil || p.Name != "one" {
 		t.Errorf("got %v, %v", p, err)
 	}
-	_, err := inventory.ProfileOf(t.Context(), newClient(t, one, two), nodeInRack("a"))
-	if !errors.Is(err, inventory.ErrConflicted) || !strings.Contains(err.Error(), "one and two") || !strings.Contains(err.Error(), "nodeSelector") {
+	_, err := fenceprofile.Of(t.Context(), newClient(t, one, two), nodeInRack("a"))
+	if !errors.Is(err, fenceprofile.ErrConflicted) || !strings.Contains(err.Error(), "one and two") || !strings.Contains(err.Error(), "nodeSelector") {
 		t.Errorf("two profiles: %v", err)
 	}
-	if _, err := inventory.ProfileOf(t.Context(), newClient(t, one), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "elsewhere"}}); !errors.Is(err, inventory.ErrNoProfile) {
+	if _, err := fenceprofile.Of(t.Context(), newClient(t, one), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "elsewhere"}}); !errors.Is(err, fenceprofile.ErrNoProfile) {
 		t.Errorf("no profile: %v", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/fencing"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
 )
 
 // deviceEntry is an entry for a host in a FencingProfile.
@@ -109,7 +109,7 @@ func (e *entryIndex) addTemplated(ctx context.Context, cache client.Reader, p *v
 	if err := cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 		return fmt.Errorf("list Nodes: %w", err)
 	}
-	selects := inventory.Selector(p)
+	selects := fenceprofile.Selector(p)
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
 		if listed[n.Name] || !selects(n) {

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/fencing"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
 
@@ -146,7 +146,7 @@ func (d *Devices) otherHostsWith(ctx context.Context, node, identity string) ([]
 }
 
 // MachineIndex is the index of the manager's cache that finds Nodes by their system UUID, whatever its byte order.
-var MachineIndex = inventory.CacheIndex{Object: &corev1.Node{}, Name: "machine", Values: func(o client.Object) []string {
+var MachineIndex = indexers.Index{Object: &corev1.Node{}, Name: "machine", Values: func(o client.Object) []string {
 	if key := fencing.MachineKey(observation.SystemUUID(o.(*corev1.Node))); key != "" {
 		return []string{key}
 	}

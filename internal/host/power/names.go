@@ -10,14 +10,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // NameResolver periodically resolves the names of all fence devices, also on standbys. A replica that takes over needs
 // the addresses if the DNS server was lost together with the leader's host. It implements manager.Runnable.
 type NameResolver struct {
 	Client client.Reader
-	Clock  *observation.Clock
+	Clock  *monotonic.Clock
 	// Resolve looks up a name and caches its addresses, as drivers.Resolve does.
 	Resolve func(ctx context.Context, name string) error
 }

@@ -15,7 +15,7 @@ import (
 	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 func TestNameResolverOnStandby(t *testing.T) {
@@ -29,7 +29,7 @@ func TestNameResolverOnStandby(t *testing.T) {
 		{NodeName: "a", Address: "bmc-a"}, {NodeName: "b", Address: "bmc-b"}, {NodeName: "c", Address: "bmc-b"}}}}}}}
 	asked := make(chan string, 10)
 	clock := clocktesting.NewFakeClock(time.Now())
-	n := &NameResolver{Client: clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(p).Build(), Clock: observation.NewClock(clock),
+	n := &NameResolver{Client: clientfake.NewClientBuilder().WithScheme(scheme).WithObjects(p).Build(), Clock: monotonic.NewClock(clock),
 		Resolve: func(_ context.Context, name string) error { asked <- name; return errors.New("no such host") }}
 	if n.NeedLeaderElection() {
 		t.Error("the resolver needs leader election, so standbys would resolve nothing")

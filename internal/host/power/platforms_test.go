@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/fencing"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // cloud is a driver for the machines i-a and i-b, with a profile for their Nodes a and b.
@@ -90,7 +90,7 @@ func newCloud(t *testing.T) *cloud {
 // restart gives the cloud a new manager, which knows the Nodes and the profile as they are now.
 func (c *cloud) restart() *cloud {
 	cache := newClient(c.t, c.a.DeepCopy(), c.b.DeepCopy(), c.profile.DeepCopy())
-	c.devices = &Devices{Secrets: cache, Cache: cache, Drivers: DriversOf(fencing.Registry{"ec2": c}), Clock: observation.NewClock(c.source)}
+	c.devices = &Devices{Secrets: cache, Cache: cache, Drivers: DriversOf(fencing.Registry{"ec2": c}), Clock: monotonic.NewClock(c.source)}
 	return c
 }
 

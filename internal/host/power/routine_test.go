@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/plan"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // busyBox is a BMC, a PDU or the container of the fence agents, in a synctest bubble. It refuses a session if it has no
@@ -44,7 +44,7 @@ type busyBox struct {
 func withBusyBox(t *testing.T, sessions int, takes time.Duration, test func(*busyBox)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &busyBox{Driver: fake.NewWorld().Driver(), t: t, takes: takes, room: make(chan struct{}, sessions), reads: map[string]int{},
-			Devices: &Devices{Clock: observation.NewClock(clock.RealClock{})}}
+			Devices: &Devices{Clock: monotonic.NewClock(clock.RealClock{})}}
 		go func() { _ = b.Start(t.Context()) }()
 		synctest.Wait()
 		test(b)

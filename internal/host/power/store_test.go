@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/memory"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/fake"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // stubDriver answers by its functions.
@@ -50,7 +50,7 @@ type bench struct {
 func newBench(t *testing.T) *bench {
 	b := &bench{T: t, source: clocktesting.NewFakeClock(time.Unix(1_700_000_000, 0)), says: fencing.Reading{Identity: uuidA}}
 	b.driver = &stubDriver{Driver: fake.NewWorld().Driver(), observe: func(context.Context) (fencing.Reading, error) { b.asked.Add(1); return b.says, b.err }}
-	b.Devices = &Devices{Clock: observation.NewClock(b.source)}
+	b.Devices = &Devices{Clock: monotonic.NewClock(b.source)}
 	b.dev = Device{Method: "bmc", Timeout: time.Minute, SystemUUID: uuidA, driver: b.driver, bootID: "b1", target: fencing.Target{Node: "a", Address: "bmc-a"}}
 	return b
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/internal/cluster/defences"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 )
 
 // openSteps are the steps of open incidents.
@@ -100,13 +100,13 @@ func sendConditions(send sender, app *v1alpha1.GuardedStatefulApp) {
 
 func (o *objects) hosts(send sender, unreachable UnreachableHosts) {
 	// Agents observe hosts that the manager cannot reach.
-	agents := len(o.configs.Items) > 0 && inventory.AgentsAnswer(&o.configs.Items[0])
+	agents := len(o.configs.Items) > 0 && defences.AgentsAnswer(&o.configs.Items[0])
 	sent := map[string]bool{}
 	for i := range o.profiles.Items {
 		profile := &o.profiles.Items[i]
 		send(drillFailed, boolValue(profile.Status.DrillFailedAt != nil), profile.Name)
 		broken := map[string]int{}
-		for _, h := range inventory.BrokenMethods(&profile.Status) {
+		for _, h := range defences.BrokenMethods(&profile.Status) {
 			broken[h.Method]++
 		}
 		for method, nodes := range broken {

@@ -25,9 +25,11 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/memory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/attestations"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 const (
@@ -48,7 +50,7 @@ type Cleaner struct {
 	// Client reads from the cache and deletes; Live reads from the API server.
 	Client client.Client
 	Live   client.Reader
-	Clock  *observation.Clock
+	Clock  *monotonic.Clock
 	// Namespace is the manager's.
 	Namespace string
 	// Elected is closed when this replica leads.
@@ -113,8 +115,8 @@ func (c *Cleaner) removed(ctx context.Context, host string, incidents journal.In
 	var attachments storagev1.VolumeAttachmentList
 	return apierrors.IsNotFound(c.Client.Get(ctx, client.ObjectKey{Name: host}, &corev1.Node{}, client.UnsafeDisableDeepCopy)) &&
 		!hasOpenIncident(host, incidents) &&
-		c.Client.List(ctx, &pods, client.MatchingFields{inventory.IndexPodNode: host}) == nil && len(pods.Items) == 0 &&
-		c.Client.List(ctx, &attachments, client.MatchingFields{inventory.IndexAttachmentNode: host}, client.HasLabels{v1alpha1.LabelGuardedVolume}) == nil &&
+		c.Client.List(ctx, &pods, client.MatchingFields{indexed.PodNode: host}) == nil && len(pods.Items) == 0 &&
+		c.Client.List(ctx, &attachments, client.MatchingFields{indexed.AttachmentNode: host}, client.HasLabels{v1alpha1.LabelGuardedVolume}) == nil &&
 		len(attachments.Items) == 0
 }
 
@@ -165,7 +167,7 @@ func (c *Cleaner) deleteAttestations(ctx context.Context, incidents journal.Inci
 	for i := range list.Items {
 		a := &list.Items[i]
 		kept := time.Duration(config.Spec.IncidentRetention.MaxAgeSeconds) * time.Second
-		if c.Clock.Now().Sub(a.CreationTimestamp.Time) < inventory.AttestationLasts(a)+kept || hasOpenIncident(a.Spec.NodeName, incidents) {
+		if c.Clock.Now().Sub(a.CreationTimestamp.Time) < attestations.Lasts(a)+kept || hasOpenIncident(a.Spec.NodeName, incidents) {
 			continue
 		}
 		var node corev1.Node

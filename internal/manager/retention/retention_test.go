@@ -20,8 +20,10 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
-	"github.com/holdfast-dev/holdfast/internal/host/hoststate/hoststatetest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
 
 const ownNamespace = "holdfast-system"
@@ -35,9 +37,9 @@ type replica struct {
 }
 
 func newReplica(t *testing.T, objects ...client.Object) *replica {
-	source, api, elected := clocktesting.NewFakeClock(time.Now()), hoststatetest.NewAPI(t, objects...), make(chan struct{})
+	source, api, elected := clocktesting.NewFakeClock(time.Now()), fakeapi.New(t, objects...), make(chan struct{})
 	close(elected)
-	clock := observation.NewClock(source)
+	clock := monotonic.NewClock(source)
 	reader := hoststate.NewReader(hoststate.Sources{Cache: api, Live: api, Clock: clock, Leases: observation.NewLeases(clock), Prober: observation.NewProber(clock, func(string) {})})
 	observing := reader.ForObserver()
 	return &replica{&Cleaner{Client: api, Live: api, Clock: clock, Namespace: ownNamespace, Elected: elected, Memories: []Memory{reader, observing}},
@@ -77,9 +79,9 @@ func TestWhatIsKeptOfANode(t *testing.T) {
 	}{
 		"nothing is left of it":       {},
 		"its incident is closed":      {left: []client.Object{incident(v1alpha1.StepClosed)}},
-		"its Node exists":             {[]client.Object{hoststatetest.ReadyNode("h")}, true},
+		"its Node exists":             {[]client.Object{fixtures.ReadyNode("h")}, true},
 		"its incident is open":        {[]client.Object{incident("")}, true},
-		"it has a guarded pod":        {hoststatetest.GuardedPod(), true},
+		"it has a guarded pod":        {fixtures.GuardedPod(), true},
 		"it has a guarded attachment": {[]client.Object{attachment}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -118,7 +120,7 @@ func TestLeaseOfAnAgentThatStillWritesIsKept(t *testing.T) {
 func TestLeaseIsKeptIfOnlyTheCacheLacksItsNode(t *testing.T) {
 	ofAgent := lease(wire.Namespace, "h")
 	r := newReplica(t, ofAgent)
-	r.Live = hoststatetest.NewAPI(t, hoststatetest.ReadyNode("h"))
+	r.Live = fakeapi.New(t, fixtures.ReadyNode("h"))
 	if r.run(2 * leaseKeptFor); !r.has(ofAgent) {
 		t.Error("the Lease was deleted")
 	}
@@ -126,13 +128,13 @@ func TestLeaseIsKeptIfOnlyTheCacheLacksItsNode(t *testing.T) {
 
 func TestStandbyForgetsNodesAndDeletesNothing(t *testing.T) {
 	ofAgent := lease(wire.Namespace, "h")
-	r := newReplica(t, ofAgent, hoststatetest.ReadyNode("stays"))
+	r := newReplica(t, ofAgent, fixtures.ReadyNode("stays"))
 	r.Elected = nil
 	leases := r.readers[0].Leases
-	leases.Watched(hoststatetest.ReadyNode("stays"))
+	leases.Watched(fixtures.ReadyNode("stays"))
 	for i := range 300 {
 		name := fmt.Sprint("spot-", i)
-		for _, o := range []client.Object{hoststatetest.ReadyNode(name), hoststatetest.FreshLease(name), lease(wire.Namespace, name)} {
+		for _, o := range []client.Object{fixtures.ReadyNode(name), fixtures.FreshLease(name), lease(wire.Namespace, name)} {
 			leases.Watched(o)
 		}
 	}
@@ -150,8 +152,8 @@ func TestOldAttestationsAreDeleted(t *testing.T) {
 		kept bool
 	}{
 		"its Node is gone":           {age: 2 * day},
-		"its node has booted again":  {age: 2 * day, boot: "b0", left: []client.Object{hoststatetest.ReadyNode("h")}},
-		"its Node shows its boot":    {2 * day, "b1", []client.Object{hoststatetest.ReadyNode("h")}, true},
+		"its node has booted again":  {age: 2 * day, boot: "b0", left: []client.Object{fixtures.ReadyNode("h")}},
+		"its Node shows its boot":    {2 * day, "b1", []client.Object{fixtures.ReadyNode("h")}, true},
 		"its node has an incident":   {2 * day, "b0", []client.Object{incident("")}, true},
 		"it expired less than a day": {age: day + 59*time.Minute, kept: true},
 	} {

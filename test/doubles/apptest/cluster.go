@@ -29,7 +29,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // Cluster is a cluster in memory: the namespace shop with two hosts, and the app "app" that guards the workload
@@ -64,7 +64,7 @@ type Cluster struct {
 	AccountsUnreadable bool
 	// ClassesError is the answer to a list of VolumeSnapshotClasses, and ReplicasError to one of Longhorn's Replicas.
 	ClassesError, ReplicasError error
-	// Refused are the requests that a webhook refuses; see [inventorytest.Refusing].
+	// Refused are the requests that a webhook refuses; see [fakeapi.Refusing].
 	Refused []string
 	// MayEndLeases is the answer to the manager's questions about its rights.
 	MayEndLeases bool
@@ -182,7 +182,7 @@ func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 			Spec: v1alpha1.GuardConfigSpec{LeaseStaleSeconds: c.LeaseStaleSeconds, FenceBudget: c.Budget, Witness: c.Witness}, Status: v1alpha1.GuardConfigStatus{
 				Conditions: []metav1.Condition{{Type: v1alpha1.ConditionPoliciesEffective, Status: c.Effective, Message: "what the canary found"}, mutating}}})
 	}
-	return inventorytest.WithIndexes(inventorytest.NewClientBuilder(scheme).WithRESTMapper(mapper).
+	return fakeapi.WithIndexes(fakeapi.NewClientBuilder(scheme).WithRESTMapper(mapper).
 		WithIndex(&coordinationv1.Lease{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).
 		WithIndex(&corev1.Event{}, "reason", func(o client.Object) []string { return []string{o.(*corev1.Event).Reason} }).
 		WithIndex(&corev1.Event{}, "involvedObject.uid", func(o client.Object) []string { return []string{string(o.(*corev1.Event).InvolvedObject.UID)} }).

@@ -23,8 +23,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // Now is the time on the clock of the reconciler.
@@ -43,7 +44,7 @@ type Outcome struct {
 func (c *Cluster) Reconcile(t *testing.T) *Outcome {
 	t.Helper()
 	out := &Outcome{T: t, WithWatch: c.newClient(t)}
-	clock := observation.NewClock(clocktesting.NewFakeClock(Now))
+	clock := monotonic.NewClock(clocktesting.NewFakeClock(Now))
 	live := interceptor.NewClient(out.WithWatch, interceptor.Funcs{
 		Get: func(ctx context.Context, api client.WithWatch, key client.ObjectKey, object client.Object, opts ...client.GetOption) error {
 			if _, account := object.(*corev1.ServiceAccount); account && c.AccountsUnreadable {
@@ -60,7 +61,7 @@ func (c *Cluster) Reconcile(t *testing.T) *Outcome {
 			}
 			return api.List(ctx, list, opts...)
 		}})
-	out.Reconciler = &guardedstatefulapp.Reconciler{Client: inventorytest.Refusing(out.WithWatch, c.Refused...), Live: live, Clock: clock,
+	out.Reconciler = &guardedstatefulapp.Reconciler{Client: fakeapi.Refusing(out.WithWatch, c.Refused...), Live: live, Clock: clock,
 		Prober: observation.NewProber(clock, func(string) {}), Self: "manager"}
 	out.Reconcile()
 	return out
@@ -102,7 +103,7 @@ func (o *Outcome) ExpectCondition(condition string, status metav1.ConditionStatu
 func (o *Outcome) ProbeUntil(t *testing.T, dial func(ctx context.Context, network, address string) (net.Conn, error), reached func() bool) {
 	t.Helper()
 	changed := make(chan string, 100)
-	prober := observation.NewProber(observation.NewClock(clock.RealClock{}), func(host string) { changed <- host })
+	prober := observation.NewProber(monotonic.NewClock(clock.RealClock{}), func(host string) { changed <- host })
 	prober.Dial = dial
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

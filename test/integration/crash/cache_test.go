@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
@@ -135,7 +135,7 @@ func splitIndexOptions(list client.ObjectList, opts []client.ListOption) (lets f
 		}
 	}
 	return func(o client.Object) bool {
-		for _, index := range append(inventory.Indexes(), power.MachineIndex) {
+		for _, index := range append(indexers.All(), power.MachineIndex) {
 			value, asked := wanted[index.Name]
 			if asked && fmt.Sprintf("%TList", index.Object) == fmt.Sprintf("%T", list) && !slices.Contains(index.Values(o), value) {
 				return false

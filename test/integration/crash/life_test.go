@@ -39,6 +39,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // callDeadline is the manager's deadline for a call of a device.
@@ -72,7 +73,7 @@ func (w *testCluster) startManager() *managerProcess {
 	api := interceptor.NewClient(w.admin, l.hooks())
 	l.cache = &cache{Client: api}
 	l.cache.invalidate()
-	clock := observation.NewClock(w.clock)
+	clock := monotonic.NewClock(w.clock)
 	board := observation.NewProber(clock, func(string) {})
 	board.Dial = w.dial
 	devices := &power.Devices{Secrets: api, Namespace: w.name, Clock: clock,

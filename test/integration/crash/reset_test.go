@@ -20,7 +20,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 )
@@ -175,7 +175,7 @@ func (b staleClient) List(ctx context.Context, list client.ObjectList, opts ...c
 		return err
 	}
 	asked := (&client.ListOptions{}).ApplyOptions(opts)
-	if pods, ok := list.(*corev1.PodList); ok && asked.FieldSelector != nil && asked.FieldSelector.String() == inventory.IndexPodIP+"="+podIP &&
+	if pods, ok := list.(*corev1.PodList); ok && asked.FieldSelector != nil && asked.FieldSelector.String() == indexed.PodIP+"="+podIP &&
 		!slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.UID == b.pod.UID }) {
 		pods.Items = append(pods.Items, *b.pod)
 	}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/fencing"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 	"github.com/holdfast-dev/holdfast/test/lab/components"
 )
@@ -63,14 +63,14 @@ func newSnapshotCluster(t *testing.T) (*testCluster, *managerProcess) {
 
 func (w *testCluster) volumeSnapshots() []unstructured.Unstructured {
 	w.t.Helper()
-	list := inventory.VolumeSnapshots()
+	list := storage.VolumeSnapshots()
 	w.must(w.admin.List(w.ctx(), list, client.InNamespace(w.name)))
 	return list.Items
 }
 
 func (w *testCluster) createSnapshot(name string, labels map[string]string) {
 	w.t.Helper()
-	s := inventory.VolumeSnapshot(w.name, name)
+	s := storage.VolumeSnapshot(w.name, name)
 	s.SetLabels(labels)
 	s.Object["spec"] = map[string]any{"source": map[string]any{"persistentVolumeClaimName": "data-db-0"}}
 	w.must(w.admin.Create(w.ctx(), s))
@@ -101,7 +101,7 @@ func TestRestorePoint(t *testing.T) {
 	l.expectFor(2*time.Second, "the pod is not released before the snapshot is cut", func() bool { return w.originalPod() != nil })
 
 	point := w.incident().Status.RestorePoints[0]
-	s := inventory.VolumeSnapshot(w.name, point.VolumeSnapshot)
+	s := storage.VolumeSnapshot(w.name, point.VolumeSnapshot)
 	w.must(w.admin.Get(w.ctx(), client.ObjectKeyFromObject(s), s))
 	if class, _, _ := unstructured.NestedString(s.Object, "spec", "volumeSnapshotClassName"); class != "fast" || len(w.volumeSnapshots()) != 3 {
 		t.Errorf("the snapshot has class %q, and there are %d; want fast and 3", class, len(w.volumeSnapshots()))

@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/verdict"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/teardown"
 )
 
 // newStuckCluster returns a cluster whose app asks for a fence if its pod cannot end, or its volume stays mounted.
@@ -127,8 +127,8 @@ func TestWaitOfSeveralPodsIsTheSameInAnyOrder(t *testing.T) {
 	w.addWaitingPod("first")
 	w.addWaitingPod("second")
 	l := w.startManager()
-	one, stuck := inventory.StuckVolume(t.Context(), l.cache, w.attachment())
-	other, _ := inventory.StuckVolume(t.Context(), reversedPods{l.cache}, w.attachment())
+	one, stuck := teardown.StuckVolume(t.Context(), l.cache, w.attachment())
+	other, _ := teardown.StuckVolume(t.Context(), reversedPods{l.cache}, w.attachment())
 	if !stuck || one.Key != other.Key {
 		t.Errorf("the wait is %+v in one order, and %+v in the other", one, other)
 	}

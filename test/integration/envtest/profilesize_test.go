@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
 )
 
 // TestEtcdTakesTheLargestProfile fills the room that the manager allows a status. The managedFields of so many entries do not fit
@@ -29,7 +29,7 @@ func TestEtcdTakesTheLargestProfile(t *testing.T) {
 	if err := cluster.Client.Create(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
-	for room := inventory.RoomForReadiness(p); room > 0; {
+	for room := fenceprofile.RoomForReadiness(p); room > 0; {
 		h := v1alpha1.HostReadiness{NodeName: fmt.Sprintf("worker-%04d.dc1.example.com", len(p.Status.Readiness)), Ready: "True", Reason: v1alpha1.ReasonDeviceReady, Method: "ec2"}
 		p.Status.Readiness, room = append(p.Status.Readiness, h), room-admission.JSONSize(h)-len(",")
 	}

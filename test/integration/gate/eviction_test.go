@@ -24,7 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/eviction"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
@@ -82,7 +82,7 @@ func (s *testNamespace) awaitBudget(name string, ready ...bool) *policyv1.PodDis
 // evict evicts a pod as repairs and drills do. It returns false if a disruption budget refuses that.
 func (s *testNamespace) evict(name string) bool {
 	s.t.Helper()
-	if err := inventory.Evict(s.t.Context(), cluster.Client, s.get(name), false); !apierrors.IsTooManyRequests(err) {
+	if err := eviction.Evict(s.t.Context(), cluster.Client, s.get(name), false); !apierrors.IsTooManyRequests(err) {
 		s.must(err)
 	}
 	return s.get(name).DeletionTimestamp != nil

@@ -41,8 +41,9 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/podgate"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
@@ -99,8 +100,8 @@ func (s *testNamespace) startHoldfast() {
 	mgr, err := ctrl.NewManager(config, ctrl.Options{Scheme: envtest.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: options.Controller{SkipNameValidation: ptr.To(true)}})
 	s.must(err)
 	ctx, end := context.WithCancel(context.Background())
-	s.must(inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer()))
-	watch := observation.NewClock(clock.RealClock{})
+	s.must(indexers.Register(ctx, mgr.GetFieldIndexer()))
+	watch := monotonic.NewClock(clock.RealClock{})
 	apps := &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: watch, Prober: observation.NewProber(watch, func(string) {}), Self: "test"}
 	s.must(apps.SetupWithManager(mgr, make(chan event.GenericEvent)))
 	s.must(sweep.Sweeper{Client: mgr.GetClient(), Live: mgr.GetAPIReader()}.SetupWithManager(mgr))

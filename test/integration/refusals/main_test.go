@@ -37,8 +37,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
@@ -158,9 +159,9 @@ func startLeader(t *testing.T) *leader {
 	mgr, err := ctrl.NewManager(asHoldfast(), ctrl.Options{Scheme: envtest.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"},
 		Controller: options.Controller{SkipNameValidation: new(true)}})
 	must(t, err)
-	must(t, inventory.RegisterIndexes(t.Context(), mgr.GetFieldIndexer()))
-	l, steady := &leader{time: clocktesting.NewFakeClock(time.Now())}, observation.NewClock(clock.RealClock{})
-	l.Tester, err = dryrun.New(mgr, observation.NewClock(l.time), admission.DefaultNamespace)
+	must(t, indexers.Register(t.Context(), mgr.GetFieldIndexer()))
+	l, steady := &leader{time: clocktesting.NewFakeClock(time.Now())}, monotonic.NewClock(clock.RealClock{})
+	l.Tester, err = dryrun.New(mgr, monotonic.NewClock(l.time), admission.DefaultNamespace)
 	must(t, err)
 	l.apps = &guardedstatefulapp.Reconciler{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: steady, DryRuns: l.Tester,
 		Prober: observation.NewProber(steady, func(string) {})}

@@ -26,7 +26,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 	"github.com/holdfast-dev/holdfast/test/doubles/velero"
 )
 
@@ -37,19 +37,19 @@ type workload struct {
 }
 
 var (
-	db   = workload{"db", inventory.KindStatefulSet, "data-db-0", true}
-	web  = workload{"web", inventory.KindDeployment, "web", true}
-	wiki = workload{"wiki", inventory.KindDeployment, "wiki", false}
+	db   = workload{"db", workloads.KindStatefulSet, "data-db-0", true}
+	web  = workload{"web", workloads.KindDeployment, "web", true}
+	wiki = workload{"wiki", workloads.KindDeployment, "wiki", false}
 )
 
 // rows is the name of the file with a workload's data.
 const rows = "rows"
 
 // deploy creates a namespace with these workloads, and writes their data once they are guarded.
-func (s *site) deploy(t *testing.T, namespace string, workloads ...workload) {
+func (s *site) deploy(t *testing.T, namespace string, all ...workload) {
 	t.Helper()
 	s.create(t, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
-	for _, w := range workloads {
+	for _, w := range all {
 		named := metav1.ObjectMeta{Namespace: namespace, Name: w.name}
 		template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": w.name}}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "app"}},
 			TerminationGracePeriodSeconds: new(int64(1))}}
@@ -61,7 +61,7 @@ func (s *site) deploy(t *testing.T, namespace string, workloads ...workload) {
 			Spec: corev1.PersistentVolumeClaimSpec{AccessModes: oneHost, Resources: corev1.VolumeResourceRequirements{Requests: size}}}
 		must(t, s.provision(t.Context(), client.ObjectKeyFromObject(claim), policy))
 		s.create(t, claim.DeepCopy())
-		if w.kind == inventory.KindStatefulSet {
+		if w.kind == workloads.KindStatefulSet {
 			s.create(t, &appsv1.StatefulSet{ObjectMeta: named, Spec: appsv1.StatefulSetSpec{Selector: selector, Template: template,
 				VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: claim.Spec}}}})
 		} else {
@@ -73,7 +73,7 @@ func (s *site) deploy(t *testing.T, namespace string, workloads ...workload) {
 			WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: w.kind, Name: w.name}, Objectives: &v1alpha1.Objectives{DisruptionBudget: v1alpha1.DisruptionBudgetManaged},
 			Health: v1alpha1.Health{Probes: []v1alpha1.Probe{{Name: "sql", TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromInt32(5432)}}}}}})
 	}
-	for _, w := range workloads {
+	for _, w := range all {
 		must(t, os.WriteFile(filepath.Join(s.Dir(s.awaitGuarded(t, namespace, w).Spec.CSI.VolumeHandle), rows), []byte(w.name+" of "+s.name), 0o600))
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // share is a namespace with the claim "data", which is for one node and on NFS.
@@ -65,7 +65,7 @@ func (s share) job(name string, template corev1.PodTemplateSpec) *batchv1.Job {
 
 func (s share) app(deployment string) *v1alpha1.GuardedStatefulApp {
 	return &v1alpha1.GuardedStatefulApp{ObjectMeta: s.named(deployment), Spec: v1alpha1.GuardedStatefulAppSpec{
-		WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: inventory.KindDeployment, Name: deployment}}}
+		WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: workloads.KindDeployment, Name: deployment}}}
 }
 
 func (s share) podsOf(ctx context.Context, program string) ([]corev1.Pod, error) {

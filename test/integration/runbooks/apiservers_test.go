@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 	"github.com/holdfast-dev/holdfast/test/lab/ports"
 )
@@ -41,7 +41,7 @@ func TestOverrideCountsWhileAListedAPIServerIsDown(t *testing.T) {
 	expect := func(when string, first, second client.Client, counts bool) *metav1.Condition {
 		t.Helper()
 		// Each test is made by a new leader, which knows only the status.
-		r := &guardconfig.Reconciler{Client: manager, Direct: manager, Clock: observation.NewClock(clock.RealClock{}), Self: when,
+		r := &guardconfig.Reconciler{Client: manager, Direct: manager, Clock: monotonic.NewClock(clock.RealClock{}), Self: when,
 			Servers: []admission.Server{{Name: "first", Probe: first}, {Name: "second", Probe: second}}}
 		_, err := r.Reconcile(t.Context(), ctrl.Request{})
 		must(t, err)

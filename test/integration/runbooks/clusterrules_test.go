@@ -25,7 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // policiesEffective lets a new leader with the rights of config/rbac reconcile the GuardConfig, until the condition
@@ -35,7 +35,7 @@ func policiesEffective(t *testing.T, pod, reason string) string {
 	manager, config := as(t, admission.DefaultManager), &v1alpha1.GuardConfig{}
 	var c *metav1.Condition
 	if err := wait.PollUntilContextTimeout(t.Context(), 200*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
-		r := &guardconfig.Reconciler{Client: manager, Direct: manager, Clock: observation.NewClock(clock.RealClock{}), Self: string(uuid.NewUUID()), Pod: pod,
+		r := &guardconfig.Reconciler{Client: manager, Direct: manager, Clock: monotonic.NewClock(clock.RealClock{}), Self: string(uuid.NewUUID()), Pod: pod,
 			Servers: []admission.Server{{Name: "the only one", Probe: as(t, "holdfast-canary")}}}
 		if _, err := r.Reconcile(ctx, ctrl.Request{}); err != nil {
 			return false, err

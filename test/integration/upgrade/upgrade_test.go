@@ -36,7 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/guardconfig"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/apiservers"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/integration/envtest"
 )
 
@@ -141,7 +141,7 @@ func (c *cluster) startLeader(server string) {
 	direct := c.client(server, manager)
 	survey, err := apiservers.NewSurvey(c.config(c.balancer.Addr().String(), manager), direct, nil)
 	c.must(err)
-	c.leader = &guardconfig.Reconciler{Client: direct, Direct: direct, Clock: observation.NewClock(c.clock), Self: string(uuid.NewUUID()), Survey: survey}
+	c.leader = &guardconfig.Reconciler{Client: direct, Direct: direct, Clock: monotonic.NewClock(c.clock), Self: string(uuid.NewUUID()), Survey: survey}
 }
 
 // reconcileUntil reconciles every 30 s of the leader's clock, until the condition MutatingPolicies has the reason, and every

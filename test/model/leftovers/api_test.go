@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // apiServer is an API server in memory. Its watches lose no change, and may be late.
@@ -46,7 +46,7 @@ func newAPIServer() *apiServer {
 		kinds.Add(kind, scopeOf(kind.Kind))
 	}
 	a := &apiServer{watches: map[schema.GroupVersionKind][]*lateWatch{}}
-	a.store = inventorytest.NewClientBuilder(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
+	a.store = fakeapi.NewClientBuilder(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
 		WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}, &v1alpha1.HostIncident{}, &v1alpha1.FencingProfile{}, &v1alpha1.HostRemediation{}).
 		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).Build()
 	a.WithWatch = interceptor.NewClient(a.store, aroundWrites(a.write))

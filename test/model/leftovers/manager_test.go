@@ -36,11 +36,12 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // managerProcess is one process of the manager, with its own caches and memory.
@@ -120,7 +121,7 @@ func (w *world) startManager() {
 				}}), nil
 		}})
 	w.must(err)
-	w.must(inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer(), power.MachineIndex))
+	w.must(indexers.Register(ctx, mgr.GetFieldIndexer(), power.MachineIndex))
 	w.must(setUpControllers(mgr, api))
 	go func() { m.ended <- mgr.Start(ctx) }()
 	w.manager = m
@@ -129,7 +130,7 @@ func (w *world) startManager() {
 
 // setUpControllers registers the controllers that write keys. The prober is not started, and there are no agents.
 func setUpControllers(mgr ctrl.Manager, live client.Reader) error {
-	cached, steady := mgr.GetClient(), observation.NewClock(clock.RealClock{})
+	cached, steady := mgr.GetClient(), monotonic.NewClock(clock.RealClock{})
 	prober, leases := observation.NewProber(steady, func(string) {}), observation.NewLeases(steady)
 	devices := &power.Devices{Cache: cached, Secrets: live, Clock: steady}
 	states := hoststate.NewReader(hoststate.Sources{Cache: cached, Live: live, Clock: steady, Leases: leases, Prober: prober,

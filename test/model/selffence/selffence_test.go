@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
@@ -418,8 +419,8 @@ func (w *scenario) watch(t *testing.T, until <-chan struct{}) {
 	}
 }
 
-func (w *scenario) newLeader() (*observation.Leases, *observation.Clock) {
-	now := observation.NewClock(clock.RealClock{})
+func (w *scenario) newLeader() (*observation.Leases, *monotonic.Clock) {
+	now := monotonic.NewClock(clock.RealClock{})
 	return observation.NewLeases(now), now
 }
 

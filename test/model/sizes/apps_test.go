@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
 	"github.com/holdfast-dev/holdfast/engine/plan"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/manager/rush"
 )
 
@@ -153,8 +153,8 @@ func TestAppThatWasStoredEarlier(t *testing.T) {
 				t.Error("a write has shrunk the app")
 			}
 			for _, g := range []*v1alpha1.GuardedStatefulApp{cached, stored} {
-				app, err := inventory.ResolveApp(t.Context(), s.cluster, *g)
-				if must(t, err); !inventory.Guards(g) || len(app.Pods) != 2 || len(app.Claims) != 2 || app.Pods[0].Labels[v1alpha1.LabelApp] != "db" {
+				app, err := guardedapp.Resolve(t.Context(), s.cluster, *g)
+				if must(t, err); !guardedapp.Guards(g) || len(app.Pods) != 2 || len(app.Claims) != 2 || app.Pods[0].Labels[v1alpha1.LabelApp] != "db" {
 					t.Errorf("the app has %d pods and the claims %v", len(app.Pods), app.Claims)
 				}
 			}

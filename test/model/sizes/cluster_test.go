@@ -30,7 +30,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
 )
 
@@ -82,7 +83,7 @@ func kindOf(o runtime.Object) string {
 
 func newStore(t *testing.T) *store {
 	s := &store{byKind: map[string]toolscache.Indexer{}, read: map[string]int{}}
-	for _, index := range append(inventory.Indexes(), power.MachineIndex) {
+	for _, index := range append(indexers.All(), power.MachineIndex) {
 		must(t, s.of(index.Object).AddIndexers(toolscache.Indexers{index.Name: func(o any) (keys []string, _ error) {
 			for _, value := range index.Values(o.(client.Object)) {
 				keys = append(keys, "/"+value, o.(client.Object).GetNamespace()+"/"+value)
@@ -165,7 +166,7 @@ func newCluster(t *testing.T, objects ...client.Object) *cluster {
 
 func (c *cluster) put(o client.Object) error {
 	cached := o.DeepCopyObject().(client.Object)
-	inventory.TrimForCache(cached)
+	trim.ForCache(cached)
 	return errors.Join(c.api.of(o).Update(o.DeepCopyObject()), c.of(o).Update(cached))
 }
 
@@ -206,7 +207,7 @@ type statusWriter struct {
 }
 
 func (w statusWriter) Update(_ context.Context, o client.Object, _ ...client.SubResourceUpdateOption) error {
-	if g, app := o.(*v1alpha1.GuardedStatefulApp); app && inventory.IsTrimmed(g) {
+	if g, app := o.(*v1alpha1.GuardedStatefulApp); app && trim.IsTrimmed(g) {
 		return errors.New("a trimmed app is sent back")
 	}
 	return w.c.put(o)

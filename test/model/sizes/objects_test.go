@@ -19,7 +19,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 )
 
 func largePodSpec(pod *corev1.PodSpec) {
@@ -61,7 +63,7 @@ func TestLargeObjectsOfATenant(t *testing.T) {
 		cached := o.DeepCopyObject().(client.Object)
 		must(t, s.Get(t.Context(), client.ObjectKeyFromObject(o), cached))
 		again := cached.DeepCopyObject().(client.Object)
-		if inventory.TrimForCache(again); admission.JSONSize(cached) > 16*kib || admission.JSONSize(again) != admission.JSONSize(cached) {
+		if trim.ForCache(again); admission.JSONSize(cached) > 16*kib || admission.JSONSize(again) != admission.JSONSize(cached) {
 			t.Errorf("the cache keeps %d bytes of %T, and %d after a second trim", admission.JSONSize(cached), o, admission.JSONSize(again))
 		}
 	}
@@ -78,9 +80,9 @@ func TestLargePodKeepsWhatDecidesAboutIt(t *testing.T) {
 	c, cached := newCluster(t, s.objects...), &corev1.Pod{}
 	must(t, c.Get(t.Context(), client.ObjectKeyFromObject(p), cached))
 	for what, of := range map[string]func(*corev1.Pod) any{
-		"volumes":    func(p *corev1.Pod) any { return inventory.VolumesOf(t.Context(), c, p) },
+		"volumes":    func(p *corev1.Pod) any { return storage.VolumesOf(t.Context(), c, p) },
 		"mounts":     func(p *corev1.Pod) any { return p.Spec.Containers[0].VolumeMounts },
-		"toleration": func(p *corev1.Pod) any { return inventory.ToleratesFence(p) },
+		"toleration": func(p *corev1.Pod) any { return podfacts.ToleratesFence(p) },
 		"metadata": func(p *corev1.Pod) any {
 			return []any{p.Labels, p.Finalizers, p.OwnerReferences, p.Annotations[v1alpha1.AnnotationEvictable]}
 		},
@@ -93,7 +95,7 @@ func TestLargePodKeepsWhatDecidesAboutIt(t *testing.T) {
 
 func TestPatchOfLargePodLeavesOtherAnnotations(t *testing.T) {
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1alpha1.AnnotationAsked: "1", "config": strings.Repeat("x", 100*kib)}}}
-	inventory.TrimForCache(p)
+	trim.ForCache(p)
 	patch := client.MergeFrom(p.DeepCopy())
 	delete(p.Annotations, v1alpha1.AnnotationAsked)
 	if text, err := patch.Data(p); string(text) != `{"metadata":{"annotations":{"`+v1alpha1.AnnotationAsked+`":null}}}` {

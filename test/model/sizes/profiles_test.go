@@ -28,9 +28,10 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/fencingprofile"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/fencing/redfish"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 func bmcAddress(n int) string { return fmt.Sprintf("bmc-%04d.dc1.example.com", n) }
@@ -68,7 +69,7 @@ func pin(t *testing.T, p *v1alpha1.FencingProfile, nodes, rounds int) (pinned in
 		objects = append(objects, newNode(n))
 	}
 	c, wall := newCluster(t, objects...), clocktesting.NewFakeClock(time.Unix(1e9, 0))
-	clock := observation.NewClock(wall)
+	clock := monotonic.NewClock(wall)
 	r := &fencingprofile.Reconciler{Client: c, Live: c.api, Clock: clock, Leases: observation.NewLeases(clock), CallDeadline: time.Hour,
 		Devices: &power.Devices{Clock: clock, Secrets: c, Cache: c, Namespace: "holdfast-system", Drivers: power.DriversOf(fencing.Registry{"redfish": bmcs{redfish.New()}})}}
 	for round := range rounds {
@@ -136,7 +137,7 @@ func planned(t *testing.T, listed []int, stored ...client.Object) map[string]*v1
 	for i := range nodes {
 		n, selecting := &nodes[i], 0
 		for _, p := range profiles {
-			if inventory.ProfileSelects(p, n) {
+			if fenceprofile.Selects(p, n) {
 				if selecting++; !slices.ContainsFunc(hostsOf(p), func(h v1alpha1.HostDevice) bool { return h.NodeName == n.Name }) {
 					t.Fatalf("profile %s selects %s, and does not list it", p.Name, n.Name)
 				}
@@ -196,7 +197,7 @@ func TestLookUpAmongLongSelectors(t *testing.T) {
 		{Key: corev1.LabelHostname, Operator: metav1.LabelSelectorOpIn, Values: numbered(5000, "worker-%04d.dc1.example.com")}}}
 	c, node := newCluster(t, p), newNode(4999)
 	if bytes := allocated(func() {
-		_, err := inventory.ProfileOf(t.Context(), c, node)
+		_, err := fenceprofile.Of(t.Context(), c, node)
 		must(t, err)
 	}); bytes > 64*kib {
 		t.Errorf("one look-up allocates %d KiB", bytes/kib)

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // shop is a namespace with apps, on nodes that can be fenced.
@@ -117,7 +118,7 @@ func (s *shop) addPod(name string, owner metav1.OwnerReference, spec corev1.PodS
 // start creates the objects, and reconciles all apps once. Nothing is probed.
 func (s *shop) start() {
 	s.cluster = newCluster(s.t, s.objects...)
-	clock := observation.NewClock(clocktesting.NewFakeClock(time.Unix(1e9, 0)))
+	clock := monotonic.NewClock(clocktesting.NewFakeClock(time.Unix(1e9, 0)))
 	s.reconciler = &guardedstatefulapp.Reconciler{Client: s.cluster, Live: s.api, Clock: clock, Prober: observation.NewProber(clock, func(string) {}), Self: "manager"}
 	s.reconcile()
 }

@@ -22,13 +22,13 @@ import (
 	"github.com/holdfast-dev/holdfast/agent/wire"
 	"github.com/holdfast-dev/holdfast/controllers/certificate"
 	"github.com/holdfast-dev/holdfast/controllers/witness/manifest"
-	"github.com/holdfast-dev/holdfast/internal/host/observation"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // StartAgents enables the witness agents, and runs real ones on the first n hosts until the cluster stops.
 func (c *Cluster) StartAgents(ctx context.Context, binary string, n int) error {
 	secret := types.NamespacedName{Namespace: admission.DefaultNamespace, Name: manifest.AuthoritySecret}
-	authority, err := (&certificate.Authority{Client: c.Admin, Clock: observation.NewClock(clock.RealClock{}), Secret: secret}).Ensure(ctx)
+	authority, err := (&certificate.Authority{Client: c.Admin, Clock: monotonic.NewClock(clock.RealClock{}), Secret: secret}).Ensure(ctx)
 	if err != nil {
 		return err
 	}
