@@ -60,12 +60,8 @@ type Snapshot struct {
 	Power []Power
 	// NoMethodReason says why the host has no fencing method although a profile exists. It is empty otherwise.
 	NoMethodReason string
-	// Attestations are the HostAttestations for this host, read after the Node.
-	Attestations []Attestation
 	// Twins are read only for an open incident.
 	Twins []Twin
-	// Machine says who owns the machine, and whether its provider reports it as gone.
-	Machine Machine
 	// Cluster says whether the observer can trust its own observations.
 	Cluster Cluster
 	// AgentReports holds the agents' reports about the host. It is the zero value without agents.
@@ -112,6 +108,16 @@ type Snapshot struct {
 	Maintenance Maintenance
 	// Addresses are the IP addresses that the pods in the journal did not share.
 	Addresses []Address
+	LiveOnly
+}
+
+// LiveOnly has what only a live look at an open incident reads. While the incident rests, a peek repeats it as a whole. So a
+// field belongs here if a live look fills it, and a peek does not read it anew.
+type LiveOnly struct {
+	// Attestations are the HostAttestations for this host, read after the Node.
+	Attestations []Attestation
+	// Machine says who owns the machine, and whether its provider reports it as gone.
+	Machine Machine
 	// RestorePoints are the snapshots that apps want of the claims of their pods on the host, and those in the journal.
 	RestorePoints []RestorePoint
 	// Storage says what the storage may wait for after the loss of the host.
@@ -280,11 +286,6 @@ type App struct {
 	App    string
 	Pod    string
 	PodUID string
-	// Exclusive is false while another pod may answer instead: a pod with the same address or, on the host's network, a
-	// pod that declares the same port. The answers are then not the application's.
-	Exclusive bool
-	// HostNetwork is true for a pod on its host's network. Every answer on its address then comes from that host.
-	HostNetwork bool
 	// TCPOnly is true if the probe only opens a connection. A kernel accepts connections even for a process that is
 	// frozen.
 	TCPOnly bool
@@ -309,6 +310,16 @@ type App struct {
 	Signs           FailureSigns
 	// FailingFor is how long no probe has been answered. It is zero while one is.
 	FailingFor time.Duration
+	PodFacts
+}
+
+// PodFacts has what the cluster's objects say about a probed pod. It stays as it is when newer probes replace the rest of an [App].
+type PodFacts struct {
+	// Exclusive is false while another pod may answer instead: a pod with the same address or, on the host's network, a
+	// pod that declares the same port. The answers are then not the application's.
+	Exclusive bool
+	// HostNetwork is true for a pod on its host's network. Every answer on its address then comes from that host.
+	HostNetwork bool
 	// EndpointReady is the pod's Ready condition in the API.
 	EndpointReady bool
 	// WasReady is true when the pod was Ready in its kubelet's last report. A pod that was not Ready may be so on
@@ -397,17 +408,8 @@ type Writer struct {
 	Pin Pin
 	// Addresses are the pod's own IP addresses. It has none on its host's network.
 	Addresses []string
-	// FitsElsewhere says whether the pod's successor could run on another host, and NoOtherHost why not.
-	FitsElsewhere Fact
-	NoOtherHost   string
 	// LooseClaim is a claim of the pod on a directory of whichever host the pod has. It is empty if there is none.
 	LooseClaim string
-	// SuccessorRefusal says why the pod would probably get no successor: nobody would create one, or the API server would refuse it. It is
-	// empty if nothing is foreseen. It may be wrong, so it only delays a fence, and rules out no method.
-	SuccessorRefusal string
-	// AttachedOnly is true if the storage is known to let only the attached host write to each of its volumes. It is read only
-	// if the provider reports the machine as gone.
-	AttachedOnly bool
 	// NamesHost is true if the template of the pod's workload has this host in spec.nodeName.
 	NamesHost bool
 	// KeptOutByTaint is true if the pod does not tolerate Holdfast's taint, so that no kubelet starts it on a fenced Node.
@@ -422,6 +424,20 @@ type Writer struct {
 	Expulsion Expulsion
 	// Evictable is true if the open incident lets others evict the pod although it is held.
 	Evictable bool
+	Prospects
+}
+
+// Prospects says whether a successor can take a writer's place. Only a live look reads it, and a peek repeats it as a whole.
+type Prospects struct {
+	// FitsElsewhere says whether the pod's successor could run on another host, and NoOtherHost why not.
+	FitsElsewhere Fact
+	NoOtherHost   string
+	// SuccessorRefusal says why the pod would probably get no successor: nobody would create one, or the API server would refuse it. It is
+	// empty if nothing is foreseen. It may be wrong, so it only delays a fence, and rules out no method.
+	SuccessorRefusal string
+	// AttachedOnly is true if the storage is known to let only the attached host write to each of its volumes. It is read only
+	// if the provider reports the machine as gone.
+	AttachedOnly bool
 }
 
 // Expulsion is a NoExecute taint that a pod tolerates for a limited time, or not at all. The zero value means that there is none.

@@ -50,7 +50,8 @@ func TestSnapshotStaysUnchanged(t *testing.T) {
 func argumentsFor(method reflect.Type, seen *evidence.Snapshot) (arguments []reflect.Value, ok bool) {
 	for wanted := range method.Ins() {
 		argument := reflect.Zero(wanted)
-		for _, field := range reflect.ValueOf(seen).Elem().Fields() {
+		for _, visible := range reflect.VisibleFields(reflect.TypeFor[evidence.Snapshot]()) {
+			field := reflect.ValueOf(seen).Elem().FieldByIndex(visible.Index)
 			if field.Kind() == reflect.Slice && field.Type().Elem() == wanted && field.Len() > 0 {
 				argument = field.Index(0)
 			}

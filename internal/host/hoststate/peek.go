@@ -96,14 +96,16 @@ func (l *look) countAttestations(ctx context.Context) (n int) {
 
 // repeatKept takes the place of gatherForIncident.
 func (l *look) repeatKept(ctx context.Context) {
-	seen, was := &l.Seen, &l.kept.seen
-	seen.Asked, seen.Attestations, seen.Machine, seen.Longhorn = was.Asked, was.Attestations, was.Machine, was.Longhorn
-	seen.Storage, seen.RestorePoints, l.devices = was.Storage, was.RestorePoints, l.kept.devices
+	seen := &l.Seen
+	was := &l.kept.seen
+	seen.Asked = was.Asked
+	seen.LiveOnly = was.LiveOnly
+	l.devices = l.kept.devices
 	for i := range seen.Writers {
 		w := &seen.Writers[i]
-		if at := slices.IndexFunc(was.Writers, func(old evidence.Writer) bool { return old.UID == w.UID }); at >= 0 {
-			old := &was.Writers[at]
-			w.FitsElsewhere, w.NoOtherHost, w.SuccessorRefusal, w.AttachedOnly = old.FitsElsewhere, old.NoOtherHost, old.SuccessorRefusal, old.AttachedOnly
+		at := slices.IndexFunc(was.Writers, func(old evidence.Writer) bool { return old.UID == w.UID })
+		if at >= 0 {
+			w.Prospects = was.Writers[at].Prospects
 		}
 	}
 	if l.Agents.On() {

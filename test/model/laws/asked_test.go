@@ -56,7 +56,10 @@ func goesAheadWithout(seen evidence.Snapshot, policy verdict.Policy) map[string]
 	if len(takenAway(seen)) > 0 {
 		return found
 	}
-	for field := range reflect.TypeFor[evidence.Snapshot]().Fields() {
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[evidence.Snapshot]()) {
+		if field.Anonymous {
+			continue // its fields follow one by one
+		}
 		less := seen
 		less.Listed = seen.Listed && !slices.Contains(listed, field.Name)
 		reflect.ValueOf(&less).Elem().FieldByName(field.Name).SetZero()
