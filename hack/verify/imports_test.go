@@ -97,7 +97,7 @@ var importRules = []struct {
 	{"agent", []string{"agent", "internal/foreign"}},
 	// Most of the manager imports these, so they have to stay small.
 	{"internal/cluster/indexed", []string{"internal/cluster/indexed"}},
-	{"internal/cluster/podfacts", []string{"admission", "api", "engine/placement"}},
+	{"internal/cluster/podfacts", []string{"admission", "api", "engine/placement", "internal/foreign"}},
 	{"internal/manager/monotonic", []string{"engine/evidence"}},
 	{"internal/manager/recent", []string{"engine/evidence"}},
 	{"internal", belowControllers},
