@@ -26,7 +26,7 @@ func (d *Decision) OnlyWaits() bool {
 	appsAreDue := j.Step == evidence.StepReleasing && len(s.RestorePoints) > 0 || j.Step == evidence.StepRecovering && !s.Vacated()
 	settled := j.Open() && s.SameBoot() && j.StepFor >= RestsAfter
 	somethingIsDue := commandPending || proofNear || appsAreDue
-	goesOn := d.awaitsReading() || d.Plan.RefusedBy(CheckConfirmAfter)
+	goesOn := d.awaitsReading() || d.awaitsReset() || d.Plan.RefusedBy(CheckConfirmAfter)
 	return settled && idle && !somethingIsDue && !goesOn
 }
 
@@ -36,6 +36,13 @@ func (d *Decision) awaitsReading() bool {
 	steps := []evidence.IncidentStep{evidence.StepConfirmed, evidence.StepFencing, evidence.StepReleasing}
 	_, refused := d.Plan.RefusalOf(IntentFence, IntentRelease)
 	return slices.Contains(steps, d.Seen.Journal.Step) && !refused && d.Plan.Obstacle.Kind == NoObstacle
+}
+
+// awaitsReset reports whether the host's agent has fallen silent, and its watchdog's reset is not certain yet. The proof may then
+// move some pods, even if others stay and WatchdogProofAt is zero.
+func (d *Decision) awaitsReset() bool {
+	silentFor := d.Seen.AgentLease.UnchangedFor()
+	return !d.Seen.Journal.ProofRecorded && silentFor >= RestsAfter && silentFor < d.Seen.AgentLease.ResetCertainAfter()
 }
 
 // Gist is what a decision that only waits rests on, and what it concludes.
