@@ -86,10 +86,10 @@ func (c *SharedCluster) view(ctx context.Context, r *Reader) clusterView {
 		if leaders.RunsControlPlane(n) {
 			v.controlPlane = append(v.controlPlane, n.Name)
 		}
-		if r.Prober.Leases == nil {
+		if r.Leases == nil {
 			continue
 		}
-		if l := r.Prober.Leases.Lease(n.Name, true, false); l.Age > verdict.RenewalDueAfter(l) {
+		if l := r.Leases.Lease(n.Name, true, false); l.Age > verdict.RenewalDueAfter(l) {
 			v.overdue[n.Name] = overdueLease{l, n.Spec.Unschedulable || n.Annotations[v1alpha1.AnnotationMaintenance] != ""}
 		}
 	}

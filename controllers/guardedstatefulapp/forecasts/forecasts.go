@@ -43,14 +43,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
+// Prober has the results of the manager's probes. [observation.Prober] describes its methods.
+type Prober interface {
+	App(uid string) (evidence.App, bool)
+	UnreachableHosts(hosts []string) (unreachable []string, known int)
+	SharedAddress(host string) string
+}
+
 // Reader reads the input of forecasts.
 type Reader struct {
 	// Cache reads from the cache, and Live from the API server.
 	Cache, Live client.Reader
 	Clock       *monotonic.Clock
-	Prober      *observation.Prober
-	Cluster     *SharedCluster
-	Writes      *dryrun.Inquiry
+	Prober      Prober
+	// Leases may be nil.
+	Leases  *observation.Leases
+	Cluster *SharedCluster
+	Writes  *dryrun.Inquiry
 	// Reviews asks the API server for the manager's own rights, which stores nothing.
 	Reviews leaders.Reviewer
 }
@@ -212,11 +221,11 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 	host.Maintenance.Left, _, err = v1alpha1.ParseMaintenance(node.Annotations[v1alpha1.AnnotationMaintenance], r.Clock.Now())
 	host.Maintenance.Set = err == nil
 	host.WantsWatchdog = s.Config.Spec.Witness.Enabled && s.Config.Spec.Witness.Watchdog != nil
-	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !defences.AgentsAnswer(&s.Config) || r.Prober.Leases == nil {
+	if unreachable, _ := r.Prober.UnreachableHosts([]string{name}); !defences.AgentsAnswer(&s.Config) || r.Leases == nil {
 		host.Unobservable = len(unreachable) > 0 && !answers
 	}
-	if s.Config.Spec.Witness.Enabled && r.Prober.Leases != nil { // a watchdog needs only the API server
-		if l := r.Prober.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == observation.BootID(&node) {
+	if s.Config.Spec.Witness.Enabled && r.Leases != nil { // a watchdog needs only the API server
+		if l := r.Leases.AgentLease(name, true, false, r.Clock.Instant()); l.BootID == observation.BootID(&node) {
 			host.ResetWithin = l.ResetWithin
 		}
 	}

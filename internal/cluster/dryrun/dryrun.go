@@ -58,8 +58,13 @@ func New(manager cluster.Cluster, clock *monotonic.Clock, namespace string) (*Te
 	if err != nil {
 		return nil, err
 	}
-	return &Tester{cache: manager.GetClient(), api: client.NewDryRunClient(direct), clock: clock, schedule: newSchedule(),
-		account: types.NamespacedName{Namespace: namespace, Name: admission.DefaultManager}, wake: func(types.NamespacedName) {}}, nil
+	return NewWithClients(manager.GetClient(), direct, clock, namespace), nil
+}
+
+// NewWithClients returns a Tester that reads from cache, and sends its dry runs through direct.
+func NewWithClients(cache client.Reader, direct client.Client, clock *monotonic.Clock, namespace string) *Tester {
+	return &Tester{cache: cache, api: client.NewDryRunClient(direct), clock: clock, schedule: newSchedule(),
+		account: types.NamespacedName{Namespace: namespace, Name: admission.DefaultManager}, wake: func(types.NamespacedName) {}}
 }
 
 // Writer returns a client whose writes are dry runs, and are marked as such in an audit log.
