@@ -39,7 +39,7 @@ func (s *store) renderHosts() {
 	}
 	s.group("node", s.renderNode, h.Node, h.Statuses, h.FencedBy, h.Cordoned, h.TaintedAt,
 		cloud.ProviderID, cloud.NodeAge, cloud.Owner, cloud.InPool, cloud.Removes, cloud.Done,
-		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Blocklist.CannotLift, s.Blocklist.Second, s.Cluster.ControlPlane, s.countAttached(), s.volumesInUse(), s.evictsSince(), s.Cluster.Twin)
+		s.MaintenanceEnd, s.Blocklist.RecordedIn, s.Blocklist.CannotLift, s.Blocklist.SidecarLeads, s.Blocklist.Second, s.Cluster.ControlPlane, s.countAttached(), s.volumesInUse(), s.evictsSince(), s.Cluster.Twin)
 	s.group("lease", func() {
 		if !h.LeaseDeleted {
 			s.putKubeletLease(h.Name, h.Renewed)
@@ -80,8 +80,9 @@ func (s *store) renderNode() {
 		set(&n.Labels, controlPlaneLabel, when(s.Cluster.ControlPlane > 0, "true"))
 		set(&n.Annotations, "weave.works/kured-reboot-in-progress", when(h.Node.RebootPlanned, "true"))
 		set(&n.Annotations, v1alpha1.AnnotationMaintenance, when(s.MaintenanceEnd > 0, at(s.MaintenanceEnd).Format(time.RFC3339)))
-		clients := fmt.Sprintf(`{"bootID":%q,"clients":[{"class":%q,"cluster":%q,"address":%q,"lift":%q}]}`, s.Blocklist.RecordedIn,
-			world.StorageClass, world.CephCluster, world.StorageAddress, cmp.Or(when(s.Blocklist.CannotLift, blocklist.LiftFails), blocklist.LiftWorks))
+		clients := fmt.Sprintf(`{"bootID":%q,"clients":[{"class":%q,"cluster":%q,"address":%q,"lift":%q}]%s}`, s.Blocklist.RecordedIn,
+			world.StorageClass, world.CephCluster, world.StorageAddress, cmp.Or(when(s.Blocklist.CannotLift, blocklist.LiftFails), blocklist.LiftWorks),
+			when(s.Blocklist.SidecarLeads, `,"controllers":["`+world.DefaultDriver+`"]`))
 		n.Status.Addresses = when(s.Blocklist.Second != world.OfStranger, []corev1.NodeAddress{{Type: corev1.NodeExternalIP, Address: world.SecondAddress}})
 		n.Status.Addresses = append(n.Status.Addresses, s.addressOfTwin()...)
 		set(&n.Annotations, v1alpha1.AnnotationStorageClients, when(s.Blocklist.RecordedIn != "", clients))

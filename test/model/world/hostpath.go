@@ -47,11 +47,3 @@ func (w *World) PodNamed(name string) *Pod {
 func (p *Pod) OutlastsNotReady() bool {
 	return !p.KeptOutByTaint || p.ToleratesNotReady || p.Controller != StatefulSet
 }
-
-// WhyNoOtherHost is what the manager finds. The scheduler knows only the reason in NoOtherHost.
-func (p *Pod) WhyNoOtherHost() string {
-	if p.LooseClaim != "" {
-		return "its files are in a hostPath volume on this one"
-	}
-	return p.NoOtherHost
-}

@@ -136,21 +136,6 @@ func (w *World) ReplicaTimeout() time.Duration {
 // ReplicasReadable reports whether the manager may list them.
 func (w *World) ReplicasReadable() bool { return !w.longhorn.unread }
 
-// ReadReplicas returns what the manager finds.
-func (w *World) ReadReplicas() evidence.Replicas {
-	truth := w.TrueReplicas()
-	if w.ReplicasReadable() || len(truth.Volumes) == 0 {
-		return truth
-	}
-	r := evidence.Replicas{Unread: ReplicasForbidden}
-	for _, v := range truth.Volumes {
-		if v.Attached {
-			r.Volumes = append(r.Volumes, evidence.ReplicatedVolume{Name: v.Name, Guarded: v.Guarded, Attached: true, InUse: true, Patience: evidence.LeastPatience})
-		}
-	}
-	return r
-}
-
 // InstanceManagerPod returns the state of that pod. Each boot has a new one.
 func (w *World) InstanceManagerPod() evidence.StoragePod {
 	boot := w.Host.Node.BootID

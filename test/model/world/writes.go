@@ -87,6 +87,9 @@ func (w *World) admission(write Write) error {
 	return nil
 }
 
+// WebhookOnHost reports whether the only server of a webhook for pods runs on the host.
+func (w *World) WebhookOnHost() bool { return w.webhookOnHost }
+
 // webhookIsDown reports whether the only server of a webhook that fails closed is on the host, and does not answer.
 func (w *World) webhookIsDown() bool {
 	h := &w.Host
