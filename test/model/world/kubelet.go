@@ -32,6 +32,7 @@ func (w *World) runPod(p *Pod) {
 	case p.startsAt == 0:
 		w.admit(p)
 	case w.Now < p.startsAt:
+	case !p.rejected && w.deviceCutsOff(p): // its volume cannot be mounted
 	case p.rejected:
 		w.Logf("the kubelet fails %s, which does not tolerate a taint", p.Name)
 		w.finish(p)
@@ -53,6 +54,11 @@ func (w *World) admit(p *Pod) {
 	}
 	w.attach(p)
 	p.startsAt = w.Now + StartTime
+}
+
+// deviceCutsOff reports whether a device keeps the host from the pod's first volume.
+func (w *World) deviceCutsOff(p *Pod) bool {
+	return slices.ContainsFunc(w.Devices, func(d *Device) bool { return w.cutBy[d.Method] && d.Covers(p.Volumes[0].Driver) })
 }
 
 // isRejected reports whether the Node has a NoExecute taint that the pod does not tolerate at all.
