@@ -27,6 +27,9 @@ func (d *Decision) OnlyWaits() bool {
 	settled := j.Open() && s.SameBoot() && j.StepFor >= RestsAfter
 	somethingIsDue := commandPending || proofNear || appsAreDue
 	goesOn := d.awaitsReading() || d.awaitsReset() || d.Plan.RefusedBy(CheckConfirmAfter)
+	if awaitsRunOfOff(d.Found.Class, s.Power) {
+		return false
+	}
 	return settled && idle && !somethingIsDue && !goesOn
 }
 
