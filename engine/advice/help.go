@@ -145,8 +145,10 @@ func helpWithAbsent(f *facts) block {
 
 // helpWithBoundPods is for a host that is proven off, and has to start some pods itself.
 func helpWithBoundPods(f *facts) block {
-	return blocked(BlockHostNeedsRepair, f.seen.Host.Node+" is fenced, and "+f.awaitsBoot(),
-		do(DoBoot, "Unless the node is booting, switch it on, and repair it if need be."), f.attest()).mayPass()
+	b := blocked(BlockHostNeedsRepair, f.seen.Host.Node+" is fenced, and "+f.awaitsBoot(),
+		do(DoBoot, "Unless the node is booting, switch it on, and repair it if need be."), f.attest())
+	b.passing = plan.PowerOwed(f.seen.Journal) // Holdfast switches on only what it has switched off
+	return b
 }
 
 func (f *facts) awaitsBoot() string {
