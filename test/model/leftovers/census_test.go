@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/test/model/cluster"
 )
 
 // census judges the objects of a world. It uses none of Holdfast's lookups and parsers: the name of an app tells its claim.
@@ -28,8 +29,8 @@ type census struct {
 }
 
 func takeCensus(w *world) *census {
-	return &census{w: w, apps: list(w, &v1alpha1.GuardedStatefulAppList{}).Items, pods: list(w, &corev1.PodList{}).Items,
-		claims: list(w, &corev1.PersistentVolumeClaimList{}).Items, volumes: list(w, &corev1.PersistentVolumeList{}).Items}
+	return &census{w: w, apps: cluster.List(w.Cluster, &v1alpha1.GuardedStatefulAppList{}).Items, pods: cluster.List(w.Cluster, &corev1.PodList{}).Items,
+		claims: cluster.List(w.Cluster, &corev1.PersistentVolumeClaimList{}).Items, volumes: cluster.List(w.Cluster, &corev1.PersistentVolumeList{}).Items}
 }
 
 // need says whether an object has to have a key.
@@ -83,8 +84,8 @@ func active(g *v1alpha1.GuardedStatefulApp) bool {
 func guarding(g *v1alpha1.GuardedStatefulApp) bool { return active(g) && len(g.Finalizers) > 0 }
 
 func (c *census) hasWorkload(g *v1alpha1.GuardedStatefulApp) bool {
-	name := named(g.Namespace, workloadOf(g.Name))
-	return c.w.get(&appsv1.StatefulSet{ObjectMeta: name}) || c.w.get(&appsv1.Deployment{ObjectMeta: name}) || c.w.get(&corev1.Pod{ObjectMeta: name})
+	name := cluster.Named(g.Namespace, workloadOf(g.Name))
+	return c.w.Get(&appsv1.StatefulSet{ObjectMeta: name}) || c.w.Get(&appsv1.Deployment{ObjectMeta: name}) || c.w.Get(&corev1.Pod{ObjectMeta: name})
 }
 
 // checkApps: of the active apps of a workload, at least one guards it.
@@ -100,7 +101,7 @@ func (c *census) checkApps() {
 // storageOf returns the storage of a claim. A pod on a deleted claim may still use that of the volumes which name it.
 func (c *census) storageOf(namespace, claim string) map[string]need {
 	i := slices.IndexFunc(c.claims, func(o corev1.PersistentVolumeClaim) bool { return o.Namespace == namespace && o.Name == claim })
-	used := slices.ContainsFunc(c.pods, func(p corev1.Pod) bool { return p.Namespace == namespace && claimOfPod(&p) == claim })
+	used := slices.ContainsFunc(c.pods, func(p corev1.Pod) bool { return p.Namespace == namespace && cluster.ClaimOf(&p) == claim })
 	out := map[string]need{}
 	for _, pv := range c.volumes {
 		switch {
@@ -126,7 +127,7 @@ func entries(list string) []string {
 }
 
 func (c *census) checkHeldLists() {
-	for _, ns := range list(c.w, &corev1.NamespaceList{}).Items {
+	for _, ns := range cluster.List(c.w.Cluster, &corev1.NamespaceList{}).Items {
 		var held []string
 		for _, p := range c.pods {
 			if incident := p.Labels[v1alpha1.LabelHold]; incident != "" && p.Namespace == ns.Name {
@@ -140,7 +141,7 @@ func (c *census) checkHeldLists() {
 }
 
 func (c *census) checkNamespaces() {
-	for _, ns := range list(c.w, &corev1.NamespaceList{}).Items {
+	for _, ns := range cluster.List(c.w.Cluster, &corev1.NamespaceList{}).Items {
 		needs := map[string]need{v1alpha1.AnnotationClaims: allowed}
 		for _, e := range entries(ns.Annotations[v1alpha1.AnnotationClaims]) {
 			needs[e] = forbidden
@@ -176,11 +177,11 @@ func (c *census) hasRival(namespace, claim string) bool {
 
 // shares says whether a pod uses a claim, or its storage.
 func (c *census) shares(p *corev1.Pod, namespace, claim string) (n need) {
-	theirs := c.storageOf(p.Namespace, claimOfPod(p))
+	theirs := c.storageOf(p.Namespace, cluster.ClaimOf(p))
 	for storage, ours := range c.storageOf(namespace, claim) {
 		n = max(n, min(ours, theirs[storage]))
 	}
-	if p.Namespace == namespace && claimOfPod(p) == claim {
+	if p.Namespace == namespace && cluster.ClaimOf(p) == claim {
 		n = max(n, allowed)
 	}
 	return n
@@ -214,13 +215,13 @@ func (c *census) checkPods() {
 		for _, gate := range p.Spec.SchedulingGates {
 			gates = append(gates, gate.Name)
 		}
-		company := guardedClaim && c.otherUsers(p.Namespace, claimOfPod(&p), p.Name) != forbidden
+		company := guardedClaim && c.otherUsers(p.Namespace, cluster.ClaimOf(&p), p.Name) != forbidden
 		behindOwn := guardedClaim && slices.ContainsFunc(c.pods, func(o corev1.Pod) bool {
-			return len(o.Spec.SchedulingGates) > 0 && workloadOf(o.Name) != "backup" && o.UID != p.UID && c.shares(&o, p.Namespace, claimOfPod(&p)) != forbidden
+			return len(o.Spec.SchedulingGates) > 0 && workloadOf(o.Name) != "backup" && o.UID != p.UID && c.shares(&o, p.Namespace, cluster.ClaimOf(&p)) != forbidden
 		})
 		host, bound := p.Spec.NodeSelector[corev1.LabelHostname]
 		pending := bound && p.Spec.NodeName == "" && len(p.OwnerReferences) > 0
-		if pending && (!company || !c.w.get(&corev1.Node{ObjectMeta: named("", host)})) {
+		if pending && (!company || !c.w.Get(&corev1.Node{ObjectMeta: cluster.Named("", host)})) {
 			c.faultf(&p, "stays bound to %s", host)
 		}
 		if app := p.Labels[v1alpha1.LabelApp]; app != "" && !accounted {
@@ -240,17 +241,17 @@ func (c *census) checkStorage() {
 		ofDriver[pv.Spec.CSI.Driver] = max(ofDriver[pv.Spec.CSI.Driver], ofVolume[pv.Name])
 		c.expect(&pv, map[string]need{v1alpha1.LabelGuardedVolume: ofVolume[pv.Name]})
 	}
-	for _, a := range list(c.w, &storagev1.VolumeAttachmentList{}).Items {
+	for _, a := range cluster.List(c.w.Cluster, &storagev1.VolumeAttachmentList{}).Items {
 		c.expect(&a, map[string]need{v1alpha1.LabelGuardedVolume: ofVolume[*a.Spec.Source.PersistentVolumeName]})
 	}
-	for _, d := range list(c.w, &storagev1.CSIDriverList{}).Items {
+	for _, d := range cluster.List(c.w.Cluster, &storagev1.CSIDriverList{}).Items {
 		c.expect(&d, map[string]need{v1alpha1.LabelGuardedVolume: ofDriver[d.Name]})
 	}
 }
 
 func (c *census) checkNodes() {
 	const cordon, exclusion = "a cordon", "remediation.medik8s.io/exclude-from-remediation"
-	for _, n := range list(c.w, &corev1.NodeList{}).Items {
+	for _, n := range cluster.List(c.w.Cluster, &corev1.NodeList{}).Items {
 		var more []string
 		for _, taint := range n.Spec.Taints {
 			more = append(more, taint.Key)
@@ -259,13 +260,13 @@ func (c *census) checkNodes() {
 			more = append(more, cordon)
 		}
 		carries := when(slices.ContainsFunc(c.pods, func(p corev1.Pod) bool { return p.Spec.NodeName == n.Name && p.Labels[v1alpha1.LabelApp] != "" }), required)
-		asked := when(c.w.get(&v1alpha1.HostRemediation{ObjectMeta: named("medik8s", n.Name)}), carries)
+		asked := when(c.w.Get(&v1alpha1.HostRemediation{ObjectMeta: cluster.Named("medik8s", n.Name)}), carries)
 		c.expect(&n, map[string]need{v1alpha1.LabelCarries: carries, v1alpha1.AnnotationExcluded: asked, exclusion: asked, cordon: forbidden, v1alpha1.TaintOutOfService: forbidden}, more...)
 	}
-	for _, p := range list(c.w, &v1alpha1.FencingProfileList{}).Items {
+	for _, p := range cluster.List(c.w.Cluster, &v1alpha1.FencingProfileList{}).Items {
 		c.expect(&p, nil)
 	}
-	for _, request := range list(c.w, &v1alpha1.HostRemediationList{}).Items {
+	for _, request := range cluster.List(c.w.Cluster, &v1alpha1.HostRemediationList{}).Items {
 		c.expect(&request, map[string]need{v1alpha1.FinalizerRemediation: when(request.DeletionTimestamp == nil, required)})
 	}
 }

@@ -55,7 +55,7 @@ func TestNothingIsLeft(t *testing.T) {
 func TestDeletedClaimsLeaveNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, rand.New(rand.NewPCG(1, 0)))
-		defer w.stopManager()
+		defer w.StopManager()
 		w.startWithApps()
 		w.settle()
 		for _, namespace := range namespaces {
@@ -71,21 +71,21 @@ func TestDeletedClaimsLeaveNothing(t *testing.T) {
 }
 
 func (w *world) startWithApps() {
-	w.startManager()
+	w.StartManager()
 	for range len(namespaces) * len(workloads) {
 		w.createApp()
 	}
 }
 
 func play(w *world) {
-	defer w.stopManager()
+	defer w.StopManager()
 	w.startWithApps()
 	for range steps {
 		w.step()
 	}
 	w.settle()
 	w.check("while kubelets are down", (*census).checkHeldLists)
-	w.note("all kubelets return")
+	w.Note("all kubelets return")
 	clear(w.kubeletDown)
 	w.settle()
 	w.check("after the sequence", (*census).checkAll)
@@ -96,17 +96,17 @@ func play(w *world) {
 
 // settle gives a manager that does not die the time for all its regular looks, which are up to a minute apart.
 func (w *world) settle() {
-	if !w.manager.spare() {
-		w.stopManager()
-		w.startManager()
+	if !w.Manager.Spare() {
+		w.StopManager()
+		w.StartManager()
 	}
 	w.run(150 * time.Second)
 }
 
 func (w *world) check(when string, check func(*census)) {
-	w.t.Helper()
+	w.T.Helper()
 	c := takeCensus(w)
 	if check(c); len(c.faults) > 0 {
-		w.t.Fatalf("%s:\n  %s\nafter these steps:\n  %s", when, strings.Join(c.faults, "\n  "), strings.Join(w.story, "\n  "))
+		w.T.Fatalf("%s:\n  %s\nafter these steps:\n  %s", when, strings.Join(c.faults, "\n  "), w.Story())
 	}
 }

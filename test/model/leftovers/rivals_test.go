@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/test/model/cluster"
 )
 
 // TestRivalsStartOnOneHost guards a StatefulSet in each namespace, whose PersistentVolumes are for the same storage. Their pods
@@ -19,13 +20,13 @@ import (
 func TestRivalsStartOnOneHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, rand.New(rand.NewPCG(1, 0)))
-		defer w.stopManager()
-		for _, pv := range list(w, &corev1.PersistentVolumeList{}).Items {
-			w.change(&pv, func() { pv.Spec.CSI.Driver, pv.Spec.CSI.VolumeHandle = drivers[0], pv.Spec.ClaimRef.Name })
+		defer w.StopManager()
+		for _, pv := range cluster.List(w.Cluster, &corev1.PersistentVolumeList{}).Items {
+			w.Change(&pv, func() { pv.Spec.CSI.Driver, pv.Spec.CSI.VolumeHandle = drivers[0], pv.Spec.ClaimRef.Name })
 		}
-		w.startManager()
+		w.StartManager()
 		for _, namespace := range namespaces {
-			w.create(&v1alpha1.GuardedStatefulApp{ObjectMeta: named(namespace, statefulSet+"-0"), Spec: v1alpha1.GuardedStatefulAppSpec{
+			w.Create(&v1alpha1.GuardedStatefulApp{ObjectMeta: cluster.Named(namespace, statefulSet+"-0"), Spec: v1alpha1.GuardedStatefulAppSpec{
 				Mode: v1alpha1.ModeEnforce, WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: "StatefulSet", Name: statefulSet}}})
 		}
 		for _, change := range []func(namespace, workload string){w.removeWorkload, w.createWorkload} {
@@ -36,7 +37,7 @@ func TestRivalsStartOnOneHost(t *testing.T) {
 		}
 		w.settle()
 		writers := sets.New[string]()
-		for _, p := range list(w, &corev1.PodList{}).Items {
+		for _, p := range cluster.List(w.Cluster, &corev1.PodList{}).Items {
 			if workloadOf(p.Name) == statefulSet && p.Spec.NodeName != "" {
 				writers.Insert(p.Spec.NodeName)
 			}
@@ -47,7 +48,7 @@ func TestRivalsStartOnOneHost(t *testing.T) {
 		w.removeWorkload(namespaces[0], statefulSet)
 		w.settle()
 		w.check("with one StatefulSet", (*census).checkAll)
-		w.remove(&v1alpha1.GuardedStatefulApp{ObjectMeta: named(namespaces[0], statefulSet+"-0")})
+		w.Remove(&v1alpha1.GuardedStatefulApp{ObjectMeta: cluster.Named(namespaces[0], statefulSet+"-0")})
 		w.settle()
 		w.check("with one app", (*census).checkAll)
 	})

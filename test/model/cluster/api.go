@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package leftovers
+package cluster
 
 import (
 	"context"
@@ -25,11 +25,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
 )
 
-// apiServer is an API server in memory. Its watches lose no change, and may be late.
-type apiServer struct {
+// APIServer is an API server in memory. Its watches lose no change, and may be late.
+type APIServer struct {
 	client.WithWatch
 	store client.WithWatch
 
@@ -39,14 +39,15 @@ type apiServer struct {
 	watches map[schema.GroupVersionKind][]*lateWatch
 }
 
-func newAPIServer() *apiServer {
-	scheme, kinds := runtime.NewScheme(), meta.NewDefaultRESTMapper(nil)
+func newAPIServer() *APIServer {
+	scheme := runtime.NewScheme()
+	kinds := meta.NewDefaultRESTMapper(nil)
 	utilruntime.Must(errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
 	for kind := range scheme.AllKnownTypes() {
 		kinds.Add(kind, scopeOf(kind.Kind))
 	}
-	a := &apiServer{watches: map[schema.GroupVersionKind][]*lateWatch{}}
-	a.store = fakeapi.NewClientBuilder(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
+	a := &APIServer{watches: map[schema.GroupVersionKind][]*lateWatch{}}
+	a.store = inventorytest.NewClientBuilder(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
 		WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}, &v1alpha1.HostIncident{}, &v1alpha1.FencingProfile{}, &v1alpha1.HostRemediation{}).
 		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).Build()
 	a.WithWatch = interceptor.NewClient(a.store, aroundWrites(a.write))
@@ -89,7 +90,7 @@ func aroundWrites(around func(ctx context.Context, o client.Object, do func() er
 }
 
 // write gives a new object its identity, carries a write out, and tells the watches.
-func (a *apiServer) write(ctx context.Context, o client.Object, do func() error) error {
+func (a *APIServer) write(ctx context.Context, o client.Object, do func() error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	kind, err := apiutil.GVKForObject(o, a.Scheme())
@@ -121,7 +122,7 @@ func (a *apiServer) write(ctx context.Context, o client.Object, do func() error)
 }
 
 // read returns an object, or nil.
-func (a *apiServer) read(ctx context.Context, kind schema.GroupVersionKind, key client.ObjectKey) runtime.Object {
+func (a *APIServer) read(ctx context.Context, kind schema.GroupVersionKind, key client.ObjectKey) runtime.Object {
 	o, err := a.Scheme().New(kind)
 	if err != nil || a.store.Get(ctx, key, o.(client.Object)) != nil {
 		return nil
@@ -130,7 +131,7 @@ func (a *apiServer) read(ctx context.Context, kind schema.GroupVersionKind, key 
 }
 
 // listWatch is the source of an informer for the kind of the example. It learns of each change after the lag.
-func (a *apiServer) listWatch(example runtime.Object, lag time.Duration) toolscache.ListerWatcher {
+func (a *APIServer) listWatch(example runtime.Object, lag time.Duration) toolscache.ListerWatcher {
 	kind, err := apiutil.GVKForObject(example, a.Scheme())
 	utilruntime.Must(err)
 	_, onlyMetadata := example.(*metav1.PartialObjectMetadata)

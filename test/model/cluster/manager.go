@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package leftovers
+package cluster
 
 import (
 	"context"
@@ -36,16 +36,15 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/engine/journal"
-	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
+	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
-	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
-// managerProcess is one process of the manager, with its own caches and memory.
-type managerProcess struct {
+// Process is one process of the manager, with its own caches and memory.
+type Process struct {
 	cancel context.CancelFunc
 	ended  chan error
 
@@ -56,20 +55,21 @@ type managerProcess struct {
 
 var errDead = errors.New("the process has died")
 
-func (m *managerProcess) write(_ context.Context, _ client.Object, do func() error) error {
+func (m *Process) write(_ context.Context, _ client.Object, do func() error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.writesLeft == 0 {
 		return errDead
 	}
-	if m.writesLeft--; m.writesLeft == 0 {
+	m.writesLeft--
+	if m.writesLeft == 0 {
 		m.cancel()
 	}
 	return do()
 }
 
-// dieAfter lets the process die right after a number of further writes, unless it is dead.
-func (m *managerProcess) dieAfter(writes int) (alive bool) {
+// DieAfter lets the process die right after a number of further writes, unless it is dead.
+func (m *Process) DieAfter(writes int) (alive bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.writesLeft > 0 {
@@ -79,15 +79,16 @@ func (m *managerProcess) dieAfter(writes int) (alive bool) {
 	return false
 }
 
-// spare keeps the process from dying, and reports whether it still lives.
-func (m *managerProcess) spare() bool { return m.dieAfter(math.MaxInt) }
+// Spare keeps the process from dying, and reports whether it still lives.
+func (m *Process) Spare() bool { return m.DieAfter(math.MaxInt) }
 
-func (w *world) stopManager() {
-	if m := w.manager; m != nil {
-		m.dieAfter(0)
+// StopManager ends the manager, if one runs.
+func (c *Cluster) StopManager() {
+	if m := c.Manager; m != nil {
+		m.DieAfter(0)
 		m.cancel()
-		w.must(<-m.ended)
-		w.manager = nil
+		c.Must(<-m.ended)
+		c.Manager = nil
 	}
 }
 
@@ -98,18 +99,19 @@ func (noNetwork) RoundTrip(*http.Request) (*http.Response, error) {
 	return nil, errors.New("there is no network")
 }
 
-// startManager starts a process whose cache lags by a different time for each kind.
-func (w *world) startManager() {
-	ctx, cancel := context.WithCancel(w.t.Context())
-	m := &managerProcess{cancel: cancel, ended: make(chan error, 1), writesLeft: math.MaxInt}
-	api, salt := interceptor.NewClient(w.api, aroundWrites(m.write)), w.random.Uint32()
+// StartManager starts a process whose cache lags by a different time for each kind.
+func (c *Cluster) StartManager() {
+	ctx, cancel := context.WithCancel(c.T.Context())
+	m := &Process{cancel: cancel, ended: make(chan error, 1), writesLeft: math.MaxInt}
+	api := interceptor.NewClient(c.API, aroundWrites(m.write))
+	salt := c.Random.Uint32()
 	mgr, err := ctrl.NewManager(&rest.Config{Host: "api.invalid", Transport: noNetwork{}}, ctrl.Options{
 		Scheme: api.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)},
 		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return api.RESTMapper(), nil },
 		Cache: cache.Options{NewInformer: func(_ toolscache.ListerWatcher, example runtime.Object, _ time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
 			lags := []time.Duration{0, 0, 30 * time.Millisecond, 400 * time.Millisecond, 1500 * time.Millisecond}
 			lag := lags[crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %T", salt, example))%uint32(len(lags))]
-			return toolscache.NewSharedIndexInformer(w.api.listWatch(example, lag), example, 0, indexers)
+			return toolscache.NewSharedIndexInformer(c.API.listWatch(example, lag), example, 0, indexers)
 		}},
 		NewClient: func(_ *rest.Config, options client.Options) (client.Client, error) {
 			return interceptor.NewClient(api, interceptor.Funcs{
@@ -120,17 +122,17 @@ func (w *world) startManager() {
 					return options.Cache.Reader.List(ctx, list, opts...)
 				}}), nil
 		}})
-	w.must(err)
-	w.must(indexers.Register(ctx, mgr.GetFieldIndexer(), power.MachineIndex))
-	w.must(setUpControllers(mgr, api))
+	c.Must(err)
+	c.Must(inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer(), power.MachineIndex))
+	c.Must(setUpControllers(mgr, api))
 	go func() { m.ended <- mgr.Start(ctx) }()
-	w.manager = m
-	w.pause(time.Second) // until its caches are filled
+	c.Manager = m
+	c.Pause(time.Second) // until its caches are filled
 }
 
 // setUpControllers registers the controllers that write keys. The prober is not started, and there are no agents.
 func setUpControllers(mgr ctrl.Manager, live client.Reader) error {
-	cached, steady := mgr.GetClient(), monotonic.NewClock(clock.RealClock{})
+	cached, steady := mgr.GetClient(), observation.NewClock(clock.RealClock{})
 	prober, leases := observation.NewProber(steady, func(string) {}), observation.NewLeases(steady)
 	devices := &power.Devices{Cache: cached, Secrets: live, Clock: steady}
 	states := hoststate.NewReader(hoststate.Sources{Cache: cached, Live: live, Clock: steady, Leases: leases, Prober: prober,
