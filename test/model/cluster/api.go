@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -32,11 +31,15 @@ import (
 type APIServer struct {
 	client.WithWatch
 	store client.WithWatch
+	// OnWrite, if set, is shown each change while no other is made. One of the objects is nil if the write creates or removes it.
+	OnWrite func(before, after client.Object)
 
 	// mu puts writes and the lists of informers into one order.
 	mu      sync.Mutex
 	uids    int
 	watches map[schema.GroupVersionKind][]*lateWatch
+	// decoded has the objects of the store, which would encode and decode each for every read. They are replaced, and never changed.
+	decoded map[schema.GroupVersionKind]map[client.ObjectKey]client.Object
 }
 
 func newAPIServer() *APIServer {
@@ -46,10 +49,9 @@ func newAPIServer() *APIServer {
 	for kind := range scheme.AllKnownTypes() {
 		kinds.Add(kind, scopeOf(kind.Kind))
 	}
-	a := &APIServer{watches: map[schema.GroupVersionKind][]*lateWatch{}}
+	a := &APIServer{watches: map[schema.GroupVersionKind][]*lateWatch{}, decoded: map[schema.GroupVersionKind]map[client.ObjectKey]client.Object{}}
 	a.store = inventorytest.NewClientBuilder(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
-		WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}, &v1alpha1.HostIncident{}, &v1alpha1.FencingProfile{}, &v1alpha1.HostRemediation{}).
-		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).Build()
+		WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}, &v1alpha1.HostIncident{}, &v1alpha1.FencingProfile{}, &v1alpha1.HostRemediation{}).Build()
 	a.WithWatch = interceptor.NewClient(a.store, aroundWrites(a.write))
 	return a
 }
@@ -98,7 +100,7 @@ func (a *APIServer) write(ctx context.Context, o client.Object, do func() error)
 		return err
 	}
 	key := client.ObjectKeyFromObject(o)
-	before := a.read(ctx, kind, key)
+	before := a.decoded[kind][key]
 	if before == nil && o.GetResourceVersion() == "" {
 		a.uids++
 		o.SetUID(types.UID(fmt.Sprint("uid", a.uids)))
@@ -108,9 +110,16 @@ func (a *APIServer) write(ctx context.Context, o client.Object, do func() error)
 	if err := do(); err != nil {
 		return err
 	}
-	change := watch.Event{Type: watch.Modified, Object: a.read(ctx, kind, key)}
+	after := a.read(ctx, kind, key)
+	a.keep(kind, key, after)
+	if a.OnWrite != nil {
+		a.OnWrite(before, after)
+	}
+	change := watch.Event{Type: watch.Modified, Object: after}
 	switch {
-	case change.Object == nil:
+	case before == nil && after == nil: // a dry run
+		return nil
+	case after == nil:
 		change = watch.Event{Type: watch.Deleted, Object: before}
 	case before == nil:
 		change.Type = watch.Added
@@ -122,12 +131,12 @@ func (a *APIServer) write(ctx context.Context, o client.Object, do func() error)
 }
 
 // read returns an object, or nil.
-func (a *APIServer) read(ctx context.Context, kind schema.GroupVersionKind, key client.ObjectKey) runtime.Object {
+func (a *APIServer) read(ctx context.Context, kind schema.GroupVersionKind, key client.ObjectKey) client.Object {
 	o, err := a.Scheme().New(kind)
 	if err != nil || a.store.Get(ctx, key, o.(client.Object)) != nil {
 		return nil
 	}
-	return o
+	return o.(client.Object)
 }
 
 // listWatch is the source of an informer for the kind of the example. It learns of each change after the lag.

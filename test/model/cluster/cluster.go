@@ -26,6 +26,8 @@ type Cluster struct {
 	API    *APIServer
 	// Manager is nil while none runs.
 	Manager *Process
+	// Hardware is what a manager reaches beside the API server. Without it, the manager has no probes and no fence devices.
+	Hardware *Hardware
 
 	// names counts the generated names.
 	names int

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
@@ -28,6 +29,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/holdfast-dev/holdfast/controllers/drill"
+	"github.com/holdfast-dev/holdfast/controllers/fencingprofile"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
 	"github.com/holdfast-dev/holdfast/controllers/heldlist"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
@@ -36,6 +38,8 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/remediation"
 	"github.com/holdfast-dev/holdfast/controllers/sweep"
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/fencing"
+	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
@@ -108,7 +112,7 @@ func (c *Cluster) StartManager() {
 	mgr, err := ctrl.NewManager(&rest.Config{Host: "api.invalid", Transport: noNetwork{}}, ctrl.Options{
 		Scheme: api.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)},
 		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return api.RESTMapper(), nil },
-		Cache: cache.Options{NewInformer: func(_ toolscache.ListerWatcher, example runtime.Object, _ time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+		Cache: cache.Options{DefaultTransform: trim, NewInformer: func(_ toolscache.ListerWatcher, example runtime.Object, _ time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
 			lags := []time.Duration{0, 0, 30 * time.Millisecond, 400 * time.Millisecond, 1500 * time.Millisecond}
 			lag := lags[crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %T", salt, example))%uint32(len(lags))]
 			return toolscache.NewSharedIndexInformer(c.API.listWatch(example, lag), example, 0, indexers)
@@ -124,29 +128,81 @@ func (c *Cluster) StartManager() {
 		}})
 	c.Must(err)
 	c.Must(inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer(), power.MachineIndex))
-	c.Must(setUpControllers(mgr, api))
+	c.Must(setUpControllers(mgr, api, c.Hardware))
 	go func() { m.ended <- mgr.Start(ctx) }()
 	c.Manager = m
 	c.Pause(time.Second) // until its caches are filled
 }
 
-// setUpControllers registers the controllers that write keys. The prober is not started, and there are no agents.
-func setUpControllers(mgr ctrl.Manager, live client.Reader) error {
-	cached, steady := mgr.GetClient(), observation.NewClock(clock.RealClock{})
-	prober, leases := observation.NewProber(steady, func(string) {}), observation.NewLeases(steady)
-	devices := &power.Devices{Cache: cached, Secrets: live, Clock: steady}
-	states := hoststate.NewReader(hoststate.Sources{Cache: cached, Live: live, Clock: steady, Leases: leases, Prober: prober,
-		Devices: devices, Leader: journal.Leader{Self: "manager", CallDeadline: time.Second}})
+func trim(o any) (any, error) {
+	if object, ok := o.(client.Object); ok {
+		inventory.TrimForCache(object)
+	}
+	return o, nil
+}
+
+// Hardware is the network and the fence devices of a cluster.
+type Hardware struct {
+	Dial    observation.Dial
+	Drivers fencing.Registry
+	// ManagerNode is the node that the manager runs on.
+	ManagerNode string
+}
+
+// setUpControllers connects the controllers as cmd/manager does. There are no witness agents, and no admission policies to install.
+func setUpControllers(mgr ctrl.Manager, api client.Reader, hardware *Hardware) error {
+	const self = "manager"
+	cached := mgr.GetClient()
+	steady := observation.NewClock(clock.RealClock{})
+	live := history.Reader{Reader: api, Cache: cached, Clock: steady}
+	toHosts := make(chan event.GenericEvent, 1024)
+	toApps := make(chan event.GenericEvent, 1024)
+	changed := func(host string) {
+		for _, to := range []chan event.GenericEvent{toHosts, toApps} {
+			select {
+			case to <- event.GenericEvent{Object: &corev1.Node{ObjectMeta: Named("", host)}}:
+			default:
+			}
+		}
+	}
+	leases := observation.NewLeases(steady)
+	prober := observation.NewProber(steady, changed)
+	devices := &power.Devices{Cache: cached, Secrets: live, Clock: steady, OnAnswer: changed}
+	if hardware != nil {
+		prober.Dial = hardware.Dial
+		prober.OwnHost = hardware.ManagerNode
+		prober.Leases = leases
+		prober.ListKubelets = kubeletsIn(cached)
+		devices.Drivers = power.DriversOf(hardware.Drivers)
+		profiles := &fencingprofile.Reconciler{Client: cached, Live: live, Clock: steady, Leases: leases, Devices: devices, Prober: prober, CallDeadline: journal.DefaultCallDeadline}
+		if err := errors.Join(mgr.Add(prober), mgr.Add(devices), profiles.SetupWithManager(mgr)); err != nil {
+			return err
+		}
+	}
+	states := hoststate.NewReader(hoststate.Sources{Cache: cached, Live: live, Clock: steady, Leases: leases, Prober: prober, Devices: devices,
+		Leader: journal.Leader{Self: self, CallDeadline: journal.DefaultCallDeadline}, LeaseHolder: self, OwnHost: prober.OwnHost})
+	prober.PodsAt = states.PodsAt
 	observing := observer.New(states, observer.IncidentsOf(cached))
 	hosts := &hostincident.Reconciler{Hosts: states, Client: cached, Devices: devices, OnRequest: observing.Wake}
 	return errors.Join(
 		observing.SetupWithManager(mgr),
-		hosts.SetupWithManager(mgr, make(chan event.GenericEvent)),
+		hosts.SetupWithManager(mgr, toHosts),
 		(&heldlist.Reconciler{Client: cached, Live: live}).SetupWithManager(mgr),
-		(&guardedstatefulapp.Reconciler{Client: cached, Live: live, Clock: steady, Prober: prober, Self: "manager"}).SetupWithManager(mgr, make(chan event.GenericEvent)),
+		(&guardedstatefulapp.Reconciler{Client: cached, Live: live, Clock: steady, Prober: prober, Self: self}).SetupWithManager(mgr, toApps),
 		sweep.Sweeper{Client: cached, Live: live}.SetupWithManager(mgr),
 		(&podgate.Reconciler{Client: cached, Live: live, Clock: steady}).SetupWithManager(mgr),
 		(&remediation.Reconciler{Client: cached, Live: live, Clock: steady}).SetupWithManager(mgr),
 		(&drill.Reconciler{Client: cached, Live: live, Devices: devices, Agents: agentclient.NewAgents(steady, func(string) {}), Clock: steady, Leases: leases,
 			Events: &events.FakeRecorder{}}).SetupWithManager(mgr))
+}
+
+func kubeletsIn(cached client.Reader) func(context.Context) ([]observation.Kubelet, error) {
+	return func(ctx context.Context) (all []observation.Kubelet, err error) {
+		var nodes corev1.NodeList
+		err = cached.List(ctx, &nodes, client.UnsafeDisableDeepCopy)
+		for i := range nodes.Items {
+			all = append(all, observation.KubeletOf(&nodes.Items[i]))
+		}
+		return all, err
+	}
 }
