@@ -82,7 +82,9 @@ func stalled(f *facts) string {
 	if work := f.seen.Maintenance; work.Set && !f.FenceUnderway() {
 		running = min(running, -work.Left) // no progress is expected before its end
 	}
-	if running >= bound && !f.FenceUnderway() && !appsAreDown {
+	_, fenceWaits := f.todo.RefusalOf(plan.IntentFence)
+	awaitsRepair := appsAreDown || j.Step == evidence.StepHolding && !fenceWaits
+	if running >= bound && !f.FenceUnderway() && !awaitsRepair {
 		if ago, waited := plan.SinceRebootWait(f.Facts); waited {
 			running = min(running, ago)
 		}

@@ -122,6 +122,7 @@ func TestLawsHoldOnACluster(t *testing.T) {
 func TestLawsHoldInRareSequences(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"refusals keep a dead node from its proof": {{0, "n2", isRefusedFor}, {0, "n2", deviceStutters}, {0, "n2", losesPower}},
+		"a kubelet dies as another node reboots":   {{0, "n2", kubeletDies}, {0, "n3", losesPower}, {time.Second, "n3", getsPower}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
