@@ -43,7 +43,7 @@ func (w *world) runKubernetes() {
 	}
 	w.removeFailedPods()
 	w.StartPods()
-	w.SchedulePods(w.fits)
+	w.SchedulePods(w.isBest)
 	w.AttachVolumes()
 	w.confirmAttachments()
 	for _, m := range w.machines {
@@ -158,6 +158,14 @@ func (w *world) removeFailedPods() {
 			w.Remove(p.DeepCopy())
 		}
 	}
+}
+
+// isBest is the scheduler's choice: a node that fits, and has the fewest pods.
+func (w *world) isBest(p *corev1.Pod, n *corev1.Node) bool {
+	isBetter := func(other corev1.Node) bool {
+		return w.fits(p, &other) && len(w.podsOn(other.Name)) < len(w.podsOn(n.Name))
+	}
+	return w.fits(p, n) && !slices.ContainsFunc(view(w, &corev1.NodeList{}).Items, isBetter)
 }
 
 // fits is the scheduler's test. Like the real one, it does not know that a node has just failed.

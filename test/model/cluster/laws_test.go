@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -303,6 +304,7 @@ func (w *world) checkWaits(seen *objects) {
 	for i := range seen.open {
 		h := &seen.open[i]
 		if isBlocked(h) {
+			maps.DeleteFunc(w.promised, func(kept wait, _ time.Time) bool { return kept.incident == h.Name })
 			continue
 		}
 		due, known := w.promised[waitOf(h)]

@@ -131,16 +131,22 @@ func (w *world) obey(call fake.Call) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m := w.machine(call.Address)
-	switch {
-	case call.Operation == fake.Off && !m.off:
-		w.Note("Holdfast powers %s off", m.name)
-		m.fencedAt = time.Now()
-		m.owedPower = true
-		w.happen(m, losesPower)
-	case call.Operation == fake.On:
+	w.followDevice(m)
+	if call.Operation == fake.On {
 		w.Note("Holdfast powers %s on", m.name)
 		w.happen(m, getsPower)
 	}
+}
+
+// followDevice cuts the power of a machine once an Off command has taken effect. The caller holds the lock.
+func (w *world) followDevice(m *machine) {
+	if m.off || m.device.Power() != fencing.PowerOff {
+		return
+	}
+	w.Note("Holdfast powers %s off", m.name)
+	m.fencedAt = time.Now()
+	m.owedPower = true
+	w.happen(m, losesPower)
 }
 
 // driver is the fake driver without credentials. Its readings take time.
@@ -159,6 +165,7 @@ func (d driver) Observe(ctx context.Context, t fencing.Target) (fencing.Reading,
 	reading, err := d.Driver.Observe(ctx, t)
 	d.world.mu.Lock()
 	m := d.world.machine(t.Address)
+	d.world.followDevice(m)
 	m.readings++
 	fails := m.stutters && m.readings%4 < 2
 	d.world.mu.Unlock()

@@ -39,7 +39,9 @@ type sequence struct {
 	// members counts the pods of the StatefulSet. A Deployment has one more.
 	members      int
 	readingTakes time.Duration
-	steps        []step
+	// offLags is the reading with which an Off command takes effect. With zero it does so at once.
+	offLags int
+	steps   []step
 }
 
 type step struct {
@@ -49,7 +51,8 @@ type step struct {
 }
 
 func (s sequence) String() string {
-	lines := []string{fmt.Sprintf("%d pods on nodes with room for %v, whose devices take %s", s.members+1, s.rooms, s.readingTakes)}
+	lines := []string{fmt.Sprintf("%d pods on nodes with room for %v, whose devices take %s to read, and %d readings to power off",
+		s.members+1, s.rooms, s.readingTakes, s.offLags)}
 	for _, step := range s.steps {
 		lines = append(lines, fmt.Sprintf("%8s %s %s", step.at, step.node, step.change))
 	}
@@ -58,41 +61,62 @@ func (s sequence) String() string {
 
 func oneOf[T any](random *rand.Rand, all ...T) T { return all[random.IntN(len(all))] }
 
-// upTo returns whole seconds, of which few are as likely as many.
+// upTo returns whole seconds, up to one of the limits.
 func upTo(random *rand.Rand, limits ...int) time.Duration {
 	return time.Duration(random.IntN(oneOf(random, limits...)+1)) * time.Second
 }
 
+var faults = []change{losesPower, hangs, kubeletDies, isCutOff}
+
 func draw(random *rand.Rand) sequence {
-	nodes := oneOf(random, 3, 4, 4, 4, 5, 6)
-	s := sequence{members: nodes + random.IntN(3), rooms: make([]int, nodes), readingTakes: oneOf(random, 20*time.Millisecond, 200*time.Millisecond, 800*time.Millisecond)}
-	for place := range s.members + 1 + oneOf(random, 0, 2, nodes, 2*nodes, 2*nodes) {
-		s.rooms[place%nodes]++
+	if random.IntN(3) == 0 {
+		return drawSecondFailure(random)
 	}
+	nodes := 3 + random.IntN(4)
+	s := drawCluster(random, nodes)
 	failing := min(2+random.IntN(2), nodes-1)
 	var at time.Duration
 	for _, i := range random.Perm(nodes - 1)[:failing] {
-		s.steps = append(s.steps, drawFault(random, nodeName(i+1), at)...)
+		s.steps = append(s.steps, drawCourse(random, step{at, nodeName(i + 1), oneOf(random, faults...)})...)
 		at += upTo(random, 0, 30, 180, 600)
 	}
 	slices.SortStableFunc(s.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return s
 }
 
-// drawFault returns a fault that stays, one that ends, or one that comes and goes.
-func drawFault(random *rand.Rand, node string, at time.Duration) (steps []step) {
+// drawSecondFailure has a node that stays away, and another that needs a fence. They are half of the cluster, so the first is most
+// likely to be in the way. Among evenly drawn sequences, few are like that.
+func drawSecondFailure(random *rand.Rand) sequence {
+	s := drawCluster(random, 4)
+	s.steps = []step{{0, "n2", breaks}, {0, "n2", oneOf(random, faults...)}}
+	s.steps = append(s.steps, drawCourse(random, step{upTo(random, 600), "n3", oneOf(random, hangs, isCutOff)})...)
+	return s
+}
+
+func drawCluster(random *rand.Rand, nodes int) sequence {
+	s := sequence{members: max(2, nodes+oneOf(random, -2, 0, 1, 2)), rooms: make([]int, nodes), offLags: oneOf(random, 0, 4),
+		readingTakes: oneOf(random, 20*time.Millisecond, 200*time.Millisecond, 800*time.Millisecond)}
+	spare := oneOf(random, 0, 2, nodes, 2*nodes, 3*nodes)
+	for place := range s.members + 1 + spare {
+		s.rooms[place%nodes]++
+	}
+	return s
+}
+
+// drawCourse lets a fault stay, end, or come and go.
+func drawCourse(random *rand.Rand, fault step) (steps []step) {
 	ends := map[change]change{losesPower: getsPower, hangs: thaws, kubeletDies: kubeletReturns, isCutOff: isConnected}
-	fault := oneOf(random, losesPower, hangs, kubeletDies, isCutOff)
+	at := fault.at
 	if random.IntN(4) == 0 {
-		steps = append(steps, step{at, node, breaks})
+		steps = append(steps, step{at, fault.node, breaks})
 	}
-	if fault == losesPower && random.IntN(4) == 0 {
-		steps = append(steps, step{at, node, isRefusedFor})
+	if fault.change == losesPower && random.IntN(4) == 0 {
+		steps = append(steps, step{at, fault.node, isRefusedFor})
 	}
-	steps = append(steps, step{at, node, fault})
+	steps = append(steps, fault)
 	for i := range oneOf(random, 0, 0, 0, 1, 2, 5) {
 		at += time.Second + upTo(random, 20, 60, 180)
-		steps = append(steps, step{at, node, []change{ends[fault], fault}[i%2]})
+		steps = append(steps, step{at, fault.node, []change{ends[fault.change], fault.change}[i%2]})
 	}
 	return steps
 }

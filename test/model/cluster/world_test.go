@@ -70,6 +70,9 @@ func newWorld(t *testing.T, s sequence, random *rand.Rand) *world {
 	for _, room := range s.rooms {
 		w.addMachine(devices, room)
 	}
+	for _, m := range w.machines {
+		m.device.SetSettle(s.offLags)
+	}
 	w.Create(&corev1.Namespace{ObjectMeta: Named("", namespace)})
 	w.Create(&storagev1.CSIDriver{ObjectMeta: Named("", storageDriver), Spec: storagev1.CSIDriverSpec{AttachRequired: new(true)}})
 	w.install()
