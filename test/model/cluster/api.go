@@ -24,7 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory/inventorytest"
+	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
 )
 
 // APIServer is an API server in memory. Its watches lose no change, and may be late.
@@ -50,7 +50,7 @@ func newAPIServer() *APIServer {
 		kinds.Add(kind, scopeOf(kind.Kind))
 	}
 	a := &APIServer{watches: map[schema.GroupVersionKind][]*lateWatch{}, decoded: map[schema.GroupVersionKind]map[client.ObjectKey]client.Object{}}
-	a.store = inventorytest.NewClientBuilder(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
+	a.store = fakeapi.NewClientBuilder(scheme).WithRESTMapper(kinds).WithGlobalResourceVersionCounter().
 		WithStatusSubresource(&v1alpha1.GuardedStatefulApp{}, &v1alpha1.HostIncident{}, &v1alpha1.FencingProfile{}, &v1alpha1.HostRemediation{}).Build()
 	a.WithWatch = interceptor.NewClient(a.store, aroundWrites(a.write))
 	return a

@@ -40,11 +40,13 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/fencing"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
-	"github.com/holdfast-dev/holdfast/internal/cluster/inventory"
+	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/host/agentclient"
 	"github.com/holdfast-dev/holdfast/internal/host/hoststate"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/host/power"
+	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 )
 
 // Process is one process of the manager, with its own caches and memory.
@@ -112,7 +114,7 @@ func (c *Cluster) StartManager() {
 	mgr, err := ctrl.NewManager(&rest.Config{Host: "api.invalid", Transport: noNetwork{}}, ctrl.Options{
 		Scheme: api.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)},
 		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return api.RESTMapper(), nil },
-		Cache: cache.Options{DefaultTransform: trim, NewInformer: func(_ toolscache.ListerWatcher, example runtime.Object, _ time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+		Cache: cache.Options{DefaultTransform: trimmed, NewInformer: func(_ toolscache.ListerWatcher, example runtime.Object, _ time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
 			lags := []time.Duration{0, 0, 30 * time.Millisecond, 400 * time.Millisecond, 1500 * time.Millisecond}
 			lag := lags[crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %T", salt, example))%uint32(len(lags))]
 			return toolscache.NewSharedIndexInformer(c.API.listWatch(example, lag), example, 0, indexers)
@@ -127,16 +129,16 @@ func (c *Cluster) StartManager() {
 				}}), nil
 		}})
 	c.Must(err)
-	c.Must(inventory.RegisterIndexes(ctx, mgr.GetFieldIndexer(), power.MachineIndex))
+	c.Must(indexers.Register(ctx, mgr.GetFieldIndexer(), power.MachineIndex))
 	c.Must(setUpControllers(mgr, api, c.Hardware))
 	go func() { m.ended <- mgr.Start(ctx) }()
 	c.Manager = m
 	c.Pause(time.Second) // until its caches are filled
 }
 
-func trim(o any) (any, error) {
+func trimmed(o any) (any, error) {
 	if object, ok := o.(client.Object); ok {
-		inventory.TrimForCache(object)
+		trim.ForCache(object)
 	}
 	return o, nil
 }
@@ -153,7 +155,7 @@ type Hardware struct {
 func setUpControllers(mgr ctrl.Manager, api client.Reader, hardware *Hardware) error {
 	const self = "manager"
 	cached := mgr.GetClient()
-	steady := observation.NewClock(clock.RealClock{})
+	steady := monotonic.NewClock(clock.RealClock{})
 	live := history.Reader{Reader: api, Cache: cached, Clock: steady}
 	toHosts := make(chan event.GenericEvent, 1024)
 	toApps := make(chan event.GenericEvent, 1024)
