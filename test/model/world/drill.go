@@ -4,7 +4,6 @@
 package world
 
 import (
-	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/drill"
@@ -48,7 +47,7 @@ func (w *World) JournalDrill(next drill.Plan) {
 		d.StepAt = w.Now
 	}
 	if next.Step != d.Step || next.Message != d.Message {
-		w.Logf("drill %s%s: %s", next.Step, strings.TrimSuffix(", refused by "+next.RefusedBy, ", refused by "), next.Message)
+		w.Logf("drill %s: %s", next.Step, next.Message)
 		w.Changed = true
 	}
 	d.Plan = next
