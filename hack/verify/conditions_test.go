@@ -30,6 +30,9 @@ func TestConditionsAreUsed(t *testing.T) {
 		t.Fatalf("found only %d constants: does this test still read the right files?", len(declared))
 	}
 	used := selections(t, "v1alpha1", "controllers", "internal", "engine", "cmd", "admission")
+	for _, match := range conditionOrReason.FindAllStringSubmatch(read(t, "engine/forecast/detach.go"), -1) {
+		used[match[1]] = used[match[1]] || declared[match[1]] == match[2] // the engine has its own constants for these
+	}
 	for name, value := range declared {
 		ofProof := slices.ContainsFunc(evidence.ProofKinds(), func(kind evidence.ProofKind) bool { return kind.Reason() == value })
 		if !used[name] && !ofProof && !slices.Contains(retired, name) {
