@@ -20,6 +20,7 @@ import (
 // it. The plan must then not switch off, detach, taint or release unless it does so with the field. A new field that fails
 // here needs an unknown state as its zero value, or an entry in evidence.Asked.
 func TestNotAskedIsNeverGoAhead(t *testing.T) {
+	t.Parallel()
 	for _, finding := range replayStories(t).goesAhead {
 		t.Error(finding)
 	}

@@ -18,6 +18,7 @@ import (
 // TestEveryRemedyEndsItsHarm plays the remedies that docs/reference/exceptions.md names. Without its remedy, a story must reach
 // the exception. With it, the harm must end, and sooner.
 func TestEveryRemedyEndsItsHarm(t *testing.T) {
+	t.Parallel()
 	files, err := story.ReadAll("../scenario")
 	if err != nil {
 		t.Fatal(err)

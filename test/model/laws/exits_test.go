@@ -82,6 +82,7 @@ func noteChanges(s *story.Story, steps map[stepChange]bool, verdicts map[verdict
 // TestScenariosCoverStepChanges checks that the scenarios make exactly the changes of steps that
 // docs/contributing/invariants.md lists.
 func TestScenariosCoverStepChanges(t *testing.T) {
+	t.Parallel()
 	listed, made := listedStepChanges(t), map[stepChange]bool{}
 	for file, moves := range replayStories(t).steps {
 		for m := range moves {
@@ -101,6 +102,7 @@ func TestScenariosCoverStepChanges(t *testing.T) {
 // TestVerdictsReachHealthyAndLost checks that a scenario makes every listed change of verdicts. From every verdict, the
 // changes must lead to Healthy and to Lost. AppDown need not lead to Lost.
 func TestVerdictsReachHealthyAndLost(t *testing.T) {
+	t.Parallel()
 	listed := listedVerdictChanges(t)
 	taken := replayStories(t).verdicts
 	for turn := range listed {
@@ -129,6 +131,7 @@ func isReachable(listed map[verdictChange]bool, from, to string) bool {
 
 // TestStepsReachClosed checks that the listed changes lead from every step to Closed.
 func TestStepsReachClosed(t *testing.T) {
+	t.Parallel()
 	listed := listedStepChanges(t)
 	ends := map[evidence.IncidentStep]bool{evidence.StepClosed: true}
 	for range len(listed) {
@@ -153,6 +156,7 @@ func TestStepsReachClosed(t *testing.T) {
 // TestRandomStepChangesAreListed checks that random histories make only the changes of steps that
 // docs/contributing/invariants.md lists.
 func TestRandomStepChangesAreListed(t *testing.T) {
+	t.Parallel()
 	listed := listedStepChanges(t)
 	checkHistories(t, func(t *rapid.T) {
 		h, made := newHistory(t), map[stepChange]bool{}

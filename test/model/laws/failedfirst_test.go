@@ -20,6 +20,7 @@ import (
 )
 
 func TestBlockedProbeCostsNothingWithoutRuntime(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, witnesses := range []string{"0 witnesses watch", "3 witnesses watch"} {
 			s := twice{t, newRun(reconcilers.Start(t.Context()), "b1").Story}
@@ -40,6 +41,7 @@ func TestBlockedProbeCostsNothingWithoutRuntime(t *testing.T) {
 // TestBlockedProbeCostsNothing blocks the probes of an application that goes on serving, and then lets its kubelet fail. There is
 // neither a fence nor an eviction, and the status promises none.
 func TestBlockedProbeCostsNothing(t *testing.T) {
+	t.Parallel()
 	const (
 		blocked = "app db-0 lets no probe in"
 		follows = "app db-0 follows another and is not Ready"

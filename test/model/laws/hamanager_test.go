@@ -51,6 +51,7 @@ func (ha *haManager) repeat(first time.Duration, round func()) {
 
 // TestNoVMStaysOffUnderHA plays three faults with 30 timings of the HA manager and of the boot.
 func TestNoVMStaysOffUnderHA(t *testing.T) {
+	t.Parallel()
 	faults := map[string]func(twice){
 		"the hypervisor dies": func(s twice) { s.play("host goes dark", 2*time.Minute); s.Host.Dark = false },
 		"the VM is killed":    func(s twice) { s.play("host loses power", 0) },

@@ -14,6 +14,7 @@ import (
 
 // TestInvariantsNameRealTests checks that every test and mutant that docs/contributing/invariants.md names exists.
 func TestInvariantsNameRealTests(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../../docs/contributing/invariants.md")
 	if err != nil {
 		t.Fatal(err)

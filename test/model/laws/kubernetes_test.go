@@ -18,6 +18,7 @@ import (
 // lab. In each a host loses its power for good. B0 and B1 are a StatefulSet and a Deployment; in B2 the out-of-service
 // taint is set as soon as the Node is not ready.
 func TestModelMatchesLab(t *testing.T) {
+	t.Parallel()
 	const (
 		// nodeChecks is the period of the node lifecycle controller, and mountWithin how late a kubelet may notice an
 		// attached volume. The model has neither, and another phase of the garbage collector.

@@ -34,6 +34,7 @@ var (
 
 // TestNewLeaderReleasesNothingThatTheOldOneRefuses changes the leader at every point of the stories that have a faulty source.
 func TestNewLeaderReleasesNothingThatTheOldOneRefuses(t *testing.T) {
+	t.Parallel()
 	files, err := story.ReadAll("../scenario")
 	if err != nil {
 		t.Fatal(err)
@@ -154,6 +155,7 @@ func asStory(sentences []world.TimedSentence) (text string) {
 
 // TestNewLeaderInDrawnStories does the same with sources that err and are repaired at random, beside a node that comes and goes.
 func TestNewLeaderInDrawnStories(t *testing.T) {
+	t.Parallel()
 	const healed = "host reaches the API; host can be reached; host reaches the witnesses"
 	const attests, lies = "human attests the death of boot b1 for 1h", "device ipmi says Off"
 	anyTime := []string{cut, healed, "host can be reached", "host reaches the API", "host loses the API", "kubelet posts its status", "agent dies"}

@@ -14,6 +14,7 @@ import (
 // TestOddNeighbourCostsNothing is the third property: beside a tenant whose objects are odd or whose writes fail, every other app
 // ends as it does without that tenant, at most 30 s later.
 func TestOddNeighbourCostsNothing(t *testing.T) {
+	t.Parallel()
 	reported := 0
 	for number := range sequenceCount() / 20 {
 		var broken, noted string

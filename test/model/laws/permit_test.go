@@ -21,6 +21,7 @@ import (
 // TestRefusalOfThePermitBlocksTheIncident takes the rounds of a failover, and plans each again as if the permit had refused one
 // of its actions.
 func TestRefusalOfThePermitBlocksTheIncident(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := scenario.New(reconcilers.Start(t.Context()), "node-3", "b1")
 		if err := s.Execute("app db-0", "device ipmi"); err != nil {

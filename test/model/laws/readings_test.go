@@ -28,6 +28,7 @@ func (w *run) failReadings(fails func(n int) bool) {
 const behindFirewall = "device ipmi; firewall rejects for dead hosts"
 
 func TestDeadNodeFailsOverAlthoughOneReadingInFiveFails(t *testing.T) {
+	t.Parallel()
 	for first := range 5 {
 		inBubble(t, fmt.Sprint(first), func(t *testing.T) {
 			w := after(t, behindFirewall)
@@ -40,6 +41,7 @@ func TestDeadNodeFailsOverAlthoughOneReadingInFiveFails(t *testing.T) {
 }
 
 func TestDeviceThatReadsOffTooRarelyBlocksTheIncident(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := after(t, behindFirewall)
 		w.failReadings(func(n int) bool { return n%4 != 0 })
@@ -56,6 +58,7 @@ func TestDeviceThatReadsOffTooRarelyBlocksTheIncident(t *testing.T) {
 // TestBootBetweenTwoReadingsOfOff switches the node on at each moment of a run of Off with gaps. It is cut off from the API server,
 // so that its pod starts unseen, and it may lose its power again before the next reading.
 func TestBootBetweenTwoReadingsOfOff(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, then := range []string{"1s", "8s; host loses power"} {
 			for at := time.Second; at < 70*time.Second; at += 2 * time.Second {

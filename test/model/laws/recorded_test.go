@@ -17,6 +17,7 @@ import (
 // TestModelMatchesRecording plays every fault that the lab has recorded without Holdfast, for each workload. The model must show
 // what the real Kubernetes has shown at every moment.
 func TestModelMatchesRecording(t *testing.T) {
+	t.Parallel()
 	faults, err := alone.Read(filepath.Join("../../..", alone.File))
 	if err != nil || len(faults) == 0 {
 		t.Fatalf("%d faults are recorded (%v)", len(faults), err)

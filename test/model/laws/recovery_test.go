@@ -18,6 +18,7 @@ import (
 
 // A kubelet that shuts down in order ends its pods, so the incident finds only their volumes.
 func TestRecoveredMeansThatClientsAreServed(t *testing.T) {
+	t.Parallel()
 	for _, fault := range []string{"host loses power", "host hangs", "host shuts down in order; 20s; host loses power"} {
 		for _, obstacle := range []string{"volumes stay attached", "successors do not start; policy afterRelease=StayOff", "successors are never Ready"} {
 			inBubble(t, fault+"/"+obstacle, func(t *testing.T) {
@@ -41,6 +42,7 @@ func TestRecoveredMeansThatClientsAreServed(t *testing.T) {
 }
 
 func TestAnAppThatDoesNotRecoverKeepsNoNodeWaiting(t *testing.T) {
+	t.Parallel()
 	for end, step := range map[string]v1alpha1.IncidentStep{
 		"host loses power; 1m; Node is deleted": v1alpha1.StepRetired,
 		"host hangs; 1m; device ipmi says Gone": v1alpha1.StepRetired,
@@ -65,6 +67,7 @@ func TestAnAppThatDoesNotRecoverKeepsNoNodeWaiting(t *testing.T) {
 
 // The outage is compared with the time for which the world's clients got no answer.
 func TestAnIncidentRemembers(t *testing.T) {
+	t.Parallel()
 	for story, want := range map[string]struct {
 		cause   v1alpha1.IncidentCause
 		outcome v1alpha1.IncidentOutcome

@@ -20,6 +20,7 @@ import (
 // TestSecondTimeIsLikeTheFirst plays a fault, the recovery and the same fault again. Whatever Holdfast has learnt of the node
 // meanwhile, it must do the same, at about the same time.
 func TestSecondTimeIsLikeTheFirst(t *testing.T) {
+	t.Parallel()
 	const watchdog = "host has a watchdog that is no longer fed after 90s and resets after 60s"
 	setUps := map[string]string{
 		"a device":      "device ipmi",

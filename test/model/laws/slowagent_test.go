@@ -15,6 +15,7 @@ import (
 
 // TestSlowAgentRefutesOff has a device begin to lie at every moment between the writes of an agent that has been cut off for over a minute.
 func TestSlowAgentRefutesOff(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for offset := time.Duration(0); offset < 10*time.Second; offset += time.Second / 2 {
 			s := twice{t, newRun(reconcilers.Start(t.Context()), "b1").Story}

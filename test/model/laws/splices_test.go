@@ -27,6 +27,7 @@ var splices = flag.Uint64("splices", 80, "how many splices of the stories are pl
 // TestPermitRefusesNothingInSplices begins one story, and goes on with parts of others. The simulation panics if the permit refuses
 // what is planned.
 func TestPermitRefusesNothingInSplices(t *testing.T) {
+	t.Parallel()
 	files, err := story.ReadAll("../scenario")
 	if err != nil {
 		t.Fatal(err)

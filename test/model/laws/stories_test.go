@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
 	"github.com/holdfast-dev/holdfast/test/model/scenario"
@@ -33,13 +36,29 @@ func replayAll(t *testing.T) (*replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &replay{steps: map[string]map[stepChange]bool{}, verdicts: map[verdictChange]bool{}, goesAhead: map[string]string{}}
-	for _, path := range slices.Sorted(maps.Keys(stories)) {
-		if err := r.play(t, filepath.Base(path), stories[path]); err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
+	paths := slices.Sorted(maps.Keys(stories))
+	ofFiles := make([]*replay, len(paths))
+	var players errgroup.Group
+	players.SetLimit(runtime.GOMAXPROCS(0))
+	for i, path := range paths {
+		ofFiles[i] = newReplay()
+		players.Go(func() error { return ofFiles[i].play(t, filepath.Base(path), stories[path]) })
 	}
-	return r, nil
+	if err := players.Wait(); err != nil {
+		return nil, err
+	}
+	all := newReplay()
+	for _, r := range ofFiles {
+		all.sequences = append(all.sequences, r.sequences...)
+		maps.Copy(all.steps, r.steps)
+		maps.Copy(all.verdicts, r.verdicts)
+		maps.Copy(all.goesAhead, r.goesAhead)
+	}
+	return all, nil
+}
+
+func newReplay() *replay {
+	return &replay{steps: map[string]map[stepChange]bool{}, verdicts: map[verdictChange]bool{}, goesAhead: map[string]string{}}
 }
 
 // replayed is set by the first test that asks.
@@ -71,8 +90,11 @@ func (r *replay) play(t *testing.T, file, text string) error {
 			gaps(round)
 		}
 	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
 	for i, s := range told {
 		r.sequences = append(r.sequences, sequence{name: fmt.Sprintf("story %d of %s", i+1, file), boot: s.FirstBoot, sentences: s.Executed})
 	}
-	return err
+	return nil
 }
