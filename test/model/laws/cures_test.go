@@ -55,14 +55,34 @@ func sequenceOf(t *testing.T, files map[string]string, name string) sequence {
 	return sequence{boot: told.FirstBoot, sentences: told.Executed}
 }
 
+func (s sequence) without(remedy string) sequence {
+	s.sentences = slices.DeleteFunc(slices.Clone(s.sentences), func(x world.TimedSentence) bool { return strings.TrimSpace(x.Sentence) == remedy })
+	return s
+}
+
+// uncuredSequences returns the first story of each exception without its remedy, so that no exception waits for a rare draw.
+func uncuredSequences(t *testing.T) (all []sequence) {
+	t.Helper()
+	files, err := story.ReadAll("../scenario")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range slices.Concat(exceptions, endpointExceptions) {
+		if i := slices.IndexFunc(e.cures, func(c cure) bool { return c.by != "" }); i >= 0 {
+			s := sequenceOf(t, files, e.cures[i].story).without(e.cures[i].by)
+			s.name = e.name + " without its remedy"
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
 func flawOfCure(t *testing.T, e exception, s sequence, by string) string {
 	end := s.sentences[len(s.sentences)-1].At + endsAfter
-	uncured := s
-	uncured.sentences = slices.DeleteFunc(slices.Clone(s.sentences), func(x world.TimedSentence) bool { return strings.TrimSpace(x.Sentence) == by })
 	var with, without harmed
 	reconcilers.Play(t, func(start scenario.Start) {
 		with = measureHarm(start, s, e, end)
-		without = measureHarm(start, uncured, e, end)
+		without = measureHarm(start, s.without(by), e, end)
 	})
 	if len(without.excused) == 0 {
 		return "the story does not reach the exception"
