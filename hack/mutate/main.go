@@ -230,8 +230,12 @@ func (m mutant) runApplied(dir string) (verdict, said string, killer []string) {
 	return "SURVIVED: " + m.takesAway, "", nil
 }
 
+// unoptimized halves the time to compile a mutant and its importers, which is most of what a mutant costs.
+const unoptimized = "-gcflags=github.com/holdfast-dev/holdfast/...=-N -l -dwarf=false"
+
 func goTest(dir string, kill []string) (string, error) {
-	return output(dir, "go", append([]string{"test", "-trimpath", "-vet=off", "-failfast", "-tags=servers,integration,lab"}, kill[2:]...)...)
+	flags := []string{"test", "-trimpath", "-vet=off", "-failfast", "-tags=servers,integration,lab", unoptimized}
+	return output(dir, "go", append(flags, kill[2:]...)...)
 }
 
 func output(dir, name string, args ...string) (string, error) {
