@@ -121,6 +121,7 @@ func TestWritersWithoutAttachment(t *testing.T) {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: older.name}}
 	must(t, older.Client.Patch(t.Context(), node, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"labels":{"kubernetes.io/hostname":"older"}}}`))))
 	must(t, older.Client.Status().Patch(t.Context(), node, client.RawPatch(types.MergePatchType, []byte(`{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`))))
+	older.create(t, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "another"}}) // a cluster of one node refuses no writer
 
 	t.Run("a second writer gets no other node", func(t *testing.T) {
 		t.Parallel()
