@@ -29,7 +29,7 @@ import (
 func TestCase4LostHost(t *testing.T) {
 	runCase(t, 4,
 		variant{"powered on by hand during release", true, poweredOnDuringRelease},
-		variant{"a dead device", true, deadDevice},
+		variant{"a dead device", false, deadDevice},
 		variant{"a person on call attests", false, onCallAttests},
 		variant{"a person on call attests for a node without a profile", false, onCallAttestsWithoutProfile},
 		variant{"a person on call attests wrongly, and the node returns", false, attestedHostReturns},

@@ -28,8 +28,8 @@ func TestCase6WaitingPods(t *testing.T) {
 	runCase(t, 6,
 		variant{"on a healthy host", false, func(t *testing.T) { waitingPods(t, false) }},
 		variant{"on a held host", false, func(t *testing.T) { waitingPods(t, true) }},
-		variant{"that cannot be scheduled", true, unscheduledPods},
-		variant{"that need each other after a drain", true, drainedPair},
+		variant{"that cannot be scheduled", false, unscheduledPods},
+		variant{"that need each other after a drain", false, drainedPair},
 		variant{"that are copies", true, copiesWait},
 	)
 }
