@@ -8,8 +8,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"strconv"
+	"testing"
 )
 
 // Variable names the environment variable with the seed. Unlike a flag, it can be given to any list of packages.
@@ -37,3 +39,9 @@ func SetRapid(seed uint64) error {
 	first := (seed-Usual)<<24 + Usual
 	return errors.Join(flag.Set("rapid.seed", fmt.Sprint(first)), flag.Set("rapid.nofailfile", "true"))
 }
+
+// LeftOut reports whether a case is not among the seventh of a table that is played. The next seed plays other cases.
+func LeftOut(name string) bool { return (uint64(crc32.ChecksumIEEE([]byte(name)))+Value())%7 != 0 }
+
+// LeftOutIfShort is like LeftOut with -short, and leaves nothing out otherwise. Its choice is independent of that of LeftOut.
+func LeftOutIfShort(name string) bool { return testing.Short() && LeftOut("short "+name+name) }

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
 	"github.com/holdfast-dev/holdfast/test/model/world"
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 // TestEveryRemedyEndsItsHarm plays the remedies that docs/reference/exceptions.md names. Without its remedy, a story must reach
@@ -29,7 +30,7 @@ func TestEveryRemedyEndsItsHarm(t *testing.T) {
 				t.Error("name the story that plays each remedy, or say why the model cannot")
 			}
 			for _, c := range e.cures {
-				if c.unplayed != "" {
+				if c.unplayed != "" || seed.LeftOutIfShort(c.story) {
 					continue
 				}
 				if flaw := flawOfCure(t, e, sequenceOf(t, files, c.story), c.by); flaw != "" {
@@ -68,7 +69,7 @@ func uncuredSequences(t *testing.T) (all []sequence) {
 		t.Fatal(err)
 	}
 	for _, e := range slices.Concat(exceptions, endpointExceptions) {
-		if i := slices.IndexFunc(e.cures, func(c cure) bool { return c.by != "" }); i >= 0 {
+		if i := slices.IndexFunc(e.cures, func(c cure) bool { return c.by != "" }); i >= 0 && !seed.LeftOutIfShort(e.name) {
 			s := sequenceOf(t, files, e.cures[i].story).without(e.cures[i].by)
 			s.name = e.name + " without its remedy"
 			all = append(all, s)

@@ -42,7 +42,7 @@ func TestNewLeaderReleasesNothingThatTheOldOneRefuses(t *testing.T) {
 	random, refused := rand.New(rand.NewPCG(0, seed.Value())), 0
 	for _, file := range slices.Sorted(maps.Keys(files)) {
 		for _, text := range story.Split(files[file]) {
-			if !faultySource.MatchString(text) {
+			if !faultySource.MatchString(text) || seed.LeftOutIfShort(text) {
 				continue
 			}
 			var told *story.Story
@@ -52,7 +52,7 @@ func TestNewLeaderReleasesNothingThatTheOldOneRefuses(t *testing.T) {
 			refused += changeLeaderEverywhere(t, told.FirstBoot, told.Executed, random)
 		}
 	}
-	if refused < 10 {
+	if refused == 0 || refused < 10 && !testing.Short() {
 		t.Errorf("the old leader refuses at only %d points", refused)
 	}
 }
@@ -73,7 +73,7 @@ func changeLeaderEverywhere(t *testing.T, boot string, sentences []world.TimedSe
 	})
 	for _, before := range playUntil(t, max(sentences[len(sentences)-1].At, world.WarmUp)+time.Minute, boot, sentences).points {
 		at, change := before.at+time.Millisecond, leaderChanges[random.IntN(len(leaderChanges))]
-		if leftOut(fmt.Sprint(sentences, at)) {
+		if !*whole && seed.LeftOut(fmt.Sprint(sentences, at)) {
 			continue
 		}
 		waits := leaderWaits

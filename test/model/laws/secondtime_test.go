@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
 	"github.com/holdfast-dev/holdfast/test/model/world"
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 // TestSecondTimeIsLikeTheFirst plays a fault, the recovery and the same fault again. Whatever Holdfast has learnt of the node
@@ -48,6 +49,9 @@ func TestSecondTimeIsLikeTheFirst(t *testing.T) {
 	}
 	for name, setUp := range setUps {
 		for fault, recovery := range recoveries {
+			if seed.LeftOutIfShort(name + fault) {
+				continue
+			}
 			inBubble(t, name+"/"+fault, func(t *testing.T) {
 				s := twice{t, story.New(reconcilers.Start(t.Context()), "node-3", "b1")}
 				s.play("app db-0; budget 0 of 5 is spent; "+setUp, world.WarmUp)

@@ -17,9 +17,11 @@ import (
 	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
 	"github.com/holdfast-dev/holdfast/test/model/scenario"
 	"github.com/holdfast-dev/holdfast/test/model/story"
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 // replay is what the tests of this package learn from the stories, which are played once for all of them.
+// With -short it has only a sample of their files.
 type replay struct {
 	// sequences are the faults of each story, at the times at which they happen there.
 	sequences []sequence
@@ -36,7 +38,7 @@ func replayAll(t *testing.T) (*replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	paths := slices.Sorted(maps.Keys(stories))
+	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(stories)), seed.LeftOutIfShort)
 	ofFiles := make([]*replay, len(paths))
 	var players errgroup.Group
 	players.SetLimit(runtime.GOMAXPROCS(0))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/test/model/reconcilers"
+	"github.com/holdfast-dev/holdfast/test/seed"
 )
 
 // The stories in networks.txt show single cases. These tests cross the networks with the ways in which a host is lost.
@@ -37,7 +38,11 @@ func TestDeadHostFailsOverOnEveryNetwork(t *testing.T) {
 	for _, n := range networks {
 		for _, l := range losses {
 			for _, agents := range []string{"", "3 witnesses watch"} {
-				t.Run(n.name+"/"+l.name+"/"+agents, func(t *testing.T) {
+				name := n.name + "/" + l.name + "/" + agents
+				if seed.LeftOutIfShort(name) {
+					continue
+				}
+				t.Run(name, func(t *testing.T) {
 					wantMove(t, l.cluster, agents, n.always, "at 0s "+l.loss, "run "+l.lasts, "----", "", n.later, l.proof)
 				})
 			}
@@ -63,7 +68,11 @@ func TestLivingHostKeepsItsPowerOnEveryNetwork(t *testing.T) {
 				continue // all that can be observed of such a host is gone, as if it were cut off
 			}
 			for _, agents := range []string{"", "3 witnesses watch"} {
-				t.Run(change+"/"+app+"/"+agents, func(t *testing.T) {
+				name := change + "/" + app + "/" + agents
+				if seed.LeftOutIfShort(name) {
+					continue
+				}
+				t.Run(name, func(t *testing.T) {
 					told := tell(t, app, "device ipmi", agents, "at 0s kubelet dies", "run 3s", "----", "", change)
 					if strings.Contains(told, "Isolate ipmi") || strings.Contains(told, servesElsewhere) {
 						t.Errorf("the living host was fenced:\n%s", told)
