@@ -45,6 +45,7 @@ type Limit struct {
 const (
 	kindApp     = "GuardedStatefulApp"
 	kindProfile = "FencingProfile"
+	kindConfig  = "GuardConfig"
 )
 
 // Limits returns all limits.
@@ -93,6 +94,8 @@ var limits = []Limit{
 	{Kind: kindProfile, Field: "annotation " + v1alpha1.AnnotationDrill, Bytes: 1 << 10, remedy: "shorten it",
 		cel:  "size(bytes(string(" + valueOf("ROOT", "annotations", v1alpha1.AnnotationDrill) + ")))",
 		size: func(o metav1.Object) int { return len(o.GetAnnotations()[v1alpha1.AnnotationDrill]) }},
+	{Kind: kindConfig, Field: "spec.guard", Bytes: 64 << 10, remedy: "give the namespaces a common label, and select them by that",
+		cel: sizeOfField("spec", "guard"), size: func(o metav1.Object) int { return JSONSize(o.(*v1alpha1.GuardConfig).Spec.Guard) }},
 }
 
 const (
@@ -161,6 +164,8 @@ func Excesses(o metav1.Object) (messages []string) {
 		kind = kindApp
 	case *v1alpha1.FencingProfile:
 		kind = kindProfile
+	case *v1alpha1.GuardConfig:
+		kind = kindConfig
 	}
 	for _, l := range limits {
 		if l.Kind != "" && l.Kind != kind {

@@ -196,6 +196,10 @@ const (
 	//
 	// Remedy: The message says what the pod waits for. Wait until the pod that is in the way has ended, or remove the
 	// cause of the refusal. See docs/workloads/shared-volumes.md.
+	//
+	// On an app, with ApplicationHealthy=Unknown: A new pod waits at Holdfast's scheduling gate.
+	//
+	// Remedy: Wait until the pod that is in the way has ended. If it does not, follow the app's findings.
 	ReasonPodWaits = "PodWaits"
 
 	// As a finding: The recovery time in the forecast exceeds `objectives.recoverWithinSeconds`.

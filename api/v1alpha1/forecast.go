@@ -38,6 +38,9 @@ type Forecast struct {
 	WithinSeconds int32 `json:"withinSeconds,omitempty"`
 	// NoOtherHost says why the pod can run on no other node. It is absent if the pod can.
 	NoOtherHost string `json:"noOtherHost,omitempty"`
+	// LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+	// the others, in the order of their priority.
+	LacksRoom bool `json:"lacksRoom,omitempty"`
 	// Step names the one step that would make the pod move: AcceptSelfFenced, AcceptDetached, AddDetach, AddBlocklist,
 	// AddWatchdog, AddOutlets, AddCloudDevice or UsePlatformHA. It is RemoveObstacle if a proof alone would not be
 	// enough. Only ifHostGoesDark has it, with the outcome StaysHeld.

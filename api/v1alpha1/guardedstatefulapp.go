@@ -745,6 +745,16 @@ type Finding struct {
 	// Fix is a kubectl command that applies the remedy. It is empty if no single command does, or if a tool such as
 	// Helm manages the object.
 	Fix string `json:"fix,omitempty"`
+	// BlocksPods is true if, under guard, a rollout or the next pod would wait until somebody applies the remedy.
+	BlocksPods bool `json:"blocksPods,omitempty"`
+}
+
+// WithFix returns the message, and the command if there is one.
+func (f Finding) WithFix() string {
+	if f.Fix == "" {
+		return f.Message
+	}
+	return f.Message + "; to change that, run: " + f.Fix
 }
 
 // Owner is a custom resource that stands between the resource of workloadRef and its pods.

@@ -4,7 +4,7 @@
 package v1alpha1
 
 // Keys of labels, annotations, finalizers, taints and the scheduling gate. Users set AnnotationApproved,
-// AnnotationOverride, AnnotationMaintenance, AnnotationDrill and AnnotationAllowCopies. Only Holdfast and its policies
+// AnnotationOverride, AnnotationMaintenance, AnnotationDrill, AnnotationAllowCopies and AnnotationOptOut. Only Holdfast and its policies
 // may change the other keys under guard.holdfast.dev.
 const (
 	// LabelApp marks a pod that uses a guarded claim; the value is the GuardedStatefulApp's name. The admission
@@ -74,6 +74,14 @@ const (
 	// AnnotationAllowCopies on a GuardedStatefulApp, with the value "true", lets pods that run the same program on the same
 	// files of its claims run together on one node. See docs/workloads/shared-volumes.md#a-copy-waits.
 	AnnotationAllowCopies = "guard.holdfast.dev/allow-copies"
+	// AnnotationRuleSettings on a GuardedStatefulApp that a rule has created has the settings that the rule has last given
+	// it, as JSON. A setting that differs from these is somebody's edit, and stays.
+	AnnotationRuleSettings = "guard.holdfast.dev/rule-settings"
+	// AnnotationRuleAwaits on such an app, with the value "Enforce", says that its rule waits for the condition Enforceable.
+	AnnotationRuleAwaits = "guard.holdfast.dev/rule-awaits"
+	// AnnotationOptOut on a workload or its pods, with any value but "false", keeps the rules from guarding it. It has
+	// another prefix than the other keys, because operators copy annotations to their pods, where those are refused.
+	AnnotationOptOut = "holdfast.dev/opt-out"
 	// AnnotationOverride on a pod or another protected object lifts refusals, such as a hold; the value is the reason.
 	// The caller needs the verb override on guardedstatefulapps. See docs/concepts/hold.md#the-api-server-enforces-the-hold.
 	AnnotationOverride = "guard.holdfast.dev/override"

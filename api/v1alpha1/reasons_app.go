@@ -17,7 +17,8 @@ const (
 	ReasonWorkloadMissing = "WorkloadMissing"
 
 	// On an app, with Accepted=False: Another app guards the workload, or one of its pods. Holdfast accepts the older
-	// of the two apps. An app in mode `Observe`, however, always gives way to an app in another mode.
+	// of the two apps. An app in mode `Observe`, however, gives way to an app in another mode, and an app of a rule to one
+	// that somebody has written.
 	//
 	// Remedy: Delete one of the two apps.
 	//

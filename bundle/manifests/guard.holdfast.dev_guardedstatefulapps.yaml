@@ -1094,6 +1094,10 @@ spec:
                   description: Finding is a weakness in the app's setup that would
                     make a failure worse.
                   properties:
+                    blocksPods:
+                      description: BlocksPods is true if, under guard, a rollout or
+                        the next pod would wait until somebody applies the remedy.
+                      type: boolean
                     fix:
                       description: |-
                         Fix is a kubectl command that applies the remedy. It is empty if no single command does, or if a tool such as
@@ -1148,6 +1152,11 @@ spec:
                   host:
                     description: Host is the node that the forecast is about.
                     type: string
+                  lacksRoom:
+                    description: |-
+                      LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+                      the others, in the order of their priority.
+                    type: boolean
                   message:
                     description: Message explains the outcome.
                     type: string
@@ -1202,6 +1211,11 @@ spec:
                   host:
                     description: Host is the node that the forecast is about.
                     type: string
+                  lacksRoom:
+                    description: |-
+                      LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+                      the others, in the order of their priority.
+                    type: boolean
                   message:
                     description: Message explains the outcome.
                     type: string
@@ -1328,6 +1342,11 @@ spec:
                         host:
                           description: Host is the node that the forecast is about.
                           type: string
+                        lacksRoom:
+                          description: |-
+                            LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+                            the others, in the order of their priority.
+                          type: boolean
                         message:
                           description: Message explains the outcome.
                           type: string
@@ -1381,6 +1400,11 @@ spec:
                         host:
                           description: Host is the node that the forecast is about.
                           type: string
+                        lacksRoom:
+                          description: |-
+                            LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+                            the others, in the order of their priority.
+                          type: boolean
                         message:
                           description: Message explains the outcome.
                           type: string

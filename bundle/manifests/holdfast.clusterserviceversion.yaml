@@ -680,6 +680,13 @@ spec:
         - apiGroups:
           - guard.holdfast.dev
           resources:
+          - guardedstatefulapps
+          verbs:
+          - create
+          - delete
+        - apiGroups:
+          - guard.holdfast.dev
+          resources:
           - fencingprofiles
           - hostattestations
           verbs:

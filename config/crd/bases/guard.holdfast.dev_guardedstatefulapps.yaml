@@ -1092,6 +1092,10 @@ spec:
                   description: Finding is a weakness in the app's setup that would
                     make a failure worse.
                   properties:
+                    blocksPods:
+                      description: BlocksPods is true if, under guard, a rollout or
+                        the next pod would wait until somebody applies the remedy.
+                      type: boolean
                     fix:
                       description: |-
                         Fix is a kubectl command that applies the remedy. It is empty if no single command does, or if a tool such as
@@ -1146,6 +1150,11 @@ spec:
                   host:
                     description: Host is the node that the forecast is about.
                     type: string
+                  lacksRoom:
+                    description: |-
+                      LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+                      the others, in the order of their priority.
+                    type: boolean
                   message:
                     description: Message explains the outcome.
                     type: string
@@ -1200,6 +1209,11 @@ spec:
                   host:
                     description: Host is the node that the forecast is about.
                     type: string
+                  lacksRoom:
+                    description: |-
+                      LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+                      the others, in the order of their priority.
+                    type: boolean
                   message:
                     description: Message explains the outcome.
                     type: string
@@ -1326,6 +1340,11 @@ spec:
                         host:
                           description: Host is the node that the forecast is about.
                           type: string
+                        lacksRoom:
+                          description: |-
+                            LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+                            the others, in the order of their priority.
+                          type: boolean
                         message:
                           description: Message explains the outcome.
                           type: string
@@ -1379,6 +1398,11 @@ spec:
                         host:
                           description: Host is the node that the forecast is about.
                           type: string
+                        lacksRoom:
+                          description: |-
+                            LacksRoom is true if other nodes would suit the pod, but are full. The pods of the lost node share the room of
+                            the others, in the order of their priority.
+                          type: boolean
                         message:
                           description: Message explains the outcome.
                           type: string
