@@ -92,7 +92,7 @@ func rewrittenConnection(p *corev1.Pod, probe v1alpha1.Probe) bool {
 	for _, c := range slices.Concat(podfacts.Sidecars(p.Spec), p.Spec.Containers) {
 		for _, variable := range c.Env {
 			var originals map[string]corev1.ProbeHandler // by path
-			if variable.Name == "ISTIO_KUBE_APP_PROBERS" && json.Unmarshal([]byte(variable.Value), &originals) == nil {
+			if variable.Name == podfacts.IstioProbes && json.Unmarshal([]byte(variable.Value), &originals) == nil {
 				return originals[probe.HTTPGet.Path].TCPSocket != nil
 			}
 		}

@@ -56,3 +56,6 @@ func ToleratesFence(p *corev1.Pod) bool {
 func CameByGate(p *corev1.Pod) bool {
 	return placement.Gated(p) || ConditionTrue(p, v1alpha1.ConditionLetIn)
 }
+
+// IstioProbes is the variable in which Istio keeps the probes that it has rewritten. The cache keeps no other.
+const IstioProbes = "ISTIO_KUBE_APP_PROBERS"

@@ -14,6 +14,7 @@ import (
 	pspolicy "k8s.io/pod-security-admission/policy"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
@@ -31,7 +32,7 @@ var podSecurity = sync.OnceValue(func() pspolicy.Evaluator {
 // It judges the pod and not its template: admission sees what webhooks have added, and an operator's pod has no template.
 func SuccessorRefusal(ctx context.Context, cache client.Reader, pod *corev1.Pod) string {
 	var namespace corev1.Namespace
-	if isTrimmed(pod) || cache.Get(ctx, client.ObjectKey{Name: pod.Namespace}, &namespace, client.UnsafeDisableDeepCopy) != nil {
+	if trim.IsShrunk(pod) || cache.Get(ctx, client.ObjectKey{Name: pod.Namespace}, &namespace, client.UnsafeDisableDeepCopy) != nil {
 		return ""
 	}
 	enforced := Enforced(&namespace)
@@ -52,9 +53,4 @@ func Enforced(namespace client.Object) psapi.LevelVersion {
 	unlabelled := psapi.Policy{Enforce: psapi.LevelVersion{Level: psapi.LevelPrivileged, Version: psapi.LatestVersion()}}
 	policy, _ := psapi.PolicyToEvaluate(namespace.GetLabels(), unlabelled) // it reads an invalid label as the API server does
 	return policy.Enforce
-}
-
-// isTrimmed reports whether [trim.ForCache] has taken the images from a pod, and with them its security settings.
-func isTrimmed(pod *corev1.Pod) bool {
-	return len(pod.Spec.Containers) == 0 || pod.Spec.Containers[0].Image == ""
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/cluster/managedby"
-	"github.com/holdfast-dev/holdfast/internal/foreign"
 )
 
 // Annotations that [ForCache] gives a large app. Their keys are not valid, so no user can write them.
@@ -40,11 +39,8 @@ func App(g *v1alpha1.GuardedStatefulApp) {
 	if len(excesses) == 0 && g.ObjectMeta.Size() <= largeMetadata {
 		return
 	}
-	allowCopies, annotated := g.Annotations[v1alpha1.AnnotationAllowCopies]
-	g.Annotations = managedby.SourceOf(g).Annotations()
-	if annotated {
-		metav1.SetMetaDataAnnotation(&g.ObjectMeta, v1alpha1.AnnotationAllowCopies, foreign.ObjectName(allowCopies))
-	}
+	g.Annotations = withAnnotations(managedby.SourceOf(g).Annotations(), g,
+		v1alpha1.AnnotationAllowCopies, v1alpha1.AnnotationRuleSettings, v1alpha1.AnnotationRuleAwaits)
 	metav1.SetMetaDataAnnotation(&g.ObjectMeta, cachedExcesses, strings.Join(excesses, "\n"))
 	g.Labels, g.OwnerReferences, g.ManagedFields = nil, nil, nil
 	guards := slices.Contains(g.Finalizers, v1alpha1.FinalizerApp)

@@ -75,7 +75,7 @@ func IfLarge(o client.Object) {
 	o.SetOwnerReferences(FewOwners(o.GetOwnerReferences()))
 }
 
-// IsShrunk reports whether the cache has only a part of a pod's rules for the scheduler.
+// IsShrunk reports whether the cache has only a part of a pod, without its security settings and some rules for the scheduler.
 func IsShrunk(p *corev1.Pod) bool { return metav1.HasAnnotation(p.ObjectMeta, cachedRest) }
 
 func unlessLarge(s, instead *metav1.LabelSelector) *metav1.LabelSelector {

@@ -6,6 +6,7 @@ package trim
 
 import (
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -24,21 +25,19 @@ import (
 // are kept complete, because a merge patch that removes the last known one would remove all. Large objects lose more.
 // Trimming an object again does not change it.
 func ForCache(o client.Object) {
-	var source managedby.Source
+	var kept map[string]string
 	switch o := o.(type) {
 	case *v1alpha1.GuardedStatefulApp:
 		App(o)
 		return // its field managers tell its source
 	case *policyv1.PodDisruptionBudget, *appsv1.Deployment, *appsv1.StatefulSet:
-		source = managedby.SourceOf(o)
+		kept = withAnnotations(managedby.SourceOf(o).Annotations(), o, v1alpha1.AnnotationOptOut)
 	}
 	o.SetManagedFields(nil)
 	switch o := o.(type) {
 	case *corev1.Pod:
 		placement.RememberWrites(&o.ObjectMeta, &o.Spec)
-		if o.Labels[v1alpha1.LabelApp] == "" && o.Labels[v1alpha1.LabelHold] == "" {
-			trimUnguardedPod(o)
-		}
+		trimPod(&o.Spec)
 	case *corev1.Node:
 		o.Status.Images, o.Status.VolumesAttached, o.Status.Capacity, o.Status.Allocatable = nil, nil, nil, nil
 	case *metav1.PartialObjectMetadata:
@@ -47,53 +46,42 @@ func ForCache(o client.Object) {
 		o.Labels, o.Annotations = nil, nil
 		o.Spec, o.Status = corev1.ServiceSpec{Selector: o.Spec.Selector, ClusterIP: o.Spec.ClusterIP, Ports: o.Spec.Ports}, corev1.ServiceStatus{}
 	case *policyv1.PodDisruptionBudget:
-		o.Labels, o.Annotations = nil, source.Annotations()
+		o.Labels, o.Annotations = nil, kept
 		o.Status = policyv1.PodDisruptionBudgetStatus{ObservedGeneration: o.Status.ObservedGeneration, DesiredHealthy: o.Status.DesiredHealthy, ExpectedPods: o.Status.ExpectedPods}
 	case *appsv1.Deployment:
-		o.Labels, o.Annotations, o.Status = nil, source.Annotations(), appsv1.DeploymentStatus{}
+		o.Labels, o.Annotations, o.Status = nil, kept, appsv1.DeploymentStatus{}
 		placement.RememberWrites(&o.Spec.Template.ObjectMeta, &o.Spec.Template.Spec)
 		trimPodSpec(&o.Spec.Template.Spec)
 	case *appsv1.StatefulSet:
-		o.Labels, o.Annotations, o.Status = nil, source.Annotations(), appsv1.StatefulSetStatus{}
+		o.Labels, o.Annotations, o.Status = nil, kept, appsv1.StatefulSetStatus{}
 		placement.RememberWrites(&o.Spec.Template.ObjectMeta, &o.Spec.Template.Spec)
 		trimPodSpec(&o.Spec.Template.Spec)
 	}
 	IfLarge(o)
 }
 
-// trimUnguardedPod keeps, of a pod that uses a claim but is not marked as guarded, what shows whether it is guarded and
-// whether other pods must wait for it, and what a probe is derived from in mode Observe.
-func trimUnguardedPod(p *corev1.Pod) {
-	whole := p.Spec
-	trimPodSpec(&p.Spec)
-	kept := map[string]bool{}
-	for _, v := range p.Spec.Volumes {
-		kept[v.Name] = true
-	}
-	keptMounts := func(c *corev1.Container) (mounts []corev1.VolumeMount) {
-		for _, m := range c.VolumeMounts {
-			if kept[m.Name] {
-				mounts = append(mounts, m)
-			}
-		}
-		return mounts
-	}
-	for i := range whole.InitContainers {
-		p.Spec.InitContainers[i].VolumeMounts = keptMounts(&whole.InitContainers[i])
-	}
-	for i, c := range whole.Containers {
-		left := &p.Spec.Containers[i]
-		left.LivenessProbe, left.StartupProbe, left.VolumeDevices = c.LivenessProbe, c.StartupProbe, c.VolumeDevices
-		left.VolumeMounts = keptMounts(&c)
-	}
-	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses} {
-		for i, c := range list {
-			list[i] = corev1.ContainerStatus{Name: c.Name, State: c.State, Ready: c.Ready, RestartCount: c.RestartCount}
-			if c.LastTerminationState.Terminated != nil {
-				list[i].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{}
-			}
+// trimPod drops what the programs are started with, once [placement.RememberWrites] has read it. It must not depend on whether the
+// pod is guarded, because an app in mode Observe has to see what it would in mode Enforce.
+func trimPod(pod *corev1.PodSpec) {
+	isUnread := func(v corev1.EnvVar) bool { return v.Name != podfacts.IstioProbes }
+	for _, list := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
+		for i := range list {
+			c := &list[i]
+			c.Command, c.Args, c.EnvFrom = nil, nil, nil
+			c.Env = append([]corev1.EnvVar(nil), slices.DeleteFunc(c.Env, isUnread)...)
 		}
 	}
+}
+
+// withAnnotations adds to kept those annotations of an object that it has of these keys. It cuts large ones.
+func withAnnotations(kept map[string]string, o client.Object, keys ...string) map[string]string {
+	result := metav1.ObjectMeta{Annotations: kept}
+	for _, key := range keys {
+		if value, has := o.GetAnnotations()[key]; has {
+			metav1.SetMetaDataAnnotation(&result, key, strings.Clone(value[:min(len(value), largePart)]))
+		}
+	}
+	return result.Annotations
 }
 
 // trimPodSpec keeps the volumes that have a claim or that other hosts may reach, and the parts of containers that controllers read. Lists are copied,

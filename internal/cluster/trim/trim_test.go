@@ -6,7 +6,6 @@ package trim_test
 import (
 	"maps"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -20,9 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
-	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
-	"github.com/holdfast-dev/holdfast/internal/cluster/indexers"
-	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
@@ -42,58 +38,17 @@ func unguardedPod(change func(*corev1.Pod)) *corev1.Pod {
 	return p
 }
 
-func TestTrimForCacheKeepsGuardedPod(t *testing.T) {
-	guarded := func(p *corev1.Pod) { p.Labels[v1alpha1.LabelApp] = "db" }
-	p, want := unguardedPod(guarded), unguardedPod(guarded)
-	trim.ForCache(p)
-	want.ManagedFields = nil
-	if !reflect.DeepEqual(p, want) {
-		t.Errorf("the trimmed pod is %+v", p)
-	}
-}
-
-// A pod that uses a claim may become guarded at any time, and other pods may be waiting for it.
-func TestTrimForCacheKeepsClaimsAndState(t *testing.T) {
-	running := []corev1.ContainerStatus{{Name: "web", Image: "web", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}
-	p := unguardedPod(func(p *corev1.Pod) {
-		p.Spec.Volumes = append(fixtures.PodWithClaims("data").Spec.Volumes, corev1.Volume{Name: "tmp", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
-		p.Status.Phase, p.Status.ContainerStatuses = corev1.PodFailed, running
-	})
-	trim.ForCache(p)
-	if placement.Finished(p) {
-		t.Error("a pod with a running container counts as finished")
-	}
-	if c := p.Spec.Containers[0]; len(c.Ports) != 1 || len(c.Env) != 0 || len(p.Spec.Volumes) != 1 || metav1.GetControllerOf(p) == nil || p.Labels["app"] != "web" {
-		t.Errorf("the trimmed pod is %+v", p)
-	}
-}
-
-// A detach does not cut a host off from a volume that a pod names itself, so the manager has to see that volume.
-func TestTrimForCacheKeepsInlineVolumes(t *testing.T) {
-	p := unguardedPod(func(p *corev1.Pod) {
-		p.Spec.Volumes = []corev1.Volume{{Name: "share", VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{Server: "filer", Path: "/"}}}}
-	})
-	trim.ForCache(p)
-	if volumes := storage.VolumesOf(t.Context(), nil, p); len(volumes) != 1 || !volumes[0].Inline {
-		t.Errorf("the trimmed pod has the volumes %+v", volumes)
-	}
-}
-
-// Trimming keeps the indexed fields. The owner index is left out, because it is not used for unguarded pods.
-func TestTrimForCacheKeepsIndexedFields(t *testing.T) {
-	for _, change := range []func(*corev1.Pod){nil, func(p *corev1.Pod) {
-		p.Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: v1alpha1.GateNewcomer}}
-	},
-		func(p *corev1.Pod) { p.Spec.Volumes = fixtures.PodWithClaims("data").Spec.Volumes }} {
-		for _, index := range indexers.All() {
-			if _, ofPods := index.Object.(*corev1.Pod); !ofPods || index.Name == indexed.PodOwner {
-				continue
-			}
-			p := unguardedPod(change)
-			want := index.Values(p)
-			if trim.ForCache(p); !slices.Equal(index.Values(p), want) {
-				t.Errorf("index %s has %v before trimming and %v after", index.Name, want, index.Values(p))
-			}
+// An app in mode Observe gives its pods no label, and has to see them as it would in mode Enforce.
+func TestTrimForCacheTakesOnlyTheEnvironmentOfAPod(t *testing.T) {
+	for _, app := range []string{"", "db"} {
+		label := func(p *corev1.Pod) { p.Labels[v1alpha1.LabelApp] = app }
+		p := unguardedPod(label)
+		trim.ForCache(p)
+		want := unguardedPod(label)
+		want.ManagedFields = nil
+		want.Spec.Containers[0].Env = nil
+		if !reflect.DeepEqual(p, want) {
+			t.Errorf("with the label %q, the trimmed pod is %+v", app, p)
 		}
 	}
 }
