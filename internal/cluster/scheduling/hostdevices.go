@@ -58,7 +58,7 @@ func choosesHosts(pod *corev1.Pod) bool {
 }
 
 // fullOfVolumes says that a host may attach no further volumes of the pod's drivers. A limit that cannot be read counts as none.
-func (o OtherHosts) fullOfVolumes(ctx context.Context, host string, pod *corev1.Pod) string {
+func (o OtherHosts) fullOfVolumes(ctx context.Context, host string, pod *corev1.Pod, arrived []successor) string {
 	var attached storagev1.VolumeAttachmentList
 	if o.Cache.List(ctx, &attached, client.MatchingFields{indexed.AttachmentNode: host}, client.UnsafeDisableDeepCopy) != nil {
 		return ""
@@ -72,8 +72,14 @@ func (o OtherHosts) fullOfVolumes(ctx context.Context, host string, pod *corev1.
 			needed[v.Driver]++
 		}
 	}
+	coming := map[string]int{}
+	for _, other := range arrived {
+		for _, driver := range other.drivers {
+			coming[driver]++
+		}
+	}
 	for _, driver := range slices.Sorted(maps.Keys(needed)) {
-		count := needed[driver]
+		count := needed[driver] + coming[driver]
 		for i := range attached.Items {
 			if attached.Items[i].Spec.Attacher == driver {
 				count++

@@ -11,11 +11,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
-	resourcev1 "k8s.io/api/resource/v1"
-	"k8s.io/component-helpers/resource"
 	scheduling "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/klog/v2"
@@ -23,13 +20,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/engine/placement"
-	"github.com/holdfast-dev/holdfast/internal/cluster/indexed"
 	"github.com/holdfast-dev/holdfast/internal/cluster/nodefacts"
 	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
-	"github.com/holdfast-dev/holdfast/internal/cluster/selectors"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
-	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
@@ -53,107 +46,128 @@ type OtherHosts struct {
 	CountsVolumes bool
 }
 
-// Rooms remembers what hosts have room for. The zero value is ready to use.
-type Rooms struct{ byHost, volumeLimits sync.Map }
-
-// room is the resources of a host, and its pods.
-type room struct {
-	allocatable corev1.ResourceList
-	pods        []corev1.Pod
-}
-
-func (o OtherHosts) roomOf(ctx context.Context, host string) (room, error) {
-	rooms := cmp.Or(o.Rooms, &Rooms{})
-	if known, ok := rooms.byHost.Load(host); ok {
-		return known.(room), nil
-	}
-	var n corev1.Node
-	var pods corev1.PodList
-	nodeRead := make(chan error, 1)
-	go func() { nodeRead <- o.Live.Get(ctx, client.ObjectKey{Name: host}, &n) }()
-	if err := errors.Join(o.Live.List(ctx, &pods, client.MatchingFields{indexed.PodNode: host}), <-nodeRead); err != nil {
-		return room{}, err
-	}
-	for i := range pods.Items {
-		pods.Items[i].ManagedFields = nil
-		trim.IfLarge(&pods.Items[i])
-	}
-	found := room{n.Status.Allocatable, pods.Items}
-	rooms.byHost.Store(host, found)
-	return found, nil
-}
-
 // WhyNone says why the successor of a pod could run on no other host than the pod's own. It returns "" if one fits. The
 // scheduler knows more rules, so a successor may still find no host. workload is nil if the pod has none.
 func (o OtherHosts) WhyNone(ctx context.Context, pod *corev1.Pod, workload *workloads.Workload) (string, error) {
-	named := workloads.NodeOfTemplate(ctx, o.Cache, pod)
-	if named != "" && named == pod.Spec.NodeName {
-		return "its template names this one in spec.nodeName", nil
+	if why := o.whyBound(ctx, pod, workload); why != "" {
+		return why, nil
 	}
-	if storage.VolumeNeverAttachedAgain(ctx, o.Cache, pod) != "" {
-		return "its volume is marked for deletion", nil
-	}
-	if storage.LooseClaim(ctx, o.Cache, pod) != "" {
-		return "its files are in a hostPath volume on this one", nil
-	}
-	if device := OwnDevice(pod, workload); device != "" {
-		return "it mounts the device " + device + " of this one", nil
-	}
-	nodes := corev1.NodeList{Items: o.Nodes}
-	if o.Nodes == nil {
-		if err := o.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
-			return "", err
-		}
-	}
-	volumes, err := VolumeAffinities(ctx, o.Cache, pod)
+	next, err := o.successorOf(ctx, pod, workload)
 	if err != nil {
 		return "", err
 	}
+	host, unfit, err := o.firstFit(ctx, next, nil)
+	if host != "" || err != nil {
+		return "", err
+	}
+	return unfit.String(), nil
+}
+
+// whyBound says what ties a pod to its host, whatever the others offer.
+func (o OtherHosts) whyBound(ctx context.Context, pod *corev1.Pod, workload *workloads.Workload) string {
+	if named := workloads.NodeOfTemplate(ctx, o.Cache, pod); named != "" && named == pod.Spec.NodeName {
+		return "its template names this one in spec.nodeName"
+	}
+	if storage.VolumeNeverAttachedAgain(ctx, o.Cache, pod) != "" {
+		return "its volume is marked for deletion"
+	}
+	if storage.LooseClaim(ctx, o.Cache, pod) != "" {
+		return "its files are in a hostPath volume on this one"
+	}
+	if device := OwnDevice(pod, workload); device != "" {
+		return "it mounts the device " + device + " of this one"
+	}
+	return ""
+}
+
+// successor is the pod that replaces one of a lost host.
+type successor struct {
+	demand
+	// from is the lost host, and named is the one that the pod's template names.
+	from, named string
+	needs       Needs
+	preempts    bool
+	// pod is nil for one without claims, of which only the fields above are kept.
+	pod *corev1.Pod
+	// drivers has the CSI driver of each of its volumes, once it has arrived on a host.
+	drivers []string
+}
+
+func newSuccessor(pod *corev1.Pod, volumes []*corev1.NodeSelector) successor {
+	return successor{demand: demandOf(pod), from: pod.Spec.NodeName, needs: NeedsOf(pod, volumes),
+		preempts: ptr.Deref(pod.Spec.PreemptionPolicy, corev1.PreemptLowerPriority) == corev1.PreemptLowerPriority}
+}
+
+func (o OtherHosts) successorOf(ctx context.Context, pod *corev1.Pod, workload *workloads.Workload) (successor, error) {
+	volumes, err := VolumeAffinities(ctx, o.Cache, pod)
+	if err != nil {
+		return successor{}, err
+	}
 	pod = WithoutGateRules(pod, workload)
-	needs, full := NeedsOf(pod, volumes), 0
-	var unfit unfitHosts
+	next := newSuccessor(pod, volumes)
+	next.named = workloads.NodeOfTemplate(ctx, o.Cache, pod)
+	next.pod = pod
+	return next, nil
+}
+
+// firstFit returns the first host that takes a pod beside those that have arrived before it, or else why none does.
+func (o OtherHosts) firstFit(ctx context.Context, next successor, arrived map[string][]successor) (host string, unfit unfitHosts, err error) {
+	nodes := corev1.NodeList{Items: o.Nodes}
+	if o.Nodes == nil {
+		if err := o.Cache.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
+			return "", unfit, err
+		}
+	}
+	asked := 0
 	for i := range nodes.Items {
 		n := &nodes.Items[i]
-		if n.Name == pod.Spec.NodeName {
+		if n.Name == next.from {
 			continue
 		}
-		why := needs.WhyUnfit(n)
-		if named != "" && n.Name != named {
-			why = "is not the node that its template names"
+		why := misfit{why: next.needs.WhyUnfit(n)}
+		if next.named != "" && n.Name != next.named {
+			why.why = "is not the node that its template names"
 		}
-		if why == "" && o.HasIncident(n.Name) {
-			why = "has an open incident"
+		if why.why == "" && o.HasIncident(n.Name) {
+			why.why = "has an open incident"
 		}
-		if why == "" && full < maxFullHosts {
-			full++
-			if why, err = o.unfitBeside(ctx, n.Name, pod); err != nil {
-				return "", err
-			}
-			if why == "" && o.CountsVolumes {
-				why = o.fullOfVolumes(ctx, n.Name, pod)
+		if why.why == "" && asked < maxFullHosts {
+			asked++
+			if why, err = o.unfitBeside(ctx, n.Name, next, arrived[n.Name]); err != nil {
+				return "", unfit, err
 			}
 		}
-		if why == "" {
-			return "", nil
+		if why.why == "" {
+			return n.Name, unfit, nil
 		}
 		unfit.add(n.Name, why)
 	}
-	return unfit.String(), nil
+	return "", unfit, nil
+}
+
+// misfit says why a host does not take a pod. The zero value means that it does.
+type misfit struct {
+	why string
+	// full is true if it would take the pod without its other pods.
+	full bool
 }
 
 // unfitHosts counts the hosts that do not suit a pod, and keeps the reasons of the first few by name.
 type unfitHosts struct {
 	first []unfitHost
 	count int
+	// someAreFull is true if one of them only lacks room.
+	someAreFull bool
 }
 
 type unfitHost struct{ name, why string }
 
-func (u *unfitHosts) add(name, why string) {
+func (u *unfitHosts) add(name string, m misfit) {
 	u.count++
+	u.someAreFull = u.someAreFull || m.full
 	at, _ := slices.BinarySearchFunc(u.first, name, func(h unfitHost, name string) int { return strings.Compare(h.name, name) })
 	if at < maxNamedHosts {
-		u.first = slices.Insert(u.first, at, unfitHost{name, why})[:min(u.count, maxNamedHosts)]
+		u.first = slices.Insert(u.first, at, unfitHost{name, m.why})[:min(u.count, maxNamedHosts)]
 	}
 }
 
@@ -248,62 +262,4 @@ func (needs Needs) WhyUnfit(n *corev1.Node) string {
 		return "does not match the pod's nodeSelector or nodeAffinity"
 	}
 	return ""
-}
-
-// unfitBeside says why the pod does not fit beside the pods that a host has. Those that it could preempt do not count.
-func (o OtherHosts) unfitBeside(ctx context.Context, host string, pod *corev1.Pod) (string, error) {
-	has, err := o.roomOf(ctx, host)
-	if err != nil {
-		return "", err
-	}
-	preempts := ptr.Deref(pod.Spec.PreemptionPolicy, corev1.PreemptLowerPriority) == corev1.PreemptLowerPriority
-	free, staying := has.allocatable.DeepCopy(), int64(0)
-	for i := range has.pods {
-		p := &has.pods[i]
-		if placement.TerminalPhase(p) || preempts && scheduling.PodPriority(p) < scheduling.PodPriority(pod) {
-			continue
-		}
-		if keepsAway(pod, p) {
-			return "has pod " + p.Name + ", which the pod's podAntiAffinity rules out", nil
-		}
-		staying++
-		for name, used := range resource.PodRequests(p, resource.PodResourcesOptions{}) {
-			left := free[name]
-			left.Sub(used)
-			free[name] = left
-		}
-	}
-	if most, isListed := has.allocatable[corev1.ResourcePods]; isListed && staying >= most.Value() {
-		return "has as many pods as it may have", nil
-	}
-	for name, wanted := range resource.PodRequests(pod, resource.PodResourcesOptions{}) {
-		if listed := has.allocatable[name]; listed.IsZero() && fromDeviceClass(pod, name) {
-			continue // the scheduler looks for the device in the host's ResourceSlices
-		}
-		if left := free[name]; wanted.Sign() > 0 && left.Cmp(wanted) < 0 {
-			return "has too little " + string(name), nil
-		}
-	}
-	return "", nil
-}
-
-// fromDeviceClass reports whether dynamic resource allocation supplies an extended resource of the pod.
-func fromDeviceClass(pod *corev1.Pod, name corev1.ResourceName) bool {
-	claim := ptr.Deref(pod.Status.ExtendedResourceClaimStatus, corev1.PodExtendedResourceClaimStatus{})
-	return strings.HasPrefix(string(name), resourcev1.ResourceDeviceClassPrefix) ||
-		slices.ContainsFunc(claim.RequestMappings, func(m corev1.ContainerExtendedResourceRequest) bool { return m.ResourceName == string(name) })
-}
-
-// keepsAway reports whether a rule of the pod forbids the other pod on its host. Rules over zones are left to the
-// scheduler.
-func keepsAway(pod, other *corev1.Pod) bool {
-	if pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil || pod.Namespace != other.Namespace {
-		return false
-	}
-	for _, term := range pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-		if term.TopologyKey == corev1.LabelHostname && selectors.Selects(term.LabelSelector, other.Labels) && selectors.Check(term.LabelSelector) == nil {
-			return true
-		}
-	}
-	return false
 }

@@ -193,13 +193,18 @@ func hasFlag(c corev1.Container, name string) bool {
 	})
 }
 
-// BelongsToNode reports whether a pod is a static one, a DaemonSet's or the storage's. No other node would run it.
-func BelongsToNode(p *corev1.Pod) bool {
+// IsDaemon reports whether a pod with these labels holds a storage's data or its quorum.
+func IsDaemon(labels map[string]string) bool {
 	for _, kind := range daemons {
-		if p.Labels[kind.label] == kind.value {
+		if labels[kind.label] == kind.value {
 			return true
 		}
 	}
+	return false
+}
+
+// BelongsToNode reports whether a pod is a static one, a DaemonSet's or the storage's. No other node would run it.
+func BelongsToNode(p *corev1.Pod) bool {
 	d, _ := daemonOf(p)
-	return d.OnEveryHost || p.Annotations[corev1.MirrorPodAnnotationKey] != ""
+	return IsDaemon(p.Labels) || d.OnEveryHost || p.Annotations[corev1.MirrorPodAnnotationKey] != ""
 }

@@ -116,6 +116,18 @@ func Of(ctx context.Context, c client.Reader, g *v1alpha1.GuardedStatefulApp) (*
 	return w, nil
 }
 
+// OfPod returns the StatefulSet or Deployment of a pod, or nil if it has none that can be read.
+func OfPod(ctx context.Context, c client.Reader, p *corev1.Pod) (w *Workload) {
+	owner := placement.OwnerOf(p)
+	switch name := (types.NamespacedName{Namespace: p.Namespace, Name: owner.Name}); owner.Kind {
+	case KindStatefulSet:
+		w, _ = statefulSet(ctx, c, name)
+	case KindDeployment:
+		w, _ = ReadDeployment(ctx, c, name)
+	}
+	return w
+}
+
 // BySelector returns the workload of an app with spec.podSelector, and does not check the selector.
 func BySelector(g *v1alpha1.GuardedStatefulApp) *Workload {
 	selector := g.Spec.PodSelector
@@ -146,14 +158,10 @@ func statefulSet(ctx context.Context, c client.Reader, name types.NamespacedName
 	return w, nil
 }
 
-// ReadDeployment returns a Deployment as a workload.
-func ReadDeployment(ctx context.Context, c client.Reader, name types.NamespacedName) (*Workload, error) {
-	var d appsv1.Deployment
-	if err := c.Get(ctx, name, &d); err != nil {
-		return nil, err
-	}
+// OfDeployment returns a Deployment as a workload that does not know its pods.
+func OfDeployment(d *appsv1.Deployment) *Workload {
 	w := &Workload{Kind: KindDeployment, Name: d.Name, Template: d.Spec.Template, Replicas: replicas(d.Spec.Replicas), Terminating: d.DeletionTimestamp != nil,
-		Controlled: metav1.GetControllerOfNoCopy(&d) != nil, Selector: d.Spec.Selector,
+		Controlled: metav1.GetControllerOfNoCopy(d) != nil, Selector: d.Spec.Selector,
 		RollingUpdate: d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType, uid: d.UID, replicaSets: map[types.UID]bool{}}
 	if update := d.Spec.Strategy.RollingUpdate; w.RollingUpdate {
 		unavailable := intstr.ValueOrDefault(ptr.Deref(update, appsv1.RollingUpdateDeployment{}).MaxUnavailable, intstr.FromString("25%"))
@@ -164,6 +172,16 @@ func ReadDeployment(ctx context.Context, c client.Reader, name types.NamespacedN
 		}
 		w.KeepsOldPods = n < max(w.Replicas, 1)
 	}
+	return w
+}
+
+// ReadDeployment returns a Deployment as a workload.
+func ReadDeployment(ctx context.Context, c client.Reader, name types.NamespacedName) (*Workload, error) {
+	var d appsv1.Deployment
+	if err := c.Get(ctx, name, &d); err != nil {
+		return nil, err
+	}
+	w := OfDeployment(&d)
 	sets := replicaSetList()
 	if err := c.List(ctx, sets, client.InNamespace(name.Namespace), client.MatchingFields{indexed.ReplicaSetOwner: string(d.UID)}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err

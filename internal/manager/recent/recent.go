@@ -24,6 +24,13 @@ type answer[T any] struct {
 	at    evidence.Instant
 }
 
+// Forget drops an answer, so that the next Get asks again.
+func (r *Answers[T]) Forget(key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.all, key)
+}
+
 // Get returns an answer that was asked for less than maxAge ago, or asks for a new one. The caller must not change it.
 func (r *Answers[T]) Get(key string, now evidence.Instant, maxAge time.Duration, ask func() T) T {
 	old := func(_ string, a answer[T]) bool { return now.Sub(a.at) >= maxAge }
