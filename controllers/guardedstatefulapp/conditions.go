@@ -49,6 +49,7 @@ func (r *Reconciler) setConditions(ctx context.Context, s *state, acted error) {
 	told.setBlocked(s.App.Namespace, set)
 	s.setPosture(set)
 	s.setConflicted(set)
+	s.setEnforceable(set)
 	needed, allWell := s.neededForReady()
 	if causes := s.whyNotReady(told, needed); len(causes) > 0 {
 		set(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNotAllWell, strings.Join(causes, ". "))
@@ -226,6 +227,8 @@ func (r *Reconciler) setHealthy(s *state, set setter) {
 		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionFalse, reason, message+advice.OnHealth(&s.State))
 	case s.notStarted != "":
 		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionFalse, v1alpha1.ReasonPodNotStarted, s.notStarted+advice.OnHealth(&s.State))
+	case s.Guarded.GatedPod() != "":
+		set(v1alpha1.ConditionApplicationHealthy, metav1.ConditionUnknown, v1alpha1.ReasonPodWaits, s.Guarded.GatedPod())
 	case unknown > 0 || yes == 0:
 		message := s.App.Status.Healthy + " pods pass their probes; the others have not passed since they started"
 		if words := s.probeFailures(false, func(h observation.Health) []observation.ProbeFailure { return slices.Concat(h.NeverPassed, h.Failing) }); words != "" {

@@ -68,6 +68,20 @@ func (r *Reconciler) exposedEntries(ctx context.Context, s *state, ns *corev1.Na
 	return out, nil
 }
 
+// exposedUnderGuard returns the Namespace's list of shared claims. For an app in mode Observe, it has what Enforce would add.
+func (r *Reconciler) exposedUnderGuard(ctx context.Context, s *state) []admission.Claim {
+	var ns corev1.Namespace
+	if s.Capable.MutatingPolicies || r.Client.Get(ctx, client.ObjectKey{Name: s.App.Namespace}, &ns, client.UnsafeDisableDeepCopy) != nil {
+		return nil
+	}
+	listed := admission.ParseClaims(ns.Annotations[v1alpha1.AnnotationShared])
+	if !s.onlyObserves() {
+		return listed
+	}
+	added, _ := r.exposedEntries(ctx, s, &ns, s.Guarded.ClaimEntries()) // only advice depends on it
+	return append(listed, added...)
+}
+
 // sparedWorkloads returns the keys of the workloads that share some claims. If the claims are listed, these are the listed workloads
 // that may still need it.
 func (r *Reconciler) sparedWorkloads(ctx context.Context, s *state, claims []string, before admission.Exposure) ([]string, error) {

@@ -65,3 +65,12 @@ func TestAppSaysWhyPodDoesNotStart(t *testing.T) {
 		})
 	}
 }
+
+func TestPodAtTheGateDoesNotBlameItsProbes(t *testing.T) {
+	s := apptest.NewCluster()
+	s.StartPod()
+	s.AddWaitingCopy()
+	s.MorePods[0].Status.Conditions[0].Reason = v1alpha1.ReasonPending
+	s.MorePods[0].Status.Conditions[0].Message = "for pod db-0"
+	s.Reconcile(t).ExpectCondition(v1alpha1.ConditionApplicationHealthy, metav1.ConditionUnknown, v1alpha1.ReasonPodWaits, "pod shop/db-1 waits", "for pod db-0")
+}

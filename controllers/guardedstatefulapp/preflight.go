@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
-	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/advice"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/probes"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
@@ -80,8 +80,7 @@ func (s *state) workloadName() string {
 	return "a pod of spec.podSelector"
 }
 
-// takenBy returns the name of an app that has the same workload or one of its pods and comes first, or "". An app in mode
-// Observe comes after those in other modes. Otherwise the older one comes first.
+// takenBy returns the name of an app that has the same workload or one of its pods and comes first, or "".
 func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
 	g := &s.App
 	var list v1alpha1.GuardedStatefulAppList
@@ -90,14 +89,27 @@ func (r *Reconciler) takenBy(ctx context.Context, s *state) (string, error) {
 	}
 	var before []*v1alpha1.GuardedStatefulApp
 	for i := range list.Items {
-		o := &list.Items[i]
-		older := o.CreationTimestamp.Before(&g.CreationTimestamp) || (o.CreationTimestamp.Equal(&g.CreationTimestamp) && o.Name < g.Name)
-		observes, weObserve := o.Spec.Mode == v1alpha1.ModeObserve, g.Spec.Mode == v1alpha1.ModeObserve
-		if first := weObserve && !observes || weObserve == observes && older; o.UID != g.UID && first {
+		if o := &list.Items[i]; o.UID != g.UID && comesBefore(o, g) {
 			before = append(before, o)
 		}
 	}
 	return s.Guarded.FirstRival(ctx, r.Client, before)
+}
+
+// comesBefore orders two apps of one workload. A written app comes before that of a rule, once it is accepted. Then any other mode
+// comes before Observe, and then the older app.
+func comesBefore(a, b *v1alpha1.GuardedStatefulApp) bool {
+	aObserves := a.Spec.Mode == v1alpha1.ModeObserve
+	switch {
+	case guardedapp.IsOfRule(a) != guardedapp.IsOfRule(b):
+		return guardedapp.IsOfRule(b) && guardedapp.IsAccepted(a)
+	case aObserves != (b.Spec.Mode == v1alpha1.ModeObserve):
+		return !aObserves
+	case !a.CreationTimestamp.Equal(&b.CreationTimestamp):
+		return a.CreationTimestamp.Before(&b.CreationTimestamp)
+	default:
+		return a.Name < b.Name
+	}
 }
 
 // templateProblem returns a message if the pod template would let a pod bypass the guard.
@@ -121,7 +133,7 @@ func (s *state) rolloutProblem() string {
 	if claim == "" || s.Capable.MutatingPolicies {
 		return ""
 	}
-	recreate := advice.PatchCommand(s.App.Namespace, "deployment", name, "merge", map[string]any{"spec": map[string]any{"strategy": map[string]any{"type": "Recreate", "rollingUpdate": nil}}})
+	recreate := workloads.PatchCommand(s.App.Namespace, "deployment", name, "merge", map[string]any{"spec": map[string]any{"strategy": map[string]any{"type": "Recreate", "rollingUpdate": nil}}})
 	return fmt.Sprintf("Deployment %s starts new pods before old ones have stopped (strategy RollingUpdate), and before Kubernetes 1.36 they cannot wait for claim %s, which is for one node: "+
 		"first run %s, and then set spec.strategy.type to Recreate at its source too, such as the values of its chart", name, claim, recreate)
 }

@@ -71,6 +71,8 @@ type Pod struct {
 	App, Name string
 	// NoOtherHost says why the pod can run on no other host.
 	NoOtherHost string
+	// NoRoom says why no other host takes it after the pods that come before it. The plan does not know that.
+	NoRoom string
 	// LooseClaim is that of [evidence.Writer].
 	LooseClaim string
 	// SuccessorRefusal says why it would not be created again. Orphan is true if nobody would try, and false if the API server would refuse.
@@ -147,6 +149,11 @@ const (
 	// docs/workloads/shared-volumes.md#a-common-share. For a volume, follow the app's finding `VolumeMarkedForDeletion`.
 	ReasonSuccessorWaits = "SuccessorWaits"
 
+	// In a forecast, with RestartsInPlace: Another node has room for the pod alone, but not after the node's pods of the same or a
+	// higher priority. `kubectl guard status --check` fails for such an app.
+	//
+	// Remedy: Add room, lower the requests, or give the pod a higher `priorityClassName`.
+	ReasonNoRoom = "NoRoom"
 	// In a forecast, with StaysHeld: The pod runs on the only node of the control plane. Nothing moves without an API server.
 	//
 	// Remedy: Keep the pod off that node, or run the control plane on three nodes.
@@ -260,7 +267,7 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 	}
 	r := Result{Outcome: Moves, Reason: reasonToMove(proof)}
 	r.Terms = h.terms(death, p, seen, r.Reason)
-	if p.NoOtherHost == "" {
+	if p.NoOtherHost == "" && p.NoRoom == "" {
 		r.Message = fmt.Sprintf("the pod serves on another node within %s", r.Within())
 		if proof.ByBan() {
 			r.Message += ", after Ceph has banned a node that may still run"
@@ -269,18 +276,28 @@ func (h Host) ifWritesSucceed(death Death, p Pod) Result {
 		}
 		return r
 	}
-	r.Outcome, r.Reason = RestartsInPlace, string(plan.NoOtherHost)
-	r.Message = "the pod can run on no other node (" + p.NoOtherHost + "), so it starts again when the node has booted"
+	return h.inPlace(death, p, proof, r.Terms)
+}
+
+// inPlace returns the forecast for a pod that is released, and finds no other host. terms add up to the time until its host boots.
+func (h Host) inPlace(death Death, p Pod, proof evidence.ProofKind, terms []Term) Result {
+	r := Result{Outcome: RestartsInPlace, Reason: string(plan.NoOtherHost)}
+	cause := "can run on no other node (" + p.NoOtherHost + ")"
+	if p.NoOtherHost == "" {
+		r.Reason = ReasonNoRoom
+		cause = "finds no room after the node's other pods (" + p.NoRoom + ")"
+	}
+	r.Message = "the pod " + cause + ", so it starts again when the node has booted"
 	switch {
 	case death == PowerLoss:
-		r.Terms = nil
 	case death == Dark:
-		return held(advice.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+")")
+		return held(advice.BlockNoSuccessor, "it "+cause)
 	case proof.HostMayRun():
-		return held(advice.BlockNoSuccessor, "it can run on no other node ("+p.NoOtherHost+"), and taking its volumes away does not reboot the node")
+		return held(advice.BlockNoSuccessor, "it "+cause+", and taking its volumes away does not reboot the node")
 	case proof == evidence.ProofPowerOff && h.Policy.StayOff:
-		return held(advice.BlockHostStaysOff, "it can run on no other node ("+p.NoOtherHost+"), and afterRelease of the FencingProfile is StayOff")
-	default:
+		return held(advice.BlockHostStaysOff, "it "+cause+", and afterRelease of the FencingProfile is StayOff")
+	case p.NoOtherHost != "":
+		r.Terms = terms
 		r.Message += fmt.Sprintf("; that takes at most %s and one boot", r.Within())
 	}
 	return r

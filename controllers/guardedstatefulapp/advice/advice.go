@@ -73,7 +73,7 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 		return nil
 	}
 	s.source, s.looseClaim = a.templateSource(ctx, s), a.looseClaim(ctx, s)
-	s.exposures = a.exposures(ctx, s)
+	s.exposures = s.readExposures()
 	out := slices.Concat(
 		a.stuckFindings(ctx, s),
 		a.endedPodFindings(s),
@@ -120,6 +120,12 @@ func (a *Adviser) Findings(ctx context.Context, app *appstate.State, ifHostDies 
 	}
 	slices.SortFunc(out, func(x, y v1alpha1.Finding) int { return strings.Compare(x.Message, y.Message) })
 	return slices.CompactFunc(out, func(x, y v1alpha1.Finding) bool { return x.Message == y.Message })
+}
+
+// blocksPods marks a finding for which a rollout or the next pod would wait for good, if it does.
+func blocksPods(does bool, f v1alpha1.Finding) v1alpha1.Finding {
+	f.BlocksPods = does
+	return f
 }
 
 func finding(reason, fix, format string, args ...any) v1alpha1.Finding {

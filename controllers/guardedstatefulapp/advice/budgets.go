@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp/appstate"
 	"github.com/holdfast-dev/holdfast/internal/cluster/managedby"
+	"github.com/holdfast-dev/holdfast/internal/cluster/workloads"
 )
 
 // budgetFindings tells if nothing limits evictions of several replicas, or if they are all refused. A budget may refuse
@@ -57,7 +58,7 @@ func (s *subject) allowOneEviction(b *policyv1.PodDisruptionBudget) remedy {
 	if s.hasTemplate() && !r.source.Operator {
 		r.change = "set maxUnavailable to 1, and leave out minAvailable"
 		spec := map[string]any{"minAvailable": nil, "maxUnavailable": 1, "unhealthyPodEvictionPolicy": policyv1.AlwaysAllow}
-		r.command = PatchCommand(b.Namespace, "poddisruptionbudget", b.Name, "merge", map[string]any{"spec": spec})
+		r.command = workloads.PatchCommand(b.Namespace, "poddisruptionbudget", b.Name, "merge", map[string]any{"spec": spec})
 	}
 	return r
 }

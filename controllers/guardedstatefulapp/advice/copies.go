@@ -35,7 +35,8 @@ func (a *Adviser) sharingFindings(ctx context.Context, s *subject) (out []v1alph
 		}
 		volume := guardedapp.GuardedVolume(s.Claims, claim, rules, &s.Guarded)
 		for _, c := range volume.StartedCopies(users[claim]) {
-			out = append(out, finding(v1alpha1.ReasonCopyRuns, "", "%s. Holdfast stops neither, and %s. %s", c.Describe(), s.nextCopy(c), c.Remedy()))
+			runs := finding(v1alpha1.ReasonCopyRuns, "", "%s. Holdfast stops neither, and %s. %s", c.Describe(), s.nextCopy(c), c.Remedy())
+			out = append(out, blocksPods(s.Capable.MutatingPolicies && c.Bond != placement.ByZone, runs))
 		}
 		if writers := volume.LastingWriters(users[claim]); len(writers) > 1 {
 			out = append(out, finding(v1alpha1.ReasonWorkloadsShareClaim, "",

@@ -5,7 +5,6 @@ package advice
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -42,19 +41,6 @@ func (r remedy) finding(reason, format string, args ...any) v1alpha1.Finding {
 	}
 	return f
 }
-
-// PatchCommand returns a kubectl command that patches an object. It can be pasted into a shell as it is. The type is
-// strategic, merge or json.
-func PatchCommand(namespace, kind, name, patchType string, patch any) string {
-	body, err := json.Marshal(patch)
-	if err != nil {
-		return "" // only patches of plain values are built here
-	}
-	return fmt.Sprintf("kubectl -n %s patch %s %s --type %s -p %s", namespace, kind, name, patchType, shellQuote(string(body)))
-}
-
-// shellQuote quotes a word for a POSIX shell.
-func shellQuote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 
 // hasTemplate reports whether the app names the object that has the template of its pods.
 func (s *subject) hasTemplate() bool {
@@ -97,7 +83,7 @@ func (s *subject) patchWorkload(change string, spec map[string]any) remedy {
 	if s.hasTemplate() {
 		r.object = w.Kind + " " + w.Name
 		if spec != nil {
-			r.command = PatchCommand(s.App.Namespace, strings.ToLower(w.Kind), w.Name, "strategic", map[string]any{"spec": spec})
+			r.command = workloads.PatchCommand(s.App.Namespace, strings.ToLower(w.Kind), w.Name, "strategic", map[string]any{"spec": spec})
 		}
 	}
 	return r
@@ -116,7 +102,7 @@ func (s *subject) patchContainer(change, container, field string, value any) rem
 // changeApp returns a change of the GuardedStatefulApp.
 func (s *subject) changeApp(change, patchType string, patch any) remedy {
 	return remedy{object: "this GuardedStatefulApp", source: managedby.SourceOf(&s.App), change: change,
-		command: PatchCommand(s.App.Namespace, "guardedstatefulapp", s.App.Name, patchType, patch)}
+		command: workloads.PatchCommand(s.App.Namespace, "guardedstatefulapp", s.App.Name, patchType, patch)}
 }
 
 // setInApp returns a change of one field in a section of the GuardedStatefulApp's spec.

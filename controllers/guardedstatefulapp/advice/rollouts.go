@@ -21,11 +21,8 @@ func (a *Adviser) rolloutFindings(ctx context.Context, s *subject) (out []v1alph
 	for _, w := range s.Guarded.Deployments(ctx, a.Cache) {
 		switch claim, share := s.RolloutClaim(w), s.writtenClaim(w); {
 		case claim != "" && w.KeepsOldPods && s.newPodWaits(w, claim):
-			stopFirst := s.setStrategy(w, "set spec.strategy.rollingUpdate.maxUnavailable to 100%",
-				map[string]any{"rollingUpdate": map[string]any{"maxUnavailable": "100%"}})
-			out = append(out, stopFirst.finding(v1alpha1.ReasonRolloutWaits,
-				"a rollout of Deployment %s does not end by itself under guard: its new pod waits until the old one has left claim %s, "+
-					"and its maxUnavailable lets the old one stop only when the new one is ready, or when you delete its ReplicaSet", w.Name, claim))
+			stopFirst := s.setStrategy(w, workloads.StopFirst, workloads.StopFirstStrategy())
+			out = append(out, blocksPods(true, stopFirst.finding(v1alpha1.ReasonRolloutWaits, "%s", w.RolloutWaits(claim))))
 		case claim == "" && share != "" && w.Surges && w.Replicas < 2:
 			recreate := s.setStrategy(w, "set spec.strategy.type to Recreate", map[string]any{"type": "Recreate", "rollingUpdate": nil})
 			out = append(out, recreate.finding(v1alpha1.ReasonRolloutOverlaps,

@@ -45,9 +45,9 @@ func (s *subject) sharedClaimFindings() (out []v1alpha1.Finding) {
 			return found && user.ManyHosts && !placement.Finished(p)
 		}
 		if slices.ContainsFunc(s.Sharing.Others, writes) {
-			out = append(out, s.sharedClaimFinding(claim, "other workloads write to claim %s too"))
+			out = append(out, blocksPods(s.Capable.MutatingPolicies, s.sharedClaimFinding(claim, "other workloads write to claim %s too")))
 		} else if s.keepsTogether(claim, ownWriters[claim]) {
-			out = append(out, s.sharedClaimFinding(claim, "several pods of this app write to claim %s"))
+			out = append(out, blocksPods(true, s.sharedClaimFinding(claim, "several pods of this app write to claim %s")))
 		}
 	}
 	return out
@@ -111,11 +111,14 @@ func (s *subject) derivedProbeFindings() (out []v1alpha1.Finding) {
 // claimFindings returns the claims that keep replicas from running at the same time.
 func (s *subject) claimFindings() (out []v1alpha1.Finding) {
 	w := s.Guarded.Workload
+	// Once all have started, the finding CopyRuns tells whether they are copies.
+	allStarted := !s.Guarded.LacksPods() && !slices.ContainsFunc(s.LivePods(), func(p *corev1.Pod) bool { return p.Spec.NodeName == "" })
+	mayWait := s.Capable.MutatingPolicies && !allStarted && guardedapp.CopyPolicyOf(&s.App) != guardedapp.CopiesAllowed
 	for _, c := range w.ClaimEntries(s.App.Name) {
 		if w.Replicas > 1 && !guardedapp.Excludes(&s.App, c.Name) && !strings.HasSuffix(c.Name, "*") &&
 			!s.Claims.ManyHosts(s.App.Namespace+"/"+c.Name) {
-			out = append(out, finding(v1alpha1.ReasonReplicasShareClaim, "",
-				"%d replicas share claim %s, which is for one node: they can only run on one node, so give each a claim of its own", w.Replicas, c.Name))
+			out = append(out, blocksPods(mayWait, finding(v1alpha1.ReasonReplicasShareClaim, "",
+				"%d replicas share claim %s, which is for one node: they can only run on one node, so give each a claim of its own", w.Replicas, c.Name)))
 		}
 	}
 	return out
@@ -131,7 +134,8 @@ func (s *subject) gateFindings() (out []v1alpha1.Finding) {
 			}
 		}
 		if why != "" && placement.Gated(p) {
-			out = append(out, finding(v1alpha1.ReasonPodWaits, "", "pod %s waits at the gate %s", p.Name, why))
+			isOwnCopy := placement.WaitsAsCopy(p) && !slices.Contains(s.OtherPods, p)
+			out = append(out, blocksPods(isOwnCopy, finding(v1alpha1.ReasonPodWaits, "", "pod %s waits at the gate %s", p.Name, why)))
 		}
 	}
 	return out

@@ -4,13 +4,11 @@
 package advice
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -19,16 +17,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 )
 
-// exposures returns the app's claims on which the rule ClaimHasWriter refuses a second writer.
-func (a *Adviser) exposures(ctx context.Context, s *subject) map[string]admission.Exposure {
-	var ns corev1.Namespace
-	if s.Capable.MutatingPolicies || a.Cache.Get(ctx, client.ObjectKey{Name: s.App.Namespace}, &ns, client.UnsafeDisableDeepCopy) != nil {
-		return nil
-	}
-	shared := admission.ParseClaims(ns.Annotations[v1alpha1.AnnotationShared])
+// readExposures returns the app's claims on which the rule ClaimHasWriter refuses a second writer.
+func (s *subject) readExposures() map[string]admission.Exposure {
 	out := map[string]admission.Exposure{}
 	for claim := range s.Guarded.Claims {
-		if e := admission.ExposureOf(shared, claim); e.Listed {
+		if e := admission.ExposureOf(s.Exposed, claim); e.Listed {
 			out[claim] = e
 		}
 	}
@@ -105,9 +98,9 @@ func (s *subject) nextPodFindings(claim string, exposure admission.Exposure) []v
 	}
 	gate := s.patchPodSpec("add the scheduling gate "+v1alpha1.GateNewcomer+" to its pods",
 		map[string]any{"schedulingGates": []any{map[string]any{"name": v1alpha1.GateNewcomer}}})
-	return []v1alpha1.Finding{gate.finding(v1alpha1.ReasonWriterRefused,
+	return []v1alpha1.Finding{blocksPods(true, gate.finding(v1alpha1.ReasonWriterRefused,
 		"the application would not start again while %s writes to claim %s: its next pod needs the scheduling gate %s, or it is refused",
-		workloadsOf(others), claim, v1alpha1.GateNewcomer)}
+		workloadsOf(others), claim, v1alpha1.GateNewcomer))}
 }
 
 // workloadsOf names the workloads of some pods, each once.

@@ -41,8 +41,10 @@ type State struct {
 	Incidents map[string]*v1alpha1.HostIncident
 	Config    v1alpha1.GuardConfig
 	Capable   admission.Capabilities
-	Budgets   Budgets
-	Facts     map[types.UID]PodFacts
+	// Exposed has the entries by which a second writer is refused before Kubernetes 1.36, or would be in mode Enforce.
+	Exposed []admission.Claim
+	Budgets Budgets
+	Facts   map[types.UID]PodFacts
 	// Health has the probe results by pod UID. It is nil before ReadHealth.
 	Health map[string]observation.Health
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
@@ -40,6 +41,9 @@ type SharedCluster struct {
 	orphans recent.Answers[string]
 	// addonsHosts run the controller of csi-addons.
 	addonsHosts recent.Answers[[]string]
+	// claimless are by host, and shortages by a host's pods.
+	claimless recent.Answers[claimless]
+	shortages recent.Answers[map[types.UID]string]
 }
 
 // clusterView must not be changed.

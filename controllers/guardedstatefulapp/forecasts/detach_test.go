@@ -90,3 +90,30 @@ func TestDetachingInStatus(t *testing.T) {
 		})
 	}
 }
+
+// A node that goes dark is fenced only if all its guarded volumes can be detached.
+func TestRuleSparesANeighboursFailover(t *testing.T) {
+	for driver, status := range map[string]metav1.ConditionStatus{"csi.example.com": metav1.ConditionTrue, "other": metav1.ConditionFalse} {
+		s := apptest.NewCluster()
+		own := detachOnly(s)
+		addDevice(s, "True", "")
+		s.AddNeighbour("shop", v1alpha1.ModeEnforce)
+		s.Others[0].Spec.WorkloadRef.Name = "trial"
+		s.Others[0].Spec.OnHostLoss = s.App.Spec.OnHostLoss
+		claim, volume, attachment, pod := s.Claim.DeepCopy(), s.Volume.DeepCopy(), own.DeepCopy(), s.Pod.DeepCopy()
+		claim.Name, claim.Spec.VolumeName = "trial", "pv-2"
+		volume.Name, volume.Spec.CSI.VolumeHandle = "pv-2", "h-2"
+		attachment.Name, attachment.Spec.Source.PersistentVolumeName = "csi-2", new("pv-2")
+		pod.ObjectMeta = metav1.ObjectMeta{Namespace: "shop", Name: "trial-0", UID: "trial-0"}
+		pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName = "trial"
+		s.More = append(s.More, claim, volume, attachment, pod)
+		s.Volume.Spec.CSI.Driver = driver
+		s.AwaitEnforce()
+
+		if saw := s.Reconcile(t); status == metav1.ConditionTrue {
+			saw.ExpectCondition(v1alpha1.ConditionEnforceable, status, v1alpha1.ReasonHarmless)
+		} else {
+			saw.ExpectCondition(v1alpha1.ConditionEnforceable, status, v1alpha1.ReasonWouldHarm, "would end worse for shop/trial")
+		}
+	}
+}

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/forecast"
 	"github.com/holdfast-dev/holdfast/engine/journal"
 	"github.com/holdfast-dev/holdfast/engine/placement"
+	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/cluster/defences"
 	"github.com/holdfast-dev/holdfast/internal/cluster/dryrun"
 	"github.com/holdfast-dev/holdfast/internal/cluster/fenceprofile"
@@ -70,6 +71,7 @@ type Pod struct {
 	// IfDark is the result if the host's BMC or hypervisor dies with it.
 	IfDark            forecast.Result
 	Host, noOtherHost string
+	lacksRoom         bool
 	// NotCreatedAgain says why nobody would create a successor. It is empty if somebody would.
 	NotCreatedAgain string
 	// Detaching is set if the host can be fenced only by detaching its volumes, or by a ban.
@@ -78,6 +80,8 @@ type Pod struct {
 	// Erases names what a fence of the host may erase, if AtRisk has PersistentVolumes that may be on it.
 	Erases string
 	AtRisk []string
+	// Worsens has the neighbours whose outcome is worse beside the app. It is set only for an app that awaits mode Enforce.
+	Worsens []string
 	// IfAttacherIsLost are further waits if the host also runs the leader of a CSI attacher.
 	IfAttacherIsLost []forecast.Term
 }
@@ -96,6 +100,7 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 		if p := &s.Guarded.Pods[i]; p.Spec.NodeName != "" && !placement.Finished(p) {
 			why, _ := others.WhyNone(ctx, p, s.Guarded.Workload) // a read that fails now says nothing about an incident
 			pod := podOf(&s.App, string(p.UID), why)
+			pod.NoRoom = r.shortageOn(ctx, p.Spec.NodeName, cluster, others)[p.UID]
 			pod.LooseClaim = storage.LooseClaim(ctx, r.Cache, p)
 			pod.Volumes = guardedapp.GuardedVolumesOf(ctx, r.Cache, p, &s.App)
 			pod.SuccessorWaits = gate{s, cluster, others, incidents}.successorWaits(ctx, p)
@@ -112,22 +117,26 @@ func (r *Reader) Forecast(ctx context.Context, s *appstate.State, incidents jour
 	}
 	provenOff := journal.ProvenOff(incidents)
 	for name, pods := range byHost {
-		host, known := r.hostNow(ctx, s, forecast.Host{Name: name, Pods: pods, Plans: &r.Cluster.plans}, incidents)
+		host, othersPolicy, known := r.hostNow(ctx, s, forecast.Host{Name: name, Pods: pods, Plans: &r.Cluster.plans}, incidents)
 		if !known {
 			continue // the condition FencingReady says that the Node is missing
 		}
 		host.Nodes, host.Late = cluster.countFor(name, host.Policy, provenOff)
 		host.OnlyControlPlane = slices.Equal(cluster.controlPlane, []string{name})
-		host.Attachments, host.Replicas = r.attachmentsOf(ctx, host), r.replicasOn(ctx, name)
+		host.Attachments, host.Replicas = r.attachmentsOf(ctx, host), withGuarded(r.replicasOn(ctx, name), pods, s.Guarded.Claims)
 		r.addBlocklist(ctx, &host, blocklist.Hosts{Nodes: cluster.nodes, Incidents: incidents}, cluster.node(name))
 		host.DetachRefused = host.Detaches() && r.Writes.DetachRefused(host)
+		var worsens []string
+		if guardedapp.AwaitsEnforce(&s.App) {
+			worsens = host.WorseBeside(appstate.Key(&s.App), othersPolicy())
+		}
 		for _, p := range pods {
 			p.Refusals = r.Writes.Refusals(ctx, byUID[p.Name], host, s.Capable.MutatingPolicies)
 			if byUID[p.Name].Status.Phase == corev1.PodPending && host.AwaitsArming(p) {
 				continue // as for a pod that has no host yet
 			}
 			f := Pod{Result: host.WithTypical(host.Worst(p), p, defences.AgentsAnswer(&s.Config)), IfDark: host.IfDark(p), Host: name, noOtherHost: p.NoOtherHost,
-				Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
+				lacksRoom: p.NoRoom != "", Worsens: worsens, Refusals: p.Refusals, IfAttacherIsLost: r.attacherWaits(ctx, p.Volumes)}
 			if f.Outcome == forecast.Moves && r.needsAttacher(ctx, p.Volumes) {
 				f.Message += "; that leaves out the wait for another CSI attacher, if this node runs the active one"
 			}
@@ -185,15 +194,15 @@ func (r *Reader) neighbourOf(ctx context.Context, app *v1alpha1.GuardedStatefulA
 }
 
 // hostNow completes a host that has its name and the app's own pods, also with the pods of the other apps that guard there. It
-// returns false if the host cannot be read.
-func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.Host, incidents journal.Incidents) (forecast.Host, bool) {
+// also returns the policy of those apps alone. known is false if the host cannot be read.
+func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.Host, incidents journal.Incidents) (_ forecast.Host, othersPolicy func() verdict.Policy, known bool) {
 	name := host.Name
 	var node corev1.Node
 	apps, err := guardedapp.On(ctx, r.Cache, name, func(app *v1alpha1.GuardedStatefulApp) bool {
 		return app.UID != s.App.UID && guardedapp.Guards(app)
 	})
 	if errors.Join(err, r.Cache.Get(ctx, types.NamespacedName{Name: name}, &node, client.UnsafeDisableDeepCopy)) != nil {
-		return forecast.Host{}, false
+		return forecast.Host{}, nil, false
 	}
 	host.BootID, host.ProviderID, host.Architecture = observation.BootID(&node), node.Spec.ProviderID, node.Labels[corev1.LabelArchStable]
 	host.NotReady = !nodefacts.Ready(&node)
@@ -230,7 +239,7 @@ func (r *Reader) hostNow(ctx context.Context, s *appstate.State, host forecast.H
 		}
 	}
 	host.Unobservable = host.Unobservable || r.Prober.SharedAddress(name) != ""
-	return host, true
+	return host, func() verdict.Policy { return hostpolicy.For(apps, profile, s.Config.Spec) }, true
 }
 
 // answersOn reports whether a pod of the app on a host passes its probes.
@@ -273,6 +282,20 @@ func (r *Reader) replicasOn(ctx context.Context, host string) evidence.Replicas 
 		}
 		return longhorn.Reader{Cache: r.Cache, Live: r.Live}.Replicas(ctx, host, attached.Items)
 	})
+}
+
+// withGuarded counts the volumes of an app's claims as guarded. In mode Observe, they lack the label that says so.
+func withGuarded(replicas evidence.Replicas, pods []forecast.Pod, claims map[string]bool) evidence.Replicas {
+	replicas.Volumes = slices.Clone(replicas.Volumes)
+	for _, p := range pods {
+		for _, v := range p.Volumes {
+			i := slices.IndexFunc(replicas.Volumes, func(of evidence.ReplicatedVolume) bool { return of.Name == v.Handle })
+			if i >= 0 && claims[v.Claim] {
+				replicas.Volumes[i].Guarded = true
+			}
+		}
+	}
+	return replicas
 }
 
 func seconds(n int32) time.Duration { return time.Duration(n) * time.Second }

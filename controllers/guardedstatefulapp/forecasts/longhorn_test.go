@@ -21,7 +21,7 @@ import (
 // useLonghorn gives the app's volume a good replica on its node, and one on another node that may have failed.
 func useLonghorn(s *apptest.Cluster, otherFailedAt string) {
 	s.UseDriver(evidence.LonghornDriver)
-	s.Volume.Labels = map[string]string{v1alpha1.LabelGuardedVolume: "true"}
+	s.App.Spec.Mode = v1alpha1.ModeObserve // so the volume has no label
 	s.More = append(s.More, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "csi-1"}, Spec: storagev1.VolumeAttachmentSpec{
 		Attacher: evidence.LonghornDriver, NodeName: "node-1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &s.Volume.Name}}})
 	volume := s.Volume.Spec.CSI.VolumeHandle

@@ -24,7 +24,7 @@ var outcomes = map[forecast.Outcome]v1alpha1.Outcome{
 func (f Pod) Status(namespace string) (ifDies, ifDark *v1alpha1.Forecast) {
 	status := func(r forecast.Result) *v1alpha1.Forecast {
 		return &v1alpha1.Forecast{Outcome: outcomes[r.Outcome], OnlyIfHung: r.OnlyIfHung, MovesOnceGone: r.MovesOnceGone,
-			Host: f.Host, Reason: r.Reason, NoOtherHost: f.noOtherHost,
+			Host: f.Host, Reason: r.Reason, NoOtherHost: f.noOtherHost, LacksRoom: f.lacksRoom,
 			WithinSeconds: InSeconds(r.Within()), Step: string(r.Step), Remedy: r.Remedy,
 			Message: forecast.NameNeighbours(r.Message, NameNeighbours(r.Neighbours, namespace))}
 	}

@@ -29,11 +29,18 @@ type Inquiry struct {
 	// claims is the app's part of its Namespace's list of claims.
 	claims  string
 	targets []target
+	// refused counts the refusals among its answers, and config is the version of the webhooks that they rest on.
+	refused int
+	config  string
 }
 
 // Inquire begins an inquiry. The caller ends it with Close.
 func (t *Tester) Inquire(app *guardedapp.App) *Inquiry {
-	return &Inquiry{tester: t, app: app, claims: admission.FormatClaims(app.ClaimEntries())}
+	q := &Inquiry{tester: t, app: app, claims: admission.FormatClaims(app.ClaimEntries())}
+	if t != nil {
+		q.config = t.currentConfig().Version
+	}
+	return q
 }
 
 // Close has exactly the writes tried that were asked about. It returns true while the refusals in the app's status are those of
@@ -41,6 +48,48 @@ func (t *Tester) Inquire(app *guardedapp.App) *Inquiry {
 func (q *Inquiry) Close() (inherited bool) {
 	wasRefused := guardedapp.Guards(&q.app.GuardedStatefulApp) && HasRefusal(&q.app.GuardedStatefulApp)
 	return q.tester.set(client.ObjectKeyFromObject(q.app), q.targets, wasRefused)
+}
+
+// TryNow does not wait for the turn of the writes that have never been tried, and reports whether the inquiry's answers still hold.
+// If they do not, the app is woken once there are better ones. It follows Close.
+func (q *Inquiry) TryNow(ctx context.Context) (holds bool) {
+	t := q.tester
+	if t == nil {
+		return true
+	}
+	if q.config == "" && t.ReadConfig(ctx) == nil { // the answers lack the webhooks
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.wake(client.ObjectKeyFromObject(q.app))
+		return false
+	}
+	refused := 0
+	holds = true
+	for _, of := range q.targets {
+		found := t.tryOnce(ctx, of)
+		if found.refusal != nil {
+			refused++
+		}
+		holds = holds && found.suspect == (found.refusal != nil)
+	}
+	return holds && refused == q.refused
+}
+
+// tryOnce returns what is known of a target, after at least one dry run.
+func (t *Tester) tryOnce(ctx context.Context, of target) trial {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	known := t.schedule.trials[of]
+	if !known.tried {
+		t.mu.Unlock()
+		got := t.try(ctx, of, taintWithin)
+		t.mu.Lock()
+		if known.note(got, t.clock.Instant()) {
+			got.log(ctx, of)
+			t.wakeAppsOf(of)
+		}
+	}
+	return *known
 }
 
 // HasRefusal reports whether an app has the finding WriteRefused.
@@ -106,6 +155,7 @@ func (q *Inquiry) refusalsOf(targets ...target) (out []forecast.Refusal) {
 			out = append(out, *known.refusal)
 		}
 	}
+	q.refused += len(out)
 	return out
 }
 

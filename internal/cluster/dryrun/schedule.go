@@ -131,12 +131,17 @@ func (s *schedule) begin(now evidence.Instant) (next *trial) {
 	return next
 }
 
-// end notes the answer to a trial, and reports whether its apps have something new to say. An unclear answer changes nothing. A
-// webhook has to fail twice in a row, because each of its rollouts may cost a request.
+// end frees the lane of a trial, and notes its answer.
 func (s *schedule) end(t *trial, got answer, now evidence.Instant) (changed bool) {
 	if its := s.lanes[t.namespace]; its != nil {
 		its.busy = false
 	}
+	return t.note(got, now)
+}
+
+// note reports whether the trial's apps have something new to say after an answer. An unclear answer changes nothing. A webhook has
+// to fail twice in a row, because each of its rollouts may cost a request.
+func (t *trial) note(got answer, now evidence.Instant) (changed bool) {
 	changed = t.suspect && !t.tried
 	t.tried, t.dueAt = true, now+evidence.Instant(retryAfter)
 	switch {

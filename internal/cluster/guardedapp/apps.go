@@ -76,13 +76,14 @@ func All(ctx context.Context, c, specs client.Reader) ([]App, error) {
 // Guards reports whether an app guards its volumes: it is or was accepted. An app in mode Observe guards nothing, once it
 // has taken back what it set in another mode. It has its finalizer until then.
 func Guards(g *v1alpha1.GuardedStatefulApp) bool {
-	return controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp) || g.Spec.Mode != v1alpha1.ModeObserve && accepted(g)
+	return controllerutil.ContainsFinalizer(g, v1alpha1.FinalizerApp) || g.Spec.Mode != v1alpha1.ModeObserve && IsAccepted(g)
 }
 
 // Observes reports whether an app is only observed.
-func Observes(g *v1alpha1.GuardedStatefulApp) bool { return accepted(g) && !Guards(g) }
+func Observes(g *v1alpha1.GuardedStatefulApp) bool { return IsAccepted(g) && !Guards(g) }
 
-func accepted(g *v1alpha1.GuardedStatefulApp) bool {
+// IsAccepted reports whether the manager has accepted an app when it last looked.
+func IsAccepted(g *v1alpha1.GuardedStatefulApp) bool {
 	return meta.IsStatusConditionTrue(g.Status.Conditions, v1alpha1.ConditionAccepted)
 }
 

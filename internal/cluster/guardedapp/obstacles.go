@@ -31,7 +31,7 @@ import (
 // if all have started.
 func (a App) SuccessorObstacle(ctx context.Context, cache client.Reader, lost []string, failed kubeevents.FailedCreates) string {
 	_, awaited := a.unattachedVolume(ctx, cache)
-	return cmp.Or(a.gatedPod(), a.StartFailure(ctx, cache, lost, failed), a.awaitedOrdinal(lost), awaited, a.waitingContainer(isUsualWait), a.missingPod())
+	return cmp.Or(a.GatedPod(), a.StartFailure(ctx, cache, lost, failed), a.awaitedOrdinal(lost), awaited, a.waitingContainer(isUsualWait), a.missingPod())
 }
 
 // NotServing names a pod that has a host, and is not Ready or does not serve. It is empty if there is none.
@@ -78,7 +78,8 @@ func (a App) LacksPods() bool {
 	return present < max(a.Workload.ReplicasOfParts(), a.Workload.Replicas)
 }
 
-func (a App) gatedPod() string {
+// GatedPod says for what a pod that the app needs waits at the gate. It is empty if none does.
+func (a App) GatedPod() string {
 	onlyCopies := len(a.waitingCopies()) == len(a.Pods)
 	for i := range a.Pods {
 		p := &a.Pods[i]

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // UseDeployment turns the workload into a Deployment.
@@ -82,6 +83,13 @@ func (c *Cluster) AddNeighbour(namespace string, mode v1alpha1.Mode) {
 	other.Status = v1alpha1.GuardedStatefulAppStatus{Members: []v1alpha1.Member{{Pod: "trial-0", PodUID: "trial-0", Host: "node-1"}},
 		Conditions: []metav1.Condition{{Type: v1alpha1.ConditionAccepted, Status: metav1.ConditionTrue}}}
 	c.Others = append(c.Others, other)
+}
+
+// AwaitEnforce makes the app one that a rule is about to enforce.
+func (c *Cluster) AwaitEnforce() {
+	c.App.Name += guardedapp.RuleSuffix
+	c.App.Spec.Mode = v1alpha1.ModeObserve
+	c.App.Annotations = map[string]string{v1alpha1.AnnotationRuleSettings: "{}", v1alpha1.AnnotationRuleAwaits: string(v1alpha1.ModeEnforce)}
 }
 
 // UseDriver renames the volume's CSI driver.

@@ -47,7 +47,8 @@ type Cluster struct {
 	Budgets  []*policyv1.PodDisruptionBudget
 	Hosts    []*corev1.Node
 	// Listed and Shared are the namespace's lists of guarded and of shared claims at the start.
-	Listed, Shared string
+	Listed, Shared  string
+	NamespaceLabels map[string]string
 	// Profile is the FencingProfile, or nil.
 	Profile *v1alpha1.FencingProfile
 	// LeaseStaleSeconds is a setting of the GuardConfig.
@@ -144,7 +145,7 @@ func (c *Cluster) newClient(t *testing.T) client.WithWatch {
 	if !c.NoMutatingPolicies || c.Effective != "" {
 		mapper.Add(admissionv1.SchemeGroupVersion.WithKind("MutatingAdmissionPolicy"), meta.RESTScopeRoot)
 	}
-	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
+	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop", Labels: c.NamespaceLabels}}
 	admission.SetList(shop, v1alpha1.AnnotationClaims, c.Listed)
 	admission.SetList(shop, v1alpha1.AnnotationShared, c.Shared)
 	objects := []client.Object{c.App, c.Claim, c.Volume, c.Driver, c.Pod, shop}

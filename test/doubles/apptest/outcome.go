@@ -14,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	clocktesting "k8s.io/utils/clock/testing"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/monotonic"
 	"github.com/holdfast-dev/holdfast/test/doubles/fakeapi"
@@ -38,12 +38,13 @@ type Outcome struct {
 	Reconciler *guardedstatefulapp.Reconciler
 	App        v1alpha1.GuardedStatefulApp
 	Err        error
+	key        client.ObjectKey
 }
 
 // Reconcile creates the objects, and reconciles the app once.
 func (c *Cluster) Reconcile(t *testing.T) *Outcome {
 	t.Helper()
-	out := &Outcome{T: t, WithWatch: c.newClient(t)}
+	out := &Outcome{T: t, WithWatch: c.newClient(t), key: client.ObjectKeyFromObject(c.App)}
 	clock := monotonic.NewClock(clocktesting.NewFakeClock(Now))
 	live := interceptor.NewClient(out.WithWatch, interceptor.Funcs{
 		Get: func(ctx context.Context, api client.WithWatch, key client.ObjectKey, object client.Object, opts ...client.GetOption) error {
@@ -61,18 +62,38 @@ func (c *Cluster) Reconcile(t *testing.T) *Outcome {
 			}
 			return api.List(ctx, list, opts...)
 		}})
-	out.Reconciler = &guardedstatefulapp.Reconciler{Client: fakeapi.Refusing(out.WithWatch, c.Refused...), Live: live, Clock: clock,
+	out.Reconciler = &guardedstatefulapp.Reconciler{Client: fakeapi.Refusing(trimming(out.WithWatch), c.Refused...), Live: live, Clock: clock,
 		Prober: observation.NewProber(clock, func(string) {}), Self: "manager"}
 	out.Reconcile()
 	return out
 }
 
+// trimming returns a client that reads pods as the manager's cache has them.
+func trimming(api client.WithWatch) client.WithWatch {
+	return interceptor.NewClient(api, interceptor.Funcs{
+		Get: func(ctx context.Context, api client.WithWatch, key client.ObjectKey, object client.Object, opts ...client.GetOption) error {
+			err := api.Get(ctx, key, object, opts...)
+			if p, isPod := object.(*corev1.Pod); isPod {
+				trim.ForCache(p)
+			}
+			return err
+		},
+		List: func(ctx context.Context, api client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+			err := api.List(ctx, list, opts...)
+			if pods, ofPods := list.(*corev1.PodList); ofPods {
+				for i := range pods.Items {
+					trim.ForCache(&pods.Items[i])
+				}
+			}
+			return err
+		}})
+}
+
 // Reconcile reconciles the app again.
 func (o *Outcome) Reconcile() {
 	o.T.Helper()
-	key := types.NamespacedName{Namespace: "shop", Name: "app"}
-	_, o.Err = o.Reconciler.Reconcile(o.T.Context(), ctrl.Request{NamespacedName: key})
-	if err := o.Get(o.T.Context(), key, &o.App); err != nil {
+	_, o.Err = o.Reconciler.Reconcile(o.T.Context(), ctrl.Request{NamespacedName: o.key})
+	if err := o.Get(o.T.Context(), o.key, &o.App); err != nil {
 		o.T.Fatal(err)
 	}
 	for _, c := range o.App.Status.Conditions {
