@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 func app(mode v1alpha1.Mode) *v1alpha1.GuardedStatefulApp {
@@ -44,6 +45,17 @@ func (c *cluster) expectLift(want Lift) {
 	withResult := own
 	withResult.Lift = want
 	c.expectRecord("b1", withResult)
+}
+
+func TestClassIsTestedForARuleThatWaitsToEnforce(t *testing.T) {
+	g := app(v1alpha1.ModeObserve)
+	g.Name += guardedapp.RuleSuffix
+	g.Annotations = map[string]string{v1alpha1.AnnotationRuleSettings: "{}", v1alpha1.AnnotationRuleAwaits: "Enforce"}
+	c := newCluster(t, reportOf("DaemonSet", "10.0.0.1/32"), g)
+	c.expectLift("")
+	if c.fence(LiftTestName("ceph")) == nil {
+		t.Error("the class is not tested, so the app would stay in mode Observe")
+	}
 }
 
 func TestClassIsTestedWhileAnAppIsEnforced(t *testing.T) {

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/engine/journal"
-
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -25,6 +23,8 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/cluster/history"
 	"github.com/holdfast-dev/holdfast/internal/host/observation"
 	"github.com/holdfast-dev/holdfast/internal/manager/eventqueue"
@@ -127,13 +127,17 @@ func list(ctx context.Context, live client.Reader, kind string) ([]unstructured.
 	return all.Items, err
 }
 
-// classesToTest returns the classes that hosts report. There are none unless an app is enforced: Holdfast then leaves Ceph alone.
+// classesToTest returns the classes that hosts report. Holdfast leaves Ceph alone until an app is enforced, or a rule waits
+// for the result in order to enforce one.
 func (r Recorder) classesToTest(ctx context.Context, reported map[string]Record) (classes []string, err error) {
 	var apps v1alpha1.GuardedStatefulAppList
 	if err := r.Client.List(ctx, &apps, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(apps.Items, func(g v1alpha1.GuardedStatefulApp) bool { return g.Spec.Mode == v1alpha1.ModeEnforce }) {
+	enforces := func(g v1alpha1.GuardedStatefulApp) bool {
+		return g.Spec.Mode == v1alpha1.ModeEnforce || guardedapp.AwaitsEnforce(&g)
+	}
+	if !slices.ContainsFunc(apps.Items, enforces) {
 		return nil, nil
 	}
 	for _, record := range reported {
