@@ -270,7 +270,7 @@ func TestSetupForgetsFinishedSteps(t *testing.T) {
 	s.grant("monitoring", "default", ofPrometheus)
 	s.sync("")
 	s.says("create-pod-identity-association", "every Longhorn volume stalls for 30s in place of 8s", "patch settings.longhorn.io engine-replica-timeout",
-		"select the PrometheusRule", "holdfast-on-call", "kubectl guard scan")
+		"select the PrometheusRule", "holdfast-on-call", "set the mode of the rule")
 
 	s.add("Pod holdfast-system/manager", managerWithRole)
 	s.add("Setting longhorn-system/engine-replica-timeout",
@@ -449,6 +449,22 @@ func TestSetupNamesThePortsThatItLeavesAside(t *testing.T) {
 	s := newSite(t, "", "")
 	s.setUp(s.file("node,bmc,Port,Power Port,Support\nnode-1,192.0.2.1,12,3,gold\n"))
 	s.says(`column "Port" is not read`, `column "Power Port" is not read`, "address: 192.0.2.1\n", "no: Support")
+}
+
+func TestSetupWritesARuleOnlyForANewInstallation(t *testing.T) {
+	for _, c := range []struct{ key, body, says string }{
+		{"GuardConfig /cluster", "spec: {witness: {awaitKubeletLease: false}}", "guard: - namespaceSelector: {} template: mode: Observe"},
+		{"GuardConfig /cluster", "spec: {guard: [{namespaceSelector: {}, template: {mode: Enforce}}]}", "mode: Enforce"},
+		{"GuardConfig /cluster", "metadata: {generation: 2}, spec: {}", "no: namespaceSelector"},
+		{"GuardedStatefulApp shop/db", "spec: {}", "no: namespaceSelector"},
+	} {
+		s := newSite(t, "", "")
+		s.addNode(1, "", "")
+		s.add(c.key, c.body)
+		s.setUp("")
+		s.out = strings.Join(strings.Fields(s.out), " ")
+		s.says(c.says, "no: awaitKubeletLease")
+	}
 }
 
 func TestSetupShortensOnlyTheHistoryOfANewLargeCluster(t *testing.T) {

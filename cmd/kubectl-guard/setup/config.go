@@ -94,6 +94,18 @@ func (p *planner) planAgents() {
 	}
 }
 
+// planRule gives a new installation the rule that observes every namespace.
+func (p *planner) planRule() {
+	if len(p.config.Spec.Guard) > 0 || p.agentsDecided() || slices.Contains(p.Unread, "GuardConfig") {
+		return
+	}
+	if apps, _ := p.list(v1alpha1.GroupVersion.String(), "GuardedStatefulApp", client.Limit(1)); len(apps) > 0 || slices.Contains(p.Unread, "GuardedStatefulApp") {
+		return
+	}
+	p.config.Spec.Guard = []v1alpha1.GuardRule{{Template: v1alpha1.AppTemplate{Mode: v1alpha1.ModeObserve}}}
+	p.found("This file has a rule that observes the stateful workloads of all namespaces. It changes nothing until you set its mode to Enforce.")
+}
+
 // fitRetention shortens the history of a new, large cluster, where each outage of the control plane leaves an incident for every node.
 func (p *planner) fitRetention(config *unstructured.Unstructured) {
 	const day = 24 * 60 * 60
@@ -129,6 +141,10 @@ func (p *planner) writeConfig() {
 	}
 	if _, has, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "witness", "watchdog"); !has && w.Watchdog != nil {
 		set(o, w.Watchdog, "spec", "witness", "watchdog")
+	}
+	unstructured.RemoveNestedField(o.Object, "spec", "witness", "awaitKubeletLease") // it has no effect
+	if _, has, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "guard"); !has && len(p.config.Spec.Guard) > 0 {
+		set(o, p.config.Spec.Guard, "spec", "guard")
 	}
 	p.fitRetention(o)
 	set(o, p.namespaces(), "metadata", "annotations", annotationNamespaces)

@@ -179,7 +179,11 @@ func (p *planner) selectorOfWorkers(names []string) metav1.LabelSelector {
 // planApps has the steps for the apps, which their owners manage.
 func (p *planner) planApps() {
 	apps, _ := p.list(v1alpha1.GroupVersion.String(), "GuardedStatefulApp")
-	if len(apps) == 0 {
+	switch {
+	case len(apps) > 0:
+	case len(p.config.Spec.Guard) > 0:
+		p.step("See what a failure would do to each workload. Then set the mode of the rule in this file to Enforce, and apply it again.", "kubectl guard status")
+	default:
 		p.step("See which workloads are worth guarding. kubectl guard add then writes their GuardedStatefulApps.", "kubectl guard scan")
 	}
 	proof, why := v1alpha1.MinimumProofSelfFenced, "Only the pods of such apps move after a watchdog's reset."
@@ -191,8 +195,14 @@ func (p *planner) planApps() {
 		return
 	}
 	var commands []string
+	for i, rule := range p.config.Spec.Guard {
+		if !accepts(rule.Template.OnHostLoss.MinimumProof, proof) {
+			p.Expect = append(p.Expect, fmt.Sprintf("For the apps of a rule, write onHostLoss.minimumProof: %s into spec.guard[%d].template of the GuardConfig.", proof, i))
+		}
+	}
 	for i := range apps {
-		if a := &apps[i]; !accepts(v1alpha1.MinimumProof(text(a, "spec", "onHostLoss", "minimumProof")), proof) {
+		ofRule := apps[i].GetAnnotations()[v1alpha1.AnnotationRuleSettings] != ""
+		if a := &apps[i]; !ofRule && !accepts(v1alpha1.MinimumProof(text(a, "spec", "onHostLoss", "minimumProof")), proof) {
 			commands = append(commands, fmt.Sprintf("kubectl -n %s patch gsa %s --type merge -p %s", Quote(a.GetNamespace()), Quote(a.GetName()),
 				Quote(asJSON(fields{"spec": fields{"onHostLoss": fields{"minimumProof": proof}}}))))
 		}

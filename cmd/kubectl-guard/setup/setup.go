@@ -126,6 +126,7 @@ func Make(ctx context.Context, from client.Reader, nodes []corev1.Node, o Option
 	p.planWebhooks()
 	p.planAlerts()
 	p.planPeople()
+	p.planRule()
 	p.planApps()
 	p.awaitBlocklist()
 	p.keepEarlierObjects()
