@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 )
 
 // Subject is what a name stands for: one of its fields is set.
@@ -19,6 +20,7 @@ type Subject struct {
 }
 
 // Find returns the incident, the app (NAME or NAMESPACE/NAME) or the host of a name, in this order. "node/NAME" is always a host.
+// The app of a rule may be named without its suffix.
 func (s *State) Find(name string) (Subject, error) {
 	host, isHost := strings.CutPrefix(name, "node/")
 	if !isHost {
@@ -26,6 +28,9 @@ func (s *State) Find(name string) (Subject, error) {
 			return Subject{Incident: h}, nil
 		}
 		app, err := s.app(name)
+		if app == nil && err == nil && !slices.Contains(s.Hosts(), name) {
+			app, err = s.app(name + guardedapp.RuleSuffix)
+		}
 		if app != nil || err != nil {
 			return Subject{App: app}, err
 		}

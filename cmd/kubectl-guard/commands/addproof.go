@@ -23,7 +23,7 @@ func weakProofs(apps []newApp, s *cluster.State) (warnings []string) {
 		for _, host := range app.workload.Hosts() {
 			profiles = append(profiles, s.ProfilesOf(host)...)
 		}
-		if i := slices.IndexFunc(profiles, onlyCutsVolumes); i >= 0 {
+		if i := slices.IndexFunc(profiles, onlyCutsVolumes); i >= 0 && app.Spec.OnHostLoss.MinimumProof != v1alpha1.MinimumProofDetached {
 			warnings = append(warnings, fmt.Sprintf("%s in %s would not be fenced and moved: the only proof of the FencingProfile %s is Detached, "+
 				"and a new app accepts only PowerOff", app.workload, app.workload.Namespace, profiles[i].Name))
 		}

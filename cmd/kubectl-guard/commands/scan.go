@@ -17,8 +17,8 @@ import (
 func newScan(sh *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scan",
-		Short: "List the workloads with ReadWriteOnce volumes, and what a lost node or a dead kubelet would do to each",
-		Long: `List the workloads with ReadWriteOnce volumes, and what a lost node or a dead kubelet would do to each.
+		Short: "List the workloads with volumes of their own, and what a lost node or a dead kubelet would do to each",
+		Long: `List the workloads with volumes of their own, and what a lost node or a dead kubelet would do to each.
 
 Nothing is changed, and Holdfast need not be installed. All namespaces are shown, unless you name one with -n.`,
 		Args:              usage(cobra.NoArgs),

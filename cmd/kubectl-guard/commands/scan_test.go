@@ -5,6 +5,7 @@ package commands
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,7 +41,7 @@ func TestScanWithoutHoldfast(t *testing.T) {
 	b.operated("pg")
 	b.removeHoldfast()
 	b.expectRows(
-		"pod/bare 1 1 StaysDown LosesTraffic none",
+		"pod/bare 1 1 StaysDown LosesTraffic none (NoGuardableOwner)",
 		"deployment/disk 1 1 WaitsForVolume LosesTraffic none",
 		"deployment/files 1 1 MayWriteTwice MayWriteTwice none",
 		"deployment/files-for-one 1 1 WaitsForVolume LosesTraffic none",
@@ -57,6 +58,31 @@ func TestScanWithoutHoldfast(t *testing.T) {
 	b.expect(0, "scan -n other", "in namespace other", "there are none")
 	b.expect(0, "scan -n other -o json", `"workloads": []`)
 	b.expect(0, "scan -o yaml", "ifHostDies: StaysDown", "kind: Pod", "name: bare")
+}
+
+func TestScanSeesMachinesAndSingleWritersOfShares(t *testing.T) {
+	b := newWorkloadBench(t)
+	writer := func(pod, owner, claim string) {
+		b.put("Pod", pod, owner, "spec: {nodeName: node-1, containers: [{name: app, volumeMounts: [{name: data, mountPath: /data}]}], "+mounts(claim)+"}")
+	}
+	b.put("PersistentVolumeClaim", "root", "", "spec: {accessModes: [ReadWriteMany], volumeMode: Block}")
+	writer("launcher", "Cluster vm", "root")
+	for name, pods := range map[string][]string{"alone": {"alone-a"}, "web": {"web-a", "web-b"}} {
+		b.put("PersistentVolumeClaim", name, "", "spec: {accessModes: [ReadWriteMany]}")
+		b.put("ReplicaSet", name+"-1", "Deployment "+name, "")
+		for _, pod := range pods {
+			writer(pod, "ReplicaSet "+name+"-1", name)
+		}
+	}
+	b.removeHoldfast()
+	b.expectRows(
+		"deployment/alone 1 1 MayWriteTwice MayWriteTwice none (OnlyShare)",
+		"statefulset/orders-db 1 1 StaysDown LosesTraffic none",
+		"cluster.db.example.com/vm 1 1 StaysDown LosesTraffic none")
+	b.expect(0, "scan", "to a share with others: 1.")
+	if got, want := b.printed("--all"), []string{"orders-db StatefulSet orders-db Observe", "vm Cluster vm Observe"}; !slices.Equal(got, want) {
+		t.Errorf("add prints %q, want %q", got, want)
+	}
 }
 
 func TestScanOfGuardedWorkloads(t *testing.T) {

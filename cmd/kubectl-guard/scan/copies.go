@@ -11,11 +11,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 	"github.com/holdfast-dev/holdfast/internal/cluster/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/cluster/stateful"
 )
 
 // sharing is what tells the copies among the pods of a scan.
@@ -26,15 +26,15 @@ type sharing struct {
 }
 
 // Copies returns a warning for each started pod that would wait as a copy if the workload is guarded.
-func (f *Found) Copies(w *Workload, all []v1alpha1.GuardedStatefulApp) (warnings []string) {
-	if !w.Guardable() && len(w.Apps(all)) == 0 {
+func (f *Found) Copies(w *stateful.Workload, all stateful.Apps) (warnings []string) {
+	if !w.Guardable() && len(all.Of(w)) == 0 {
 		return nil
 	}
 	guarded := placement.Workload{Owns: func(p *corev1.Pod) bool {
-		return slices.ContainsFunc(w.parts, func(own part) bool { return own.pod == p })
+		return slices.ContainsFunc(w.Parts, func(own stateful.Part) bool { return own.Pod == p })
 	}}
-	claims := w.claimNames()
-	for _, app := range w.Apps(all) {
+	claims := claimNames(w)
+	for _, app := range all.Of(w) {
 		guarded.App = app.Namespace + "/" + app.Name
 		guarded.AllowsCopies = guardedapp.CopyPolicyOf(app) == guardedapp.CopiesAllowed
 		claims = slices.DeleteFunc(claims, func(claim string) bool { return guardedapp.Excludes(app, claim) })
@@ -49,11 +49,11 @@ func (f *Found) Copies(w *Workload, all []v1alpha1.GuardedStatefulApp) (warnings
 	return warnings
 }
 
-func (w *Workload) claimNames() (names []string) {
-	for _, p := range w.parts {
-		for _, c := range p.claims {
-			if p.pod != nil {
-				names = append(names, c.name)
+func claimNames(w *stateful.Workload) (names []string) {
+	for _, p := range w.Parts {
+		for _, c := range p.Disks {
+			if p.Pod != nil {
+				names = append(names, c.Claim)
 			}
 		}
 	}
@@ -65,9 +65,9 @@ func (w *Workload) claimNames() (names []string) {
 func (r *reader) readSharing(ctx context.Context) error {
 	users := map[string][]*corev1.Pod{}
 	shared := false
-	for i := range r.pods.Items {
-		for _, claim := range podfacts.ClaimKeysOf(&r.pods.Items[i]) {
-			users[claim] = append(users[claim], &r.pods.Items[i])
+	for i := range r.objects.Pods {
+		for _, claim := range podfacts.ClaimKeysOf(&r.objects.Pods[i]) {
+			users[claim] = append(users[claim], &r.objects.Pods[i])
 			shared = shared || len(users[claim]) > 1
 		}
 	}
@@ -75,8 +75,10 @@ func (r *reader) readSharing(ctx context.Context) error {
 	if shared && r.List(ctx, &nodes) != nil {
 		nodes.Items = r.nodesOfPods()
 	}
+	affinities := r.found.volumeAffinities()
 	pods := scheduling.NewAffinities(r, r)
-	r.found.sharing = sharing{users, scheduling.HostRules{Nodes: func() []corev1.Node { return nodes.Items }, Volumes: r.volumeAffinities,
+	r.found.sharing = sharing{users, scheduling.HostRules{Nodes: func() []corev1.Node { return nodes.Items },
+		Volumes: func(p *corev1.Pod) []*corev1.NodeSelector { return affinities[p] },
 		Follows: func(p, other *corev1.Pod) bool { return pods.Follows(ctx, p, other) }}}
 	return nil
 }
@@ -89,10 +91,16 @@ func (r *reader) nodesOfPods() (nodes []corev1.Node) {
 	return nodes
 }
 
-func (r *reader) volumeAffinities(p *corev1.Pod) (rules []*corev1.NodeSelector) {
-	for _, c := range r.claimsForOneHost(p.Namespace, podfacts.ClaimsOf(p), nil) {
-		if v := c.volume; v != nil && v.Spec.NodeAffinity != nil && v.Spec.NodeAffinity.Required != nil {
-			rules = append(rules, v.Spec.NodeAffinity.Required)
+// volumeAffinities returns those of the disks of each pod.
+func (f *Found) volumeAffinities() map[*corev1.Pod][]*corev1.NodeSelector {
+	rules := map[*corev1.Pod][]*corev1.NodeSelector{}
+	for _, w := range f.Workloads {
+		for _, p := range w.Parts {
+			for _, d := range p.Disks {
+				if v := d.Volume; v != nil && v.Spec.NodeAffinity != nil && v.Spec.NodeAffinity.Required != nil {
+					rules[p.Pod] = append(rules[p.Pod], v.Spec.NodeAffinity.Required)
+				}
+			}
 		}
 	}
 	return rules

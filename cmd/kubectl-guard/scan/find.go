@@ -12,11 +12,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
+	"github.com/holdfast-dev/holdfast/internal/cluster/stateful"
 )
 
 // Find returns the workloads of arguments as kubectl takes them: NAME, TYPE/NAME, or TYPE followed by names.
 // The name of a pod, or of another part, stands for its workload. A custom resource stands for itself, also below another.
-func (f *Found) Find(args []string, types meta.RESTMapper) (out []*Workload, err error) {
+func (f *Found) Find(args []string, types meta.RESTMapper) (out []*stateful.Workload, err error) {
 	if first := args[0]; len(args) > 1 && !strings.Contains(strings.Join(args, ""), "/") && len(f.matches("", first, types)) == 0 && len(kindsOf(first, types)) > 0 {
 		args = slices.Clone(args[1:])
 		for i := range args {
@@ -28,14 +29,14 @@ func (f *Found) Find(args []string, types meta.RESTMapper) (out []*Workload, err
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(out, func(known *Workload) bool { return known.Ref == w.Ref }) {
+		if !slices.ContainsFunc(out, func(known *stateful.Workload) bool { return known.Ref == w.Ref }) {
 			out = append(out, w)
 		}
 	}
 	return out, nil
 }
 
-func (f *Found) findOne(arg string, types meta.RESTMapper) (*Workload, error) {
+func (f *Found) findOne(arg string, types meta.RESTMapper) (*stateful.Workload, error) {
 	kind, name, typed := strings.Cut(arg, "/")
 	if !typed {
 		kind, name = "", arg
@@ -56,20 +57,20 @@ func (f *Found) findOne(arg string, types meta.RESTMapper) (*Workload, error) {
 }
 
 // matches returns the workloads with an object of this name. An empty kind is any.
-func (f *Found) matches(kind, name string, types meta.RESTMapper) (out []*Workload) {
+func (f *Found) matches(kind, name string, types meta.RESTMapper) (out []*stateful.Workload) {
 	kinds := kindsOf(kind, types)
-	named := func(r Ref) bool {
-		return r.Name == name && (kind == "" || slices.Contains(kinds, r.groupKind()) || strings.EqualFold(kind, r.Kind) || strings.EqualFold(kind, r.groupKind().String()))
+	named := func(r stateful.Ref) bool {
+		return r.Name == name && (kind == "" || slices.Contains(kinds, r.GroupKind()) || strings.EqualFold(kind, r.Kind) || strings.EqualFold(kind, r.GroupKind().String()))
 	}
 	for _, w := range f.Workloads {
-		var match *Workload
-		for _, p := range w.parts {
-			i := slices.IndexFunc(p.chain, named)
+		var match *stateful.Workload
+		for _, p := range w.Parts {
+			i := slices.IndexFunc(p.Chain, named)
 			switch {
 			case i < 0:
-			case kind != "" && p.chain[i].custom():
-				match = cmp.Or(match, &Workload{Namespace: w.Namespace, Ref: p.chain[i]})
-				match.parts = append(match.parts, p)
+			case kind != "" && p.Chain[i].IsCustom():
+				match = cmp.Or(match, &stateful.Workload{Namespace: w.Namespace, Ref: p.Chain[i]})
+				match.Parts = append(match.Parts, p)
 			default:
 				match = w
 			}

@@ -4,6 +4,7 @@
 package scan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/engine/verdict"
 	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/cluster/hostpolicy"
+	"github.com/holdfast-dev/holdfast/internal/cluster/stateful"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
@@ -68,16 +70,21 @@ func worse(a, b Outcome) Outcome {
 	return ""
 }
 
+// onlyShare is beside the reasons of [v1alpha1.Unguarded]. Only its owner knows whether a share is meant for one writer.
+const onlyShare = "OnlyShare"
+
 // Row is what a failure would do to a workload today. Outcomes are the worst of its pods, and absent if none has a host.
 type Row struct {
-	Namespace string `json:"namespace"`
-	Workload  Ref    `json:"workload"`
-	// Pods counts those with a host and a claim for one host. Hosts counts their hosts.
+	Namespace string       `json:"namespace"`
+	Workload  stateful.Ref `json:"workload"`
+	// Pods counts those with a host and a disk or, if the workload has none, a share. Hosts counts their hosts.
 	Pods          int     `json:"pods"`
 	Hosts         int     `json:"hosts"`
 	IfHostDies    Outcome `json:"ifHostDies,omitempty"`
 	IfKubeletDies Outcome `json:"ifKubeletDies,omitempty"`
 	Apps          []App   `json:"apps,omitempty"`
+	// NotCovered says why neither add --all nor a rule guards the workload. It is empty if they do.
+	NotCovered string `json:"notCovered,omitempty"`
 }
 
 // App is a GuardedStatefulApp of a workload.
@@ -91,24 +98,26 @@ type App struct {
 	IfHostGoesDark *v1alpha1.Forecast `json:"ifHostGoesDark,omitempty"`
 }
 
-// Judge returns what a failure would do to the workload, with the apps that the state has for it.
-func (w *Workload) Judge(s *cluster.State) Row {
-	row := Row{Namespace: w.Namespace, Workload: w.Ref}
-	apps := w.Apps(s.Apps)
+// Judge returns what a failure would do to the workload, with its apps.
+func (f *Found) Judge(w *stateful.Workload, apps []*v1alpha1.GuardedStatefulApp, s *cluster.State) Row {
+	row := Row{Namespace: w.Namespace, Workload: w.Ref, NotCovered: w.WhyLeftOut()}
+	if !w.HasDisk() {
+		row.NotCovered = cmp.Or(row.NotCovered, onlyShare)
+	}
 	for _, app := range apps {
 		row.Apps = append(row.Apps, App{app.Name, app.Spec.Mode, meta.IsStatusConditionFalse(app.Status.Conditions, v1alpha1.ConditionAccepted),
 			app.Status.IfHostDies, app.Status.IfHostGoesDark})
 	}
 	hosts := map[string]bool{}
-	for _, p := range w.parts {
-		if p.pod == nil || p.pod.Spec.NodeName == "" || len(p.claims) == 0 {
+	for _, p := range w.Parts {
+		if p.Pod == nil || p.Pod.Spec.NodeName == "" || len(p.Disks) == 0 && w.HasDisk() {
 			continue
 		}
-		host, kubelet := p.unguarded()
-		if i := slices.IndexFunc(apps, func(app *v1alpha1.GuardedStatefulApp) bool { return guardedapp.Guards(app) && p.belongsTo(app) }); i >= 0 {
-			host, kubelet = p.guarded(apps[i], s)
+		host, kubelet := f.unguarded(p)
+		if i := slices.IndexFunc(apps, func(app *v1alpha1.GuardedStatefulApp) bool { return guardedapp.Guards(app) && p.BelongsTo(app) }); i >= 0 {
+			host, kubelet = guarded(p.Pod, apps[i], s)
 		}
-		hosts[p.pod.Spec.NodeName] = true
+		hosts[p.Pod.Spec.NodeName] = true
 		row.Pods, row.Hosts = row.Pods+1, len(hosts)
 		row.IfHostDies, row.IfKubeletDies = worse(row.IfHostDies, host), worse(row.IfKubeletDies, kubelet)
 	}
@@ -117,31 +126,44 @@ func (w *Workload) Judge(s *cluster.State) Row {
 
 // unguarded returns what Kubernetes alone does if the pod's host or only its kubelet dies. It marks the pod as deleted in
 // both cases, and cannot end it. Only a ReplicaSet replaces a pod that has not ended.
-func (p part) unguarded() (host, kubelet Outcome) {
-	ofReplicaSet := len(p.chain) > 1 && p.chain[1].APIVersion == "apps/v1" && p.chain[1].Kind == "ReplicaSet"
+func (f *Found) unguarded(p stateful.Part) (host, kubelet Outcome) {
+	ofReplicaSet := len(p.Chain) > 1 && p.Chain[1].APIVersion == "apps/v1" && p.Chain[1].Kind == "ReplicaSet"
 	switch {
-	case ofReplicaSet && slices.ContainsFunc(p.claims, claim.isLoose):
+	case ofReplicaSet && slices.ContainsFunc(p.Disks, isLoose):
 		return LosesFiles, LosesFiles
-	case slices.ContainsFunc(p.claims, func(c claim) bool { return c.isLocalTo(p.pod.Spec.NodeName) }):
+	case slices.ContainsFunc(p.Disks, func(d stateful.Disk) bool { return isLocalTo(d, p.Pod.Spec.NodeName) }):
 		return WaitsForHost, LosesTraffic
 	case !ofReplicaSet:
 		return StaysDown, LosesTraffic
-	case slices.ContainsFunc(p.claims, func(c claim) bool { return c.onePod || !c.unattached }):
+	case slices.ContainsFunc(p.Disks, f.isExclusive):
 		return WaitsForVolume, LosesTraffic
 	default:
 		return MayWriteTwice, MayWriteTwice
 	}
 }
 
-func (c claim) isLoose() bool { return c.volume != nil && storage.IsLoose(c.volume) }
+// isExclusive reports whether Kubernetes keeps a disk from a second host. For most, only their attachment does.
+func (f *Found) isExclusive(d stateful.Disk) bool {
+	v := d.Volume
+	switch {
+	case slices.Contains(d.Modes, corev1.ReadWriteMany):
+		return false
+	case v == nil || slices.Contains(d.Modes, corev1.ReadWriteOncePod):
+		return true
+	default:
+		return v.Spec.NFS == nil && v.Spec.HostPath == nil && !f.unattached[storage.IDOf(v).Driver]
+	}
+}
+
+func isLoose(d stateful.Disk) bool { return d.Volume != nil && storage.IsLoose(d.Volume) }
 
 // isLocalTo reports whether only this host can use the volume. Drivers of local disks name the host by labels of their own.
-func (c claim) isLocalTo(host string) bool {
-	if c.volume == nil {
+func isLocalTo(d stateful.Disk, host string) bool {
+	if d.Volume == nil {
 		return false
 	}
-	spec := c.volume.Spec
-	if spec.Local != nil || c.isLoose() {
+	spec := d.Volume.Spec
+	if spec.Local != nil || isLoose(d) {
 		return true
 	}
 	if spec.NodeAffinity == nil || spec.NodeAffinity.Required == nil || len(spec.NodeAffinity.Required.NodeSelectorTerms) != 1 {
@@ -154,9 +176,9 @@ func (c claim) isLocalTo(host string) bool {
 }
 
 // guarded returns what the app's status says of the pod. Only a manager moves a pod, or keeps it in its Services.
-func (p part) guarded(app *v1alpha1.GuardedStatefulApp, s *cluster.State) (host, kubelet Outcome) {
+func guarded(p *corev1.Pod, app *v1alpha1.GuardedStatefulApp, s *cluster.State) (host, kubelet Outcome) {
 	host, kubelet = NoForecast, LosesTraffic
-	i := slices.IndexFunc(app.Status.Members, func(m v1alpha1.Member) bool { return m.Pod == p.pod.Name })
+	i := slices.IndexFunc(app.Status.Members, func(m v1alpha1.Member) bool { return m.Pod == p.Name })
 	if i < 0 || s.Old() != "" {
 		return host, kubelet
 	}

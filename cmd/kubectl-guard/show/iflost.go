@@ -115,8 +115,8 @@ func vetoingNeighbours(s *cluster.State, app *v1alpha1.GuardedStatefulApp, f *v1
 var findingsThatFail = []string{v1alpha1.ReasonFenceSettingIgnored, v1alpha1.ReasonVolumeNamesNoNode, v1alpha1.ReasonDeviceOnOneHost}
 
 // Check returns why the cluster is not safe: no manager works, or an app in mode Enforce would not come back after the death
-// of a host, only on that host although it could move, or not by the watchdog or the setting that it counts on. It returns
-// nothing otherwise.
+// of a host, only on that host although it could move, or not by the watchdog or the setting that it counts on. Or its guard
+// would keep a pod of it from starting. It returns nothing otherwise.
 func Check(s *cluster.State) (problems []string) {
 	if old := s.Old(); old != "" {
 		return []string{old}
@@ -126,9 +126,11 @@ func Check(s *cluster.State) (problems []string) {
 	}
 	for i := range s.Apps {
 		app := &s.Apps[i]
+		if cmp.Or(app.Spec.Mode, v1alpha1.ModeEnforce) != v1alpha1.ModeEnforce {
+			continue
+		}
 		protected, f := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionProtected), app.Status.IfHostDies
 		switch {
-		case cmp.Or(app.Spec.Mode, v1alpha1.ModeEnforce) != v1alpha1.ModeEnforce:
 		case protected == nil || app.Status.ObservedGeneration < app.Generation:
 			problems = append(problems, nameOf(app)+": the manager has not checked it yet")
 		case protected.Status != metav1.ConditionTrue:
@@ -136,22 +138,26 @@ func Check(s *cluster.State) (problems []string) {
 		case f == nil && len(guardedapp.HostsOf(app)) > 0, f != nil && f.Outcome == v1alpha1.OutcomeStaysHeld:
 			problems = append(problems, nameOf(app)+": "+DescribeForecast(s, app, f))
 		default:
-			if i := slices.IndexFunc(app.Status.Members, staysForLocalVolumes); i >= 0 {
+			if i := slices.IndexFunc(app.Status.Members, staysNeedlessly); i >= 0 {
 				problems = append(problems, nameOf(app)+": "+DescribeForecast(s, app, app.Status.Members[i].IfHostDies))
 			} else if dark := app.Status.IfHostGoesDark; dark != nil && dark.Reason == forecast.ReasonWatchdogGivesNoProof {
 				problems = append(problems, nameOf(app)+": if its node dies with its BMC, "+DescribeForecast(s, app, dark))
 			}
-			for _, finding := range app.Status.Findings {
-				if slices.Contains(findingsThatFail, finding.Reason) {
-					problems = append(problems, nameOf(app)+": "+finding.Message)
-				}
+		}
+		for _, finding := range app.Status.Findings {
+			if finding.BlocksPods || slices.Contains(findingsThatFail, finding.Reason) {
+				problems = append(problems, nameOf(app)+": "+finding.WithFix())
 			}
 		}
 	}
 	return problems
 }
 
-// staysForLocalVolumes reports whether a pod that has another node gets no failover, because the fence would erase a volume.
-func staysForLocalVolumes(m v1alpha1.Member) bool {
-	return m.IfHostDies != nil && m.IfHostDies.Reason == forecast.ReasonWouldErase && m.IfHostDies.NoOtherHost == ""
+// staysNeedlessly reports whether a pod that other nodes suit gets no failover: they are full, or the fence would erase a volume.
+func staysNeedlessly(m v1alpha1.Member) bool {
+	f := m.IfHostDies
+	if f == nil {
+		return false
+	}
+	return f.LacksRoom || f.Reason == forecast.ReasonWouldErase && f.NoOtherHost == ""
 }

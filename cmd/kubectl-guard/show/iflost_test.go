@@ -58,6 +58,14 @@ func TestCheck(t *testing.T) {
 			app.Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeRestartsInPlace}
 			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonDeviceOnOneHost, Message: "select them with a nodeSelector"}}
 		},
+		"it waits; to change that, run: kubectl patch": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			app.Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeMoves}
+			app.Status.Findings = []v1alpha1.Finding{{Reason: v1alpha1.ReasonRolloutWaits, Message: "it waits", Fix: "kubectl patch", BlocksPods: true}}
+		},
+		"finds no room": func(_ *cluster.State, app *v1alpha1.GuardedStatefulApp) {
+			app.Status.IfHostDies = &v1alpha1.Forecast{Outcome: v1alpha1.OutcomeRestartsInPlace, LacksRoom: true, Message: "finds no room"}
+			app.Status.Members[0].IfHostDies = app.Status.IfHostDies
+		},
 		"no manager leads": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) { s.NoLeader = true },
 		"may not list GuardConfigs": func(s *cluster.State, _ *v1alpha1.GuardedStatefulApp) {
 			s.Config, s.Unread = nil, []cluster.Unread{{Kind: "GuardConfigs"}}

@@ -13,31 +13,36 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/cluster"
 	"github.com/holdfast-dev/holdfast/cmd/kubectl-guard/scan"
+	"github.com/holdfast-dev/holdfast/internal/cluster/stateful"
 )
 
-// Scan is the workloads with ReadWriteOnce volumes, and what a failure would do to them.
+// Scan is the workloads with volumes of their own, and what a failure would do to them.
 type Scan struct {
 	Warnings  []string   `json:"warnings,omitempty"`
 	Workloads []scan.Row `json:"workloads"`
-	where     string
+	// LeftOut counts the workloads that have only shares with other writers, or only read.
+	LeftOut int `json:"leftOut,omitempty"`
+	where   string
 	// hint says how to guard the rest. It is empty if there is no rest.
 	hint string
 	// old is true if no manager keeps the forecasts up to date.
 	old bool
 }
 
-// NewScan judges the workloads that have a claim for one host.
+// NewScan judges the workloads that have a disk, or are the only writer of a share.
 func NewScan(found *scan.Found, s *cluster.State) Scan {
 	out := Scan{Warnings: found.Warnings, Workloads: []scan.Row{}, where: found.Where(), old: s.Old() != ""}
-	out.Warnings = append(out.Warnings, found.CommonShares(found.Workloads, s.Apps)...)
+	apps := stateful.IndexApps(s.Apps)
+	out.Warnings = append(out.Warnings, found.CommonShares(found.Workloads, apps)...)
 	for _, w := range found.Workloads {
-		if !w.HasClaimForOneHost() {
+		if !w.HasDisk() && !found.WritesAlone(w) {
+			out.LeftOut++
 			continue
 		}
-		out.Warnings = append(out.Warnings, found.Copies(w, s.Apps)...)
-		row := w.Judge(s)
+		out.Warnings = append(out.Warnings, found.Copies(w, apps)...)
+		row := found.Judge(w, apps.Of(w), s)
 		out.Workloads = append(out.Workloads, row)
-		if len(row.Apps) == 0 && w.Guardable() {
+		if len(row.Apps) == 0 && row.NotCovered == "" {
 			out.hint = "kubectl guard add --all -A"
 			if found.Namespace != "" {
 				out.hint = "kubectl guard add --all -n " + w.Namespace
@@ -55,9 +60,10 @@ func (s Scan) Print(p *Page) {
 	for _, w := range s.Warnings {
 		p.Warn(w)
 	}
-	p.Title("Workloads with ReadWriteOnce volumes in " + s.where)
+	p.Title("Workloads with volumes of their own in " + s.where)
 	if len(s.Workloads) == 0 {
 		p.Line("  there are none")
+		s.printLeftOut(p)
 		return
 	}
 	var rows [][]string
@@ -65,9 +71,10 @@ func (s Scan) Print(p *Page) {
 	for _, r := range s.Workloads {
 		used[r.IfHostDies], used[r.IfKubeletDies] = true, true
 		rows = append(rows, []string{r.Namespace, r.Workload.String(), strconv.Itoa(r.Pods), strconv.Itoa(r.Hosts),
-			cmp.Or(string(r.IfHostDies), "-"), cmp.Or(string(r.IfKubeletDies), "-"), describeApps(r.Apps)})
+			cmp.Or(string(r.IfHostDies), "-"), cmp.Or(string(r.IfKubeletDies), "-"), describeApps(r)})
 	}
 	p.Table([]string{"NAMESPACE", "WORKLOAD", "PODS", "NODES", "IF A NODE DIES", "IF A KUBELET DIES", "APP"}, rows)
+	s.printLeftOut(p)
 	var legend [][2]string
 	for _, m := range scan.Meanings {
 		if used[m.Outcome] {
@@ -120,9 +127,18 @@ func (s Scan) printDark(p *Page) {
 	}
 }
 
-func describeApps(apps []scan.App) string {
+func (s Scan) printLeftOut(p *Page) {
+	if s.LeftOut > 0 {
+		p.Line("  Workloads that are left out, because they only read or write to a share with others: %d.", s.LeftOut)
+	}
+}
+
+func describeApps(r scan.Row) string {
+	if len(r.Apps) == 0 && r.NotCovered != "" {
+		return "none (" + r.NotCovered + ")"
+	}
 	var words []string
-	for _, app := range apps {
+	for _, app := range r.Apps {
 		state := string(app.Mode)
 		switch {
 		case app.Refused:

@@ -262,7 +262,13 @@ func problems(s *cluster.State) []Problem {
 		}
 	}
 	if s.Config != nil {
-		add("the cluster", s.Config.Status.Conditions, v1alpha1.ConditionPoliciesEffective, v1alpha1.ConditionWitnessesReady, v1alpha1.ConditionHistoryFits)
+		add("the cluster", s.Config.Status.Conditions, v1alpha1.ConditionPoliciesEffective, v1alpha1.ConditionWitnessesReady, v1alpha1.ConditionHistoryFits,
+			v1alpha1.ConditionRulesValid)
+		for _, left := range s.Config.Status.Unguarded {
+			if left.Reason == v1alpha1.UnguardedNoOwner || left.Reason == v1alpha1.UnguardedWriteRefused {
+				out = append(out, Problem{"the cluster", left.Reason, fmt.Sprintf("workloads for which their rule has no app: %d; kubectl guard scan lists them", left.Workloads)})
+			}
+		}
 	}
 	for i := range s.Profiles {
 		add("FencingProfile "+s.Profiles[i].Name, s.Profiles[i].Status.Conditions, v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable)
@@ -274,8 +280,18 @@ func problems(s *cluster.State) []Problem {
 		}
 	}
 	for i := range s.Apps {
-		add(nameOf(&s.Apps[i]), s.Apps[i].Status.Conditions, v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected,
+		app := &s.Apps[i]
+		if c := meta.FindStatusCondition(app.Status.Conditions, v1alpha1.ConditionEnforceable); c != nil && c.Status == metav1.ConditionFalse {
+			out = append(out, Problem{nameOf(app), c.Reason, "it stays in mode Observe: " + c.Message})
+			continue
+		}
+		add(nameOf(app), app.Status.Conditions, v1alpha1.ConditionAccepted, v1alpha1.ConditionProtected,
 			v1alpha1.ConditionFencingReady, v1alpha1.ConditionObservable)
+		for _, f := range app.Status.Findings {
+			if f.BlocksPods {
+				out = append(out, Problem{nameOf(app), f.Reason, f.WithFix()})
+			}
+		}
 	}
 	return out
 }

@@ -1,7 +1,7 @@
 // Copyright The Holdfast Authors.
 // SPDX-License-Identifier: Apache-2.0
 
-package scan
+package stateful
 
 import (
 	"fmt"
@@ -10,13 +10,12 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
-	"github.com/holdfast-dev/holdfast/internal/cluster/podfacts"
 	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 )
 
@@ -34,18 +33,20 @@ type share struct {
 	written bool
 }
 
-func (r *reader) sharesOf(namespace string, template corev1.PodTemplateSpec, replicas *int32) (shares []share) {
-	stopped := replicas != nil && *replicas == 0
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: template.Spec}
-	for _, name := range podfacts.ClaimsOf(p) {
-		key := client.ObjectKey{Namespace: namespace, Name: name}
-		pvc := r.claims[key]
+func (s surveyor) sharesOf(from source, names []string) (shares []share) {
+	replicas := ptr.Deref(from.replicas, 1)
+	p := &corev1.Pod{ObjectMeta: from.template.ObjectMeta, Spec: from.template.Spec}
+	p.Namespace = from.namespace
+	p.OwnerReferences = nil
+	for _, name := range names {
+		key := client.ObjectKey{Namespace: from.namespace, Name: name}
+		pvc := s.claims[key]
 		if pvc == nil || !storage.IsShare(pvc) {
 			continue
 		}
 		written := placement.Volume{Claims: []string{key.String()}}.IsWrittenBy(p)
-		found := share{claim: name, id: shareID(key.String()), written: written && !stopped && !placement.EndsByItself(p)}
-		if pv := r.volumeOf(pvc); pv != nil {
+		found := share{claim: name, id: shareID(key.String()), written: written && replicas > 0 && !placement.EndsByItself(p)}
+		if pv := s.volumeOf(pvc); pv != nil {
 			found.id = shareID(storage.VolumeKey(pv))
 		}
 		shares = append(shares, found)
@@ -53,8 +54,26 @@ func (r *reader) sharesOf(namespace string, template corev1.PodTemplateSpec, rep
 	return shares
 }
 
+// WritesAlone reports whether one pod of the workload is the only writer of a share.
+func (s *Survey) WritesAlone(w *Workload) bool {
+	pods := map[shareID]int{}
+	for _, p := range w.Parts {
+		for _, on := range p.shares {
+			if on.written && p.Pod != nil && p.Pod.DeletionTimestamp == nil {
+				pods[on.id]++
+			}
+		}
+	}
+	for id, n := range pods {
+		if n == 1 && slices.Equal(s.shareWriters[id], []*Workload{w}) {
+			return true
+		}
+	}
+	return false
+}
+
 func (w *Workload) shares() (shares []share) {
-	for _, p := range w.parts {
+	for _, p := range w.Parts {
 		shares = append(shares, p.shares...)
 	}
 	return shares
@@ -74,19 +93,19 @@ func shareWriters(all []*Workload) map[shareID][]*Workload {
 }
 
 // ToExclude returns the workload's claims on shares that several long-running workloads write to, if it has another claim to guard.
-func (f *Found) ToExclude(w *Workload) []string {
-	common, keepsAnother := f.commonShares(w)
+func (s *Survey) ToExclude(w *Workload) []string {
+	common, keepsAnother := s.commonShares(w)
 	if !keepsAnother {
 		return nil
 	}
 	return common[:min(len(common), maxExcluded)]
 }
 
-func (f *Found) commonShares(w *Workload) (claims []string, hasOther bool) {
-	hasOther = w.HasClaimForOneHost()
-	for _, s := range w.shares() {
-		if len(f.shareWriters[s.id]) > 1 {
-			claims = append(claims, s.claim)
+func (s *Survey) commonShares(w *Workload) (claims []string, hasOther bool) {
+	hasOther = w.HasDisk()
+	for _, on := range w.shares() {
+		if len(s.shareWriters[on.id]) > 1 {
+			claims = append(claims, on.claim)
 		} else {
 			hasOther = true
 		}
@@ -96,11 +115,11 @@ func (f *Found) commonShares(w *Workload) (claims []string, hasOther bool) {
 }
 
 // CommonShares returns a warning for each claim on a common share that one of the workloads has, and does not exclude yet.
-func (f *Found) CommonShares(workloads []*Workload, all []v1alpha1.GuardedStatefulApp) (warnings []string) {
+func (s *Survey) CommonShares(workloads []*Workload, all Apps) (warnings []string) {
 	excluding := map[string][]string{}
 	for _, w := range workloads {
-		apps := w.Apps(all)
-		claims, hasOther := f.commonShares(w)
+		apps := all.Of(w)
+		claims, hasOther := s.commonShares(w)
 		for _, claim := range claims {
 			switch key := w.Namespace + "/" + claim; {
 			case len(apps) == 0 && !w.Guardable():
