@@ -34,6 +34,8 @@ type Reconciler struct {
 	// DeletionGuard is synchronized in every reconcile.
 	DeletionGuard *DeletionGuard
 
+	// ReportRules adds to the status what is known of its rules. It may be nil.
+	ReportRules func(*v1alpha1.GuardConfig)
 	// lastSpec is the spec of the GuardConfig when it was last read.
 	lastSpec        *v1alpha1.GuardConfigSpec
 	statusWrittenAt evidence.Instant

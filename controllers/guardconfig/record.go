@@ -31,6 +31,9 @@ func (r *Reconciler) record(ctx context.Context, s *state) error {
 	before := s.config.Status.DeepCopy()
 	r.setStatus(s)
 	r.countIncidents(ctx, s)
+	if r.ReportRules != nil {
+		r.ReportRules(&s.config)
+	}
 	if equality.Semantic.DeepEqual(*before, s.config.Status) && r.sinceStatusWritten() < writeStatusEvery {
 		return nil
 	}

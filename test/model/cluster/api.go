@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync"
 	"time"
 
@@ -111,6 +112,12 @@ func (a *APIServer) write(ctx context.Context, o client.Object, do func() error)
 		return err
 	}
 	after := a.read(ctx, kind, key)
+	if needsGeneration(before, after) {
+		after.SetGeneration(after.GetGeneration() + 1)
+		if err := a.store.Update(ctx, after); err != nil {
+			return err
+		}
+	}
 	a.keep(kind, key, after)
 	if a.OnWrite != nil {
 		a.OnWrite(before, after)
@@ -128,6 +135,20 @@ func (a *APIServer) write(ctx context.Context, o client.Object, do func() error)
 		w.send(change)
 	}
 	return nil
+}
+
+// needsGeneration reports whether a write has changed the spec of an app or the GuardConfig, or has begun to delete an app.
+func needsGeneration(before, after client.Object) bool {
+	switch was := before.(type) {
+	case *v1alpha1.GuardedStatefulApp:
+		is, exists := after.(*v1alpha1.GuardedStatefulApp)
+		return exists && !(reflect.DeepEqual(was.Spec, is.Spec) && was.DeletionTimestamp.Equal(is.DeletionTimestamp))
+	case *v1alpha1.GuardConfig:
+		is, exists := after.(*v1alpha1.GuardConfig)
+		return exists && !reflect.DeepEqual(was.Spec, is.Spec)
+	default:
+		return false
+	}
 }
 
 // read returns an object, or nil.

@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -96,10 +98,13 @@ func (c *Cluster) StartPods() {
 	}
 }
 
-// SchedulePods binds pods to nodes that fit, that are not cordoned, and that their nodeSelector allows.
+// SchedulePods binds pods to nodes that fit, that are not cordoned, and that their nodeSelector allows. It takes the
+// highest priority first.
 func (c *Cluster) SchedulePods(fits func(*corev1.Pod, *corev1.Node) bool) {
 	nodes := List(c, &corev1.NodeList{}).Items
-	for _, p := range List(c, &corev1.PodList{}).Items {
+	pods := List(c, &corev1.PodList{}).Items
+	slices.SortStableFunc(pods, func(a, b corev1.Pod) int { return cmp.Compare(scheduling.PodPriority(&b), scheduling.PodPriority(&a)) })
+	for _, p := range pods {
 		if p.Spec.NodeName != "" || len(p.Spec.SchedulingGates) > 0 {
 			continue
 		}

@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/controllers/drill"
 	"github.com/holdfast-dev/holdfast/controllers/fencingprofile"
 	"github.com/holdfast-dev/holdfast/controllers/guardedstatefulapp"
+	"github.com/holdfast-dev/holdfast/controllers/guardrule"
 	"github.com/holdfast-dev/holdfast/controllers/heldlist"
 	"github.com/holdfast-dev/holdfast/controllers/hostincident"
 	"github.com/holdfast-dev/holdfast/controllers/observer"
@@ -189,6 +190,7 @@ func setUpControllers(mgr ctrl.Manager, api client.Reader, hardware *Hardware) e
 	return errors.Join(
 		observing.SetupWithManager(mgr),
 		hosts.SetupWithManager(mgr, toHosts),
+		(&guardrule.Reconciler{Client: cached, Live: live, Clock: steady}).SetupWithManager(mgr),
 		(&heldlist.Reconciler{Client: cached, Live: live}).SetupWithManager(mgr),
 		(&guardedstatefulapp.Reconciler{Client: cached, Live: live, Clock: steady, Prober: prober, Self: self}).SetupWithManager(mgr, toApps),
 		sweep.Sweeper{Client: cached, Live: live}.SetupWithManager(mgr),

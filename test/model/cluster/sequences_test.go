@@ -165,10 +165,7 @@ func play(t *testing.T, s sequence, random *rand.Rand) {
 		began := time.Now()
 		for _, step := range s.steps {
 			w.run(step.at - time.Since(began))
-			w.Note("%s %s", step.node, step.change)
-			w.mu.Lock()
-			w.happen(w.machine(step.node), step.change)
-			w.mu.Unlock()
+			w.befall(step.node, step.change)
 		}
 		for !w.hasSettled() {
 			if time.Since(began) > 55*time.Minute {

@@ -60,8 +60,18 @@ type world struct {
 	violations []string
 }
 
-// newWorld returns a cluster without pods, and without a manager.
+// newWorld returns a cluster with two guarded workloads that have no pods yet, and without a manager.
 func newWorld(t *testing.T, s sequence, random *rand.Rand) *world {
+	w := newEmptyWorld(t, s, random)
+	w.addStatefulSet("db", s.members)
+	w.guard("StatefulSet", "db", v1alpha1.ModeEnforce)
+	w.addDeployment("web")
+	w.guard("Deployment", "web", v1alpha1.ModeEnforce)
+	return w
+}
+
+// newEmptyWorld returns one without workloads.
+func newEmptyWorld(t *testing.T, s sequence, random *rand.Rand) *world {
 	w := &world{Cluster: New(t, random), readingTakes: s.readingTakes, unreachable: map[string]bool{}, machineAt: map[string]*machine{}, laws: newLaws()}
 	w.API.OnWrite = w.seeWrite
 	devices := fake.NewWorld()
@@ -76,8 +86,6 @@ func newWorld(t *testing.T, s sequence, random *rand.Rand) *world {
 	w.Create(&corev1.Namespace{ObjectMeta: Named("", namespace)})
 	w.Create(&storagev1.CSIDriver{ObjectMeta: Named("", storageDriver), Spec: storagev1.CSIDriverSpec{AttachRequired: new(true)}})
 	w.install()
-	w.addStatefulSet("db", s.members)
-	w.addDeployment("web")
 	return w
 }
 
@@ -134,13 +142,11 @@ func (w *world) addStatefulSet(name string, members int) {
 	template.Spec.Volumes = nil
 	w.Create(&appsv1.StatefulSet{ObjectMeta: Named(namespace, name), Spec: appsv1.StatefulSetSpec{Replicas: new(int32(members)), Template: template,
 		PodManagementPolicy: appsv1.ParallelPodManagement, VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: Named("", "data")}}}})
-	w.guard("StatefulSet", name)
 }
 
 func (w *world) addDeployment(name string) {
 	w.addClaim(name)
 	w.CreateDeployment(Named(namespace, name), templateOn(name))
-	w.guard("Deployment", name)
 }
 
 // addClaim creates a claim whose volume and storage have its name.
@@ -149,10 +155,10 @@ func (w *world) addClaim(name string) {
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}}}, &corev1.CSIPersistentVolumeSource{Driver: storageDriver, VolumeHandle: name})
 }
 
-func (w *world) guard(kind, name string) {
+func (w *world) guard(kind, name string, mode v1alpha1.Mode) {
 	probe := v1alpha1.Probe{Name: "greets", TCPSocket: &v1alpha1.TCPProbe{Port: intstr.FromInt32(5000), Expect: appSays}}
 	w.createWithDefaults(&v1alpha1.GuardedStatefulApp{ObjectMeta: Named(namespace, name), Spec: v1alpha1.GuardedStatefulAppSpec{
-		WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: kind, Name: name}, Health: v1alpha1.Health{Probes: []v1alpha1.Probe{probe}}}},
+		WorkloadRef: &v1alpha1.WorkloadReference{APIVersion: "apps/v1", Kind: kind, Name: name}, Mode: mode, Health: v1alpha1.Health{Probes: []v1alpha1.Probe{probe}}}},
 		"guardedstatefulapps")
 }
 
@@ -161,6 +167,11 @@ var schemas sync.Map
 
 // createWithDefaults creates an object with the defaults of its CRD.
 func (w *world) createWithDefaults(o client.Object, plural string) {
+	w.setDefaults(o, plural)
+	w.Create(o)
+}
+
+func (w *world) setDefaults(o client.Object, plural string) {
 	schema, known := schemas.Load(plural)
 	if !known {
 		text, err := os.ReadFile("../../../config/crd/bases/guard.holdfast.dev_" + plural + ".yaml")
@@ -174,7 +185,6 @@ func (w *world) createWithDefaults(o client.Object, plural string) {
 	w.Must(err)
 	w.addDefaults(fields, schema.(*apiextensionsv1.JSONSchemaProps))
 	w.Must(runtime.DefaultUnstructuredConverter.FromUnstructured(fields, o))
-	w.Create(o)
 }
 
 func (w *world) addDefaults(value any, schema *apiextensionsv1.JSONSchemaProps) {
