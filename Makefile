@@ -404,6 +404,10 @@ test-successors: check-root deps components ### Lose the host of a pod whose suc
 test-second-node: check-root deps components ### Hang a second host of four 20 s, a minute and five minutes after the first has lost its power (root; 10 minutes).
 	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/secondnode
 
+.PHONY: test-rule
+test-rule: check-root deps components ### Guard 30 workloads in ten namespaces with one rule, fail a new one over, and remove Holdfast (root; 8 minutes).
+	@$(alone) $(extended) -timeout 1h $(TESTFLAGS) ./test/e2e/rule
+
 .PHONY: test-ec2
 test-ec2: check-root deps components ### Test the EC2 driver against moto, and move volumes with the real controller of the EBS CSI driver (root; needs micromamba, or MOTO=PATH of moto_server; 8 minutes).
 	@test -x "$(MOTO)" || $(call from_conda,$(CURDIR)/out/moto,moto=5.1.22)

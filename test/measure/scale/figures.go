@@ -52,6 +52,10 @@ const (
 	fullFailoverCPU  measure = "failover_10000_attachments_cpu_ms"
 	deletionLists    measure = "deletion_list_requests"
 
+	ruleTime   measure = "rule_enforce_all_s"
+	ruleMemory measure = "rule_resident_mib"
+	ruleCPU    measure = "rule_cpu_cores"
+
 	bundleCPU    measure = "bundle_cpu_s"
 	bundleMemory measure = "bundle_memory_mib"
 	scanCPU      measure = "scan_cpu_s"
@@ -96,6 +100,9 @@ var tableRows = []tableRow{
 	{tenthFailoverCPU, "the same beside 1,000 attachments that no app guards", nil},
 	{fullFailoverCPU, "the same beside 10,000", nil},
 	{deletionLists, "an app is deleted: requests that list its neighbours", nil},
+	{ruleTime, "one rule guards all workloads: until the last is enforced, s", nil},
+	{ruleMemory, "memory at rest afterwards, MiB", nil},
+	{ruleCPU, "processor at rest afterwards, cores", nil},
 	{bundleCPU, "kubectl guard support-bundle: processor time, s", nil},
 	{bundleMemory, "its memory at the peak, MiB", nil},
 	{scanCPU, "kubectl guard scan: processor time, s", nil},

@@ -7,6 +7,8 @@ package main
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +16,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/admission"
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/test/lab/await"
 )
 
 // measureGuard guards all apps at once, and waits until the last one is accepted and its claims are in the annotation
@@ -32,6 +36,34 @@ func (s *session) measureGuard(ctx context.Context) error {
 		return err
 	}
 	return s.record(guardTime, time.Since(began).Seconds())
+}
+
+// measureRule lets one rule create and enforce all apps, and then watches the manager at rest.
+func (s *session) measureRule(ctx context.Context) error {
+	if err := s.AddBMCs(ctx, s.Hosts...); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := s.Configure(ctx, `{"spec":{"guard":[{"namespaceSelector":{},"template":{"mode":"Enforce"}}]}}`); err != nil {
+		return err
+	}
+	err := s.awaitEvery(ctx, 2*time.Second, "all workloads to be enforced", func() (bool, error) {
+		var namespaces corev1.NamespaceList
+		err := s.Admin.List(ctx, &namespaces)
+		listed := 0
+		for _, n := range namespaces.Items {
+			listed += strings.Count(n.Annotations[v1alpha1.AnnotationClaims], guardedapp.RuleSuffix+"=")
+		}
+		return listed == s.Apps, err
+	})
+	if err := errors.Join(err, s.record(ruleTime, time.Since(began).Seconds())); err != nil {
+		return err
+	}
+	if err := await.Pause(ctx, 2*time.Minute); err != nil { // the runtime returns the memory of the rush
+		return err
+	}
+	used, err := s.observeIdle(ctx, time.Minute) // each app is reconciled once in that time
+	return errors.Join(err, s.recordAll(map[measure]float64{ruleMemory: used.memory.Now, ruleCPU: used.cores}))
 }
 
 func (s *session) allAnnotated(ctx context.Context) (bool, error) {

@@ -33,6 +33,7 @@ var loadSizes = []cluster.Size{
 	{Load: "agents", Hosts: 30, Apps: 30, Tenants: 3}, {Load: "agents", Hosts: 300, Apps: 300, Tenants: 30},
 	{Load: "attachments", Hosts: 20, Apps: 10},
 	{Load: "deletion", Hosts: 20, Apps: 30}, {Load: "deletion", Hosts: 20, Apps: 300},
+	{Load: "rule", Hosts: 100, Pods: 1000, Apps: 2000},
 }
 
 func hasOwnCluster(step string) bool {

@@ -118,6 +118,8 @@ func (o sessionOptions) runAll(ctx context.Context, sizes []cluster.Size, manage
 		switch one.Size = size; {
 		case size == sameApps:
 			one.Steps = []string{"guard", "rest"}
+		case size.Load == "rule":
+			one.Steps = []string{size.Load}
 		case size.Load != "":
 			one.Steps = []string{"guard", size.Load}
 		}

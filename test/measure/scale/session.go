@@ -55,6 +55,7 @@ var steps = []struct {
 	{"agents", (*session).measureAgents},
 	{"attachments", (*session).measureAttachments},
 	{"deletion", (*session).measureDeletion},
+	{"rule", (*session).measureRule},
 	{"plugin", (*session).measurePlugin},
 }
 

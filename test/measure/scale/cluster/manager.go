@@ -57,6 +57,9 @@ func (c *Cluster) StartManager(binary string, flags ...string) (*Manager, error)
 	return &Manager{Program: p, Metrics: metrics, MemoryLimit: container.Resources.Limits.Memory().AsApproximateFloat64() / (1 << 20)}, err
 }
 
+// Kubeconfig writes that of an administrator, and returns its path.
+func (c *Cluster) Kubeconfig() (string, error) { return c.kubeconfig("plugin", administrator) }
+
 // managerLog is the log file of all managers.
 func (c *Cluster) managerLog() string { return filepath.Join(c.dir, "manager.log") }
 

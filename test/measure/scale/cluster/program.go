@@ -125,7 +125,7 @@ func (c *Cluster) startComponent(name, binary string, flags ...string) (*Program
 
 // RunPlugin runs kubectl guard as an administrator, and returns its processor time and the peak of its memory in MiB.
 func (c *Cluster) RunPlugin(ctx context.Context, binary string, args ...string) (time.Duration, float64, error) {
-	kubeconfig, err := c.kubeconfig("plugin", administrator)
+	kubeconfig, err := c.Kubeconfig()
 	if err != nil {
 		return 0, 0, err
 	}
