@@ -141,6 +141,9 @@
   - reason: RepairFailed
     type: Warning
     meaning: A restart or a move has not brought the application back. The message says why.
+  - reason: RuleApplied
+    type: Normal
+    meaning: A [rule](../workloads/rules.md) has changed the settings or the mode of its app, or has deleted the app.
   - reason: RecyclingConnections
     type: Normal
     meaning: The witness agents begin to end [long-lived connections](../workloads/failures.md#long-lived-connections) to the older pods.
