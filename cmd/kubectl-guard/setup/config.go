@@ -21,6 +21,7 @@ import (
 
 func (p *planner) readConfig() {
 	if p.storedConfig = p.get(v1alpha1.GroupVersion.String(), "GuardConfig", "", v1alpha1.GuardConfigName); p.storedConfig != nil {
+		unstructured.RemoveNestedField(p.storedConfig.Object, "spec", "witness", "awaitKubeletLease") // it has no effect
 		p.config = typed[v1alpha1.GuardConfig](p, p.storedConfig)
 		p.lacksAgentsRights = p.get("v1", "ServiceAccount", wire.Namespace, "holdfast-witness") == nil
 		return
@@ -142,7 +143,6 @@ func (p *planner) writeConfig() {
 	if _, has, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "witness", "watchdog"); !has && w.Watchdog != nil {
 		set(o, w.Watchdog, "spec", "witness", "watchdog")
 	}
-	unstructured.RemoveNestedField(o.Object, "spec", "witness", "awaitKubeletLease") // it has no effect
 	if _, has, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "guard"); !has && len(p.config.Spec.Guard) > 0 {
 		set(o, p.config.Spec.Guard, "spec", "guard")
 	}

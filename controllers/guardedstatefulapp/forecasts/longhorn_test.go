@@ -21,7 +21,6 @@ import (
 // useLonghorn gives the app's volume a good replica on its node, and one on another node that may have failed.
 func useLonghorn(s *apptest.Cluster, otherFailedAt string) {
 	s.UseDriver(evidence.LonghornDriver)
-	s.App.Spec.Mode = v1alpha1.ModeObserve // so the volume has no label
 	s.More = append(s.More, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "csi-1"}, Spec: storagev1.VolumeAttachmentSpec{
 		Attacher: evidence.LonghornDriver, NodeName: "node-1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &s.Volume.Name}}})
 	volume := s.Volume.Spec.CSI.VolumeHandle
@@ -51,6 +50,7 @@ func TestForecastOnLonghorn(t *testing.T) {
 		s.AimFor(3600)
 		useLonghorn(s, test.otherFailedAt)
 		s.ReplicasError = test.unread
+		s.App.Spec.Mode = v1alpha1.ModeObserve // in which the volume has no label
 		saw := s.Reconcile(t)
 		if f := saw.App.Status.IfHostDies; f == nil || f.Outcome != test.outcome || !strings.Contains(f.Message, test.words) {
 			t.Errorf("%s: the forecast is %+v (%v)", name, f, saw.Err)
