@@ -31,7 +31,7 @@ type plan struct {
 type change struct {
 	app  *v1alpha1.GuardedStatefulApp
 	last settings
-	next gift
+	next grant
 }
 
 type deletion struct {
@@ -54,8 +54,8 @@ func (s *state) decide() plan {
 		case w == nil:
 			s.planStray(app, &p)
 		case s.template != nil:
-			last := lastGift(app)
-			if next := nextGift(app, last, settings{*s.template, s.survey.ToExclude(w)}); !next.equals(last) {
+			last := lastGrant(app)
+			if next := nextGrant(app, last, settings{*s.template, s.survey.ToExclude(w)}); !next.equals(last) {
 				p.changes = append(p.changes, change{app, last.settings, next})
 			}
 		}
@@ -79,7 +79,7 @@ func (s *state) planCreations(p *plan) {
 		default:
 			app := s.survey.NewApp(w, w.AppName(guardedapp.RuleSuffix, func(name string) bool { return taken[name] }))
 			taken[app.Name] = true
-			p.creations = append(p.creations, change{app, settingsIn(&app.Spec), firstGift(settings{*s.template, app.Spec.ExcludeClaims})})
+			p.creations = append(p.creations, change{app, settingsIn(&app.Spec), firstGrant(settings{*s.template, app.Spec.ExcludeClaims})})
 		}
 	}
 }

@@ -6,13 +6,10 @@ package guardrule
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -48,16 +45,6 @@ type stray struct {
 	pods []*corev1.Pod
 }
 
-// presence says whether an object exists.
-type presence int
-
-const (
-	exists presence = iota
-	gone
-	// hidden is an object of a kind that the manager may not read.
-	hidden
-)
-
 // gather returns nil if rules have nothing to do in the namespace. With an error, a state lacks only what could not be read.
 func (r *Reconciler) gather(ctx context.Context, namespace string) (*state, error) {
 	s := &state{now: r.Clock.Instant(), before: r.memory.of(namespace)}
@@ -72,13 +59,14 @@ func (r *Reconciler) gather(ctx context.Context, namespace string) (*state, erro
 	if s.template == nil && len(s.appsOfRules()) == 0 {
 		return nil, nil
 	}
-	objects, err := r.readObjects(ctx, namespace)
+	owners := &ownerReader{Reconciler: r, namespace: namespace}
+	objects, err := r.readObjects(ctx, owners)
 	if err != nil {
 		return nil, err
 	}
 	s.survey, err = objects.Survey()
 	s.matchApps()
-	return s, errors.Join(err, r.gatherStrays(ctx, s))
+	return s, errors.Join(err, r.gatherStrays(ctx, s, owners))
 }
 
 // readRule reads the GuardConfig and the Namespace, and finds its template.
@@ -103,13 +91,13 @@ func (s *state) appsOfRules() (apps []*v1alpha1.GuardedStatefulApp) {
 	return apps
 }
 
-func (r *Reconciler) readObjects(ctx context.Context, namespace string) (stateful.Objects, error) {
+func (r *Reconciler) readObjects(ctx context.Context, owners *ownerReader) (stateful.Objects, error) {
 	var pods corev1.PodList
 	var sets appsv1.StatefulSetList
 	var deployments appsv1.DeploymentList
 	var claims corev1.PersistentVolumeClaimList
 	for _, list := range []client.ObjectList{&pods, &sets, &deployments, &claims} {
-		if err := r.Client.List(ctx, list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
+		if err := r.Client.List(ctx, list, client.InNamespace(owners.namespace), client.UnsafeDisableDeepCopy); err != nil {
 			return stateful.Objects{}, err
 		}
 	}
@@ -121,72 +109,10 @@ func (r *Reconciler) readObjects(ctx context.Context, namespace string) (statefu
 		return &pv
 	}
 	owner := func(_ string, ref metav1.OwnerReference) (stateful.Owner, error) {
-		read := r.ownerOf(ctx, namespace, stateful.Ref{APIVersion: ref.APIVersion, Kind: ref.Kind, Name: ref.Name})
+		read := owners.read(ctx, stateful.Ref{APIVersion: ref.APIVersion, Kind: ref.Kind, Name: ref.Name}, ref.UID)
 		return read.Owner, read.err
 	}
 	return stateful.Objects{Pods: pods.Items, StatefulSets: sets.Items, Deployments: deployments.Items, Claims: claims.Items, Volume: volume, Owner: owner}, nil
-}
-
-// readOwner is an answer about an owner.
-type readOwner struct {
-	stateful.Owner
-	presence presence
-	err      error
-}
-
-const (
-	// ownerMaxAge is how long an answer of the API server counts. It is shorter than reconcileEvery.
-	ownerMaxAge = 4 * time.Minute
-	// ownerWithin keeps an owner whose API does not answer from delaying the other workloads for long.
-	ownerWithin = 5 * time.Second
-)
-
-// ownerOf reads the kinds that the cache has from there, and remembers the others.
-func (r *Reconciler) ownerOf(ctx context.Context, namespace string, ref stateful.Ref) readOwner {
-	if cached := cachedKind(ref); cached != nil {
-		err := r.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: ref.Name}, cached, client.UnsafeDisableDeepCopy)
-		return answer(ref, stateful.OwnerOf(cached), err)
-	}
-	key := namespace + "/" + ref.String()
-	read := r.owners.Get(key, r.Clock.Instant(), ownerMaxAge, func() readOwner {
-		ctx, cancel := context.WithTimeout(ctx, ownerWithin)
-		defer cancel()
-		owner, err := stateful.ReadOwner(ctx, r.Live, r.Client, namespace, ref)
-		return answer(ref, owner, err)
-	})
-	if read.err != nil || read.presence == gone {
-		r.owners.Forget(key)
-	}
-	return read
-}
-
-func cachedKind(ref stateful.Ref) client.Object {
-	if ref.APIVersion != appsv1.SchemeGroupVersion.String() {
-		return nil
-	}
-	switch ref.Kind {
-	case "StatefulSet":
-		return &appsv1.StatefulSet{}
-	case "Deployment":
-		return &appsv1.Deployment{}
-	case "ReplicaSet":
-		return &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: ref.APIVersion, Kind: ref.Kind}}
-	default:
-		return nil
-	}
-}
-
-func answer(ref stateful.Ref, owner stateful.Owner, err error) readOwner {
-	switch {
-	case apierrors.IsNotFound(err):
-		return readOwner{presence: gone}
-	case apierrors.IsForbidden(err):
-		return readOwner{presence: hidden}
-	case err != nil:
-		return readOwner{err: fmt.Errorf("get %s: %w", ref, err)}
-	default:
-		return readOwner{Owner: owner}
-	}
 }
 
 func (s *state) matchApps() {
@@ -203,14 +129,14 @@ func (s *state) matchApps() {
 	}
 }
 
-func (r *Reconciler) gatherStrays(ctx context.Context, s *state) error {
+func (r *Reconciler) gatherStrays(ctx context.Context, s *state, owners *ownerReader) error {
 	var failed []error
 	s.strays = map[types.UID]stray{}
 	for _, app := range s.appsOfRules() {
 		if s.workloadOf[app.UID] != nil {
 			continue
 		}
-		owner := r.ownerOf(ctx, app.Namespace, stateful.Ref(*app.Spec.WorkloadRef))
+		owner := owners.read(ctx, stateful.Ref(*app.Spec.WorkloadRef), app.UID)
 		resolved, err := guardedapp.Resolve(ctx, r.Client, *app)
 		if err := errors.Join(owner.err, err); err != nil {
 			failed = append(failed, err)

@@ -29,7 +29,6 @@ type Reconciler struct {
 	// OwnNamespaces are Holdfast's.
 	OwnNamespaces []string
 
-	// owners are by namespace, kind and name.
 	owners recent.Answers[readOwner]
 	memory memory
 }

@@ -36,42 +36,49 @@ func (s settings) writeTo(spec *v1alpha1.GuardedStatefulAppSpec) {
 	spec.ExcludeClaims = s.ExcludeClaims
 }
 
-// gift is what a rule gives an app, as its annotations record it.
-type gift struct {
+func (s settings) asJSON() []byte {
+	text, _ := json.Marshal(s) // it has only strings and numbers
+	return text
+}
+
+// grant is what a rule gives an app, as its annotations record it.
+type grant struct {
 	settings
 	// awaitsEnforce is true if the mode is Observe in place of the rule's Enforce.
 	awaitsEnforce bool
 }
 
-// lastGift returns what the app has. If the record is not valid, all settings count as edits.
-func lastGift(app *v1alpha1.GuardedStatefulApp) (g gift) {
+// lastGrant returns what the app has. If the record is not valid, all settings count as edits.
+func lastGrant(app *v1alpha1.GuardedStatefulApp) (g grant) {
 	_ = json.Unmarshal([]byte(app.Annotations[v1alpha1.AnnotationRuleSettings]), &g.settings)
 	g.awaitsEnforce = metav1.HasAnnotation(app.ObjectMeta, v1alpha1.AnnotationRuleAwaits)
 	return g
 }
 
-func (g gift) equals(other gift) bool {
+func (g grant) equals(other grant) bool {
 	return g.awaitsEnforce == other.awaitsEnforce && equality.Semantic.DeepEqual(g.settings, other.settings)
 }
 
-// firstGift never enforces. The settings come first, because the app is judged with them.
-func firstGift(wanted settings) gift {
-	first := gift{wanted, wanted.Mode == v1alpha1.ModeEnforce}
+// firstGrant never enforces. The settings come first, because the app is judged with them.
+func firstGrant(wanted settings) grant {
+	first := grant{wanted, wanted.Mode == v1alpha1.ModeEnforce}
 	first.Mode = v1alpha1.ModeObserve
 	return first
 }
 
-// nextGift returns what a rule gives an app that exists. Once that has left mode Observe, it is not judged again, and guards the
+// nextGrant returns what a rule gives an app that exists. Once that has left mode Observe, it is not judged again, and guards the
 // same claims whoever else begins to write to them.
-func nextGift(app *v1alpha1.GuardedStatefulApp, last gift, wanted settings) gift {
+func nextGrant(app *v1alpha1.GuardedStatefulApp, last grant, wanted settings) grant {
 	if app.Spec.Mode != v1alpha1.ModeObserve {
 		wanted.ExcludeClaims = last.ExcludeClaims
 	}
 	wasEnforced := last.Mode == v1alpha1.ModeEnforce || app.Spec.Mode == v1alpha1.ModeEnforce
-	if waiting := firstGift(wanted); !wasEnforced && (!waiting.equals(last) || !isEnforceable(app)) {
-		return waiting
+	waiting := firstGrant(wanted)
+	hasPassed := waiting.equals(last) && isEnforceable(app)
+	if wasEnforced || hasPassed {
+		return grant{settings: wanted}
 	}
-	return gift{settings: wanted}
+	return waiting
 }
 
 func isEnforceable(app *v1alpha1.GuardedStatefulApp) bool {
@@ -79,15 +86,16 @@ func isEnforceable(app *v1alpha1.GuardedStatefulApp) bool {
 	return guardedapp.AwaitsEnforce(app) && c != nil && c.Status == metav1.ConditionTrue && c.ObservedGeneration == app.Generation
 }
 
-// give changes an app. A field that differs from the last gift is somebody's edit, and stays.
-func give(app *v1alpha1.GuardedStatefulApp, last settings, next gift) error {
-	given, err1 := json.Marshal(last)
-	has, err2 := json.Marshal(settingsIn(&app.Spec))
-	wanted, err3 := json.Marshal(next.settings)
-	edits, err4 := jsonpatch.CreateMergePatch(given, has)
-	merged, err5 := jsonpatch.MergePatch(wanted, edits)
+// give changes an app. A field that differs from the last grant is somebody's edit, and stays.
+func give(app *v1alpha1.GuardedStatefulApp, last settings, next grant) error {
+	wanted := next.asJSON()
+	edits, err := jsonpatch.CreateMergePatch(last.asJSON(), settingsIn(&app.Spec).asJSON())
+	if err != nil {
+		return err
+	}
+	merged, err := jsonpatch.MergePatch(wanted, edits)
 	var result settings
-	if err := errors.Join(err1, err2, err3, err4, err5, json.Unmarshal(merged, &result)); err != nil {
+	if err := errors.Join(err, json.Unmarshal(merged, &result)); err != nil {
 		return err
 	}
 	result.writeTo(&app.Spec)

@@ -67,7 +67,9 @@ func trimPod(pod *corev1.PodSpec) {
 	for _, list := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
 		for i := range list {
 			c := &list[i]
-			c.Command, c.Args, c.EnvFrom = nil, nil, nil
+			c.Command = nil
+			c.Args = nil
+			c.EnvFrom = nil
 			c.Env = append([]corev1.EnvVar(nil), slices.DeleteFunc(c.Env, isUnread)...)
 		}
 	}
