@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
+	"github.com/holdfast-dev/holdfast/internal/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/cluster/trim"
 	"github.com/holdfast-dev/holdfast/test/doubles/fixtures"
 )
@@ -50,6 +51,18 @@ func TestTrimForCacheTakesOnlyTheEnvironmentOfAPod(t *testing.T) {
 		if !reflect.DeepEqual(p, want) {
 			t.Errorf("with the label %q, the trimmed pod is %+v", app, p)
 		}
+	}
+}
+
+// A detach does not cut a host off from a volume that a pod names itself, so the manager has to see that volume, also in a large pod.
+func TestTrimForCacheKeepsInlineVolumes(t *testing.T) {
+	p := unguardedPod(func(p *corev1.Pod) {
+		p.Annotations["notes"] = strings.Repeat("x", 100<<10)
+		p.Spec.Volumes = []corev1.Volume{{Name: "share", VolumeSource: corev1.VolumeSource{NFS: &corev1.NFSVolumeSource{Server: "filer", Path: "/"}}}}
+	})
+	trim.ForCache(p)
+	if volumes := storage.VolumesOf(t.Context(), nil, p); len(volumes) != 1 || !volumes[0].Inline {
+		t.Errorf("the trimmed pod has the volumes %+v", volumes)
 	}
 }
 
