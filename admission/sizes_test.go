@@ -111,6 +111,10 @@ var withField = map[string]func(bytes int) client.Object{
 				Ports: []intstr.IntOrString{intstr.FromInt32(5432), intstr.FromString(strings.Repeat("x", n))}}
 		})
 	},
+	"spec.guard": func(n int) client.Object {
+		return &v1alpha1.GuardConfig{ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.GuardConfigName},
+			Spec: v1alpha1.GuardConfigSpec{Guard: []v1alpha1.GuardRule{{NamespaceSelector: *among(n / 4)}}}}
+	},
 	"spec": func(n int) client.Object {
 		return sizedProfile(func(p *v1alpha1.FencingProfile) {
 			p.Spec.Levels[0].Methods[0].Device.Options = map[string]string{"region": strings.Repeat("x", n)}
@@ -125,7 +129,8 @@ var withField = map[string]func(bytes int) client.Object{
 
 // smallerThanRequest has the fields that the API server itself refuses, or takes long for, at the size of a whole request.
 var smallerThanRequest = map[string]int{
-	"metadata.labels": 200 << 10, "metadata.finalizers": 100 << 10, "spec.podSelector": 500 << 10, "annotation " + v1alpha1.AnnotationDrill: 250 << 10,
+	"metadata.labels": 200 << 10, "metadata.finalizers": 100 << 10, "spec.podSelector": 500 << 10, "spec.guard": 500 << 10,
+	"annotation " + v1alpha1.AnnotationDrill: 250 << 10,
 }
 
 // TestLimits also sends nearly the largest request that an API server takes. The policy fails open, so it would admit that if it
