@@ -783,8 +783,10 @@ type GuardedStatefulAppStatus struct {
 	// Healthy counts the pods that pass their probes, as "passing/total".
 	Healthy string `json:"healthy,omitempty"`
 	// UsuallyServing is how many pods were Ready and did not fail their probes when all pods last ran. After a failover, the app
-	// has recovered when as many do so again.
+	// has recovered when as many do so again. A pod that fails on a healthy node stops counting after five minutes.
 	UsuallyServing int32 `json:"usuallyServing,omitempty"`
+	// DownSince is since when fewer pods than that have served, or none. It is absent for an app that serves, or has never served.
+	DownSince *metav1.MicroTime `json:"downSince,omitempty"`
 	// Verdict is what Holdfast concludes about the node of the app's open incident. Without an incident it is Healthy,
 	// AppDown, or Unknown if no pod has passed its probes since it started.
 	Verdict string `json:"verdict,omitempty"`

@@ -35,9 +35,24 @@ type AppTemplate struct {
 	OnHostLoss OnHostLoss `json:"onHostLoss,omitempty,omitzero"`
 }
 
-// Unguarded counts the stateful workloads that a rule leaves without an app for one reason.
+// WorkloadCounts counts stateful workloads. Each is guarded, observed or unguarded. Those without an app are left out in the
+// namespaces of Kubernetes, OpenShift and Holdfast.
+type WorkloadCounts struct {
+	// Guarded have an app that holds their pods if their node fails.
+	Guarded int32 `json:"guarded"`
+	// Observed have an app in mode Observe.
+	Observed int32 `json:"observed"`
+	// Unguarded have no app, or one that is not accepted.
+	Unguarded int32 `json:"unguarded"`
+	// WouldFailOver are the guarded ones with the forecast Moves.
+	WouldFailOver int32 `json:"wouldFailOver"`
+	// Down are those whose app has status.downSince.
+	Down int32 `json:"down"`
+}
+
+// Unguarded counts the stateful workloads that have no app for one reason.
 type Unguarded struct {
-	// Reason is OptedOut, StorageDaemon, NoGuardableOwner or WriteRefused.
+	// Reason is NoRule, OptedOut, StorageDaemon, NoGuardableOwner or WriteRefused.
 	Reason string `json:"reason"`
 	// Workloads is their number. kubectl guard scan names them.
 	Workloads int32 `json:"workloads"`
@@ -76,6 +91,8 @@ const (
 
 // The reasons in [Unguarded].
 const (
+	// UnguardedNoRule means that no rule selects the workload's namespace.
+	UnguardedNoRule = "NoRule"
 	// UnguardedOptedOut means that the workload has AnnotationOptOut.
 	UnguardedOptedOut = "OptedOut"
 	// UnguardedStorageDaemon means that the workload is a part of the cluster's storage.

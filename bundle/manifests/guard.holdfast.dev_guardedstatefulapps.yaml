@@ -1053,6 +1053,11 @@ spec:
                       only while new pods call for a round.
                     type: string
                 type: object
+              downSince:
+                description: DownSince is since when fewer pods than that have served,
+                  or none. It is absent for an app that serves, or has never served.
+                format: date-time
+                type: string
               evidence:
                 description: Evidence lists the observations on which the verdict
                   is based, except the probes of other apps. The HostIncident has
@@ -1650,7 +1655,7 @@ spec:
               usuallyServing:
                 description: |-
                   UsuallyServing is how many pods were Ready and did not fail their probes when all pods last ran. After a failover, the app
-                  has recovered when as many do so again.
+                  has recovered when as many do so again. A pod that fails on a healthy node stops counting after five minutes.
                 format: int32
                 type: integer
               verdict:

@@ -628,6 +628,11 @@ spec:
                 description: Next says whether the applications are down, what Holdfast
                   waits for, and what you can do first.
                 type: string
+              nextReportAt:
+                description: NextReportAt is when the kubelet renewed its Lease again.
+                  It is absent while the Lease is late.
+                format: date-time
+                type: string
               observedBy:
                 description: ObservedBy names the leader that wrote this status.
                 type: string
