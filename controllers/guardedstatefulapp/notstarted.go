@@ -6,18 +6,14 @@ package guardedstatefulapp
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	corev1 "k8s.io/api/core/v1"
-
-	"github.com/holdfast-dev/holdfast/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/engine/evidence"
-	"github.com/holdfast-dev/holdfast/engine/placement"
-
 	"github.com/holdfast-dev/holdfast/engine/journal"
+	"github.com/holdfast-dev/holdfast/engine/placement"
 	"github.com/holdfast-dev/holdfast/engine/report"
 	"github.com/holdfast-dev/holdfast/internal/cluster/guardedapp"
 	"github.com/holdfast-dev/holdfast/internal/cluster/kubeevents"
@@ -83,29 +79,4 @@ func (s *state) awaitsRecovery() bool {
 		}
 	}
 	return false
-}
-
-// noteUsuallyServing counts the members that serve, while no incident concerns one, and each either runs or has long waited for its
-// start. An incident finds the last count.
-func (s *state) noteUsuallyServing(now time.Time) {
-	members, serving, complete := s.App.Status.Members, int32(0), len(s.App.Status.Members) >= s.wantedPods()
-	if s.awaitsRecovery() {
-		return
-	}
-	for i := range s.Guarded.Pods {
-		p := &s.Guarded.Pods[i]
-		at := slices.IndexFunc(members, func(m v1alpha1.Member) bool { return m.PodUID == string(p.UID) })
-		switch {
-		case at < 0:
-		case p.Status.Phase == corev1.PodPending && now.Sub(p.CreationTimestamp.Time) > evidence.RecoveryWithin:
-			complete = true // a StatefulSet may create no further pods
-		case p.Status.Phase != corev1.PodRunning || p.DeletionTimestamp != nil || members[at].Held != "" || s.Incidents[p.Spec.NodeName] != nil:
-			return
-		case podfacts.ConditionTrue(p, corev1.PodReady) && members[at].Healthy != evidence.ServingNo.String():
-			serving++
-		}
-	}
-	if complete {
-		s.App.Status.UsuallyServing = serving
-	}
 }

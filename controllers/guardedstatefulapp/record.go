@@ -49,6 +49,7 @@ func (r *Reconciler) record(ctx context.Context, s *state, acted error) error {
 	s.updateJournal(r.Clock.Now())
 	r.setRoundProgress(s)
 	maps.DeleteFunc(s.Incidents, s.hasRecovered)
+	r.noteDowntime(s)
 	s.noteUsuallyServing(r.Clock.Now())
 	r.setVerdict(s)
 	r.setConditions(ctx, s, acted)
@@ -194,10 +195,8 @@ func (s *state) hasRecovered(host string, h *v1alpha1.HostIncident) bool {
 
 // servingShown returns ServingYes if the status shows a pod as healthy.
 func (s *state) servingShown(p *corev1.Pod) evidence.Serving {
-	for _, m := range s.App.Status.Members {
-		if m.PodUID == string(p.UID) && m.Healthy == evidence.ServingYes.String() {
-			return evidence.ServingYes
-		}
+	if m, _ := s.memberOf(p); m.Healthy == evidence.ServingYes.String() {
+		return evidence.ServingYes
 	}
 	return evidence.ServingUnread
 }

@@ -98,6 +98,7 @@ func TestUsuallyServingLeavesOutAMemberThatNeverStarts(t *testing.T) {
 			s.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 			s.MorePods[0].Status, s.MorePods[0].CreationTimestamp = corev1.PodStatus{Phase: corev1.PodPending}, metav1.NewTime(apptest.Now.Add(-waited))
 			s.App.Status.UsuallyServing = 2
+			s.App.Status.DownSince = new(metav1.NewMicroTime(apptest.Now.Add(-waited)))
 			if got := s.Reconcile(t).App.Status.UsuallyServing; got != want {
 				t.Errorf("after %s, %d members usually serve, want %d", waited, got, want)
 			}
