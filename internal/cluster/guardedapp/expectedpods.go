@@ -26,6 +26,7 @@ import (
 // ExpectedPods returns the pods that must run again after a loss. There are none if no
 // successor is wanted: the workload is deleted or being deleted, the app is being deleted, the StatefulSet was scaled
 // down below the name, or the pod was not the workload's own. A pod that waits as a copy is not expected.
+// Where the lost pods have no names, only as many are expected as used to serve, because the others may never have run.
 func (a App) ExpectedPods(loss evidence.Loss) []string {
 	if a.Workload == nil || a.Workload.Terminating || a.DeletionTimestamp != nil {
 		return nil
@@ -34,7 +35,7 @@ func (a App) ExpectedPods(loss evidence.Loss) []string {
 	lost := loss.Pods
 	if a.Workload.Kind == workloads.KindStatefulSet {
 		if loss.EndedPods {
-			lost = a.ordinals()
+			lost = a.usualOrdinals(loss)
 		}
 		copies := a.waitingCopies()
 		for _, name := range lost {
@@ -49,18 +50,35 @@ func (a App) ExpectedPods(loss evidence.Loss) []string {
 		return nil
 	}
 	// A Deployment may ask for billions. Any number above that of its pods says just as well that some are missing.
-	for n := range min(a.RunnableReplicas(), len(a.Pods)+max(len(lost), 1)) {
+	wanted := min(a.RunnableReplicas(), len(a.Pods)+max(len(lost), 1))
+	for n := range min(wanted, cmp.Or(a.usual(loss), wanted)) {
 		out = append(out, a.replicaName(n))
 	}
 	return out
 }
 
-// ordinals returns the names of a StatefulSet's pods. One more than it has pods says that some are missing.
-func (a App) ordinals() (names []string) {
+// usual returns how many members served before a loss. It is zero if that is not known.
+func (a App) usual(loss evidence.Loss) int {
+	return cmp.Or(loss.ServedBefore, int(a.Status.UsuallyServing))
+}
+
+// usualOrdinals returns the names of a StatefulSet's pods that run or were lost, and further ones up to the usual number. One more
+// than it has pods says that some are missing.
+func (a App) usualOrdinals(loss evidence.Loss) (names []string) {
+	var idle []string
 	for n := range min(a.Workload.Replicas, len(a.Pods)+1) {
-		names = append(names, a.Workload.Name+"-"+strconv.Itoa(a.Workload.FirstOrdinal+n))
+		name := a.Workload.Name + "-" + strconv.Itoa(a.Workload.FirstOrdinal+n)
+		isRunning := slices.ContainsFunc(a.Pods, func(p corev1.Pod) bool { return p.Name == name && runs(&p) })
+		if isRunning || slices.Contains(loss.Pods, name) {
+			names = append(names, name)
+		} else {
+			idle = append(idle, name)
+		}
 	}
-	return names
+	if usual := a.usual(loss); usual > 0 {
+		idle = idle[:min(len(idle), max(0, usual-len(names)))]
+	}
+	return append(names, idle...)
 }
 
 func (a App) replicaName(n int) string { return a.Key() + "/" + strconv.Itoa(n+1) }
@@ -70,7 +88,7 @@ type Serving func(*corev1.Pod) evidence.Serving
 
 // Service counts the app's members on hosts other than the lost one.
 func (a App) Service(loss evidence.Loss, lostHost string, serving Serving) evidence.Service {
-	s := evidence.Service{App: a.Key(), Usual: cmp.Or(loss.ServedBefore, int(a.Status.UsuallyServing))}
+	s := evidence.Service{App: a.Key(), Usual: a.usual(loss)}
 	present := 0
 	for i := range a.Pods {
 		p := &a.Pods[i]
