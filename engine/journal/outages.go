@@ -53,9 +53,13 @@ func (j *Journal) NoteOutages(d *plan.Decision, now Moment) {
 		}
 		s.Serving, s.Unsure = s.Serving+on.Serving, s.Unsure+on.Unsure
 		state, since := stateOf(s), now.Wall
+		if j.sparesApp(o, on) {
+			state = v1alpha1.OutageServing
+		}
+		failedLongAgo := now.Instant.Sub(on.LastAnswer) > d.Seen.Journal.Age+evidence.RecoveryWithin
 		switch {
 		case state != v1alpha1.OutageDown:
-		case on.LastAnswer != 0:
+		case on.LastAnswer != 0 && !failedLongAgo:
 			since = now.Wall.Add(on.LastAnswer.Sub(now.Instant))
 		case o.State == "" && o.EndedPods && !s.StoppedAt.IsZero():
 			since = s.StoppedAt
@@ -71,6 +75,17 @@ func (j *Journal) NoteOutages(d *plan.Decision, now Moment) {
 			enter(o, "", now.Wall) // it may never have served, so nobody waits for it
 		}
 	}
+}
+
+// sparesApp reports whether all members that an app had on the node still serve there. One that fails elsewhere is not the incident's.
+func (j *Journal) sparesApp(o *v1alpha1.Outage, on advice.Members) bool {
+	had := 0
+	for _, p := range j.status.Pods {
+		if AppOf(p) == o.App {
+			had++
+		}
+	}
+	return had > 0 && on.Serving >= had && !o.EndedPods
 }
 
 func stateOf(s evidence.Service) v1alpha1.OutageState {

@@ -36,6 +36,15 @@ func AwaitedLoss(h *v1alpha1.HostIncident, app string) (loss evidence.Loss, awai
 	return loss, loss.EndedPods || len(loss.Pods) > 0
 }
 
+// HasRecovered reports whether an app has served again since all its pods left the node. What befalls it later is not the incident's.
+func HasRecovered(h *v1alpha1.HostIncident, app string) bool {
+	isOwn := func(p v1alpha1.IncidentPod) bool { return AppOf(p) == app }
+	isAwaited := func(p v1alpha1.IncidentPod) bool { return isOwn(p) && p.RecoveredAt == nil }
+	hasEndedPods := func(o v1alpha1.Outage) bool { return o.App == app && o.EndedPods }
+	pods := h.Status.Pods
+	return slices.ContainsFunc(pods, isOwn) && !slices.ContainsFunc(pods, isAwaited) && !slices.ContainsFunc(h.Status.Outages, hasEndedPods)
+}
+
 // Vacated is [evidence.Snapshot.Vacated] for those who have only the incident.
 func Vacated(s *v1alpha1.HostIncidentStatus, now time.Time) bool {
 	if s.Step != v1alpha1.StepRecovering {
