@@ -32,10 +32,24 @@ func noteCause(status *v1alpha1.HostIncidentStatus, d *plan.Decision) {
 	if status.LastReportAt == nil && status.Cause == "" && j.Age < causeSettlesIn && !d.Seen.Lease.RenewedAt.IsZero() {
 		status.LastReportAt = new(metav1.NewTime(d.Seen.Lease.RenewedAt).Rfc3339Copy())
 	}
+	noteNextReport(status, d)
 	commanded := j.Reboot.Method != "" || slices.ContainsFunc(j.Attempts, func(a evidence.Attempt) bool { return a.PowerBefore == evidence.PowerOn })
 	settled := j.Age >= causeSettlesIn && status.Cause != v1alpha1.CauseUnknown
 	if now := presentCause(d); !commanded && !settled && slices.Index(causes, now) > slices.Index(causes, status.Cause) {
 		status.Cause = now
+	}
+}
+
+// noteNextReport keeps the first renewal that follows a late Lease. The incident may end much later.
+func noteNextReport(status *v1alpha1.HostIncidentStatus, d *plan.Decision) {
+	lease := d.Seen.Lease
+	renewal := metav1.NewTime(lease.RenewedAt).Rfc3339Copy()
+	switch {
+	case status.LastReportAt == nil || !lease.Read:
+	case d.Found.Policy.LeaseLate(lease):
+		status.NextReportAt = nil
+	case status.NextReportAt == nil && lease.Moved && status.LastReportAt.Before(&renewal):
+		status.NextReportAt = &renewal
 	}
 }
 

@@ -25,7 +25,7 @@ const apiPackage = module + "api/v1alpha1"
 // forPeople are the fields of an incident's status that people read, and no decision about a host does.
 // engine/report may change them.
 var forPeople = []string{"Conditions", "Verdict", "Since", "Doing", "Next", "Steps", "Findings", "Evidence", "InEnforce", "Apps", "ProofSummary",
-	"WritesAtRiskSince", "StaleReplicas", "VolumeSetBack", "Cause", "LastReportAt", "Outcome"}
+	"WritesAtRiskSince", "StaleReplicas", "VolumeSetBack", "Cause", "LastReportAt", "NextReportAt", "Outcome"}
 
 // TestOnlyJournalChangesIncidents checks all code of the programs that know the API.
 // It then shows on planted code that the check can fail.

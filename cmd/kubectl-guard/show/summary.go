@@ -74,6 +74,9 @@ func describeFailure(now time.Time, h *v1alpha1.HostIncident) string {
 	if p := h.Status.Proof; p != nil {
 		end, verb = p.EstablishedAt.Time, "was"
 	}
+	if back := h.Status.NextReportAt; back != nil && back.Time.Before(end) {
+		end, verb = back.Time, "was"
+	}
 	return fmt.Sprintf(words, h.Spec.NodeName, verb, roughly(end.Sub(began.Time)))
 }
 
