@@ -75,17 +75,18 @@ type Port struct {
 	// answered was sent.
 	HasSpoken bool
 	LastSpoke Instant
+	// StaysClosed is true if the port was still refused after the kubelet had renewed its Lease, and is refused most of the time since.
+	StaysClosed bool
 }
 
 // Silent reports whether the port was probed and did not answer.
 func (p Port) Silent() bool { return p.Answer.Silent() }
 
-// KubeletMayCrash reports whether the kubelet's port has answered before and is refused now, while its Lease still moves. A kubelet
-// that crashes at its start renews the Lease each time. Only words depend on this.
+// KubeletMayCrash reports whether the kubelet's port has answered before and stays closed, while its Lease still moves. A kubelet
+// that crashes at its start renews the Lease each time. No decision depends on this.
 func (s *Snapshot) KubeletMayCrash() bool {
-	p, lease := s.Port, s.Lease
-	refused := p.Answer == AnswerReset || p.Answer == AnswerRejected
-	return (p.HasAnswer || p.Recorded) && refused && p.Failing && lease.RenewedAfter(p.FailingSince) && lease.Age < time.Minute
+	hasAnswered := s.Port.HasAnswer || s.Port.Recorded
+	return hasAnswered && s.Port.StaysClosed && s.Lease.Age < time.Minute
 }
 
 // CrashesAtStart follows "the kubelet" in such a case.

@@ -321,6 +321,9 @@ func (b *Prober) UnreachableHosts(hosts []string) (unreachable []string, known i
 			continue
 		}
 		switch {
+		case p.heard.Seen.HasAnswer && p.heard.Seen.StaysClosed: // its moments of life would make the answer flicker
+			known++
+			unreachable = append(unreachable, host)
 		case p.heard.Seen.HasAnswer && !p.heard.Seen.Failing:
 			known++
 		case p.blocked && b.reportedSinceFailure(p):
