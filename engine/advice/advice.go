@@ -225,6 +225,8 @@ func helpWithSuccessor(f *facts, r plan.Refusal) block {
 		first = doFor(DoDeletePod, "Have an administrator delete the pod that has ended, by force.", nameOf(ended))
 	} else if describeLaterPod(&f.seen) != "" {
 		first = awaitedByPod
+	} else if !lacksNode(&f.seen) {
+		first = do(DoStartSuccessor, "If that lasts, correct what keeps the new pod from serving on its node.")
 	}
 	if slices.ContainsFunc(f.seen.Writers, evidence.Writer.Gone) {
 		first = slices.Concat(first, do(DoAllowWrites, "If a StatefulSet may not delete its pod that has ended, have an administrator correct the policy or webhook that refuses it."))

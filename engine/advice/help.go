@@ -237,7 +237,11 @@ func helpWithUnusable(f *facts, candidates []evidence.Power) block {
 		return blocked(BlockNoMethod, situation, do(DoBoot, "Reboot the node at its provider, which keeps its disks."),
 			do(DoTerminate, "If you can do without the data on those disks, terminate the instance."))
 	}
-	return blocked(BlockNoMethod, situation, repairDevice.onlyIf(device >= 0), f.bringBack(), f.giveUp(), f.leaveProfile())
+	repair, back, away := repairDevice.onlyIf(device >= 0), f.bringBack(), f.giveUp()
+	if len(away) > 0 && away[0].Kind == DoAttest { // the device may be as dead as its machine
+		return blocked(BlockNoMethod, situation, back[:1], away, back[1:], repair)
+	}
+	return blocked(BlockNoMethod, situation, repair, back, away, f.leaveProfile())
 }
 
 // describeFault is whyUnusable with the device's own words, if it has refused.

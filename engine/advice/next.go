@@ -69,6 +69,9 @@ func (a Advice) String() string {
 	}
 	for i, r := range a.Remedies {
 		secondFits := i == 1 && len(text)+len(r.Text) < nextLength && !r.Kind.Attests() && a.Remedies[0].Kind != DoWait
+		if i == 1 && r.Kind == DoAttest && a.Remedies[0].Kind == DoBoot {
+			return text + " To move the pods instead, see status.steps."
+		}
 		if a.NamesRemedy || i > 0 && !secondFits {
 			return text + " See status.steps."
 		}
@@ -164,10 +167,12 @@ func (f *facts) serving(w evidence.Writer) evidence.Serving {
 	mayBeBlocked := f.showsLife() && (!f.seen.FailureCounts(a.Passed, a.Signs) || f.seen.FailedLongBeforeRuntime(a))
 	failed := a.Serving == evidence.ServingNo && !mayBeBlocked && !unreachable
 	onlyKernel := a.TCPOnly && f.found.Class == verdict.Hung
+	missesProbes := a.FailingFor > 0 && (f.found.Class == verdict.Hung || !f.showsLife())
+	isSilent := f.found.Class == verdict.Silent || missesProbes // its probes may not have failed often enough yet
 	switch {
 	case !w.IsPod() || f.found.Class == verdict.Lost || failed, f.KeptFromClients(w):
 		return evidence.ServingNo
-	case f.OfApp(a).Serves() && !onlyKernel:
+	case f.OfApp(a).Serves() && !onlyKernel && !isSilent:
 		return evidence.ServingYes
 	default:
 		return evidence.ServingUnread

@@ -57,7 +57,12 @@ func appsNeedHost(seen *evidence.Snapshot) bool {
 	if seen.Journal.Step == evidence.StepResolved {
 		return false
 	}
-	return len(seen.Attachments) > 0 || slices.ContainsFunc(seen.Journal.ExpectedPods, func(app string) bool {
+	return len(seen.Attachments) > 0 || lacksNode(seen)
+}
+
+// lacksNode reports whether a successor is missing, or has no host.
+func lacksNode(seen *evidence.Snapshot) bool {
+	return slices.ContainsFunc(seen.Journal.ExpectedPods, func(app string) bool {
 		return !slices.ContainsFunc(seen.Successors, func(s evidence.Successor) bool { return s.App == app })
 	})
 }

@@ -4,7 +4,9 @@
 package verdict
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/engine/evidence"
@@ -172,4 +174,15 @@ func (in *input) unexpectedAnswer() (pod string, ok bool) {
 type lack struct {
 	words string
 	of    evidence.Source
+}
+
+// namedPods is how many pods a finding names.
+const namedPods = 3
+
+// namePods counts the pods if they are many. The evidence has each.
+func namePods(pods []string) string {
+	if len(pods) > namedPods {
+		return fmt.Sprintf("each of %d pods", len(pods))
+	}
+	return strings.Join(pods, ", ")
 }

@@ -430,7 +430,7 @@ func writerAnswers(in *input) (string, bool) {
 	if !in.kubeletLost() || len(in.serving) == 0 {
 		return "", false
 	}
-	return fmt.Sprintf("the kubelet does not report (%s), but the application in %s answers", in.describeLease(), strings.Join(in.serving, ", ")), true
+	return fmt.Sprintf("the kubelet does not report (%s), but the application in %s answers", in.describeLease(), namePods(in.serving)), true
 }
 
 func userspaceAnswers(in *input) (string, bool) {
@@ -512,7 +512,7 @@ func onlyLeaseMoves(in *input) (string, bool) {
 	if len(in.failing) == 0 {
 		return "the lease was renewed after the other agents had reported the node dead, and port 10250 does not answer: the node lives and cannot be reached", true
 	}
-	return "the lease was renewed while neither " + strings.Join(in.failing, ", ") + " nor port 10250 answered: the node lives and cannot be reached", true
+	return "the lease was renewed while neither " + namePods(in.failing) + " nor port 10250 answered: the node lives and cannot be reached", true
 }
 
 // outOfOurReach fires if a host whose lease is not late yet answers peers but not this observer. The observer is then
@@ -523,7 +523,7 @@ func outOfOurReach(in *input) (string, bool) {
 	if in.leaseLate || len(in.failing) == 0 || !unreached || rank < evidence.RankUserspace {
 		return "", false
 	}
-	return "neither " + strings.Join(in.failing, ", ") + " nor port 10250 answers the manager; " + words + ": the node lives and cannot be reached", true
+	return "neither " + namePods(in.failing) + " nor port 10250 answers the manager; " + words + ": the node lives and cannot be reached", true
 }
 
 // witnessesSilent fires if a host is silent and no peer answers either. The observer itself may then be cut off.
@@ -577,9 +577,9 @@ func appFails(in *input) (string, bool) {
 		return "", false
 	}
 	if in.KubeletMayCrash() {
-		return strings.Join(in.failing, ", ") + " fails its probes, and the kubelet " + evidence.CrashesAtStart, true
+		return namePods(in.failing) + " fails its probes, and the kubelet " + evidence.CrashesAtStart, true
 	}
-	words := strings.Join(in.failing, ", ") + " fails its probes, but the node is healthy"
+	words := namePods(in.failing) + " fails its probes, but the node is healthy"
 	if report, ok := in.CurrentReport(); ok && report.Problems() != "" {
 		words += ", except that its agent reports: " + report.Problems()
 	}
